@@ -18,6 +18,7 @@ export class Clock {
   nowMs = 1_000_000_000_000;
   #heap: Entry[] = [];
   #order = 0;
+  #failure: { readonly thrown: unknown } | undefined;
 
   after(delayMs: number, action: () => void): Timer {
     return this.at(this.nowMs + delayMs, action);
@@ -40,17 +41,36 @@ export class Clock {
     return entry;
   }
 
-  /** Lets everything happen that is due until then. Stops early when `until` says so. */
-  runUntil(endMs: number, until: () => boolean = () => false): void {
+  /** Makes `runUntil` throw. For code in promises, whose exceptions would not reach it. */
+  fail(thrown: unknown): void {
+    this.#failure ??= { thrown };
+  }
+
+  /**
+   * Runs every action that is due by `endMs`, or stops early once `until` holds. Promises take no
+   * virtual time: all that an action resolves runs before the next action.
+   */
+  async runUntil(endMs: number, until: () => boolean = () => false): Promise<void> {
+    // `#drain` must be called from a microtask.
+    await undefined;
+    await this.#drain();
     for (let first = this.#heap[0]; first !== undefined; first = this.#heap[0]) {
       if (first.atMs > endMs) break;
       this.#pop();
       if (first.cancelled) continue;
       this.nowMs = first.atMs;
       first.action();
+      await this.#drain();
       if (until()) return;
     }
     this.nowMs = endMs;
+  }
+
+  /** Node runs a tick that a microtask has queued only when no microtask is left. */
+  #drain(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      process.nextTick(() => (this.#failure ? reject(this.#failure.thrown) : resolve()));
+    });
   }
 
   #pop(): void {

@@ -20,9 +20,9 @@ interface Arguments {
   without: FaultKind[];
 }
 
-process.exitCode = main(process.argv.slice(2));
+process.exitCode = await main(process.argv.slice(2));
 
-function main(words: readonly string[]): number {
+async function main(words: readonly string[]): Promise<number> {
   const args = parse(words);
   if (args === undefined) {
     process.stderr.write(USAGE);
@@ -61,12 +61,12 @@ function parse(words: readonly string[]): Arguments | undefined {
   return args;
 }
 
-function traceOne({ from, long, without, restarts }: Arguments): number {
+async function traceOne({ from, long, without, restarts }: Arguments): Promise<number> {
   const options = { ...optionsOf(from, { long }, without), restartAlways: restarts };
   const onTrace = (line: Parameters<typeof traceText>[0]): void => {
     process.stdout.write(`${traceText(line)}\n`);
   };
-  const simulated = simulate(options, { checked: true, onTrace });
+  const simulated = await simulate(options, { checked: true, onTrace });
   if (simulated.ok) {
     process.stdout.write(`seed ${from}: in order, audit ${simulated.value.digest}\n`);
     return 0;
@@ -76,7 +76,7 @@ function traceOne({ from, long, without, restarts }: Arguments): number {
   return 1;
 }
 
-function runAll({ seeds, from, long, without }: Arguments): number {
+async function runAll({ seeds, from, long, without }: Arguments): Promise<number> {
   const startMs = performance.now();
   let turns = 0;
   let runs = 0;
@@ -84,9 +84,9 @@ function runAll({ seeds, from, long, without }: Arguments): number {
   let slowestQuietMs = 0;
   let shownMs = startMs;
   for (let seed = from; seed < from + seeds; seed++) {
-    const simulated = simulateSeed(optionsOf(seed, { long }, without));
+    const simulated = await simulateSeed(optionsOf(seed, { long }, without));
     if (!simulated.ok) {
-      const smaller = shrink(simulated.failure, { long, without });
+      const smaller = await shrink(simulated.failure, { long, without });
       process.stdout.write(failureText(smaller.failure, { long, without: smaller.without }));
       process.stdout.write(`failed at seed ${seed}, after ${seed - from} seeds in order\n`);
       return 1;

@@ -8,15 +8,15 @@ export interface Shrunk {
 }
 
 /** Leaves out one kind of fault after the other while the seed fails, by whatever rule. */
-export function shrink(
+export async function shrink(
   failure: Failure,
   { long, without }: { readonly long: boolean; readonly without: readonly FaultKind[] },
-): Shrunk {
+): Promise<Shrunk> {
   let smallest: Shrunk = { failure, without };
   for (const kind of faultKinds) {
     if (failure.options.faults[kind] === 0) continue;
     const tried = [...smallest.without, kind];
-    const simulated = simulateSeed(optionsOf(failure.options.seed, { long }, tried));
+    const simulated = await simulateSeed(optionsOf(failure.options.seed, { long }, tried));
     if (!simulated.ok) smallest = { failure: simulated.failure, without: tried };
   }
   return smallest;

@@ -41,13 +41,13 @@ export type Simulated =
   | { readonly ok: false; readonly failure: Failure };
 
 /** `onTrace`: told of every line. */
-export function simulate(
+export async function simulate(
   options: Options,
   how: { readonly checked: boolean; readonly onTrace?: (line: TraceLine) => void },
-): Simulated {
+): Promise<Simulated> {
   const world = new World(options, how);
   try {
-    return { ok: true, value: new Simulation(world).run() };
+    return { ok: true, value: await new Simulation(world).run() };
   } catch (thrown) {
     const isRule = thrown instanceof Violation;
     const message = isRule || !(thrown instanceof Error) ? String(thrown) : String(thrown.stack);
@@ -58,16 +58,16 @@ export function simulate(
 }
 
 /** All three runs of a seed. */
-export function simulateSeed(options: Options): Simulated {
-  const first = simulate(options, { checked: true });
+export async function simulateSeed(options: Options): Promise<Simulated> {
+  const first = await simulate(options, { checked: true });
   if (!first.ok) return first;
-  const again = simulate(options, { checked: false });
+  const again = await simulate(options, { checked: false });
   if (!again.ok) return again;
   if (again.value.digest !== first.value.digest) {
     const message = `two runs differ: ${first.value.digest} and ${again.value.digest}`;
     return { ok: false, failure: { options, message, atMs: 0, trace: [] } };
   }
-  const restarting = simulate({ ...options, restartAlways: true }, { checked: true });
+  const restarting = await simulate({ ...options, restartAlways: true }, { checked: true });
   return restarting.ok ? first : restarting;
 }
 
@@ -97,15 +97,15 @@ class Simulation {
     });
   }
 
-  run(): Finished {
+  async run(): Promise<Finished> {
     const { clock, options, audit, truth } = this.#world;
     this.#tickEverySecond();
-    clock.runUntil(this.#world.startMs + options.busyMs);
+    await clock.runUntil(this.#world.startMs + options.busyMs);
     this.#stopFaults();
-    const quietAfterMs = this.#waitUntilQuiet();
+    const quietAfterMs = await this.#waitUntilQuiet();
     const [problem] = truth.finalProblems((id) => this.#isGhost(id));
     if (problem !== undefined) throw new Violation(problem);
-    this.#waitForOffers();
+    await this.#waitForOffers();
     return {
       digest: audit.digest(),
       turns: this.#master.turns,
@@ -143,11 +143,11 @@ class Simulation {
     for (const framework of this.#frameworks) framework.stopLaunching();
   }
 
-  #waitUntilQuiet(): number {
+  async #waitUntilQuiet(): Promise<number> {
     const { clock } = this.#world;
     const fromMs = clock.nowMs;
     for (;;) {
-      clock.runUntil(clock.nowMs + 2_000);
+      await clock.runUntil(clock.nowMs + 2_000);
       const unfinished = this.#unfinished();
       if (unfinished === undefined) return clock.nowMs - fromMs;
       if (clock.nowMs - fromMs > QUIET_WITHIN_MS) {
@@ -173,7 +173,7 @@ class Simulation {
     return this.#agents.every((agent) => agent.id !== agentId);
   }
 
-  #waitForOffers(): void {
+  async #waitForOffers(): Promise<void> {
     const { clock } = this.#world;
     for (const framework of this.#frameworks) framework.wantOffers();
     const hungry = (): string | undefined => {
@@ -183,7 +183,7 @@ class Simulation {
       }
       return undefined;
     };
-    clock.runUntil(clock.nowMs + OFFERED_WITHIN_MS, () => hungry() === undefined);
+    await clock.runUntil(clock.nowMs + OFFERED_WITHIN_MS, () => hungry() === undefined);
     const problem = hungry();
     if (problem !== undefined) throw new Violation(problem);
   }

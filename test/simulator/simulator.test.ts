@@ -6,19 +6,19 @@ import { failureText } from "./report.ts";
 import { shrink } from "./shrink.ts";
 import { simulate, simulateSeed } from "./simulate.ts";
 
-test("whatever fails, every task ends as its container did", () => {
+test("whatever fails, every task ends as its container did", async () => {
   for (const seed of seeds(50)) {
-    const simulated = simulateSeed(optionsOf(seed, { long: false }));
+    const simulated = await simulateSeed(optionsOf(seed, { long: false }));
     if (simulated.ok) continue;
-    const { failure, without } = shrink(simulated.failure, { long: false, without: [] });
+    const { failure, without } = await shrink(simulated.failure, { long: false, without: [] });
     expect.fail(failureText(failure, { long: false, without }));
   }
 });
 
-test("another seed gives another audit", () => {
-  const digest = (seed: number): string => {
-    const simulated = simulate(optionsOf(seed, { long: false }), { checked: false });
+test("another seed gives another audit", async () => {
+  const digest = async (seed: number): Promise<string> => {
+    const simulated = await simulate(optionsOf(seed, { long: false }), { checked: false });
     return simulated.ok ? simulated.value.digest : "failed";
   };
-  expect(new Set([1, 2, 3, 4].map(digest)).size).toBe(4);
+  expect(new Set(await Promise.all([1, 2, 3, 4].map(digest))).size).toBe(4);
 });
