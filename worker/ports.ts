@@ -4,7 +4,7 @@
  */
 
 import type { DocumentPath as StateDocumentPath } from "./core/operator/documents/index.ts";
-import type { OwnFacts } from "./core/operator/own/index.ts";
+import type { RimrockFacts } from "./core/operator/rimrock/reads.ts";
 import type { MasterCall, RelayBatch, RelayBatchAnswer } from "./core/relay/exchange.ts";
 import type { CallError } from "./core/state/call-error.ts";
 import type { Reply } from "./core/state/effect.ts";
@@ -24,7 +24,7 @@ export type Applied =
 
 /** BUSY: too many are reading just now. FAILED: it met a bug; nothing of it remains. */
 export type OwnAnswer =
-  | { readonly type: "ANSWERED"; readonly answer: OwnFacts }
+  | { readonly type: "ANSWERED"; readonly answer: RimrockFacts }
   | { readonly type: "REFUSED"; readonly error: CallError }
   | { readonly type: "BUSY" | "FAILED" };
 

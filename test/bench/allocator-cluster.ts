@@ -3,12 +3,13 @@
  * its allocator can be run.
  */
 
+import { createState } from "../../worker/core/load.ts";
 import { step } from "../../worker/core/master.ts";
 import { writeRefused } from "../../worker/core/offer/refused.ts";
 import type { Input } from "../../worker/core/state/input.ts";
 import type { FilterRow, FrameworkRow, TaskRow } from "../../worker/core/state/rows.ts";
 import { defaultSettings } from "../../worker/core/state/settings.ts";
-import { createState, type MasterState, newSeq } from "../../worker/core/state/state.ts";
+import { type MasterState, newSeq } from "../../worker/core/state/state.ts";
 import type { StreamId, TaskId } from "../../worker/protocol/ids.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { Resources } from "../../worker/resources/resource.ts";

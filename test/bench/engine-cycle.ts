@@ -2,6 +2,8 @@
  * Cycles of the allocator's engine over a master's real rows, without a cap and without making
  * offer rows: from the trigger to the complete list of who is given what, which can be taken back.
  */
+
+import { allocationOf } from "../../worker/core/allocator/allocation.ts";
 import { Dirt } from "../../worker/core/allocator/dirt.ts";
 import type { Engine } from "../../worker/core/allocator/engine/engine.ts";
 import { type Gate, type Given, NO_END } from "../../worker/core/allocator/engine/gate.ts";
@@ -36,8 +38,8 @@ export class EngineCycle {
   #kinds = 4;
 
   constructor({ state }: BenchCluster) {
-    this.#engine = defined(state.allocation.engine(), "the policy has a tree");
-    this.#allAgents = [...state.allocation.agents.slots()];
+    this.#engine = defined(allocationOf(state).engine(), "the policy has a tree");
+    this.#allAgents = [...allocationOf(state).agents.slots()];
     this.#rest = this.#engine.agents.rest.slice();
   }
 

@@ -5,6 +5,7 @@
  */
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
+import { createState } from "../../worker/core/load.ts";
 import { type Outcome, step } from "../../worker/core/master.ts";
 import { addFilters } from "../../worker/core/offer/filter.ts";
 import { wholeText } from "../../worker/core/operator/documents/long-text.ts";
@@ -12,7 +13,7 @@ import { slavesDocument } from "../../worker/core/operator/documents/slaves.ts";
 import type { Input } from "../../worker/core/state/input.ts";
 import type { AgentRow } from "../../worker/core/state/rows.ts";
 import { defaultSettings } from "../../worker/core/state/settings.ts";
-import { createState, type MasterState } from "../../worker/core/state/state.ts";
+import type { MasterState } from "../../worker/core/state/state.ts";
 import type { Turn } from "../../worker/core/state/turn.ts";
 import type { FrameworkId, OfferId, StreamId } from "../../worker/protocol/ids.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";

@@ -3,10 +3,11 @@
  * the allocator decides is measured apart from what the event costs.
  */
 
+import { createState } from "../../worker/core/load.ts";
 import { step } from "../../worker/core/master.ts";
 import { offerToSend } from "../../worker/core/offer/offer-message.ts";
 import type { Input } from "../../worker/core/state/input.ts";
-import { createState, type MasterState } from "../../worker/core/state/state.ts";
+import type { MasterState } from "../../worker/core/state/state.ts";
 import type { StreamId } from "../../worker/protocol/ids.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type * as scheduler from "../../worker/protocol/v1/scheduler.ts";

@@ -1,5 +1,5 @@
 /** What `why` and `what-if` cost: the turn of a trial, and all the slices of an answer. */
-import { ownCalls } from "../../worker/core/operator/own/index.ts";
+import { questions } from "../../worker/core/questions.ts";
 import type { MasterState } from "../../worker/core/state/state.ts";
 import type * as own from "../../worker/protocol/own/operator.ts";
 import { BenchCluster } from "./allocator-cluster.ts";
@@ -64,9 +64,9 @@ function measured(name: string, atMost: number | undefined, run: () => void): Me
 }
 
 function ask(state: MasterState, call: own.Call): void {
-  const served = ownCalls[call.type];
-  if (served.kind !== "READ") throw new Error(`${call.type} is a read`);
-  const reading = served.read(state, 2_000, call);
+  const served = questions[call.type];
+  if (served === undefined) throw new Error(`${call.type} is a read`);
+  const reading = served(state, 2_000, call);
   for (;;) {
     const { done, value } = reading.next();
     if (done !== true) continue;

@@ -3,8 +3,10 @@
  * all the time decides as the other does, and stores the same.
  */
 import { expect, test } from "vitest";
+import { allocationOf } from "../../worker/core/allocator/allocation.ts";
 import { auditAllocation } from "../../worker/core/allocator/audit.ts";
-import { type OwnFacts, ownCalls } from "../../worker/core/operator/own/index.ts";
+import type { RimrockFacts } from "../../worker/core/operator/rimrock/reads.ts";
+import { questions } from "../../worker/core/questions.ts";
 import type { MasterState } from "../../worker/core/state.ts";
 import type * as own from "../../worker/protocol/own/operator.ts";
 import { type Prng, prng } from "../../worker/std/prng.ts";
@@ -41,7 +43,9 @@ test.each(["drf", "priority", "random"])("the policy %s", { timeout: 600_000 }, 
 });
 
 /** What is kept beside the rows, and must be as it was. */
-function kept({ tables, allocation, lastOffers, next, index, startedMs }: MasterState): unknown {
+function kept(state: MasterState): unknown {
+  const { tables, lastOffers, next, index, startedMs } = state;
+  const allocation = allocationOf(state);
   const { dirty, caps, quota, idle, turns } = allocation.marks();
   return {
     offers: tables.offer.rows(),
@@ -59,16 +63,16 @@ function kept({ tables, allocation, lastOffers, next, index, startedMs }: Master
 }
 
 function ask({ state }: History, what_if: own.WhatIf, nowMs: number): boolean {
-  const served = ownCalls.WHAT_IF;
-  if (served.kind !== "READ") throw new Error("WHAT_IF is a read");
-  const reading = served.read(state, nowMs, { type: "WHAT_IF", what_if });
+  const served = questions.WHAT_IF;
+  if (served === undefined) throw new Error("WHAT_IF is a read");
+  const reading = served(state, nowMs, { type: "WHAT_IF", what_if });
   for (;;) {
     const { done, value } = reading.next();
     if (done === true) return value.ok && isAnswer(value.value);
   }
 }
 
-function isAnswer({ what_if }: OwnFacts): boolean {
+function isAnswer({ what_if }: RimrockFacts): boolean {
   return what_if?.is_complete === true;
 }
 

@@ -5,6 +5,7 @@
  */
 
 import { overcommitted } from "../../worker/core/invariants.ts";
+import { loadState } from "../../worker/core/load.ts";
 import { nextDueMs, type Outcome, step } from "../../worker/core/master.ts";
 import { countTurn } from "../../worker/core/metrics/count-turn.ts";
 import { createCounters } from "../../worker/core/metrics/counters.ts";
@@ -13,7 +14,7 @@ import type { RelayBatch, RelayBatchAnswer } from "../../worker/core/relay/excha
 import type { Effect, Reply } from "../../worker/core/state/effect.ts";
 import type { Input, Principal } from "../../worker/core/state/input.ts";
 import { defaultSettings } from "../../worker/core/state/settings.ts";
-import { loadState, type MasterState } from "../../worker/core/state/state.ts";
+import type { MasterState } from "../../worker/core/state/state.ts";
 import { type LongRead, LongReads } from "../../worker/durable/long-reads.ts";
 import { askOwn, readCall, readLong, readLongDocument } from "../../worker/durable/reads.ts";
 import { Slices } from "../../worker/durable/slices.ts";

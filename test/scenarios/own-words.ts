@@ -1,5 +1,6 @@
 /** Words about Rimrock's own calls: what operators ask, with the answer in words. */
-import { type OwnFacts, ownCalls } from "../../worker/core/operator/own/index.ts";
+import type { RimrockFacts } from "../../worker/core/operator/rimrock/reads.ts";
+import { questions } from "../../worker/core/questions.ts";
 import { describeOwnError, isOwnError } from "../../worker/http/own-sentences.ts";
 import { whatIfInWords, whyInWords } from "../../worker/http/why-sentences.ts";
 import type * as own from "../../worker/protocol/own/operator.ts";
@@ -86,11 +87,11 @@ function holdingsText({ used, offered, share, unmet }: own.WhatIfHoldings): stri
   return `used ${text(used)}, offered ${text(offered)}, ${percent} %${lacks}`;
 }
 
-function ask(world: World, call: own.Call): OwnFacts | string {
-  const served = ownCalls[call.type];
-  if (served.kind !== "READ") return "not served";
+function ask(world: World, call: own.Call): RimrockFacts | string {
+  const served = questions[call.type];
+  if (served === undefined) return "not served";
   const { state, nowMs } = world.host;
-  const reading = served.read(state, nowMs, call);
+  const reading = served(state, nowMs, call);
   for (;;) {
     const { done, value } = reading.next();
     if (done !== true) continue;

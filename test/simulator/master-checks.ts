@@ -10,10 +10,11 @@ import {
   reload,
   storedRows,
 } from "../../worker/core/invariants.ts";
+import { loadState } from "../../worker/core/load.ts";
 import { step } from "../../worker/core/master.ts";
 import type { Input } from "../../worker/core/state/input.ts";
 import { type AgentRow, durable } from "../../worker/core/state/rows.ts";
-import { loadState, type MasterState } from "../../worker/core/state/state.ts";
+import type { MasterState } from "../../worker/core/state/state.ts";
 import { tableNames } from "../../worker/core/state/tables.ts";
 import { equals, reservedRole } from "../../worker/resources/algebra.ts";
 import { asConfigured } from "../../worker/resources/conversion.ts";

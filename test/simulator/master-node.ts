@@ -5,12 +5,13 @@
  */
 import { auditAllocation } from "../../worker/core/allocator/audit.ts";
 import { overcommitted } from "../../worker/core/invariants.ts";
+import { loadState } from "../../worker/core/load.ts";
 import { nextDueMs, type Outcome, step } from "../../worker/core/master.ts";
 import type { RelayBatch, RelayBatchAnswer } from "../../worker/core/relay/exchange.ts";
 import type { Effect, Reply } from "../../worker/core/state/effect.ts";
 import type { Input } from "../../worker/core/state/input.ts";
 import { defaultSettings, type MasterSettings } from "../../worker/core/state/settings.ts";
-import { loadState, type MasterState } from "../../worker/core/state/state.ts";
+import type { MasterState } from "../../worker/core/state/state.ts";
 import type { StreamId } from "../../worker/protocol/ids.ts";
 import type * as scheduler from "../../worker/protocol/v1/scheduler.ts";
 import { defined, unreachable } from "../../worker/std/assert.ts";

@@ -6,12 +6,13 @@
 import { expect } from "vitest";
 import { auditAllocation } from "../../worker/core/allocator/audit.ts";
 import { checkInvariants, overcommitted, reload } from "../../worker/core/invariants.ts";
+import { loadState } from "../../worker/core/load.ts";
 import { nextDueMs, type Outcome, step } from "../../worker/core/master.ts";
 import type { Input, Principal } from "../../worker/core/state/input.ts";
 import { durable } from "../../worker/core/state/rows.ts";
 import type { MasterSettings } from "../../worker/core/state/settings.ts";
 import { defaultSettings } from "../../worker/core/state/settings.ts";
-import { loadState, type MasterState } from "../../worker/core/state/state.ts";
+import type { MasterState } from "../../worker/core/state/state.ts";
 import { tableNames } from "../../worker/core/state/tables.ts";
 import type { Row } from "../../worker/std/table.ts";
 import { Disk } from "./disk.ts";

@@ -1,8 +1,8 @@
 /** The stream of operator events, end to end. */
 import { reset, runInDurableObject } from "cloudflare:test";
 import { afterEach, expect, test } from "vitest";
+import { createState } from "../../worker/core/load.ts";
 import { takeSnapshot } from "../../worker/core/operator/snapshot.ts";
-import { createState } from "../../worker/core/state/state.ts";
 import { delayDurability } from "../../worker/durable/master-object.ts";
 import { BEHIND_BYTES } from "../../worker/durable/operator-streams.ts";
 import { Streams } from "../../worker/durable/streams.ts";

@@ -27,9 +27,10 @@ import { topRole } from "../resources/roles.ts";
 import { covers } from "../resources/shared.ts";
 import { isInService, machineOf } from "./facts/agent.ts";
 import { consumptionOf } from "./facts/role.ts";
+import { loadState } from "./load.ts";
 import { Refusals } from "./offer/refusals.ts";
 import { durable, type Rows, type TableName, type TaskRow } from "./state/rows.ts";
-import { loadState, type MasterState, type StoredRows } from "./state/state.ts";
+import type { MasterState, StoredRows } from "./state/state.ts";
 import { tableNames } from "./state/tables.ts";
 
 export interface Violation {

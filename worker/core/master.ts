@@ -31,7 +31,7 @@ import { offerTimedOut } from "./offer/timed-out.ts";
 import { resendStatus } from "./operation/feedback.ts";
 import { operatorHeartbeat, publishEvents, subscribeOperator } from "./operator/events.ts";
 import { operatorCall } from "./operator/index.ts";
-import { ownChange } from "./operator/own/index.ts";
+import { rimrockChange } from "./operator/rimrock/changes.ts";
 import type { ColdChange } from "./state/cold.ts";
 import type { Effect } from "./state/effect.ts";
 import type { DueRow } from "./state/index.ts";
@@ -107,7 +107,7 @@ function handle(turn: Turn, input: Input): void {
       operatorCall(turn, input.call);
       return;
     case "OWN_CALL":
-      ownChange(turn, input.call);
+      rimrockChange(turn, input.call);
       return;
     case "OPERATOR_SUBSCRIBE":
       subscribeOperator(turn, input.streamId);

@@ -7,6 +7,7 @@
  * nowhere: they are the shell's to perform, and it is not told of them.
  */
 
+import { allocationOf } from "./allocator/allocation.ts";
 import { type Outcome, step } from "./master.ts";
 import type { Input, StampedInput } from "./state/input.ts";
 import type { TableName } from "./state/rows.ts";
@@ -68,7 +69,7 @@ type Marks = ReturnType<typeof marksOf>;
 function marksOf(state: MasterState) {
   return {
     next: new Map(state.next),
-    allocation: state.allocation.marks(),
+    allocation: allocationOf(state).marks(),
     lastOffers: state.lastOffers.marks(),
     outflow: state.outflow.marks(),
     startedMs: state.startedMs,
@@ -79,7 +80,7 @@ function restore(state: MasterState, marks: Marks): void {
   state.changes = [];
   for (const [name, next] of marks.next) state.next.set(name, next);
   state.completedCounts.clear();
-  state.allocation.restore(marks.allocation);
+  allocationOf(state).restore(marks.allocation);
   state.lastOffers.restore(marks.lastOffers);
   state.outflow.restore(marks.outflow);
   state.startedMs = marks.startedMs;

@@ -6,13 +6,14 @@
  * memory is half changed and must be dropped.
  */
 
+import { loadState } from "../core/load.ts";
 import { type Outcome, type Probe, step } from "../core/master.ts";
 import { countTurn } from "../core/metrics/count-turn.ts";
 import { type Counters, createCounters } from "../core/metrics/counters.ts";
 import { Vitals } from "../core/metrics/vitals.ts";
 import type { Input, Principal, StampedInput } from "../core/state/input.ts";
 import type { MasterSettings } from "../core/state/settings.ts";
-import { loadState, type MasterState } from "../core/state/state.ts";
+import type { MasterState } from "../core/state/state.ts";
 import { err, ok, type Result } from "../std/result.ts";
 import type { Store } from "./store/store.ts";
 

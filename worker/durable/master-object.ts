@@ -11,11 +11,10 @@
  */
 import { DurableObject } from "cloudflare:workers";
 import { agentCalls } from "../api/agent-calls.ts";
-import { masterCalls } from "../api/master-calls.ts";
+import { masterCalls, rimrockCalls } from "../api/master-calls.ts";
 import { describeConfigErrors, readConfig } from "../config.ts";
 import { nextDueMs } from "../core/master.ts";
 import { snapshotFor } from "../core/operator/events.ts";
-import { ownCalls } from "../core/operator/own/index.ts";
 import { refusalAtDoor } from "../core/operator/sight.ts";
 import type { RelayBatch, RelayBatchAnswer } from "../core/relay/exchange.ts";
 import type { CallError } from "../core/state/call-error.ts";
@@ -166,7 +165,7 @@ export class MasterObject
 
   serves(type: own.CallType): boolean {
     // It may be a newer edge that asks.
-    return Object.hasOwn(ownCalls, type) && ownCalls[type].kind !== "NOT_SERVED";
+    return Object.hasOwn(rimrockCalls, type) && rimrockCalls[type].kind !== "NOT_SERVED";
   }
 
   setLoggingLevel(

@@ -13,9 +13,10 @@ import type { LongText } from "../core/operator/documents/long-text.ts";
 import { systemStats } from "../core/operator/documents/system-stats.ts";
 import { subscribedEvent } from "../core/operator/events.ts";
 import { operatorCalls } from "../core/operator/index.ts";
-import { type OwnReading, ownCalls } from "../core/operator/own/index.ts";
+import type { RimrockReading } from "../core/operator/rimrock/reads.ts";
 import { refusalAtDoor, stateSeenBy } from "../core/operator/sight.ts";
 import { type Snapshot, takeSnapshot } from "../core/operator/snapshot.ts";
+import { questions } from "../core/questions.ts";
 import type { MasterState } from "../core/state/state.ts";
 import type { DocumentPath, OwnAnswer, RefusedRead } from "../ports.ts";
 import type * as own from "../protocol/own/operator.ts";
@@ -78,14 +79,12 @@ export async function askOwn(
   return { type: "ANSWERED", answer: read.value };
 }
 
-function* readOwn(reading: Reading, call: own.Call): OwnReading {
+function* readOwn(reading: Reading, call: own.Call): RimrockReading {
   const { permission } = rimrockCalls[call.type];
   const refused = refusalAtDoor(reading.principal, permission);
   if (refused !== undefined) return err(refused);
-  const served = ownCalls[call.type];
-  if (served.kind === "READ") {
-    return yield* served.read(seen(reading, permission), reading.nowMs, call);
-  }
+  const question = questions[call.type];
+  if (question) return yield* question(seen(reading, permission), reading.nowMs, call);
   return err({ code: "CALL_NOT_SERVED", callType: call.type });
 }
 

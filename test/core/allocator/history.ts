@@ -3,10 +3,12 @@
  * that the reference makes of the same rows.
  */
 
+import { allocationOf } from "../../../worker/core/allocator/allocation.ts";
+import { loadState } from "../../../worker/core/load.ts";
 import { nextDueMs, step } from "../../../worker/core/master.ts";
 import type { Input } from "../../../worker/core/state/input.ts";
 import { defaultSettings } from "../../../worker/core/state/settings.ts";
-import { loadState, type MasterState } from "../../../worker/core/state/state.ts";
+import type { MasterState } from "../../../worker/core/state/state.ts";
 import type { AgentId } from "../../../worker/protocol/ids.ts";
 import { equals } from "../../../worker/resources/algebra.ts";
 import { Disk } from "../../support/disk.ts";
@@ -73,7 +75,7 @@ export class History {
 
   #load(): MasterState {
     const state = loadState(this.disk.rows(), { cold: this.disk.cold, settings: this.#settings });
-    const { allocation } = state;
+    const allocation = allocationOf(state);
     const takeDirty = allocation.takeDirty.bind(allocation);
     allocation.takeDirty = (count, random) => {
       this.#compareBatch();
@@ -110,7 +112,7 @@ export class History {
   }
 
   #missed(now: Snapshot): readonly Given[] {
-    const { allocation } = this.state;
+    const allocation = allocationOf(this.state);
     if (allocation.hasWork() || allocation.wakeAtMs() !== undefined) return [];
     const unheard = new Turns();
     return allocateByHand(

@@ -1,5 +1,6 @@
 /** No framework has more offers in hand than its cap, and what waits for it comes when it may. */
 import { expect, test } from "vitest";
+import { allocationOf } from "../../../worker/core/allocator/allocation.ts";
 import { OfferCaps } from "../../../worker/core/allocator/offer-caps.ts";
 import { whatIf } from "../../../worker/core/what-if.ts";
 import type { AgentId, FrameworkId } from "../../../worker/protocol/ids.ts";
@@ -110,9 +111,9 @@ test("a step on approval leaves what waits as it was", () => {
   } as const;
   const streamId = world.frameworks.get("f1")?.streamId;
   const input = { type: "SCHEDULER_CALL", streamId, call } as const;
-  const before = [...state.allocation.capMarks().values()].map(({ agents }) => [...agents]);
+  const before = [...allocationOf(state).capMarks().values()].map(({ agents }) => [...agents]);
   whatIf(state, { turn: 99, nowMs, seed: 1, principal: {}, input }, () => undefined);
-  expect([...state.allocation.capMarks().values()].map(({ agents }) => [...agents])).toEqual(
+  expect([...allocationOf(state).capMarks().values()].map(({ agents }) => [...agents])).toEqual(
     before,
   );
   expect(before.flat()).toHaveLength(2);

@@ -1,5 +1,6 @@
 /** Limits and guarantees under random use, and what quota costs who has none. */
 import { expect, test } from "vitest";
+import { allocationOf } from "../../../worker/core/allocator/allocation.ts";
 import { QuotaLedger } from "../../../worker/core/allocator/quota.ts";
 import { consumptionOf } from "../../../worker/core/facts/role.ts";
 import type { AgentId } from "../../../worker/protocol/ids.ts";
@@ -128,7 +129,7 @@ test("without a quota the allocator keeps no books", () => {
   const world = new World();
   run(world, "agent a1 cpus=4 mem=1024");
   run(world, "framework f1 --roles=a");
-  expect(world.host.state.allocation.quota()).toBe(undefined);
+  expect(allocationOf(world.host.state).quota()).toBe(undefined);
 });
 
 test("agents that were passed over are looked at when something was freed, once a second at most", () => {

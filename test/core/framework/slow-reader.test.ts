@@ -1,9 +1,9 @@
 /** A framework that reads slowly hears everything it is owed, and others notice nothing. */
 import { expect, test } from "vitest";
+import { createState } from "../../../worker/core/load.ts";
 import { nextDueMs, step } from "../../../worker/core/master.ts";
 import type { Input } from "../../../worker/core/state/input.ts";
 import { defaultOutflowLimits, weightOf } from "../../../worker/core/state/outflow.ts";
-import { createState } from "../../../worker/core/state/state.ts";
 import type { StreamId } from "../../../worker/protocol/ids.ts";
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import type * as scheduler from "../../../worker/protocol/v1/scheduler.ts";

@@ -1,7 +1,7 @@
 /** The audit log: bounded, durable, and who did what when. */
 import { expect, test } from "vitest";
 import { step } from "../../../worker/core/master.ts";
-import { getAudit } from "../../../worker/core/operator/own/get-audit.ts";
+import { getAudit } from "../../../worker/core/operator/rimrock/reads.ts";
 import { whatIf } from "../../../worker/core/what-if.ts";
 import type * as own from "../../../worker/protocol/own/operator.ts";
 import { MasterHost } from "../../support/master-host.ts";

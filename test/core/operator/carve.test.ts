@@ -1,6 +1,6 @@
 /** Tasks cut out of what is offered: never more than there is, and nothing that is not cut. */
 import { expect, test } from "vitest";
-import { carve } from "../../../worker/core/operator/own/what-if/carve.ts";
+import { carve } from "../../../worker/core/operator/rimrock/what-if/carve.ts";
 import type { Resources } from "../../../worker/resources/resource.ts";
 import { formatResources, parseResourcesText } from "../../../worker/resources/text.ts";
 

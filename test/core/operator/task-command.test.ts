@@ -1,6 +1,6 @@
 /** What a task was launched to run, as long as it lives. */
 import { expect, test } from "vitest";
-import { getTaskCommand } from "../../../worker/core/operator/own/get-task-command.ts";
+import { getTaskCommand } from "../../../worker/core/operator/rimrock/reads.ts";
 import { play } from "../../scenarios/play.ts";
 import { World } from "../../scenarios/world.ts";
 

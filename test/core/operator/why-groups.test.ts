@@ -1,7 +1,7 @@
 /** Findings by reason: however many there are, an answer is short, and nothing is lost count of. */
 import { expect, test } from "vitest";
-import type { Finding } from "../../../worker/core/operator/own/why/finding.ts";
-import { Groups } from "../../../worker/core/operator/own/why/groups.ts";
+import type { Finding } from "../../../worker/core/operator/rimrock/why/finding.ts";
+import { Groups } from "../../../worker/core/operator/rimrock/why/groups.ts";
 
 const client = { frameworkId: "f1", role: "web" };
 const nameOf = (of: typeof client) => ({

@@ -3,8 +3,8 @@
  * offer, one has been made, or is about to be.
  */
 import { expect, test } from "vitest";
-import { ownCalls } from "../../../worker/core/operator/own/index.ts";
-import type { WhyFacts } from "../../../worker/core/operator/own/why/why.ts";
+import type { WhyFacts } from "../../../worker/core/operator/rimrock/why/why.ts";
+import { questions } from "../../../worker/core/questions.ts";
 import type { MasterState } from "../../../worker/core/state.ts";
 import { prng } from "../../../worker/std/prng.ts";
 import { seeds } from "../../support/search.ts";
@@ -42,9 +42,9 @@ test.each(["drf", "priority", "random"])("the policy %s", { timeout: 600_000 }, 
 });
 
 function whyOf(state: MasterState, nowMs: number, framework: string): WhyFacts {
-  const served = ownCalls.WHY;
-  if (served.kind !== "READ") throw new Error("WHY is a read");
-  const reading = served.read(state, nowMs, { type: "WHY", why: { framework } });
+  const served = questions.WHY;
+  if (served === undefined) throw new Error("WHY is a read");
+  const reading = served(state, nowMs, { type: "WHY", why: { framework } });
   for (;;) {
     const { done, value } = reading.next();
     if (done !== true) continue;

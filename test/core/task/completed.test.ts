@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
+import { createState } from "../../../worker/core/load.ts";
 import { COMPLETED_TASKS_PER_FRAMEWORK_MAX } from "../../../worker/core/state/constants.ts";
-import { createState, type MasterState } from "../../../worker/core/state/state.ts";
+import type { MasterState } from "../../../worker/core/state/state.ts";
 import {
   completedTasks,
   forgetCompleted,

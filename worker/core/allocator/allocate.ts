@@ -14,11 +14,13 @@ import {
 } from "../state/constants.ts";
 import { portionsOf } from "../state/outflow.ts";
 import { sendEvent, type Turn } from "../state/turn.ts";
+import { allocationOf } from "./allocation.ts";
 import { rescindOverCommitted, rescindOverLimits } from "./rescind.ts";
 import { RowGate } from "./row-gate.ts";
 
 export function allocate(turn: Turn): void {
-  const { allocation, tables } = turn.state;
+  const allocation = allocationOf(turn.state);
+  const { tables } = turn.state;
   rescindOverLimits(turn);
   allocation.wakePassedOver(turn.nowMs);
   rescindOverCommitted(turn);

@@ -12,7 +12,7 @@ import { add, isEmpty, subtract } from "../../resources/algebra.ts";
 import { addQuantities, quantitiesOf, subtractQuantities } from "../../resources/quantities.ts";
 import type { Quantities, Resources } from "../../resources/resource.ts";
 import { covers, leftOf } from "../../resources/shared.ts";
-import { assert } from "../../std/assert.ts";
+import { assert, defined } from "../../std/assert.ts";
 import type { Prng } from "../../std/prng.ts";
 import type { Change } from "../../std/table.ts";
 import type { Refusals } from "../offer/refusals.ts";
@@ -26,6 +26,7 @@ import type {
   TaskRow,
 } from "../state/rows.ts";
 import type { MasterSettings } from "../state/settings.ts";
+import type { Allocator, MasterState } from "../state/state.ts";
 import type { Tables } from "../state/tables.ts";
 import { AgentSlots } from "./agent-slots.ts";
 import { factsOf } from "./client-facts.ts";
@@ -55,7 +56,12 @@ export interface AllocationMarks {
   readonly turns: TurnMarks | undefined;
 }
 
-export class Allocation {
+export function allocationOf({ allocation }: MasterState): Allocation {
+  assert(allocation instanceof Allocation, "the state comes from loadState");
+  return allocation;
+}
+
+export class Allocation implements Allocator {
   readonly #tables: Tables;
   readonly #refusals: Refusals;
   readonly #held = new Map<AgentId, Resources>();
@@ -107,8 +113,12 @@ export class Allocation {
   }
 
   /** A framework wants offers it did not want before: every agent may have something for it. */
-  wants(_frameworkId: FrameworkId): void {
+  queueAll(): void {
     this.#isAllDirty = true;
+  }
+
+  slotOf(id: AgentId): number {
+    return defined(this.#agents.of(id), "the agent has a slot");
   }
 
   #spreadDirt(): void {
@@ -397,7 +407,7 @@ export class Allocation {
     // A new subscription may come with capabilities that let it have what it could not have before.
     const isNew =
       after?.connection.state === "CONNECTED" && before?.connection !== after.connection;
-    if (after !== undefined && (added.length > 0 || isNew)) this.wants(after.id);
+    if (after !== undefined && (added.length > 0 || isNew)) this.queueAll();
   }
 
   /** Its capabilities, minimums or constraints may be others. */

@@ -7,7 +7,7 @@
  */
 import type { MasterState } from "../state/state.ts";
 import { tableNames } from "../state/tables.ts";
-import { Allocation } from "./allocation.ts";
+import { Allocation, allocationOf } from "./allocation.ts";
 import { TRAIT_SETS } from "./engine/agent-columns.ts";
 import { hasBit } from "./engine/bits.ts";
 import { bitOf } from "./engine/client-masks.ts";
@@ -18,7 +18,7 @@ import { restoreTurns, turnMarks } from "./engine/turn-marks.ts";
 
 /** What differs, as sentences; none: everything is as it should be. */
 export function auditAllocation(state: MasterState): readonly string[] {
-  const kept = state.allocation;
+  const kept = allocationOf(state);
   const fresh = begunAnew(state);
   const [mine, other] = [kept.engine(), fresh.engine()];
   if (mine === undefined || other === undefined) return [];
@@ -135,7 +135,8 @@ function quotaDifferences(kept: Allocation, fresh: Allocation): readonly string[
 }
 
 /** A bit that is set for nothing keeps something from somebody for ever. */
-function refusalDifferences({ allocation, refusals }: MasterState, engine: Engine) {
+function refusalDifferences(state: MasterState, engine: Engine) {
+  const [allocation, { refusals }] = [allocationOf(state), state];
   const differences: string[] = [];
   for (const slot of allocation.agents.slots()) {
     const row = allocation.agents.rowAt(slot);

@@ -9,6 +9,7 @@ import { resourcesFor } from "../../resources/algebra.ts";
 import type { Resources } from "../../resources/resource.ts";
 import type { AgentRow, FrameworkRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
+import { allocationOf } from "./allocation.ts";
 import { type Barrier, barrierOf, strip } from "./eligible.ts";
 import { isAllocatable } from "./minimum.ts";
 import type { QuotaStage } from "./quota.ts";
@@ -46,7 +47,7 @@ export function candidateFor(
   if (typeof candidate === "string") return candidate;
   const client = { frameworkId: framework.id, role, agentId: agent.id, number: agent.number };
   if (state.refusals.keeps(client, candidate)) return "REFUSED";
-  return state.allocation.isAtOfferCap(framework.id) ? "AT_OFFER_CAP" : candidate;
+  return allocationOf(state).isAtOfferCap(framework.id) ? "AT_OFFER_CAP" : candidate;
 }
 
 /** What it would be, if the framework had refused nothing and had no other offers. */
@@ -60,7 +61,7 @@ export function unansweredFor(
   if (barrier !== undefined) return barrier;
   const wanted = strip(framework, resourcesFor(free, role));
   if (!isAllocatable(framework, role, wanted)) return "BELOW_MINIMUM";
-  const candidate = state.allocation.quota()?.within(role, wanted, stage) ?? wanted;
+  const candidate = allocationOf(state).quota()?.within(role, wanted, stage) ?? wanted;
   if (candidate !== wanted) {
     if (stage === "REST") withheld();
     if (!isAllocatable(framework, role, candidate)) return "WITHHELD_BY_QUOTA";

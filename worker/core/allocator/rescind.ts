@@ -13,13 +13,14 @@ import { rescindOffer, rescindOffersOfAgent } from "../offer/offer.ts";
 import type { AgentRow, ExecutorRow, OfferRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";
+import { allocationOf } from "./allocation.ts";
 
 /**
  * A role over its limit keeps no offer that adds to it. An excess comes from outside: a limit was
  * lowered, an agent came back with tasks, an operator reserved something.
  */
 export function rescindOverLimits(turn: Turn): void {
-  const quota = turn.state.allocation.quota();
+  const quota = allocationOf(turn.state).quota();
   const roles = quota?.rolesOverLimit() ?? [];
   if (quota === undefined || roles.length === 0) return;
   for (const offer of youngestFirst(turn.state)) {
@@ -37,7 +38,7 @@ export function rescindOverLimits(turn: Turn): void {
  * are guaranteed.
  */
 export function rescindForGuarantees(turn: Turn): void {
-  const quota = turn.state.allocation.quota();
+  const quota = allocationOf(turn.state).quota();
   if (quota === undefined) return;
   for (const offer of youngestFirst(turn.state)) {
     const short = quota.shortfall();
@@ -57,7 +58,8 @@ function youngestFirst({ tables }: MasterState): readonly OfferRow[] {
 
 /** Looks at the agents that the turn touched; what is left of them can be offered again. */
 export function rescindOverCommitted(turn: Turn): void {
-  const { allocation, index, tables } = turn.state;
+  const allocation = allocationOf(turn.state);
+  const { index, tables } = turn.state;
   for (const id of touchedAgents(turn)) {
     const agent = tables.agent.get(id);
     if (agent === undefined || index.offersOfAgent(id).length === 0) continue;

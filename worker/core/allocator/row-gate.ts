@@ -11,6 +11,7 @@ import { makeOffer } from "../offer/offer.ts";
 import { offerToSend } from "../offer/offer-message.ts";
 import type { AgentRow, FrameworkRow } from "../state/rows.ts";
 import type { Turn } from "../state/turn.ts";
+import { allocationOf } from "./allocation.ts";
 import type { Engine } from "./engine/engine.ts";
 import type { Budget, Gate, Given } from "./engine/gate.ts";
 import { isAllocatable } from "./minimum.ts";
@@ -29,13 +30,13 @@ export class RowGate implements Gate {
   constructor(turn: Turn, budget: Budget) {
     this.#turn = turn;
     this.#budget = budget;
-    this.#engine = turn.state.allocation.engine();
+    this.#engine = allocationOf(turn.state).engine();
     this.#rowLook = new RowLook(turn, {
       budget,
       offer: (client, agent, resources) => {
         const framework = turn.state.tables.framework.get(client.frameworkId);
         this.#make(defined(framework, "its row was looked at"), client.role, agent, resources);
-        turn.state.allocation.tookTurn(client);
+        allocationOf(turn.state).tookTurn(client);
       },
     });
   }
@@ -43,9 +44,9 @@ export class RowGate implements Gate {
   /** One cycle over the agents; those that the budget did not suffice for are returned. */
   decide(agents: readonly AgentId[]): readonly AgentId[] {
     const { state, random } = this.#turn;
-    const { agents: slots } = state.allocation;
+    const { agents: slots } = allocationOf(state);
     if (this.#engine === undefined) return this.#rowLook.decide(agents);
-    state.allocation.engine();
+    allocationOf(state).engine();
     const left = this.#engine.decide({
       agents: agents.map((id) => defined(slots.of(id), `agent ${id} is there`)),
       gate: this,
@@ -74,7 +75,7 @@ export class RowGate implements Gate {
   }
 
   isAtCap(client: number, agent: number): boolean {
-    const { allocation } = this.#turn.state;
+    const allocation = allocationOf(this.#turn.state);
     const { frameworkId } = this.#name(client);
     if (!allocation.isAtOfferCap(frameworkId)) return false;
     allocation.passedOverAtCap(frameworkId, this.#agent(agent).id);
@@ -85,16 +86,16 @@ export class RowGate implements Gate {
     const { framework, role } = this.#client(client);
     const row = this.#agent(agent);
     this.#make(framework, role, row, this.#resources(agent, given));
-    this.#turn.state.allocation.agents.settle();
+    allocationOf(this.#turn.state).agents.settle();
   }
 
   lookAtRows(agent: number, stage: QuotaStage): void {
     this.#rowLook.look(this.#agent(agent).id, stage);
-    this.#turn.state.allocation.agents.settle();
+    allocationOf(this.#turn.state).agents.settle();
   }
 
   passedOver(agent: number): void {
-    this.#turn.state.allocation.quota()?.passedOver(this.#agent(agent).id);
+    allocationOf(this.#turn.state).quota()?.passedOver(this.#agent(agent).id);
   }
 
   #make(framework: FrameworkRow, role: string, agent: AgentRow, resources: Resources): void {
@@ -105,11 +106,11 @@ export class RowGate implements Gate {
   }
 
   #resources(agent: number, given: Given): Resources {
-    return this.#turn.state.allocation.resourcesOf(this.#agent(agent), given);
+    return allocationOf(this.#turn.state).resourcesOf(this.#agent(agent), given);
   }
 
   #agent(slot: number): AgentRow {
-    return this.#turn.state.allocation.agents.rowAt(slot);
+    return allocationOf(this.#turn.state).agents.rowAt(slot);
   }
 
   #name(client: number): Client {

@@ -14,6 +14,7 @@ import { isInService } from "../facts/agent.ts";
 import type { AgentRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";
+import { allocationOf } from "./allocation.ts";
 import { candidateFor } from "./candidate.ts";
 import type { Budget } from "./engine/gate.ts";
 import { DEFAULT_MINIMUM, minimumOf } from "./minimum.ts";
@@ -41,14 +42,14 @@ export class RowLook {
   constructor(turn: Turn, options: RowLookOptions) {
     this.#turn = turn;
     this.#options = options;
-    const hasQuota = turn.state.allocation.quota() !== undefined;
+    const hasQuota = allocationOf(turn.state).quota() !== undefined;
     this.#picky = hasQuota ? pickyTrees(turn.state) : new Set();
   }
 
   /** One cycle over the agents, for a policy that numbers do not suffice for. */
   decide(agents: readonly AgentId[]): readonly AgentId[] {
     const { budget } = this.#options;
-    const { allocation } = this.#turn.state;
+    const allocation = allocationOf(this.#turn.state);
     const half = budget.work / 2;
     let owed = 0;
     for (const id of agents) {
@@ -67,7 +68,8 @@ export class RowLook {
 
   /** Goes down the policy's order until nothing is left; each takes all that it may have. */
   look(agentId: AgentId, stage: QuotaStage): void {
-    const { allocation, tables } = this.#turn.state;
+    const allocation = allocationOf(this.#turn.state);
+    const { tables } = this.#turn.state;
     const quota = allocation.quota();
     const agent = tables.agent.get(agentId);
     if (agent === undefined || !isInService(agent)) return;
@@ -109,7 +111,7 @@ export class RowLook {
     const framework = state.tables.framework.get(frameworkId);
     if (framework === undefined) return undefined;
     this.#options.budget.work -= CLIENT_WORK;
-    const quota = state.allocation.quota();
+    const quota = allocationOf(state).quota();
     const withheld = (): void => quota?.passedOver(agent.id);
     if (facts.isMeteredWhole && quota?.isExhausted(role, minimumOf(framework, role))) {
       withheld();
@@ -117,7 +119,7 @@ export class RowLook {
     }
     const { free, stage } = facts;
     const candidate = candidateFor(state, { framework, role, agent, free, stage }, withheld);
-    if (candidate === "AT_OFFER_CAP") state.allocation.passedOverAtCap(framework.id, agent.id);
+    if (candidate === "AT_OFFER_CAP") allocationOf(state).passedOverAtCap(framework.id, agent.id);
     return typeof candidate === "string" ? undefined : candidate;
   }
 

@@ -198,7 +198,7 @@ export function revive(turn: Turn, framework: FrameworkRow, named: readonly stri
   const suppressedRoles = framework.suppressedRoles.filter((role) => !roles.includes(role));
   // Whoever refused nothing and suppressed nothing has been offered all that is free: no pass. But
   // of a shared volume there is always another copy.
-  if (hasCapability(framework, "SHARED_RESOURCES")) turn.state.allocation.wants(framework.id);
+  if (hasCapability(framework, "SHARED_RESOURCES")) turn.state.allocation.queueAll();
   if (suppressedRoles.length === framework.suppressedRoles.length) return;
   turn.state.tables.framework.put({ ...framework, suppressedRoles });
 }

@@ -144,7 +144,7 @@ export function replaceFacts(
   liftFilters(turn, known.id, (role) => unsuppressed.includes(role));
   // Also without a new role it may want what it did not want before: it has another capability, or
   // demands less.
-  state.allocation.wants(known.id);
+  state.allocation.queueAll();
   const framework = state.tables.framework.put(now);
   if (framework.info !== known.info) tellAgents(turn, framework);
   return framework;

@@ -31,7 +31,7 @@ export type Input =
   | { readonly type: "STREAM_READ"; readonly streamId: StreamId }
   /** A call of the operator API that changes something; see `operator/index.ts`. */
   | { readonly type: "OPERATOR_CALL"; readonly call: master.Call }
-  /** One of Rimrock's own calls that changes something; see `operator/own/index.ts`. */
+  /** One of Rimrock's own calls that changes something; see `operator/rimrock/changes.ts`. */
   | { readonly type: "OWN_CALL"; readonly call: own.Call }
   /** SUBSCRIBE of the operator API: the shell has opened a stream and given it this id. */
   | { readonly type: "OPERATOR_SUBSCRIBE"; readonly streamId: StreamId }

@@ -6,7 +6,7 @@
  * parts of its own comes as a body.
  */
 import { rimrockCalls } from "../../api/master-calls.ts";
-import type { OwnFacts } from "../../core/operator/own/index.ts";
+import type { RimrockFacts } from "../../core/operator/rimrock/reads.ts";
 import type { MessageName, Messages } from "../../protocol/descriptors.ts";
 import type * as own from "../../protocol/own/operator.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
@@ -119,7 +119,7 @@ async function ask(context: EdgeContext, call: own.Call): Promise<Response> {
 }
 
 /** The part of the answer that goes by its call's name. */
-function answerText(answer: OwnFacts): string {
+function answerText(answer: RimrockFacts): string {
   const { why, what_if, policy, priorities, audit, unavailable_agents } = answer;
   const { task_command } = answer;
   if (why !== undefined) return encodeJson("rimrock.operator.WhyAnswer", whyInWords(why));

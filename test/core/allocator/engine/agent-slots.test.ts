@@ -1,6 +1,7 @@
 /** Agents by numbers: in which order they come, and what is known of them. */
 import { describe, expect, test } from "vitest";
 import { AgentSlots } from "../../../../worker/core/allocator/agent-slots.ts";
+import { allocationOf } from "../../../../worker/core/allocator/allocation.ts";
 import { Look, Trait } from "../../../../worker/core/allocator/engine/agent-columns.ts";
 import { COLUMNS_MAX } from "../../../../worker/core/allocator/engine/amounts.ts";
 import type { AgentRow } from "../../../../worker/core/state/rows.ts";
@@ -11,7 +12,7 @@ import { World } from "../../../scenarios/world.ts";
 import { after, inHand, offered, say } from "../words.ts";
 
 function order({ host: { state } }: World): readonly string[] {
-  const { agents } = state.allocation;
+  const { agents } = allocationOf(state);
   return [...agents.slots()].map((slot) => agents.rowAt(slot).id);
 }
 
@@ -28,7 +29,7 @@ test("an agent that is taken out and put back has its old place", () => {
 
 /** How the engine looks at the only agent. */
 function lookAt(world: World): number | undefined {
-  const { allocation } = world.host.state;
+  const allocation = allocationOf(world.host.state);
   allocation.engine();
   const [slot = 0] = allocation.agents.slots();
   return allocation.agents.columns.look[slot];

@@ -1,5 +1,6 @@
 /** A cycle that is too long for one turn, and what becomes of those it has not come to. */
 import { expect, test } from "vitest";
+import { allocationOf } from "../../../../worker/core/allocator/allocation.ts";
 import type { Budget, Gate } from "../../../../worker/core/allocator/engine/gate.ts";
 import { nextDueMs } from "../../../../worker/core/master.ts";
 import { OFFERS_PER_TURN } from "../../../../worker/core/state/constants.ts";
@@ -57,7 +58,7 @@ test("an agent that is freed again and again waits for those that the cycle has 
 
 /** What the engine decides of all agents, in the order of their slots. */
 function decided({ state }: BenchCluster, budgets: () => Budget): readonly string[] {
-  const engine = defined(state.allocation.engine(), "the policy has a tree");
+  const engine = defined(allocationOf(state).engine(), "the policy has a tree");
   const decisions: string[] = [];
   const unasked = (): never => {
     throw new Error("clients and agents are plain here");
@@ -74,7 +75,7 @@ function decided({ state }: BenchCluster, budgets: () => Budget): readonly strin
       engine.hold(client, agent, given);
     },
   };
-  let agents: readonly number[] = [...state.allocation.agents.slots()];
+  let agents: readonly number[] = [...allocationOf(state).agents.slots()];
   for (let cycle = 0; agents.length > 0; cycle++) {
     if (cycle > 10 * AGENTS) throw new Error("a cycle that is cut makes no headway");
     agents = engine.decide({ agents, gate, random: prng(1), budget: budgets() });

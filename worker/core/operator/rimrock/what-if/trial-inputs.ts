@@ -1,10 +1,15 @@
 /** A trial as the inputs that would bring it about: it goes the way of the real thing. */
 import type { StreamId } from "../../../../protocol/ids.ts";
 import type * as mesos from "../../../../protocol/v1/mesos.ts";
+import type { Change } from "../../../../std/table.ts";
 import { agentInfo } from "../../../facts/agent.ts";
+import type { Effect } from "../../../state/effect.ts";
 import type { Input } from "../../../state/input.ts";
 import type { AgentRow } from "../../../state/rows.ts";
 import type { TasksWish, Trial } from "./question.ts";
+
+/** Steps the master with one more input of the trial. */
+export type Play = (input: Input) => { changes: readonly Change[]; effects: readonly Effect[] };
 
 /**
  * Frameworks first, so that they are there when something is to be had; quotas last, because what

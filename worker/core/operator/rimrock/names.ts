@@ -14,6 +14,9 @@ import type { CallError } from "../../state/call-error.ts";
 import type { AgentRow, FrameworkRow } from "../../state/rows.ts";
 import type { MasterState } from "../../state/state.ts";
 
+/** A read that yields after every few rows, so that other turns can run in between. */
+export type Steps<T> = Generator<undefined, Result<T, CallError>>;
+
 /** Frameworks and agents that are looked through for one that may have been meant. */
 const COMPARED = 500;
 /** Longer than names are: an id was meant. */
@@ -25,10 +28,7 @@ const IDS_NAMED = 5;
  * one name the one that is connected. Yields where the reader may pause: names are read off what
  * frameworks said of themselves.
  */
-export function* frameworkNamed(
-  state: MasterState,
-  name: string,
-): Generator<undefined, Result<FrameworkRow, CallError>> {
+export function* frameworkNamed(state: MasterState, name: string): Steps<FrameworkRow> {
   const { framework, completedFramework } = state.tables;
   const known = framework.get(name as FrameworkId);
   if (known !== undefined) return ok(known);

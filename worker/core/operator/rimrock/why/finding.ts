@@ -2,8 +2,13 @@
  * What stands between a client and an agent, as found: a reason, with the facts that somebody needs
  * who wants to do something about it. Units and seconds, named as on the wire.
  */
+
+import type { FrameworkId } from "../../../../protocol/ids.ts";
 import type * as own from "../../../../protocol/own/operator.ts";
 import type { Barrier } from "../../../allocator/eligible.ts";
+
+/** The id of the imaginary framework that stands in when a question names only resources. */
+export const ANYBODY = "" as FrameworkId;
 
 export type Finding =
   /** The client has an offer of the agent in hand, or several that together would do. */

@@ -1,8 +1,9 @@
 import { unreachable } from "../../../../std/assert.ts";
 import { isPolicyName, policies } from "../../../allocator/policies/index.ts";
 import type { OfferRow } from "../../../state/rows.ts";
-import { ANYBODY, type Asker, type Scene } from "./explain.ts";
+import type { Asker, Scene } from "./explain.ts";
 import type { Lost } from "./finding.ts";
+import { ANYBODY } from "./finding.ts";
 import type { Comparison } from "./standings.ts";
 
 /** Why somebody else has the offer: by the policy's own measure, as it was when it was made. */

@@ -1,8 +1,3 @@
-/**
- * Why a client is offered nothing of an agent, by the code that decides it (`candidate.ts`): first
- * with what is free, then with what is free once the offers of others have ended.
- */
-import type { FrameworkId } from "../../../../protocol/ids.ts";
 import type * as own from "../../../../protocol/own/operator.ts";
 import type * as scheduler from "../../../../protocol/v1/scheduler.ts";
 import { add, reservedRole, resourcesFor } from "../../../../resources/algebra.ts";
@@ -10,6 +5,7 @@ import { isMetered } from "../../../../resources/quantities.ts";
 import type { Quantities, Resources } from "../../../../resources/resource.ts";
 import { notShared } from "../../../../resources/shared.ts";
 import { defined, unreachable } from "../../../../std/assert.ts";
+import { allocationOf } from "../../../allocator/allocation.ts";
 import {
   type CandidateRequest,
   candidateFor,
@@ -30,9 +26,6 @@ import type { Finding, Problem, RefusingCall } from "./finding.ts";
 import { mainHolder } from "./holders.ts";
 import { lostTo } from "./lost.ts";
 import type { Standings } from "./standings.ts";
-
-/** The id of whoever would run a task that is wished for, by no framework in particular. */
-export const ANYBODY = "" as FrameworkId;
 
 /** A framework in a role; with a wish its minimum is the wish. */
 export interface Asker {
@@ -166,7 +159,7 @@ function verdictOn(scene: Scene, asker: Asker, agent: AgentRow, free: Resources)
   const { state } = scene;
   const { framework, role } = asker;
   const request = { framework, role, agent, free };
-  const quota = state.allocation.quota();
+  const quota = allocationOf(state).quota();
   if (quota?.lacksGuarantee(role)) {
     const first = candidateFor(state, { ...request, stage: "GUARANTEED" }, nobody);
     if (typeof first !== "string") return { reason: "AVAILABLE" };
@@ -227,7 +220,7 @@ function constrained({ framework, role }: Asker, agent: AgentRow): Finding {
 
 /** The kind that is short, of the set that comes nearest. */
 function withheld({ state }: Scene, asker: Asker, { free }: CandidateRequest): Verdict {
-  const quota = defined(state.allocation.quota(), "a quota withholds it");
+  const quota = defined(allocationOf(state).quota(), "a quota withholds it");
   const { framework, role } = asker;
   const wanted = resourcesFor(free, role);
   for (const least of minimumOf(framework, role)) {

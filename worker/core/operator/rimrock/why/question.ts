@@ -1,13 +1,13 @@
 /** Who asks for what, and of which agents: what an operator's question comes down to. */
 import type * as own from "../../../../protocol/own/operator.ts";
 import { ANY_ROLE, checkRole, isStrictlyBelow } from "../../../../resources/roles.ts";
-import { err, ok, type Result } from "../../../../std/result.ts";
-import type { CallError } from "../../../state/call-error.ts";
+import { err, ok } from "../../../../std/result.ts";
 import type { AgentRow, FrameworkRow } from "../../../state/rows.ts";
 import type { MasterState } from "../../../state/state.ts";
-import { agentNamed, frameworkNamed, roleNamed, shapeOf } from "../names.ts";
-import { ANYBODY, type Asker } from "./explain.ts";
+import { agentNamed, frameworkNamed, roleNamed, type Steps, shapeOf } from "../names.ts";
+import type { Asker } from "./explain.ts";
 import type { Problem } from "./finding.ts";
+import { ANYBODY } from "./finding.ts";
 
 export interface Question {
   readonly askers: readonly Asker[];
@@ -18,11 +18,7 @@ export interface Question {
 }
 
 /** Yields where the reader may pause. */
-export function* questionOf(
-  state: MasterState,
-  nowMs: number,
-  asked: own.Why,
-): Generator<undefined, Result<Question, CallError>> {
+export function* questionOf(state: MasterState, nowMs: number, asked: own.Why): Steps<Question> {
   const agent = asked.agent === undefined ? undefined : agentNamed(state, asked.agent);
   if (agent !== undefined && !agent.ok) return agent;
   const shape = asked.resources === undefined ? undefined : shapeOf(asked.resources);

@@ -11,16 +11,10 @@ import type { Client } from "../../../allocator/policy.ts";
 import { unavailabilityOf } from "../../../facts/agent.ts";
 import type { AgentRow } from "../../../state/rows.ts";
 import type { MasterState } from "../../../state/state.ts";
-import type { OwnReading } from "../index.ts";
-import {
-  type AgentScene,
-  ANYBODY,
-  type Asker,
-  agentScene,
-  explain,
-  type Scene,
-} from "./explain.ts";
+import type { Steps } from "../names.ts";
+import { type AgentScene, type Asker, agentScene, explain, type Scene } from "./explain.ts";
 import type { Explained, Problem } from "./finding.ts";
+import { ANYBODY } from "./finding.ts";
 import { Groups } from "./groups.ts";
 import { namer } from "./namer.ts";
 import { questionOf } from "./question.ts";
@@ -38,7 +32,7 @@ interface StandingFacts extends own.WhyStanding {
   readonly problem?: Problem & Pick<Explained, "agent_count" | "client_count">;
 }
 
-export function* why(state: MasterState, nowMs: number, call: own.Call): OwnReading {
+export function* why(state: MasterState, nowMs: number, call: own.Call): Steps<{ why: WhyFacts }> {
   const question = yield* questionOf(state, nowMs, call.why ?? {});
   if (!question.ok) return question;
   const { askers, agent, isOfOne } = question.value;

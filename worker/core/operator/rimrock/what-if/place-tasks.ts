@@ -9,9 +9,9 @@ import type { Resources } from "../../../../resources/resource.ts";
 import { hasCapability } from "../../../facts/framework.ts";
 import type { FrameworkRow, OfferRow } from "../../../state/rows.ts";
 import type { MasterState } from "../../../state/state.ts";
-import type { Play } from "../../../what-if.ts";
 import { carve } from "./carve.ts";
 import type { TasksWish } from "./question.ts";
+import type { Play } from "./trial-inputs.ts";
 import { trialStream } from "./trial-inputs.ts";
 
 /** What became of a wish. */

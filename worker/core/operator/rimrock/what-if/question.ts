@@ -6,7 +6,7 @@ import { err, ok, type Result } from "../../../../std/result.ts";
 import type { CallError } from "../../../state/call-error.ts";
 import type { AgentRow, FrameworkRow } from "../../../state/rows.ts";
 import type { MasterState } from "../../../state/state.ts";
-import { agentNamed, frameworkNamed, shapeOf } from "../names.ts";
+import { agentNamed, frameworkNamed, type Steps, shapeOf } from "../names.ts";
 
 export interface TasksWish {
   readonly text: string;
@@ -36,10 +36,7 @@ const ROWS_MOST = 20_000;
 const OFFERS_MOST = 1_000;
 
 /** Yields where the reader may pause. */
-export function* trialOf(
-  state: MasterState,
-  asked: own.WhatIf,
-): Generator<undefined, Result<Trial, CallError>> {
+export function* trialOf(state: MasterState, asked: own.WhatIf): Steps<Trial> {
   const tooLarge = tooLargeFor(state, asked);
   if (tooLarge !== undefined) return err(tooLarge);
   const agents: Trial["agents"][number][] = [];
@@ -79,7 +76,7 @@ function agentsNamed(
 function* tasksOf(
   state: MasterState,
   { resources: text, count = 1, role, framework: name }: own.WhatIfTasks,
-): Generator<undefined, Result<TasksWish, CallError>> {
+): Steps<TasksWish> {
   const shape = shapeOf(text);
   if (!shape.ok) return shape;
   const framework = name === undefined ? undefined : yield* frameworkNamed(state, name);

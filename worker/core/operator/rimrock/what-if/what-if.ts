@@ -8,16 +8,16 @@
 import type * as own from "../../../../protocol/own/operator.ts";
 import { assert } from "../../../../std/assert.ts";
 import { err, ok, type Result } from "../../../../std/result.ts";
-import type { Outcome } from "../../../master.ts";
 import type { CallError } from "../../../state/call-error.ts";
+import type { StampedInput } from "../../../state/input.ts";
 import type { MasterState } from "../../../state/state.ts";
-import { type Play, rehearse } from "../../../what-if.ts";
-import type { OwnReading } from "../index.ts";
+import type { Steps } from "../names.ts";
 import type { Explained } from "../why/finding.ts";
 import { Books } from "./books.ts";
 import { compareClients, compareRoles, settingsOf } from "./compare.ts";
 import { type Placed, placeTasks } from "./place-tasks.ts";
 import { type Trial, trialOf } from "./question.ts";
+import type { Play } from "./trial-inputs.ts";
 import { trialInputs } from "./trial-inputs.ts";
 import { type Unplaced, unplaced } from "./unplaced.ts";
 
@@ -34,7 +34,19 @@ interface PlacedFacts extends own.WhatIfPlaced {
   readonly groups: readonly Explained[];
 }
 
-export function* whatIfCall(state: MasterState, nowMs: number, call: own.Call): OwnReading {
+/** `rehearse` of `core/what-if.ts`. It steps the master, which this layer may not import. */
+type Rehearse = <T>(
+  state: MasterState,
+  stamp: Omit<StampedInput, "input">,
+  work: (play: Play) => T,
+) => T;
+
+export function* whatIfCall(
+  state: MasterState,
+  nowMs: number,
+  call: own.Call,
+  rehearse: Rehearse,
+): Steps<{ what_if: WhatIfFacts }> {
   const trial = yield* trialOf(state, call.what_if ?? {});
   if (!trial.ok) return trial;
   const stamp = { turn: 0, nowMs, seed: SEED, principal: {} };
@@ -85,7 +97,7 @@ class Course {
     this.rescinded.clear();
   }
 
-  #count({ effects }: Outcome): void {
+  #count({ effects }: ReturnType<Play>): void {
     for (const effect of effects) {
       if (effect.type !== "SEND_EVENT") continue;
       const { event, streamId } = effect;

@@ -1,0 +1,148 @@
+import { isTerminal } from "../protocol/task-state.ts";
+import { type Change, Table } from "../std/table.ts";
+import { Allocation } from "./allocator/allocation.ts";
+import { Refusals } from "./offer/refusals.ts";
+import { type ColdReader, ColdStore } from "./state/cold.ts";
+import { Index } from "./state/index.ts";
+import { LastOffers } from "./state/last-offers.ts";
+import { Outflow } from "./state/outflow.ts";
+import type { CounterName, Rows, TableName } from "./state/rows.ts";
+import { hearsLost } from "./state/rows.ts";
+import { defaultSettings, type MasterSettings } from "./state/settings.ts";
+import { leanAgentRow, SharedValues } from "./state/shared-values.ts";
+import { counterNames, type MasterState, type StoredRows } from "./state/state.ts";
+import { keyOf, type Tables, tableNames } from "./state/tables.ts";
+
+interface StateOptions {
+  readonly cold: ColdReader;
+  readonly settings?: MasterSettings;
+}
+
+/** An empty cluster. Its first step must be RESTARTED. */
+export function createState(options: StateOptions): MasterState {
+  return loadState({}, options);
+}
+
+/** The state as it was stored. Its first step must be RESTARTED. */
+export function loadState(rows: StoredRows, options: StateOptions): MasterState {
+  const changes: Change[] = [];
+  const record = (change: Change): void => {
+    state.changes.push(change);
+    follow(state, change);
+  };
+  const table = <T extends TableName>(name: T): Table<Rows[T]> =>
+    new Table<Rows[T]>({ name, keyOf: keyOf[name], record });
+  const tables: Tables = {
+    cluster: table("cluster"),
+    counter: table("counter"),
+    framework: table("framework"),
+    completedFramework: table("completedFramework"),
+    stream: table("stream"),
+    agent: table("agent"),
+    goneAgent: table("goneAgent"),
+    offer: table("offer"),
+    task: table("task"),
+    executor: table("executor"),
+    operation: table("operation"),
+    update: table("update"),
+    command: table("command"),
+    filter: table("filter"),
+    role: table("role"),
+    audit: table("audit"),
+    machine: table("machine"),
+    inverseOffer: table("inverseOffer"),
+    inverseAnswer: table("inverseAnswer"),
+    subscriber: table("subscriber"),
+    relay: table("relay"),
+    relayWatch: table("relayWatch"),
+  };
+  const refusals = new Refusals(tables);
+  const settings = options.settings ?? defaultSettings;
+  const state: MasterState = {
+    settings,
+    tables,
+    cold: new ColdStore(options.cold),
+    index: new Index(tables),
+    refusals,
+    shared: new SharedValues(),
+    allocation: new Allocation(tables, refusals, settings),
+    lastOffers: new LastOffers(),
+    outflow: new Outflow(settings.outflow),
+    changes,
+    startedMs: 0,
+    next: new Map(),
+    withheldCommands: new Map(),
+    completedCounts: new Map(),
+  };
+  const commands = [...(rows.command ?? []), ...launchCommands(rows)];
+  const loaded: StoredRows = { ...rows, command: commands, ...sharedRows(rows, state.shared) };
+  for (const name of tableNames) loadTable(state, name, loaded[name] ?? []);
+  for (const name of counterNames) {
+    state.next.set(name, tables.counter.get(name)?.reserved ?? firstNumber(name));
+  }
+  return state;
+}
+
+/** As they would be if they had not been stored: a text of JSON has everything anew. */
+function sharedRows(
+  { agent = [], filter = [] }: StoredRows,
+  shared: SharedValues,
+): Pick<StoredRows, "agent" | "filter"> {
+  return {
+    agent: agent.map((row) => leanAgentRow(row, shared)),
+    filter: filter.map((row) => ({
+      ...row,
+      refused: row.refused.map((each) => shared.resources(each)),
+    })),
+  };
+}
+
+function loadTable<T extends TableName>(
+  state: MasterState,
+  name: T,
+  rows: readonly Rows[T][],
+): void {
+  const table = state.tables[name];
+  table.load(rows);
+  for (const row of table.values()) {
+    follow(state, { table: name, key: keyOf[name](row), before: undefined, after: row });
+  }
+}
+
+/** What the allocation asks of the others is as it will be after the Change. */
+function follow(state: MasterState, change: Change): void {
+  state.index.follow(change);
+  state.refusals.follow(change);
+  state.allocation.follow(change);
+  state.lastOffers.follow(change);
+  state.outflow.follow(change);
+}
+
+/**
+ * The launches that may not have arrived: of tasks of which no agent has said anything. One that
+ * did arrive is sent again, and the agent knows its number.
+ */
+function launchCommands({ task: tasks = [], framework = [] }: StoredRows): Rows["command"][] {
+  const commands = new Map<number, Rows["command"]>();
+  const hearLost = new Set(framework.filter(hearsLost).map(({ id }) => id));
+  for (const task of tasks) {
+    const { run: seq, agentId, frameworkId, id, group } = task;
+    if (task.statusState !== "TASK_STAGING" || isTerminal(task.state)) continue;
+    // The launch was taken back when its framework was told that the task is lost.
+    if (task.unreachableMs !== undefined && hearLost.has(frameworkId)) continue;
+    commands.set(seq, {
+      seq,
+      agentId,
+      command:
+        group === undefined
+          ? { type: "RUN_TASK", frameworkId, taskId: id }
+          : { type: "RUN_TASK_GROUP", frameworkId, ...group },
+    });
+  }
+  return [...commands.values()];
+}
+
+/** Seqs below 100 belong to the counters' own rows. */
+function firstNumber(name: CounterName): number {
+  return name === "seq" ? 100 : 0;
+}

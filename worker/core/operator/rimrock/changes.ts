@@ -1,0 +1,107 @@
+/**
+ * Rimrock's own calls that change the cluster. Each is one turn, like Mesos' operator calls. The
+ * calls that only read are in `core/questions.ts`.
+ */
+
+import { rimrockCalls } from "../../../api/master-calls.ts";
+import type * as own from "../../../protocol/own/operator.ts";
+import { isTerminal } from "../../../protocol/task-state.ts";
+import { assert } from "../../../std/assert.ts";
+import { nearest } from "../../../std/nearest.ts";
+import type { Result } from "../../../std/result.ts";
+import { err, ok } from "../../../std/result.ts";
+import type { PolicyName } from "../../allocator/policies/index.ts";
+import { isPolicyName, policies } from "../../allocator/policies/index.ts";
+import { rescindOffer } from "../../offer/offer.ts";
+import type { CallError } from "../../state/call-error.ts";
+import type { TaskRow } from "../../state/rows.ts";
+import { taskKey } from "../../state/tables.ts";
+import type { Turn } from "../../state/turn.ts";
+import { reply } from "../../state/turn.ts";
+import { enqueueKill } from "../../task/kill.ts";
+import { audited } from "../audit.ts";
+import { authorized, carryOut } from "../carry-out.ts";
+import type { PriorityUpdate } from "../weights.ts";
+import { parsePriorities, setPriorities } from "../weights.ts";
+import type { CallsOfKind } from "./reads.ts";
+
+type Handler = (turn: Turn, call: own.Call) => void;
+
+const changes: Partial<Record<own.CallType, Handler>> = {
+  SET_POLICY: setPolicy,
+  SET_PRIORITIES: setPrioritiesCall,
+  KILL_TASK: killTask,
+} satisfies Record<CallsOfKind<"CHANGE">, Handler>;
+
+export function rimrockChange(turn: Turn, call: own.Call): void {
+  const { type } = call;
+  const change = changes[type];
+  if (change !== undefined) {
+    const { permission } = rimrockCalls[type];
+    audited(turn, { call: type, permission }, () => change(turn, call));
+  } else reply(turn, { type: "REFUSED", error: { code: "CALL_NOT_SERVED", callType: type } });
+}
+
+function setPolicy(turn: Turn, { set_policy: call }: own.Call): void {
+  carryOut(turn, checkPolicy(call?.policy ?? ""), (policy) => changePolicy(turn, policy));
+}
+
+function checkPolicy(policy: string): Result<PolicyName, CallError> {
+  if (isPolicyName(policy)) return ok(policy);
+  const known = Object.keys(policies);
+  return err({ code: "POLICY_UNKNOWN", policy, known, meant: nearest(policy, known) });
+}
+
+/** Rescinds all offers, so that the new policy makes them again in the same turn. */
+function changePolicy(turn: Turn, policy: PolicyName): void {
+  const { cluster, offer } = turn.state.tables;
+  const row = cluster.get("cluster");
+  assert(row !== undefined, "RESTARTED came before every other input");
+  if (row.policy === policy) return;
+  cluster.put({ ...row, policy });
+  for (const outstanding of [...offer.values()]) rescindOffer(turn, outstanding);
+}
+
+function setPrioritiesCall(turn: Turn, { set_priorities: call }: own.Call): void {
+  carryOut(turn, checkPriorities(turn, call ?? {}), (update) => setPriorities(turn, update));
+}
+
+function checkPriorities(
+  turn: Turn,
+  { priorities }: own.Priorities,
+): Result<PriorityUpdate, CallError> {
+  const parsed = parsePriorities(priorities ?? []);
+  if (!parsed.ok) return parsed;
+  return authorized(
+    turn,
+    { type: "UPDATE_PRIORITIES", roles: [...parsed.value.keys()] },
+    parsed.value,
+  );
+}
+
+/** The framework gets TASK_KILLED with the operator's name, and may launch the task again. */
+function killTask(turn: Turn, { kill_task: call }: own.Call): void {
+  const { framework_id = "", task_id = "", kill_policy } = call ?? {};
+  carryOut(turn, checkKill(turn, framework_id, task_id), (task) => {
+    const { task: tasks } = turn.state.tables;
+    const { value: principal } = turn.principal;
+    const killedBy = { ...(principal !== undefined && { principal }), atMs: turn.nowMs };
+    // The tasks of a group end together.
+    for (const id of task.group?.taskIds ?? [task.id]) {
+      const row = tasks.get(taskKey(task.frameworkId, id));
+      if (row?.run === task.run && !isTerminal(row.state)) tasks.put({ ...row, killedBy });
+    }
+    enqueueKill(turn, task, kill_policy);
+  });
+}
+
+function checkKill(turn: Turn, frameworkId: string, taskId: string): Result<TaskRow, CallError> {
+  const { task, framework } = turn.state.tables;
+  const row = task.get(taskKey(frameworkId, taskId));
+  if (row === undefined) return err({ code: "TASK_NOT_ALIVE", frameworkId, taskId });
+  if (isTerminal(row.state)) {
+    return err({ code: "TASK_NOT_ALIVE", frameworkId, taskId, state: row.state });
+  }
+  const frameworkPrincipal = framework.get(frameworkId)?.principal;
+  return authorized(turn, { type: "KILL_TASK", frameworkPrincipal }, row);
+}
