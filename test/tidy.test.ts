@@ -50,7 +50,7 @@ const mayImport: { readonly [R in Room]: readonly Room[] } = {
   "worker/protocol": ["worker/std"],
   "worker/resources": ["worker/std", "worker/protocol"],
   "worker/operation": ["worker/std", "worker/protocol", "worker/resources"],
-  "worker/api": ["worker/std", "worker/protocol"],
+  "worker/api": ["worker/std", "worker/protocol", "worker/resources", "worker/operation"],
   "worker/core": [
     "worker/std",
     "worker/protocol",
@@ -80,6 +80,7 @@ const mayImport: { readonly [R in Room]: readonly Room[] } = {
   "worker/": [
     "worker/std",
     "worker/protocol",
+    "worker/api",
     "worker/core",
     "worker/durable",
     "worker/relay",

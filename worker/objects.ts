@@ -15,7 +15,7 @@ import {
   type RelayPort,
 } from "./ports.ts";
 import type { AgentId, RelayId } from "./protocol/ids.ts";
-import type * as own from "./protocol/own/operator.ts";
+import type * as own from "./protocol/rimrock/operator.ts";
 import type { MessageEncoding } from "./protocol/wire/encoding.ts";
 import { encodeJson } from "./protocol/wire/json.ts";
 

@@ -3,15 +3,15 @@
  * over RPC. Free of platform types, so that tests can stand in for either side.
  */
 
+import type { CallError } from "./api/master-errors.ts";
 import type { DocumentPath as StateDocumentPath } from "./core/operator/documents/index.ts";
 import type { RimrockFacts } from "./core/operator/rimrock/reads.ts";
 import type { MasterCall, RelayBatch, RelayBatchAnswer } from "./core/relay/exchange.ts";
-import type { CallError } from "./core/state/call-error.ts";
 import type { Reply } from "./core/state/effect.ts";
 import type { Input, Principal } from "./core/state/input.ts";
 import type { AgentId, RelayId, StreamId } from "./protocol/ids.ts";
 import type * as link from "./protocol/link/messages.ts";
-import type * as own from "./protocol/own/operator.ts";
+import type * as own from "./protocol/rimrock/operator.ts";
 import type * as agent from "./protocol/v1/agent.ts";
 import type * as master from "./protocol/v1/master.ts";
 import type * as scheduler from "./protocol/v1/scheduler.ts";

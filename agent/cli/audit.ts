@@ -1,4 +1,4 @@
-import type * as own from "../../worker/protocol/own/operator.ts";
+import type * as own from "../../worker/protocol/rimrock/operator.ts";
 import { operatorOf } from "./change.ts";
 import { defineCommand } from "./command.ts";
 import { printListing } from "./print.ts";

@@ -1,7 +1,7 @@
 /**
  * Every agent that a cluster knows, also those that Mesos' lists leave out; which one a word means.
  */
-import type * as own from "../../worker/protocol/own/operator.ts";
+import type * as own from "../../worker/protocol/rimrock/operator.ts";
 import type * as master from "../../worker/protocol/v1/master.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { SchedulerError } from "../../worker/sdk/error.ts";

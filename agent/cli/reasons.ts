@@ -1,5 +1,5 @@
 /** Reasons why somebody is offered something or not: how many, what, who, and what helps. */
-import type * as own from "../../worker/protocol/own/operator.ts";
+import type * as own from "../../worker/protocol/rimrock/operator.ts";
 import type { Terminal } from "./command.ts";
 import { alignColumns, paint } from "./print.ts";
 

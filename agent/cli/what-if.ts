@@ -1,4 +1,4 @@
-import type * as own from "../../worker/protocol/own/operator.ts";
+import type * as own from "../../worker/protocol/rimrock/operator.ts";
 import { parseAmount } from "../../worker/resources/amount.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { operatorOf, wrongUsage } from "./change.ts";

@@ -1,5 +1,5 @@
 /** What the `why` commands share: they ask `/why`, and print what stands between whom and what. */
-import type * as own from "../../worker/protocol/own/operator.ts";
+import type * as own from "../../worker/protocol/rimrock/operator.ts";
 import { operatorOf, wrongUsage } from "./change.ts";
 import { type CommandContext, defineCommand, type Terminal } from "./command.ts";
 import { paint, span } from "./print.ts";

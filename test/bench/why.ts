@@ -1,7 +1,7 @@
 /** What `why` and `what-if` cost: the turn of a trial, and all the slices of an answer. */
 import { questions } from "../../worker/core/questions.ts";
 import type { MasterState } from "../../worker/core/state/state.ts";
-import type * as own from "../../worker/protocol/own/operator.ts";
+import type * as own from "../../worker/protocol/rimrock/operator.ts";
 import { BenchCluster } from "./allocator-cluster.ts";
 import type { Benchmark, Measured } from "./figure.ts";
 

@@ -1,6 +1,6 @@
 /** The agents' link, and operators' calls to an agent, as far as the edge decides. */
 import { expect, test } from "vitest";
-import type { CallError } from "../../worker/core/state/call-error.ts";
+import type { CallError } from "../../worker/api/master-errors.ts";
 import { ObjectUnreached } from "../../worker/ports.ts";
 import type { AgentId, RelayId } from "../../worker/protocol/ids.ts";
 import { edge, outcome } from "./edge.ts";

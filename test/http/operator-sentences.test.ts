@@ -1,6 +1,6 @@
 /** Every refusal of a change has a status and a sentence that names what it is about. */
 import { expect, test } from "vitest";
-import type { OperatorError } from "../../worker/core/state/call-error.ts";
+import type { OperatorError } from "../../worker/api/master-errors.ts";
 import {
   describeOperatorError,
   isOperatorError,

@@ -1,6 +1,6 @@
 /** Refused calls of Rimrock's own: each says what happened, to what, and what to do. */
 import { expect, test } from "vitest";
-import type { OwnError } from "../../worker/core/state/call-error.ts";
+import type { OwnError } from "../../worker/api/master-errors.ts";
 import { describeOwnError, isOwnError, ownStatus } from "../../worker/http/own-sentences.ts";
 
 const ids = ["c1-0001", "c1-0002"];

@@ -1,7 +1,7 @@
 /** Rimrock's own endpoints: which call a request is, and what becomes of its answer. */
 import { expect, test } from "vitest";
 import type { MasterPort } from "../../worker/ports.ts";
-import type * as own from "../../worker/protocol/own/operator.ts";
+import type * as own from "../../worker/protocol/rimrock/operator.ts";
 import { edge, outcome } from "./edge.ts";
 
 const empty = { policy: "drf", agents: 0, clients: 0, clients_examined: 0, master_up_seconds: 1 };

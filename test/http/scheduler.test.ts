@@ -2,7 +2,7 @@
  * `POST /api/v1/scheduler` before the master is asked: the order of the checks, and each refusal.
  */
 import { expect, test } from "vitest";
-import type { CallError } from "../../worker/core/state/call-error.ts";
+import type { CallError } from "../../worker/api/master-errors.ts";
 import { ObjectUnreached } from "../../worker/ports.ts";
 import { REQUEST_BYTES } from "../../worker/protocol/limits.ts";
 import { encodeProtobuf } from "../../worker/protocol/wire/protobuf.ts";

@@ -3,7 +3,7 @@ import type { RimrockFacts } from "../../worker/core/operator/rimrock/reads.ts";
 import { questions } from "../../worker/core/questions.ts";
 import { describeOwnError, isOwnError } from "../../worker/http/own-sentences.ts";
 import { whatIfInWords, whyInWords } from "../../worker/http/why-sentences.ts";
-import type * as own from "../../worker/protocol/own/operator.ts";
+import type * as own from "../../worker/protocol/rimrock/operator.ts";
 import { decodeJson, describeDecodeError } from "../../worker/protocol/wire/json.ts";
 import type { Words } from "./commands.ts";
 import type { World } from "./world.ts";

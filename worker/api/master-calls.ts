@@ -3,7 +3,7 @@
  * what the authorizer is asked. The edge, the master's object and its core go by these tables. A
  * call without a permission does not compile.
  */
-import type * as own from "../protocol/own/operator.ts";
+import type * as own from "../protocol/rimrock/operator.ts";
 import type * as master from "../protocol/v1/master.ts";
 import type * as scheduler from "../protocol/v1/scheduler.ts";
 import { may, mayGet, mayWith, type Permission, PUBLIC, sees } from "./permission.ts";

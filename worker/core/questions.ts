@@ -2,7 +2,7 @@
  * Rimrock's own calls that read. The shell runs them between turns; each step of one sees the state
  * as it is then. The table lives above the master because WHAT_IF steps the master.
  */
-import type * as own from "../protocol/own/operator.ts";
+import type * as own from "../protocol/rimrock/operator.ts";
 import * as reads from "./operator/rimrock/reads.ts";
 import { whatIfCall } from "./operator/rimrock/what-if/what-if.ts";
 import { why } from "./operator/rimrock/why/why.ts";

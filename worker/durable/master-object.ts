@@ -12,12 +12,12 @@
 import { DurableObject } from "cloudflare:workers";
 import { agentCalls } from "../api/agent-calls.ts";
 import { masterCalls, rimrockCalls } from "../api/master-calls.ts";
+import type { CallError } from "../api/master-errors.ts";
 import { describeConfigErrors, readConfig } from "../config.ts";
 import { nextDueMs } from "../core/master.ts";
 import { snapshotFor } from "../core/operator/events.ts";
 import { refusalAtDoor } from "../core/operator/sight.ts";
 import type { RelayBatch, RelayBatchAnswer } from "../core/relay/exchange.ts";
-import type { CallError } from "../core/state/call-error.ts";
 import type { Reply } from "../core/state/effect.ts";
 import type { Input, Principal } from "../core/state/input.ts";
 import type { MasterSettings } from "../core/state/settings.ts";
@@ -34,7 +34,7 @@ import {
 import type { Applied, EdgeInput, MasterPort, OwnAnswer, RefusedRead, Served } from "../ports.ts";
 import type { AgentId, RelayId, StreamId } from "../protocol/ids.ts";
 import { ANSWER_JSON } from "../protocol/limits.ts";
-import type * as own from "../protocol/own/operator.ts";
+import type * as own from "../protocol/rimrock/operator.ts";
 import type * as agent from "../protocol/v1/agent.ts";
 import type * as master from "../protocol/v1/master.ts";
 import type { MessageEncoding } from "../protocol/wire/encoding.ts";

@@ -19,7 +19,7 @@ import { type Snapshot, takeSnapshot } from "../core/operator/snapshot.ts";
 import { questions } from "../core/questions.ts";
 import type { MasterState } from "../core/state/state.ts";
 import type { DocumentPath, OwnAnswer, RefusedRead } from "../ports.ts";
-import type * as own from "../protocol/own/operator.ts";
+import type * as own from "../protocol/rimrock/operator.ts";
 import type * as master from "../protocol/v1/master.ts";
 import type { MessageEncoding } from "../protocol/wire/encoding.ts";
 import { encodeJson } from "../protocol/wire/json.ts";

@@ -1,5 +1,5 @@
 /** Status numbers and sentences for operators' operations on resources; part of `respond.ts`. */
-import type { CallError, ConversionError } from "../core/state/call-error.ts";
+import type { CallError, ConversionError } from "../api/master-errors.ts";
 import { describeOperationError } from "../operation/operation-error.ts";
 import { formatResources } from "../resources/text.ts";
 import { unreachable } from "../std/assert.ts";

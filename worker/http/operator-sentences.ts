@@ -7,7 +7,7 @@ import type {
   OperatorError,
   QuotaError,
   RoleError,
-} from "../core/state/call-error.ts";
+} from "../api/master-errors.ts";
 import { unreachable } from "../std/assert.ts";
 
 const statuses: { readonly [C in OperatorError["code"]]: number } = {

@@ -1,5 +1,5 @@
 /** Status numbers and sentences for refused calls of Rimrock's own; part of `respond.ts`. */
-import type { CallError, OwnError } from "../core/state/call-error.ts";
+import type { CallError, OwnError } from "../api/master-errors.ts";
 import { describeTextError } from "../resources/text-error.ts";
 import { unreachable } from "../std/assert.ts";
 

@@ -7,7 +7,7 @@
  * "Failed to validate master::Call: ".
  */
 
-import type { CallError } from "../core/state/call-error.ts";
+import type { CallError } from "../api/master-errors.ts";
 import type { CallRefusal, LinkRefusal } from "../ports.ts";
 import type { MessageName, Messages } from "../protocol/descriptors.ts";
 import { decodeStatus, negotiationStatus } from "../protocol/http-status.ts";

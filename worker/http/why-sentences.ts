@@ -5,7 +5,7 @@
 import type { WhatIfFacts } from "../core/operator/rimrock/what-if/what-if.ts";
 import type { Explained, Finding, RefusingCall } from "../core/operator/rimrock/why/finding.ts";
 import type { WhyFacts } from "../core/operator/rimrock/why/why.ts";
-import type * as own from "../protocol/own/operator.ts";
+import type * as own from "../protocol/rimrock/operator.ts";
 import { unreachable } from "../std/assert.ts";
 
 export function whyInWords(facts: WhyFacts): own.WhyAnswer {

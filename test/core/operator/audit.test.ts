@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { step } from "../../../worker/core/master.ts";
 import { getAudit } from "../../../worker/core/operator/rimrock/reads.ts";
 import { whatIf } from "../../../worker/core/what-if.ts";
-import type * as own from "../../../worker/protocol/own/operator.ts";
+import type * as own from "../../../worker/protocol/rimrock/operator.ts";
 import { MasterHost } from "../../support/master-host.ts";
 
 function setPriority(role: string, priority: number): own.Call {

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { dominantShare } from "../../../worker/core/facts/role.ts";
 import { wholeText } from "../../../worker/core/operator/documents/long-text.ts";
 import { rolesDocument } from "../../../worker/core/operator/documents/roles.ts";
-import type * as own from "../../../worker/protocol/own/operator.ts";
+import type * as own from "../../../worker/protocol/rimrock/operator.ts";
 import { World } from "../../scenarios/world.ts";
 import { after, inHand, quota, say } from "../allocator/words.ts";
 

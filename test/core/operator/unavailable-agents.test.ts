@@ -1,7 +1,7 @@
 /** The agents that Mesos' lists leave out: which, since when, and what runs on them. */
 import { expect, test } from "vitest";
 import { getUnavailableAgents } from "../../../worker/core/operator/rimrock/reads.ts";
-import type * as own from "../../../worker/protocol/own/operator.ts";
+import type * as own from "../../../worker/protocol/rimrock/operator.ts";
 import { play } from "../../scenarios/play.ts";
 import { World } from "../../scenarios/world.ts";
 

@@ -6,6 +6,7 @@
  * what masters and agents have added since.
  */
 
+import type { CallError } from "../../api/master-errors.ts";
 import type { MessageName, Messages } from "../../protocol/descriptors.ts";
 import { checkIdentifier } from "../../protocol/identifiers.ts";
 import {
@@ -17,7 +18,6 @@ import type * as link from "../../protocol/link/messages.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
 import { utf8Length } from "../../protocol/wire/utf8.ts";
 import { machineOf } from "../facts/agent.ts";
-import type { CallError } from "../state/call-error.ts";
 import type { Turn } from "../state/turn.ts";
 
 /** Undefined: the agent may register, as far as operators are concerned. */

@@ -3,6 +3,7 @@
  */
 
 import { isAuthorized } from "../../api/authorizer.ts";
+import type { CallError } from "../../api/master-errors.ts";
 import { checkIdentifier } from "../../protocol/identifiers.ts";
 import type { AgentId, SessionId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
@@ -23,7 +24,6 @@ import { forgetRefusalsOf } from "../offer/refuse.ts";
 import { operationsReturned } from "../operation/feedback.ts";
 import { assignRelay, removeFromRelay } from "../relay/assign.ts";
 import { pendingCommands } from "../relay/commands.ts";
-import type { CallError } from "../state/call-error.ts";
 import { AGENT_INFO_LENGTH_MAX } from "../state/constants.ts";
 import type { AgentRow } from "../state/rows.ts";
 import { leanAgentRow } from "../state/shared-values.ts";

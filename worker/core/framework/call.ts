@@ -4,13 +4,13 @@
  */
 
 import { isAuthorized } from "../../api/authorizer.ts";
+import type { CallError } from "../../api/master-errors.ts";
 import type { ExecutorId, StreamId } from "../../protocol/ids.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import { answerInverseOffers } from "../maintenance/inverse-offer.ts";
 import { acknowledgeOperation, reconcileOperations } from "../operation/feedback.ts";
 import { enqueueCommand } from "../relay/commands.ts";
-import type { CallError } from "../state/call-error.ts";
 import type { FrameworkRow } from "../state/rows.ts";
 import { reply, sendCommands, type Turn } from "../state/turn.ts";
 import { kill } from "../task/kill.ts";

@@ -5,6 +5,7 @@
  * A machine in the schedule is DRAINING, until it is taken DOWN; one that is not in it is UP.
  */
 
+import type { MachineName, MachineNameError, MaintenanceError } from "../../api/master-errors.ts";
 import type * as allocator from "../../protocol/v1/allocator.ts";
 import type * as maintenance from "../../protocol/v1/maintenance.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
@@ -12,7 +13,6 @@ import { err, ok, type Result } from "../../std/result.ts";
 import { removeAgent } from "../agent/remove.ts";
 import { unavailabilityMessage } from "../facts/agent.ts";
 import { rescindOffersOfAgent } from "../offer/offer.ts";
-import type { MachineName, MachineNameError, MaintenanceError } from "../state/call-error.ts";
 import type { AgentRow, MachineRow } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { machineKey } from "../state/tables.ts";

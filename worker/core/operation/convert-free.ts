@@ -3,6 +3,7 @@
  * rescinded (http-semantics 8.2).
  */
 
+import type { CallError } from "../../api/master-errors.ts";
 import { checkForm, operations } from "../../operation/index.ts";
 import type { OperationType } from "../../operation/operation.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
@@ -12,7 +13,6 @@ import { covers, leftOf } from "../../resources/shared.ts";
 import { assert } from "../../std/assert.ts";
 import { addFilter } from "../offer/filter.ts";
 import { rescindOffer } from "../offer/offer.ts";
-import type { CallError } from "../state/call-error.ts";
 import { DEFAULT_REFUSE_MS } from "../state/constants.ts";
 import type { AgentRow } from "../state/rows.ts";
 import { reply, type Turn } from "../state/turn.ts";

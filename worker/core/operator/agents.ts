@@ -1,5 +1,6 @@
 /** Agents as operators see them, and the calls that take them out of service and back. */
 
+import type { CallError } from "../../api/master-errors.ts";
 import type * as master from "../../protocol/v1/master.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as protobuf from "../../protocol/v1/protobuf.ts";
@@ -9,7 +10,6 @@ import { err, ok, type Result } from "../../std/result.ts";
 import { markGone } from "../agent/remove.ts";
 import { deactivateAgent, drainAgent, reactivateAgent } from "../agent/service.ts";
 import { agentInfo, isInService, machineOf } from "../facts/agent.ts";
-import type { CallError } from "../state/call-error.ts";
 import type { AgentRow, DrainConfig } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";

@@ -1,8 +1,8 @@
 /** How every change that an operator asks for ends: refused with its error, or done. */
 
 import { type Action, isAuthorized } from "../../api/authorizer.ts";
+import type { CallError } from "../../api/master-errors.ts";
 import { err, ok, type Result } from "../../std/result.ts";
-import type { CallError } from "../state/call-error.ts";
 import { reply, type Turn } from "../state/turn.ts";
 
 /** Answers by `checked`, and carries out what is in order. */

@@ -1,5 +1,6 @@
 /** The calls about the maintenance schedule. */
 
+import type { CallError } from "../../api/master-errors.ts";
 import type * as master from "../../protocol/v1/master.ts";
 import { err, type Result } from "../../std/result.ts";
 import {
@@ -14,7 +15,6 @@ import {
   statusMessage,
   stopMaintenance,
 } from "../maintenance/schedule.ts";
-import type { CallError } from "../state/call-error.ts";
 import type { MasterState } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";
 import { carryOut } from "./carry-out.ts";

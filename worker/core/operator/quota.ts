@@ -3,6 +3,7 @@
  * (http-semantics 14.2). Operators set it; the allocator keeps to it (`allocator/quota.ts`).
  */
 
+import type { CallError, QuotaError, RoleError } from "../../api/master-errors.ts";
 import type * as master from "../../protocol/v1/master.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as quota from "../../protocol/v1/quota.ts";
@@ -13,7 +14,6 @@ import { checkRole } from "../../resources/roles.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import { rescindForGuarantees, rescindOverLimits } from "../allocator/rescind.ts";
 import { consumptionOf } from "../facts/role.ts";
-import type { CallError, QuotaError, RoleError } from "../state/call-error.ts";
 import type { RoleRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";

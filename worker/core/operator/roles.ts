@@ -6,7 +6,7 @@
  * does.
  */
 
-import type * as own from "../../protocol/own/operator.ts";
+import type * as own from "../../protocol/rimrock/operator.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { type LongMessage, longMessage } from "../../protocol/wire/long-message.ts";
 import { add } from "../../resources/algebra.ts";

@@ -3,11 +3,11 @@
  * authorizer hides. Who sees everything gets the state itself, at no cost.
  */
 import { type Identity, type Sight, sightOf, type View } from "../../api/authorizer.ts";
+import type { CallError } from "../../api/master-errors.ts";
 import { type Permission, refusedAtDoor } from "../../api/permission.ts";
 import type * as master from "../../protocol/v1/master.ts";
 import { Table } from "../../std/table.ts";
 import { frameworkInfo } from "../facts/framework.ts";
-import type { CallError } from "../state/call-error.ts";
 import type { AgentRow, Rows, TableName } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf, type Tables } from "../state/tables.ts";

@@ -6,13 +6,13 @@
  * passed over with; under another policy priorities are kept, and mean nothing.
  */
 
+import type { CallError, RoleError } from "../../api/master-errors.ts";
 import type * as master from "../../protocol/v1/master.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { checkRole } from "../../resources/roles.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import { DEFAULT_ROLE_SETTINGS } from "../allocator/policy.ts";
 import { rescindOffer } from "../offer/offer.ts";
-import type { CallError, RoleError } from "../state/call-error.ts";
 import type { RoleRow } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";

@@ -2,11 +2,12 @@
  * Things to do outside, in this order, after the turn's rows are durable.
  * Each says why losing it (a crash between the transaction and the effect) is harmless.
  */
+
+import type { CallError } from "../../api/master-errors.ts";
 import type { AgentId, RelayId, SessionId, StreamId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
 import type * as master from "../../protocol/v1/master.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
-import type { CallError } from "./call-error.ts";
 
 export type Effect =
   /**

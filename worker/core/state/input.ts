@@ -4,7 +4,7 @@
  */
 import type { AgentId, RelayId, SessionId, StreamId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
-import type * as own from "../../protocol/own/operator.ts";
+import type * as own from "../../protocol/rimrock/operator.ts";
 import type * as master from "../../protocol/v1/master.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import type { MasterSettings } from "./settings.ts";

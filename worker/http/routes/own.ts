@@ -8,7 +8,7 @@
 import { rimrockCalls } from "../../api/master-calls.ts";
 import type { RimrockFacts } from "../../core/operator/rimrock/reads.ts";
 import type { MessageName, Messages } from "../../protocol/descriptors.ts";
-import type * as own from "../../protocol/own/operator.ts";
+import type * as own from "../../protocol/rimrock/operator.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
 import { unreachable } from "../../std/assert.ts";
 import { nearest } from "../../std/nearest.ts";

@@ -4,7 +4,8 @@
  */
 
 import { rimrockCalls } from "../../../api/master-calls.ts";
-import type * as own from "../../../protocol/own/operator.ts";
+import type { CallError } from "../../../api/master-errors.ts";
+import type * as own from "../../../protocol/rimrock/operator.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import { assert } from "../../../std/assert.ts";
 import { nearest } from "../../../std/nearest.ts";
@@ -13,7 +14,6 @@ import { err, ok } from "../../../std/result.ts";
 import type { PolicyName } from "../../allocator/policies/index.ts";
 import { isPolicyName, policies } from "../../allocator/policies/index.ts";
 import { rescindOffer } from "../../offer/offer.ts";
-import type { CallError } from "../../state/call-error.ts";
 import type { TaskRow } from "../../state/rows.ts";
 import { taskKey } from "../../state/tables.ts";
 import type { Turn } from "../../state/turn.ts";

@@ -2,6 +2,8 @@
  * Who is meant by what an operator wrote: an id, or a name as people have it in their heads (the
  * framework's own name, the agent's host, `S1`).
  */
+
+import type { CallError } from "../../../api/master-errors.ts";
 import type { AgentId, FrameworkId } from "../../../protocol/ids.ts";
 import type { Quantities } from "../../../resources/resource.ts";
 import { ancestorsOf, checkRole } from "../../../resources/roles.ts";
@@ -10,7 +12,6 @@ import { unreachable } from "../../../std/assert.ts";
 import { nearest } from "../../../std/nearest.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
 import { frameworkInfo } from "../../facts/framework.ts";
-import type { CallError } from "../../state/call-error.ts";
 import type { AgentRow, FrameworkRow } from "../../state/rows.ts";
 import type { MasterState } from "../../state/state.ts";
 

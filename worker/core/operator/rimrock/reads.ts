@@ -1,7 +1,7 @@
 /** Rimrock's own calls that read, apart from the two large ones: `why/` and `what-if/`. */
 
 import type { rimrockCalls } from "../../../api/master-calls.ts";
-import type * as own from "../../../protocol/own/operator.ts";
+import type * as own from "../../../protocol/rimrock/operator.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import { renderForDocuments } from "../../../resources/render.ts";
 import { err, ok } from "../../../std/result.ts";

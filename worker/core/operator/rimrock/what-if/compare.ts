@@ -1,5 +1,5 @@
 /** Two pictures of who has what, side by side: only what differs, or what the trial named. */
-import type * as own from "../../../../protocol/own/operator.ts";
+import type * as own from "../../../../protocol/rimrock/operator.ts";
 import { isStrictlyBelow } from "../../../../resources/roles.ts";
 import { DEFAULT_ROLE_SETTINGS } from "../../../allocator/policy.ts";
 import { frameworkInfo } from "../../../facts/framework.ts";

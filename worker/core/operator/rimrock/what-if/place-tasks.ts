@@ -3,7 +3,7 @@
  * each has room for, until all run or no offer has room any more.
  */
 import type { FrameworkId, StreamId } from "../../../../protocol/ids.ts";
-import type * as own from "../../../../protocol/own/operator.ts";
+import type * as own from "../../../../protocol/rimrock/operator.ts";
 import { renderResources } from "../../../../resources/render.ts";
 import type { Resources } from "../../../../resources/resource.ts";
 import { hasCapability } from "../../../facts/framework.ts";

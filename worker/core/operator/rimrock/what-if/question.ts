@@ -1,9 +1,10 @@
 /** What is to be tried: names become rows, texts amounts, and what is too much is refused. */
-import type * as own from "../../../../protocol/own/operator.ts";
+
+import type { CallError } from "../../../../api/master-errors.ts";
+import type * as own from "../../../../protocol/rimrock/operator.ts";
 import type { Quantities } from "../../../../resources/resource.ts";
 import { ANY_ROLE, checkRole } from "../../../../resources/roles.ts";
 import { err, ok, type Result } from "../../../../std/result.ts";
-import type { CallError } from "../../../state/call-error.ts";
 import type { AgentRow, FrameworkRow } from "../../../state/rows.ts";
 import type { MasterState } from "../../../state/state.ts";
 import { agentNamed, frameworkNamed, type Steps, shapeOf } from "../names.ts";

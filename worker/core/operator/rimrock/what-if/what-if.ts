@@ -5,10 +5,11 @@
  * undone (`core/what-if.ts`); nothing of it is stored or sent. Agents are looked at in random
  * order, so with several of them it is one of the outcomes that there may be.
  */
-import type * as own from "../../../../protocol/own/operator.ts";
+
+import type { CallError } from "../../../../api/master-errors.ts";
+import type * as own from "../../../../protocol/rimrock/operator.ts";
 import { assert } from "../../../../std/assert.ts";
 import { err, ok, type Result } from "../../../../std/result.ts";
-import type { CallError } from "../../../state/call-error.ts";
 import type { StampedInput } from "../../../state/input.ts";
 import type { MasterState } from "../../../state/state.ts";
 import type { Steps } from "../names.ts";

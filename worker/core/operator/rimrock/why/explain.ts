@@ -1,4 +1,4 @@
-import type * as own from "../../../../protocol/own/operator.ts";
+import type * as own from "../../../../protocol/rimrock/operator.ts";
 import type * as scheduler from "../../../../protocol/v1/scheduler.ts";
 import { add, reservedRole, resourcesFor } from "../../../../resources/algebra.ts";
 import { isMetered } from "../../../../resources/quantities.ts";

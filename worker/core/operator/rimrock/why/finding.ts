@@ -4,7 +4,7 @@
  */
 
 import type { FrameworkId } from "../../../../protocol/ids.ts";
-import type * as own from "../../../../protocol/own/operator.ts";
+import type * as own from "../../../../protocol/rimrock/operator.ts";
 import type { Barrier } from "../../../allocator/eligible.ts";
 
 /** The id of the imaginary framework that stands in when a question names only resources. */

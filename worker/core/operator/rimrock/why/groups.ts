@@ -2,7 +2,7 @@
  * Findings by reason: how many agents and clients each is true of, and the first of them by name.
  * Bounded, whatever the size of the cluster.
  */
-import type * as own from "../../../../protocol/own/operator.ts";
+import type * as own from "../../../../protocol/rimrock/operator.ts";
 import { type Explained, type Finding, keyOf, merged } from "./finding.ts";
 
 /** Reasons told apart; those that come later are counted only. */

@@ -1,4 +1,4 @@
-import type * as own from "../../../../protocol/own/operator.ts";
+import type * as own from "../../../../protocol/rimrock/operator.ts";
 import { quantitiesOf, quantityOf } from "../../../../resources/quantities.ts";
 import type { Resources } from "../../../../resources/resource.ts";
 import { holdsResources } from "../../../facts/task.ts";

@@ -1,4 +1,4 @@
-import type * as own from "../../../../protocol/own/operator.ts";
+import type * as own from "../../../../protocol/rimrock/operator.ts";
 import { frameworkInfo } from "../../../facts/framework.ts";
 import type { MasterState } from "../../../state/state.ts";
 

@@ -1,5 +1,5 @@
 /** Who asks for what, and of which agents: what an operator's question comes down to. */
-import type * as own from "../../../../protocol/own/operator.ts";
+import type * as own from "../../../../protocol/rimrock/operator.ts";
 import { ANY_ROLE, checkRole, isStrictlyBelow } from "../../../../resources/roles.ts";
 import { err, ok } from "../../../../std/result.ts";
 import type { AgentRow, FrameworkRow } from "../../../state/rows.ts";

@@ -4,7 +4,7 @@
  * Asked of the state as it is while the answer is made: a large one takes a few turns of others.
  * Looks at no more than `PAIRS_MAX` pairs of client and agent; who is not looked at is counted.
  */
-import type * as own from "../../../../protocol/own/operator.ts";
+import type * as own from "../../../../protocol/rimrock/operator.ts";
 import { formatResources } from "../../../../resources/text.ts";
 import { ok } from "../../../../std/result.ts";
 import type { Client } from "../../../allocator/policy.ts";

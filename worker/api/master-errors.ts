@@ -1,9 +1,9 @@
 /** Why a call was refused: codes and facts only. HTTP numbers and sentences are made in `http/`. */
 
-import type { OperationError } from "../../operation/operation-error.ts";
-import type * as mesos from "../../protocol/v1/mesos.ts";
-import type { Resources } from "../../resources/resource.ts";
-import type { TextError } from "../../resources/text.ts";
+import type { OperationError } from "../operation/operation-error.ts";
+import type * as mesos from "../protocol/v1/mesos.ts";
+import type { Resources } from "../resources/resource.ts";
+import type { TextError } from "../resources/text.ts";
 
 export type CallError =
   | OperatorError
