@@ -167,6 +167,7 @@ export interface TestCommand {
   readonly type: string;
   readonly number?: number;
   readonly run_task?: { task: { task_id: { value: string } } };
+  readonly launch?: { tasks: string[] };
   readonly call?: { call_id: string; call: { type: string } };
 }
 
@@ -176,6 +177,7 @@ export class TestAgent {
   id = "";
   relayId = "";
   acknowledged = 0;
+  acceptsTaskText: boolean | undefined;
   #polls = 0;
   #reports = 0;
 
@@ -217,6 +219,7 @@ export class TestAgent {
       session_id: this.sessionId,
       poll_number: ++this.#polls,
       acknowledged_command: this.acknowledged,
+      accepts_task_text: this.acceptsTaskText,
     });
   }
 

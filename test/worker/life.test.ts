@@ -63,3 +63,19 @@ test("a task's life costs at most 10 rows", async () => {
   expect(perTask).toBeGreaterThan(5);
   expect(perTask).toBeLessThanOrEqual(10);
 });
+
+test("a task travels as text to a poll that accepts it, and decoded to any other", async () => {
+  const framework = await TestFramework.subscribe();
+  const agent = await TestAgent.register();
+  // Once a report is answered, the master has heard from the relay.
+  await (await agent.report([])).text();
+  const offer = (await framework.next("OFFERS")).offers?.offers[0];
+  if (offer === undefined) throw new Error("an offer is expected");
+  await framework.launch(offer, "t1");
+  const [decoded] = await agent.commands();
+  agent.acknowledged = 0;
+  agent.acceptsTaskText = true;
+  const [text] = await agent.commands();
+  expect([decoded?.launch, text?.run_task]).toEqual([undefined, undefined]);
+  expect(text?.launch?.tasks.map((task) => JSON.parse(task))).toEqual([decoded?.run_task?.task]);
+});

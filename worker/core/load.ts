@@ -72,6 +72,7 @@ export function loadState(rows: StoredRows, options: StateOptions): MasterState 
     startedMs: 0,
     next: new Map(),
     withheldCommands: new Map(),
+    taskTextRelays: new Set(),
     completedCounts: new Map(),
   };
   const commands = [...(rows.command ?? []), ...launchCommands(rows)];

@@ -2539,6 +2539,7 @@ export const messageRows: Readonly<Record<string, readonly FieldRow[]>> = {
     ["session_id", 2, "string", "required", "", false],
     ["poll_number", 3, "uint32", "required", "", false],
     ["acknowledged_command", 4, "uint64", "required", "", false],
+    ["accepts_task_text", 5, "bool", "optional", "", false],
   ],
   "rimrock.link.PollResponse": [
     ["commands", 1, "message:rimrock.link.Command", "repeated", "", false],
@@ -2581,6 +2582,7 @@ export const messageRows: Readonly<Record<string, readonly FieldRow[]>> = {
     ["drain", 14, "message:rimrock.link.Command.Drain", "optional", "", false],
     ["shutdown", 15, "message:rimrock.link.Command.Shutdown", "optional", "", false],
     ["update_framework", 16, "message:rimrock.link.Command.UpdateFramework", "optional", "", false],
+    ["launch", 17, "message:rimrock.link.Command.Launch", "optional", "", false],
   ],
   "rimrock.link.Command.RunTask": [
     ["framework", 1, "message:mesos.v1.FrameworkInfo", "required", "", false],
@@ -2590,6 +2592,11 @@ export const messageRows: Readonly<Record<string, readonly FieldRow[]>> = {
     ["framework", 1, "message:mesos.v1.FrameworkInfo", "required", "", false],
     ["executor", 2, "message:mesos.v1.ExecutorInfo", "required", "", false],
     ["task_group", 3, "message:mesos.v1.TaskGroupInfo", "required", "", false],
+  ],
+  "rimrock.link.Command.Launch": [
+    ["framework", 1, "message:mesos.v1.FrameworkInfo", "required", "", false],
+    ["executor", 2, "message:mesos.v1.ExecutorInfo", "optional", "", false],
+    ["tasks", 3, "string", "repeated", "", false],
   ],
   "rimrock.link.Command.ApplyOperation": [
     ["operation_uuid", 1, "bytes", "required", "", false],
@@ -3829,6 +3836,7 @@ export interface Messages {
   "rimrock.link.Command": messages.Command;
   "rimrock.link.Command.RunTask": messages.CommandRunTask;
   "rimrock.link.Command.RunTaskGroup": messages.CommandRunTaskGroup;
+  "rimrock.link.Command.Launch": messages.CommandLaunch;
   "rimrock.link.Command.ApplyOperation": messages.CommandApplyOperation;
   "rimrock.link.Command.Drain": messages.CommandDrain;
   "rimrock.link.Command.Shutdown": messages.CommandShutdown;

@@ -6,6 +6,7 @@
 
 import type { AgentId, SessionId } from "../protocol/ids.ts";
 import type * as link from "../protocol/link/messages.ts";
+import { withoutTaskText } from "../protocol/link/task-text.ts";
 import { firstPortion } from "../std/rough-length.ts";
 import { COMMANDS_PER_POLL, POLL_ANSWER_LENGTH } from "./constants.ts";
 import type { RefusalCode } from "./effect.ts";
@@ -43,7 +44,8 @@ export function takePoll(turn: RelayTurn, agent: RelayedAgent, poll: HeldPoll): 
     return;
   }
   const numbered = firstPortion(agent.numbered.slice(0, COMMANDS_PER_POLL), POLL_ANSWER_LENGTH);
-  const commands = [...numbered, ...agent.volatile];
+  const readable = poll.request.accepts_task_text ? numbered : numbered.map(withoutTaskText);
+  const commands = [...readable, ...agent.volatile];
   agent.volatile = [];
   agent.poll = undefined;
   turn.state.timers.delete(`poll|${agent.agentId}`);

@@ -17,7 +17,7 @@ import { type FromMaster, type RelayedAgent, type RelayTurn, sessionKey } from "
 
 export function askRoster(turn: RelayTurn): void {
   turn.state.rosterAsked = true;
-  enqueue(turn, "started", { type: "STARTED" });
+  enqueue(turn, "started", { type: "STARTED", acceptsTaskText: true });
 }
 
 /** Another life of the master: effects of the old one may be lost, so everything is asked again. */

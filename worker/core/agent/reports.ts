@@ -49,6 +49,8 @@ function noteRelayLife(
 function relayMessage(turn: Turn, relayId: RelayId, message: RelayMessage): RelayReply | undefined {
   switch (message.type) {
     case "STARTED":
+      if (message.acceptsTaskText === true) turn.state.taskTextRelays.add(relayId);
+      else turn.state.taskTextRelays.delete(relayId);
       return { type: "ROSTER", agents: roster(turn, relayId) };
     case "ALIVE":
       return undefined;

@@ -5,6 +5,7 @@
 
 import type { AgentId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
+import { withoutTaskText } from "../../protocol/link/task-text.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { decodeBase64 } from "../../protocol/wire/base64.ts";
 import { renderForDocuments } from "../../resources/render.ts";
@@ -19,6 +20,8 @@ import { sendCommands, type Turn } from "../state/turn.ts";
 
 /** Characters of one message to a relay, roughly: a call between objects has 32 MiB at most. */
 const COMMANDS_LENGTH_MAX = 8 * 1024 * 1024;
+/** Longer launches travel decoded: escapes can make a text six times as long as its message. */
+const TASK_TEXT_LENGTH_MAX = 256 * 1024;
 
 /**
  * Stores a command and sends it if the agent is connected; otherwise it waits for its return. It
@@ -46,7 +49,10 @@ export function enqueueNumbered(
   // Behind those that wait for an acknowledgement of what is before them.
   if (turn.state.withheldCommands.has(agent.id)) return row;
   const message = commandMessage(turn.state, row);
-  if (message !== undefined) sendCommands(turn, agent, [message]);
+  if (message === undefined) return row;
+  const isShort = roughLength(message.launch?.tasks) <= TASK_TEXT_LENGTH_MAX;
+  const asText = isShort && turn.state.taskTextRelays.has(agent.relayId);
+  sendCommands(turn, agent, [asText ? message : withoutTaskText(message)]);
   return row;
 }
 
@@ -60,8 +66,10 @@ export function pendingCommands(state: MasterState, agentId: AgentId): readonly 
   let length = 0;
   let lastSeq = 0;
   for (const row of state.index.commandsOfAgent(agentId)) {
-    const message = commandMessage(state, row);
-    if (message === undefined) continue;
+    const stored = commandMessage(state, row);
+    if (stored === undefined) continue;
+    // The relay may have just restarted, as any release.
+    const message = withoutTaskText(stored);
     length += roughLength(message);
     if (messages.length > 0 && length > COMMANDS_LENGTH_MAX) {
       state.withheldCommands.set(agentId, lastSeq);
@@ -79,8 +87,8 @@ function commandMessage(state: MasterState, row: CommandRow): link.Command | und
   const number = BigInt(row.seq);
   switch (command.type) {
     case "RUN_TASK": {
-      const runTask = runTaskMessage(state, command, row.seq);
-      return runTask && { type: "RUN_TASK", number, run_task: runTask };
+      const launch = runTaskMessage(state, command, row.seq);
+      return launch && { type: "RUN_TASK", number, launch };
     }
     case "KILL_TASK": {
       const { frameworkId, taskId, run, gracePeriodNs } = command;
@@ -115,8 +123,8 @@ function commandMessage(state: MasterState, row: CommandRow): link.Command | und
       };
     }
     case "RUN_TASK_GROUP": {
-      const runGroup = runTaskGroupMessage(state, command, row);
-      return runGroup && { type: "RUN_TASK_GROUP", number, run_task_group: runGroup };
+      const launch = runTaskGroupMessage(state, command, row);
+      return launch && { type: "RUN_TASK_GROUP", number, launch };
     }
     case "APPLY_OPERATION": {
       const apply = applyOperationMessage(state, command);
@@ -145,14 +153,14 @@ function runTaskMessage(
   state: MasterState,
   { frameworkId, taskId }: AgentCommand & { type: "RUN_TASK" },
   run: number,
-): link.CommandRunTask | undefined {
+): link.CommandLaunch | undefined {
   const framework = state.tables.framework.get(frameworkId);
   const task = state.tables.task.get(taskKey(frameworkId, taskId));
   if (framework === undefined || task === undefined || task.run !== run) return undefined;
   const body = state.cold.get("taskBody", task.seq);
   // A task that came back after the master had lost its disk has none: its agent has the launch.
   if (body === undefined) return undefined;
-  return { framework: frameworkInfo(framework), task: decodeStored("mesos.v1.TaskInfo", body) };
+  return { framework: frameworkInfo(framework), tasks: [body] };
 }
 
 /** Undefined once a task of the group is gone: the agent has had the launch. */
@@ -160,22 +168,22 @@ function runTaskGroupMessage(
   state: MasterState,
   { frameworkId, executorId, taskIds }: AgentCommand & { type: "RUN_TASK_GROUP" },
   { seq, agentId }: CommandRow,
-): link.CommandRunTaskGroup | undefined {
+): link.CommandLaunch | undefined {
   const framework = state.tables.framework.get(frameworkId);
   const executor = state.tables.executor.get(executorKey(agentId, frameworkId, executorId));
   const tasks = taskIds.map((id) => state.tables.task.get(taskKey(frameworkId, id)));
   if (framework === undefined || executor === undefined) return undefined;
-  const bodies: mesos.TaskInfo[] = [];
+  const bodies: string[] = [];
   for (const task of tasks) {
     if (task?.run !== seq) return undefined;
     const body = state.cold.get("taskBody", task.seq);
     assert(body !== undefined, `task ${task.id} of ${frameworkId} has its body`);
-    bodies.push(decodeStored("mesos.v1.TaskInfo", body));
+    bodies.push(body);
   }
   return {
     framework: frameworkInfo(framework),
     executor: decodeStored("mesos.v1.ExecutorInfo", executor.info),
-    task_group: { tasks: bodies },
+    tasks: bodies,
   };
 }
 

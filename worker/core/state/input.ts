@@ -54,7 +54,7 @@ export type Input =
 
 export type RelayMessage =
   /** The relay has (re)started with an empty memory and wants its list of agents. */
-  | { readonly type: "STARTED" }
+  | { readonly type: "STARTED"; readonly acceptsTaskText?: boolean }
   /** A poll came from an agent that the relay does not know in this session. */
   | { readonly type: "WHO_IS"; readonly agentId: AgentId; readonly sessionId: SessionId }
   /** The agent has all commands up to this number safely on disk. */

@@ -5,7 +5,7 @@
  * tables and is equal to what a fresh load would make (checked by `checkInvariants`).
  */
 import type { Sight } from "../../api/authorizer.ts";
-import type { AgentId, ClusterId } from "../../protocol/ids.ts";
+import type { AgentId, ClusterId, RelayId } from "../../protocol/ids.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { assert, defined } from "../../std/assert.ts";
 import type { Change } from "../../std/table.ts";
@@ -61,6 +61,8 @@ export interface MasterState {
    * one message. Made anew whenever the relay is told of the agent.
    */
   readonly withheldCommands: Map<AgentId, number>;
+  /** Relays that accept `Command.launch`. Each says so again after a restart of either side. */
+  readonly taskTextRelays: Set<RelayId>;
   /** How many tasks frameworks have completed, as far as it was asked: see `task/complete.ts`. */
   readonly completedCounts: Map<number, number>;
 }

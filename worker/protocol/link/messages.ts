@@ -44,6 +44,7 @@ export interface PollRequest {
   readonly session_id: string;
   readonly poll_number: number;
   readonly acknowledged_command: bigint;
+  readonly accepts_task_text?: boolean;
 }
 
 /** `rimrock.link.PollResponse` */
@@ -69,6 +70,7 @@ export interface Command {
   readonly drain?: CommandDrain;
   readonly shutdown?: CommandShutdown;
   readonly update_framework?: CommandUpdateFramework;
+  readonly launch?: CommandLaunch;
 }
 
 /** `rimrock.link.Command.Type` */
@@ -100,6 +102,13 @@ export interface CommandRunTaskGroup {
   readonly framework: mesos.FrameworkInfo;
   readonly executor: mesos.ExecutorInfo;
   readonly task_group: mesos.TaskGroupInfo;
+}
+
+/** `rimrock.link.Command.Launch` */
+export interface CommandLaunch {
+  readonly framework: mesos.FrameworkInfo;
+  readonly executor?: mesos.ExecutorInfo;
+  readonly tasks?: readonly string[];
 }
 
 /** `rimrock.link.Command.ApplyOperation` */
