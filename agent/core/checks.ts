@@ -18,12 +18,11 @@ import {
   type Plan,
 } from "./check-plan.ts";
 import { killRun } from "./container-life.ts";
-import { taskGraceMs } from "./facts.ts";
+import { taskGraceMs, taskInfo } from "./facts.ts";
 import { CHECK_PAUSE_MIN_MS } from "./limits.ts";
 import type { RunRow } from "./rows.ts";
 import type { AgentState, StepContext } from "./state.ts";
 import { aliveStatus, type StatusFacts } from "./status.ts";
-import { decodeStored } from "./stored.ts";
 import { addUpdate, toldAgain } from "./updates.ts";
 
 const kinds: readonly CheckKind[] = ["CHECK", "HEALTH"];
@@ -31,7 +30,7 @@ const kinds: readonly CheckKind[] = ["CHECK", "HEALTH"];
 /** Of a run that is RUNNING; `recovery.ts` starts those of runs that were so before. */
 export function startChecks(state: AgentState, context: StepContext, run: RunRow): void {
   if (run.stage.state !== "RUNNING" || run.entrustedBy !== undefined) return;
-  const task = decodeStored("mesos.v1.TaskInfo", run.info);
+  const task = taskInfo(state, run);
   for (const kind of kinds) {
     const plan = planOf(task, kind);
     if (plan === undefined) continue;
@@ -53,10 +52,8 @@ export function makeDueChecks(state: AgentState, context: StepContext): void {
     const run = state.run.get(containerId);
     if (run?.stage.state !== "RUNNING") continue;
     state.checksUnderWay.add(key);
-    const { pid, info } = run;
-    const task = decodeStored("mesos.v1.TaskInfo", info);
-    const found = { containerId, kind, task, ...(pid !== undefined && { pid }) };
-    context.effects.push({ type: "CHECK", ...found });
+    const task = taskInfo(state, run);
+    context.effects.push({ type: "CHECK", containerId, kind, task, pid: run.pid });
   }
 }
 
@@ -95,7 +92,7 @@ export function checkDone(
   const { containerId, kind, result } = done;
   const key = timerKey(containerId, kind);
   const run = state.run.get(containerId);
-  const plan = run && planOf(decodeStored("mesos.v1.TaskInfo", run.info), kind);
+  const plan = run && planOf(taskInfo(state, run), kind);
   if (!state.checksUnderWay.delete(key) || plan === undefined) return;
   if (run?.stage.state !== "RUNNING") return;
   const pauseMs = Math.max(plan.intervalMs, CHECK_PAUSE_MIN_MS);
@@ -106,7 +103,7 @@ export function checkDone(
 
 /** Told when it differs from what was told last. */
 function checked(state: AgentState, context: StepContext, run: RunRow, result: CheckResult): void {
-  const { check } = decodeStored("mesos.v1.TaskInfo", run.info);
+  const { check } = taskInfo(state, run);
   const status = checkStatusInfo(check?.type, result);
   const text = encodeJson("mesos.v1.CheckStatusInfo", status);
   if (text === run.checkStatus) return;
@@ -125,7 +122,7 @@ function healthChecked(
     failures: 0,
     hasSucceeded: run.healthy === true,
   };
-  const { health_check: check } = decodeStored("mesos.v1.TaskInfo", run.info);
+  const { health_check: check } = taskInfo(state, run);
   const health = isHealthy(result, check);
   const reason = "REASON_TASK_HEALTH_CHECK_STATUS_UPDATED";
   if (health.ok) {

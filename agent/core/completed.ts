@@ -31,6 +31,7 @@ export function complete(state: AgentState, run: RunRow, nowMs: number): void {
   // run's.
   if (!isAbandoned(run)) dropUpdates(state, (row) => isOfRun(row, run));
   state.run.delete(containerId);
+  state.launchedTasks.delete(containerId);
   if (run.parentId !== undefined) state.executorsToCheck.add(run.parentId);
   const place = { containerId, agentId, frameworkId, taskId, executorId };
   const completed = state.completedRun.put({

@@ -8,7 +8,7 @@ import { assert } from "../../worker/std/assert.ts";
 import type { ContainerId, ResourceLimits } from "../containerizer/containerizer.ts";
 import { resourceLimits } from "./container-spec.ts";
 import type { Launch } from "./effect.ts";
-import { type ContainerOwner, isExecutor, liveRunsOf, milliseconds } from "./facts.ts";
+import { type ContainerOwner, isExecutor, liveRunsOf, milliseconds, taskInfo } from "./facts.ts";
 import type { ExecutorTimes } from "./limits.ts";
 import { type ExecutorRow, isLive, type RunRow, volumeKey } from "./rows.ts";
 import type { AgentState } from "./state.ts";
@@ -102,7 +102,7 @@ export function launchOf(state: AgentState, owner: ContainerOwner): Launch {
   const { parentId } = owner;
   const executor = parentId === undefined ? undefined : state.executor.get(parentId);
   assert((parentId === undefined) === (executor === undefined), "a group's run has its executor");
-  const task = decodeStored("mesos.v1.TaskInfo", owner.info);
+  const task = taskInfo(state, owner);
   const launch = { containerId, agentId, task, framework };
   if (executor === undefined) return launch;
   const info = decodeStored("mesos.v1.ExecutorInfo", executor.info);
@@ -114,7 +114,7 @@ export function volumesOfRun(state: AgentState, containerId: ContainerId): reado
   const run = state.run.get(containerId);
   if (run === undefined) return [];
   const executor = run.parentId === undefined ? undefined : state.executor.get(run.parentId);
-  const own = decodeStored("mesos.v1.TaskInfo", run.info).resources;
+  const own = taskInfo(state, run).resources;
   const group = executor && decodeStored("mesos.v1.ExecutorInfo", executor.info).resources;
   return [...volumesOf(own), ...volumesOf(group)].map(volumeKey);
 }

@@ -31,6 +31,7 @@ import {
   milliseconds,
   stageOf,
   taskGraceMs,
+  taskInfo,
 } from "./facts.ts";
 import { hasToFetch, mayWaitForImage } from "./mesos-image.ts";
 import {
@@ -369,7 +370,7 @@ export function scheduleRun(state: AgentState, run: RunRow): void {
   const { stage } = run;
   if (stage.state === "KILLING") state.runTimers.set(run.containerId, stage.graceEndsMs);
   if (stage.state !== "RUNNING") return;
-  const { max_completion_time } = decodeStored("mesos.v1.TaskInfo", run.info);
+  const { max_completion_time } = taskInfo(state, run);
   const limitMs = milliseconds(max_completion_time);
   if (limitMs === undefined) return;
   state.runTimers.set(run.containerId, stage.startedMs + limitMs);

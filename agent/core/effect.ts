@@ -125,7 +125,7 @@ export type Effect =
    * Says it until it is heard; replaces the one before. Lost: it is said anew after the next
    * registration.
    */
-  | { readonly type: "TELL_STANDING"; readonly standing: link.Standing }
+  | { readonly type: "STANDING"; readonly standing: link.Standing }
   /** Lost: the caller's request runs into its time limit, and may be repeated. */
   | { readonly type: "CALL"; readonly callId: string; readonly call: link.CommandCall }
   /**

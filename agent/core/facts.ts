@@ -18,6 +18,10 @@ import {
 import type { AgentState } from "./state.ts";
 import { decodeStored } from "./stored.ts";
 
+export function taskInfo(state: AgentState, { containerId, info }: RunRow): mesos.TaskInfo {
+  return state.launchedTasks.get(containerId) ?? decodeStored("mesos.v1.TaskInfo", info);
+}
+
 /** This very run; not one that was abandoned with its framework. */
 export function runOf(state: AgentState, key: RunKey): RunRow | undefined {
   for (const run of state.run.values()) if (isOfRun(run, key) && !isAbandoned(run)) return run;

@@ -19,130 +19,92 @@ import { imageObstacle } from "./mesos-image.ts";
 import { missingVolume } from "./operations.ts";
 import { type ExecutorRow, isLive, type RunRow } from "./rows.ts";
 import { type AgentState, newContainerId, newSeq, type StepContext } from "./state.ts";
-import { cancelledStatus, launchFailedStatus, lostState, type StatusFacts } from "./status.ts";
+import { cancelledStatus, droppedStatus, launchFailedStatus, type StatusReason } from "./status.ts";
 import { decodeStored } from "./stored.ts";
 import { addUpdate, type UpdateSubject } from "./updates.ts";
 import { volumesOf } from "./volumes.ts";
 
 export function runTask(state: AgentState, context: StepContext, command: link.Command): void {
-  const { run_task, number } = command;
-  if (run_task === undefined || number === undefined) return;
-  const { framework, task } = run_task;
-  launch(state, context, { framework, tasks: [task], runNumber: String(number) });
+  if (command.run_task === undefined) return;
+  const { framework, task } = command.run_task;
+  launch(state, context, command, { framework, tasks: [task] });
 }
 
-export function runTaskGroup(
-  state: AgentState,
-  context: StepContext,
-  { run_task_group, number }: link.Command,
-): void {
-  if (run_task_group === undefined || number === undefined) return;
-  const { framework, executor, task_group } = run_task_group;
-  const { tasks = [] } = task_group;
-  launch(state, context, { framework, executor, tasks, runNumber: String(number) });
+export function runTaskGroup(state: AgentState, context: StepContext, command: link.Command): void {
+  if (command.run_task_group === undefined) return;
+  const { framework, executor, task_group } = command.run_task_group;
+  launch(state, context, command, { framework, executor, tasks: task_group.tasks ?? [] });
 }
 
 /** What one command launches. */
 interface Order {
   readonly framework: mesos.FrameworkInfo;
   readonly tasks: readonly mesos.TaskInfo[];
-  readonly runNumber: string;
   /** Of a group. */
   readonly executor?: mesos.ExecutorInfo;
 }
 
-/** A task of an order, and what it becomes. */
-interface Launch {
-  readonly task: mesos.TaskInfo;
-  readonly run: RunRow;
-}
-
-function launch(state: AgentState, context: StepContext, order: Order): void {
+function launch(
+  state: AgentState,
+  context: StepContext,
+  command: link.Command,
+  order: Order,
+): void {
   const { framework, tasks } = order;
   // A single task may bring an executor of its own.
   const info = order.executor ?? tasks[0]?.executor;
-  if (framework.id === undefined) return;
+  if (framework.id === undefined || command.number === undefined) return;
   // The ids of the link's messages were checked by the master: here they get their brand.
   const frameworkId = framework.id.value as FrameworkId;
   putFramework(state, frameworkId, framework);
   // Also of a group that will not run: the master counts on its executor, and has to hear its end.
   const executor = info && executorFor(state, context, { frameworkId, info });
   const entrustedBy = order.executor === undefined ? "LAUNCH" : "LAUNCH_GROUP";
-  const { runNumber } = order;
-  const launches = tasks.map((task) => ({
-    task,
-    run: newRun(state, context, { frameworkId, task, runNumber, executor, entrustedBy }),
-  }));
-  const dropped = firstOf(tasks, (task) => whyDropped(state, { frameworkId, task, executor }));
+  const launches = tasks.map((task, at) => {
+    const seq = newSeq(state);
+    const run: RunRow = {
+      seq,
+      containerId: newContainerId(context, seq),
+      agentId: defined(state.agent.get("agent"), "commands come after registration").id,
+      frameworkId,
+      taskId: task.task_id.value as TaskId,
+      runNumber: String(command.number),
+      executorId: executor?.executorId ?? (task.task_id.value as ExecutorId),
+      ...(executor === undefined ? {} : { parentId: executor.containerId }),
+      ...(executor?.process !== undefined ? { entrustedBy } : checkStatusOf(task)),
+      info: command.launch?.tasks?.[at] ?? encodeJson("mesos.v1.TaskInfo", task),
+      stage: { state: "LAUNCHING" },
+    };
+    return { task, run, obstacle: obstacleOf(framework, task, executor) };
+  });
+  const [dropped] = launches.flatMap(
+    ({ task, run }) => whyDropped(state, run, task, executor) ?? [],
+  );
   if (dropped !== undefined) {
-    for (const { run } of launches) drop(state, context, run, dropped);
+    for (const { run } of launches)
+      addUpdate(state, context, run, droppedStatus(state, run, dropped));
     return;
   }
   for (const { run } of launches) forgetEndedRuns(state, context, run);
-  if (refuse(state, context, { order, launches, executor })) return;
+  if (launches.some(({ obstacle }) => obstacle !== undefined)) {
+    // A task that this agent cannot run fails, and the rest of its group does not start.
+    for (const { run, obstacle } of launches) {
+      const status = obstacle ? launchFailedStatus(obstacle) : cancelledStatus("KILLED");
+      finish(state, context, state.run.put(run), status);
+    }
+    return;
+  }
   if (executor !== undefined) state.executorsToCheck.add(executor.containerId);
-  for (const { run } of launches) beginLaunch(state, context, run);
-}
-
-function newRun(
-  state: AgentState,
-  context: StepContext,
-  order: {
-    readonly frameworkId: FrameworkId;
-    readonly task: mesos.TaskInfo;
-    readonly runNumber: string;
-    readonly executor: ExecutorRow | undefined;
-    readonly entrustedBy: "LAUNCH" | "LAUNCH_GROUP";
-  },
-): RunRow {
-  const { frameworkId, task, runNumber, executor, entrustedBy } = order;
-  const seq = newSeq(state);
-  const taskId = task.task_id.value as TaskId;
-  return {
-    seq,
-    containerId: newContainerId(context, seq),
-    agentId: defined(state.agent.get("agent"), "commands come after registration").id,
-    frameworkId,
-    taskId,
-    runNumber,
-    // A command task's executor has the task's id.
-    executorId: executor?.executorId ?? (task.task_id.value as ExecutorId),
-    ...(executor === undefined ? {} : { parentId: executor.containerId }),
-    ...(executor?.process !== undefined ? { entrustedBy } : checkStatusOf(task)),
-    info: encodeJson("mesos.v1.TaskInfo", task),
-    stage: { state: "LAUNCHING" },
-  };
+  for (const { run, task } of launches) {
+    state.launchedTasks.set(run.containerId, task);
+    beginLaunch(state, context, run);
+  }
 }
 
 /** A task with a check tells how it stands from the first. */
 function checkStatusOf({ check }: mesos.TaskInfo): Pick<RunRow, "checkStatus"> {
   if (check === undefined) return {};
   return { checkStatus: encodeJson("mesos.v1.CheckStatusInfo", emptyStatus(check)) };
-}
-
-/** Whether this agent cannot run one of the tasks: then that one fails, and no other one starts. */
-function refuse(
-  state: AgentState,
-  context: StepContext,
-  {
-    order,
-    launches,
-    executor,
-  }: {
-    readonly order: Order;
-    readonly launches: readonly Launch[];
-    readonly executor: ExecutorRow | undefined;
-  },
-): boolean {
-  const obstacles = launches.map(({ task }) => obstacleOf(order.framework, task, executor));
-  if (obstacles.every((obstacle) => obstacle === undefined)) return false;
-  for (const [at, { run }] of launches.entries()) {
-    const obstacle = obstacles[at];
-    const status =
-      obstacle === undefined ? cancelledStatus("KILLED") : launchFailedStatus(obstacle);
-    finish(state, context, state.run.put(run), status);
-  }
-  return true;
 }
 
 function obstacleOf(
@@ -156,22 +118,19 @@ function obstacleOf(
   const { process } = executor;
   if (process === undefined) return launchObstacle(framework, task, { isNested: true });
   // Volumes are put into a sandbox before its program starts.
-  const isLate = process.state !== "NEW" && volumesOf(task.resources).length > 0;
-  return entrustedObstacle(framework, task, { isLate });
+  if (process.state !== "NEW" && volumesOf(task.resources).length > 0) {
+    return "its executor runs already and cannot get a persistent volume; give it one of its own";
+  }
+  return idObstacle(framework, task);
 }
-
-type Drop = Pick<StatusFacts, "reason" | "message">;
 
 /** Why the task is not even tried, though it may be fine elsewhere or later. */
 function whyDropped(
   state: AgentState,
-  launch: {
-    readonly frameworkId: FrameworkId;
-    readonly task: mesos.TaskInfo;
-    readonly executor: ExecutorRow | undefined;
-  },
-): Drop | undefined {
-  const { frameworkId, task, executor } = launch;
+  { frameworkId, taskId }: RunRow,
+  task: mesos.TaskInfo,
+  executor: ExecutorRow | undefined,
+): StatusReason | undefined {
   if (state.drain.has("drain")) {
     const message = "This agent is being drained and takes no new tasks";
     return { reason: "REASON_AGENT_DRAINING", message };
@@ -180,7 +139,6 @@ function whyDropped(
     const message = "This agent is being shut down and takes no new tasks";
     return { reason: "REASON_AGENT_DISCONNECTED", message };
   }
-  const taskId = task.task_id.value as TaskId;
   if (liveRunOf(state, frameworkId, taskId) !== undefined) {
     const message = `Task '${taskId}' is still running on this agent; use another id`;
     return { reason: "REASON_TASK_INVALID", message };
@@ -207,14 +165,6 @@ function hasExecutor(state: AgentState, frameworkId: FrameworkId, id: string): b
   );
 }
 
-function drop(state: AgentState, context: StepContext, subject: UpdateSubject, why: Drop): void {
-  addUpdate(state, context, subject, {
-    state: lostState(state, subject.frameworkId, "TASK_DROPPED"),
-    source: "SOURCE_AGENT",
-    ...why,
-  });
-}
-
 /**
  * The master launches an id again only when its earlier run is completed: its acknowledgement was
  * lost.
@@ -239,14 +189,6 @@ export function putFramework(
   state.framework.put({ seq: before?.seq ?? newSeq(state), id, info, capabilities });
 }
 
-function firstOf<T, R>(all: readonly T[], find: (one: T) => R | undefined): R | undefined {
-  for (const one of all) {
-    const found = find(one);
-    if (found !== undefined) return found;
-  }
-  return undefined;
-}
-
 /**
  * What this agent cannot do for a task. Refusing it by name is better than running the task
  * without what it asked for. Ids are checked as well: they become folders of the sandbox.
@@ -269,18 +211,6 @@ export function launchObstacle(
     secretObstacle(health_check?.command) ??
     (container === undefined ? undefined : containerObstacle(task, container, place))
   );
-}
-
-/** The same of a task of a custom executor, which knows by itself what to do for it. */
-function entrustedObstacle(
-  framework: mesos.FrameworkInfo,
-  task: mesos.TaskInfo,
-  { isLate }: { readonly isLate: boolean },
-): string | undefined {
-  if (isLate) {
-    return "its executor runs already and cannot get a persistent volume; give it one of its own";
-  }
-  return idObstacle(framework, task);
 }
 
 /** Why no task of this executor can be launched; undefined = one can. */

@@ -62,7 +62,7 @@ export function registered(state: AgentState, context: StepContext, agentId: Age
   state.reportFailures = 0;
   // The registration that was answered may have been made before it.
   const { standing } = state;
-  if (standing.number > 0) context.effects.push({ type: "TELL_STANDING", standing });
+  if (standing.number > 0) context.effects.push({ type: "STANDING", standing });
   resumeUpdates(state, context);
 }
 

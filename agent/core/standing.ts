@@ -13,7 +13,7 @@ const ENDING = "it was asked to end, and waits for its tasks";
 /** At the end of each step. */
 export function settleStanding(state: AgentState, context: StepContext): void {
   const standing = newStanding(state);
-  if (standing !== undefined) context.effects.push({ type: "TELL_STANDING", standing });
+  if (standing !== undefined) context.effects.push({ type: "STANDING", standing });
 }
 
 /**

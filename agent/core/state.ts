@@ -50,6 +50,8 @@ type Tables = { readonly [T in TableName]: Table<Rows[T]> };
 
 export interface AgentState extends Tables {
   readonly facts: AgentFacts;
+  /** The decoded `info` of the runs that this process launched; read it through `taskInfo`. */
+  readonly launchedTasks: Map<ContainerId, mesos.TaskInfo>;
   link: LinkState;
   lastReportNumber: number;
   reportFailures: number;
@@ -136,6 +138,7 @@ export function newState(facts: AgentFacts, rows: StoredRows): AgentState {
     volumeRemoval: filled("volumeRemoval", rows, record),
     drain: filled("drain", rows, record),
     executor: filled("executor", rows, record),
+    launchedTasks: new Map(),
     link: { state: "UNREGISTERED" },
     lastReportNumber: 0,
     reportFailures: 0,

@@ -63,6 +63,17 @@ export function lostState(
   return hasCapability(state, frameworkId, "PARTITION_AWARE") ? precise : "TASK_LOST";
 }
 
+export type StatusReason = Pick<StatusFacts, "reason" | "message">;
+
+/** The task never ran, so its framework can safely launch it again. */
+export function droppedStatus(
+  state: AgentState,
+  { frameworkId }: Pick<RunRow, "frameworkId">,
+  why: StatusReason,
+): StatusFacts {
+  return { state: lostState(state, frameworkId, "TASK_DROPPED"), source: "SOURCE_AGENT", ...why };
+}
+
 /**
  * A group's executor says STARTING before it makes the containers, so of its first task Mesos knows
  * no more than the container's name then; by the second one the first container is on its way.

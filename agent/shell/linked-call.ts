@@ -7,10 +7,12 @@
  * call goes on there is always a request open that is refused as soon as the caller has gone: then
  * `signal` aborts. 3. Without any word of the relay for `LOST_MS` the caller counts as gone.
  */
+
+import { setTimeout as sleep } from "node:timers/promises";
 import { CALL_REPLY_BYTES } from "../../worker/protocol/limits.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
-import { unreachable } from "../../worker/std/assert.ts";
-import { backoffMs } from "./backoff.ts";
+import { backoffMs, REQUEST_TIMEOUT_MS, type Session } from "./link/session.ts";
+import type { LinkAnswer, LinkError, LinkRequest, Verb } from "./ports.ts";
 
 /** An answer that is there at once. */
 export interface CallAnswer {
@@ -35,13 +37,15 @@ export interface LinkedRequest {
   readonly signal: AbortSignal;
 }
 
+export type CallHandler = (request: LinkedRequest) => Promise<CallAnswer | CallStream>;
+
 /** GONE: nobody waits any more. AGAIN: no answer, or one that a later attempt may better. */
-export type Unheard = { readonly type: "GONE" } | { readonly type: "AGAIN" };
+type Failure = { readonly type: "GONE" } | { readonly type: "AGAIN" };
 
 /** The relay, as far as one call is concerned. Never throws. */
 export interface CallPort {
-  reply(piece: Piece): Promise<{ readonly type: "TAKEN" } | Unheard>;
-  input(sequence: number): Promise<({ readonly type: "HEARD" } & link.CallInputResponse) | Unheard>;
+  reply(piece: Piece): Promise<{ readonly type: "TAKEN" } | Failure>;
+  input(sequence: number): Promise<({ readonly type: "HEARD" } & link.CallInputResponse) | Failure>;
 }
 
 export type Piece = Omit<link.CallReply, "agent_id" | "session_id" | "call_id">;
@@ -50,12 +54,39 @@ const LOST_MS = 60_000;
 const PAUSE_MOST_MS = 2_000;
 /** A call that is answered sooner than that costs no request beside its answer. */
 const PATIENCE_MS = 1_000;
+/** Shorter than the 30 s of silence after which a relay gives up a call. */
+const REPLY_TIMEOUT_MS = 20_000;
+
+/** The port of one call; it works only as long as the current registration lasts. */
+export function callPort(session: Session, callId: string): CallPort {
+  const { registration, transport } = session;
+  const relayId = registration?.relayId;
+  const send = <V extends Verb>(request: LinkRequest<V>): Promise<LinkAnswer<V>> =>
+    new Promise((resolve) => transport.send({ ...request, relayId }, resolve));
+  const failure = ({ code }: LinkError): Failure => ({
+    type: code === "FAILED" ? "AGAIN" : "GONE",
+  });
+  return {
+    async reply(piece) {
+      if (!registration || registration !== session.registration) return { type: "GONE" };
+      const message = { ...registration.sender, call_id: callId, ...piece };
+      const answer = await send({ verb: "call-reply", message, timeoutMs: REPLY_TIMEOUT_MS });
+      return answer.ok ? { type: "TAKEN" } : failure(answer.error);
+    },
+    async input(sequence) {
+      if (!registration || registration !== session.registration) return { type: "GONE" };
+      const message = { ...registration.sender, call_id: callId, sequence };
+      const answer = await send({ verb: "call-input", message, timeoutMs: REQUEST_TIMEOUT_MS });
+      return answer.ok ? { type: "HEARD", ...answer.value } : failure(answer.error);
+    },
+  };
+}
 
 /** Resolves when the answer is out, or nobody waits for it. */
 export async function serveLinkedCall(
   port: CallPort,
   call: link.CommandCall,
-  answer: (request: LinkedRequest) => Promise<CallAnswer | CallStream>,
+  answer: CallHandler,
 ): Promise<void> {
   const exchange = new LinkedCall(port);
   const patience = setTimeout(() => exchange.listen(), PATIENCE_MS);
@@ -191,18 +222,11 @@ class LinkedCall {
   }
 
   /** False: there is no sense in another attempt. */
-  async #wait(unheard: Unheard, failures: number): Promise<boolean> {
-    switch (unheard.type) {
-      case "GONE":
-        this.close();
-        return false;
-      case "AGAIN":
-        if (performance.now() - this.#heardMs > LOST_MS) this.close();
-        else await pause(backoffMs(failures, PAUSE_MOST_MS, Math.random()), this.signal);
-        return !this.signal.aborted;
-      default:
-        return unreachable(unheard);
-    }
+  async #wait(failure: Failure, failures: number): Promise<boolean> {
+    if (failure.type === "GONE" || performance.now() - this.#heardMs > LOST_MS) this.close();
+    const { signal } = this;
+    const delayMs = backoffMs(failures, PAUSE_MOST_MS, Math.random());
+    return await sleep(delayMs, true, { signal }).catch(() => false);
   }
 }
 
@@ -261,16 +285,4 @@ class Outbox {
     this.#isDropped = true;
     this.#onTaken?.();
   }
-}
-
-function pause(ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const done = (): void => {
-      clearTimeout(timer);
-      signal.removeEventListener("abort", done);
-      resolve();
-    };
-    const timer = setTimeout(done, ms);
-    signal.addEventListener("abort", done, { once: true });
-  });
 }

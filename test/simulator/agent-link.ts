@@ -6,7 +6,7 @@ import type { Effect } from "../../agent/core/effect.ts";
 import type { Input } from "../../agent/core/input.ts";
 import { registerRequest } from "../../agent/core/registration.ts";
 import type { AgentState } from "../../agent/core/state.ts";
-import { backoffMs } from "../../agent/shell/backoff.ts";
+import { backoffMs } from "../../agent/shell/link/session.ts";
 import type { AgentId, RelayId } from "../../worker/protocol/ids.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
 import type { MasterAnswer, MasterNode } from "./master-node.ts";

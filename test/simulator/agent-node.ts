@@ -329,7 +329,7 @@ export class AgentNode {
       case "CLOSE_EXECUTOR_STREAM":
         this.machine.program(effect.containerId)?.closed(effect.connection);
         return;
-      case "TELL_STANDING":
+      case "STANDING":
         process.link.tellStanding(effect.standing);
         return;
       case "EXIT":

@@ -3,7 +3,7 @@ import { holdBack, lastStanding } from "../../../agent/core/standing.ts";
 import { Bench, exited, running } from "./bench.ts";
 
 const told = (bench: Bench): unknown[] =>
-  bench.effects.flatMap((effect) => (effect.type === "TELL_STANDING" ? [effect.standing] : []));
+  bench.effects.flatMap((effect) => (effect.type === "STANDING" ? [effect.standing] : []));
 
 test("what keeps a machine from starting anything is told once, and so is its end", () => {
   const bench = new Bench();

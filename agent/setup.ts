@@ -1,0 +1,194 @@
+/** Builds the parts of an agent from its configuration. Errors are sentences for the operator. */
+import { randomUUID } from "node:crypto";
+import { realpathSync } from "node:fs";
+import { join } from "node:path";
+import { renderResources } from "../worker/resources/render.ts";
+import { ok, type Result } from "../worker/std/result.ts";
+import { hostsOf, readToken } from "./api/access.ts";
+import type { Counters } from "./api/counters.ts";
+import { takePort } from "./api/port.ts";
+import type { Config } from "./config.ts";
+import { reportIsolation } from "./containerizer/cgroups/isolation-report.ts";
+import { type ComposingContainerizer, composeContainerizers } from "./containerizer/composing.ts";
+import type { ContainerizerOptions, GpuDevice } from "./containerizer/containerizer.ts";
+import type { Isolator } from "./containerizer/isolators.ts";
+import { describeChoice } from "./containerizer-options.ts";
+import { agentCapabilities } from "./core/registration.ts";
+import type { AgentFacts, AgentState } from "./core/state.ts";
+import { discoverGpus } from "./discovery/gpus.ts";
+import { readMachine, withDiscovered } from "./discovery/machine.ts";
+import type { Outward } from "./outward/outward.ts";
+import { ContainerSpecs } from "./shell/container-specs.ts";
+import { ClientContainers } from "./shell/containers/client-containers.ts";
+import { TerminalInputs } from "./shell/containers/input.ts";
+import { ClientContainerRecords } from "./shell/containers/records.ts";
+import { ExecutorTokens, readExecutorKey } from "./shell/executor-tokens.ts";
+import { FetchCache } from "./shell/fetcher/cache.ts";
+import type { Log } from "./shell/log.ts";
+import type { SteadyClock } from "./shell/steady-clock.ts";
+import { ImageCollector, SandboxCollector } from "./shell/upkeep/sandbox-collector.ts";
+import { Upkeep } from "./shell/upkeep/upkeep.ts";
+import type { WorkDirectory } from "./shell/work-directory.ts";
+
+/** The Mesos version whose agent this one behaves like. */
+export const MESOS_VERSION = "1.12.0";
+
+/** What the parts have in common. */
+export interface Setup {
+  readonly config: Config;
+  readonly work: WorkDirectory;
+  readonly gpus: readonly GpuDevice[];
+  readonly outward: Outward;
+  readonly counters: Counters;
+  readonly log: Log;
+}
+
+/** The GPUs that a containerizer can hand out. */
+export async function findGpus(config: Config, log: Log): Promise<Result<Setup["gpus"], string>> {
+  const { containerizer, containerizers, isolation, resources } = config;
+  if (containerizer !== "cgroups" && !containerizers.includes("docker")) return ok([]);
+  const { gpuDevices: chosen } = isolation;
+  const found = await discoverGpus({ program: "nvidia-smi", deviceDirectory: "/dev", chosen });
+  const isWanted =
+    chosen !== undefined ||
+    isolation.isolation?.has("gpu/nvidia") === true ||
+    resources.some(({ name }) => name === "gpus");
+  // A machine may have the program, and neither a GPU nor its driver.
+  if (found.ok || isWanted) return found;
+  log(`${found.error}; until then this agent has no GPUs to give`);
+  return ok([]);
+}
+
+function containerizerOptions({ config, work, gpus, log, counters }: Setup): ContainerizerOptions {
+  return {
+    runtimeDirectory: work.runtimeDirectory,
+    cgroupRoot: "rimrock",
+    hiddenDirectory: work.path,
+    isolation: config.isolation.isolation,
+    allowedCapabilities: config.isolation.allowedCapabilities,
+    seccomp: config.isolation.seccomp,
+    users: config.isolation.users,
+    disk: config.isolation.disk,
+    gpus,
+    docker: config.docker,
+    imagePulled: (by, tookMs) => counters.imagePulls[by].add(tookMs, Date.now()),
+    log,
+  };
+}
+
+export function makeContainerizer(setup: Setup): Promise<Result<ComposingContainerizer, string>> {
+  const { config, work, outward } = setup;
+  const images = {
+    storeDirectory: imageStore(setup),
+    owner: realpathSync(work.path),
+    source: config.images.source,
+    outward,
+    dockerConfig: config.docker.config,
+    stallMs: config.docker.pullStallMs,
+  };
+  return composeContainerizers(
+    { ...config, capsCpus: config.isolation.capsCpus },
+    containerizerOptions(setup),
+    config.images.isEnabled ? images : undefined,
+  );
+}
+
+function imageStore({ config, work }: Setup): string {
+  return config.images.storeDirectory ?? join(work.path, "images");
+}
+
+export function workingIsolators(setup: Setup): readonly Isolator[] {
+  if (setup.config.containerizer !== "cgroups") return [];
+  return reportIsolation(containerizerOptions(setup))?.works ?? [];
+}
+
+/** Opens the API's port. `endpoint` is where executors reach it. */
+export async function openApi({ config, work }: Setup) {
+  const key = readExecutorKey(work.metaDirectory);
+  if (!key.ok) return key;
+  const token = config.insecureLocal ? ok(undefined) : readToken(work.path);
+  if (!token.ok) return token;
+  const listener = await takePort(config, work.metaDirectory);
+  if (!listener.ok) return listener;
+  const { port } = listener.value;
+  const { hostname, ip, listen } = config;
+  return ok({
+    listener: listener.value,
+    access: { hosts: hostsOf(port, [hostname, ip, listen]), token: token.value },
+    tokens: new ExecutorTokens(key.value),
+    endpoint: `${listen === "0.0.0.0" ? ip : listen}:${port}`,
+  });
+}
+
+export function agentFacts({ config, gpus }: Setup, port: number, clock: SteadyClock): AgentFacts {
+  const machine = readMachine(config.workDirectory, gpus.length);
+  const resources = withDiscovered(config.resources, machine, config.defaultRole);
+  return {
+    agentInfo: {
+      hostname: config.hostname,
+      port,
+      resources: renderResources(resources, { refinedReservations: true }),
+      attributes: config.attributes,
+      domain: config.domain,
+    },
+    ip: config.ip,
+    version: MESOS_VERSION,
+    capabilities: agentCapabilities,
+    sessionId: randomUUID(),
+    executorTimes: config.executors.times,
+    hasMachineRestarted: clock.isFirstSinceBoot,
+  };
+}
+
+/** The parts that launch containers, for tasks and for clients of the API. */
+export function launchParts(
+  { config, work, outward }: Setup,
+  agent: { state: AgentState; containerizer: ComposingContainerizer; port: number },
+) {
+  const { path: workDirectory, metaDirectory } = work;
+  const users = config.containerizer === "cgroups" ? config.isolation.users : undefined;
+  const common = { ...agent, workDirectory, users, outward, taskDefaults: config.tasks };
+  const parts = {
+    ...common,
+    specs: new ContainerSpecs(common),
+    fetchCache: new FetchCache(join(workDirectory, "fetch"), config.fetchCacheBytes),
+    inputs: new TerminalInputs(join(metaDirectory, "inputs")),
+  };
+  const containers = new ClientContainers({
+    ...parts,
+    workDirectory: realpathSync(workDirectory),
+    metaDirectory,
+    records: new ClientContainerRecords(join(metaDirectory, "containers")),
+  });
+  return { ...parts, containers };
+}
+
+export function makeUpkeep(
+  setup: Setup,
+  { state, containerizer }: { state: AgentState; containerizer: ComposingContainerizer },
+  clock: SteadyClock,
+): Upkeep {
+  const { config, work, log } = setup;
+  const common = { ...config.collection, workDirectory: work.path, state, log };
+  const nowMs = (): number => clock.nowMs();
+  const collector = new SandboxCollector({ ...common, metaDirectory: work.metaDirectory, nowMs });
+  const { isEnabled, collection } = config.images;
+  const prune = (excluded: readonly string[]) => containerizer.pruneImages(excluded);
+  const images =
+    isEnabled && config.containerizer === "cgroups" && collection !== undefined
+      ? new ImageCollector({ config: collection, log, directory: imageStore(setup), prune })
+      : undefined;
+  return new Upkeep({ ...common, collector, rotation: config.rotation, images });
+}
+
+/** Like "containerizer cgroups, as the agent runs as root; API at http://127.0.0.1:5051". */
+export function describeAgent(config: Config, port: number): string {
+  return `containerizer ${containerizersOf(config)}; API at http://${config.listen}:${port}`;
+}
+
+/** Like "docker and cgroups, as the agent runs as root". */
+function containerizersOf({ containerizers, containerizer, containerizerReason }: Config): string {
+  const mesos = describeChoice({ kind: containerizer, reason: containerizerReason });
+  if (!containerizers.includes("docker")) return mesos;
+  return containerizers.includes("mesos") ? `docker and ${mesos}` : "docker";
+}

@@ -1,0 +1,248 @@
+/**
+ * The agent's session with the master, over any `Transport`: it turns the core's effects into
+ * requests, and their answers into inputs.
+ *
+ * 1. At most one registration or poll is in flight. 2. Answers and retries that belong to an
+ * earlier registration are dropped. 3. The session retries registrations, polls and standings; the
+ * core retries reports.
+ */
+import type { AgentId } from "../../../worker/protocol/ids.ts";
+import type * as link from "../../../worker/protocol/link/messages.ts";
+import { decodeTasks } from "../../../worker/protocol/link/task-text.ts";
+import { type DecodeError, describeDecodeError } from "../../../worker/protocol/wire/json.ts";
+import { defined } from "../../../worker/std/assert.ts";
+import { err, ok, type Result } from "../../../worker/std/result.ts";
+import type { Effect } from "../../core/effect.ts";
+import type { Input } from "../../core/input.ts";
+import type { LinkAnswer, LinkError, LinkRequest, Runtime, Transport, Verb } from "../ports.ts";
+
+/** Longer than a relay holds a request (25 s). */
+export const REQUEST_TIMEOUT_MS = 30_000;
+/** An unresponsive master must not delay the agent's exit for longer. */
+const GOODBYE_TIMEOUT_MS = 2_000;
+
+const QUICK_ATTEMPTS = 8;
+const QUICK_MIN_MS = 50;
+const QUICK_MAX_MS = 250;
+const SLOW_BASE_MS = 1_000;
+
+interface Registration {
+  readonly relayId: string;
+  readonly sender: Pick<link.PollRequest, "agent_id" | "session_id">;
+}
+
+type Outcome = Result<unknown, LinkError>;
+
+export class Session {
+  readonly transport: Transport;
+  readonly #runtime: Runtime;
+  readonly #submit: (input: Input) => void;
+  /** Rises whenever a registration ends. */
+  #epoch = 0;
+  #registration: Registration | undefined;
+  #everRegistered = false;
+  #pollNumber = 0;
+  /** Consecutive refused polls. */
+  #refusedPolls = 0;
+  #latestStanding: link.Standing | undefined;
+  /** Why the master is unreachable, if it is. */
+  #trouble: string | undefined;
+
+  constructor(transport: Transport, runtime: Runtime, submit: (input: Input) => void) {
+    this.transport = transport;
+    this.#runtime = runtime;
+    this.#submit = submit;
+  }
+
+  get registration(): Registration | undefined {
+    return this.#registration;
+  }
+
+  /** Calls `makeRequest` for each attempt. */
+  register(makeRequest: () => link.RegisterRequest): void {
+    this.#endRegistration();
+    this.#retry((done) => {
+      const message = makeRequest();
+      this.#send("register", message, (answer) => {
+        if (answer.ok) this.#registered(message, answer.value);
+        const isAbsurd = !answer.ok && answer.error.code === "REGISTER_AGAIN";
+        done(isAbsurd ? failed("it answers REGISTER_AGAIN to a registration") : answer);
+      });
+    });
+  }
+
+  poll(acknowledgedCommand: bigint): void {
+    this.#retry((done) => {
+      const message = {
+        ...this.#sender(),
+        poll_number: ++this.#pollNumber,
+        acknowledged_command: acknowledgedCommand,
+        accepts_task_text: true,
+      };
+      this.#send("poll", message, (answer) => {
+        if (answer.ok) return done(this.#deliver(answer.value));
+        if (answer.error.code !== "REFUSED") return done(answer);
+        // The relay's path may be unknown, which only a new registration can fix.
+        this.#logTrouble(answer);
+        this.#backOff(++this.#refusedPolls, () => done(err({ code: "REGISTER_AGAIN" })));
+      });
+    });
+  }
+
+  report(report: Effect & { readonly type: "REPORT" }): void {
+    const { reportNumber } = report;
+    const message = {
+      ...this.#sender(),
+      report_number: reportNumber,
+      updates: report.updates,
+      executor_exits: report.executorExits,
+      executor_messages: report.executorMessages,
+    };
+    this.#send("report", message, (answer) => {
+      this.#logTrouble(answer);
+      if (answer.ok) return this.#submit({ type: "REPORT_DONE", reportNumber });
+      this.#submit({ type: "REPORT_FAILED", reportNumber });
+      if (answer.error.code === "REGISTER_AGAIN") this.#submit({ type: "REGISTER_AGAIN" });
+    });
+  }
+
+  /** Retries until the standing arrives or a newer one replaces it. */
+  sendStanding(standing: link.Standing): void {
+    // The next registration will carry it.
+    if (this.#registration === undefined) return;
+    this.#latestStanding = standing;
+    const message = standingReport(this.#registration, standing);
+    this.#retry((done) => {
+      if (this.#latestStanding === standing) this.#send("report", message, done);
+    });
+  }
+
+  /** Closes the link, after one attempt to send `goodbye` if there is one. */
+  close(goodbye: link.Standing | undefined, closed: () => void): void {
+    const registration = this.#registration;
+    this.#endRegistration();
+    const finish = (): void => {
+      this.transport.close();
+      closed();
+    };
+    if (registration === undefined || goodbye === undefined) {
+      finish();
+      return;
+    }
+    const { relayId } = registration;
+    const message = standingReport(registration, goodbye);
+    this.transport.send(
+      { verb: "report", relayId, message, timeoutMs: GOODBYE_TIMEOUT_MS },
+      finish,
+    );
+  }
+
+  #registered({ session_id }: link.RegisterRequest, answer: link.RegisterResponse): void {
+    const { agent_id, relay_id } = answer;
+    this.#registration = { relayId: relay_id, sender: { agent_id, session_id } };
+    if (!this.#everRegistered) {
+      this.#trouble = undefined;
+      this.#everRegistered = true;
+      this.#runtime.log(`registered as ${agent_id.value} at ${this.transport.address}`);
+    }
+    // The one place where an agent id comes from the wire.
+    this.#submit({ type: "REGISTERED", agentId: agent_id.value as AgentId });
+  }
+
+  #deliver(answer: link.PollResponse): Outcome {
+    const commands: link.Command[] = [];
+    for (const command of answer.commands ?? []) {
+      const decoded = decodeTasks(command);
+      if (!decoded.ok) return malformed(decoded.error);
+      commands.push(decoded.value);
+    }
+    this.#refusedPolls = 0;
+    this.#submit({ type: "COMMANDS", commands });
+    return ok(undefined);
+  }
+
+  #endRegistration(): void {
+    this.#epoch++;
+    this.#registration = undefined;
+    this.transport.abort();
+  }
+
+  #sender(): Registration["sender"] {
+    return defined(this.#registration, "polls and reports come after registration").sender;
+  }
+
+  #send<V extends Verb>(
+    verb: V,
+    message: LinkRequest<V>["message"],
+    done: (answer: LinkAnswer<V>) => void,
+  ): void {
+    const epoch = this.#epoch;
+    const relayId = this.#registration?.relayId;
+    this.transport.send({ verb, relayId, message, timeoutMs: REQUEST_TIMEOUT_MS }, (answer) => {
+      if (epoch === this.#epoch) done(answer);
+    });
+  }
+
+  /** Repeats `attempt` until it succeeds or the registration ends. */
+  #retry(attempt: (done: (outcome: Outcome) => void) => void, failures = 0): void {
+    attempt((outcome) => {
+      this.#logTrouble(outcome);
+      if (outcome.ok) return;
+      const { error } = outcome;
+      if (error.code === "REGISTER_AGAIN") this.#submit({ type: "REGISTER_AGAIN" });
+      else if (error.code === "GONE") this.#submit({ type: "GONE", message: error.message });
+      else this.#backOff(failures + 1, () => this.#retry(attempt, failures + 1));
+    });
+  }
+
+  #backOff(failures: number, then: () => void): void {
+    const epoch = this.#epoch;
+    const delayMs = backoffMs(failures, this.transport.backoffCapMs, this.#runtime.random());
+    this.#runtime.after(delayMs, () => {
+      if (epoch === this.#epoch) then();
+    });
+  }
+
+  /** Logs when the master becomes unreachable, refuses for a new reason, or is back. */
+  #logTrouble(outcome: Outcome): void {
+    const { log } = this.#runtime;
+    const master = `the master at ${this.transport.address}`;
+    const error = outcome.ok ? undefined : outcome.error;
+    if (error === undefined || !("why" in error)) {
+      // A successful registration between two refused polls is not a recovery.
+      if (this.#refusedPolls > 0) return;
+      if (this.#trouble !== undefined && this.#everRegistered) log(`${master} answers again`);
+      this.#trouble = undefined;
+    } else if (this.#trouble !== error.why) {
+      if (this.#trouble === undefined || error.code === "REFUSED") {
+        log(`no word from ${master}: ${error.why}; tasks keep running, still trying`);
+      }
+      this.#trouble = error.why;
+    }
+  }
+}
+
+/** The core numbers its reports from 1, which leaves 0 for these. */
+function standingReport({ sender }: Registration, standing: link.Standing): link.ReportRequest {
+  return { ...sender, report_number: 0, standing };
+}
+
+export function failed(why: string): Result<never, LinkError> {
+  return err({ code: "FAILED", why });
+}
+
+export function malformed(error: DecodeError): Result<never, LinkError> {
+  return failed(`its answer makes no sense (${describeDecodeError(error)})`);
+}
+
+/**
+ * The pause after `failures` (≥ 1) attempts; `random` is in [0, 1). The first retries are quick, to
+ * ride out a restart of the control plane. Later ones are random in [0, 1 s · 2ⁿ) up to `capMs`, as
+ * in Mesos (http-semantics 10.1), so that a big cluster does not return all at once.
+ */
+export function backoffMs(failures: number, capMs: number, random: number): number {
+  const quick = QUICK_MIN_MS + random * (QUICK_MAX_MS - QUICK_MIN_MS);
+  if (failures <= QUICK_ATTEMPTS) return quick;
+  const bound = Math.min(SLOW_BASE_MS * 2 ** (failures - QUICK_ATTEMPTS - 1), capMs);
+  return Math.max(quick, random * bound);
+}

@@ -1,0 +1,59 @@
+/**
+ * What the agent's host and its session need from outside. `agent-runner.ts` implements these ports
+ * on Node, the simulator on virtual time. They use callbacks, so a simulation stays synchronous.
+ */
+import type { Messages } from "../../worker/protocol/descriptors.ts";
+import type { Result } from "../../worker/std/result.ts";
+
+export interface Runtime {
+  /** The two clocks of a `StampedInput`. */
+  nowMs(): number;
+  wallMs(): number;
+  /** In [0, 1), with at least 32 random bits. */
+  random(): number;
+  /** Runs `action` after the I/O that is ready now. */
+  soon(action: () => void): void;
+  /** Returns a function that cancels the timer. */
+  after(delayMs: number, action: () => void): () => void;
+  log(message: string): void;
+}
+
+/** The request and the answer of each exchange; see worker/protocol/link/README.md. */
+export const exchanges = {
+  register: ["rimrock.link.RegisterRequest", "rimrock.link.RegisterResponse"],
+  poll: ["rimrock.link.PollRequest", "rimrock.link.PollResponse"],
+  report: ["rimrock.link.ReportRequest", "rimrock.link.ReportResponse"],
+  "call-reply": ["rimrock.link.CallReply", "rimrock.link.ReportResponse"],
+  "call-input": ["rimrock.link.CallInputRequest", "rimrock.link.CallInputResponse"],
+} as const;
+export type Verb = keyof typeof exchanges;
+
+export interface LinkRequest<V extends Verb> {
+  readonly verb: V;
+  /** Absent in a registration, which goes to the master. */
+  readonly relayId?: string;
+  readonly message: Messages[(typeof exchanges)[V][0]];
+  readonly timeoutMs: number;
+}
+
+export type LinkAnswer<V extends Verb> = Result<Messages[(typeof exchanges)[V][1]], LinkError>;
+
+export type LinkError =
+  | { readonly code: "REGISTER_AGAIN" }
+  /** The master refuses this agent for good. */
+  | { readonly code: "GONE"; readonly message: string }
+  /** FAILED: a retry may succeed. REFUSED: the request is at fault. `why`: a clause for the log. */
+  | { readonly code: "FAILED" | "REFUSED"; readonly why: string };
+
+/** Carries the session's requests. It may lose, repeat and reorder them. */
+export interface Transport {
+  /** The master's address, for the log. */
+  readonly address: string;
+  /** The longest pause between two attempts. */
+  readonly backoffCapMs: number;
+  /** Calls `done` exactly once, after returning and within the request's timeout. */
+  send<V extends Verb>(request: LinkRequest<V>, done: (answer: LinkAnswer<V>) => void): void;
+  /** The requests in flight are no longer needed and may fail early. */
+  abort(): void;
+  close(): void;
+}

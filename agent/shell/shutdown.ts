@@ -1,0 +1,132 @@
+/** How an agent process ends: signals, exit codes, and `rimrock-agent --shutdown`. */
+
+import { existsSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { unreachable } from "../../worker/std/assert.ts";
+import { err, ok, type Result } from "../../worker/std/result.ts";
+import type { Config } from "../config.ts";
+import { TICKS_PER_SECOND } from "../containerizer/supervisor/process-table.ts";
+import { errnoOf } from "./errno.ts";
+import { REMOVED_BY_MASTER } from "./exit-codes.ts";
+import type { AgentHost, LeaveReason } from "./host.ts";
+import type { Log } from "./log.ts";
+import { describeWorkDirectoryError, takeWorkDirectory } from "./work-directory.ts";
+
+/** The kernel tells the time of its start in whole seconds. */
+const CLOCK_SLACK_SECONDS = 2;
+const LOOK_MS = 100;
+const SAY_MS = 5_000;
+/** Killing all tasks takes milliseconds. After this long, the next start reports their ends. */
+const PARENT_ENDED_DEADLINE_MS = 1_000;
+/** Covers the tasks' grace periods and a few retries of their last updates. */
+const REPORTED_DEADLINE_MS = 120_000;
+
+/**
+ * SIGUSR1 ends the tasks as well. The other signals leave them running, for the next agent process
+ * to find. Not so with --die-with-parent: there Ctrl-C reaches the parent as well, and after it
+ * nobody would be left to find them.
+ */
+export function handleSignals(host: AgentHost, { dieWithParent }: Config, log: Log): void {
+  let ending = false;
+  const endWithParent = (): void => {
+    if (ending) return;
+    ending = true;
+    host.submit({ type: "SHUTDOWN", reason: "PARENT_ENDED" });
+    setTimeout(() => exit({ type: "PARENT_ENDED" }, log), PARENT_ENDED_DEADLINE_MS);
+  };
+  const leave = (): void => host.submit({ type: "SHUTDOWN", reason: "SIGNAL" });
+  for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"] as const) {
+    process.once(signal, dieWithParent ? endWithParent : leave);
+  }
+  process.once("SIGUSR1", () => {
+    log("the agent ends its tasks, and itself when the master has heard of all of them");
+    host.submit({ type: "SHUTDOWN", reason: "ASKED" });
+    setTimeout(() => {
+      log("not all of it was heard of in time; the next agent on this work directory tells it");
+      host.leave({ type: "ASKED" });
+    }, REPORTED_DEADLINE_MS);
+  });
+  // Whoever read the log may be gone, parent included: that must not end the agent in the middle of
+  // its work.
+  process.stderr.on("error", () => {});
+  if (!dieWithParent) return;
+  for (const event of ["end", "close"]) process.stdin.once(event, endWithParent);
+  process.stdin.on("error", () => {});
+  process.stdin.resume();
+}
+
+export function exit(reason: LeaveReason, log: Log): never {
+  switch (reason.type) {
+    case "SIGNAL":
+      log(
+        "the agent ends; its tasks keep running, the next agent on this work directory finds them",
+      );
+      return process.exit(0);
+    case "ASKED":
+      log("the agent and its tasks have ended, as they were asked to");
+      return process.exit(0);
+    case "PARENT_ENDED":
+      log("the agent and its tasks end with the process that started it");
+      return process.exit(0);
+    case "MASTER_SHUTDOWN": {
+      const why = reason.message === "" ? "" : ` (${reason.message})`;
+      log(`the master removed this agent${why}; its tasks were killed`);
+      return process.exit(REMOVED_BY_MASTER);
+    }
+    case "CHECKPOINT_FAILED":
+      return process.exit(1);
+    default:
+      return unreachable(reason);
+  }
+}
+
+/** Waits until it has ended; the error is a sentence. `say`: while that takes long. */
+export async function shutDownRunning(
+  path: string,
+  say: (line: string) => void,
+): Promise<Result<void, string>> {
+  const nobody = `no agent runs on the work directory ${path}; name it with --work-dir`;
+  if (!existsSync(join(path, "meta"))) return err(nobody);
+  const taken = await takeWorkDirectory(path);
+  if (taken.ok) {
+    taken.value.release();
+    return err(nobody);
+  }
+  if (taken.error.code !== "IN_USE") return err(describeWorkDirectoryError(taken.error));
+  const pid = Number(taken.error.pid);
+  if (!isAgent(pid, join(path, "meta", "pid"))) {
+    return err(`the process of the agent on ${path} cannot be found; end it by hand`);
+  }
+  try {
+    process.kill(pid, "SIGUSR1");
+  } catch (cause) {
+    return err(`the agent on ${path} (process ${pid}) cannot be told to end: ${errnoOf(cause)}`);
+  }
+  say(`process ${pid} ends its tasks`);
+  let saidMs = performance.now();
+  while (isAgent(pid, join(path, "meta", "pid"))) {
+    await sleep(LOOK_MS);
+    if (performance.now() - saidMs < SAY_MS) continue;
+    saidMs = performance.now();
+    say(`process ${pid} still waits for its tasks, or for the master to hear of their ends`);
+  }
+  return ok(undefined);
+}
+
+/**
+ * Whether this process can be the one that wrote its number into `pidFile`: another that got the
+ * number later has begun later.
+ */
+function isAgent(pid: number, pidFile: string): boolean {
+  try {
+    const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
+    const [state, ...fields] = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+    const bootSeconds = Number(/^btime (\d+)$/m.exec(readFileSync("/proc/stat", "latin1"))?.[1]);
+    const startedSeconds = bootSeconds + Number(fields[18]) / TICKS_PER_SECOND;
+    const wroteSeconds = statSync(pidFile).mtimeMs / 1_000;
+    return state !== "Z" && startedSeconds <= wroteSeconds + CLOCK_SLACK_SECONDS;
+  } catch {
+    return false;
+  }
+}
