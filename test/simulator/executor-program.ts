@@ -1,32 +1,37 @@
 /**
- * A custom executor's program on a machine. It outlives agent processes, subscribes to whichever is
- * there, and runs what it is given: the tasks' data say what they will do, as commands do in
- * `Machine`.
- * With nothing left to do it ends.
+ * A custom executor on a `Machine`. It outlives agent processes, subscribes to the current one,
+ * runs its tasks as their `data` describes, and exits when idle. It checks that a task arrives only
+ * once, before the task's end and before any kill.
  */
+
 import type { ContainerId } from "../../agent/containerizer/containerizer.ts";
 import type { Input } from "../../agent/core/input.ts";
+import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as executor from "../../worker/protocol/v1/executor.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
-import { encodeBase64 } from "../../worker/protocol/wire/base64.ts";
 import { decodeUtf8 } from "../../worker/protocol/wire/utf8.ts";
+import { assert } from "../../worker/std/assert.ts";
 import type { World } from "./world.ts";
 
-/** An agent process, as far as an executor meets it. */
-export interface AgentDoor {
-  readonly submit: (input: Input) => void;
-  /** Number of a new stream. */
-  readonly newStream: () => number;
+/**
+ * Reads a task's command: `run <ms> exit <code> term <ms> as <intent>`. `term` is how long the task
+ * survives SIGTERM; the intent is unique to each launch that a framework asked for.
+ */
+export function behaviourOf(command: string) {
+  const [, runMs = 0, , code = 0, , termMs = 0, , intent = 0] = command.split(" ").map(Number);
+  return { runMs, code, termMs, intent };
 }
 
-interface Given {
+type Submit = (input: Input) => void;
+
+interface Task {
   /** As in `Truth`. */
   readonly run: string;
   readonly info: mesos.TaskInfo;
   readonly termMs: number;
   isLive: boolean;
-  /** No acknowledgement of an update of it was heard. */
-  isNews: boolean;
+  /** The states of its acknowledged updates. */
+  readonly acknowledged: mesos.TaskState[];
 }
 
 /** In ms: with less than half a second it would never get a second task. */
@@ -35,27 +40,34 @@ const IDLE_MS = [500, 4_000] as const;
 export class ExecutorProgram {
   readonly #world: World;
   readonly #id: ContainerId;
-  readonly #ended: () => void;
-  readonly #given: Given[] = [];
+  readonly #exit: () => void;
+  readonly tasks: Task[] = [];
   #updates: mesos.TaskStatus[] = [];
-  #door: AgentDoor | undefined;
+  #submit: Submit | undefined;
+  #streams = 0;
   #stream: number | undefined;
   #isOver = false;
 
-  /** `ended`: told once. */
-  constructor(world: World, id: ContainerId, ended: () => void) {
+  /** `exit` ends the container, which in turn calls `stop`. */
+  constructor(world: World, id: ContainerId, exit: () => void) {
     this.#world = world;
     this.#id = id;
-    this.#ended = ended;
+    this.#exit = exit;
   }
 
-  get isOver(): boolean {
-    return this.#isOver;
+  holds(run: string): boolean {
+    return !this.#isOver && this.tasks.some((task) => task.run === run);
   }
 
-  /** The agent process that is there from now on; undefined: none. */
-  meet(door: AgentDoor | undefined): void {
-    this.#door = door;
+  /** Once a second while faults occur. */
+  tick(): void {
+    if (this.#world.fault("executorDied")) this.#exit();
+    if (this.#world.fault("executorCutOff")) this.#break();
+  }
+
+  /** `submit` reaches the current agent process; undefined: there is none. */
+  connect(submit: Submit | undefined): void {
+    this.#submit = submit;
     this.#stream = undefined;
     this.#subscribeSoon();
   }
@@ -67,7 +79,7 @@ export class ExecutorProgram {
   }
 
   /** `runs`: of the tasks that a launch names, in their order. */
-  hear(stream: number, event: executor.Event, runs: readonly string[]): void {
+  receive(stream: number, event: executor.Event, runs: readonly string[]): void {
     if (this.#isOver || this.#stream !== stream) return;
     if (this.#world.fault("answerLost")) {
       this.#break();
@@ -85,31 +97,32 @@ export class ExecutorProgram {
         this.#acknowledged(event.acknowledged);
         return;
       case "SHUTDOWN":
-        this.#world.clock.after(this.#world.between("executor", 0, 7_000), () => this.end());
+        this.#world.clock.after(this.#world.between("executor", 0, 7_000), () => this.#exit());
         return;
       default:
         this.#endIfIdle();
     }
   }
 
-  end(): void {
-    if (this.#isOver) return;
+  stop(): void {
     this.#isOver = true;
-    for (const given of this.#given) this.#stop(given, { type: "KILLED" });
-    this.#ended();
+    for (const task of this.tasks) this.#stop(task, { type: "KILLED" });
   }
 
   #subscribeSoon(): void {
-    const door = this.#door;
-    this.#world.clock.after(this.#world.between("executor", 0, 1_000), () => {
-      if (this.#isOver || door === undefined || this.#door !== door) return;
+    const submit = this.#submit;
+    // A slow executor can miss the deadline after a restart of the agent.
+    const longestMs = this.#world.fault("slow") ? 5_000 : 1_000;
+    this.#world.clock.after(this.#world.between("executor", 0, longestMs), () => {
+      if (this.#isOver || submit === undefined || this.#submit !== submit) return;
       if (this.#stream !== undefined) return;
-      const connection = door.newStream();
+      const connection = ++this.#streams;
       this.#stream = connection;
-      const news = this.#given.filter(({ isNews }) => isNews);
-      door.submit({
+      const news = this.tasks.filter(({ acknowledged }) => acknowledged.length === 0);
+      submit({
         type: "EXECUTOR_SUBSCRIBED",
-        ...{ containerId: this.#id, connection },
+        containerId: this.#id,
+        connection,
         taskIds: news.map(({ info }) => info.task_id.value),
         updates: [...this.#updates],
       });
@@ -120,78 +133,83 @@ export class ExecutorProgram {
     const connection = this.#stream;
     if (connection === undefined) return;
     this.#stream = undefined;
-    this.#door?.submit({
+    this.#submit?.({
       type: "EXECUTOR_DISCONNECTED",
-      ...{ containerId: this.#id, connection },
+      containerId: this.#id,
+      connection,
     });
     this.#subscribeSoon();
   }
 
   #start(info: mesos.TaskInfo, run: string): void {
-    // `run <ms> exit <code> term <ms> as <intent>`
+    assert(!this.holds(run), `${run} reaches its executor once`);
+    const updates = this.#world.truth.runs.get(run)?.updates ?? [];
+    assert(!updates.some(({ state }) => isTerminal(state)), `${run} arrives before its end`);
     const text = decodeUtf8(info.data ?? new Uint8Array()) ?? "";
-    const words = text.split(" ").map(Number);
-    const [runMs = 0, code = 0, termMs = 0, intent = 0] = [words[1], words[3], words[5], words[7]];
-    const given: Given = { run, info, termMs, isLive: true, isNews: true };
-    this.#given.push(given);
+    const { runMs, code, termMs, intent } = behaviourOf(text);
+    const task: Task = { run, info, termMs, isLive: true, acknowledged: [] };
+    this.tasks.push(task);
     this.#world.truth.launched(run);
     this.#world.truth.containerStarted(run, intent);
     this.#world.checkTruth();
-    this.#tell(given, "TASK_RUNNING");
+    // An executor may report RUNNING at once, late, repeatedly or never.
+    const running = () => task.isLive && this.#report(task, "TASK_RUNNING");
+    if (!this.#world.fault("slow")) running();
+    this.#world.clock.after(this.#world.between("executor", 0, 2 * runMs), running);
     this.#world.clock.after(runMs, () => {
-      if (!given.isLive) return;
-      this.#stop(given, { type: "EXITED", code });
-      this.#tell(given, code === 0 ? "TASK_FINISHED" : "TASK_FAILED");
+      if (!task.isLive) return;
+      this.#stop(task, { type: "EXITED", code });
+      this.#report(task, code === 0 ? "TASK_FINISHED" : "TASK_FAILED");
     });
   }
 
   #kill(taskId: string): void {
-    const given = this.#given.find(({ info, isLive }) => isLive && info.task_id.value === taskId);
-    if (given === undefined) return;
-    this.#world.clock.after(given.termMs, () => {
-      if (!given.isLive) return;
-      this.#stop(given, { type: "KILLED" });
-      this.#tell(given, "TASK_KILLED");
+    const task = this.#latest(taskId);
+    this.#world.clock.after(task.termMs, () => {
+      if (!task.isLive) return;
+      this.#stop(task, { type: "KILLED" });
+      this.#report(task, "TASK_KILLED");
     });
   }
 
-  #stop(given: Given, end: Parameters<World["truth"]["containerEnded"]>[1]): void {
-    if (!given.isLive) return;
-    given.isLive = false;
-    this.#world.truth.containerEnded(given.run, end);
+  #latest(taskId: string): Task {
+    const task = this.tasks.findLast(({ info }) => info.task_id.value === taskId);
+    assert(task !== undefined, `${taskId} has reached its executor`);
+    return task;
   }
 
-  #tell({ info }: Given, state: mesos.TaskState): void {
+  #stop(task: Task, end: Parameters<World["truth"]["containerEnded"]>[1]): void {
+    if (!task.isLive) return;
+    task.isLive = false;
+    this.#world.truth.containerEnded(task.run, end);
+  }
+
+  #report({ info }: Task, state: mesos.TaskState): void {
     const uuid = Uint8Array.from({ length: 16 }, () => this.#world.dice("executor").below(256));
     const status = { task_id: info.task_id, state, source: "SOURCE_EXECUTOR", uuid } as const;
     this.#updates.push(status);
     if (this.#stream === undefined) return;
-    this.#door?.submit({ type: "EXECUTOR_UPDATE", containerId: this.#id, status });
+    this.#submit?.({ type: "EXECUTOR_UPDATE", containerId: this.#id, status });
   }
 
-  #acknowledged(told: executor.EventAcknowledged | undefined): void {
-    if (told === undefined) return;
-    const uuid = encodeBase64(told.uuid);
-    const isIt = (one: mesos.TaskStatus): boolean =>
-      one.uuid !== undefined && encodeBase64(one.uuid) === uuid;
-    if (!this.#updates.some(isIt)) return;
-    this.#updates = this.#updates.filter((one) => !isIt(one));
-    for (const given of this.#given) {
-      if (given.info.task_id.value === told.task_id.value) given.isNews = false;
-    }
+  #acknowledged(event: executor.EventAcknowledged | undefined): void {
+    const update = this.#updates.find(({ uuid }) => String(uuid) === String(event?.uuid));
+    if (update === undefined) return;
+    this.#updates = this.#updates.filter((one) => one !== update);
+    this.#latest(update.task_id.value).acknowledged.push(update.state);
     this.#endIfIdle();
   }
 
   #endIfIdle(): void {
     const [from, to] = IDLE_MS;
-    const count = this.#given.length;
+    const count = this.tasks.length;
     this.#world.clock.after(this.#world.between("executor", from, to), () => {
-      const isIdle = this.#given.every(({ isLive }) => !isLive) && this.#updates.length === 0;
-      if (isIdle && count === this.#given.length) this.end();
+      const isIdle = this.tasks.every(({ isLive }) => !isLive) && this.#updates.length === 0;
+      if (isIdle && count === this.tasks.length) this.#exit();
     });
   }
 }
 
-function tasksOf({ launch, launch_group }: executor.Event): readonly mesos.TaskInfo[] {
+export function tasksOf({ launch, launch_group }: executor.Event): readonly mesos.TaskInfo[] {
   return launch === undefined ? (launch_group?.task_group.tasks ?? []) : [launch.task];
 }

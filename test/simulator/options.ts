@@ -40,6 +40,12 @@ export interface FaultRates {
   readonly agentObstructed: number;
   /** After each step of a relay: another object takes its place, while it runs on. */
   readonly relayReplaced: number;
+  /** For each agent and second: it cannot commit for up to 100 s. */
+  readonly agentDiskFull: number;
+  /** For each custom executor and second: its process ends. */
+  readonly executorDied: number;
+  /** For each custom executor and second: its stream breaks. */
+  readonly executorCutOff: number;
 }
 export type FaultKind = keyof FaultRates;
 
@@ -61,6 +67,9 @@ const FULL_RATES: FaultRates = {
   agentStopped: 0.01,
   agentObstructed: 0.01,
   relayReplaced: 0.005,
+  agentDiskFull: 0.005,
+  executorDied: 0.02,
+  executorCutOff: 0.05,
 };
 export const faultKinds = Object.keys(FULL_RATES) as readonly FaultKind[];
 

@@ -5,6 +5,7 @@
  */
 import type { RelayId } from "../../worker/protocol/ids.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
+import { clusterLink } from "./agent-link.ts";
 import { AgentNode } from "./agent-node.ts";
 import { FrameworkScript } from "./framework-script.ts";
 import { leftOver } from "./master-checks.ts";
@@ -88,7 +89,8 @@ class Simulation {
     this.#agents = Array.from({ length: options.agents }, (_, at) => {
       const name = `agent${at + 1}`;
       const relay = (id: RelayId): RelayNode => this.#relay(id);
-      return new AgentNode(world, { name, info: agentInfo(name, world), master, relay });
+      const controlPlane = clusterLink(master, relay);
+      return new AgentNode(world, { name, info: agentInfo(name, world), controlPlane });
     });
     this.#frameworks = Array.from({ length: options.frameworks }, (_, at) => {
       const name = `f${at + 1}`;

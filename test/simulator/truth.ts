@@ -219,13 +219,21 @@ export class Truth {
       this.problems.push(`${name(known)} came back after it was completed`);
       return;
     }
-    this.runs.set(key, {
+    this.addRun({
       run,
       frameworkId,
       taskId: id,
       agentId,
       isInGroup: group !== undefined,
       isEntrusted: executorId?.startsWith(OWN_EXECUTOR) === true,
+    });
+  }
+
+  addRun(
+    made: Pick<Run, "run" | "frameworkId" | "taskId" | "agentId" | "isInGroup" | "isEntrusted">,
+  ): void {
+    this.runs.set(runKey(made.run, made.taskId), {
+      ...made,
       launches: 0,
       started: false,
       end: undefined,

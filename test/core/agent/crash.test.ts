@@ -1,37 +1,102 @@
+/** The simulator's agent alone, under a heavier load and more faults than in a cluster. */
 import { expect, test } from "vitest";
+import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
+import { type FaultRates, faultKinds, optionsOf } from "../../simulator/options.ts";
+import { traceText, World } from "../../simulator/world.ts";
 import { seeds } from "../../support/search.ts";
-import { CrashWorld } from "./crash-world.ts";
+import { framework } from "./bench.ts";
+import { ScriptedMaster } from "./scripted-master.ts";
 
-const SEEDS = seeds(30);
-const TERMINAL = /^TASK_(FINISHED|FAILED|KILLED|LOST)$/;
+const BUSY_SECONDS = 200;
+/** Longer than the longest pause between two retries of an update. */
+const QUIET_WITHIN_MS = 1_000_000;
 
-/** One world from its seed, to the end. */
-function live(seed: number): CrashWorld {
-  const world = new CrashWorld(seed, { crash: 0.03, lostReport: 0.2, lostAcknowledgement: 0.2 });
-  for (let turn = 0; turn < 120; turn++) world.happen();
-  world.settle();
-  return world;
+interface Script {
+  readonly capability: mesos.FrameworkInfoCapabilityType;
+  readonly faults: Partial<FaultRates>;
+  /** Called once a second, with a roll from 0 to 299. */
+  readonly act: (master: ScriptedMaster, roll: number) => void;
 }
 
-test("whatever crashes and whatever is lost, every run ends once, is told in order, and leaves nothing", () => {
+/** Runs the script and waits for the agent to become idle. */
+async function run(seed: number, script: Script): Promise<ScriptedMaster> {
+  const calm = optionsOf(seed, { long: false }, faultKinds);
+  const faults = { ...calm.faults, agentCrashed: 0.08, slow: 0.2, ...script.faults };
+  const world = new World({ ...calm, faults }, { checked: true });
+  const { clock } = world;
+  const master = new ScriptedMaster(world, framework("f1", script.capability));
+  try {
+    for (let second = 0; second < BUSY_SECONDS; second++) {
+      script.act(master, world.dice("act").below(300));
+      master.agent.tick();
+      await clock.runUntil(clock.nowMs + 1_000);
+    }
+    world.faultsOn = false;
+    const endMs = clock.nowMs + QUIET_WITHIN_MS;
+    while (master.agent.unfinished() && clock.nowMs < endMs)
+      await clock.runUntil(clock.nowMs + 5_000);
+    expect(master.agent.unfinished()).toBeUndefined();
+    expect(world.truth.finalProblems(() => false)).toEqual([]);
+    return master;
+  } catch (cause) {
+    throw new Error([`seed ${seed}`, ...world.lastLines(40).map(traceText)].join("\n"), { cause });
+  }
+}
+
+function lastStates({ runs }: ScriptedMaster): readonly (string | undefined)[] {
+  return [...runs.values()].map(({ states }) => states.at(-1));
+}
+
+test("despite crashes and losses, every run ends once, is reported in order, and leaves nothing", async () => {
+  const all = seeds(30);
   let crashes = 0;
   let killed = 0;
-  for (const seed of SEEDS) {
-    try {
-      const world = live(seed);
-      crashes += world.crashes;
-      for (const [taskId, { states }] of world.runs) {
-        expect(states.at(-1), `${taskId}: ${states}`).toMatch(TERMINAL);
-        if (states.at(-1) === "TASK_KILLED") killed++;
-      }
-      expect(world.left).toEqual({ rows: 0, containers: 0 });
-      expect([...world.liveExecutors]).toEqual([]);
-      for (const id of world.volumes.keys()) expect(world.wantedVolumes.has(id), id).toBe(true);
-    } catch (cause) {
-      throw new Error(`seed ${seed}: ${cause instanceof Error ? cause.message : cause}`, { cause });
+  for (const seed of all) {
+    const master = await run(seed, {
+      capability: "TASK_KILLING_STATE",
+      faults: { requestLost: 0.1, answerLost: 0.2, launchFailed: 0.15 },
+      act(master, roll) {
+        if (roll < 25) master.launchTask();
+        else if (roll < 50) master.launchOn("DEFAULT");
+        else if (roll < 75) master.kill();
+        else if (roll < 100) master.operate();
+        else if (roll === 100) master.drain();
+      },
+    });
+    crashes += master.agent.crashes;
+    for (const state of lastStates(master)) {
+      expect(state, `seed ${seed}`).toMatch(/^TASK_(FINISHED|FAILED|KILLED|LOST)$/);
+      if (state === "TASK_KILLED") killed++;
     }
   }
-  // The worlds are wild enough to mean something.
-  expect(crashes).toBeGreaterThan(SEEDS.length);
-  expect(killed).toBeGreaterThan(SEEDS.length);
+  // The faults are frequent enough to mean something.
+  expect(crashes).toBeGreaterThan(all.length);
+  expect(killed).toBeGreaterThan(all.length);
+});
+
+test("despite crashes and broken streams, acknowledged updates of custom executors are reported", async () => {
+  const ends: (string | undefined)[] = [];
+  let crashes = 0;
+  for (const seed of seeds(20)) {
+    const master = await run(seed, {
+      capability: "PARTITION_AWARE",
+      faults: { requestLost: 0.03, answerLost: 0.03, executorDied: 0.02, executorCutOff: 0.1 },
+      act(master, roll) {
+        if (roll < 40) master.launchOn("CUSTOM");
+        else if (roll < 80) master.kill();
+      },
+    });
+    for (const { info, acknowledged } of master.agent.machine.programs.flatMap(
+      ({ tasks }) => tasks,
+    )) {
+      const reported = master.runs.get(info.task_id.value)?.states.slice(0, acknowledged.length);
+      expect(reported, `seed ${seed}, ${info.name}`).toEqual(acknowledged);
+    }
+    crashes += master.agent.crashes;
+    ends.push(...lastStates(master));
+  }
+  expect(crashes).toBeGreaterThan(10);
+  for (const end of ["FINISHED", "DROPPED", "FAILED", "KILLED", "GONE"]) {
+    expect(ends.filter((state) => state === `TASK_${end}`).length, end).toBeGreaterThan(10);
+  }
 });
