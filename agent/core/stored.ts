@@ -1,13 +1,12 @@
-/**
- * Messages kept in rows as wire JSON. The agent wrote them itself, so one that does not decode is a
- * bug.
- */
+/** Reads back the messages that rows keep as wire JSON, which can be longer than a request. */
+
 import type { MessageName, Messages } from "../../worker/protocol/descriptors.ts";
-import { decodeJson } from "../../worker/protocol/wire/json.ts";
+import { ANSWER_JSON } from "../../worker/protocol/limits.ts";
+import { decodeJsonWithin } from "../../worker/protocol/wire/json.ts";
 import { assert } from "../../worker/std/assert.ts";
 
 export function decodeStored<N extends MessageName>(name: N, text: string): Messages[N] {
-  const decoded = decodeJson(name, text);
+  const decoded = decodeJsonWithin(name, text, ANSWER_JSON);
   assert(decoded.ok, `a stored ${name} decodes`);
   return decoded.value;
 }
