@@ -7,6 +7,7 @@ import { isPolicyName, policies } from "./core/allocator/policies/index.ts";
 import type { MasterSettings } from "./core/state/settings.ts";
 import { defaultSettings } from "./core/state/settings.ts";
 import { parseDomainText } from "./protocol/domain-text.ts";
+import { assert } from "./std/assert.ts";
 import { parseDurationMs } from "./std/duration.ts";
 import { err, ok, type Result } from "./std/result.ts";
 
@@ -59,6 +60,13 @@ export function readConfig(env: Variables): Result<Config, readonly ConfigError[
   const master = { ...defaultSettings, address, ...offers, policy, agentPing, domain, build };
   const frontDoorKey = env.RIMROCK_FRONT_DOOR_KEY;
   return ok(frontDoorKey === undefined ? { master } : { master, frontDoorKey });
+}
+
+/** For the objects: the edge refuses every request of a misconfigured deployment before them. */
+export function settingsOf(env: Variables): MasterSettings {
+  const config = readConfig(env);
+  assert(config.ok, config.ok ? "" : describeConfigErrors(config.error));
+  return config.value.master;
 }
 
 /** One line per mistake. */

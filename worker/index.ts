@@ -3,8 +3,8 @@
  * only.
  */
 import type { Hono } from "hono";
-import { describeConfigErrors, readConfig } from "./config.ts";
-import type { Env } from "./env.ts";
+import { describeConfigErrors, hasAddress, readConfig } from "./config.ts";
+import { type Env, stubsOf } from "./env.ts";
 import { createApp } from "./http/app.ts";
 import type { EdgeEnv } from "./http/context.ts";
 import { badConfiguration } from "./http/respond.ts";
@@ -24,7 +24,7 @@ function edgeFor(env: Env): Edge {
   if (known !== undefined) return known;
   const config = readConfig(env);
   const edge = config.ok
-    ? createApp(clusterOf(env), {
+    ? createApp(clusterOf(stubsOf(env), { hasAddress: hasAddress(env) }), {
         frontDoorKey: config.value.frontDoorKey,
         assets: env.ASSETS,
       })

@@ -1,7 +1,7 @@
 /** The objects of a cluster as ports: how they are named, and what their stubs can do. */
-import { addressIn, hasAddress } from "./config.ts";
+import { addressIn } from "./config.ts";
+import type { MasterCall, RelayBatch, RelayBatchAnswer } from "./core/relay/exchange.ts";
 import type { Principal } from "./core/state/input.ts";
-import type { Env } from "./env.ts";
 import {
   type Applied,
   type CallRefusal,
@@ -19,62 +19,54 @@ import type * as own from "./protocol/rimrock/operator.ts";
 import type { MessageEncoding } from "./protocol/wire/encoding.ts";
 import { encodeJson } from "./protocol/wire/json.ts";
 
-/** Names of relays come from requests: an unbounded map would be somebody's to fill. */
-const NAMES_KEPT = 1_000;
+/** The RPC methods of the master's object. It serves the other methods of its port by `fetch`. */
+export interface MasterRpc
+  extends Omit<MasterPort, "subscribe" | "subscribeOperator" | "readLong" | "document"> {
+  /** The edge asks this before it makes a call that objects of the first release do not know. */
+  serves(type: own.CallType): Promise<boolean>;
+  /** Undefined: the turn failed, and no part of the batch was applied. */
+  relayBatch(batch: RelayBatch): Promise<RelayBatchAnswer | undefined>;
+}
 
-/** One cluster per deployment so far. */
-const CLUSTER_NAME = "default";
+export interface RelayRpc extends Omit<RelayPort, "call"> {
+  fromMaster(call: MasterCall): Promise<void>;
+}
 
 /**
- * The objects implement their ports (`implements Served<...>`); the platform's own type for a stub
- * cannot express messages that may contain themselves, as a ContainerID does.
+ * Serves streamed responses. RPC could return a stream too, but only with `fetch` does the object
+ * learn that its client has gone.
  */
-function stub<Port>(namespace: DurableObjectNamespace, name: string): Port & Fetcher {
-  return namespace.get(idOf(namespace, name)) as unknown as Port & Fetcher;
+interface Fetchable {
+  fetch(url: string, init: RequestInit): Promise<Response>;
 }
 
-const ids = new WeakMap<DurableObjectNamespace, Map<string, DurableObjectId>>();
+type MasterStub = MasterRpc & Fetchable;
 
-/** Deriving an id from a name costs more than a call; relays are few. */
-function idOf(namespace: DurableObjectNamespace, name: string): DurableObjectId {
-  const known = ids.get(namespace) ?? new Map<string, DurableObjectId>();
-  ids.set(namespace, known);
-  const id = known.get(name) ?? namespace.idFromName(name);
-  if (known.size < NAMES_KEPT) known.set(name, id);
-  return id;
+/** A stub is broken after its first failed call, so each use gets a new one. */
+export interface Stubs {
+  master(): MasterStub;
+  relay(relayId: RelayId): RelayRpc & Fetchable;
 }
 
-type MasterStub = Omit<MasterPort, StreamedMethod> & Fetcher & OwnCallsServed;
-
-/** What the edge asks before it makes a call that objects of the first release do not know. */
-export interface OwnCallsServed {
-  serves(type: own.CallType): Promise<boolean>;
-}
-
-/** A stub breaks with its first failed call, so each use makes its own. */
-export function masterStub(env: Env): MasterStub {
-  return stub(env.MASTER, CLUSTER_NAME);
-}
-
-export function relayStub(env: Env, relayId: RelayId): Omit<RelayPort, "call"> & Fetcher {
-  return stub(env.RELAY, `${CLUSTER_NAME}/${relayId}`);
-}
-
-export function clusterOf(env: Env): Cluster {
-  const cluster = { master: masterPort(env), relay: (relayId: RelayId) => relayPort(env, relayId) };
-  if (hasAddress(env)) return cluster;
-  const reachedAt = (url: string): Cluster => ({ ...cluster, master: masterPort(env, url) });
-  return { ...cluster, reachedAt };
+/** `hasAddress`: the deployment configures the address at which clients reach it. */
+export function clusterOf(stubs: Stubs, { hasAddress }: { readonly hasAddress: boolean }): Cluster {
+  const cluster = { master: masterPort(stubs), relay: (id: RelayId) => relayPort(stubs, id) };
+  if (hasAddress) return cluster;
+  return { ...cluster, reachedAt: (url) => ({ ...cluster, master: masterPort(stubs, url) }) };
 }
 
 /** `url`: of the request, where its client is to be told that this is the master's address. */
-function masterPort(env: Env, url?: string): MasterPort {
+function masterPort(stubs: Stubs, url?: string): MasterPort {
   const reader = (principal: Principal): Principal => {
     const address = url === undefined ? undefined : addressIn(url);
     return address === undefined ? principal : { ...principal, address };
   };
-  const reached = <T>(use: (master: ReturnType<typeof masterStub>) => Promise<T>): Promise<T> =>
-    reach("master", () => use(masterStub(env)));
+  const reached = <T>(use: (master: MasterStub) => Promise<T>): Promise<T> =>
+    reach("master", () => use(stubs.master()));
+  const post = <T>(request: ObjectRequest, read: (response: Response) => Promise<T>): Promise<T> =>
+    reached((master) =>
+      master.fetch(OBJECT_URL, { method: "POST", body: JSON.stringify(request) }).then(read),
+    );
   return {
     apply: (principal, input) =>
       reached(async (master) => {
@@ -87,59 +79,38 @@ function masterPort(env: Env, url?: string): MasterPort {
         await assertServed(master, call);
         return await master.ask(principal, call);
       }),
-    readLong: (principal, call, encoding) =>
-      reached(async (master) => {
-        const text = encodeJson("mesos.v1.master.Call", call);
-        const asked = { principal: reader(principal), call: text, encoding };
-        return readOf(await post(master, { type: "READ", ...asked }));
-      }),
+    readLong: (principal, sent, encoding) => {
+      const call = encodeJson("mesos.v1.master.Call", sent);
+      return post({ type: "READ", principal: reader(principal), call, encoding }, readOf);
+    },
     document: (principal, path, query) =>
-      reached(async (master) => {
-        const response = await post(master, {
-          type: "DOCUMENT",
-          principal: reader(principal),
-          path,
-          query,
-        });
-        return response.headers.has(WHOLE_HEADER) ? await response.text() : readOf(response);
-      }),
+      post({ type: "DOCUMENT", principal: reader(principal), path, query }, documentOf),
     setLoggingLevel: (...asked) => reached((master) => master.setLoggingLevel(...asked)),
     hungUp: (streamId) => reached((master) => master.hungUp(streamId)),
     relayOf: (...asked) => reached((master) => master.relayOf(...asked)),
-    relayBatch: (batch) => reached((master) => master.relayBatch(batch)),
-    subscribe: (principal, call, encoding) =>
-      reached(async (master) => {
-        const text = encodeJson("mesos.v1.scheduler.Call", call);
-        return streamOf(
-          await post(master, {
-            type: "SUBSCRIBE",
-            principal: reader(principal),
-            call: text,
-            encoding,
-          }),
-        );
-      }),
+    subscribe: (principal, sent, encoding) => {
+      const call = encodeJson("mesos.v1.scheduler.Call", sent);
+      return post({ type: "SUBSCRIBE", principal: reader(principal), call, encoding }, streamOf);
+    },
     subscribeOperator: (principal, encoding) =>
-      reached(async (master) =>
-        streamOf(await post(master, { type: "OPERATOR_SUBSCRIBE", principal, encoding })),
-      ),
+      post({ type: "OPERATOR_SUBSCRIBE", principal, encoding }, streamOf),
   };
 }
 
-function relayPort(env: Env, relayId: RelayId): RelayPort {
-  const reached = <T>(use: (relay: ReturnType<typeof relayStub>) => Promise<T>): Promise<T> =>
-    reach(relayId, () => use(relayStub(env, relayId)));
+function relayPort(stubs: Stubs, relayId: RelayId): RelayPort {
+  const reached = <T>(use: (relay: RelayRpc & Fetchable) => Promise<T>): Promise<T> =>
+    reach(relayId, () => use(stubs.relay(relayId)));
   return {
     poll: (...asked) => reached((relay) => relay.poll(...asked)),
     report: (...asked) => reached((relay) => relay.report(...asked)),
     callReply: (...asked) => reached((relay) => relay.callReply(...asked)),
-    fromMaster: (call) => reached((relay) => relay.fromMaster(call)),
     callInput: (...asked) => reached((relay) => relay.callInput(...asked)),
     callerHungUp: (...asked) => reached((relay) => relay.callerHungUp(...asked)),
     call: (id, agentId, call, body) =>
       reached(async (relay) => {
         const text = encodeJson("rimrock.link.Command.Call", { ...call, call_id: "" });
-        const response = await relay.fetch("https://object/", callRequest(id, agentId, text, body));
+        const request = callRequest({ relayId: id, agentId, call: text }, body);
+        const response = await relay.fetch(OBJECT_URL, request);
         const refusal = response.headers.get(CALL_REFUSAL_HEADER);
         // The relay object sets it, to one of these.
         return refusal === null ? response : (refusal as CallRefusal);
@@ -182,8 +153,8 @@ async function assertServed(master: MasterStub, { type }: own.Call): Promise<voi
 /** On the answer of a relay object's `fetch`: nothing came from the agent, and why. */
 export const CALL_REFUSAL_HEADER = "Rimrock-Call-Refusal";
 
-/** Methods that answer with a stream: their objects are asked by `fetch`. */
-export type StreamedMethod = "subscribe" | "subscribeOperator" | "readLong" | "document";
+/** The host name is only a label: a stub sends every request to its object. */
+const OBJECT_URL = "https://object/";
 
 /** The body of a request to the master's object. Calls are JSON text. */
 export type ObjectRequest = { readonly principal: Principal } & (
@@ -215,13 +186,7 @@ export interface RelayObjectCall {
 }
 
 /** A streamed body leaves no room for the call: it goes in a header, for such calls are short. */
-function callRequest(
-  relayId: RelayId,
-  agentId: AgentId,
-  call: string,
-  body: ReadableStream<Uint8Array> | undefined,
-): RequestInit {
-  const asked: RelayObjectCall = { relayId, agentId, call };
+function callRequest(asked: RelayObjectCall, body?: ReadableStream<Uint8Array>): RequestInit {
   const text = JSON.stringify(asked);
   if (body === undefined) return { method: "POST", body: text };
   return { method: "POST", body, headers: { [CALL_HEADER]: encodeURIComponent(text) } };
@@ -229,14 +194,13 @@ function callRequest(
 
 /** The master's object refuses with a `RefusedRead`. */
 async function readOf(response: Response): Promise<Response | RefusedRead> {
-  return response.status === 403 ? response.json<RefusedRead>() : response;
+  return response.status === 403 ? JSON.parse(await response.text()) : response;
 }
 
 async function streamOf(response: Response): Promise<Response | Applied> {
-  return response.headers.has(NO_STREAM_HEADER) ? response.json<Applied>() : response;
+  return response.headers.has(NO_STREAM_HEADER) ? JSON.parse(await response.text()) : response;
 }
 
-/** The host is a label only: the request goes to the object. */
-function post(target: Fetcher, body: unknown): Promise<Response> {
-  return target.fetch("https://object/", { method: "POST", body: JSON.stringify(body) });
+function documentOf(response: Response): Promise<Response | RefusedRead | string> {
+  return response.headers.has(WHOLE_HEADER) ? response.text() : readOf(response);
 }

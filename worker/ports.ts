@@ -6,7 +6,6 @@
 import type { CallError } from "./api/master-errors.ts";
 import type { DocumentPath as StateDocumentPath } from "./core/operator/documents/index.ts";
 import type { RimrockFacts } from "./core/operator/rimrock/reads.ts";
-import type { MasterCall, RelayBatch, RelayBatchAnswer } from "./core/relay/exchange.ts";
 import type { Reply } from "./core/state/effect.ts";
 import type { Input, Principal } from "./core/state/input.ts";
 import type { AgentId, RelayId, StreamId } from "./protocol/ids.ts";
@@ -89,8 +88,6 @@ export interface MasterPort {
   ): Promise<RelayId | RefusedRead | undefined>;
   /** The client of a framework's stream has gone; a stream that is not open changes nothing. */
   hungUp(streamId: StreamId): Promise<void>;
-  /** Undefined: a turn failed on it; nothing of the batch was done. */
-  relayBatch(batch: RelayBatch): Promise<RelayBatchAnswer | undefined>;
 }
 
 export type PollAnswer =
@@ -149,7 +146,6 @@ export interface RelayPort {
   ): Promise<Response | CallRefusal>;
   /** The operator of a call has gone; one that is not open changes nothing. */
   callerHungUp(relayId: RelayId, callId: string): Promise<void>;
-  fromMaster(call: MasterCall): Promise<void>;
 }
 
 /** An object did not answer: it restarts, it has too much to do, or the connection to it broke. */

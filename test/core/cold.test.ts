@@ -8,7 +8,7 @@ function texts(): { readonly store: ColdStore; step(change: () => void): void } 
   const store = new ColdStore(disk.cold);
   const step = (change: () => void): void => {
     change();
-    disk.write({ changes: [], coldChanges: store.takeChanges(), effects: [] });
+    disk.write({ changes: [], coldChanges: store.takeChanges() });
   };
   return { store, step };
 }

@@ -1,8 +1,12 @@
 /** One cluster and the requests it gets. */
 
+import { isDeepStrictEqual } from "node:util";
 import { nextDueMs } from "../../worker/core/master.ts";
 import { createApp } from "../../worker/http/app.ts";
-import { FuzzCluster, textOf } from "./cluster.ts";
+import { stackOf } from "../../worker/runtime.ts";
+import { prng } from "../../worker/std/prng.ts";
+import type { Change } from "../../worker/std/table.ts";
+import { CheckedPlane } from "./checked-plane.ts";
 import type { Dice } from "./dice.ts";
 import { honestCall } from "./honest.ts";
 import { knowledgeOf } from "./knowledge.ts";
@@ -29,14 +33,11 @@ const SLOW_MS = 5_000;
 const PACE_MS = 100;
 const ADVANCE_MS = [10, 1_000, 1_000, 6_000, 6_000, 6_000, 30_000, 80_000] as const;
 
-/** Tables that a refused call may touch: they only say when somebody was heard. */
-const HEARD: ReadonlySet<string> = new Set(["relayWatch"]);
-
 export class Episode {
   readonly statuses = new Map<number, number>();
   readonly #dice: Dice | undefined;
-  readonly #cluster = new FuzzCluster();
-  readonly #app = createApp(this.#cluster, { frontDoorKey: FRONT_DOOR_KEY });
+  readonly #plane = new CheckedPlane();
+  readonly #app = createApp(this.#plane.cluster, { frontDoorKey: FRONT_DOOR_KEY });
   readonly #routes: readonly string[];
   readonly #logged: string[] = [];
   readonly #requests: FuzzRequest[] = [];
@@ -54,11 +55,12 @@ export class Episode {
   }
 
   get turns(): number {
-    return this.#cluster.turns;
+    return this.#plane.turns;
   }
 
   /** So many random requests. */
   async run(count: number): Promise<Failure | undefined> {
+    await this.#plane.wake();
     for (let at = 0; at < count; at++) {
       const fact = await this.#send(this.#make(at));
       if (fact !== undefined) return { fact, requests: this.#requests };
@@ -68,6 +70,7 @@ export class Episode {
 
   /** These requests and no others. */
   async repeat(requests: readonly FuzzRequest[]): Promise<Failure | undefined> {
+    await this.#plane.wake();
     for (const request of requests) {
       const fact = await this.#send(request);
       if (fact !== undefined) return { fact, requests: this.#requests };
@@ -78,20 +81,20 @@ export class Episode {
   /** Whoever still waits gets an answer, and what is stored is what is there. */
   async #end(): Promise<Failure | undefined> {
     for (let times = 0; times < 3; times++) {
-      this.#cluster.advance(40_000);
+      await this.#plane.advance(40_000);
       await ticks(TICKS);
     }
-    this.#cluster.checkDisk();
+    this.#plane.checkDisk();
     for (const reader of this.#readers) await reader.cancel();
-    if (this.#waiting > 0) this.#cluster.broken ??= `${this.#waiting} requests are never answered`;
-    const fact = this.#cluster.broken;
+    if (this.#waiting > 0) this.#plane.broken ??= `${this.#waiting} requests are never answered`;
+    const fact = this.#plane.broken;
     return fact === undefined ? undefined : { fact, requests: this.#requests };
   }
 
   #make(at: number): FuzzRequest {
     const dice = this.#dice;
     if (dice === undefined) throw new Error("an episode that repeats makes no requests");
-    const { state } = this.#cluster;
+    const { state } = this.#plane;
     const knowledge = knowledgeOf(state);
     const maker = new RequestMaker(dice, knowledge, this.#routes);
     const world = { dice, state, number: at + 1, maker: new MessageMaker(dice, knowledge) };
@@ -104,23 +107,34 @@ export class Episode {
 
   /** What must not have happened. */
   async #send(sent: FuzzRequest): Promise<string | undefined> {
-    const cluster = this.#cluster;
+    const plane = this.#plane;
     const request = platformRequest(sent);
     if (request === undefined) return undefined;
     this.#requests.push(sent);
-    cluster.seed = sent.seed;
-    cluster.advance(Math.max(sent.advanceMs, PACE_MS));
+    // Seeded per request, so that leaving one out does not change the others.
+    plane.random = prng(sent.seed);
+    await plane.advance(Math.max(sent.advanceMs, PACE_MS));
     await this.#forgetReader(sent.seed);
-    cluster.changes = [];
+    plane.changes = [];
     const startMs = performance.now();
     const answered = this.#logging(() => this.#answer(request));
-    const outcome = await Promise.race([answered, ticks(TICKS)]);
+    const outcome = await this.#withoutWaiting(answered);
     const tookMs = performance.now() - startMs;
     this.slowestMs = Math.max(this.slowestMs, tookMs);
-    if (tookMs > SLOW_MS) cluster.broken ??= `it took ${Math.round(tookMs)} ms`;
+    if (tookMs > SLOW_MS) plane.broken ??= `it took ${Math.round(tookMs)} ms`;
     if (outcome === undefined) this.#wait(answered);
     else this.#judge(outcome, { isLate: false });
-    return cluster.broken;
+    return plane.broken;
+  }
+
+  /** The answer, unless it needs virtual time to pass. */
+  async #withoutWaiting(answered: Promise<Answered>): Promise<Answered | undefined> {
+    for (let tick = 0; tick < TICKS; tick++) {
+      const outcome = await Promise.race([answered, ticks(1)]);
+      await this.#plane.advance(0);
+      if (outcome !== undefined) return outcome;
+    }
+    return undefined;
   }
 
   async #answer(request: Request): Promise<Answered> {
@@ -134,7 +148,7 @@ export class Episode {
       if (body !== null) await this.#read(body, { mustParse });
       return { status, path };
     } catch (thrown) {
-      this.#cluster.broken ??= `the edge threw: ${textOf(thrown)}`;
+      this.#plane.broken ??= `the edge threw: ${stackOf(thrown)}`;
       return { status: 0, path };
     }
   }
@@ -181,7 +195,7 @@ export class Episode {
     if (reader === undefined) return;
     this.#readers.delete(reader);
     await reader.cancel();
-    this.#cluster.settle();
+    await this.#plane.advance(0);
   }
 
   #wait(answered: Promise<Answered>): void {
@@ -194,19 +208,19 @@ export class Episode {
   }
 
   #judge({ status, path }: Answered, { isLate }: { readonly isLate: boolean }): void {
-    this.digest = Math.imul(this.digest ^ status, 0x01000193) ^ this.#cluster.turns;
+    this.digest = Math.imul(this.digest ^ status, 0x01000193) ^ this.#plane.turns;
     this.statuses.set(status, (this.statuses.get(status) ?? 0) + 1);
-    const cluster = this.#cluster;
+    const plane = this.#plane;
     const isAgentCall = /^(?:\/master)?\/agent\//.test(path);
     const mayBe =
       status < 500 || status === 501 || status === 503 || (status === 504 && isAgentCall);
-    if (!mayBe) cluster.broken ??= `status ${status}\n${this.#logged.join("\n")}`;
-    const change = cluster.changes.find(({ table }) => !HEARD.has(table));
+    if (!mayBe) plane.broken ??= `status ${status}\n${this.#logged.join("\n")}`;
+    const change = plane.changes.find((each) => !isRelayContact(each));
     if (status >= 400 && !isLate && change !== undefined) {
-      cluster.broken ??= `status ${status}, and yet ${change.table} ${change.key} changed`;
+      plane.broken ??= `status ${status}, and yet ${change.table} ${change.key} changed`;
     }
-    const dueMs = nextDueMs(cluster.state);
-    if (dueMs !== undefined && Number.isNaN(dueMs)) cluster.broken ??= "something is due at NaN";
+    const dueMs = nextDueMs(plane.state);
+    if (dueMs !== undefined && Number.isNaN(dueMs)) plane.broken ??= "something is due at NaN";
     this.#logged.length = 0;
   }
 
@@ -220,6 +234,12 @@ export class Episode {
       console.error = error;
     }
   }
+}
+
+/** Even a refused call may record when a relay was heard, and in which of its lives. */
+function isRelayContact({ table, before, after }: Change): boolean {
+  if (table !== "relay") return table === "relayWatch";
+  return isDeepStrictEqual({ ...before, life: 0 }, { ...after, life: 0 });
 }
 
 async function ticks(count: number): Promise<undefined> {

@@ -3,10 +3,14 @@ import { expect, test } from "vitest";
 import type { MasterCall } from "../../worker/core/relay/exchange.ts";
 import { RelayCalls } from "../../worker/durable/relay-calls.ts";
 import type { AgentId, RelayId, SessionId } from "../../worker/protocol/ids.ts";
+import { systemRuntime } from "../../worker/runtime.ts";
 
 test("long commands that wait for a relay go in several calls, each short enough to arrive", async () => {
   const calls: MasterCall[] = [];
-  const relayCalls = new RelayCalls({ life: "life", call: async (call) => void calls.push(call) });
+  const relayCalls = new RelayCalls({
+    runtime: systemRuntime,
+    callRelay: async (call) => void calls.push(call),
+  });
   const relayId = "relay-1" as RelayId;
   const agent = { agentId: "a" as AgentId, sessionId: "s" as SessionId };
   const message = "m".repeat(1_500_000);

@@ -3,27 +3,34 @@ import { totalResources } from "../../agent/core/operations.ts";
 import { failed } from "../../agent/shell/link/session.ts";
 import type { LinkAnswer } from "../../agent/shell/ports.ts";
 import { isInService } from "../../worker/core/facts/agent.ts";
+import type * as ports from "../../worker/ports.ts";
 import type { RelayId } from "../../worker/protocol/ids.ts";
 import { equals } from "../../worker/resources/algebra.ts";
 import { parseResources } from "../../worker/resources/parse.ts";
 import { err, ok } from "../../worker/std/result.ts";
 import type { ControlPlane } from "./agent-node.ts";
-import type { MasterAnswer, MasterNode } from "./master-node.ts";
-import type { Answering } from "./network.ts";
-import type { RelayAnswer, RelayNode } from "./relay-node.ts";
+import type { FaultyPlane } from "./faulty-plane.ts";
 
-export function clusterLink(master: MasterNode, relay: (id: RelayId) => RelayNode): ControlPlane {
+export function clusterLink(plane: FaultyPlane): ControlPlane {
+  const { master, relay } = plane.cluster;
   return {
     serve: {
-      register: ({ message }, answering) =>
-        master.call({ type: "AGENT_REGISTER", request: message }, via(answering, registration)),
-      poll: ({ relayId, message }, answering) =>
-        relay(relayId as RelayId).poll(message, via(answering, commands)),
-      report: ({ relayId, message }, answering) =>
-        relay(relayId as RelayId).report(message, via(answering, receipt)),
+      register: ({ message }, { respond, broken }) => {
+        const applied = master.apply({}, { type: "AGENT_REGISTER", request: message });
+        applied.then(registration).then(respond, broken);
+      },
+      poll: ({ relayId, message }, { respond, broken }) => {
+        const id = relayId as RelayId;
+        relay(id).poll(id, message).then(commands).then(respond, broken);
+      },
+      report: ({ relayId, message }, { respond, broken }) => {
+        const id = relayId as RelayId;
+        const bytes = 500 * (message.updates?.length ?? 0);
+        relay(id).report(id, message, bytes).then(receipt).then(respond, broken);
+      },
     },
     disagreement(state) {
-      const row = master.state.tables.agent.get(state.agent.get("agent")?.id ?? "");
+      const row = plane.state.tables.agent.get(state.agent.get("agent")?.id ?? "");
       if (row?.connection.state !== "CONNECTED") return "is not CONNECTED";
       if (!isInService(row)) return "is not in service";
       // The agent stores no total before its first operation.
@@ -35,21 +42,17 @@ export function clusterLink(master: MasterNode, relay: (id: RelayId) => RelayNod
   };
 }
 
-function via<A, B>({ respond, broken }: Answering<B>, convert: (answer: A) => B): Answering<A> {
-  return { respond: (answer) => respond(convert(answer)), broken };
-}
-
-function registration(answer: MasterAnswer): LinkAnswer<"register"> {
-  if (answer.type !== "REPLIED" || answer.reply?.type !== "REGISTERED") return failed(answer.type);
+function registration(answer: ports.Applied): LinkAnswer<"register"> {
+  if (answer.type !== "REPLIED" || answer.reply.type !== "REGISTERED") return failed(answer.type);
   const { agentId, relayId } = answer.reply;
   return ok({ agent_id: { value: agentId }, relay_id: relayId, poll_hold_seconds: 25 });
 }
 
-function commands(answer: RelayAnswer): LinkAnswer<"poll"> {
+function commands(answer: ports.PollAnswer): LinkAnswer<"poll"> {
   return answer.type === "COMMANDS" ? ok({ commands: answer.commands }) : receipt(answer);
 }
 
-function receipt(answer: RelayAnswer): LinkAnswer<"report"> {
+function receipt(answer: ports.LinkAnswer): LinkAnswer<"report"> {
   if (answer.type !== "REFUSED") return ok({});
   return answer.code === "REGISTER_AGAIN" ? err({ code: answer.code }) : failed(answer.code);
 }

@@ -1,13 +1,19 @@
 /**
- * One open response of events, from the master to a framework: in order until it breaks, and what
- * is under way when it breaks is lost.
+ * The network between the master's event stream and a framework. Events arrive in order until the
+ * stream breaks; those in transit may then be lost.
  */
-import type { Input } from "../../worker/core/state/input.ts";
+import { EVENTS_STALLED_MS } from "../../worker/durable/event-reader.ts";
 import type { StreamId } from "../../worker/protocol/ids.ts";
 import type * as scheduler from "../../worker/protocol/v1/scheduler.ts";
+import { decodeJson } from "../../worker/protocol/wire/json.ts";
+import { RecordDecoder } from "../../worker/protocol/wire/record-io.ts";
+import { assert, defined } from "../../worker/std/assert.ts";
 import type { World } from "./world.ts";
 
-type StreamEnd = (Input & { readonly type: "STREAM_CLOSED" })["cause"];
+/** The master notices a stall at a write, and writes a heartbeat every 15 s. */
+const CUT_OFF_WITHIN_MS = EVENTS_STALLED_MS + 45_000;
+
+const utf8 = new TextDecoder();
 
 export interface StreamReader {
   readonly onEvent: (event: scheduler.Event) => void;
@@ -18,107 +24,83 @@ export interface StreamReader {
 export class EventStream {
   readonly id: StreamId;
   readonly #world: World;
-  readonly #onServerEnd: (cause: StreamEnd) => void;
+  readonly #body: ReadableStreamDefaultReader<Uint8Array>;
+  readonly #decoder = new RecordDecoder(2 ** 24);
   #reader: StreamReader | undefined;
-  #early: (() => void)[] = [];
+  /** When the last chunk in transit arrives. */
   #arrivesMs = 0;
-  #isOpen = true;
-  /** The server has ended it, and what it sent before still arrives. */
-  #isEnding = false;
-  /** The client has gone; the server notices with a write after this time. */
-  #goneNoticedMs: number | undefined;
+  #stalledUntilMs = 0;
+  #losesRest = false;
 
-  constructor(world: World, id: StreamId, onServerEnd: (cause: StreamEnd) => void) {
+  constructor(world: World, { headers, body }: Response) {
     this.#world = world;
-    this.id = id;
-    this.#onServerEnd = onServerEnd;
+    this.id = headers.get("Mesos-Stream-Id") as StreamId;
+    this.#body = defined(body?.getReader(), "an event stream has a body");
   }
 
-  /** The client has the head of the response, and reads. */
   read(reader: StreamReader): void {
     this.#reader = reader;
-    const early = this.#early;
-    this.#early = [];
-    for (const arrive of early) arrive();
+    this.#pull();
   }
 
-  /** Client: what was sent has not all been read. */
+  /** Whether events may have been sent that the client has not read. */
   get isBehind(): boolean {
     return this.#arrivesMs > this.#world.clock.nowMs;
   }
 
-  /** Server: writes an event. */
-  send(event: scheduler.Event): void {
-    if (!this.#isOpen) return;
-    if (this.#goneNoticedMs !== undefined) {
-      if (this.#world.clock.nowMs >= this.#goneNoticedMs) this.#endedFromOutside("CLIENT_CLOSED");
-      return;
-    }
-    this.#arrive(() => {
-      if (this.#isOpen || this.#isEnding) this.#reader?.onEvent(event);
-    });
-  }
-
-  /** Server: `then` is called when the client has read what was sent so far. */
-  whenRead(then: () => void): void {
-    this.#world.clock.at(Math.max(this.#arrivesMs, this.#world.clock.nowMs), () => {
-      if (this.#isOpen && this.#goneNoticedMs === undefined) then();
-    });
-  }
-
-  /** Server: ends it after everything that was sent. */
-  close(): void {
-    if (!this.#isOpen) return;
-    this.#isOpen = false;
-    this.#isEnding = true;
-    this.#arrive(() => {
-      this.#isEnding = false;
-      this.#reader?.onEnd();
-    });
-  }
-
-  /** The server's memory is gone: what is under way may be lost. */
-  breaks(): void {
-    if (!this.#isOpen) return;
-    this.#isOpen = false;
-    this.#isEnding = this.#world.dice("stream").below(2) === 0;
-    this.#arrive(() => {
-      this.#isEnding = false;
-      this.#reader?.onEnd();
-    });
-  }
-
-  /** Client: goes away. */
+  /** The client goes away, and the master notices some time later. */
   leave(): void {
     this.#reader = undefined;
-    this.#early = [];
-    const { clock } = this.#world;
-    this.#goneNoticedMs = clock.nowMs + this.#world.between("stream", 0, 20_000);
-  }
-
-  /** Client: does not read for a while. The server may lose patience. */
-  stall(forMs: number): void {
-    const { clock } = this.#world;
-    this.#arrivesMs = Math.max(this.#arrivesMs, clock.nowMs + forMs);
-    if (this.#world.dice("stream").below(2) === 0) return;
-    clock.after(forMs / 2, () => {
-      if (!this.#isOpen || this.#goneNoticedMs !== undefined) return;
-      this.#arrive(() => this.#reader?.onEnd());
-      this.#endedFromOutside("READ_TOO_SLOWLY");
+    this.#world.clock.after(this.#world.between("stream", 0, 20_000), () => {
+      // Cancelling fails if the stream has broken meanwhile.
+      this.#body.cancel().catch(() => {});
     });
   }
 
-  #endedFromOutside(cause: StreamEnd): void {
-    this.#isOpen = false;
-    this.#onServerEnd(cause);
+  /** The client stops reading: for `forMs`, or in half of the cases until it is cut off. */
+  stall(forMs: number): void {
+    const lastsMs = this.#world.dice("stream").below(2) === 0 ? forMs : CUT_OFF_WITHIN_MS;
+    this.#stalledUntilMs = Math.max(this.#stalledUntilMs, this.#world.clock.nowMs + lastsMs);
+    this.#arrivesMs = Math.max(this.#arrivesMs, this.#stalledUntilMs);
+  }
+
+  #pull(): void {
+    const { clock } = this.#world;
+    if (this.#reader === undefined) return;
+    if (clock.nowMs < this.#stalledUntilMs) {
+      clock.at(this.#stalledUntilMs, () => this.#pull());
+      return;
+    }
+    const end = (): void => this.#arrive(() => this.#reader?.onEnd());
+    this.#body.read().then(
+      ({ done, value }) => {
+        if (done) return end();
+        this.#arrive(() => this.#receive(value));
+        // A full socket buffer keeps the master waiting for its reader.
+        if (this.#world.dice("stream").below(2) === 0) this.#pull();
+        else clock.at(this.#arrivesMs, () => this.#pull());
+      },
+      () => {
+        this.#losesRest = this.#world.dice("stream").below(2) === 0;
+        end();
+      },
+    );
+  }
+
+  #receive(chunk: Uint8Array): void {
+    if (this.#losesRest) return;
+    const { records, error } = this.#decoder.push(chunk);
+    assert(error === undefined, "the stream is RecordIO");
+    for (const record of records) {
+      const event = decodeJson("mesos.v1.scheduler.Event", utf8.decode(record));
+      assert(event.ok, "an event decodes");
+      this.#reader?.onEvent(event.value);
+    }
   }
 
   #arrive(action: () => void): void {
     const { clock } = this.#world;
     this.#arrivesMs = Math.max(this.#arrivesMs, clock.nowMs + this.#world.delayMs("stream"));
-    clock.at(this.#arrivesMs, () => {
-      if (this.#reader === undefined && this.#goneNoticedMs === undefined) this.#early.push(action);
-      else action();
-    });
+    clock.at(this.#arrivesMs, action);
   }
 }

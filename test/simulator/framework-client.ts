@@ -3,10 +3,11 @@
  * never learn. It remembers its id through crashes, as a framework with a disk does; everything
  * else is its script's.
  */
+
+import type { Applied, MasterPort } from "../../worker/ports.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type * as scheduler from "../../worker/protocol/v1/scheduler.ts";
-import type { EventStream } from "./event-stream.ts";
-import type { MasterAnswer, MasterNode } from "./master-node.ts";
+import { EventStream } from "./event-stream.ts";
 import { request } from "./network.ts";
 import type { World } from "./world.ts";
 
@@ -15,7 +16,7 @@ const CALL_TIMEOUT_MS = 20_000;
 export interface FrameworkClientOptions {
   readonly name: string;
   readonly info: mesos.FrameworkInfo;
-  readonly master: MasterNode;
+  readonly master: MasterPort;
   readonly onEvent: (event: scheduler.Event) => void;
   /** The stream is gone: offers are void. */
   readonly onLost: () => void;
@@ -72,23 +73,23 @@ export class FrameworkClient {
       framework_id: id === undefined ? undefined : { value: id },
       subscribe: { framework_info },
     };
-    request<{ readonly stream: EventStream } | "FAILED">(this.#world, {
+    const open = async () => {
+      const response = await master.subscribe({}, call, "application/json");
+      if (!(response instanceof Response)) return undefined;
+      const stream = new EventStream(this.#world, response);
+      // The process that made the request may be gone by now.
+      this.#world.clock.after(CALL_TIMEOUT_MS, () => {
+        if (stream !== this.#stream) stream.leave();
+      });
+      return stream;
+    };
+    request<EventStream | undefined>(this.#world, {
       timeoutMs: CALL_TIMEOUT_MS,
-      serve: (answering) =>
-        master.subscribe(call, {
-          respond: (answer) => {
-            // Whoever made the request may not be there any more to read.
-            this.#world.clock.after(CALL_TIMEOUT_MS, () => {
-              if (answer !== "FAILED" && answer.stream !== this.#stream) answer.stream.leave();
-            });
-            answering.respond(answer);
-          },
-          broken: answering.broken,
-        }),
-      done: (answer) => {
+      serve: ({ respond, broken }) => open().then(respond, broken),
+      done: (stream) => {
         if (this.#connection !== connection) return;
-        if (answer === undefined || answer === "FAILED") this.#subscribeSoon();
-        else this.#read(answer.stream, connection);
+        if (stream === undefined) this.#subscribeSoon();
+        else this.#read(stream, connection);
       },
     });
   }
@@ -108,10 +109,7 @@ export class FrameworkClient {
   }
 
   /** `onAnswer` hears whether the master took it; undefined: nobody knows. */
-  call(
-    call: scheduler.Call,
-    onAnswer: (answer: MasterAnswer | undefined) => void = () => {},
-  ): void {
+  call(call: scheduler.Call, onAnswer: (answer: Applied | undefined) => void = () => {}): void {
     const streamId = this.#stream?.id;
     if (this.#id === undefined || streamId === undefined || this.#isOver) return;
     const whole: scheduler.Call = { framework_id: { value: this.#id }, ...call };
@@ -119,10 +117,10 @@ export class FrameworkClient {
     const times = this.#world.fault("callRepeated") ? 2 : 1;
     for (let time = 0; time < times; time++) {
       this.#openCalls++;
-      request<MasterAnswer>(this.#world, {
+      request<Applied>(this.#world, {
         timeoutMs: CALL_TIMEOUT_MS,
-        serve: (answering) =>
-          master.call({ type: "SCHEDULER_CALL", streamId, call: whole }, answering),
+        serve: ({ respond, broken }) =>
+          master.apply({}, { type: "SCHEDULER_CALL", streamId, call: whole }).then(respond, broken),
         done: (answer) => {
           this.#openCalls--;
           onAnswer(answer);

@@ -3,11 +3,11 @@
  * reconciles, changes its mind.
  */
 
+import type { MasterPort } from "../../worker/ports.ts";
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type * as scheduler from "../../worker/protocol/v1/scheduler.ts";
 import { FrameworkClient } from "./framework-client.ts";
-import type { MasterNode } from "./master-node.ts";
 import { OperationScript } from "./operation-script.ts";
 import type { World } from "./world.ts";
 
@@ -35,7 +35,7 @@ export class FrameworkScript {
     options: {
       readonly name: string;
       readonly info: mesos.FrameworkInfo;
-      readonly master: MasterNode;
+      readonly master: MasterPort;
       readonly tasks: number;
     },
   ) {

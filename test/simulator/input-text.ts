@@ -1,6 +1,7 @@
-/** Inputs of the master as one line of a trace. */
+/** Inputs of the master and of relays as one line of a trace. */
 import type { Input, RelayMessage } from "../../worker/core/state/input.ts";
 import type * as scheduler from "../../worker/protocol/v1/scheduler.ts";
+import type { RelayInput } from "../../worker/relay/input.ts";
 import { shortId } from "./world.ts";
 
 export function inputText(input: Input): string {
@@ -28,7 +29,7 @@ export function inputText(input: Input): string {
   }
 }
 
-export function relayMessageText(message: RelayMessage): string {
+function relayMessageText(message: RelayMessage): string {
   switch (message.type) {
     case "REPORT": {
       const { agent_id, session_id, updates = [] } = message.report;
@@ -63,4 +64,24 @@ export function callText(call: scheduler.Call): string {
   if (taskId) words.push(taskId.value);
   for (const { task_id } of call.reconcile?.tasks ?? []) words.push(task_id.value);
   return words.join(" ");
+}
+
+export function relayInputText(input: RelayInput): string {
+  switch (input.type) {
+    case "POLL": {
+      const { agent_id, session_id, poll_number, acknowledged_command } = input.request;
+      const words = `${shortId(agent_id.value)} ${session_id} #${poll_number}`;
+      return `POLL ${words} acknowledges ${acknowledged_command}`;
+    }
+    case "REPORT":
+      return relayMessageText({ type: "REPORT", report: input.report });
+    case "FROM_MASTER":
+      return `FROM_MASTER ${input.life} ${input.messages.map(({ message }) => message.type).join(" ")}`;
+    case "MASTER_ANSWERED":
+      return `MASTER_ANSWERED ${input.answer.replies.map(({ type }) => type).join(" ")}`;
+    case "MASTER_FAILED":
+      return `MASTER_FAILED ${input.cause}`;
+    default:
+      return input.type;
+  }
 }

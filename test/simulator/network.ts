@@ -48,34 +48,15 @@ export function request<A>(world: World, { timeoutMs, isCut, serve, done }: Requ
   if (world.fault("requestDuplicated")) clock.after(world.between("again", 1, 20_000), arrive);
 }
 
-/**
- * One call between two objects of the platform. `failed`: it may or may not have been carried out.
- */
-export function rpc<A>(
-  world: World,
-  {
-    serve,
-    done,
-    failed,
-  }: {
-    readonly serve: (answering: Answering<A>) => void;
-    readonly done: (answer: A) => void;
-    readonly failed: () => void;
-  },
-): void {
-  const { clock } = world;
+/** One call between two objects. If it fails, it may or may not have been carried out. */
+export function rpc<A>(world: World, call: () => Promise<A>): Promise<A> {
   const fails = world.fault("rpcFailed");
   const arrives = !fails || world.dice("rpc").below(2) === 0;
-  if (!arrives) {
-    clock.after(world.delayMs("rpc"), failed);
-    return;
-  }
-  clock.after(world.delayMs("rpc"), () =>
-    serve({
-      respond: (answer) => {
-        clock.after(world.delayMs("rpc"), () => (fails ? failed() : done(answer)));
-      },
-      broken: () => clock.after(world.delayMs("rpc"), failed),
-    }),
-  );
+  const travel = (then: () => void) => world.clock.after(world.delayMs("rpc"), then);
+  return new Promise((resolve, reject) => {
+    const fail = () => travel(() => reject(new Error("the call failed")));
+    const respond = (answer: A) => (fails ? fail() : travel(() => resolve(answer)));
+    if (arrives) travel(() => call().then(respond, fail));
+    else fail();
+  });
 }

@@ -30,7 +30,7 @@ export interface FaultRates {
   readonly partitioned: number;
   /** For each framework and second: its process ends; another one subscribes after 0 to 40 s. */
   readonly frameworkCrashed: number;
-  /** For each framework and second: it stops to read for 1 to 30 s; the master may cut it off. */
+  /** For each framework and second: it stops reading, for 1 to 30 s or until it is cut off. */
   readonly readerStalled: number;
   /** For each call of a framework: it makes the same call twice. */
   readonly callRepeated: number;

@@ -3,15 +3,13 @@
  * come to its end. A seed is run three times: twice the same, with one audit, and once with a
  * restart of the master after every turn.
  */
-import type { RelayId } from "../../worker/protocol/ids.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
+import { leftOver } from "../control-plane/checks.ts";
 import { clusterLink } from "./agent-link.ts";
 import { AgentNode } from "./agent-node.ts";
+import { FaultyPlane } from "./faulty-plane.ts";
 import { FrameworkScript } from "./framework-script.ts";
-import { leftOver } from "./master-checks.ts";
-import { MasterNode } from "./master-node.ts";
 import type { Options } from "./options.ts";
-import { RelayNode } from "./relay-node.ts";
 import { type TraceLine, traceText, Violation, World } from "./world.ts";
 
 /** When faults have stopped, everything is done after this long: an hour's partition, and then. */
@@ -74,22 +72,19 @@ export async function simulateSeed(options: Options): Promise<Simulated> {
 
 class Simulation {
   readonly #world: World;
-  readonly #master: MasterNode;
-  readonly #relays = new Map<RelayId, RelayNode>();
+  readonly #plane: FaultyPlane;
   readonly #agents: readonly AgentNode[];
   readonly #frameworks: readonly FrameworkScript[];
 
   constructor(world: World) {
     this.#world = world;
     const { options } = world;
-    const master = new MasterNode(world, {
-      callRelay: (call, answering) => this.#relay(call.relayId).fromMaster(call, answering),
-    });
-    this.#master = master;
+    const plane = new FaultyPlane(world);
+    const { master } = plane.cluster;
+    this.#plane = plane;
     this.#agents = Array.from({ length: options.agents }, (_, at) => {
       const name = `agent${at + 1}`;
-      const relay = (id: RelayId): RelayNode => this.#relay(id);
-      const controlPlane = clusterLink(master, relay);
+      const controlPlane = clusterLink(plane);
       return new AgentNode(world, { name, info: agentInfo(name, world), controlPlane });
     });
     this.#frameworks = Array.from({ length: options.frameworks }, (_, at) => {
@@ -110,17 +105,11 @@ class Simulation {
     await this.#waitForOffers();
     return {
       digest: audit.digest(),
-      turns: this.#master.turns,
+      turns: this.#plane.turns,
       runs: truth.runs.size,
       unreachable: truth.unreachable,
       quietAfterMs,
     };
-  }
-
-  #relay(id: RelayId): RelayNode {
-    const relay = this.#relays.get(id) ?? new RelayNode(this.#world, { id, master: this.#master });
-    this.#relays.set(id, relay);
-    return relay;
   }
 
   #tickEverySecond(): void {
@@ -150,6 +139,7 @@ class Simulation {
     const fromMs = clock.nowMs;
     for (;;) {
       await clock.runUntil(clock.nowMs + 2_000);
+      await this.#plane.wake();
       const unfinished = this.#unfinished();
       if (unfinished === undefined) return clock.nowMs - fromMs;
       if (clock.nowMs - fromMs > QUIET_WITHIN_MS) {
@@ -165,7 +155,7 @@ class Simulation {
       const unfinished = node.unfinished();
       if (unfinished !== undefined) return unfinished;
     }
-    return leftOver(this.#master.state, (id) => this.#isGhost(id));
+    return leftOver(this.#plane.state, (id) => this.#isGhost(id));
   }
 
   /**

@@ -66,7 +66,7 @@ export class Truth {
   readonly #alive = new Map<string, number>();
 
   /** A turn of the master is durable. */
-  masterDid({ changes }: Outcome): void {
+  masterDid({ changes }: Pick<Outcome, "changes">): void {
     for (const { table, before, after } of changes) {
       if (table === "task") this.#taskChanged(before as TaskRow, after as TaskRow);
       if (table === "operation" && before === undefined) {

@@ -10,6 +10,8 @@ import type { Row } from "../../worker/std/table.ts";
 /** A row as it comes back from a store. Rows never change, so one copy of each will do. */
 const copies = new WeakMap<Row, Row>();
 
+export type Writes = Pick<Outcome, "changes" | "coldChanges">;
+
 export class Disk {
   readonly #rows = new Map<string, Row>();
   readonly #cold = new Map<string, string>();
@@ -21,7 +23,7 @@ export class Disk {
   };
 
   /** Whether anything came of it that a store keeps. */
-  write(outcome: Outcome): boolean {
+  write(outcome: Writes): boolean {
     const touched = new Map<string, Row | undefined>();
     for (const { table, key, before, after } of outcome.changes) {
       const isDurable = durable[table as TableName] as (row: Row) => boolean;

@@ -1,51 +1,54 @@
 /**
- * A host for the pure master in tests: keeps its disk, its clock and its turns, and checks every
- * invariant after every step. Also what a Durable Object does to it: evict it, so that only what
- * was stored remains.
+ * Takes the master's turns one by one, for tests that supply every input and read the effects
+ * themselves. It uses the production turn and checks every invariant after each one.
  */
 import { expect } from "vitest";
 import { auditAllocation } from "../../worker/core/allocator/audit.ts";
 import { checkInvariants, overcommitted, reload } from "../../worker/core/invariants.ts";
-import { loadState } from "../../worker/core/load.ts";
-import { nextDueMs, type Outcome, step } from "../../worker/core/master.ts";
+import { nextDueMs, type Outcome } from "../../worker/core/master.ts";
 import type { Input, Principal } from "../../worker/core/state/input.ts";
 import { durable } from "../../worker/core/state/rows.ts";
 import type { MasterSettings } from "../../worker/core/state/settings.ts";
 import { defaultSettings } from "../../worker/core/state/settings.ts";
 import type { MasterState } from "../../worker/core/state/state.ts";
 import { tableNames } from "../../worker/core/state/tables.ts";
+import { Life, type LifePorts } from "../../worker/durable/life.ts";
+import { systemRuntime } from "../../worker/runtime.ts";
 import type { Row } from "../../worker/std/table.ts";
-import { Disk } from "./disk.ts";
+import { MemoryStore } from "../control-plane/store.ts";
 
 export class MasterHost {
-  readonly disk = new Disk();
+  readonly #store = new MemoryStore();
+  readonly disk = this.#store.disk;
   readonly settings: MasterSettings;
-  state: MasterState;
   nowMs = 1_000_000;
-  #turn = 0;
-  readonly #seed: number;
+  readonly #ports: LifePorts;
+  #life: Life;
 
   constructor(options: { seed?: number; settings?: Partial<MasterSettings> } = {}) {
-    this.#seed = options.seed ?? 1;
+    let seed = (options.seed ?? 1) * 1_000_003;
+    const runtime = { ...systemRuntime, nowMs: () => this.nowMs, seed: () => ++seed | 0 };
+    this.#ports = { store: this.#store, runtime };
     this.settings = { ...defaultSettings, ...options.settings };
-    this.state = loadState({}, { cold: this.disk.cold, settings: this.settings });
+    this.#life = new Life(this.#ports, this.settings);
     this.apply({ type: "RESTARTED" });
+  }
+
+  get state(): MasterState {
+    return this.#life.state;
   }
 
   apply(input: Input, principal: Principal = {}): Outcome {
     const excessBefore = overcommitted(this.state);
-    const { nowMs } = this;
-    this.#turn++;
-    const seed = (this.#seed * 1_000_003 + this.#turn) | 0;
-    const outcome = step(this.state, { turn: this.#turn, nowMs, seed, principal, input });
-    this.disk.write(outcome);
+    const turn = this.#life.takeTurn(principal, input);
+    if (!turn.ok) throw turn.error.thrown;
     this.#check(input, excessBefore);
-    return outcome;
+    return turn.value.outcome;
   }
 
-  /** The object is thrown out of memory and comes back with what was stored. */
+  /** Drops the state and reloads it from the store. */
   evict(): Outcome {
-    this.state = loadState(this.disk.rows(), { cold: this.disk.cold, settings: this.settings });
+    this.#life = new Life(this.#ports, this.settings);
     return this.apply({ type: "RESTARTED" });
   }
 

@@ -1,8 +1,8 @@
 /** Persist before send: the fault hook holds durability back, and nothing may leave meanwhile. */
 import { reset, runInDurableObject } from "cloudflare:test";
 import { afterEach, expect, test, vi } from "vitest";
-import { delayDurability, failNextSave } from "../../worker/durable/master-object.ts";
-import { parseReproduction } from "../../worker/durable/reproduction.ts";
+import { store } from "../../worker/durable/master-object.ts";
+import { parseReproduction } from "../../worker/durable/turn-log.ts";
 import { masterStub, request, sleep, TestAgent, TestFramework } from "./cluster.ts";
 
 afterEach(async () => {
@@ -16,7 +16,9 @@ async function holdDurability(): Promise<() => void> {
   const gate = new Promise<void>((resolve) => {
     release = resolve;
   });
-  await runInDurableObject(masterStub(), (master) => master[delayDurability](gate));
+  await runInDurableObject(masterStub(), (master) => {
+    master[store].durabilityGate = gate;
+  });
   return release;
 }
 
@@ -70,7 +72,9 @@ test("a turn whose transaction fails changes nothing, is logged, and the master 
   // Answered when the relay has said all that it has to say at its start.
   await agent.report([]);
   const logged = vi.spyOn(console, "error").mockImplementation(() => {});
-  await runInDurableObject(masterStub(), (master) => master[failNextSave]());
+  await runInDurableObject(masterStub(), (master) => {
+    master[store].failsNext = true;
+  });
 
   expect((await framework.launch(offer, "t1")).status).toBe(500);
   expect(await framework.ends()).toBe(true);

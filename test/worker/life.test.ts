@@ -1,7 +1,7 @@
 /** One task's life through the Worker, the master object and the relay object. */
 import { reset, runInDurableObject } from "cloudflare:test";
 import { afterEach, expect, test } from "vitest";
-import { rowsWritten } from "../../worker/durable/master-object.ts";
+import { store } from "../../worker/durable/master-object.ts";
 import { masterStub, request, TestAgent, TestFramework } from "./cluster.ts";
 
 afterEach(reset);
@@ -37,7 +37,7 @@ test("a task goes from an offer through the agent's link to its acknowledged end
 });
 
 function rows(): Promise<number> {
-  return runInDurableObject(masterStub(), (master) => master[rowsWritten]());
+  return runInDurableObject(masterStub(), (master) => master[store].rowsWritten);
 }
 
 test("a task's life costs at most 10 rows", async () => {

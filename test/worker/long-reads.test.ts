@@ -3,6 +3,7 @@ import { reset, runInDurableObject } from "cloudflare:test";
 import { afterEach, expect, test } from "vitest";
 import { LongReads } from "../../worker/durable/long-reads.ts";
 import { Slices } from "../../worker/durable/slices.ts";
+import { systemRuntime } from "../../worker/runtime.ts";
 import { masterStub, sleep } from "./cluster.ts";
 
 afterEach(reset);
@@ -18,7 +19,9 @@ function read(count: number, closed: string[] = [], name = "") {
 }
 
 function inObject<T>(run: (reads: LongReads) => Promise<T>): Promise<T> {
-  return runInDurableObject(masterStub(), () => run(new LongReads(new Slices())));
+  return runInDurableObject(masterStub(), () =>
+    run(new LongReads(new Slices(systemRuntime), systemRuntime)),
+  );
 }
 
 test("a short answer is whole, a long one is a stream of the same pieces", async () => {

@@ -3,13 +3,14 @@ import { reset, runInDurableObject } from "cloudflare:test";
 import { afterEach, expect, test } from "vitest";
 import { createState } from "../../worker/core/load.ts";
 import { takeSnapshot } from "../../worker/core/operator/snapshot.ts";
-import { delayDurability } from "../../worker/durable/master-object.ts";
-import { BEHIND_BYTES } from "../../worker/durable/operator-streams.ts";
-import { Streams } from "../../worker/durable/streams.ts";
+import { store } from "../../worker/durable/master-object.ts";
+import { BEHIND_BYTES, OperatorStreams } from "../../worker/durable/operator-streams.ts";
+import { Slices } from "../../worker/durable/slices.ts";
 import type { StreamId } from "../../worker/protocol/ids.ts";
 import type * as master from "../../worker/protocol/v1/master.ts";
 import { decodeProtobuf } from "../../worker/protocol/wire/protobuf.ts";
 import { RecordDecoder } from "../../worker/protocol/wire/record-io.ts";
+import { systemRuntime } from "../../worker/runtime.ts";
 import { masterStub, post, request, sleep, TestAgent, TestFramework } from "./cluster.ts";
 
 afterEach(reset);
@@ -81,7 +82,9 @@ test("no byte leaves before its rows are durable, and what came after the state 
     release = resolve;
   });
   await request("/state");
-  await runInDurableObject(masterStub(), (object) => object[delayDurability](gate));
+  await runInDurableObject(masterStub(), (object) => {
+    object[store].durabilityGate = gate;
+  });
   const operator = new TestFramework(await subscribe());
   await TestAgent.register();
   expect(await operator.arrived(200)).toEqual([]);
@@ -99,13 +102,17 @@ test("events are kept for a reader that is behind, up to 16 MB, and one that rea
   const log = await runInDurableObject(masterStub(), async () => {
     const ended: string[] = [];
     const onEnd = (streamId: StreamId): void => void ended.push(streamId);
-    const streams = new Streams({ onEnd, onRead: () => {} });
+    const streams = new OperatorStreams({
+      onEnd,
+      runtime: systemRuntime,
+      slices: new Slices(systemRuntime),
+    });
     const cold = { get: () => undefined, range: () => [] };
     let bytesRead = 0;
     const readers: unknown[] = [];
     for (const name of ["reads", "stalls"]) {
       const onBegun = (): void => void ended.push(`${name} has begun`);
-      const body = streams.openForOperator(name as StreamId, "application/json", onBegun);
+      const body = streams.open(name as StreamId, "application/json", onBegun);
       streams.begin(name as StreamId, takeSnapshot(createState({ cold })));
       const reader = body.getReader();
       readers.push(reader);

@@ -2,7 +2,7 @@
 import { reset, runInDurableObject } from "cloudflare:test";
 import { exports } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
-import { failNextSave } from "../../worker/durable/master-object.ts";
+import { store } from "../../worker/durable/master-object.ts";
 import type { StreamId } from "../../worker/protocol/ids.ts";
 import {
   inProcessTransport,
@@ -27,7 +27,9 @@ const capabilities = ["MULTI_ROLE", "RESOURCE_PROVIDER", "AGENT_OPERATION_FEEDBA
 
 /** The master's memory is dropped and read again: every stream ends. */
 async function restartMaster(): Promise<void> {
-  await runInDurableObject(masterStub(), (object) => object[failNextSave]());
+  await runInDurableObject(masterStub(), (object) => {
+    object[store].failsNext = true;
+  });
   const headers = { "Content-Type": "application/json" };
   const body = JSON.stringify([{ role: "nobody", weight: 2 }]);
   await edge(new Request("http://master/weights", { method: "PUT", headers, body }));

@@ -221,7 +221,7 @@ test("what a failed save did to long texts is undone with it", async () => {
   const text = (after: string) => [{ table: "taskBody", number: 5, after }] as const;
   const kept = await inStore((store) => {
     store.save([], text(long));
-    store.failNext();
+    store.failsNext = true;
     expect(() => store.save([], text("short"))).toThrow();
     return store.cold.get("taskBody", 5) === long;
   });
@@ -230,7 +230,7 @@ test("what a failed save did to long texts is undone with it", async () => {
 
 test("a save that fails writes nothing of the turn", async () => {
   const loaded = await inStore((store) => {
-    store.failNext();
+    store.failsNext = true;
     expect(() => store.save([change(undefined, role(1, 1))], [])).toThrow();
     return store.load().role;
   });

@@ -1,10 +1,12 @@
 /** Event streams: headers, readers that stall, readers that go away. */
 import { reset, runInDurableObject } from "cloudflare:test";
 import { afterEach, expect, test } from "vitest";
-import { EVENTS_STALLED_MS } from "../../worker/durable/event-reader.ts";
-import { ALL_STREAMS_QUEUED_BYTES, type StreamEnd, Streams } from "../../worker/durable/streams.ts";
+import { EVENTS_STALLED_MS, type StreamEnd } from "../../worker/durable/event-reader.ts";
+import { Slices } from "../../worker/durable/slices.ts";
+import { ALL_STREAMS_QUEUED_BYTES, Streams } from "../../worker/durable/streams.ts";
 import type { StreamId } from "../../worker/protocol/ids.ts";
 import type * as scheduler from "../../worker/protocol/v1/scheduler.ts";
+import { systemRuntime } from "../../worker/runtime.ts";
 import { masterStub, request, scalar, sleep, TestAgent, TestFramework } from "./cluster.ts";
 
 afterEach(reset);
@@ -133,7 +135,8 @@ function inObject(
     const onEnd = (streamId: StreamId, cause: StreamEnd): void =>
       void log.push(`${streamId} ${cause}`);
     const onRead = (streamId: StreamId): void => void log.push(`${streamId} has read`);
-    await run(log, new Streams({ onEnd, onRead, nowMs }));
+    const runtime = { ...systemRuntime, nowMs };
+    await run(log, new Streams({ onEnd, onRead, runtime, slices: new Slices(runtime) }));
     return log;
   });
 }

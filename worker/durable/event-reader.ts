@@ -7,20 +7,21 @@
  * went away before its answer was on its way is found out by the events that it does not take: the
  * platform does not tell of it.
  */
+import type { Runtime } from "../runtime.ts";
 
 /** A reader that takes nothing for so long is cut off; it may have stopped for a moment. */
 export const EVENTS_STALLED_MS = 75_000;
 
 const PIECE_BYTES = 32 * 1024;
 
-/** Whether the reader is there, as far as anybody can tell. */
-export type ReaderState = "READING" | "STALLED" | "GONE";
+export type StreamEnd = "CLIENT_CLOSED" | "READ_TOO_SLOWLY";
 
 interface ReaderOptions {
-  readonly nowMs: () => number;
-  /** It has taken everything and waits for more. */
-  readonly onWaits: () => void | Promise<void>;
-  readonly onCancel: () => void;
+  readonly runtime: Runtime;
+  /** The reader has consumed everything and waits for more. */
+  readonly onDrained: () => void | Promise<void>;
+  /** The reader has gone or was cut off. May be called again, also after `close`. */
+  readonly onEnd: (cause: StreamEnd) => void;
 }
 
 export class EventReader {
@@ -45,9 +46,10 @@ export class EventReader {
         },
         pull: () => {
           this.#unread = undefined;
-          return this.#options.onWaits();
+          return this.#options.onDrained();
         },
-        cancel: () => this.#options.onCancel(),
+        // workerd reports this at the next write, so with the next heartbeat at the latest.
+        cancel: () => this.#options.onEnd("CLIENT_CLOSED"),
       },
       { highWaterMark: 0, size: (record) => record?.byteLength ?? 0 },
     );
@@ -57,10 +59,10 @@ export class EventReader {
     return -(this.#controller?.desiredSize ?? 0);
   }
 
-  /** Nothing is written to a reader that has stopped. */
-  write(record: Uint8Array): ReaderState {
+  /** Returns false if the reader has stalled or gone, which ends the stream. */
+  write(record: Uint8Array): boolean {
     const before = this.#unread;
-    if (this.look() === "STALLED") return "STALLED";
+    if (this.cutIfStalled()) return false;
     const { length } = record;
     if (length <= PIECE_BYTES) this.#controller?.enqueue(record);
     else {
@@ -71,19 +73,32 @@ export class EventReader {
     const left = this.queuedBytes;
     // What a reader does not wait for stays in the queue. workerd throws away the queue of a stream
     // that nobody holds any more, and this is the only sign of it.
-    if (before !== undefined && before.bytes > 0 && left === 0) return "GONE";
+    if (before !== undefined && before.bytes > 0 && left === 0) {
+      this.#options.onEnd("CLIENT_CLOSED");
+      return false;
+    }
     if (this.#unread !== undefined) this.#unread.bytes = left;
-    return "READING";
+    return true;
   }
 
-  /** At a reader that nothing is written to for now. */
-  look(): "READING" | "STALLED" {
-    const [queued, nowMs] = [this.queuedBytes, this.#options.nowMs()];
+  cutIfStalled(): boolean {
+    const [queued, nowMs] = [this.queuedBytes, this.#options.runtime.nowMs()];
     if (this.#unread === undefined || queued < this.#unread.bytes) {
       this.#unread = { sinceMs: nowMs, bytes: queued };
-      return "READING";
     }
-    return nowMs - this.#unread.sinceMs >= EVENTS_STALLED_MS ? "STALLED" : "READING";
+    const isStalled = nowMs - this.#unread.sinceMs >= EVENTS_STALLED_MS;
+    if (isStalled) this.cut();
+    return isStalled;
+  }
+
+  cut(): void {
+    this.#options.onEnd("READ_TOO_SLOWLY");
+    this.fail("the reader of this event stream is too slow; subscribe again");
+  }
+
+  hungUp(): void {
+    this.#options.onEnd("CLIENT_CLOSED");
+    this.fail("the client of this event stream has hung up");
   }
 
   close(): void {

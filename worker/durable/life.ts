@@ -7,28 +7,37 @@
  */
 
 import { loadState } from "../core/load.ts";
-import { type Outcome, type Probe, step } from "../core/master.ts";
+import { type Outcome, step } from "../core/master.ts";
 import { countTurn } from "../core/metrics/count-turn.ts";
-import { type Counters, createCounters } from "../core/metrics/counters.ts";
+import { createCounters } from "../core/metrics/counters.ts";
 import { Vitals } from "../core/metrics/vitals.ts";
+import type { ColdReader } from "../core/state/cold.ts";
 import type { Input, Principal, StampedInput } from "../core/state/input.ts";
 import type { MasterSettings } from "../core/state/settings.ts";
-import type { MasterState } from "../core/state/state.ts";
+import type { MasterState, StoredRows } from "../core/state/state.ts";
+import type { Runtime } from "../runtime.ts";
 import { err, ok, type Result } from "../std/result.ts";
-import type { Store } from "./store/store.ts";
 
-export interface Life {
-  /** Random: tells the lives of one object apart. */
-  readonly name: string;
-  readonly state: MasterState;
-  readonly counters: Counters;
-  readonly vitals: Vitals;
-  /** Since when an allocation waits for a turn, by `performance.now`; undefined: none does. */
-  allocationWaitsSince: number | undefined;
-  /** Number of the last turn. */
-  turn: number;
-  /** Stamp of the last turn. */
-  nowMs: number;
+/** The storage of the master's rows. */
+export interface MasterStore {
+  readonly cold: ColdReader;
+  /** Since the object woke up, as the platform counts and bills them. */
+  readonly rowsWritten: number;
+  readonly sizeBytes: number;
+  /** Brings the schema up to date. Idempotent; called first. */
+  migrate(): Promise<void>;
+  load(): StoredRows;
+  /** Writes one turn in one transaction. If it throws, nothing was written. */
+  save(changes: Outcome["changes"], coldChanges: Outcome["coldChanges"]): void;
+  /** Resolves when everything saved so far is durable. */
+  sync(): Promise<void>;
+}
+
+export interface LifePorts {
+  readonly store: MasterStore;
+  readonly runtime: Runtime;
+  /** For checks and traces: called before each turn, and what it returns once the turn is saved. */
+  readonly observe?: (state: MasterState, stamped: StampedInput) => (outcome: Outcome) => void;
 }
 
 /** A turn that is on disk. */
@@ -42,58 +51,53 @@ export interface TurnFault {
   readonly thrown: unknown;
 }
 
-/** Reads the rows. The life's first turn must be RESTARTED. */
-export function beginLife(store: Store, settings: MasterSettings): Life {
-  const began = performance.now();
-  const state = loadState(store.load(), { cold: store.cold, settings });
-  const vitals = new Vitals();
-  vitals.fetched(performance.now() - began);
-  return {
-    name: crypto.randomUUID(),
-    state,
-    counters: createCounters(),
-    vitals,
-    allocationWaitsSince: undefined,
-    turn: 0,
-    nowMs: 0,
-  };
-}
+export class Life {
+  readonly state: MasterState;
+  readonly counters = createCounters();
+  readonly vitals = new Vitals();
+  /** The number and the time of the latest turn. */
+  turn = 0;
+  nowMs = 0;
+  readonly #ports: LifePorts;
+  /** Monotonic time since which an allocation has waited for a turn, if one waits. */
+  #allocationWaitsSinceMs: number | undefined;
 
-/** After an error the life is over: what is on disk is the truth, with the turn or without it. */
-export function takeTurn(
-  life: Life,
-  store: Store,
-  { principal, input }: { readonly principal: Principal; readonly input: Input },
-): Result<TakenTurn, TurnFault> {
-  const stamped = stamp(life, principal, input);
-  const began = performance.now();
-  try {
-    const outcome = step(life.state, stamped, probe(life, began));
-    store.save(outcome.changes, outcome.coldChanges);
-    countTurn(life.counters, life.state, stamped, outcome);
-    life.allocationWaitsSince = life.state.allocation.hasWork() ? performance.now() : undefined;
-    life.vitals.turned(performance.now() - began, stamped.nowMs);
-    return ok({ stamped, outcome });
-  } catch (thrown) {
-    return err({ stamped, thrown });
+  /** Loads the rows. The first turn must be RESTARTED. */
+  constructor(ports: LifePorts, settings: MasterSettings) {
+    const { store, runtime } = ports;
+    const beganMs = runtime.monotonicMs();
+    this.#ports = ports;
+    this.state = loadState(store.load(), { cold: store.cold, settings });
+    this.vitals.fetched(runtime.monotonicMs() - beganMs);
   }
-}
 
-/** Times the turn's allocation. `began`: when the turn did. */
-function probe(life: Life, began: number): Probe {
-  return {
-    allocating: (run) => {
-      const start = performance.now();
-      run();
-      const latencyMs = start - (life.allocationWaitsSince ?? began);
-      life.vitals.allocated({ latencyMs, tookMs: performance.now() - start }, life.nowMs);
-    },
-  };
-}
+  /** An error ends the life: the store holds the truth, with or without the turn. */
+  takeTurn(principal: Principal, input: Input): Result<TakenTurn, TurnFault> {
+    const { store, runtime, observe } = this.#ports;
+    const { state } = this;
+    const nowMs = Math.max(this.nowMs, runtime.nowMs());
+    this.nowMs = nowMs;
+    const stamped = { turn: ++this.turn, nowMs, seed: runtime.seed(), principal, input };
+    const beganMs = runtime.monotonicMs();
+    try {
+      const onSaved = observe?.(state, stamped);
+      const outcome = step(state, stamped, { allocating: (run) => this.#timed(run, beganMs) });
+      store.save(outcome.changes, outcome.coldChanges);
+      countTurn(this.counters, state, stamped, outcome);
+      this.#allocationWaitsSinceMs = state.allocation.hasWork() ? runtime.monotonicMs() : undefined;
+      this.vitals.turned(runtime.monotonicMs() - beganMs, nowMs);
+      onSaved?.(outcome);
+      return ok({ stamped, outcome });
+    } catch (thrown) {
+      return err({ stamped, thrown });
+    }
+  }
 
-function stamp(life: Life, principal: Principal, input: Input): StampedInput {
-  life.turn++;
-  life.nowMs = Math.max(life.nowMs, Date.now());
-  const seed = crypto.getRandomValues(new Uint32Array(1))[0] ?? 0;
-  return { turn: life.turn, nowMs: life.nowMs, seed, principal, input };
+  #timed(allocate: () => void, turnBeganMs: number): void {
+    const { runtime } = this.#ports;
+    const startMs = runtime.monotonicMs();
+    allocate();
+    const latencyMs = startMs - (this.#allocationWaitsSinceMs ?? turnBeganMs);
+    this.vitals.allocated({ latencyMs, tookMs: runtime.monotonicMs() - startMs }, this.nowMs);
+  }
 }

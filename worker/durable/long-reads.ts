@@ -7,7 +7,9 @@
  * turned away. 3. A reader that takes nothing for `STALLED_MS` is cut off: what a snapshot refers
  * to stays in memory while it is open.
  */
-import { joinBytes, type Piece, type Slice, type Slices, takeSlice, takeSteps } from "./slices.ts";
+
+import type { CancelTimer, Runtime } from "../runtime.ts";
+import { joinBytes, type Piece, type Slice, type Slices } from "./slices.ts";
 
 const READS_AT_ONCE = 16;
 const READS_WAITING = 500;
@@ -28,13 +30,16 @@ export interface LongRead {
 
 export class LongReads {
   readonly #slices: Slices;
-  readonly #open = new Set<OpenRead>();
+  readonly #runtime: Runtime;
+  /** The functions that fail each streamed answer. */
+  readonly #open = new Set<(error: unknown) => void>();
   readonly #waiting: (() => void)[] = [];
   #reading = 0;
   /** How many lives of the master have ended. */
   #life = 0;
 
-  constructor(slices: Slices) {
+  constructor(slices: Slices, runtime: Runtime) {
+    this.#runtime = runtime;
     this.#slices = slices;
   }
 
@@ -51,7 +56,7 @@ export class LongReads {
       const pieces = read.pieces[Symbol.iterator]();
       const head = await this.#headOf(pieces);
       if (this.#life !== life) throw new LifeOver();
-      if (!head.isLast) return this.#openRead(read, pieces, head.bytes);
+      if (!head.isLast) return this.#stream(read, pieces, head.bytes);
       read.close();
       this.leave();
       return head.bytes;
@@ -69,7 +74,7 @@ export class LongReads {
       const life = this.#life;
       const work = begin();
       for (;;) {
-        const { done, value } = await this.#slices.next(() => takeSteps(work));
+        const { done, value } = await this.#slices.next(() => this.#slices.takeSteps(work));
         if (done === true) return { value };
         if (this.#life !== life) throw new LifeOver();
       }
@@ -98,111 +103,70 @@ export class LongReads {
   /** Every read ends with an error: the life whose state they show is over. */
   closeAll(): void {
     this.#life++;
-    for (const open of [...this.#open]) open.fail(new LifeOver());
+    for (const fail of [...this.#open]) fail(new LifeOver());
   }
 
   /** The whole, or as much of it as is soon made. */
   async #headOf(pieces: Iterator<Piece>): Promise<Slice> {
-    const beganMs = Date.now();
+    const beganMs = this.#runtime.nowMs();
     const slices: Uint8Array[] = [];
     let length = 0;
     for (;;) {
-      const { bytes, isLast } = await this.#slices.next(() => takeSlice(pieces));
+      const { bytes, isLast } = await this.#slices.next(() => this.#slices.takeSlice(pieces));
       slices.push(bytes);
       length += bytes.length;
-      const isLate = Date.now() - beganMs >= (length < SHORT_LENGTH ? SHORT_MS : WHOLE_MS);
+      const tookMs = this.#runtime.nowMs() - beganMs;
+      const isLate = tookMs >= (length < SHORT_LENGTH ? SHORT_MS : WHOLE_MS);
       if (isLast || length >= WHOLE_LENGTH || isLate) {
         return { bytes: joinBytes(slices), isLast };
       }
     }
   }
 
-  #openRead(
-    read: LongRead,
-    pieces: Iterator<Piece>,
-    first: Uint8Array,
-  ): ReadableStream<Uint8Array> {
-    const open = new OpenRead({
-      first,
-      slice: () => this.#slices.next(() => takeSlice(pieces)),
-      onEnd: () => {
-        read.close();
-        this.#open.delete(open);
-        this.leave();
-      },
-    });
-    this.#open.add(open);
-    return open.stream;
+  /** Sends `head`, then one slice each time the reader asks for more. */
+  #stream(read: LongRead, pieces: Iterator<Piece>, head: Uint8Array): ReadableStream<Uint8Array> {
+    let controller: ReadableStreamDefaultController<Uint8Array>;
+    let cancelStall: CancelTimer | undefined;
+    const end = (): void => {
+      cancelStall?.();
+      if (!this.#open.delete(fail)) return;
+      read.close();
+      this.leave();
+    };
+    const fail = (error: unknown): void => {
+      end();
+      controller.error(error);
+    };
+    const watch = (): void => {
+      cancelStall?.();
+      cancelStall = this.#runtime.after(STALLED_MS, () =>
+        fail(new Error("the reader of this answer has stopped reading; ask again")),
+      );
+    };
+    const start = (started: typeof controller): void => {
+      controller = started;
+      if (head.length > 0) controller.enqueue(head);
+      watch();
+    };
+    const pull = async (): Promise<void> => {
+      watch();
+      while (this.#open.has(fail)) {
+        const slice = await this.#slices.next(() => this.#slices.takeSlice(pieces)).catch(fail);
+        if (slice === undefined || !this.#open.has(fail)) return;
+        const { bytes, isLast } = slice;
+        if (bytes.length > 0) controller.enqueue(bytes);
+        if (isLast) {
+          end();
+          controller.close();
+        }
+        if (bytes.length > 0) return;
+      }
+    };
+    this.#open.add(fail);
+    return new ReadableStream<Uint8Array>({ start, pull, cancel: end }, { highWaterMark: 0 });
   }
 }
 
 class LifeOver extends Error {
   override readonly message = "the master starts afresh; ask again";
-}
-
-/** One answer on its way. */
-class OpenRead {
-  readonly stream: ReadableStream<Uint8Array>;
-  readonly #slice: () => Promise<Slice>;
-  readonly #onEnd: () => void;
-  #controller: ReadableStreamDefaultController<Uint8Array> | undefined;
-  #stalled: ReturnType<typeof setTimeout> | undefined;
-
-  constructor(options: {
-    readonly first: Uint8Array;
-    readonly slice: () => Promise<Slice>;
-    readonly onEnd: () => void;
-  }) {
-    this.#slice = options.slice;
-    this.#onEnd = options.onEnd;
-    this.stream = new ReadableStream<Uint8Array>(
-      {
-        start: (controller) => {
-          this.#controller = controller;
-          if (options.first.length > 0) controller.enqueue(options.first);
-          this.#watch();
-        },
-        pull: () => this.#pull(),
-        cancel: () => this.#end(),
-      },
-      { highWaterMark: 0 },
-    );
-  }
-
-  fail(error: unknown): void {
-    const controller = this.#controller;
-    this.#end();
-    controller?.error(error);
-  }
-
-  async #pull(): Promise<void> {
-    this.#watch();
-    while (this.#controller !== undefined) {
-      const slice = await this.#slice().catch((error: unknown) => this.fail(error));
-      const controller = this.#controller;
-      if (controller === undefined || slice === undefined) return;
-      const { bytes, isLast } = slice;
-      if (bytes.length > 0) controller.enqueue(bytes);
-      if (isLast) {
-        this.#end();
-        controller.close();
-      }
-      if (bytes.length > 0) return;
-    }
-  }
-
-  #watch(): void {
-    if (this.#stalled !== undefined) clearTimeout(this.#stalled);
-    this.#stalled = setTimeout(
-      () => this.fail(new Error("the reader of this answer has stopped reading; ask again")),
-      STALLED_MS,
-    );
-  }
-
-  #end(): void {
-    if (this.#stalled !== undefined) clearTimeout(this.#stalled);
-    if (this.#controller === undefined) return;
-    this.#controller = undefined;
-    this.#onEnd();
-  }
 }

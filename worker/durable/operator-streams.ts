@@ -11,14 +11,13 @@ import type { StreamId } from "../protocol/ids.ts";
 import type * as master from "../protocol/v1/master.ts";
 import type { MessageEncoding } from "../protocol/wire/encoding.ts";
 import { encodeRecord } from "../protocol/wire/record-io.ts";
-import { assert } from "../std/assert.ts";
+import type { CancelTimer, Runtime } from "../runtime.ts";
+import { defined } from "../std/assert.ts";
 import { encodeMessage } from "./encode-message.ts";
-import { EventLog } from "./event-log.ts";
-import { EventReader } from "./event-reader.ts";
+import { EventReader, type StreamEnd } from "./event-reader.ts";
 import type { LongRead } from "./long-reads.ts";
 import { readSubscribed } from "./reads.ts";
-import { type Slice, type Slices, takeSlice } from "./slices.ts";
-import type { StreamEnd } from "./streams.ts";
+import type { Piece, Slice, Slices } from "./slices.ts";
 
 /** What is kept of the last events for readers that are behind: the object has 128 MB in all. */
 export const BEHIND_BYTES = 16 * 1024 * 1024;
@@ -29,269 +28,209 @@ const AHEAD_BYTES = 64 * 1024;
 /** A reader of a beginning that takes nothing for so long is cut off. */
 const STALLED_MS = 30_000;
 
+export interface StreamOptions {
+  readonly runtime: Runtime;
+  readonly slices: Slices;
+  /** Called once for each stream that ends other than by `close`. */
+  readonly onEnd: (streamId: StreamId, cause: StreamEnd) => void;
+}
+
 interface OperatorStream {
   readonly encoding: MessageEncoding;
   readonly reader: EventReader;
-  /** There until the state has been sent. */
-  beginning: Beginning | undefined;
-  /** Number of its next event; undefined: its state is not yet fixed. */
+  /** Present until the snapshot has been sent. */
+  opening: Opening | undefined;
+  /** The number of its next event; undefined until its snapshot is fixed. */
   next: number | undefined;
-  /** Numbers of events to come that its reader may not see. */
+  /** Numbers of pending events that its reader may not see. */
   readonly hidden: Set<number>;
 }
 
-/** The state that a stream begins with. */
-interface Beginning {
-  /** Resolves with the state when the turn of its subscription is durable. */
-  readonly ready: Promise<Iterator<Slice["bytes"] | string>>;
-  readonly start: (read: LongRead) => void;
-  close: () => void;
-  stalled: ReturnType<typeof setTimeout> | undefined;
-  /** The HEARTBEAT that follows the state. */
-  heartbeat: master.Event | undefined;
+/** The transfer of the snapshot that a stream starts with. */
+interface Opening {
+  readonly onOpened: () => void;
+  cancelStall: CancelTimer;
+  /** Arrives when the turn of the subscription is durable. */
+  snapshot?: { readonly read: LongRead; readonly pieces: Iterator<Piece> };
+  /** Wakes a reader that waits for `snapshot`. */
+  wake?: () => void;
+  /** The HEARTBEAT that follows the snapshot. */
+  heartbeat?: master.Event;
 }
 
 export class OperatorStreams {
   readonly #open = new Map<StreamId, OperatorStream>();
-  readonly #log = new EventLog();
-  readonly #slices: Slices;
-  readonly #onEnd: (streamId: StreamId, cause: StreamEnd) => void;
-  readonly #nowMs: () => number;
+  readonly #options: StreamOptions;
+  /** The events from the slowest reader's position on, in the encodings that readers use. */
+  readonly #log: ReadonlyMap<MessageEncoding, Uint8Array>[] = [];
+  /** The number of the first event in the log. */
+  #logStart = 0;
+  #logBytes = 0;
 
-  constructor(options: {
-    readonly slices: Slices;
-    readonly onEnd: (streamId: StreamId, cause: StreamEnd) => void;
-    readonly nowMs: () => number;
-  }) {
-    this.#slices = options.slices;
-    this.#onEnd = options.onEnd;
-    this.#nowMs = options.nowMs;
-  }
-
-  get size(): number {
-    return this.#open.size;
+  constructor(options: StreamOptions) {
+    this.#options = options;
   }
 
   get ids(): readonly StreamId[] {
     return [...this.#open.keys()];
   }
 
-  /**
-   * Nothing is sent before `begin`. `onBegun` is called once, when the state has been sent or never
-   * will be.
-   */
-  open(
-    streamId: StreamId,
-    encoding: MessageEncoding,
-    onBegun: () => void,
-  ): ReadableStream<Uint8Array> {
+  get #logEnd(): number {
+    return this.#logStart + this.#log.length;
+  }
+
+  /** Sends nothing before `begin`. Calls `onOpened` once the snapshot is sent or abandoned. */
+  open(id: StreamId, encoding: MessageEncoding, onOpened: () => void): ReadableStream<Uint8Array> {
+    const { runtime, onEnd } = this.#options;
     const reader = new EventReader({
-      nowMs: this.#nowMs,
-      onWaits: () => this.#onWaits(streamId),
-      onCancel: () => this.#end(streamId, "CLIENT_CLOSED"),
+      runtime,
+      onDrained: () => this.#drained(id),
+      onEnd: (cause) => {
+        if (this.#forget(id) !== undefined) onEnd(id, cause);
+      },
     });
-    const beginning = newBeginning(onBegun);
-    const stream: OperatorStream = {
-      encoding,
-      reader,
-      beginning,
-      next: undefined,
-      hidden: new Set(),
-    };
-    this.#open.set(streamId, stream);
-    // Until its reader asks for the first slice.
-    beginning.stalled = setTimeout(() => this.#cut(streamId), STALLED_MS);
+    const opening = { onOpened, cancelStall: runtime.after(STALLED_MS, () => reader.cut()) };
+    this.#open.set(id, { encoding, reader, opening, next: undefined, hidden: new Set() });
     return reader.open();
   }
 
-  /** The stream begins with this state; what is published from here on follows it. */
+  /** Starts the stream with this snapshot. Events published from now on follow it. */
   begin(streamId: StreamId, snapshot: Snapshot): void {
     const stream = this.#open.get(streamId);
-    if (stream?.beginning === undefined) {
+    if (stream?.opening === undefined) {
       snapshot.cold.close();
       return;
     }
-    stream.next = this.#log.end;
-    stream.beginning.start(readSubscribed(snapshot, stream.encoding));
+    stream.next = this.#logEnd;
+    const read = readSubscribed(snapshot, stream.encoding);
+    stream.opening.snapshot = { read, pieces: read.pieces[Symbol.iterator]() };
+    stream.opening.wake?.();
   }
 
-  /** To every operator whose state is from before the event. */
+  /** Sends the event to every operator whose snapshot predates it. */
   publish(event: master.Event, hiddenFrom?: ReadonlySet<StreamId>): void {
     const streams = [...this.#open].filter(([, { next }]) => next !== undefined);
     if (streams.length === 0) return;
-    for (const [id, { hidden }] of streams) if (hiddenFrom?.has(id)) hidden.add(this.#log.end);
-    const encodings = new Set(streams.map(([, { encoding }]) => encoding));
-    this.#log.push(new Map([...encodings].map((each) => [each, recordOf(event, each)])));
-    for (const [streamId, stream] of streams) this.#advance(streamId, stream);
-    while (this.#log.bytes > BEHIND_BYTES && this.#cutLast()) this.#trim();
+    const records = new Map<MessageEncoding, Uint8Array>();
+    for (const [id, { hidden, encoding }] of streams) {
+      if (hiddenFrom?.has(id)) hidden.add(this.#logEnd);
+      if (!records.has(encoding)) records.set(encoding, recordOf(event, encoding));
+    }
+    this.#log.push(records);
+    for (const record of records.values()) this.#logBytes += record.byteLength;
+    for (const [, stream] of streams) this.#advance(stream);
     this.#trim();
+    while (this.#logBytes > BEHIND_BYTES) {
+      const slowest = [...this.#open.values()].find(({ next }) => next === this.#logStart);
+      defined(slowest, "a trimmed log starts at a reader's position").reader.cut();
+      this.#trim();
+    }
   }
 
-  /** HEARTBEAT, which a reader that is behind does not need. */
+  /** Sends a HEARTBEAT, unless the reader is behind and so does not need one. */
   send(streamId: StreamId, event: master.Event): void {
     const stream = this.#open.get(streamId);
     if (stream === undefined) return;
-    if (stream.beginning !== undefined) stream.beginning.heartbeat = event;
-    else if (stream.next === this.#log.end) {
-      this.#write(streamId, stream, recordOf(event, stream.encoding));
-    } else if (stream.reader.look() === "STALLED") this.#cut(streamId);
+    if (stream.opening !== undefined) stream.opening.heartbeat = event;
+    else if (stream.next === this.#logEnd) stream.reader.write(recordOf(event, stream.encoding));
+    else stream.reader.cutIfStalled();
   }
 
-  /** Undefined: there was none. */
   close(streamId: StreamId): void {
     const stream = this.#forget(streamId);
     if (stream === undefined) return;
-    // What follows a beginning has no place to go once the stream is closed.
-    if (stream.beginning === undefined && stream.next === this.#log.end) stream.reader.close();
+    // A clean end would hide from the reader that it has missed something.
+    if (stream.opening === undefined && stream.next === this.#logEnd) stream.reader.close();
     else stream.reader.fail("this event stream ended early; subscribe again");
   }
 
   hungUp(streamId: StreamId): void {
-    const stream = this.#open.get(streamId);
-    this.#end(streamId, "CLIENT_CLOSED");
-    stream?.reader.fail("the client of this event stream has hung up");
+    this.#open.get(streamId)?.reader.hungUp();
   }
 
-  /** The reader has taken everything: the next slice of the state follows, or the next events. */
-  async #onWaits(streamId: StreamId): Promise<void> {
+  /** Sends the next slice of the snapshot, or the next events. */
+  async #drained(streamId: StreamId): Promise<void> {
     const stream = this.#open.get(streamId);
     if (stream === undefined) return;
-    if (stream.beginning !== undefined) await this.#sendSlice(streamId, stream, stream.beginning);
-    if (stream.beginning !== undefined || this.#open.get(streamId) !== stream) return;
-    this.#advance(streamId, stream);
+    if (stream.opening !== undefined) await this.#sendSlice(streamId, stream, stream.opening);
+    if (stream.opening !== undefined || !this.#open.has(streamId)) return;
+    this.#advance(stream);
     this.#trim();
   }
 
-  async #sendSlice(
-    streamId: StreamId,
-    stream: OperatorStream,
-    beginning: Beginning,
-  ): Promise<void> {
-    if (beginning.stalled !== undefined) clearTimeout(beginning.stalled);
-    const pieces = await beginning.ready;
+  async #sendSlice(streamId: StreamId, stream: OperatorStream, opening: Opening): Promise<void> {
+    const { reader, encoding } = stream;
+    opening.cancelStall();
+    while (opening.snapshot === undefined) {
+      await new Promise<void>((resolve) => {
+        opening.wake = resolve;
+      });
+    }
+    const { pieces } = opening.snapshot;
     for (;;) {
-      const slice = await this.#slices.next(() => this.#sliceOf(streamId, stream, pieces));
+      const slice = await this.#options.slices.next(() => this.#sliceOf(streamId, pieces));
       if (slice === undefined) return;
-      if (slice.bytes.length > 0) stream.reader.write(slice.bytes);
+      if (slice.bytes.length > 0) reader.write(slice.bytes);
       if (slice.isLast) {
-        const { heartbeat } = beginning;
-        stream.beginning = undefined;
-        beginning.close();
-        if (heartbeat !== undefined) {
-          this.#write(streamId, stream, recordOf(heartbeat, stream.encoding));
-        }
+        stream.opening = undefined;
+        endOpening(opening);
+        if (opening.heartbeat !== undefined) reader.write(recordOf(opening.heartbeat, encoding));
         return;
       }
       if (slice.bytes.length > 0) break;
     }
-    beginning.stalled = setTimeout(() => this.#cut(streamId), STALLED_MS);
+    opening.cancelStall = this.#options.runtime.after(STALLED_MS, () => reader.cut());
   }
 
   /** Undefined: the stream has ended meanwhile, or ends now. */
-  #sliceOf(
-    streamId: StreamId,
-    stream: OperatorStream,
-    pieces: Iterator<Uint8Array | string>,
-  ): Slice | undefined {
-    if (this.#open.get(streamId) !== stream) return undefined;
+  #sliceOf(streamId: StreamId, pieces: Iterator<Piece>): Slice | undefined {
+    const { slices, runtime } = this.#options;
+    const stream = this.#open.get(streamId);
     try {
-      return takeSlice(pieces);
+      return stream && slices.takeSlice(pieces);
     } catch (error) {
-      console.error(`the state for an operator could not be made: ${String(error)}`);
-      this.#cut(streamId);
+      runtime.logError(`the state for an operator could not be made: ${String(error)}`);
+      stream?.reader.cut();
       return undefined;
     }
   }
 
-  /** Writes the events that are next, as far as the reader follows. */
-  #advance(streamId: StreamId, stream: OperatorStream): void {
-    if (stream.beginning !== undefined || stream.next === undefined) return;
-    while (stream.next < this.#log.end && stream.reader.queuedBytes < AHEAD_BYTES) {
+  /** Writes pending events for as long as the reader keeps up. */
+  #advance(stream: OperatorStream): void {
+    if (stream.opening !== undefined || stream.next === undefined) return;
+    while (stream.next < this.#logEnd && stream.reader.queuedBytes < AHEAD_BYTES) {
       const number = stream.next++;
       if (stream.hidden.delete(number)) continue;
-      const record = this.#log.record(number, stream.encoding);
-      assert(record !== undefined, "events are kept for every stream that has not taken them");
-      if (!this.#write(streamId, stream, record)) return;
+      const record = this.#log[number - this.#logStart]?.get(stream.encoding);
+      if (!stream.reader.write(defined(record, "the log keeps every unsent event"))) return;
     }
   }
 
-  /** False: nobody reads the stream, and it has ended. */
-  #write(streamId: StreamId, { reader }: OperatorStream, record: Uint8Array): boolean {
-    const state = reader.write(record);
-    if (state === "READING") return true;
-    if (state === "STALLED") this.#cut(streamId);
-    else this.#end(streamId, "CLIENT_CLOSED");
-    return false;
-  }
-
-  /** False: nobody is behind. */
-  #cutLast(): boolean {
-    let last: StreamId | undefined;
-    let lastNext = this.#log.end;
-    for (const [streamId, { next }] of this.#open) {
-      if (next === undefined || next >= lastNext) continue;
-      lastNext = next;
-      last = streamId;
-    }
-    if (last === undefined) return false;
-    this.#cut(last);
-    return true;
-  }
-
+  /** Drops the events that every reader has been sent. */
   #trim(): void {
-    let first = this.#log.end;
-    for (const { next } of this.#open.values()) first = Math.min(first, next ?? first);
-    this.#log.forgetBefore(first);
+    let start = this.#logEnd;
+    for (const { next } of this.#open.values()) start = Math.min(start, next ?? start);
+    for (const records of this.#log.splice(0, start - this.#logStart)) {
+      for (const record of records.values()) this.#logBytes -= record.byteLength;
+    }
+    this.#logStart = start;
   }
 
-  /** Ends the stream with an error, which also throws away what it has queued. */
-  #cut(streamId: StreamId): void {
-    const stream = this.#open.get(streamId);
-    if (stream === undefined) return;
-    this.#end(streamId, "READ_TOO_SLOWLY");
-    stream.reader.fail("the reader of this event stream is too slow; subscribe again");
-  }
-
-  #end(streamId: StreamId, cause: StreamEnd): void {
-    if (this.#forget(streamId) !== undefined) this.#onEnd(streamId, cause);
-  }
-
-  /** Undefined: it was not open any more. */
+  /** Returns the stream if it was still open. */
   #forget(streamId: StreamId): OperatorStream | undefined {
     const stream = this.#open.get(streamId);
-    if (stream === undefined) return undefined;
     this.#open.delete(streamId);
-    if (stream.beginning !== undefined) {
-      const { stalled, close } = stream.beginning;
-      if (stalled !== undefined) clearTimeout(stalled);
-      close();
-    }
+    if (stream?.opening !== undefined) endOpening(stream.opening);
     return stream;
   }
 }
 
-function recordOf(event: master.Event, encoding: MessageEncoding): Uint8Array {
-  return encodeRecord(encodeMessage("mesos.v1.master.Event", event, encoding));
+function endOpening({ cancelStall, snapshot, onOpened }: Opening): void {
+  cancelStall();
+  snapshot?.read.close();
+  onOpened();
 }
 
-function newBeginning(onBegun: () => void): Beginning {
-  let started: ((pieces: Iterator<Uint8Array | string>) => void) | undefined;
-  const ready = new Promise<Iterator<Uint8Array | string>>((resolve) => {
-    started = resolve;
-  });
-  const beginning: Beginning = {
-    ready,
-    start: (read) => {
-      assert(started !== undefined, "a promise's executor runs at once");
-      beginning.close = () => {
-        read.close();
-        onBegun();
-      };
-      started(read.pieces[Symbol.iterator]());
-    },
-    close: onBegun,
-    stalled: undefined,
-    heartbeat: undefined,
-  };
-  return beginning;
+function recordOf(event: master.Event, encoding: MessageEncoding): Uint8Array {
+  return encodeRecord(encodeMessage("mesos.v1.master.Event", event, encoding));
 }

@@ -8,6 +8,7 @@
  */
 import type { MasterCall, RelayEffect, TurnMessage } from "../core/relay/exchange.ts";
 import type { RelayId } from "../protocol/ids.ts";
+import type { Runtime } from "../runtime.ts";
 import { firstPortion } from "../std/rough-length.ts";
 
 const RETRY_FIRST_MS = 100;
@@ -25,18 +26,21 @@ interface Link {
   epoch: number;
 }
 
+export interface RelayCallPorts {
+  readonly runtime: Runtime;
+  callRelay(call: MasterCall): Promise<void>;
+}
+
 export class RelayCalls {
-  readonly #call: (call: MasterCall) => Promise<void>;
+  readonly #ports: RelayCallPorts;
+  /** A random name that distinguishes this life of the master from its others. */
   readonly #life: string;
   readonly #links = new Map<RelayId, Link>();
   #closed = false;
 
-  constructor(options: {
-    readonly life: string;
-    readonly call: (call: MasterCall) => Promise<void>;
-  }) {
-    this.#life = options.life;
-    this.#call = options.call;
+  constructor(ports: RelayCallPorts) {
+    this.#ports = ports;
+    this.#life = ports.runtime.uuid();
   }
 
   /** The name of the master's life as this relay is to know it. */
@@ -77,7 +81,7 @@ export class RelayCalls {
     link.busy = true;
     const messages = firstPortion(link.waiting.slice(0, MESSAGES_PER_CALL), CALL_LENGTH);
     const { epoch } = link;
-    this.#call({ relayId, life: this.lifeFor(relayId), messages }).then(
+    this.#ports.callRelay({ relayId, life: this.lifeFor(relayId), messages }).then(
       () => {
         link.busy = false;
         link.failures = 0;
@@ -87,10 +91,10 @@ export class RelayCalls {
       () => {
         // The relay may have heard it or not; hearing it twice does no harm.
         const delayMs = Math.min(RETRY_FIRST_MS * 2 ** link.failures++, RETRY_LAST_MS);
-        setTimeout(() => {
+        this.#ports.runtime.after(delayMs, () => {
           link.busy = false;
           this.#send(relayId, link);
-        }, delayMs);
+        });
       },
     );
   }

@@ -6,6 +6,7 @@
  * its turn. 2. Readers take turns, in the order in which they ask.
  */
 import { encodeUtf8 } from "../protocol/wire/utf8.ts";
+import type { Runtime } from "../runtime.ts";
 
 /** A slice ends after this much, whichever comes first. */
 const SLICE_MS = 1.5;
@@ -23,31 +24,6 @@ export type Piece = string | Uint8Array;
 export interface Slice {
   readonly bytes: Uint8Array;
   readonly isLast: boolean;
-}
-
-/** Takes pieces until a slice is full. Pieces of one iterator are either texts or bytes. */
-export function takeSlice(pieces: Iterator<Piece>): Slice {
-  const endMs = performance.now() + SLICE_MS;
-  const taken: Piece[] = [];
-  let length = 0;
-  while (length < SLICE_LENGTH) {
-    const { done, value } = pieces.next();
-    if (done === true) return { bytes: join(taken), isLast: true };
-    if (value.length > 0) taken.push(value);
-    length += value.length > 0 ? value.length + PIECE_LENGTH : PAUSE_LENGTH;
-    if (performance.now() >= endMs) break;
-  }
-  return { bytes: join(taken), isLast: false };
-}
-
-/** Steps of work that brings nothing to send before its end; as much as fits into a slice. */
-export function takeSteps<T>(work: Generator<undefined, T>): IteratorResult<undefined, T> {
-  const endMs = performance.now() + SLICE_MS;
-  for (let length = 0; length < SLICE_LENGTH; length += PAUSE_LENGTH) {
-    const step = work.next();
-    if (step.done === true || performance.now() >= endMs) return step;
-  }
-  return { done: false, value: undefined };
 }
 
 const encoder = new TextEncoder();
@@ -79,20 +55,50 @@ export class Slices {
   readonly #tookMs: number[] = [];
   #taken = 0;
   readonly #waiting: (() => void)[] = [];
+  readonly #runtime: Runtime;
   #running = false;
+
+  constructor(runtime: Runtime) {
+    this.#runtime = runtime;
+  }
 
   /** Runs `work` when it is its turn; at once when nobody else has had one just now. */
   async next<T>(work: () => T): Promise<T> {
     if (this.#running) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     this.#running = true;
-    const began = performance.now();
+    const began = this.#runtime.monotonicMs();
     try {
       return work();
     } finally {
-      this.#tookMs[this.#taken++ % SLICES_MEASURED] = performance.now() - began;
+      this.#tookMs[this.#taken++ % SLICES_MEASURED] = this.#runtime.monotonicMs() - began;
       // A timer, not a promise: promises would go on before anything from outside is looked at.
-      setTimeout(() => this.#pass(), 0);
+      this.#runtime.after(0, () => this.#pass());
     }
+  }
+
+  /** Takes pieces until a slice is full. Pieces of one iterator are either texts or bytes. */
+  takeSlice(pieces: Iterator<Piece>): Slice {
+    const endMs = this.#runtime.monotonicMs() + SLICE_MS;
+    const taken: Piece[] = [];
+    let length = 0;
+    while (length < SLICE_LENGTH) {
+      const { done, value } = pieces.next();
+      if (done === true) return { bytes: join(taken), isLast: true };
+      if (value.length > 0) taken.push(value);
+      length += value.length > 0 ? value.length + PIECE_LENGTH : PAUSE_LENGTH;
+      if (this.#runtime.monotonicMs() >= endMs) break;
+    }
+    return { bytes: join(taken), isLast: false };
+  }
+
+  /** Steps of work that brings nothing to send before its end; as much as fits into a slice. */
+  takeSteps<T>(work: Generator<undefined, T>): IteratorResult<undefined, T> {
+    const endMs = this.#runtime.monotonicMs() + SLICE_MS;
+    for (let length = 0; length < SLICE_LENGTH; length += PAUSE_LENGTH) {
+      const step = work.next();
+      if (step.done === true || this.#runtime.monotonicMs() >= endMs) return step;
+    }
+    return { done: false, value: undefined };
   }
 
   /** How long the object answered nobody because of them, at most and in all but 1 of 100. */

@@ -10,6 +10,7 @@
  * frameworks at streams of which the new one knows nothing; but its alarms come to the new one, so
  * it sets another, and an object that was replaced does not outlive a write.
  */
+import type { CancelTimer, ObjectPorts } from "../runtime.ts";
 
 /** The alarm comes this late after what is due at most, and no more often than this. */
 const ALARM_GRAIN_MS = 60_000;
@@ -24,19 +25,19 @@ const ALARM_OVERDUE_MS = 60_000;
 const TIMEOUT_MAX_MS = 2_147_483_647;
 
 export class Timers {
-  readonly #storage: DurableObjectStorage;
+  readonly #ports: ObjectPorts;
   readonly #onDue: () => void;
-  #timeout: { readonly id: ReturnType<typeof setTimeout>; readonly atMs: number } | undefined;
+  #timeout: { readonly cancel: CancelTimer; readonly atMs: number } | undefined;
   #alarmMs: number | undefined;
 
-  constructor(options: { readonly storage: DurableObjectStorage; readonly onDue: () => void }) {
-    this.#storage = options.storage;
-    this.#onDue = options.onDue;
+  constructor(ports: ObjectPorts, onDue: () => void) {
+    this.#ports = ports;
+    this.#onDue = onDue;
   }
 
   /** Learns of the alarm that an earlier life has set. */
   async load(): Promise<void> {
-    this.#alarmMs = (await this.#storage.getAlarm()) ?? undefined;
+    this.#alarmMs = (await this.#ports.alarm.getAlarm()) ?? undefined;
   }
 
   /**
@@ -46,13 +47,15 @@ export class Timers {
   set(dueMs: number | undefined): void {
     this.#setTimeout(dueMs);
     if (dueMs === undefined) return;
-    const wantedMs = Math.max(dueMs, Date.now() + ALARM_GRAIN_MS);
-    const isPending = this.#alarmMs !== undefined && this.#alarmMs > Date.now() - ALARM_OVERDUE_MS;
+    const { runtime, alarm } = this.#ports;
+    const nowMs = runtime.nowMs();
+    const wantedMs = Math.max(dueMs, nowMs + ALARM_GRAIN_MS);
+    const isPending = this.#alarmMs !== undefined && this.#alarmMs > nowMs - ALARM_OVERDUE_MS;
     if (isPending && (this.#alarmMs ?? 0) <= wantedMs) return;
     this.#alarmMs = wantedMs;
-    this.#storage.setAlarm(wantedMs).catch((error: unknown) => {
+    alarm.setAlarm(wantedMs).catch((error: unknown) => {
       this.#alarmMs = undefined;
-      console.error(`the alarm was not set, the next turn tries again: ${String(error)}`);
+      runtime.logError(`the alarm was not set, the next turn tries again: ${String(error)}`);
     });
   }
 
@@ -63,14 +66,14 @@ export class Timers {
 
   #setTimeout(dueMs: number | undefined): void {
     if (this.#timeout?.atMs === dueMs) return;
-    if (this.#timeout !== undefined) clearTimeout(this.#timeout.id);
+    this.#timeout?.cancel();
     this.#timeout = undefined;
     if (dueMs === undefined) return;
-    const delayMs = Math.min(Math.max(dueMs - Date.now(), 0), TIMEOUT_MAX_MS);
-    const id = setTimeout(() => {
+    const delayMs = Math.min(Math.max(dueMs - this.#ports.runtime.nowMs(), 0), TIMEOUT_MAX_MS);
+    const cancel = this.#ports.runtime.after(delayMs, () => {
       this.#timeout = undefined;
       this.#onDue();
-    }, delayMs);
-    this.#timeout = { id, atMs: dueMs };
+    });
+    this.#timeout = { cancel, atMs: dueMs };
   }
 }

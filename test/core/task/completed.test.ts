@@ -35,7 +35,7 @@ class Ring {
 
   write(): void {
     const coldChanges = this.state.cold.takeChanges();
-    this.disk.write({ changes: [], coldChanges, effects: [] });
+    this.disk.write({ changes: [], coldChanges });
   }
 
   restart(): void {

@@ -3,6 +3,7 @@ import { createCounters } from "../../../worker/core/metrics/counters.ts";
 import { LongReads } from "../../../worker/durable/long-reads.ts";
 import { askOwn } from "../../../worker/durable/reads.ts";
 import { Slices } from "../../../worker/durable/slices.ts";
+import { systemRuntime } from "../../../worker/runtime.ts";
 import { edge } from "../../http/edge.ts";
 import { play } from "../../scenarios/play.ts";
 import { World } from "../../scenarios/world.ts";
@@ -14,7 +15,7 @@ export function cliOf(...lines: readonly string[]): {
 } {
   const world = new World();
   for (const line of lines) play(world, line);
-  const reads = new LongReads(new Slices());
+  const reads = new LongReads(new Slices(systemRuntime), systemRuntime);
   const { request } = edge({
     master: {
       ask: (_principal, call) => {

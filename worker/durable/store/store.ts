@@ -17,6 +17,7 @@ import type { ColdTableName, Rows, TableName } from "../../core/state/rows.ts";
 import type { StoredRows } from "../../core/state/state.ts";
 import { defined } from "../../std/assert.ts";
 import type { Change, Row } from "../../std/table.ts";
+import type { MasterStore } from "../life.ts";
 import { ALWAYS_FITTING_LENGTH, LongTexts } from "./long-texts.ts";
 import { pendingWrites, type RowWrites, type TextWrites } from "./pending-writes.ts";
 import * as schema from "./schema.ts";
@@ -56,23 +57,29 @@ const textTables: { readonly [T in ColdTableName]: Table } = {
 /** What is written in lists: in JSON once more, a text gets twice as long at most. */
 const LISTED_LENGTH = ALWAYS_FITTING_LENGTH / 2;
 
-export class Store {
+export class Store implements MasterStore {
   readonly #storage: DurableObjectStorage;
   readonly #longTexts: LongTexts;
-  #rowsWritten = 0;
-  #failNext = false;
+  rowsWritten = 0;
+  /** Test only: the next transaction fails after its last write. */
+  failsNext = false;
+  /** Test only: nothing counts as durable until this resolves. */
+  durabilityGate: Promise<void> | undefined;
 
   constructor(storage: DurableObjectStorage) {
     this.#storage = storage;
     this.#longTexts = new LongTexts(storage.sql, (...written) => this.#run(...written));
   }
 
-  /** Rows written since this object woke up, as Cloudflare counts and bills them. */
-  get rowsWritten(): number {
-    return this.#rowsWritten;
+  get sizeBytes(): number {
+    return this.#storage.sql.databaseSize;
   }
 
-  /** Brings the tables to the newest shape. Idempotent; before everything else. */
+  async sync(): Promise<void> {
+    await this.#storage.sync();
+    await this.durabilityGate;
+  }
+
   async migrate(): Promise<void> {
     await migrate(drizzle(this.#storage), migrations);
   }
@@ -95,9 +102,6 @@ export class Store {
     return rows as { [T in TableName]?: Rows[T][] };
   }
 
-  /**
-   * Writes one turn in one transaction. Throws when SQLite refuses; then nothing of it was written.
-   */
   save(changes: readonly Change[], coldChanges: readonly ColdChange[]): void {
     const writes = pendingWrites(changes, coldChanges);
     if (writes.rows.size === 0 && writes.texts.size === 0) return;
@@ -105,8 +109,8 @@ export class Store {
       this.#storage.transactionSync(() => {
         for (const [name, ofTable] of writes.rows) this.#writeRows(name, ofTable);
         for (const [name, ofTable] of writes.texts) this.#writeTexts(name, ofTable);
-        if (this.#failNext) {
-          this.#failNext = false;
+        if (this.failsNext) {
+          this.failsNext = false;
           throw new Error("this transaction was told to fail");
         }
       });
@@ -114,11 +118,6 @@ export class Store {
       this.#longTexts.forget();
       throw error;
     }
-  }
-
-  /** Test only: the next transaction fails when everything has been written. */
-  failNext(): void {
-    this.#failNext = true;
   }
 
   /** The texts that are kept on disk only, read one by one while a turn runs. */
@@ -201,7 +200,7 @@ export class Store {
   #run(statement: string, ...parameters: (string | number)[]): void {
     const cursor = this.#storage.sql.exec(statement, ...parameters);
     cursor.toArray();
-    this.#rowsWritten += cursor.rowsWritten;
+    this.rowsWritten += cursor.rowsWritten;
   }
 }
 

@@ -1,6 +1,6 @@
 /**
  * How much the master logs: `/logging/toggle`, and the operator API's SET_LOGGING_LEVEL. What the
- * levels mean is in `durable/verbosity.ts`.
+ * levels mean is in `durable/turn-log.ts`.
  */
 import type * as master from "../../protocol/v1/master.ts";
 import { parseDurationMs } from "../../std/duration.ts";

@@ -1,0 +1,148 @@
+/**
+ * A whole control plane in memory: the production hosts of master and relays behind the production
+ * ports, on virtual time. The same options give the same run.
+ *
+ * `createApp(plane.cluster)` puts the edge in front of it, and `plane.clock.runUntil` lets time
+ * pass. That call throws once a host has thrown or logged an error.
+ */
+import { defaultSettings, type MasterSettings } from "../../worker/core/state/settings.ts";
+import type { MasterState } from "../../worker/core/state/state.ts";
+import type { LifePorts } from "../../worker/durable/life.ts";
+import { MasterHost, type MasterPorts } from "../../worker/durable/master-host.ts";
+import { clusterOf, type Stubs } from "../../worker/objects.ts";
+import type { Cluster } from "../../worker/ports.ts";
+import type { RelayId } from "../../worker/protocol/ids.ts";
+import { RelayHost, type RelayPorts } from "../../worker/relay/relay-host.ts";
+import type { ObjectPorts } from "../../worker/runtime.ts";
+import { defined } from "../../worker/std/assert.ts";
+import { type Prng, prng } from "../../worker/std/prng.ts";
+import { uuid } from "../../worker/std/uuid.ts";
+import { Clock } from "../simulator/clock.ts";
+import { Disk } from "../support/disk.ts";
+import { type Instance, MemoryObject, type ObjectOptions } from "./object.ts";
+import { FaultyStore, MemoryStore, type StoreFaults } from "./store.ts";
+
+export interface ControlPlaneOptions {
+  readonly clock?: Clock;
+  readonly random?: Prng;
+  readonly settings?: Partial<MasterSettings>;
+  /** Absent: every write succeeds and is durable at once. */
+  readonly storeFaults?: StoreFaults;
+  /** Carries a call between master and relay. Absent: it arrives at once. */
+  readonly network?: <T>(call: () => Promise<T>) => Promise<T>;
+  readonly observeMaster?: LifePorts["observe"];
+  readonly observeRelay?: (relayId: RelayId, instance: Instance) => RelayPorts["observe"];
+  readonly onRpc?: ObjectOptions<unknown>["onRpc"];
+  /** Whether the error that a host logs now stems from an injected fault. */
+  readonly expectsError?: () => boolean;
+}
+
+export class ControlPlane {
+  readonly clock: Clock;
+  readonly settings: MasterSettings;
+  readonly cluster: Cluster;
+  readonly master: MemoryObject<MasterHost>;
+  /** The source of seeds and ids. */
+  random: Prng;
+  /** The store of the master's latest instance. */
+  store = new MemoryStore();
+  /** The master's turns, over all its lives. */
+  turns = 0;
+  readonly #options: ControlPlaneOptions;
+  readonly #relays = new Map<RelayId, MemoryObject<RelayHost>>();
+  readonly #stubs: Stubs = {
+    master: () => this.master.stub(),
+    relay: (relayId) => this.relay(relayId).stub(),
+  };
+  #durable = new Disk();
+  #state: MasterState | undefined;
+
+  constructor(options: ControlPlaneOptions = {}) {
+    this.#options = options;
+    this.clock = options.clock ?? new Clock();
+    this.random = options.random ?? prng(1);
+    this.settings = { ...defaultSettings, ...options.settings };
+    this.cluster = clusterOf(this.#stubs, { hasAddress: true });
+    this.master = this.#object((ports, instance) => this.#createMaster(ports, instance));
+  }
+
+  /** The state of the master's latest life. Call `wake` first if it may have been evicted. */
+  get state(): MasterState {
+    return defined(this.#state, "the master has started");
+  }
+
+  /** Starts the master unless it is running. Takes no virtual time. */
+  wake(): Promise<void> {
+    return new Promise((resolve, reject) => this.master.call(() => resolve()).catch(reject));
+  }
+
+  relay(relayId: RelayId): MemoryObject<RelayHost> {
+    const relay = this.#relays.get(relayId) ?? this.#newRelay(relayId);
+    this.#relays.set(relayId, relay);
+    return relay;
+  }
+
+  #createMaster(objectPorts: ObjectPorts, instance: Instance) {
+    const store = this.#openStore(instance);
+    this.store = store;
+    const ports: MasterPorts = {
+      ...objectPorts,
+      store,
+      callRelay: (call) =>
+        this.#send(instance, () => this.#stubs.relay(call.relayId).fromMaster(call)),
+      observe: (state, stamped) => {
+        if (instance.status === "ENDED") return () => {};
+        this.#state = state;
+        this.turns++;
+        return this.#options.observeMaster?.(state, stamped) ?? (() => {});
+      },
+    };
+    return { host: new MasterHost(ports, this.settings), sync: () => store.sync() };
+  }
+
+  #openStore(instance: Instance): MemoryStore {
+    const { storeFaults } = this.#options;
+    if (storeFaults === undefined) {
+      // Promises of an ended instance still run: keep their writes from its successor.
+      instance.onEnd.add(() => {
+        this.#durable = this.#durable.copy();
+      });
+      return new MemoryStore(this.#durable);
+    }
+    const store = new FaultyStore(this.#durable, this.clock, storeFaults);
+    instance.onEnd.add(() => store.lose());
+    return store;
+  }
+
+  #newRelay(relayId: RelayId): MemoryObject<RelayHost> {
+    const stored = new Map<string, unknown>();
+    return this.#object((objectPorts, instance) => {
+      const ports: RelayPorts = {
+        ...objectPorts,
+        store: {
+          get: async <T>(key: string) => stored.get(key) as T | undefined,
+          put: (key, value) => instance.write(() => stored.set(key, value)),
+        },
+        callMaster: (batch) => this.#send(instance, () => this.#stubs.master().relayBatch(batch)),
+        observe: this.#options.observeRelay?.(relayId, instance),
+      };
+      return { host: new RelayHost(ports, this.settings) };
+    });
+  }
+
+  #send<T>(from: Instance, call: () => Promise<T>): Promise<T> {
+    return from.send(() => this.#options.network?.(call) ?? call());
+  }
+
+  #object<H extends MasterHost | RelayHost>(create: ObjectOptions<H>["create"]): MemoryObject<H> {
+    const { onRpc, expectsError } = this.#options;
+    const runtime = {
+      uuid: () => uuid(this.random),
+      seed: () => this.random.below(2 ** 32),
+      logError: (line: string) => {
+        if (expectsError?.() !== true) this.clock.fail(line);
+      },
+    };
+    return new MemoryObject({ clock: this.clock, runtime, create, onRpc });
+  }
+}

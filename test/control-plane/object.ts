@@ -1,0 +1,181 @@
+/**
+ * The rules of a Durable Object, in memory and on virtual time.
+ *
+ * 1. A call or the alarm starts an instance when there is none, and waits for its start.
+ * 2. A result leaves only when the instance's earlier writes are durable (the output gate).
+ * 3. When an instance ends, its timers stop and its open calls and streams break.
+ * 4. A replaced instance gets no new calls, and runs on until it writes.
+ */
+import type { ObjectPorts, Runtime } from "../../worker/runtime.ts";
+import type { Clock, Timer } from "../simulator/clock.ts";
+
+interface Host {
+  start(): Promise<void>;
+  alarm(): void;
+  fetch(request: Request): Promise<Response>;
+}
+
+export class Instance {
+  status: "CURRENT" | "REPLACED" | "ENDED" = "CURRENT";
+  readonly onEnd = new Set<(error: Error) => void>();
+
+  end(reason: string): void {
+    this.status = "ENDED";
+    const error = new Error(reason);
+    for (const listener of this.onEnd) listener(error);
+    this.onEnd.clear();
+  }
+
+  /** Runs `write` unless the instance has lost its storage. */
+  async write(write: () => void): Promise<void> {
+    if (this.status === "CURRENT") write();
+    else this.end("a replaced object wrote");
+  }
+
+  /** An outgoing call. An instance that has ended sends nothing and receives nothing. */
+  send<T>(call: () => Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      if (this.status === "ENDED") return;
+      const result = call();
+      const settle = (): void => {
+        if (this.status !== "ENDED") result.then(resolve, reject);
+      };
+      result.then(settle, settle);
+    });
+  }
+}
+
+interface Created<H> {
+  readonly host: H;
+  /** Resolves when the writes so far are durable. Absent: they are durable at once. */
+  readonly sync?: () => Promise<void>;
+}
+
+export interface ObjectOptions<H> {
+  readonly clock: Clock;
+  readonly runtime: Pick<Runtime, "uuid" | "seed" | "logError">;
+  readonly create: (ports: ObjectPorts, instance: Instance) => Created<H>;
+  /** Sees the arguments and the result of each RPC. */
+  readonly onRpc?: (value: unknown) => void;
+}
+
+type Running<H> = Created<H> & { readonly instance: Instance; readonly started: Promise<void> };
+
+export class MemoryObject<H extends Host> {
+  readonly #options: ObjectOptions<H>;
+  #running: Running<H> | undefined;
+  #alarm: { readonly atMs: number; readonly timer: Timer } | undefined;
+
+  constructor(options: ObjectOptions<H>) {
+    this.#options = options;
+  }
+
+  /** Like the platform's stub, it forwards any method; hence the casts. */
+  stub<Stub>(): Stub {
+    const { onRpc } = this.#options;
+    const rpc = async (method: string, args: unknown[]): Promise<unknown> => {
+      onRpc?.(args);
+      const result = await this.call((host) =>
+        Reflect.apply(Reflect.get(host, method) as () => unknown, host, args),
+      );
+      onRpc?.(result);
+      return result;
+    };
+    const fetch = (url: string, init: RequestInit): Promise<Response> =>
+      this.call(async (host, instance) =>
+        breakable(await host.fetch(new Request(url, { ...init, duplex: "half" })), instance),
+      );
+    const get = (_: object, method: string) =>
+      method === "fetch" ? fetch : (...args: unknown[]) => rpc(method, args);
+    return new Proxy({}, { get }) as Stub;
+  }
+
+  /** Rejects if the instance ends first. An exception of the host is a bug, and fails the run. */
+  call<T>(use: (host: H, instance: Instance) => T | Promise<T>): Promise<T> {
+    const { host, instance, started, sync } = this.#wake();
+    return new Promise((resolve, reject) => {
+      instance.onEnd.add(reject);
+      const serve = async (): Promise<void> => {
+        const result = await use(host, instance);
+        await sync?.();
+        instance.onEnd.delete(reject);
+        resolve(result);
+      };
+      started.then(serve).catch((thrown: unknown) => {
+        if (instance.status !== "ENDED") this.#options.clock.fail(thrown);
+        reject(thrown);
+      });
+    });
+  }
+
+  evict(): void {
+    this.#running?.instance.end("the object was evicted");
+  }
+
+  replace(): void {
+    if (this.#running?.instance.status === "CURRENT") this.#running.instance.status = "REPLACED";
+  }
+
+  #wake(): Running<H> {
+    if (this.#running?.instance.status === "CURRENT") return this.#running;
+    const instance = new Instance();
+    const created = this.#options.create(this.#portsOf(instance), instance);
+    this.#running = { ...created, instance, started: created.host.start() };
+    return this.#running;
+  }
+
+  #portsOf(instance: Instance): ObjectPorts {
+    const { clock, runtime } = this.#options;
+    const after: Runtime["after"] = (delayMs, run) => {
+      const timer = clock.after(delayMs, () => {
+        if (instance.status !== "ENDED") run();
+      });
+      return () => {
+        timer.cancelled = true;
+      };
+    };
+    const nowMs = (): number => clock.nowMs;
+    return {
+      runtime: { ...runtime, nowMs, monotonicMs: nowMs, after, log: () => {} },
+      alarm: {
+        getAlarm: async () => this.#alarm?.atMs ?? null,
+        setAlarm: (atMs) => instance.write(() => this.#setAlarm(atMs)),
+      },
+      abort: (reason) => instance.end(reason),
+    };
+  }
+
+  #setAlarm(atMs: number): void {
+    const { clock } = this.#options;
+    if (this.#alarm !== undefined) this.#alarm.timer.cancelled = true;
+    const timer = clock.at(atMs, () => {
+      this.#alarm = undefined;
+      // The platform retries an alarm whose handler was interrupted.
+      this.call((host) => host.alarm()).catch(() => {
+        if (this.#alarm === undefined) this.#setAlarm(clock.nowMs + 2_000);
+      });
+    });
+    this.#alarm = { atMs, timer };
+  }
+}
+
+/** The same response, with a body that breaks when the instance ends. */
+function breakable(response: Response, instance: Instance): Response {
+  const reader = response.body?.getReader();
+  if (reader === undefined) return response;
+  const body = new ReadableStream<Uint8Array>(
+    {
+      start: (controller) => {
+        instance.onEnd.add((error) => controller.error(error));
+      },
+      pull: async (controller) => {
+        const { done, value } = await reader.read();
+        if (done) controller.close();
+        else controller.enqueue(value);
+      },
+      cancel: () => reader.cancel(),
+    },
+    { highWaterMark: 0 },
+  );
+  return new Response(body, response);
+}

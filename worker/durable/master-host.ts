@@ -1,0 +1,380 @@
+/**
+ * The host of the core master: the cluster's single writer, independent of any platform.
+ *
+ * 1. It handles one input at a time: stamp, step, one transaction, then the effects.
+ * 2. Nothing leaves before its rows are durable. The object around the host must hold back the
+ *    results of its methods until then; everything else goes through the outbox.
+ * 3. When a turn throws, the host logs a reproduction, closes its streams and reloads its state
+ *    from the store. Nothing that was acknowledged is lost.
+ */
+import { agentCalls } from "../api/agent-calls.ts";
+import { masterCalls, rimrockCalls } from "../api/master-calls.ts";
+import type { CallError } from "../api/master-errors.ts";
+import { nextDueMs } from "../core/master.ts";
+import { snapshotFor } from "../core/operator/events.ts";
+import { refusalAtDoor } from "../core/operator/sight.ts";
+import type { RelayBatch, RelayBatchAnswer } from "../core/relay/exchange.ts";
+import type { Reply } from "../core/state/effect.ts";
+import type { Input, Principal } from "../core/state/input.ts";
+import type { MasterSettings } from "../core/state/settings.ts";
+import { Unfinished } from "../core/what-if.ts";
+import { type MasterRpc, NO_STREAM_HEADER, type ObjectRequest, WHOLE_HEADER } from "../objects.ts";
+import type { Applied, EdgeInput, OwnAnswer, RefusedRead, Served } from "../ports.ts";
+import type { AgentId, RelayId, StreamId } from "../protocol/ids.ts";
+import { ANSWER_JSON } from "../protocol/limits.ts";
+import type * as own from "../protocol/rimrock/operator.ts";
+import type * as agent from "../protocol/v1/agent.ts";
+import type * as master from "../protocol/v1/master.ts";
+import type { MessageEncoding } from "../protocol/wire/encoding.ts";
+import { decodeJsonWithin } from "../protocol/wire/json.ts";
+import { type ObjectPorts, type Runtime, stackOf } from "../runtime.ts";
+import { assert, defined, unreachable } from "../std/assert.ts";
+import { Life, type LifePorts, type TakenTurn } from "./life.ts";
+import { LongReads } from "./long-reads.ts";
+import { type Delivery, Outbox } from "./outbox.ts";
+import {
+  askOwn,
+  documentPermission,
+  type Reading,
+  readCall,
+  readLong,
+  readLongDocument,
+} from "./reads.ts";
+import { type RelayCallPorts, RelayCalls } from "./relay-calls.ts";
+import { Slices } from "./slices.ts";
+import { Streams } from "./streams.ts";
+import { Timers } from "./timers.ts";
+import { logFault, logTurn } from "./turn-log.ts";
+
+export type MasterPorts = ObjectPorts & LifePorts & RelayCallPorts;
+
+/** The principal of what the master does on its own behalf. */
+const self: Principal = {};
+
+export class MasterHost implements Served<MasterRpc> {
+  readonly #ports: MasterPorts;
+  readonly #runtime: Runtime;
+  readonly #settings: MasterSettings;
+  readonly #slices: Slices;
+  readonly #longReads: LongReads;
+  readonly #streams: Streams;
+  readonly #outbox: Outbox;
+  readonly #timers: Timers;
+  #life: Life | undefined;
+  #relays: RelayCalls;
+  /** The level that an operator has set for a while. It does not survive an eviction. */
+  #logging = { level: 0, untilMs: 0 };
+
+  constructor(ports: MasterPorts, settings: MasterSettings) {
+    const { runtime } = ports;
+    this.#ports = ports;
+    this.#runtime = runtime;
+    this.#settings = settings;
+    this.#slices = new Slices(runtime);
+    this.#longReads = new LongReads(this.#slices, runtime);
+    this.#streams = new Streams({
+      runtime,
+      slices: this.#slices,
+      onEnd: (streamId, cause) => this.#turn(self, { type: "STREAM_CLOSED", streamId, cause }),
+      onRead: (streamId) => this.#turn(self, { type: "STREAM_READ", streamId }),
+    });
+    this.#outbox = new Outbox({
+      sync: () => this.#sync(),
+      deliver: (delivery, turn) => this.#deliver(delivery, turn),
+      fail: (error) => this.#abort(`effects could not be performed: ${stackOf(error)}`),
+    });
+    this.#timers = new Timers(ports, () => this.#turn(self, { type: "TIMER_DUE" }));
+    this.#relays = new RelayCalls(ports);
+  }
+
+  /** Must finish before any other method is called. */
+  async start(): Promise<void> {
+    const beganMs = this.#runtime.monotonicMs();
+    await this.#ports.store.migrate();
+    await this.#timers.load();
+    this.#begin();
+    this.#current().vitals.fetched(this.#runtime.monotonicMs() - beganMs);
+  }
+
+  apply(principal: Principal, input: EdgeInput): Applied {
+    const reply = this.#turn(principal, input);
+    if (reply === "FAILED") return { type: "FAILED" };
+    return { type: "REPLIED", reply: defined(reply, `${input.type} is answered`) };
+  }
+
+  relayBatch(batch: RelayBatch): RelayBatchAnswer | undefined {
+    const reply = this.#turn(self, { type: "RELAY_BATCH", ...batch });
+    if (reply === "FAILED") return undefined;
+    assert(reply?.type === "RELAY_REPLY", "a relay's batch is answered with its replies");
+    const life = this.#relays.lifeFor(batch.relayId);
+    return { life, turn: this.#current().turn, replies: reply.replies };
+  }
+
+  hungUp(streamId: StreamId): void {
+    this.#streams.hungUp(streamId);
+  }
+
+  /** Edges of older releases do not say who asks, and for what. */
+  relayOf(
+    agentId: AgentId,
+    principal: Principal = self,
+    type: agent.CallType = "UNKNOWN",
+  ): RelayId | RefusedRead | undefined {
+    const refused = refusalAtDoor(principal, agentCalls[type].permission);
+    if (refused !== undefined) return { refused };
+    return this.#current().state.tables.agent.get(agentId)?.relayId;
+  }
+
+  read(principal: Principal, call: master.Call): master.Response | RefusedRead | undefined {
+    return readCall(this.#reading(principal), call);
+  }
+
+  async ask(principal: Principal, call: own.Call): Promise<OwnAnswer> {
+    try {
+      return await askOwn(this.#longReads, () => this.#reading(principal), call);
+    } catch (error) {
+      if (!(error instanceof Unfinished)) throw error;
+      this.#runtime.logError(`${call.type} failed: ${stackOf(error.cause)}`);
+      this.#beginAgain();
+      return { type: "FAILED" };
+    }
+  }
+
+  serves(type: own.CallType): boolean {
+    // It may be a newer edge that asks.
+    return Object.hasOwn(rimrockCalls, type) && rimrockCalls[type].kind !== "NOT_SERVED";
+  }
+
+  setLoggingLevel(
+    principal: Principal,
+    setting: { level: number; durationMs: number },
+  ): CallError | undefined {
+    const refused = refusalAtDoor(principal, masterCalls.SET_LOGGING_LEVEL.permission);
+    if (refused !== undefined) return refused;
+    this.#logging = { level: setting.level, untilMs: this.#runtime.nowMs() + setting.durationMs };
+    return undefined;
+  }
+
+  async fetch(request: Request): Promise<Response> {
+    // Only the edge's port sends requests here, so the body needs no validation.
+    const asked: ObjectRequest = JSON.parse(await request.text());
+    switch (asked.type) {
+      case "SUBSCRIBE":
+        return this.#subscribe(asked);
+      case "OPERATOR_SUBSCRIBE":
+        return this.#subscribeOperator(asked);
+      case "READ":
+        return this.#readLong(asked);
+      case "DOCUMENT":
+        return this.#readDocument(asked);
+      default:
+        return unreachable(asked);
+    }
+  }
+
+  #subscribe({ principal, call: text, encoding }: AskedOf<"SUBSCRIBE">): Response {
+    // In JSON it may be longer than what the client had sent.
+    const call = decodeJsonWithin("mesos.v1.scheduler.Call", text, ANSWER_JSON);
+    assert(call.ok, "the edge has validated the call");
+    const streamId = this.#runtime.uuid() as StreamId;
+    const body = this.#streams.open(streamId, encoding);
+    const headers = { ...streamHeaders(encoding), "Mesos-Stream-Id": streamId };
+    const refusal = this.#admit(principal, { type: "SUBSCRIBE", streamId, call: call.value });
+    return refusal ?? new Response(body, { headers });
+  }
+
+  /** The stream's initial snapshot queues like any other long read. */
+  async #subscribeOperator(asked: AskedOf<"OPERATOR_SUBSCRIBE">): Promise<Response> {
+    const { principal, encoding } = asked;
+    if (!(await this.#longReads.enter())) return readAnswer(undefined, {});
+    const streamId = this.#runtime.uuid() as StreamId;
+    const body = this.#streams.operators.open(streamId, encoding, () => this.#longReads.leave());
+    const refusal = this.#admit(principal, { type: "OPERATOR_SUBSCRIBE", streamId });
+    return refusal ?? new Response(body, { headers: streamHeaders(encoding) });
+  }
+
+  /** Applies a subscription. If the core does not accept it, closes the stream and says why. */
+  #admit(principal: Principal, input: Input & { streamId: StreamId }): Response | undefined {
+    const reply = this.#turn(principal, input) ?? "FAILED";
+    if (reply !== "FAILED" && reply.type === "STREAMING") return undefined;
+    this.#streams.close(input.streamId);
+    const applied: Applied = reply === "FAILED" ? { type: "FAILED" } : { type: "REPLIED", reply };
+    return Response.json(applied, { headers: { [NO_STREAM_HEADER]: "true" } });
+  }
+
+  async #readDocument({ principal, path, query }: AskedOf<"DOCUMENT">): Promise<Response> {
+    const refused = refusalAtDoor(principal, documentPermission(path));
+    if (refused !== undefined) return refusedAnswer(refused);
+    const body = await this.#longReads.body(() =>
+      readLongDocument(this.#reading(principal), path, query),
+    );
+    const headers = { "Content-Type": "application/json" };
+    const isWhole = body instanceof Uint8Array;
+    return readAnswer(body, isWhole ? { ...headers, [WHOLE_HEADER]: "true" } : headers);
+  }
+
+  async #readLong({ principal, call: text, encoding }: AskedOf<"READ">): Promise<Response> {
+    const call = decodeJsonWithin("mesos.v1.master.Call", text, ANSWER_JSON);
+    assert(call.ok, "the edge has decoded the call");
+    const { permission } = masterCalls[call.value.type ?? "UNKNOWN"];
+    const refused = refusalAtDoor(principal, permission);
+    if (refused !== undefined) return refusedAnswer(refused);
+    const body = await this.#longReads.body(() =>
+      readLong(this.#reading(principal), call.value, encoding),
+    );
+    return readAnswer(body, { "Content-Type": encoding });
+  }
+
+  /** Never throws: the platform would retry the alarm, and give up after six attempts. */
+  alarm(): void {
+    this.#timers.alarmFired();
+    this.#turn(self, { type: "TIMER_DUE" });
+  }
+
+  #begin(): void {
+    const life = new Life(this.#ports, this.#settings);
+    this.#life = life;
+    const first = life.takeTurn(self, { type: "RESTARTED" });
+    if (!first.ok) {
+      logFault(this.#runtime, first.error);
+      throw first.error.thrown;
+    }
+    this.#perform(life, first.value);
+    for (const relay of life.state.tables.relay.values()) this.#relays.announce(relay.id);
+  }
+
+  #turn(principal: Principal, input: Input): Reply | undefined | "FAILED" {
+    const life = this.#current();
+    const turn = life.takeTurn(principal, input);
+    if (turn.ok) {
+      logTurn(this.#runtime, this.#loggingLevel(life.nowMs), turn.value);
+      return this.#perform(life, turn.value);
+    }
+    logFault(this.#runtime, turn.error);
+    this.#beginAgain();
+    return "FAILED";
+  }
+
+  /** Drops a state that no longer matches the store, with everything that depends on it. */
+  #beginAgain(): void {
+    try {
+      this.#outbox.clear();
+      this.#streams.closeAll();
+      this.#longReads.closeAll();
+      this.#relays.close();
+      this.#relays = new RelayCalls(this.#ports);
+      this.#begin();
+    } catch (error) {
+      this.#abort(`the rows could not be read again: ${stackOf(error)}`);
+    }
+  }
+
+  /** The answer of the turn, when it has one; everything else waits in the outbox for its rows. */
+  #perform(life: Life, { outcome }: TakenTurn): Reply | undefined {
+    let reply: Reply | undefined;
+    const deliveries: Delivery[] = [];
+    for (const effect of outcome.effects) {
+      if (effect.type === "REPLY") reply = effect.reply;
+      else if (effect.type === "SEND_SNAPSHOT") {
+        deliveries.push({ ...effect, snapshot: snapshotFor(life.state, effect.streamId) });
+      } else deliveries.push(effect);
+    }
+    this.#outbox.push(life.turn, deliveries);
+    this.#timers.set(nextDueMs(life.state));
+    return reply;
+  }
+
+  #deliver(delivery: Delivery, turn: number): void {
+    switch (delivery.type) {
+      case "SEND_EVENT":
+        this.#streams.send(delivery.streamId, delivery.event);
+        return;
+      case "AWAIT_READER":
+        this.#streams.awaitReader(delivery.streamId);
+        return;
+      case "SEND_SNAPSHOT":
+        this.#streams.operators.begin(delivery.streamId, delivery.snapshot);
+        return;
+      case "PUBLISH":
+        this.#streams.operators.publish(delivery.event, delivery.hiddenFrom);
+        return;
+      case "SEND_OPERATOR_EVENT":
+        this.#streams.operators.send(delivery.streamId, delivery.event);
+        return;
+      case "CLOSE_STREAM":
+        this.#streams.close(delivery.streamId);
+        return;
+      case "SEND_COMMANDS":
+      case "ADD_TO_RELAY":
+      case "REMOVE_FROM_RELAY":
+      case "WAKE_RELAY":
+        this.#relays.push(delivery.relayId, turn, delivery);
+        return;
+      default:
+        unreachable(delivery);
+    }
+  }
+
+  async #sync(): Promise<void> {
+    const { vitals } = this.#current();
+    const began = this.#runtime.monotonicMs();
+    await this.#ports.store.sync();
+    vitals.stored(this.#runtime.monotonicMs() - began, this.#runtime.nowMs());
+  }
+
+  /** As the caller is to see it: with the address where it reached the master. */
+  #reading(principal: Principal): Reading {
+    const { address } = principal;
+    const { state: live, counters, vitals, nowMs: lastMs } = this.#current();
+    const state =
+      address === undefined ? live : { ...live, settings: { ...live.settings, address } };
+    const nowMs = Math.max(lastMs, this.#runtime.nowMs());
+    const { effects, turns } = this.#outbox.waiting;
+    const shell = {
+      ...vitals.metrics(nowMs),
+      ...this.#slices.metrics(),
+      "master/event_queue_dispatches": effects,
+      "registrar/queued_operations": turns,
+      "registrar/registry_size_bytes": this.#ports.store.sizeBytes,
+      // What this cluster costs.
+      "rimrock/store/rows_written": this.#ports.store.rowsWritten,
+    };
+    return { principal, state, counters, nowMs, shell, loggingLevel: this.#loggingLevel(nowMs) };
+  }
+
+  #current(): Life {
+    return defined(this.#life, "the first life begins before any call is let in");
+  }
+
+  #loggingLevel(nowMs: number): number {
+    return nowMs < this.#logging.untilMs ? this.#logging.level : 0;
+  }
+
+  #abort(reason: string): void {
+    this.#runtime.logError(`the master object gives up: ${reason}`);
+    this.#ports.abort(reason);
+  }
+}
+
+type AskedOf<T extends ObjectRequest["type"]> = Extract<ObjectRequest, { readonly type: T }>;
+
+function streamHeaders(encoding: MessageEncoding): Readonly<Record<string, string>> {
+  return {
+    "Content-Type": encoding,
+    // Without it the dev server gzips the stream, and holds everything back until a block is full.
+    "Content-Encoding": "identity",
+    "Cache-Control": "no-transform",
+  };
+}
+
+/** `body` undefined: too many reads wait. */
+function readAnswer(body: ReadBody, headers: Readonly<Record<string, string>>): Response {
+  return body === undefined ? new Response(null, { status: 503 }) : new Response(body, { headers });
+}
+
+function refusedAnswer(refused: CallError): Response {
+  const answer: RefusedRead = { refused };
+  return Response.json(answer, { status: 403 });
+}
+
+type ReadBody = Awaited<ReturnType<LongReads["body"]>>;

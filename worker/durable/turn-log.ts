@@ -1,0 +1,42 @@
+/**
+ * The master's log. Level 0, the default, logs failed turns only. Level 1 adds a line for every
+ * turn, and level 2 the turn's input as a reproduction: a line of JSON that can be replayed.
+ */
+import type { StampedInput } from "../core/state/input.ts";
+import { decodeBase64, encodeBase64 } from "../protocol/wire/base64.ts";
+import { type Runtime, stackOf } from "../runtime.ts";
+import type { TakenTurn, TurnFault } from "./life.ts";
+
+export function logTurn(runtime: Runtime, level: number, { stamped, outcome }: TakenTurn): void {
+  if (level < 1) return;
+  const { turn, input } = stamped;
+  const call = "call" in input ? ` ${input.call.type}` : "";
+  const counts = `${outcome.changes.length} changes, ${outcome.effects.length} effects`;
+  runtime.log(`turn ${turn}: ${input.type}${call}: ${counts}`);
+  if (level >= 2) runtime.log(formatReproduction(stamped));
+}
+
+export function logFault(runtime: Runtime, { stamped, thrown }: TurnFault): void {
+  runtime.logError(`a turn failed and was undone: ${stackOf(thrown)}`);
+  runtime.logError(formatReproduction(stamped));
+}
+
+/** JSON lacks 64-bit integers and bytes: they become `{"$bigint": "12"}` and `{"$bytes": "…"}`. */
+function formatReproduction(stamped: StampedInput): string {
+  return JSON.stringify(stamped, (_, value: unknown) => {
+    if (typeof value === "bigint") return { $bigint: String(value) };
+    if (value instanceof Uint8Array) return { $bytes: encodeBase64(value) };
+    return value;
+  });
+}
+
+/** Reads what `formatReproduction` wrote; for tests and for whoever looks into a failure. */
+export function parseReproduction(line: string): StampedInput {
+  return JSON.parse(line, (_, value: unknown) => {
+    if (typeof value !== "object" || value === null) return value;
+    if ("$bigint" in value) return BigInt(String(value.$bigint));
+    if (!("$bytes" in value)) return value;
+    const decoded = decodeBase64(String(value.$bytes));
+    return decoded.ok ? decoded.value : new Uint8Array();
+  });
+}

@@ -1,0 +1,297 @@
+/**
+ * The host of a relay's core, independent of any platform: it holds requests, calls the master and
+ * runs the timers.
+ *
+ * It stores only its id, which it needs when the alarm wakes it, and the number of its lives. While
+ * it has agents the alarm fires every minute, so an evicted relay notices even if all fall silent.
+ */
+import type { MasterCall } from "../core/relay/exchange.ts";
+import type { MasterSettings } from "../core/state/settings.ts";
+import {
+  CALL_HEADER,
+  CALL_REFUSAL_HEADER,
+  type MasterRpc,
+  type RelayObjectCall,
+  type RelayRpc,
+} from "../objects.ts";
+import {
+  CALL_NAME_HEADER,
+  type CallInputAnswer,
+  type LinkAnswer,
+  type PollAnswer,
+  type Served,
+} from "../ports.ts";
+import type { RelayId } from "../protocol/ids.ts";
+import { ANSWER_JSON } from "../protocol/limits.ts";
+import type * as link from "../protocol/link/messages.ts";
+import { decodeJsonWithin } from "../protocol/wire/json.ts";
+import { type CancelTimer, type ObjectPorts, stackOf } from "../runtime.ts";
+import { assert, unreachable } from "../std/assert.ts";
+import { CallBody } from "./call-body.ts";
+import { type CallAnswer, Callers } from "./callers.ts";
+import type { RelayEffect } from "./effect.ts";
+import type { BatchFailure, RelayInput } from "./input.ts";
+import { stepRelay } from "./relay-core.ts";
+import { createRelay, type RelayState, relaySettings } from "./state.ts";
+
+const ALARM_INTERVAL_MS = 60_000;
+
+type Answer = PollAnswer | LinkAnswer | CallInputAnswer;
+
+export interface RelayPorts extends ObjectPorts {
+  readonly store: {
+    get<T>(key: string): Promise<T | undefined>;
+    /** Later calls and responses wait until this is durable. It aborts a replaced instance. */
+    put(key: string, value: unknown): Promise<void>;
+  };
+  readonly callMaster: MasterRpc["relayBatch"];
+  /** For traces: called after each step. */
+  readonly observe?: (input: RelayInput, effects: readonly RelayEffect[]) => void;
+}
+
+export class RelayHost implements Served<RelayRpc> {
+  readonly #ports: RelayPorts;
+  readonly #state: RelayState;
+  readonly #callers = new Callers({
+    onAbandoned: (callId) => this.#step({ type: "CALL_ABANDONED", callId }),
+  });
+  readonly #held = new Map<number, (answer: Answer) => void>();
+  #nextRequestId = 1;
+  #relayId: RelayId | undefined;
+  #isNameStored = false;
+  /** Counts the lives of this object, of which two may overlap. */
+  #relayLife = 1;
+  #isLifeStored = false;
+  #isAlarmSet = false;
+  #cancelTimer: CancelTimer | undefined;
+  #nowMs = 0;
+
+  constructor(ports: RelayPorts, settings: MasterSettings) {
+    this.#ports = ports;
+    this.#state = createRelay(relaySettings(settings));
+  }
+
+  /** Must finish before any other method is called. */
+  async start(): Promise<void> {
+    const { store, alarm } = this.#ports;
+    const relayId = await store.get<RelayId>("relayId");
+    this.#isNameStored = relayId !== undefined;
+    this.#relayLife = ((await store.get<number>("life")) ?? 0) + 1;
+    this.#isAlarmSet = (await alarm.getAlarm()) !== null;
+    if (relayId !== undefined) this.#identify(relayId);
+  }
+
+  async poll(relayId: RelayId, request: link.PollRequest): Promise<PollAnswer> {
+    const requestId = this.#nextRequestId++;
+    const answer = await this.#hold(relayId, { type: "POLL", requestId, request });
+    assert(answer.type === "COMMANDS" || answer.type === "REFUSED", "a poll returns commands");
+    return answer;
+  }
+
+  async report(relayId: RelayId, report: link.ReportRequest, bytes: number): Promise<LinkAnswer> {
+    const requestId = this.#nextRequestId++;
+    return linkAnswer(await this.#hold(relayId, { type: "REPORT", requestId, report, bytes }));
+  }
+
+  async callReply(relayId: RelayId, reply: link.CallReply): Promise<LinkAnswer> {
+    const requestId = this.#nextRequestId++;
+    return linkAnswer(await this.#hold(relayId, { type: "CALL_REPLY", requestId, reply }));
+  }
+
+  async callInput(relayId: RelayId, request: link.CallInputRequest): Promise<CallInputAnswer> {
+    const requestId = this.#nextRequestId++;
+    const answer = await this.#hold(relayId, { type: "CALL_INPUT", requestId, request });
+    assert(answer.type !== "COMMANDS" && answer.type !== "DONE", "a body is asked for in pieces");
+    return answer;
+  }
+
+  fromMaster({ relayId, life, messages }: MasterCall): void {
+    this.#identify(relayId);
+    this.#step({ type: "FROM_MASTER", life, messages });
+  }
+
+  /** Relays an operator's call to an agent and streams the response. */
+  async fetch(request: Request): Promise<Response> {
+    const header = request.headers.get(CALL_HEADER);
+    const streamed = header === null ? undefined : (request.body ?? undefined);
+    const text = header === null ? await request.text() : decodeURIComponent(header);
+    const asked: RelayObjectCall = JSON.parse(text);
+    const { relayId, agentId } = asked;
+    // In JSON it may be longer than what the client had sent.
+    const decoded = decodeJsonWithin("rimrock.link.Command.Call", asked.call, ANSWER_JSON);
+    assert(decoded.ok, "the edge has decoded the call");
+    this.#identify(relayId);
+    const callId = this.#ports.runtime.uuid();
+    const body = streamed && new CallBody(streamed, () => this.#callers.hungUp(callId));
+    const parked = this.#callers.park(callId, body);
+    const { call_id: _unnamed, ...call } = decoded.value;
+    this.#step({ type: "CALL", callId, agentId, call });
+    const answer = await parked;
+    if (answer.type === "ANSWERED") return answered(answer, `${relayId}/${callId}`);
+    return new Response(null, { headers: { [CALL_REFUSAL_HEADER]: answer.reason } });
+  }
+
+  callerHungUp(relayId: RelayId, callId: string): void {
+    this.#identify(relayId);
+    this.#callers.hungUp(callId);
+  }
+
+  alarm(): void {
+    this.#isAlarmSet = false;
+    // Never throws: the platform would run it again and again, and give up after six times.
+    if (this.#relayId !== undefined) this.#step({ type: "TIMER" });
+  }
+
+  /** Idempotent. The first call of a life says which relay this is, unless the disk does. */
+  #identify(relayId: RelayId): void {
+    if (this.#relayId !== undefined) return;
+    this.#relayId = relayId;
+    this.#step({ type: "STARTED" });
+  }
+
+  #hold(relayId: RelayId, input: RelayInput & { readonly requestId: number }): Promise<Answer> {
+    this.#identify(relayId);
+    return new Promise((resolve) => {
+      this.#held.set(input.requestId, resolve);
+      this.#step(input);
+    });
+  }
+
+  #step(input: RelayInput): void {
+    this.#nowMs = Math.max(this.#nowMs, this.#ports.runtime.nowMs());
+    const effects = this.#stepSafely(input);
+    for (const effect of effects) this.#perform(effect);
+    this.#keepAwake();
+    this.#ports.observe?.(input, effects);
+  }
+
+  /** A relay holds no truth, so when its core meets a bug the cure is a new life. */
+  #stepSafely(input: RelayInput): readonly RelayEffect[] {
+    try {
+      return stepRelay(this.#state, { nowMs: this.#nowMs, input });
+    } catch (thrown) {
+      const reason = `a relay's step failed on ${input.type}, the relay starts afresh`;
+      this.#ports.runtime.logError(`${reason}: ${stackOf(thrown)}`);
+      this.#ports.abort(reason);
+      return [];
+    }
+  }
+
+  #perform(effect: RelayEffect): void {
+    switch (effect.type) {
+      case "ANSWER_POLL":
+        this.#answer(effect.requestId, { type: "COMMANDS", commands: effect.commands });
+        return;
+      case "ANSWER_REPORT":
+        this.#answer(effect.requestId, { type: "DONE" });
+        return;
+      case "ANSWER_CALL_REPLY":
+        this.#callers.whenReady(effect.callId, () =>
+          this.#answer(effect.requestId, { type: "DONE" }),
+        );
+        return;
+      case "TAKE_FROM_CALLER":
+        this.#callers.take(effect, ({ data, last }) =>
+          this.#answer(effect.requestId, { type: "PIECE", data, last }),
+        );
+        return;
+      case "ANSWER_CALL_INPUT":
+        this.#answer(effect.requestId, { type: "NOTHING" });
+        return;
+      case "REFUSE":
+        this.#answer(effect.requestId, { type: "REFUSED", code: effect.code });
+        return;
+      case "SEND_TO_MASTER":
+        this.#callMaster(effect);
+        return;
+      case "SEND_TO_CALLER":
+        this.#callers.send(effect);
+        return;
+      case "FAIL_CALL":
+        this.#callers.fail(effect.callId, effect.reason);
+        return;
+      case "SET_TIMER":
+        this.#setTimer(effect.atMs);
+        return;
+      case "RETIRE":
+        this.#ports.abort("another object has taken this relay's place");
+        return;
+      default:
+        unreachable(effect);
+    }
+  }
+
+  #answer(requestId: number, answer: Answer): void {
+    this.#held.get(requestId)?.(answer);
+    this.#held.delete(requestId);
+  }
+
+  #callMaster({ batch, messages }: RelayEffect & { readonly type: "SEND_TO_MASTER" }): void {
+    const relayId = this.#relayId;
+    assert(relayId !== undefined, "a relay knows its name before it speaks");
+    // An object that was replaced cannot write, and what it sends waits for its writes ("output
+    // gate", https://developers.cloudflare.com/durable-objects/reference/in-memory-state/).
+    if (messages.some(({ type }) => type === "SILENT")) {
+      void this.#ports.store.put("silenceMs", this.#nowMs);
+    }
+    const failed = (cause: BatchFailure) => this.#step({ type: "MASTER_FAILED", batch, cause });
+    this.#ports.callMaster({ relayId, relayLife: this.#relayLife, messages }).then(
+      (answer) => {
+        if (answer === undefined) failed("TURN_FAILED");
+        else this.#step({ type: "MASTER_ANSWERED", batch, answer });
+      },
+      (error: unknown) => failed(failureOf(error)),
+    );
+  }
+
+  #setTimer(atMs: number | undefined): void {
+    this.#cancelTimer?.();
+    if (atMs === undefined) return;
+    const delayMs = Math.max(atMs - this.#ports.runtime.nowMs(), 0);
+    this.#cancelTimer = this.#ports.runtime.after(delayMs, () => this.#step({ type: "TIMER" }));
+  }
+
+  /**
+   * With agents: an alarm within a minute, and a name to wake up with. Without: the object may
+   * sleep.
+   */
+  #keepAwake(): void {
+    if (this.#state.agents.size === 0) return;
+    if (!this.#isNameStored) {
+      this.#isNameStored = true;
+      void this.#ports.store.put("relayId", this.#relayId);
+    }
+    if (!this.#isLifeStored) {
+      this.#isLifeStored = true;
+      void this.#ports.store.put("life", this.#relayLife);
+    }
+    if (this.#isAlarmSet) return;
+    this.#isAlarmSet = true;
+    void this.#ports.alarm.setAlarm(this.#ports.runtime.nowMs() + ALARM_INTERVAL_MS);
+  }
+}
+
+function linkAnswer(answer: Answer): LinkAnswer {
+  assert(answer.type === "DONE" || answer.type === "REFUSED", "only polls bring something");
+  return answer;
+}
+
+/** `name`: by which the front door of the same machine tells that the caller has gone. */
+function answered(answer: CallAnswer & { readonly type: "ANSWERED" }, name: string): Response {
+  const { status, contentType, messageContentType, body } = answer;
+  const headers = new Headers({
+    "Content-Encoding": "identity",
+    "Cache-Control": "no-transform",
+    [CALL_NAME_HEADER]: name,
+  });
+  // An answer with nothing in it has no type.
+  if (contentType !== "") headers.set("Content-Type", contentType);
+  if (messageContentType !== undefined) headers.set("Message-Content-Type", messageContentType);
+  return new Response(body, { status, headers });
+}
+
+/** The platform marks the errors of an object that has more to do than it can. */
+function failureOf(error: unknown): BatchFailure {
+  const isOverloaded = error instanceof Error && "overloaded" in error && error.overloaded === true;
+  return isOverloaded ? "OVERLOADED" : "UNREACHED";
+}

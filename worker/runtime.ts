@@ -1,0 +1,49 @@
+/**
+ * The ports through which the hosts of master and relay reach their environment. Durable Objects
+ * implement them in production; tests implement them in memory, on virtual time.
+ */
+
+export type CancelTimer = () => void;
+
+/** Everything that is not deterministic: clocks, timers, randomness and the log. */
+export interface Runtime {
+  /** Wall-clock time; may jump backwards. */
+  nowMs(): number;
+  /** For measuring durations. On the edge it stands still while code runs. */
+  monotonicMs(): number;
+  after(delayMs: number, run: () => void): CancelTimer;
+  uuid(): string;
+  /** 32 random bits. */
+  seed(): number;
+  log(line: string): void;
+  logError(line: string): void;
+}
+
+/** The object that a host lives in. */
+export interface ObjectPorts {
+  readonly runtime: Runtime;
+  /** The object's single alarm, which survives eviction. Setting it counts as a write. */
+  readonly alarm: {
+    getAlarm(): Promise<number | null>;
+    setAlarm(atMs: number): Promise<void>;
+  };
+  /** Drops this instance and breaks its open requests. The next call starts a new instance. */
+  abort(reason: string): void;
+}
+
+export const systemRuntime: Runtime = {
+  nowMs: () => Date.now(),
+  monotonicMs: () => performance.now(),
+  after: (delayMs, run) => {
+    const timeout = setTimeout(run, delayMs);
+    return () => clearTimeout(timeout);
+  },
+  uuid: () => crypto.randomUUID(),
+  seed: () => crypto.getRandomValues(new Uint32Array(1))[0] ?? 0,
+  log: (line) => console.log(line),
+  logError: (line) => console.error(line),
+};
+
+export function stackOf(thrown: unknown): string {
+  return thrown instanceof Error ? (thrown.stack ?? thrown.message) : String(thrown);
+}
