@@ -164,6 +164,51 @@ const mayImport: { readonly [R in Room]: readonly Room[] } = {
   ],
 };
 
+/**
+ * The layers of the two cores, lowest first, as folder or file names. A file may import from its
+ * own layer and from those below. Anything not named belongs to the layer that has "*".
+ */
+const layers: Readonly<Record<string, readonly (readonly string[])[]>> = {
+  "worker/core/": [
+    ["state"],
+    ["facts"],
+    ["*"],
+    ["allocator"],
+    ["operator", "metrics"],
+    ["load", "master", "invariants"],
+    ["what-if", "questions"],
+  ],
+  "agent/core/": [
+    ["state", "rows", "stored", "input", "effect", "limits", "check-plan"],
+    [
+      "amount",
+      "container-spec",
+      "docker-parameters",
+      "docker-spec",
+      "mesos-container",
+      "mesos-image",
+      "volumes",
+    ],
+    ["facts", "status", "task", "container-launch"],
+    ["*"],
+    ["commands", "registration", "recovery"],
+    ["agent"],
+  ],
+};
+
+/** Files and folders that still break the rules on layers and circles. Only ever shorten this. */
+const untangledLater = [
+  "worker/core/state/state.ts",
+  "worker/core/metrics/count-turn.ts",
+  "worker/core/metrics/counted-turn.ts",
+  "worker/core/operator/rimrock/why/explain.ts",
+  "worker/core/allocator/engine/order-tree.ts",
+  "worker/core/offer/refusals.ts",
+  "worker/http/routes/operator.ts",
+  "worker/durable/streams.ts",
+  "worker/relay/state.ts",
+];
+
 const pureRooms: readonly Room[] = [
   "worker/std",
   "worker/protocol",
@@ -244,6 +289,80 @@ test("every source file is in a room, and imports only from rooms it may", () =>
     }
   }
   expect(offences).toEqual([]);
+});
+
+type Import = readonly [from: string, to: string];
+
+/** Includes type imports. Generated files mirror wire messages, which may refer to each other. */
+const imports: readonly Import[] = all
+  .filter((file) => !file.path.startsWith("test/") && !isGenerated(file))
+  .flatMap((file) => importsOf(file).map((target) => [file.path, target] as const))
+  .filter(([from]) => !untangledLater.includes(from));
+
+function importsWithin(folder: string): Import[] {
+  return imports.filter((ends) => ends.every((path) => path.startsWith(folder)));
+}
+
+/** The name of the folder or file directly below `core` that `path` belongs to. */
+function partOf(core: string, path: string): string {
+  return path.slice(core.length).replace(/[/.].*/, "");
+}
+
+/** At least one circle of every tangle, each as "a > b > a". */
+function circlesIn(edges: readonly Import[]): string[] {
+  const targets = new Map<string, Set<string>>();
+  for (const [from, to] of edges) {
+    if (from !== to) targets.set(from, (targets.get(from) ?? new Set<string>()).add(to));
+  }
+  const circles: string[] = [];
+  const seen = new Set<string>();
+  const visit = (node: string, path: readonly string[]): void => {
+    if (path.includes(node)) circles.push([...path.slice(path.indexOf(node)), node].join(" > "));
+    if (seen.has(node)) return;
+    seen.add(node);
+    for (const next of targets.get(node) ?? []) visit(next, [...path, node]);
+  };
+  for (const node of targets.keys()) visit(node, []);
+  return circles;
+}
+
+test("the search for circles finds a circle, and does not mistake a diamond for one", () => {
+  const diamond: Import[] = [
+    ["a", "b"],
+    ["a", "c"],
+    ["b", "d"],
+    ["c", "d"],
+  ];
+  expect(circlesIn(diamond)).toEqual([]);
+  expect(circlesIn([...diamond, ["d", "a"]])).toEqual(["a > b > d > a"]);
+});
+
+test("no files import each other in a circle, not even for types", () => {
+  expect(circlesIn(imports)).toEqual([]);
+});
+
+test.each(Object.entries(layers))("no file in %s imports from a higher layer", (core, order) => {
+  const layerOf = (path: string): number => {
+    const part = partOf(core, path);
+    const name = order.flat().includes(part) ? part : "*";
+    return order.findIndex((layer) => layer.includes(name));
+  };
+  expect(importsWithin(core).filter(([from, to]) => layerOf(to) > layerOf(from))).toEqual([]);
+});
+
+test.each(Object.keys(layers))("no folders of %s import each other in a circle", (core) => {
+  const edges = importsWithin(core).map(
+    ([from, to]): Import => [partOf(core, from), partOf(core, to)],
+  );
+  expect(circlesIn(edges)).toEqual([]);
+});
+
+test("only the two Durable Object classes import the platform", () => {
+  const importers = all
+    .filter(({ path }) => !path.startsWith("test/"))
+    .filter(({ text }) => /\b(?:from|import)[ (]"cloudflare:/.test(text))
+    .map(({ path }) => path);
+  expect(importers).toEqual(["worker/durable/master-object.ts", "worker/relay/relay-object.ts"]);
 });
 
 test("no import leads out of the repository or to a test", () => {

@@ -1,7 +1,7 @@
 /** Values that are in memory once. */
 
 import { expect, test } from "vitest";
-import { SharedValues } from "../../worker/core/shared-values.ts";
+import { SharedValues } from "../../worker/core/state/shared-values.ts";
 import type { AgentId } from "../../worker/protocol/ids.ts";
 import { equals } from "../../worker/resources/algebra.ts";
 import type { Resources } from "../../worker/resources/resource.ts";

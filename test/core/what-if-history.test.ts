@@ -7,7 +7,7 @@ import { allocationOf } from "../../worker/core/allocator/allocation.ts";
 import { auditAllocation } from "../../worker/core/allocator/audit.ts";
 import type { RimrockFacts } from "../../worker/core/operator/rimrock/reads.ts";
 import { questions } from "../../worker/core/questions.ts";
-import type { MasterState } from "../../worker/core/state.ts";
+import type { MasterState } from "../../worker/core/state/state.ts";
 import type * as own from "../../worker/protocol/rimrock/operator.ts";
 import { type Prng, prng } from "../../worker/std/prng.ts";
 import { seeds } from "../support/search.ts";

@@ -5,7 +5,7 @@
 import { expect, test } from "vitest";
 import type { WhyFacts } from "../../../worker/core/operator/rimrock/why/why.ts";
 import { questions } from "../../../worker/core/questions.ts";
-import type { MasterState } from "../../../worker/core/state.ts";
+import type { MasterState } from "../../../worker/core/state/state.ts";
 import { prng } from "../../../worker/std/prng.ts";
 import { seeds } from "../../support/search.ts";
 import { happen } from "../allocator/happenings.ts";

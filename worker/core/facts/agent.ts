@@ -85,3 +85,11 @@ export function unavailabilityMessage({
     duration: durationNs === undefined ? undefined : { nanoseconds: BigInt(durationNs) },
   };
 }
+
+export function isRegistered({ connection }: AgentRow): boolean {
+  return connection.state === "CONNECTED";
+}
+
+export function registeredAgents({ tables }: MasterState): readonly AgentRow[] {
+  return [...tables.agent.values()].filter(isRegistered);
+}

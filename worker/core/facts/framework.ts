@@ -4,7 +4,6 @@ import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { err, ok, type Result } from "../../std/result.ts";
-import type { Wishes } from "../framework/validate.ts";
 import type { CompletedFrameworkRow, FrameworkRow, OfferMinimum } from "../state/rows.ts";
 import { decodeStored } from "../state/stored.ts";
 
@@ -132,3 +131,6 @@ function isQuantity(value: number): boolean {
 function thousandths(value: number): number {
   return Math.min(Math.round(value * 1_000), Number.MAX_SAFE_INTEGER);
 }
+
+/** What a framework says of itself and of the offers it wants: the same in both calls. */
+export type Wishes = scheduler.CallSubscribe | scheduler.CallUpdateFramework;

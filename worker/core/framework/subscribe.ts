@@ -6,17 +6,17 @@
 import { isAuthorized } from "../../api/authorizer.ts";
 import type { FrameworkId, StreamId } from "../../protocol/ids.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
-import { frameworkFacts, frameworkInfo, idOf, rolesOf } from "../facts/framework.ts";
+import { frameworkFacts, frameworkInfo, idOf, rolesOf, type Wishes } from "../facts/framework.ts";
 import { masterInfo } from "../facts/master-info.ts";
 import { forgetAllFilters, forgetFilters, liftFilters } from "../offer/filter.ts";
 import { rescindOffer, withdrawOffers } from "../offer/offer.ts";
+import { tellOperations } from "../operation/feedback.ts";
 import { enqueueCommand } from "../relay/commands.ts";
 import { HEARTBEAT_INTERVAL_MS } from "../state/constants.ts";
-import type { FrameworkRow } from "../state/rows.ts";
+import type { FrameworkConnection, FrameworkRow } from "../state/rows.ts";
 import { clusterId, newSeq, takeNumber } from "../state/state.ts";
-import { reply, sendEvent, type Turn } from "../state/turn.ts";
-import { catchUp } from "../task/update.ts";
-import { validateSubscribe, validateUpdate, type Wishes } from "./validate.ts";
+import { reply, sendCommands, sendEvent, type Turn } from "../state/turn.ts";
+import { validateSubscribe, validateUpdate } from "./validate.ts";
 
 export function subscribe(turn: Turn, streamId: StreamId, call: scheduler.CallSubscribe): void {
   reply(turn, { type: "STREAMING", streamId });
@@ -177,4 +177,26 @@ export function updateFramework(
   }
   reply(turn, { type: "DONE" });
   replaceFacts(turn, framework, call);
+}
+
+/**
+ * Unacknowledged updates are delivered again, and so is the news of unreachable tasks, which no
+ * agent can repeat. Updates that were queued in an earlier life of the object are with the agents:
+ * those are asked for them.
+ */
+export function catchUp(turn: Turn, framework: FrameworkRow, before: FrameworkConnection): void {
+  const tasks = turn.state.index.tasksOfFramework(framework.id);
+  if (framework.connection.state === "CONNECTED") {
+    const taskIds = tasks.map(({ id }) => id);
+    turn.state.outflow.oweNews(framework.connection.streamId, taskIds);
+  }
+  tellOperations(turn, framework);
+  const queueIsWhole = before.state === "CONNECTED" || before.sinceMs > turn.state.startedMs;
+  if (queueIsWhole) return;
+  for (const agentId of new Set(tasks.map((task) => task.agentId))) {
+    const agent = turn.state.tables.agent.get(agentId);
+    if (agent === undefined) continue;
+    const resume_updates = { framework_id: { value: framework.id } };
+    sendCommands(turn, agent, [{ type: "RESUME_UPDATES", resume_updates }]);
+  }
 }

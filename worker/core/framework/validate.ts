@@ -15,14 +15,12 @@ import {
   idOf,
   parseOfferFilters,
   rolesOf,
+  type Wishes,
 } from "../facts/framework.ts";
 import { checkConstraints, describeConstraintsError } from "../facts/offer-constraints.ts";
 import { FAILOVER_TIMEOUT_MAX_MS, OFFER_CONSTRAINTS_LENGTH_MAX } from "../state/constants.ts";
 import type { FrameworkRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
-
-/** What a framework says of itself and of the offers it wants: the same in both calls. */
-export type Wishes = scheduler.CallSubscribe | scheduler.CallUpdateFramework;
 
 /** A sentence, or undefined when the subscription is in order. */
 export function validateSubscribe(

@@ -6,8 +6,7 @@
  */
 
 import type { Resource, Resources } from "../../resources/resource.ts";
-import { isInService } from "../facts/agent.ts";
-import { registeredAgents } from "../operator/agents.ts";
+import { isInService, registeredAgents } from "../facts/agent.ts";
 import type { MasterState } from "../state/state.ts";
 
 export type Metrics = Readonly<Record<string, number>>;

@@ -6,8 +6,8 @@
 import { isMetered } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { ANY_ROLE, ancestorsOf } from "../../resources/roles.ts";
+import { registeredAgents } from "../facts/agent.ts";
 import { holdsResources } from "../facts/task.ts";
-import { registeredAgents } from "../operator/agents.ts";
 import type { RoleRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { Amounts } from "./gauges.ts";

@@ -9,9 +9,8 @@ import { renderForDocuments } from "../../resources/render.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import { markGone } from "../agent/remove.ts";
 import { deactivateAgent, drainAgent, reactivateAgent } from "../agent/service.ts";
-import { agentInfo, isInService, machineOf } from "../facts/agent.ts";
+import { agentInfo, isInService, isRegistered, machineOf } from "../facts/agent.ts";
 import type { AgentRow, DrainConfig } from "../state/rows.ts";
-import type { MasterState } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";
 import { nanoseconds } from "../task/reconcile.ts";
 import { carryOut } from "./carry-out.ts";
@@ -38,14 +37,6 @@ export function getAgents(snapshot: Snapshot): LongMessage<"mesos.v1.master.Resp
     }),
     of.list("recovered_agents", () => []),
   ]);
-}
-
-export function isRegistered({ connection }: AgentRow): boolean {
-  return connection.state === "CONNECTED";
-}
-
-export function registeredAgents({ tables }: MasterState): readonly AgentRow[] {
-  return [...tables.agent.values()].filter(isRegistered);
 }
 
 /** The agent's address as an actor, which old clients take apart. */

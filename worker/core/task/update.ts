@@ -16,14 +16,7 @@ import { encodeBase64 } from "../../protocol/wire/base64.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
 import { assert } from "../../std/assert.ts";
 import { stateToldTo } from "../facts/task.ts";
-import { tellOperations } from "../operation/feedback.ts";
-import type {
-  AgentRow,
-  FrameworkConnection,
-  FrameworkRow,
-  TaskRow,
-  UpdateRow,
-} from "../state/rows.ts";
+import type { AgentRow, FrameworkRow, TaskRow, UpdateRow } from "../state/rows.ts";
 import { newSeq } from "../state/state.ts";
 import { taskKey } from "../state/tables.ts";
 import { hearsLater, sendCommands, sendEvent, type Turn } from "../state/turn.ts";
@@ -200,28 +193,6 @@ export function withKiller({ killedBy }: TaskRow, status: mesos.TaskStatus): mes
     reason: status.reason ?? "REASON_CONTAINER_PREEMPTED",
     message: `Killed by ${who}${how}`,
   };
-}
-
-/**
- * Unacknowledged updates are delivered again, and so is the news of unreachable tasks, which no
- * agent can repeat. Updates that were queued in an earlier life of the object are with the agents:
- * those are asked for them.
- */
-export function catchUp(turn: Turn, framework: FrameworkRow, before: FrameworkConnection): void {
-  const tasks = turn.state.index.tasksOfFramework(framework.id);
-  if (framework.connection.state === "CONNECTED") {
-    const taskIds = tasks.map(({ id }) => id);
-    turn.state.outflow.oweNews(framework.connection.streamId, taskIds);
-  }
-  tellOperations(turn, framework);
-  const queueIsWhole = before.state === "CONNECTED" || before.sinceMs > turn.state.startedMs;
-  if (queueIsWhole) return;
-  for (const agentId of new Set(tasks.map((task) => task.agentId))) {
-    const agent = turn.state.tables.agent.get(agentId);
-    if (agent === undefined) continue;
-    const resume_updates = { framework_id: { value: framework.id } };
-    sendCommands(turn, agent, [{ type: "RESUME_UPDATES", resume_updates }]);
-  }
 }
 
 /** What the framework is to hear of the task, as it stands now. */

@@ -14,13 +14,17 @@ import {
   string,
 } from "../../../protocol/wire/json-document.ts";
 import { renderForDocuments } from "../../../resources/render.ts";
-import { agentAttributes, agentDomain, unavailabilityMessage } from "../../facts/agent.ts";
+import {
+  agentAttributes,
+  agentDomain,
+  isRegistered,
+  unavailabilityMessage,
+} from "../../facts/agent.ts";
 import { masterInfo } from "../../facts/master-info.ts";
 import { machineMessage } from "../../maintenance/schedule.ts";
 import type { AgentRow, MachineRow } from "../../state/rows.ts";
 import type { MasterState } from "../../state/state.ts";
 import { nanoseconds } from "../../task/reconcile.ts";
-import { isRegistered } from "../agents.ts";
 import { getQuota } from "../quota.ts";
 import { getWeights } from "../weights.ts";
 import {

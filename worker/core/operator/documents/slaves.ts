@@ -1,6 +1,6 @@
 import { type JsonText, list, object } from "../../../protocol/wire/json-document.ts";
+import { isRegistered } from "../../facts/agent.ts";
 import type { MasterState } from "../../state/state.ts";
-import { isRegistered } from "../agents.ts";
 import { groupsOf, NO_HOLDINGS, type Snapshot } from "../snapshot.ts";
 import { agentMembers, fullResourcesMembers } from "./agents.ts";
 import { type LongText, listPieces, longDocument } from "./long-text.ts";

@@ -12,9 +12,9 @@ import {
   string,
   strings,
 } from "../../../protocol/wire/json-document.ts";
+import { isRegistered } from "../../facts/agent.ts";
 import { stateToldTo } from "../../facts/task.ts";
 import type { MasterState } from "../../state/state.ts";
-import { isRegistered } from "../agents.ts";
 import { groupsOf, NO_HOLDINGS, type Snapshot } from "../snapshot.ts";
 import { completedTasksOf } from "../tasks.ts";
 import { agentMembers } from "./agents.ts";

@@ -16,10 +16,9 @@ import {
   strings,
 } from "../../../protocol/wire/json-document.ts";
 import { defined } from "../../../std/assert.ts";
-import { isInService } from "../../facts/agent.ts";
+import { isInService, isRegistered } from "../../facts/agent.ts";
 import { masterInfo } from "../../facts/master-info.ts";
 import type { MasterState } from "../../state/state.ts";
-import { isRegistered } from "../agents.ts";
 import { groupsOf, NO_HOLDINGS, type Snapshot } from "../snapshot.ts";
 import { agentMembers } from "./agents.ts";
 import { flagsText } from "./flags.ts";

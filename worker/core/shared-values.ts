@@ -1,2 +1,0 @@
-/** Shared values by the path that their test knows. */
-export { SharedValues } from "./state/shared-values.ts";
