@@ -17,17 +17,18 @@ import {
   strings,
 } from "../../worker/protocol/wire/json-document.ts";
 import { add, normalize, unreserved } from "../../worker/resources/algebra.ts";
-import { attributesText } from "../../worker/resources/attribute-document.ts";
 import {
+  attributesText,
+  labelsText,
   reservedText,
   resourceMessagesText,
   resourcesText,
+  taskText,
   unreservedText,
 } from "../../worker/resources/document-text.ts";
 import { parseResources } from "../../worker/resources/parse.ts";
 import { renderForDocuments } from "../../worker/resources/render.ts";
 import type { Resources } from "../../worker/resources/resource.ts";
-import { labelsText, taskText } from "../../worker/resources/task-document.ts";
 import type { RunRow } from "../core/rows.ts";
 import { decodeStored } from "../core/stored.ts";
 import { taskWithHistory } from "../core/task.ts";

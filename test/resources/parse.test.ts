@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
+import { checkOneTask } from "../../worker/core/task/validate.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
-import { checkOneTask } from "../../worker/resources/one-task.ts";
 import {
   allocationRoles,
   describeResourceError,

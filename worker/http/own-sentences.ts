@@ -1,6 +1,6 @@
 /** Status numbers and sentences for refused calls of Rimrock's own; part of `respond.ts`. */
 import type { CallError, OwnError } from "../api/master-errors.ts";
-import { describeTextError } from "../resources/text-error.ts";
+import { describeTextError } from "../resources/text.ts";
 import { unreachable } from "../std/assert.ts";
 
 const statuses: { readonly [C in OwnError["code"]]: number } = {

@@ -1,16 +1,11 @@
 /** The offer operations that convert resources: one file each, and this table. */
 import type * as mesos from "../protocol/v1/mesos.ts";
 import { parseResources } from "../resources/parse.ts";
-import { create } from "./create.ts";
-import { createDisk } from "./create-disk.ts";
-import { destroy } from "./destroy.ts";
-import { destroyDisk } from "./destroy-disk.ts";
-import { growVolume } from "./grow-volume.ts";
+import { createDisk, destroyDisk } from "./disks.ts";
 import type { OperationModule, OperationType } from "./operation.ts";
 import type { OperationError } from "./operation-error.ts";
-import { reserve } from "./reserve.ts";
-import { shrinkVolume } from "./shrink-volume.ts";
-import { unreserve } from "./unreserve.ts";
+import { reserve, unreserve } from "./reservations.ts";
+import { create, destroy, growVolume, shrinkVolume } from "./volumes.ts";
 
 export const operations: { readonly [T in OperationType]: OperationModule } = {
   RESERVE: reserve,

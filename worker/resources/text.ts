@@ -9,18 +9,22 @@
 
 import { REQUEST_JSON } from "../protocol/limits.ts";
 import type * as mesos from "../protocol/v1/mesos.ts";
+import { type DecodeError, describeDecodeError } from "../protocol/wire/decode-error.ts";
 import { decodeJsonValue } from "../protocol/wire/json.ts";
 import { parseJson } from "../protocol/wire/json-text.ts";
 import { unreachable } from "../std/assert.ts";
+import { describeError, type ErrorOf } from "../std/error-table.ts";
 import { err, ok, type Result } from "../std/result.ts";
 import { isDecimal, meantKind, scalarAmount } from "./amount.ts";
-import { parseResources } from "./parse.ts";
-import { parseRanges } from "./parse-value.ts";
+import { parseRanges, parseResources } from "./parse.ts";
 import { formatRanges } from "./ranges.ts";
 import type { Resource, Resources } from "./resource.ts";
-import type { TextError } from "./text-error.ts";
-
-export { describeTextError, type TextError } from "./text-error.ts";
+import {
+  describeFault,
+  describeResourceError,
+  type ResourceError,
+  type ResourceFault,
+} from "./resource-error.ts";
 
 /** Reads `--resources`. Blank text is no resources; what names no role is of the default one. */
 export function parseResourcesText(
@@ -171,4 +175,33 @@ function readItems(value: string): readonly string[] | undefined {
 function listed(value: string): readonly string[] {
   const inner = value.slice(1, -1).trim();
   return inner === "" ? [] : inner.split(",").map((part) => part.trim());
+}
+
+/** `piece`: one part between two `;`, as written. */
+const textErrors = {
+  COLON_MISSING: (e: { piece: string }) => `'${e.piece}' has no ':'; write name:value`,
+  NAME_MALFORMED: (e: { piece: string }) =>
+    `'${e.piece}' does not begin with a name; write name:value or name(role):value`,
+  /** `meant`: the kind that this name is a slip of. */
+  KIND_MISTAKEN: (e: { piece: string; meant: string }) =>
+    `'${e.piece}' names no resource: did you mean ${e.meant}?`,
+  VALUE_MALFORMED: (e: { piece: string }) =>
+    `'${e.piece}' has no valid amount; write a number, [begin-end,...] or {item,...}`,
+  RANGES_MALFORMED: (e: { piece: string }) =>
+    `'${e.piece}' has malformed ranges; write [begin-end,begin-end] with whole numbers`,
+  SET_MALFORMED: (e: { piece: string }) => `'${e.piece}' has a malformed set; write {item,item}`,
+  ATTRIBUTE_EMPTY: (e: { piece: string }) => `'${e.piece}' has no value; write name:value`,
+  ATTRIBUTE_IS_SET: (e: { piece: string }) =>
+    `'${e.piece}' is a set, which attributes cannot be; write text, a number or ranges`,
+  ATTRIBUTE_INVALID: (e: { name: string; fault: ResourceFault }) =>
+    `attribute '${e.name}' ${describeFault(e.fault)}`,
+  JSON_INVALID: (e: { error: DecodeError }) =>
+    `the JSON list of resources is not in order: ${describeDecodeError(e.error)}`,
+  RESOURCE_INVALID: (e: { error: ResourceError }) => describeResourceError(e.error),
+};
+
+export type TextError = ErrorOf<typeof textErrors>;
+
+export function describeTextError(error: TextError): string {
+  return describeError(textErrors, error);
 }

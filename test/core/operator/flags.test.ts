@@ -1,7 +1,6 @@
 import { expect, test } from "vitest";
-import { flagsDocument } from "../../../worker/core/operator/documents/flags.ts";
 import { wholeText } from "../../../worker/core/operator/documents/long-text.ts";
-import { stateDocument } from "../../../worker/core/operator/documents/state.ts";
+import { flagsDocument, stateDocument } from "../../../worker/core/operator/documents/state.ts";
 import { flagsOf, getFlags } from "../../../worker/core/operator/flags.ts";
 import { recorded } from "./golden-text.ts";
 import { RecordedCluster } from "./recorded-cluster.ts";

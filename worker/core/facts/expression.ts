@@ -6,17 +6,20 @@
  */
 import { RE2JS, RE2JSException } from "re2js";
 import { utf8Length } from "../../protocol/wire/utf8.ts";
+import type { ErrorOf } from "../../std/error-table.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 
 /** Whether the whole text matches. */
 export type Expression = (text: string) => boolean;
 
-export type ExpressionError =
-  /** `limit`: bytes. */
-  | { readonly code: "EXPRESSION_TOO_LONG"; readonly limit: number }
-  /** `limit`: instructions of the compiled program. */
-  | { readonly code: "EXPRESSION_TOO_LARGE"; readonly limit: number }
-  | { readonly code: "EXPRESSION_MALFORMED"; readonly problem: string };
+export const expressionErrors = {
+  EXPRESSION_TOO_LONG: (e: { limit: number }) => `is longer than ${e.limit} bytes`,
+  EXPRESSION_TOO_LARGE: (e: { limit: number }) =>
+    `compiles to more than ${e.limit} instructions; repeat less, or use several`,
+  EXPRESSION_MALFORMED: (e: { problem: string }) => `is not in RE2's syntax: ${e.problem}`,
+};
+
+export type ExpressionError = ErrorOf<typeof expressionErrors>;
 
 /** Mesos' defaults: `--offer_constraints_re2_max_mem`, `…_re2_max_program_size`. */
 export const EXPRESSION_BYTES = 4_096;

@@ -8,13 +8,19 @@
 
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
-import { assert, unreachable } from "../../std/assert.ts";
+import { assert } from "../../std/assert.ts";
+import { describeError, type ErrorOf } from "../../std/error-table.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import { OFFER_CONSTRAINTS_LENGTH_MAX } from "../state/constants.ts";
 import type { AgentRow, FrameworkRow } from "../state/rows.ts";
 import { decodeStored } from "../state/stored.ts";
 import { agentAttributes, agentDomain } from "./agent.ts";
-import { compileExpression, type Expression, type ExpressionError } from "./expression.ts";
+import {
+  compileExpression,
+  type Expression,
+  type ExpressionError,
+  expressionErrors,
+} from "./expression.ts";
 
 export interface ConstraintSet {
   /** By role; a role that is not here takes every agent. */
@@ -223,46 +229,23 @@ function shared(
 
 export type ConstraintsError = { readonly role: string } & ConstraintFault;
 
-export type ConstraintFault =
-  | { readonly code: "GROUPS_EMPTY" | "GROUP_EMPTY" }
-  | { readonly code: "SELECTOR_NOT_ONE" | "PSEUDOATTRIBUTE_UNKNOWN" | "PREDICATE_NOT_ONE" }
-  | { readonly code: "EXPRESSION_INVALID"; readonly regex: string; readonly why: ExpressionError };
+type ConstraintFault = ErrorOf<typeof constraintFaults>;
 
 /** Characters of an expression that a sentence repeats. */
 const QUOTED = 64;
 
 export function describeConstraintsError(error: ConstraintsError): string {
-  return `The offer_constraints of role '${error.role}' are not valid: ${describeFault(error)}`;
+  const fault = describeError(constraintFaults, error);
+  return `The offer_constraints of role '${error.role}' are not valid: ${fault}`;
 }
 
-function describeFault(fault: ConstraintFault): string {
-  switch (fault.code) {
-    case "GROUPS_EMPTY":
-      return "they have no groups; name one, or leave the role out to take every agent";
-    case "GROUP_EMPTY":
-      return "a group has no attribute_constraints; leave the group out";
-    case "SELECTOR_NOT_ONE":
-      return "a selector has to have either attribute_name or pseudoattribute_type";
-    case "PSEUDOATTRIBUTE_UNKNOWN":
-      return "a pseudoattribute_type is none of HOSTNAME, REGION and ZONE";
-    case "PREDICATE_NOT_ONE":
-      return "an 'AttributeConstraint' has to have exactly one predicate that is known here";
-    case "EXPRESSION_INVALID":
-      return `the expression '${fault.regex.slice(0, QUOTED)}' ${describeExpression(fault.why)}`;
-    default:
-      return unreachable(fault);
-  }
-}
-
-function describeExpression(error: ExpressionError): string {
-  switch (error.code) {
-    case "EXPRESSION_TOO_LONG":
-      return `is longer than ${error.limit} bytes`;
-    case "EXPRESSION_TOO_LARGE":
-      return `compiles to more than ${error.limit} instructions; repeat less, or use several`;
-    case "EXPRESSION_MALFORMED":
-      return `is not in RE2's syntax: ${error.problem}`;
-    default:
-      return unreachable(error);
-  }
-}
+const constraintFaults = {
+  GROUPS_EMPTY: "they have no groups; name one, or leave the role out to take every agent",
+  GROUP_EMPTY: "a group has no attribute_constraints; leave the group out",
+  SELECTOR_NOT_ONE: "a selector has to have either attribute_name or pseudoattribute_type",
+  PSEUDOATTRIBUTE_UNKNOWN: "a pseudoattribute_type is none of HOSTNAME, REGION and ZONE",
+  PREDICATE_NOT_ONE:
+    "an 'AttributeConstraint' has to have exactly one predicate that is known here",
+  EXPRESSION_INVALID: (e: { regex: string; why: ExpressionError }) =>
+    `the expression '${e.regex.slice(0, QUOTED)}' ${describeError(expressionErrors, e.why)}`,
+};

@@ -28,12 +28,13 @@ import type { Turn } from "../state/turn.ts";
 import {
   invalidGroup,
   invalidTask,
+  launchGroup,
   launchTasks,
+  malformedGroup,
   malformedLaunch,
   refuseTask,
   type TaskRefusal,
 } from "../task/launch.ts";
-import { launchGroup, malformedGroup } from "../task/launch-group.ts";
 
 /** One with a type that something can be done with. */
 type Operation = mesos.OfferOperation & {

@@ -5,6 +5,7 @@
  * Where the platform lets a clock stand still while code runs (at the edge, against timing attacks)
  * what does no I/O takes 0 ms; writes are measured everywhere.
  */
+import { double, integer, type JsonText, object } from "../../protocol/wire/json-document.ts";
 import { Distribution } from "../../std/distribution.ts";
 
 const HOUR_MS = 3_600_000;
@@ -89,4 +90,21 @@ export class LoadAverage {
       this.#averages[period] * Math.exp(-passedMs / PERIODS_MS[period]);
     return { one: faded("one"), five: faded("five"), fifteen: faded("fifteen") };
   }
+}
+
+/**
+ * `/system/stats.json`, from the metrics that the object takes of itself. How much memory it may
+ * use and has left is not known to it.
+ */
+export function systemStats(metrics: Readonly<Record<string, number>>): string {
+  const number = (name: string, write: (value: number) => JsonText): JsonText | undefined => {
+    const value = metrics[`system/${name}`];
+    return value === undefined ? undefined : write(value);
+  };
+  return object({
+    avg_load_15min: number("load_15min", double),
+    avg_load_1min: number("load_1min", double),
+    avg_load_5min: number("load_5min", double),
+    cpus_total: number("cpus_total", integer),
+  });
 }

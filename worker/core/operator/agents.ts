@@ -14,8 +14,13 @@ import type { AgentRow, DrainConfig } from "../state/rows.ts";
 import type { Turn } from "../state/turn.ts";
 import { nanoseconds } from "../task/reconcile.ts";
 import { carryOut } from "./carry-out.ts";
-import { renderAllocated } from "./holdings.ts";
-import { groupsOf, type Holdings, NO_HOLDINGS, type Snapshot } from "./snapshot.ts";
+import {
+  groupsOf,
+  type Holdings,
+  NO_HOLDINGS,
+  renderAllocated,
+  type Snapshot,
+} from "./snapshot.ts";
 
 /**
  * Unreachable agents are not listed; none waits as recovered, because an agent's row survives a

@@ -11,14 +11,14 @@
  * transaction as what it tells.
  */
 import type { Permission } from "../../api/permission.ts";
+import type { Quantities } from "../../resources/resource.ts";
 import { formatResources } from "../../resources/text.ts";
 import type { Change } from "../../std/table.ts";
 import { frameworkInfo } from "../facts/framework.ts";
 import { AUDIT_ENTRIES_MAX } from "../state/constants.ts";
-import type { AuditChange, Rows, TableName } from "../state/rows.ts";
+import type { AuditChange, RoleRow, Rows, TableName } from "../state/rows.ts";
 import { newSeq } from "../state/state.ts";
 import { reply, type Turn } from "../state/turn.ts";
-import { quotaText } from "./audit-text.ts";
 import { refusalAtDoor } from "./sight.ts";
 
 /** Characters of the texts of one entry, and of one text in it. */
@@ -170,4 +170,18 @@ function cut(text: string): string {
 function isoTime(ns: string): string {
   const date = new Date(Number(BigInt(ns) / 1_000_000n));
   return Number.isNaN(date.getTime()) ? `${ns}ns` : date.toISOString();
+}
+
+/** "guarantees cpus:2;mem:64, limits cpus:4"; a limit of nothing is one. */
+export function quotaText({ guarantees, limits }: NonNullable<RoleRow["quota"]>): string {
+  const parts = [
+    ["guarantees", amountsText(guarantees)],
+    ["limits", amountsText(limits)],
+  ].filter(([, text]) => text !== "");
+  return parts.map((part) => part.join(" ")).join(", ");
+}
+
+function amountsText(quantities: Quantities): string {
+  const entries = Object.entries(quantities).sort(([a], [b]) => (a < b ? -1 : 1));
+  return entries.map(([kind, thousandths]) => `${kind}:${thousandths / 1_000}`).join(";");
 }

@@ -27,9 +27,8 @@ import { decodeStatus } from "../task/complete.ts";
 import { nanoseconds } from "../task/reconcile.ts";
 import { agentMessage, getAgents } from "./agents.ts";
 import { frameworkFlags, getFrameworks } from "./frameworks.ts";
-import { offeredIn, usedBy } from "./holdings.ts";
 import { isEventSeen, stateSeenBy } from "./sight.ts";
-import { type Snapshot, takeSnapshot } from "./snapshot.ts";
+import { offeredIn, type Snapshot, takeSnapshot, usedBy } from "./snapshot.ts";
 import { getExecutors, getTasks, shownTask } from "./tasks.ts";
 
 /** Statuses with these reasons are news although the state is the same. */

@@ -12,8 +12,7 @@ import { offerMessage } from "../offer/offer-message.ts";
 import type { CompletedFrameworkRow, FrameworkRow, OfferRow } from "../state/rows.ts";
 import { reply, type Turn } from "../state/turn.ts";
 import { nanoseconds } from "../task/reconcile.ts";
-import { renderAllocated } from "./holdings.ts";
-import { type Groups, groupsOf, NO_HOLDINGS, type Snapshot } from "./snapshot.ts";
+import { type Groups, groupsOf, NO_HOLDINGS, renderAllocated, type Snapshot } from "./snapshot.ts";
 
 /**
  * A framework that has yet to come back is among `frameworks`, as recovered; the deprecated list is

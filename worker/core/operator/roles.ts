@@ -18,8 +18,7 @@ import { DEFAULT_ROLE_SETTINGS } from "../allocator/policy.ts";
 import { type DominantShare, dominantShare } from "../facts/role.ts";
 import { holdsResources } from "../facts/task.ts";
 import type { AgentRow, RoleRow } from "../state/rows.ts";
-import { type AllocatedResources, addTo } from "./holdings.ts";
-import type { Snapshot } from "./snapshot.ts";
+import { type AllocatedResources, addTo, type Snapshot } from "./snapshot.ts";
 
 /**
  * Amounts per kind: units of a scalar, how many numbers in ranges, how many items of a set. Nothing

@@ -7,7 +7,11 @@
  */
 import type { Sight } from "../../api/authorizer.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
+import type * as mesos from "../../protocol/v1/mesos.ts";
+import { add } from "../../resources/algebra.ts";
+import { renderForDocuments } from "../../resources/render.ts";
 import type { Resources } from "../../resources/resource.ts";
+import { holdsResources } from "../facts/task.ts";
 import type { ColdView } from "../state/cold.ts";
 import type {
   AgentRow,
@@ -19,7 +23,6 @@ import type {
   TaskRow,
 } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { type AllocatedResources, addTo } from "./holdings.ts";
 
 export interface Snapshot {
   /** All of them, also those that are unreachable. */
@@ -169,4 +172,43 @@ class Grouping implements Groups {
     this.ofFramework.set(id, holdings);
     return holdings;
   }
+}
+
+/** Resources per role they are allocated to, in the order of first appearance. */
+export type AllocatedResources = ReadonlyMap<string, Resources>;
+
+export function usedBy(
+  tasks: Iterable<TaskRow>,
+  executors: Iterable<ExecutorRow> = [],
+): AllocatedResources {
+  const byRole = new Map<string, Resources>();
+  for (const task of tasks) if (holdsResources(task)) addTo(byRole, task);
+  for (const executor of executors) addTo(byRole, executor);
+  return byRole;
+}
+
+export function offeredIn(offers: Iterable<OfferRow>): AllocatedResources {
+  const byRole = new Map<string, Resources>();
+  for (const offer of offers) addTo(byRole, offer);
+  return byRole;
+}
+
+/** All of it, whatever the role. */
+export function sumOf(allocated: AllocatedResources): Resources {
+  return [...allocated.values()].reduce<Resources>(add, []);
+}
+
+/** As resource messages that name the role they are allocated to. */
+export function renderAllocated(allocated: AllocatedResources): readonly mesos.Resource[] {
+  return [...allocated].flatMap(([role, resources]) =>
+    renderForDocuments(resources).map((resource) => ({ ...resource, allocation_info: { role } })),
+  );
+}
+
+/** Adds what is held for a role to what is held for it already. */
+export function addTo(
+  byRole: Map<string, Resources>,
+  { role, resources }: { readonly role: string; readonly resources: Resources },
+): void {
+  byRole.set(role, add(byRole.get(role) ?? [], resources));
 }

@@ -5,11 +5,11 @@
 
 import { checkIdentifier } from "../../protocol/identifiers.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
-import { checkOneTask, describeOneTaskError } from "../../resources/one-task.ts";
 import { allocationRoles, describeResourceError, parseResources } from "../../resources/parse.ts";
 import { quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { formatResources } from "../../resources/text.ts";
+import { describeError, type ErrorOf } from "../../std/error-table.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import type { Pool } from "../offer/offer.ts";
 import type { FrameworkRow } from "../state/rows.ts";
@@ -188,4 +188,34 @@ function validateIdentity(
   }
   const grace = executor.shutdown_grace_period?.nanoseconds ?? 0n;
   return grace < 0n ? "Executor's shutdown_grace_period must not be negative" : undefined;
+}
+
+const oneTaskErrors = {
+  PERSISTENCE_ID_REPEATED: (e: { id: string }) =>
+    `two of its volumes have the persistence id '${e.id}'; name each volume once`,
+  /** Revocable and not revocable at once: it would not be clear which of it may be taken away. */
+  REVOCABLE_MIXED: (e: { name: string }) =>
+    `its '${e.name}' is partly revocable; use only revocable or only other resources`,
+};
+
+export type OneTaskError = ErrorOf<typeof oneTaskErrors>;
+
+/** Undefined when they are in order. Source: http-semantics 15.3, last row. */
+export function checkOneTask(resources: Resources): OneTaskError | undefined {
+  const ids = new Set<string>();
+  const revocability = new Map<string, boolean>();
+  for (const { name, disk, revocable = false } of resources) {
+    const id = disk?.persistence?.id;
+    if (id !== undefined && ids.has(id)) return { code: "PERSISTENCE_ID_REPEATED", id };
+    if (id !== undefined) ids.add(id);
+    if ((revocability.get(name) ?? revocable) !== revocable)
+      return { code: "REVOCABLE_MIXED", name };
+    revocability.set(name, revocable);
+  }
+  return undefined;
+}
+
+/** Without a capital and a full stop, to follow "Task ...: ". */
+export function describeOneTaskError(error: OneTaskError): string {
+  return describeError(oneTaskErrors, error);
 }

@@ -5,23 +5,37 @@ import {
   double,
   integer,
   type JsonText,
+  list,
   type Members,
   message,
   messages,
+  object,
   seconds,
   string,
   strings,
 } from "../../../protocol/wire/json-document.ts";
 import { unreserved } from "../../../resources/algebra.ts";
-import { attributesText } from "../../../resources/attribute-document.ts";
-import { reservedText, resourcesText, unreservedText } from "../../../resources/document-text.ts";
+import {
+  attributesText,
+  reservedText,
+  resourcesText,
+  unreservedText,
+} from "../../../resources/document-text.ts";
 import { renderForDocuments } from "../../../resources/render.ts";
 import type { Resources } from "../../../resources/resource.ts";
-import { agentAttributes, agentDomain, isInService } from "../../facts/agent.ts";
+import { agentAttributes, agentDomain, isInService, isRegistered } from "../../facts/agent.ts";
 import type { AgentRow } from "../../state/rows.ts";
+import type { MasterState } from "../../state/state.ts";
 import { agentPid, drainInfo } from "../agents.ts";
-import { renderAllocated, sumOf } from "../holdings.ts";
-import type { Holdings } from "../snapshot.ts";
+import {
+  groupsOf,
+  type Holdings,
+  NO_HOLDINGS,
+  renderAllocated,
+  type Snapshot,
+  sumOf,
+} from "../snapshot.ts";
+import { type LongText, listPieces, longDocument, type Query } from "./long-text.ts";
 
 /** What `/state`, `/slaves` and `/state-summary` have in common. */
 export function agentMembers(agent: AgentRow, { used, offered }: Holdings): Members {
@@ -63,4 +77,24 @@ export function fullResourcesMembers({ total }: AgentRow, { used, offered }: Hol
     used_resources_full: messages("mesos.v1.Resource", renderAllocated(used)),
     offered_resources_full: messages("mesos.v1.Resource", renderAllocated(offered)),
   };
+}
+
+/** `/slaves`: the agents that are connected, with their resources in full. Parameter: slave_id. */
+export function slavesDocument(state: MasterState, { slave_id: id }: Query): LongText {
+  return longDocument(state, (snapshot) => ({
+    slaves: () => listPieces(agentTexts(snapshot, id)),
+    recovered_slaves: list([]),
+  }));
+}
+
+function* agentTexts(snapshot: Snapshot, id: string | undefined): Generator<JsonText | undefined> {
+  const { ofAgent } = yield* groupsOf(snapshot);
+  for (const agent of snapshot.agents) {
+    if (!isRegistered(agent) || (id !== undefined && agent.id !== id)) {
+      yield undefined;
+      continue;
+    }
+    const holdings = ofAgent.get(agent.id) ?? NO_HOLDINGS;
+    yield object({ ...agentMembers(agent, holdings), ...fullResourcesMembers(agent, holdings) });
+  }
 }

@@ -1,12 +1,12 @@
 /** `/frameworks`, and a framework as the documents show it. */
 
 import type * as mesos from "../../../protocol/v1/mesos.ts";
-import type { Members } from "../../../protocol/wire/json-document.ts";
 import {
   boolean,
   double,
   type JsonText,
   list,
+  type Members,
   message,
   object,
   seconds,
@@ -14,22 +14,25 @@ import {
   strings,
 } from "../../../protocol/wire/json-document.ts";
 import { add } from "../../../resources/algebra.ts";
-import { resourcesText } from "../../../resources/document-text.ts";
-import { labelsText, taskText } from "../../../resources/task-document.ts";
+import { labelsText, resourcesText, taskText } from "../../../resources/document-text.ts";
 import { capabilitiesOf, frameworkInfo, offerConstraintsOf } from "../../facts/framework.ts";
-import type { CompletedFrameworkRow, FrameworkRow, OfferRow } from "../../state/rows.ts";
+import type {
+  CompletedFrameworkRow,
+  ExecutorRow,
+  FrameworkRow,
+  OfferRow,
+} from "../../state/rows.ts";
 import type { MasterState } from "../../state/state.ts";
 import { frameworkFlags } from "../frameworks.ts";
-import { sumOf } from "../holdings.ts";
 import {
   type FrameworkHoldings,
   groupsOf,
   type Holdings,
   NO_HOLDINGS,
   type Snapshot,
+  sumOf,
 } from "../snapshot.ts";
-import { completedTasksOf, liveTasks } from "../tasks.ts";
-import { executorText } from "./executors.ts";
+import { completedTasksOf, executorInfo, liveTasks } from "../tasks.ts";
 import {
   type LongJson,
   type LongMembers,
@@ -37,8 +40,8 @@ import {
   listPieces,
   longDocument,
   objectPieces,
+  type Query,
 } from "./long-text.ts";
-import type { Query } from "./query.ts";
 
 type AnyFramework = FrameworkRow | CompletedFrameworkRow;
 
@@ -143,4 +146,33 @@ function offerText(offer: OfferRow): JsonText {
     slave_id: string(offer.agentId),
     resources: resourcesText(offer.resources),
   });
+}
+
+export function executorText(row: ExecutorRow): JsonText {
+  const info = executorInfo(row);
+  return object({
+    executor_id: string(row.id),
+    name: string(info.name ?? ""),
+    framework_id: string(row.frameworkId),
+    command: commandText(info.command ?? {}),
+    resources: resourcesText(row.resources),
+    role: row.resources.length > 0 ? string(row.role) : undefined,
+    labels: info.labels && labelsText(info.labels),
+    type: info.type && string(info.type),
+    slave_id: string(row.agentId),
+  });
+}
+
+function commandText({ shell, value, arguments: argv, environment, uris }: mesos.CommandInfo) {
+  return object({
+    shell: boolean(shell ?? true),
+    value: value === undefined ? undefined : string(value),
+    argv: strings(argv ?? []),
+    environment: environment && message("mesos.v1.Environment", environment),
+    uris: list((uris ?? []).map(uriText)),
+  });
+}
+
+function uriText({ value, executable }: mesos.CommandInfoURI): JsonText {
+  return object({ value: string(value), executable: boolean(executable ?? false) });
 }

@@ -7,18 +7,15 @@
  * layer's business.
  */
 import type { MasterState } from "../../state/state.ts";
-import { flagsDocument } from "./flags.ts";
+import { slavesDocument } from "./agents.ts";
 import { frameworksDocument } from "./frameworks.ts";
-import type { LongText } from "./long-text.ts";
+import type { LongText, Query } from "./long-text.ts";
 import { offerConstraintsDocument } from "./offer-constraints.ts";
-import type { Query } from "./query.ts";
 import { registryDocument } from "./registry.ts";
 import { rolesDocument } from "./roles.ts";
-import { slavesDocument } from "./slaves.ts";
-import { stateDocument } from "./state.ts";
+import { flagsDocument, stateDocument, versionDocument } from "./state.ts";
 import { stateSummaryDocument } from "./state-summary.ts";
 import { tasksDocument } from "./tasks.ts";
-import { versionDocument } from "./version.ts";
 
 export type Document = (state: MasterState, query: Query, nowMs: number) => string | LongText;
 

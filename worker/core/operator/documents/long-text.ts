@@ -71,3 +71,6 @@ export function wholeText(text: string | LongText): string {
   text.close();
   return whole;
 }
+
+/** The parameters of the request, percent-decoded; unknown ones are ignored. */
+export type Query = Readonly<Record<string, string>>;

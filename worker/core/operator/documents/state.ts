@@ -1,8 +1,6 @@
-/**
- * `/state`: the whole cluster in one document. What web pages, service discovery and exporters
- * read.
- */
+/** `/state`, the whole cluster in one document, and its parts `/version` and `/flags`. */
 
+import { versionFacts } from "../../../protocol/build-facts.ts";
 import {
   double,
   integer,
@@ -19,12 +17,11 @@ import { defined } from "../../../std/assert.ts";
 import { isInService, isRegistered } from "../../facts/agent.ts";
 import { masterInfo } from "../../facts/master-info.ts";
 import type { MasterState } from "../../state/state.ts";
+import { flagsOf } from "../flags.ts";
 import { groupsOf, NO_HOLDINGS, type Snapshot } from "../snapshot.ts";
 import { agentMembers } from "./agents.ts";
-import { flagsText } from "./flags.ts";
 import { frameworksMembers } from "./frameworks.ts";
 import { type LongText, listPieces, longDocument } from "./long-text.ts";
-import { buildMembers } from "./version.ts";
 
 export function stateDocument(state: MasterState): LongText {
   const registered = [...state.tables.agent.values()].filter(isRegistered);
@@ -84,4 +81,29 @@ function leaderMembers(state: MasterState): Members {
       domain: domain && message("mesos.v1.DomainInfo", domain),
     }),
   };
+}
+
+/** `/version` */
+export function versionDocument(state: MasterState): string {
+  return object({ ...buildMembers(state), version: string(state.settings.version) });
+}
+
+export function buildMembers(state: MasterState): Members {
+  const { version, build } = state.settings;
+  const { build_date, build_time, build_user, git_sha } = versionFacts(version, build);
+  return {
+    build_date: string(build_date),
+    build_time: double(build_time),
+    build_user: string(build_user),
+    git_sha: git_sha === undefined ? undefined : string(git_sha),
+  };
+}
+
+/** `/flags` */
+export function flagsDocument(state: MasterState): string {
+  return object({ flags: flagsText(state) });
+}
+
+export function flagsText(state: MasterState): JsonText {
+  return object(Object.fromEntries(flagsOf(state).map(({ name, value }) => [name, string(value)])));
 }

@@ -2,15 +2,14 @@
 
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import type { JsonText } from "../../../protocol/wire/json-document.ts";
-import { taskText } from "../../../resources/task-document.ts";
+import { taskText } from "../../../resources/document-text.ts";
 import { sortInSteps } from "../../../std/sort-in-steps.ts";
 import type { FrameworkRow } from "../../state/rows.ts";
 import type { MasterState } from "../../state/state.ts";
 import { completedTaskAt, decodeStatus } from "../../task/complete.ts";
 import { groupsOf, NO_HOLDINGS, type Snapshot } from "../snapshot.ts";
 import { completedEntriesOf, reachOf, shownTask } from "../tasks.ts";
-import { type LongText, listPieces, longDocument } from "./long-text.ts";
-import type { Query } from "./query.ts";
+import { type LongText, listPieces, longDocument, type Query } from "./long-text.ts";
 
 const TASKS_SHOWN = 100;
 

@@ -1,12 +1,17 @@
-/** RESERVE: resources get one more reservation. Source: http-semantics 5.3; Mesos validation.cpp. */
+/** Operations on dynamic reservations. */
 import { equals, normalize, reservedRole } from "../resources/algebra.ts";
 import { isDynamicallyReserved, withoutLastReservation } from "../resources/conversion.ts";
 import type { Resource, Resources } from "../resources/resource.ts";
 import { err, ok } from "../std/result.ts";
-import { checkPrincipal, readNamed } from "./named-resources.ts";
-import type { OperationFacts, OperationModule } from "./operation.ts";
+import {
+  checkPrincipal,
+  type OperationFacts,
+  type OperationModule,
+  readNamed,
+} from "./operation.ts";
 import type { OperationError } from "./operation-error.ts";
 
+/** RESERVE: resources get one more reservation. Source: http-semantics 5.3; Mesos validation.cpp. */
 export const reserve: OperationModule = {
   usableAtOnce: true,
   named: ({ reserve: part }) => part && [...(part.resources ?? []), ...(part.source ?? [])],
@@ -77,3 +82,22 @@ function checkAgent(
   }
   return undefined;
 }
+
+/** UNRESERVE: the last reservation goes. Who may is the authorizer's question. */
+export const unreserve: OperationModule = {
+  usableAtOnce: true,
+  named: ({ unreserve: part }) => part && (part.resources ?? []),
+  convert: ({ unreserve: part }, facts) => {
+    const resources = readNamed(part?.resources, facts);
+    if (!resources.ok) return resources;
+    for (const resource of resources.value) {
+      if (!isDynamicallyReserved(resource)) {
+        return err({ code: "NOT_DYNAMICALLY_RESERVED", resource });
+      }
+      const id = resource.disk?.persistence?.id;
+      if (id !== undefined) return err({ code: "IS_VOLUME", id });
+    }
+    const consumed = resources.value;
+    return ok({ consumed, converted: withoutLastReservation(consumed) });
+  },
+};
