@@ -199,8 +199,6 @@ const layers: Readonly<Record<string, readonly (readonly string[])[]>> = {
 /** Files and folders that still break the rules on layers and circles. Only ever shorten this. */
 const untangledLater = [
   "worker/core/state/state.ts",
-  "worker/core/metrics/count-turn.ts",
-  "worker/core/metrics/counted-turn.ts",
   "worker/core/operator/rimrock/why/explain.ts",
   "worker/core/allocator/engine/order-tree.ts",
   "worker/core/offer/refusals.ts",

@@ -6,10 +6,10 @@ import { expect } from "vitest";
 import { auditAllocation } from "../../worker/core/allocator/audit.ts";
 import { checkInvariants, overcommitted, reload } from "../../worker/core/invariants.ts";
 import { nextDueMs, type Outcome } from "../../worker/core/master.ts";
+import type { Counters } from "../../worker/core/state/counters.ts";
 import type { Input, Principal } from "../../worker/core/state/input.ts";
 import { durable } from "../../worker/core/state/rows.ts";
-import type { MasterSettings } from "../../worker/core/state/settings.ts";
-import { defaultSettings } from "../../worker/core/state/settings.ts";
+import { defaultSettings, type MasterSettings } from "../../worker/core/state/settings.ts";
 import type { MasterState } from "../../worker/core/state/state.ts";
 import { tableNames } from "../../worker/core/state/tables.ts";
 import { Life, type LifePorts } from "../../worker/durable/life.ts";
@@ -32,6 +32,10 @@ export class MasterHost {
     this.settings = { ...defaultSettings, ...options.settings };
     this.#life = new Life(this.#ports, this.settings);
     this.apply({ type: "RESTARTED" });
+  }
+
+  get counters(): Counters {
+    return this.#life.counters;
   }
 
   get state(): MasterState {

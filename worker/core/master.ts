@@ -33,6 +33,7 @@ import { operatorHeartbeat, publishEvents, subscribeOperator } from "./operator/
 import { operatorCall } from "./operator/index.ts";
 import { rimrockChange } from "./operator/rimrock/changes.ts";
 import type { ColdChange } from "./state/cold.ts";
+import type { Counted } from "./state/counters.ts";
 import type { Effect } from "./state/effect.ts";
 import type { DueRow } from "./state/index.ts";
 import type { Input, StampedInput } from "./state/input.ts";
@@ -51,7 +52,7 @@ export interface Outcome {
 const DUE_ROWS_PER_TURN = 1_000;
 
 /** Watches a step from outside; it must not touch the state. */
-export interface Probe {
+export interface Probe extends Counted {
   /** An allocation is due: `run` makes it, and has to be called. */
   readonly allocating: (run: () => void) => void;
 }
@@ -63,6 +64,7 @@ export function step(state: MasterState, stamped: StampedInput, probe?: Probe): 
     random: prng(stamped.seed),
     principal: stamped.principal,
     effects: [],
+    counters: probe?.counters,
   };
   state.changes = [];
   handle(turn, stamped.input);

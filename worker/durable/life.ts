@@ -8,10 +8,9 @@
 
 import { loadState } from "../core/load.ts";
 import { type Outcome, step } from "../core/master.ts";
-import { countTurn } from "../core/metrics/count-turn.ts";
-import { createCounters } from "../core/metrics/counters.ts";
 import { Vitals } from "../core/metrics/vitals.ts";
 import type { ColdReader } from "../core/state/cold.ts";
+import { createCounters } from "../core/state/counters.ts";
 import type { Input, Principal, StampedInput } from "../core/state/input.ts";
 import type { MasterSettings } from "../core/state/settings.ts";
 import type { MasterState, StoredRows } from "../core/state/state.ts";
@@ -81,9 +80,11 @@ export class Life {
     const beganMs = runtime.monotonicMs();
     try {
       const onSaved = observe?.(state, stamped);
-      const outcome = step(state, stamped, { allocating: (run) => this.#timed(run, beganMs) });
+      const outcome = step(state, stamped, {
+        counters: this.counters,
+        allocating: (run) => this.#timed(run, beganMs),
+      });
       store.save(outcome.changes, outcome.coldChanges);
-      countTurn(this.counters, state, stamped, outcome);
       this.#allocationWaitsSinceMs = state.allocation.hasWork() ? runtime.monotonicMs() : undefined;
       this.vitals.turned(runtime.monotonicMs() - beganMs, nowMs);
       onSaved?.(outcome);

@@ -1,7 +1,5 @@
 import { describe, expect, test } from "vitest";
 import type { Outcome } from "../../../worker/core/master.ts";
-import { countTurn } from "../../../worker/core/metrics/count-turn.ts";
-import { createCounters } from "../../../worker/core/metrics/counters.ts";
 import { metricsOf } from "../../../worker/core/metrics/snapshot.ts";
 import { AGENT_MEMORY_MS } from "../../../worker/core/state/constants.ts";
 import type { OperationRow } from "../../../worker/core/state/rows.ts";
@@ -16,7 +14,7 @@ import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { defined } from "../../../worker/std/assert.ts";
 import {
   offeredCluster,
-  type RecordedCluster,
+  RecordedCluster,
   runningCluster,
   scalar,
   unreachableCluster,
@@ -208,6 +206,14 @@ test("a task that is forgotten with its agent, unreachable for weeks, has not en
   expect(Object.keys(ended).filter((name) => name.startsWith("task"))).toEqual([]);
 });
 
+test("a refused task counts even if its update has to wait for a slow reader", () => {
+  const cluster = new RecordedCluster({ outflow: { all: 1, most: 1, least: 1 } });
+  cluster.registerAgent();
+  const frameworkId = cluster.subscribe("slow");
+  const act = (): void => cluster.launch(frameworkId, "t", { command: undefined });
+  expect(counted(cluster, act)).toMatchObject({ tasks_error: 1 });
+});
+
 describe("an offer operation", () => {
   const pending: OperationRow = {
     seq: 1,
@@ -219,31 +225,6 @@ describe("an offer operation", () => {
     status: "{}",
     state: "OPERATION_PENDING",
   };
-
-  /** What a turn with these rows of one operation, one after the other, counts. */
-  function counting(...rows: (OperationRow | undefined)[]): Snapshot {
-    const { state } = runningCluster().cluster.host;
-    const counters = createCounters();
-    const changes = rows.slice(1).map((after, at) => {
-      return { table: "operation", key: "u", before: rows[at], after };
-    });
-    const outcome: Outcome = { changes, coldChanges: [], effects: [] };
-    const input = { type: "TIMER_DUE" } as const;
-    countTurn(counters, state, { turn: 1, nowMs: 1, seed: 1, principal: {}, input }, outcome);
-    const own = counters.frameworks.get("f") ?? new Map<string, number>();
-    const counts = [...counters.master, ...own].filter(([, n]) => n !== 0);
-    return Object.fromEntries(counts);
-  }
-
-  test("counts for its framework when it comes to be, and for the master when it has ended", () => {
-    expect(counting(undefined, pending)).toEqual({ operations: 1, "operations/reserve": 1 });
-    const finished: OperationRow = { ...pending, state: "OPERATION_FINISHED" };
-    expect(counting(pending, finished)).toEqual({
-      "operations/finished": 1,
-      "operations/reserve/finished": 1,
-    });
-    expect(counting(finished, { ...finished, status: "{ }" }, undefined)).toEqual({});
-  });
 
   test("that is refused has ended with an error, by its type", () => {
     const { cluster, frameworkId } = offeredCluster();
@@ -257,7 +238,7 @@ describe("an offer operation", () => {
     expect(cluster.counters.frameworks.get(frameworkId)?.get("operations")).toBeUndefined();
   });
 
-  test("that is carried out is finished when its agent has it on disk", () => {
+  test("counts for its framework at once, and as finished, once, when its agent has it on disk", () => {
     const { cluster, frameworkId } = offeredCluster();
     const [offer] = cluster.host.state.index.offersOfFramework(frameworkId);
     const { id, role } = defined(offer, "the framework has an offer");
@@ -265,7 +246,10 @@ describe("an offer operation", () => {
     const cpus = { ...scalar("cpus", 1), reservations: [reservation] };
     const operations = [{ type: "RESERVE", reserve: { resources: [cpus] } }] as const;
     const accept = { offer_ids: [{ value: id }], operations };
-    cluster.call(frameworkId, { type: "ACCEPT", accept });
+    const begin = (): Outcome => cluster.call(frameworkId, { type: "ACCEPT", accept });
+    expect(counted(cluster, begin)).toEqual({});
+    const own = Object.fromEntries(cluster.counters.frameworks.get(frameworkId) ?? []);
+    expect(own).toMatchObject({ operations: 1, "operations/reserve": 1 });
     expect(snapshot(cluster)).toMatchObject({ "master/operations/reserve/pending": 1 });
     const agent = defined(cluster.host.state.tables.agent.get(cluster.agentId), "it registered");
     const [command] = cluster.host.state.index.commandsOfAgent(agent.id).slice(-1);
@@ -279,12 +263,13 @@ describe("an offer operation", () => {
     const { relayId } = agent;
     const act = (): Outcome =>
       cluster.apply({ type: "RELAY_BATCH", relayId, messages: [acknowledged] });
-    expect(counted(cluster, act)).toMatchObject({
+    expect(counted(cluster, act)).toEqual({
       "operations/finished": 1,
       "operations/reserve/finished": 1,
       messages_operation_status_update: 1,
       valid_operation_status_updates: 1,
     });
+    expect(counted(cluster, act)).toEqual({});
     expect(snapshot(cluster)).toMatchObject({
       "master/operations/reserve/pending": 0,
       "master/operations/reserve/total": 1,

@@ -1,5 +1,4 @@
 import { describe, expect, test } from "vitest";
-import { createCounters } from "../../../worker/core/metrics/counters.ts";
 import {
   type Measured,
   measure,
@@ -8,6 +7,7 @@ import {
 } from "../../../worker/core/metrics/snapshot.ts";
 import { Vitals } from "../../../worker/core/metrics/vitals.ts";
 import { COMPLETED_FRAMEWORKS_MAX } from "../../../worker/core/state/constants.ts";
+import { createCounters } from "../../../worker/core/state/counters.ts";
 import type { FrameworkId, StreamId } from "../../../worker/protocol/ids.ts";
 import { recorded } from "./golden-text.ts";
 import {

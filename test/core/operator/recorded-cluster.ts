@@ -5,8 +5,7 @@
  */
 
 import type { Outcome } from "../../../worker/core/master.ts";
-import { countTurn } from "../../../worker/core/metrics/count-turn.ts";
-import { createCounters } from "../../../worker/core/metrics/counters.ts";
+import type { Counters } from "../../../worker/core/state/counters.ts";
 import type { Input } from "../../../worker/core/state/input.ts";
 import type { MasterSettings } from "../../../worker/core/state/settings.ts";
 import { taskKey } from "../../../worker/core/state/tables.ts";
@@ -28,7 +27,6 @@ const START_MS = 1_795_225_962_793;
 
 export class RecordedCluster {
   readonly host: MasterHost;
-  readonly counters = createCounters();
   agentId = "" as AgentId;
   #relayId = "" as RelayId;
   #updates = 0;
@@ -51,11 +49,12 @@ export class RecordedCluster {
     this.host.evict();
   }
 
+  get counters(): Counters {
+    return this.host.counters;
+  }
+
   apply(input: Input): Outcome {
-    const outcome = this.host.apply(input);
-    const stamped = { turn: 0, nowMs: this.host.nowMs, seed: 0, principal: {}, input };
-    countTurn(this.counters, this.host.state, stamped, outcome);
-    return outcome;
+    return this.host.apply(input);
   }
 
   registerAgent(facts: Partial<mesos.AgentInfo> = {}): Outcome {

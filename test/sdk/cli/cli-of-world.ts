@@ -1,5 +1,5 @@
 /** The command line on a real master in this process, after the lines of a transcript. */
-import { createCounters } from "../../../worker/core/metrics/counters.ts";
+import { createCounters } from "../../../worker/core/state/counters.ts";
 import { LongReads } from "../../../worker/durable/long-reads.ts";
 import { askOwn } from "../../../worker/durable/reads.ts";
 import { Slices } from "../../../worker/durable/slices.ts";

@@ -9,6 +9,7 @@ import { isTerminal } from "../../protocol/task-state.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
 import { parseResources } from "../../resources/parse.ts";
 import { executorOf } from "../facts/task.ts";
+import { count, countValidity } from "../state/counters.ts";
 import type { AgentRow, ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
 import { newSeq } from "../state/state.ts";
 import { executorKey, taskKey } from "../state/tables.ts";
@@ -17,6 +18,7 @@ import { sendEvent, type Turn } from "../state/turn.ts";
 /** The agent's word that an executor has ended; it is repeated until a report is answered. */
 export function executorExited(turn: Turn, agent: AgentRow, exit: link.ExecutorExit): void {
   const { tables } = turn.state;
+  count(turn, "messages_exited_executor");
   const [frameworkId, executorId] = [exit.framework_id.value, exit.executor_id.value];
   const row = tables.executor.get(executorKey(agent.id, frameworkId, executorId));
   if (row !== undefined && !isNeeded(turn, row)) tables.executor.delete(keyOfRow(row));
@@ -140,6 +142,8 @@ export function messageFromExecutor(
   message: link.ExecutorMessage,
 ): void {
   const framework = turn.state.tables.framework.get(message.framework_id.value);
+  const isConnected = framework?.connection.state === "CONNECTED";
+  countValidity(turn, "executor_to_framework_messages", isConnected);
   if (framework === undefined) return;
   const { executor_id, data } = message;
   sendEvent(turn, framework, {

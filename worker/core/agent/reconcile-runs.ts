@@ -15,7 +15,7 @@ import type { AgentRow, FrameworkRow, RunKey, TaskRow } from "../state/rows.ts";
 import { newSeq } from "../state/state.ts";
 import { taskKey } from "../state/tables.ts";
 import { sendEvent, type Turn } from "../state/turn.ts";
-import { decodeStatus, withStatus } from "../task/complete.ts";
+import { decodeStatus, putTaskState, withStatus } from "../task/complete.ts";
 import { reconcileExecutors } from "./executors.ts";
 
 /** STRANGER: the agent brings its id from a life of the cluster that the master has lost. */
@@ -114,9 +114,9 @@ function believe(
     // How it ended is told by the agent's own update, which wants an acknowledgement and is on its
     // way.
     if (end === undefined) tellReturned(turn, framework, known, task.state);
-    else tables.task.put({ ...known, state: end, unreachableMs: undefined });
+    else putTaskState(turn, { ...known, state: end, unreachableMs: undefined });
   } else if (!isTerminal(known.state) && known.state !== task.state) {
-    tables.task.put({ ...known, state: task.state });
+    putTaskState(turn, { ...known, state: task.state });
   }
 }
 
@@ -154,7 +154,7 @@ function adoptTask(
     statusState: ended ? "TASK_RUNNING" : task.state,
     statuses: [],
   };
-  if (ended) turn.state.tables.task.put(row);
+  if (ended) putTaskState(turn, row);
   else tellReturned(turn, framework, row, task.state);
 }
 
@@ -169,7 +169,7 @@ function tellReturned(
   state: mesos.TaskState,
 ): void {
   const statuses = task.statuses.filter((text) => decodeStatus(text).state !== "TASK_UNREACHABLE");
-  turn.state.tables.task.put({ ...task, state, statuses, unreachableMs: undefined });
+  putTaskState(turn, { ...task, state, statuses, unreachableMs: undefined });
   const before = statuses.map(decodeStatus).findLast((status) => status.container_status);
   const returned = withStatus(turn, task, {
     container_status: before?.container_status,

@@ -25,6 +25,7 @@ import { operationsReturned } from "../operation/feedback.ts";
 import { assignRelay, removeFromRelay } from "../relay/assign.ts";
 import { pendingCommands } from "../relay/commands.ts";
 import { AGENT_INFO_LENGTH_MAX } from "../state/constants.ts";
+import { count } from "../state/counters.ts";
 import type { AgentRow } from "../state/rows.ts";
 import { leanAgentRow } from "../state/shared-values.ts";
 import { clusterId, countAbove, newSeq, takeNumber } from "../state/state.ts";
@@ -35,6 +36,7 @@ import { reconcileRuns } from "./reconcile-runs.ts";
 import { connectionAtRegistration } from "./service.ts";
 
 export function registerAgent(turn: Turn, request: link.RegisterRequest): void {
+  count(turn, request.agent_info.id ? "messages_reregister_slave" : "messages_register_slave");
   const checked = check(turn, request);
   if (!checked.ok) {
     reply(turn, { type: "REFUSED", error: checked.error });
@@ -43,6 +45,7 @@ export function registerAgent(turn: Turn, request: link.RegisterRequest): void {
   countAbove(turn.state, "seq", Number(request.last_command ?? 0n));
   const agents = turn.state.tables.agent;
   const known = knownAgent(turn, request);
+  count(turn, known === undefined ? "slave_registrations" : "slave_reregistrations");
   const agent = agents.put(
     known === undefined
       ? newAgent(turn, request, checked.value.checkpointed ?? checked.value.configured)

@@ -14,6 +14,7 @@ import { forgetRefusalsOf } from "../offer/refuse.ts";
 import { operationsGone } from "../operation/feedback.ts";
 import { removeFromRelay } from "../relay/assign.ts";
 import { GONE_AGENTS_MAX } from "../state/constants.ts";
+import { count } from "../state/counters.ts";
 import type { AgentRow, FrameworkRow, TaskRow } from "../state/rows.ts";
 import { newSeq } from "../state/state.ts";
 import { executorKey, taskKey } from "../state/tables.ts";
@@ -45,6 +46,7 @@ export function removeAgent(turn: Turn, agent: AgentRow, removal: Removal): void
     const message = `${removal.message}: ${removal.advice}`;
     sendCommands(turn, agent, [{ type: "SHUTDOWN", shutdown: { message } }]);
     removeFromRelay(turn, agent);
+    count(turn, "slave_removals");
   }
   forget(turn, agent);
   for (const framework of tables.framework.values()) {
@@ -83,7 +85,7 @@ function endTask(turn: Turn, task: TaskRow, removal: Removal): void {
   if (framework !== undefined && !isTold) {
     tell(turn, framework, endReported(turn, task) ?? decodeStatus(ended.statuses.at(-1) ?? ""));
   }
-  completeTask(turn, hadEnded ? task : tables.task.put(ended));
+  completeTask(turn, hadEnded ? task : ended);
 }
 
 /** The end that the agent reported. No acknowledgement is asked for: nobody is left to have it. */

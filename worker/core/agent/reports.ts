@@ -7,6 +7,7 @@ import { watch } from "../relay/assign.ts";
 import { pendingCommands } from "../relay/commands.ts";
 import type { RelayBatch } from "../relay/exchange.ts";
 import { RELAY_SILENCE_MS } from "../state/constants.ts";
+import { count } from "../state/counters.ts";
 import type { RelayReply, RosterEntry } from "../state/effect.ts";
 import type { RelayMessage } from "../state/input.ts";
 import type { AgentRow, RelayWatchRow } from "../state/rows.ts";
@@ -70,8 +71,14 @@ function agentMessage(turn: Turn, message: AgentMessage): RelayReply | undefined
   const named = message.type === "REPORT" ? fromReport(message.report) : message;
   const { agentId, sessionId } = named;
   const agent = turn.state.tables.agent.get(agentId);
+  const { updates = [], executor_messages = [] } = message.type === "REPORT" ? message.report : {};
+  count(turn, "messages_status_update", updates.length);
+  count(turn, "messages_executor_to_framework", executor_messages.length);
   if (agent?.sessionId !== sessionId || agent.connection.state !== "CONNECTED") {
     if (message.type === "SILENT") return undefined;
+    if (message.type !== "WHO_IS") count(turn, "dropped_messages");
+    count(turn, "invalid_status_updates", updates.length);
+    count(turn, "invalid_executor_to_framework_messages", executor_messages.length);
     return { type: "REGISTER_AGAIN", agentId, sessionId };
   }
   switch (message.type) {
@@ -84,10 +91,8 @@ function agentMessage(turn: Turn, message: AgentMessage): RelayReply | undefined
       agentSilent(turn, agent, message.sessionId);
       return undefined;
     case "REPORT": {
-      updatesReported(turn, agent, message.report.updates ?? []);
-      for (const sent of message.report.executor_messages ?? []) {
-        messageFromExecutor(turn, agent, sent);
-      }
+      updatesReported(turn, agent, updates);
+      for (const sent of executor_messages) messageFromExecutor(turn, agent, sent);
       // After the updates: an executor outlives its tasks.
       for (const exit of message.report.executor_exits ?? []) executorExited(turn, agent, exit);
       const { standing } = message.report;

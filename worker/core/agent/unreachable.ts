@@ -6,11 +6,11 @@ import { rescindOffersOfAgent } from "../offer/offer.ts";
 import { operationsUnreachable } from "../operation/feedback.ts";
 import { removeFromRelay } from "../relay/assign.ts";
 import { UNREACHABLE_AGENTS_MAX } from "../state/constants.ts";
-import type { AgentRow, TaskRow } from "../state/rows.ts";
-import { hearsLost } from "../state/rows.ts";
+import { count } from "../state/counters.ts";
+import { type AgentRow, hearsLost, type TaskRow } from "../state/rows.ts";
 import { taskKey } from "../state/tables.ts";
 import { sendEvent, type Turn } from "../state/turn.ts";
-import { withStatus } from "../task/complete.ts";
+import { putTaskState, withStatus } from "../task/complete.ts";
 import { nanoseconds } from "../task/reconcile.ts";
 import { tellUnreachable } from "../task/update.ts";
 import { loseExecutors } from "./executors.ts";
@@ -48,7 +48,7 @@ function loseTask(turn: Turn, agent: AgentRow, task: TaskRow): void {
     unreachable_time: nanoseconds(turn.nowMs),
   });
   const state = ended ? task.state : lost.state;
-  const row = tables.task.put({ ...lost, state, unreachableMs: turn.nowMs });
+  const row = putTaskState(turn, { ...lost, state, unreachableMs: turn.nowMs });
   const framework = tables.framework.get(task.frameworkId);
   if (framework === undefined) return;
   tellUnreachable(turn, framework, row);
@@ -62,6 +62,10 @@ export function agentSilent(turn: Turn, agent: AgentRow, sessionId: SessionId): 
   if (agent.sessionId !== sessionId || agent.connection.state !== "CONNECTED") return;
   const { tables } = turn.state;
   removeFromRelay(turn, agent);
+  count(turn, "slave_removals");
+  count(turn, "slave_removals/reason_unhealthy");
+  count(turn, "slave_unreachable_scheduled");
+  count(turn, "slave_unreachable_completed");
   tables.agent.put({ ...agent, connection: { state: "UNREACHABLE", sinceMs: turn.nowMs } });
   // In the order in which Mesos tells it: tasks, operations, offers, and then everybody.
   for (const task of turn.state.index.tasksOfAgent(agent.id)) loseTask(turn, agent, task);

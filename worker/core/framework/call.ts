@@ -11,6 +11,7 @@ import { err, ok, type Result } from "../../std/result.ts";
 import { answerInverseOffers } from "../maintenance/inverse-offer.ts";
 import { acknowledgeOperation, reconcileOperations } from "../operation/feedback.ts";
 import { enqueueCommand } from "../relay/commands.ts";
+import { count, countFor, countValidity } from "../state/counters.ts";
 import type { FrameworkRow } from "../state/rows.ts";
 import { reply, sendCommands, type Turn } from "../state/turn.ts";
 import { kill } from "../task/kill.ts";
@@ -63,6 +64,20 @@ const handlers: { readonly [T in scheduler.CallType]: Handler | undefined } = {
     call && updateFramework(turn, framework, call),
 };
 
+/** TEARDOWN has no counter: "messages_unregister_framework" is for non-HTTP drivers. */
+const callCounters: { readonly [T in scheduler.CallType]?: string } = {
+  DECLINE: "messages_decline_offers",
+  REVIVE: "messages_revive_offers",
+  SUPPRESS: "messages_suppress_offers",
+  KILL: "messages_kill_task",
+  ACKNOWLEDGE: "messages_status_update_acknowledgement",
+  ACKNOWLEDGE_OPERATION_STATUS: "messages_operation_status_update_acknowledgement",
+  RECONCILE: "messages_reconcile_tasks",
+  RECONCILE_OPERATIONS: "messages_reconcile_operations",
+  MESSAGE: "messages_framework_to_executor",
+  REQUEST: "messages_resource_request",
+};
+
 export function schedulerCall(
   turn: Turn,
   streamId: StreamId | undefined,
@@ -84,7 +99,11 @@ export function schedulerCall(
     return;
   }
   // What becomes of the others is told by events.
-  if (type !== "UPDATE_FRAMEWORK") reply(turn, { type: "ACCEPTED" });
+  if (type !== "UPDATE_FRAMEWORK") {
+    reply(turn, { type: "ACCEPTED" });
+    countFor(turn, framework.value.id, "calls", type);
+  }
+  if (callCounters[type] !== undefined) count(turn, callCounters[type]);
   handler(turn, framework.value, call);
 }
 
@@ -118,6 +137,7 @@ export function messageToExecutor(
   call: scheduler.CallMessage,
 ): void {
   const agent = turn.state.tables.agent.get(call.agent_id.value);
+  countValidity(turn, "framework_to_executor_messages", agent?.connection.state === "CONNECTED");
   if (agent === undefined) return;
   const framework_message = {
     framework_id: { value: framework.id },

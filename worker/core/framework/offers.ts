@@ -23,6 +23,7 @@ import {
 import type { Pool } from "../offer/offer.ts";
 import { brakeInvalidAccept, type RefusedOffer } from "../offer/refuse.ts";
 import { malformedOperation, performOperation, refuseOperation } from "../operation/perform.ts";
+import { count, countFor } from "../state/counters.ts";
 import type { AgentRow, FrameworkRow, OfferRow } from "../state/rows.ts";
 import type { Turn } from "../state/turn.ts";
 import {
@@ -45,6 +46,11 @@ export function accept(turn: Turn, framework: FrameworkRow, call: scheduler.Call
   // Taken first: whatever fails below, these offers are never spent a second time.
   const taken = takeOffers(turn, framework, call.offer_ids ?? []);
   const operations = (call.operations ?? []).filter(isKnown);
+  for (const { type, launch } of operations) {
+    if (type !== "LAUNCH") continue;
+    // Mesos counts a LAUNCH without tasks as a declined offer.
+    count(turn, launch?.task_infos?.length ? "messages_launch_tasks" : "messages_decline_offers");
+  }
   if (!taken.ok) {
     for (const operation of operations) {
       refuse(turn, framework, operation, {
@@ -63,7 +69,11 @@ export function accept(turn: Turn, framework: FrameworkRow, call: scheduler.Call
     return refusal === undefined;
   });
   let left = pool;
-  for (const operation of sound) left = perform(turn, framework, operation, left);
+  for (const operation of sound) {
+    const before = left;
+    left = perform(turn, framework, operation, left);
+    if (left !== before) countFor(turn, framework.id, "operations", operation.type);
+  }
   // What operations made and no task took is offered again at once.
   const refused = common(left.resources, pool.resources);
   const durationMs = refuseMs(call.filters);
@@ -97,7 +107,7 @@ function malformed(operation: Operation, agent: AgentRow): TaskRefusal | undefin
   }
 }
 
-/** Returns what is left of the pool, with what later operations may use. */
+/** Returns the pool for later operations: the same object if this one had no effect. */
 function perform(turn: Turn, framework: FrameworkRow, operation: Operation, pool: Pool): Pool {
   const { type } = operation;
   switch (type) {
@@ -159,7 +169,10 @@ export function takeOffers(
   if (stranger !== undefined) {
     failures.push(`Offer ${stranger.id} is of another agent or role than ${first?.id}`);
   }
-  for (const offer of offers) tables.offer.delete(offer.id);
+  for (const offer of offers) {
+    tables.offer.delete(offer.id);
+    countFor(turn, framework.id, "offers", "accepted");
+  }
   const agent = first === undefined ? undefined : tables.agent.get(first.agentId);
   const failure = failures[0];
   if (failure !== undefined) {
@@ -182,6 +195,7 @@ export function decline(turn: Turn, framework: FrameworkRow, call: scheduler.Cal
     const offer = turn.state.tables.offer.get(id);
     if (offer === undefined || offer.frameworkId !== framework.id) continue;
     turn.state.tables.offer.delete(offer.id);
+    countFor(turn, framework.id, "offers", "declined");
     offers.push({ offer, refused: offer.resources });
   }
   const durationMs = refuseMs(call.filters);

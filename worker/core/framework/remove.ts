@@ -41,6 +41,7 @@ export function removeFramework(turn: Turn, framework: FrameworkRow): void {
   for (const oldest of [...tables.completedFramework.values()]) {
     if (tables.completedFramework.size <= COMPLETED_FRAMEWORKS_MAX) break;
     tables.completedFramework.delete(oldest.id);
+    turn.counters?.frameworks.delete(oldest.id);
     forgetCompleted(turn.state, ringOf(oldest.frameworkSeq));
   }
 }

@@ -13,6 +13,7 @@ import { rescindOffer, withdrawOffers } from "../offer/offer.ts";
 import { tellOperations } from "../operation/feedback.ts";
 import { enqueueCommand } from "../relay/commands.ts";
 import { HEARTBEAT_INTERVAL_MS } from "../state/constants.ts";
+import { count, countFor } from "../state/counters.ts";
 import type { FrameworkConnection, FrameworkRow } from "../state/rows.ts";
 import { clusterId, newSeq, takeNumber } from "../state/state.ts";
 import { reply, sendCommands, sendEvent, type Turn } from "../state/turn.ts";
@@ -21,6 +22,7 @@ import { validateSubscribe, validateUpdate } from "./validate.ts";
 export function subscribe(turn: Turn, streamId: StreamId, call: scheduler.CallSubscribe): void {
   reply(turn, { type: "STREAMING", streamId });
   const info = call.framework_info;
+  count(turn, info.id ? "messages_reregister_framework" : "messages_register_framework");
   const known = turn.state.tables.framework.get(idOf(info) ?? "");
   const refusal = refuse(turn, call, known);
   if (refusal !== undefined) {
@@ -30,6 +32,7 @@ export function subscribe(turn: Turn, streamId: StreamId, call: scheduler.CallSu
   }
   const framework =
     known === undefined ? admit(turn, streamId, call) : resubscribe(turn, streamId, call, known);
+  countFor(turn, framework.id, "calls", "subscribe");
   greet(turn, framework, streamId);
   if (known !== undefined) catchUp(turn, framework, known.connection);
 }
@@ -176,6 +179,7 @@ export function updateFramework(
     return;
   }
   reply(turn, { type: "DONE" });
+  countFor(turn, framework.id, "calls", "update_framework");
   replaceFacts(turn, framework, call);
 }
 

@@ -6,15 +6,16 @@
  * that was removed in an earlier life of the object has none left.
  */
 
+import { enumRows } from "../../protocol/descriptors.ts";
 import type { FrameworkId } from "../../protocol/ids.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
-import type * as scheduler from "../../protocol/v1/scheduler.ts";
+import { defined } from "../../std/assert.ts";
 import { frameworkInfo, rolesOf } from "../facts/framework.ts";
 import { stateToldTo } from "../facts/task.ts";
+import { type Counters, increment } from "../state/counters.ts";
 import type { CompletedFrameworkRow, FrameworkRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { type Counters, SUMS } from "./counters.ts";
-import { operationTypes } from "./operations.ts";
+import type { Metrics } from "./gauges.ts";
 
 /** The states a task can be in before it ends, as the metrics name them. */
 const ACTIVE_STATES = [
@@ -37,67 +38,28 @@ const ENDS: readonly mesos.TaskState[] = [
   "TASK_LOST",
 ];
 
-/** Which of them have a counter: all but the placeholder. */
-const CALLS: { readonly [T in scheduler.CallType]: boolean } = {
-  UNKNOWN: false,
-  SUBSCRIBE: true,
-  TEARDOWN: true,
-  ACCEPT: true,
-  DECLINE: true,
-  ACCEPT_INVERSE_OFFERS: true,
-  DECLINE_INVERSE_OFFERS: true,
-  REVIVE: true,
-  SUPPRESS: true,
-  KILL: true,
-  SHUTDOWN: true,
-  ACKNOWLEDGE: true,
-  ACKNOWLEDGE_OPERATION_STATUS: true,
-  RECONCILE: true,
-  RECONCILE_OPERATIONS: true,
-  MESSAGE: true,
-  REQUEST: true,
-  UPDATE_FRAMEWORK: true,
-};
-
-const EVENTS: { readonly [T in scheduler.EventType]: boolean } = {
-  UNKNOWN: false,
-  SUBSCRIBED: true,
-  OFFERS: true,
-  INVERSE_OFFERS: true,
-  RESCIND: true,
-  RESCIND_INVERSE_OFFER: true,
-  UPDATE: true,
-  UPDATE_OPERATION_STATUS: true,
-  MESSAGE: true,
-  FAILURE: true,
-  ERROR: true,
-  HEARTBEAT: true,
-};
-
 const COUNTERS: readonly string[] = [
-  ...SUMS,
-  ...namesOf(CALLS).map((name) => `calls/${name}`),
-  ...namesOf(EVENTS).map((name) => `events/${name}`),
-  ...["launch", "launch_group", ...operationTypes].map((name) => `operations/${name}`),
+  ...countersPerType("calls", "mesos.v1.scheduler.Call.Type"),
+  ...countersPerType("events", "mesos.v1.scheduler.Event.Type"),
+  ...countersPerType("operations", "mesos.v1.Offer.Operation.Type"),
   ...["sent", "accepted", "declined", "rescinded"].map((name) => `offers/${name}`),
   ...ENDS.map((state) => `tasks/terminal/${state.toLowerCase()}`),
 ];
 
-function namesOf(table: Readonly<Record<string, boolean>>): readonly string[] {
-  const entries = Object.entries(table).filter(([, hasCounter]) => hasCounter);
-  return entries.map(([name]) => name.toLowerCase());
+/** The sum `kind`, and one counter for each value of the enum. */
+function countersPerType(kind: string, enumName: string): readonly string[] {
+  const types = Object.keys(defined(enumRows[enumName], `${enumName} is an enum`));
+  const known = types.filter((type) => type !== "UNKNOWN");
+  return [kind, ...known.map((type) => `${kind}/${type.toLowerCase()}`)];
 }
 
 /**
  * All but how many tasks are active. Without `counters`: gauges only, and those of live frameworks
  * only.
  */
-export function frameworkMetrics(
-  state: MasterState,
-  counters: Counters | undefined,
-): Readonly<Record<string, number>> {
+export function frameworkMetrics(state: MasterState, counters: Counters | undefined): Metrics {
   const metrics: Record<string, number> = {};
-  const add = (prefix: string, values: Readonly<Record<string, number>>): void => {
+  const add = (prefix: string, values: Metrics): void => {
     for (const [name, value] of Object.entries(values)) metrics[`${prefix}/${name}`] = value;
   };
   for (const row of state.tables.framework.values()) {
@@ -113,10 +75,7 @@ export function frameworkMetrics(
 }
 
 /** How many of each framework's tasks are in a state before the end. */
-export function activeTaskMetrics(
-  frameworks: readonly FrameworkRow[],
-  tally: TaskTally,
-): Readonly<Record<string, number>> {
+export function activeTaskMetrics(frameworks: readonly FrameworkRow[], tally: TaskTally): Metrics {
   const metrics: Record<string, number> = {};
   for (const framework of frameworks) {
     const told = tally.toldTo(framework);
@@ -170,7 +129,7 @@ export class TaskTally {
   add({ frameworkId, state }: TaskRow): void {
     const own = this.#counts.get(frameworkId);
     if (own === undefined) this.#counts.set(frameworkId, new Map([[state, 1]]));
-    else addTo(own, state, 1);
+    else increment(own, state, 1);
   }
 
   /**
@@ -180,20 +139,17 @@ export class TaskTally {
   toldTo(framework: FrameworkRow): StateCounts {
     const told = new Map<mesos.TaskState, number>();
     for (const [state, n] of this.#counts.get(framework.id) ?? []) {
-      addTo(told, stateToldTo(framework, state), n);
+      increment(told, stateToldTo(framework, state), n);
     }
     return told;
   }
 }
 
 /** `frameworks`: all that have tasks. */
-export function taskMetrics(
-  frameworks: readonly FrameworkRow[],
-  tally: TaskTally,
-): Readonly<Record<string, number>> {
+export function taskMetrics(frameworks: readonly FrameworkRow[], tally: TaskTally): Metrics {
   const sum = new Map<mesos.TaskState, number>();
   for (const framework of frameworks) {
-    for (const [state, n] of tally.toldTo(framework)) addTo(sum, state, n);
+    for (const [state, n] of tally.toldTo(framework)) increment(sum, state, n);
   }
   return {
     "master/tasks_staging": sum.get("TASK_STAGING") ?? 0,
@@ -202,8 +158,4 @@ export function taskMetrics(
     "master/tasks_killing": sum.get("TASK_KILLING") ?? 0,
     "master/tasks_unreachable": sum.get("TASK_UNREACHABLE") ?? 0,
   };
-}
-
-function addTo(counts: Map<mesos.TaskState, number>, state: mesos.TaskState, n: number): void {
-  counts.set(state, (counts.get(state) ?? 0) + n);
 }

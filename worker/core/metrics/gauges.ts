@@ -5,8 +5,11 @@
  * read off what is kept per agent, so they cost nothing more per task.
  */
 
+import { operations } from "../../operation/index.ts";
 import type { Resource, Resources } from "../../resources/resource.ts";
 import { isInService, registeredAgents } from "../facts/agent.ts";
+import { operationInfo } from "../operation/feedback.ts";
+import { type Counters, increment } from "../state/counters.ts";
 import type { MasterState } from "../state/state.ts";
 
 export type Metrics = Readonly<Record<string, number>>;
@@ -92,8 +95,8 @@ export function resourceMetrics(state: MasterState): Metrics {
 
 /** What may be taken back at any time is counted apart. */
 class Shares {
-  readonly lasting = new Amounts();
-  readonly revocable = new Amounts();
+  readonly lasting = new ScalarSums();
+  readonly revocable = new ScalarSums();
 
   add(resources: Resources): void {
     this.lasting.add(resources, ({ revocable }) => !revocable);
@@ -106,7 +109,7 @@ class Shares {
 }
 
 /** Sums of scalars by kind, in thousandths; ranges and sets are not counted. */
-export class Amounts {
+export class ScalarSums {
   readonly #sums = new Map<string, number>();
 
   /** `counts`: which of them; absent = all. */
@@ -117,7 +120,7 @@ export class Amounts {
     }
   }
 
-  addAll(other: Amounts): void {
+  addAll(other: ScalarSums): void {
     for (const [kind, amount] of other.entries()) this.#add(kind, amount);
   }
 
@@ -132,4 +135,30 @@ export class Amounts {
   #add(kind: string, thousandths: number): void {
     this.#sums.set(kind, this.of(kind) + thousandths);
   }
+}
+
+const OPERATION_GAUGES = ["pending", "recovering", "unreachable"];
+const OPERATION_COUNTERS = ["finished", "failed", "error", "dropped", "gone_by_operator"];
+
+/** Operations by type and state, named without "master/". Without `counters`, gauges only. */
+export function operationMetrics(state: MasterState, counters: Counters | undefined): Metrics {
+  const current = new Map<string, number>();
+  for (const row of state.tables.operation.values()) {
+    const name = row.state.replace("OPERATION_", "").toLowerCase();
+    if (!OPERATION_GAUGES.includes(name)) continue;
+    increment(current, `operations/${name}`);
+    increment(current, `operations/${operationInfo(row).type?.toLowerCase()}/${name}`);
+  }
+  const metrics: Record<string, number> = {};
+  const names = counters ? [...OPERATION_GAUGES, ...OPERATION_COUNTERS] : OPERATION_GAUGES;
+  const byType = Object.keys(operations).map((type) => `operations/${type.toLowerCase()}`);
+  for (const prefix of ["operations", ...byType]) {
+    let total = 0;
+    for (const key of names.map((name) => `${prefix}/${name}`)) {
+      metrics[key] = current.get(key) ?? counters?.master.get(key) ?? 0;
+      total += metrics[key];
+    }
+    if (counters !== undefined) metrics[`${prefix}/total`] = total;
+  }
+  return metrics;
 }

@@ -10,9 +10,7 @@ import { registeredAgents } from "../facts/agent.ts";
 import { holdsResources } from "../facts/task.ts";
 import type { RoleRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { Amounts } from "./gauges.ts";
-
-type Metrics = Readonly<Record<string, number>>;
+import { type Metrics, ScalarSums } from "./gauges.ts";
 
 /**
  * The root, and every role that a framework subscribes to or holds something of, that something is
@@ -23,8 +21,8 @@ type Metrics = Readonly<Record<string, number>>;
 export class RoleSums {
   readonly #own = new Map<string, RoleAmounts>();
   /** What every framework holds, by its id. */
-  readonly #frameworks = new Map<string, Amounts>();
-  readonly #total = new Amounts();
+  readonly #frameworks = new Map<string, ScalarSums>();
+  readonly #total = new ScalarSums();
   readonly #filters: ReadonlyMap<string, number>;
   readonly #set: readonly RoleRow[];
 
@@ -34,7 +32,7 @@ export class RoleSums {
     this.#set = [...role.values()];
     for (const { name } of this.#set) this.#named(name);
     for (const { id, roles } of framework.values()) {
-      this.#frameworks.set(id, new Amounts());
+      this.#frameworks.set(id, new ScalarSums());
       for (const name of roles) this.#named(name).hasFrameworks = true;
     }
     for (const row of executor.values()) this.#hold(row);
@@ -100,8 +98,8 @@ export class RoleSums {
     return metrics;
   }
 
-  #hold({ role, frameworkId, resources }: Holding): void {
-    const framework = this.#frameworks.get(frameworkId) ?? new Amounts();
+  #hold({ role, frameworkId, resources }: Hold): void {
+    const framework = this.#frameworks.get(frameworkId) ?? new ScalarSums();
     this.#frameworks.set(frameworkId, framework);
     framework.add(resources);
     const amounts = this.#named(role);
@@ -123,21 +121,21 @@ interface RoleAmounts {
   /** Some framework subscribes to exactly this role, or holds something of it. */
   hasFrameworks: boolean;
   /** Allocated or offered. */
-  readonly held: Amounts;
-  readonly offered: Amounts;
+  readonly held: ScalarSums;
+  readonly offered: ScalarSums;
   /** What counts against its quota: reserved for it, or held and neither reserved nor revocable. */
-  readonly consumed: Amounts;
+  readonly consumed: ScalarSums;
 }
 
 /** Something of an agent that is a framework's, for a role. */
-interface Holding {
+interface Hold {
   readonly role: string;
   readonly frameworkId: string;
   readonly resources: Resources;
 }
 
 function noAmounts(hasFrameworks: boolean): RoleAmounts {
-  const [held, offered, consumed] = [new Amounts(), new Amounts(), new Amounts()];
+  const [held, offered, consumed] = [new ScalarSums(), new ScalarSums(), new ScalarSums()];
   return { hasFrameworks, held, offered, consumed };
 }
 
@@ -179,7 +177,7 @@ function filtersByRole(state: MasterState): ReadonlyMap<string, number> {
 }
 
 /** The largest fraction of any one resource that is allocated or offered to the role. */
-function dominantShare({ held }: Pick<RoleAmounts, "held">, total: Amounts): number {
+function dominantShare({ held }: Pick<RoleAmounts, "held">, total: ScalarSums): number {
   const shares = [...total.entries()].map(([kind, all]) => (all === 0 ? 0 : held.of(kind) / all));
   return Math.max(0, ...shares);
 }

@@ -7,11 +7,10 @@
  */
 import type * as master from "../../protocol/v1/master.ts";
 import { double, object } from "../../protocol/wire/json-document.ts";
+import type { Counters } from "../state/counters.ts";
 import type { MasterState } from "../state/state.ts";
-import type { Counters } from "./counters.ts";
 import { activeTaskMetrics, frameworkMetrics, TaskTally, taskMetrics } from "./frameworks.ts";
-import { gauges, type Metrics } from "./gauges.ts";
-import { operationMetrics } from "./operations.ts";
+import { gauges, type Metrics, operationMetrics } from "./gauges.ts";
 import { RoleSums } from "./roles.ts";
 
 export interface Measured {

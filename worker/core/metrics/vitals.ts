@@ -7,6 +7,7 @@
  */
 import { double, integer, type JsonText, object } from "../../protocol/wire/json-document.ts";
 import { Distribution } from "../../std/distribution.ts";
+import type { Metrics } from "./gauges.ts";
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
@@ -42,7 +43,7 @@ export class Vitals {
     this.#fetchMs = tookMs;
   }
 
-  metrics(nowMs: number): Readonly<Record<string, number>> {
+  metrics(nowMs: number): Metrics {
     const load = this.#load.at(nowMs);
     return {
       "allocator/mesos/allocation_runs": this.#allocations,
@@ -96,7 +97,7 @@ export class LoadAverage {
  * `/system/stats.json`, from the metrics that the object takes of itself. How much memory it may
  * use and has left is not known to it.
  */
-export function systemStats(metrics: Readonly<Record<string, number>>): string {
+export function systemStats(metrics: Metrics): string {
   const number = (name: string, write: (value: number) => JsonText): JsonText | undefined => {
     const value = metrics[`system/${name}`];
     return value === undefined ? undefined : write(value);

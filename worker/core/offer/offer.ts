@@ -5,6 +5,7 @@
 
 import type { AgentId, FrameworkId, OfferId } from "../../protocol/ids.ts";
 import type { Resources } from "../../resources/resource.ts";
+import { countFor } from "../state/counters.ts";
 import type { AgentRow, FrameworkRow, OfferRow } from "../state/rows.ts";
 import { clusterId, newSeq, takeNumber } from "../state/state.ts";
 import { sendEvent, type Turn } from "../state/turn.ts";
@@ -28,6 +29,7 @@ export function makeOffer(
 ): OfferRow {
   const { state, nowMs } = turn;
   const timeoutMs = state.settings.offerTimeoutMs;
+  countFor(turn, framework.id, "offers", "sent");
   return state.tables.offer.put({
     seq: newSeq(state),
     // Joined it is one string; put together it would be kept with its two halves beside it.

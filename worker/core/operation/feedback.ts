@@ -15,6 +15,7 @@ import { encodeJson } from "../../protocol/wire/json.ts";
 import { assert } from "../../std/assert.ts";
 import { uuidBytes } from "../../std/uuid.ts";
 import { OPERATION_RESEND_MAX_MS, OPERATION_RESEND_MS } from "../state/constants.ts";
+import { count, countOperation, countValidity } from "../state/counters.ts";
 import type { AgentRow, FrameworkRow, OperationRow } from "../state/rows.ts";
 import { decodeStored } from "../state/stored.ts";
 import { sendEvent, type Turn } from "../state/turn.ts";
@@ -24,6 +25,9 @@ export function operationApplied(turn: Turn, uuid: OperationUuid): void {
   const { tables } = turn.state;
   const row = tables.operation.get(uuid);
   if (row === undefined) return;
+  countOperation(turn, operationInfo(row), "finished");
+  count(turn, "messages_operation_status_update");
+  count(turn, "valid_operation_status_updates");
   const status: mesos.OperationStatus = {
     operation_id: operationStatus(row).operation_id,
     state: "OPERATION_FINISHED",
@@ -94,8 +98,9 @@ export function acknowledgeOperation(
     return told !== undefined && encodeBase64(told.value) === uuid;
   });
   const named = call.agent_id?.value;
-  if (row === undefined || (named !== undefined && named !== row.agentId)) return;
-  tables.operation.delete(row.uuid);
+  const isValid = row !== undefined && (named === undefined || named === row.agentId);
+  countValidity(turn, "operation_status_update_acknowledgements", isValid);
+  if (isValid) tables.operation.delete(row.uuid);
 }
 
 export function operationsUnreachable(turn: Turn, agent: AgentRow): void {
@@ -119,17 +124,11 @@ export function operationsReturned(turn: Turn, agent: AgentRow): void {
 export function operationsGone(turn: Turn, agent: AgentRow): void {
   const { index, tables } = turn.state;
   for (const row of index.operationsOfAgent(agent.id)) {
-    const status = endStatus(row, "OPERATION_GONE_BY_OPERATOR", "was marked gone");
-    tables.operation.put({
-      ...row,
-      status: encodeJson("mesos.v1.OperationStatus", status),
-      state: status.state,
-      resend: undefined,
-    });
+    countOperation(turn, operationInfo(row), "gone_by_operator");
     tables.operation.delete(row.uuid);
     const framework = tables.framework.get(row.frameworkId ?? "");
     if (framework === undefined || row.operationId === undefined) continue;
-    tell(turn, framework, status);
+    tell(turn, framework, endStatus(row, "OPERATION_GONE_BY_OPERATOR", "was marked gone"));
   }
 }
 
@@ -229,10 +228,14 @@ export function operationMessage(row: OperationRow): mesos.Operation {
   return {
     framework_id: row.frameworkId === undefined ? undefined : { value: row.frameworkId },
     agent_id: { value: row.agentId },
-    info: decodeStored("mesos.v1.Offer.Operation", row.info),
+    info: operationInfo(row),
     latest_status: status,
     // The agent has said nothing of a pending one.
     statuses: row.state === "OPERATION_PENDING" ? [] : [status],
     uuid: { value: uuid.value },
   };
+}
+
+export function operationInfo(row: OperationRow): mesos.OfferOperation {
+  return decodeStored("mesos.v1.Offer.Operation", row.info);
 }

@@ -7,8 +7,8 @@ import { add, subtract } from "../../resources/algebra.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { covers } from "../../resources/shared.ts";
 import { formatResources } from "../../resources/text.ts";
-import type { Pool } from "../offer/offer.ts";
-import { rescindOffer } from "../offer/offer.ts";
+import { type Pool, rescindOffer } from "../offer/offer.ts";
+import { countOperation } from "../state/counters.ts";
 import type { AgentRow, FrameworkRow } from "../state/rows.ts";
 import type { Turn } from "../state/turn.ts";
 import { applyOperation, forbiddenAction, operationFacts, totalAfter } from "./apply.ts";
@@ -81,6 +81,7 @@ export function refuseOperation(
   message: string,
 ): void {
   if (operation.id === undefined) return;
+  countOperation(turn, operation, "error");
   tell(turn, framework, { operation_id: operation.id, state: "OPERATION_ERROR", message });
 }
 

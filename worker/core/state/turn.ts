@@ -8,12 +8,13 @@ import type { TaskId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import type { Prng } from "../../std/prng.ts";
+import { type Counted, countFor } from "./counters.ts";
 import type { Effect, Reply } from "./effect.ts";
 import type { Principal } from "./input.ts";
 import type { AgentRow, FrameworkRow } from "./rows.ts";
 import type { MasterState } from "./state.ts";
 
-export interface Turn {
+export interface Turn extends Counted {
   readonly state: MasterState;
   readonly nowMs: number;
   readonly random: Prng;
@@ -40,6 +41,8 @@ export function sendEvent(turn: Turn, framework: FrameworkRow, event: scheduler.
     return;
   }
   turn.effects.push({ type: "SEND_EVENT", streamId, event });
+  countFor(turn, framework.id, "events", event.type ?? "UNKNOWN");
+  if (event.type === "RESCIND") countFor(turn, framework.id, "offers", "rescinded");
   if (outflow.sends(streamId, event)) turn.effects.push({ type: "AWAIT_READER", streamId });
 }
 

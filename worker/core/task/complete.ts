@@ -8,18 +8,20 @@
  */
 
 import { healthCheckWithoutSecrets } from "../../protocol/secrets.ts";
+import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { decodeBase64 } from "../../protocol/wire/base64.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
 import { renderResources } from "../../resources/render.ts";
 import { assert, defined } from "../../std/assert.ts";
-import { executorOf } from "../facts/task.ts";
+import { executorOf, holdsResources, stateToldTo } from "../facts/task.ts";
 import type { ColdReader } from "../state/cold.ts";
 import {
   KEPT_STATUS_LENGTH,
   KEPT_STATUSES,
   COMPLETED_TASKS_PER_FRAMEWORK_MAX as SIZE,
 } from "../state/constants.ts";
+import { countTask } from "../state/counters.ts";
 import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { decodeStored } from "../state/stored.ts";
@@ -84,7 +86,7 @@ export function completeTask(turn: Turn, task: TaskRow): void {
   keepCompleted(state, ringOf(seq), taskMessage(state, task));
   state.cold.delete("taskBody", task.seq);
   // How it ended may be news: whoever follows the Changes is to see it before the row goes.
-  if (state.tables.task.get(key) !== task) state.tables.task.put(task);
+  if (state.tables.task.get(key) !== task) putTaskState(turn, task);
   for (const update of state.index.updatesOfTask(key)) {
     state.tables.update.delete(String(update.seq));
   }
@@ -92,6 +94,27 @@ export function completeTask(turn: Turn, task: TaskRow): void {
   // acknowledge it.
   state.tables.command.delete(String(task.run));
   state.tables.task.delete(key);
+}
+
+/**
+ * Stores a task whose state may have changed, and counts it if it has just ended or become
+ * unreachable. `cause` gives source and reason; it defaults to the task's last status.
+ */
+export function putTaskState(turn: Turn, task: TaskRow, cause?: mesos.TaskStatus): TaskRow {
+  const { tables } = turn.state;
+  if (turn.counters === undefined || holdsResources(task)) return tables.task.put(task);
+  const framework = defined(tables.framework.get(task.frameworkId), "a task has its framework");
+  const before = tables.task.get(taskKey(task.frameworkId, task.id))?.state ?? "TASK_STAGING";
+  if (before !== task.state && !isTerminal(stateToldTo(framework, before))) {
+    const { source, reason } = cause ?? lastStatus(task) ?? {};
+    countTask(turn, framework.id, { state: stateToldTo(framework, task.state), source, reason });
+  }
+  return tables.task.put(task);
+}
+
+export function lastStatus({ statuses }: TaskRow): mesos.TaskStatus | undefined {
+  const text = statuses.at(-1);
+  return text === undefined ? undefined : decodeStatus(text);
 }
 
 /** Where the bodies of tasks are read: the state, or a snapshot of it. */

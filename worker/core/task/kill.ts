@@ -1,6 +1,7 @@
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { enqueueCommand } from "../relay/commands.ts";
+import { count } from "../state/counters.ts";
 import type { FrameworkRow, TaskRow } from "../state/rows.ts";
 import { taskKey } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
@@ -14,6 +15,7 @@ import { reconcileTask } from "./reconcile.ts";
 export function kill(turn: Turn, framework: FrameworkRow, call: scheduler.CallKill): void {
   const task = turn.state.tables.task.get(taskKey(framework.id, call.task_id.value));
   if (task === undefined) {
+    count(turn, "messages_reconcile_tasks");
     reconcileTask(turn, framework, call.task_id.value, call.agent_id?.value);
     return;
   }

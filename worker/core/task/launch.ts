@@ -16,6 +16,7 @@ import { frameworkInfo } from "../facts/framework.ts";
 import { stateToldTo } from "../facts/task.ts";
 import type { Pool } from "../offer/offer.ts";
 import { enqueueNumbered } from "../relay/commands.ts";
+import { countTask } from "../state/counters.ts";
 import type { ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { decodeStored } from "../state/stored.ts";
@@ -221,6 +222,7 @@ export function refuseTask(
     agent_id: task.agent_id,
     timestamp: timestamp(turn),
   };
+  countTask(turn, framework.id, status);
   sendEvent(turn, framework, { type: "UPDATE", update: { status } });
 }
 

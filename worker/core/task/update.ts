@@ -15,12 +15,14 @@ import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { encodeBase64 } from "../../protocol/wire/base64.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
 import { assert } from "../../std/assert.ts";
+import { isRegistered } from "../facts/agent.ts";
 import { stateToldTo } from "../facts/task.ts";
+import { countValidity } from "../state/counters.ts";
 import type { AgentRow, FrameworkRow, TaskRow, UpdateRow } from "../state/rows.ts";
 import { newSeq } from "../state/state.ts";
 import { taskKey } from "../state/tables.ts";
 import { hearsLater, sendCommands, sendEvent, type Turn } from "../state/turn.ts";
-import { appendStatus, completeTask, decodeStatus } from "./complete.ts";
+import { appendStatus, completeTask, decodeStatus, putTaskState } from "./complete.ts";
 
 /** An agent repeats after 10 s at the earliest; what comes sooner accompanies something new. */
 const REDELIVER_AFTER_MS = 5_000;
@@ -31,23 +33,34 @@ export function updatesReported(
   agent: AgentRow,
   updates: readonly link.StatusUpdate[],
 ): void {
-  const told = new Set<string>();
-  for (const update of updates) updateReported(turn, agent, update, told);
+  const report: ReportProgress = { delivered: new Set(), ends: new Map() };
+  for (const { framework_id, status } of updates) {
+    if (!isTerminal(status.state)) continue;
+    report.ends.set(taskKey(framework_id.value, status.task_id.value), status);
+  }
+  for (const update of updates) updateReported(turn, agent, update, report);
 }
 
-/** `told`: keys of the tasks whose framework was told by this report. */
+/** Both by task key. */
+interface ReportProgress {
+  readonly delivered: Set<string>;
+  /** Terminal statuses, collected first: an earlier update's `latest_state` may end the task. */
+  readonly ends: Map<string, mesos.TaskStatus>;
+}
+
 function updateReported(
   turn: Turn,
   agent: AgentRow,
   update: link.StatusUpdate,
-  told: Set<string>,
+  { delivered, ends }: ReportProgress,
 ): void {
   const { status } = update;
   const uuid = status.uuid;
-  if (uuid === undefined) return;
   const key = taskKey(update.framework_id.value, status.task_id.value);
   const task = turn.state.tables.task.get(key);
   const ours = task?.agentId === agent.id && BigInt(task.run) === update.run_number;
+  countValidity(turn, "status_updates", ours);
+  if (uuid === undefined) return;
   if (task === undefined || !ours) {
     // Of a run that is completed: its framework has acknowledged this one before, or is gone.
     acknowledgeToAgent(turn, agent, update.framework_id.value, status.task_id.value, uuid);
@@ -67,14 +80,20 @@ function updateReported(
       return;
     }
     queueUpdate(turn, task, update, text);
+    // The newest state counts at once: resources of an ended task are free before anybody
+    // acknowledges.
+    const state = isTerminal(task.state) ? task.state : update.latest_state;
+    if (task.state !== state || task.unreachableMs !== undefined) {
+      putTaskState(turn, { ...task, state, unreachableMs: undefined }, ends.get(key));
+    }
   }
   const head = turn.state.index.updatesOfTask(key).find((row) => !row.acknowledged);
   // A repeated update wakes also an older one that its agent no longer has: after a restart of the
   // master an old copy of a report may have brought it back, and nobody else would tell the
   // framework again.
-  const isRepeated = known !== undefined && !told.has(key);
+  const isRepeated = known !== undefined && !delivered.has(key);
   if (head === undefined || (head.uuid !== text && !isRepeated)) return;
-  told.add(key);
+  delivered.add(key);
   // A report takes along what is unacknowledged of its run: what the framework has just been told
   // is not told again.
   const sinceMs = turn.nowMs - (head.deliveredMs ?? Number.NEGATIVE_INFINITY);
@@ -82,8 +101,7 @@ function updateReported(
 }
 
 function queueUpdate(turn: Turn, task: TaskRow, update: link.StatusUpdate, uuid: string): void {
-  const { tables } = turn.state;
-  tables.update.put({
+  turn.state.tables.update.put({
     seq: newSeq(turn.state),
     frameworkId: task.frameworkId,
     taskId: task.id,
@@ -93,11 +111,6 @@ function queueUpdate(turn: Turn, task: TaskRow, update: link.StatusUpdate, uuid:
     state: update.status.state,
     acknowledged: false,
   });
-  // The newest state counts at once: resources of an ended task are free before anybody
-  // acknowledges.
-  const state = isTerminal(task.state) ? task.state : update.latest_state;
-  if (task.state === state && task.unreachableMs === undefined) return;
-  tables.task.put({ ...task, state, unreachableMs: undefined });
 }
 
 /** Sends the update to its framework and notes that this is what the framework was told last. */
@@ -149,16 +162,15 @@ export function acknowledge(
   const task = tables.task.get(key);
   const uuid = encodeBase64(call.uuid);
   const agent = tables.agent.get(call.agent_id.value);
-  if (agent === undefined) return;
-  if (task !== undefined && task.agentId !== agent.id) return;
   const rows = index.updatesOfTask(key);
   const head = rows.find((row) => !row.acknowledged);
   // After a restart the queue is empty, but the row still knows what the framework was told last.
   const current = head === undefined ? task?.statusUuid === uuid : head.uuid === uuid;
-  if (!current) return;
+  const isValid = current && agent !== undefined && task?.agentId === agent.id;
+  countValidity(turn, "status_update_acknowledgements", isValid && isRegistered(agent));
+  if (!isValid) return;
   acknowledgeToAgent(turn, agent, framework.id, taskId, call.uuid);
   if (head !== undefined) tables.update.put({ ...head, status: "", acknowledged: true });
-  if (task === undefined) return;
   if (isTerminal(task.statusState) && task.statusUuid === uuid) completeTask(turn, task);
   else deliverNext(turn, framework, task);
 }

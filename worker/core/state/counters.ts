@@ -1,4 +1,10 @@
-/** The counters of the master and of its frameworks, and how they go up. */
+/**
+ * The counters behind the metrics, incremented by the handlers. They start at 0 after a restart, as
+ * in Mesos. Subscriptions and registrations count on arrival, other calls once they are accepted.
+ */
+import type { FrameworkId } from "../../protocol/ids.ts";
+import { isTerminal } from "../../protocol/task-state.ts";
+import type * as mesos from "../../protocol/v1/mesos.ts";
 
 export interface Counters {
   /** By their names below "master/". */
@@ -79,19 +85,47 @@ const MASTER_COUNTERS: readonly string[] = [
   "valid_status_updates",
 ];
 
-export function count(counters: Counters, name: string, by = 1): void {
-  counters.master.set(name, (counters.master.get(name) ?? 0) + by);
+/** A turn without counters, such as a what-if rehearsal, counts nothing. */
+export interface Counted {
+  readonly counters?: Counters;
 }
 
-/** `calls/accept` also counts as `calls`, and so on. Undefined: nobody's. */
-export function countFor(counters: Counters, frameworkId: string | undefined, name: string): void {
-  if (frameworkId === undefined) return;
-  const own = counters.frameworks.get(frameworkId) ?? new Map<string, number>();
-  counters.frameworks.set(frameworkId, own);
-  own.set(name, (own.get(name) ?? 0) + 1);
-  const [kind = ""] = name.split("/");
-  if (SUMS.includes(kind)) own.set(kind, (own.get(kind) ?? 0) + 1);
+export function count({ counters }: Counted, name: string, by = 1): void {
+  if (counters !== undefined) increment(counters.master, name, by);
 }
 
-/** Kinds of a framework's counters that are also shown as a sum. */
-export const SUMS: readonly string[] = ["calls", "events", "operations"];
+export function countValidity(turn: Counted, name: string, isValid: boolean): void {
+  count(turn, `${isValid ? "valid" : "invalid"}_${name}`);
+}
+
+/** Increments a framework's counter `kind/name`, in lower case, and the sum `kind`. */
+export function countFor({ counters }: Counted, id: FrameworkId, kind: string, name: string): void {
+  if (counters === undefined) return;
+  const own = counters.frameworks.get(id) ?? new Map<string, number>();
+  counters.frameworks.set(id, own);
+  increment(own, `${kind}/${name.toLowerCase()}`);
+  increment(own, kind);
+}
+
+/** A task has ended or become unreachable. Source and reason go by their pre-v1 names. */
+export function countTask(
+  turn: Counted,
+  id: FrameworkId,
+  { state, source, reason }: Pick<mesos.TaskStatus, "state" | "source" | "reason">,
+): void {
+  if (isTerminal(state)) {
+    count(turn, state.toLowerCase().replace("task_", "tasks_"));
+    countFor(turn, id, "tasks/terminal", state);
+  }
+  if (source === undefined || reason === undefined) return;
+  count(turn, `${state}/${source}/${reason}`.replaceAll("_AGENT", "_SLAVE").toLowerCase());
+}
+
+export function countOperation(turn: Counted, { type }: mesos.OfferOperation, end: string): void {
+  count(turn, `operations/${end}`);
+  count(turn, `operations/${type?.toLowerCase()}/${end}`);
+}
+
+export function increment<K>(counts: Map<K, number>, key: K, by = 1): void {
+  counts.set(key, (counts.get(key) ?? 0) + by);
+}
