@@ -27,9 +27,10 @@ import { topRole } from "../resources/roles.ts";
 import { covers } from "../resources/shared.ts";
 import { isInService, machineOf } from "./facts/agent.ts";
 import { consumptionOf } from "./facts/role.ts";
+import { holdsResources } from "./facts/task.ts";
 import { loadState } from "./load.ts";
 import { Refusals } from "./offer/refusals.ts";
-import { durable, type Rows, type TableName, type TaskRow } from "./state/rows.ts";
+import { durable, type TableName } from "./state/rows.ts";
 import type { MasterState, StoredRows } from "./state/state.ts";
 import { tableNames } from "./state/tables.ts";
 
@@ -60,8 +61,7 @@ export function overcommitted(state: MasterState): ReadonlySet<string> {
   return ids;
 }
 
-function checkHolds(state: MasterState): Violation[] {
-  const violations: Violation[] = [];
+function* checkHolds(state: MasterState): Generator<Violation> {
   for (const agent of state.tables.agent.values()) {
     const offers = state.index.offersOfAgent(agent.id);
     const tasks = state.index.tasksOfAgent(agent.id).filter(holdsResources);
@@ -69,21 +69,16 @@ function checkHolds(state: MasterState): Violation[] {
     const holds = [...offers, ...tasks, ...executors].map((row) => row.resources);
     const sum = holds.reduce<Resources>((total, hold) => add(total, hold), []);
     if (!equals(sum, state.allocation.held(agent.id))) {
-      violations.push({ invariant: 7, fact: `what is held of ${agent.id} is not what is noted` });
+      yield { invariant: 7, fact: `what is held of ${agent.id} is not what is noted` };
     }
     if (!covers(agent.total, sum) && offers.length > 0) {
-      violations.push({ invariant: 1, fact: `over-committed ${agent.id} has outstanding offers` });
+      yield { invariant: 1, fact: `over-committed ${agent.id} has outstanding offers` };
     }
     const twice = heldTwice(holds);
     if (twice !== undefined && covers(agent.total, sum)) {
-      violations.push({ invariant: 1, fact: `${twice} of ${agent.id} is held twice` });
+      yield { invariant: 1, fact: `${twice} of ${agent.id} is held twice` };
     }
   }
-  return violations;
-}
-
-function holdsResources(task: TaskRow): boolean {
-  return !isTerminal(task.state) && task.state !== "TASK_UNREACHABLE";
 }
 
 /** The first port or item that two of the holders have. */
@@ -108,30 +103,27 @@ function singleItems(resource: Resource): readonly string[] {
   );
 }
 
-function checkOffers(state: MasterState): Violation[] {
-  const violations: Violation[] = [];
+function* checkOffers(state: MasterState): Generator<Violation> {
   for (const offer of state.tables.offer.values()) {
     const framework = state.tables.framework.get(offer.frameworkId);
     const agent = state.tables.agent.get(offer.agentId);
     if (framework?.connection.state !== "CONNECTED" || !framework.roles.includes(offer.role)) {
-      violations.push({ invariant: 2, fact: `offer ${offer.id} is with nobody who wants it` });
+      yield { invariant: 2, fact: `offer ${offer.id} is with nobody who wants it` };
     }
     if (agent?.connection.state !== "CONNECTED") {
-      violations.push({ invariant: 2, fact: `offer ${offer.id} is of an agent that is away` });
+      yield { invariant: 2, fact: `offer ${offer.id} is of an agent that is away` };
     } else if (!isInService(agent)) {
-      violations.push({ invariant: 2, fact: `offer ${offer.id} is of an agent out of service` });
+      yield { invariant: 2, fact: `offer ${offer.id} is of an agent out of service` };
     }
   }
-  return violations;
 }
 
-function checkInverseOffers(state: MasterState): Violation[] {
-  const violations: Violation[] = [];
+function* checkInverseOffers(state: MasterState): Generator<Violation> {
   const pairs = new Set<string>();
   for (const { id, frameworkId, agentId } of state.tables.inverseOffer.values()) {
     const pair = `${frameworkId}/${agentId}`;
     if (pairs.has(pair)) {
-      violations.push({ invariant: 2, fact: `inverse offer ${id} is one of two for ${pair}` });
+      yield { invariant: 2, fact: `inverse offer ${id} is one of two for ${pair}` };
     }
     pairs.add(pair);
     const agent = state.tables.agent.get(agentId);
@@ -139,14 +131,11 @@ function checkInverseOffers(state: MasterState): Violation[] {
       state.tables.framework.get(frameworkId)?.connection.state === "CONNECTED" &&
       agent?.connection.state === "CONNECTED" &&
       machineOf(state, agent)?.mode === "DRAINING";
-    if (!isThere)
-      violations.push({ invariant: 2, fact: `inverse offer ${id} has lost its reason` });
+    if (!isThere) yield { invariant: 2, fact: `inverse offer ${id} has lost its reason` };
   }
-  return violations;
 }
 
-function checkLimits(state: MasterState): Violation[] {
-  const violations: Violation[] = [];
+function* checkLimits(state: MasterState): Generator<Violation> {
   for (const { name, quota } of state.tables.role.values()) {
     if (quota === undefined) continue;
     const consumption = consumptionOf(state, name, { offers: "COUNTED" });
@@ -156,77 +145,68 @@ function checkLimits(state: MasterState): Violation[] {
     for (const offer of state.tables.offer.values()) {
       const over =
         topRole(offer.role) === name && Object.keys(meteredIn(offer.resources)).find(isOver);
-      if (over)
-        violations.push({ invariant: 3, fact: `${name} is offered ${over} over its limit` });
+      if (over) yield { invariant: 3, fact: `${name} is offered ${over} over its limit` };
     }
   }
-  return violations;
 }
 
-function checkTasks(state: MasterState): Violation[] {
-  const violations: Violation[] = [];
+function* checkTasks(state: MasterState): Generator<Violation> {
   for (const task of state.tables.task.values()) {
     const name = `task ${task.id} of ${task.frameworkId}`;
     if (!state.tables.framework.has(task.frameworkId)) {
-      violations.push({ invariant: 4, fact: `${name} has no framework` });
+      yield { invariant: 4, fact: `${name} has no framework` };
     }
     const agent = state.tables.agent.get(task.agentId);
-    if (agent === undefined) violations.push({ invariant: 4, fact: `${name} has no agent` });
+    if (agent === undefined) yield { invariant: 4, fact: `${name} has no agent` };
     const away = agent?.connection.state === "UNREACHABLE";
     if (away && !isTerminal(task.state) && task.state !== "TASK_UNREACHABLE") {
-      violations.push({ invariant: 4, fact: `${name} is ${task.state} on an unreachable agent` });
+      yield { invariant: 4, fact: `${name} is ${task.state} on an unreachable agent` };
     }
   }
-  return violations;
 }
 
-function checkUpdates(state: MasterState): Violation[] {
-  const violations: Violation[] = [];
+function* checkUpdates(state: MasterState): Generator<Violation> {
   for (const task of state.tables.task.values()) {
     const updates = state.index.updatesOfTask(`${task.frameworkId}/${task.id}`);
-    updates.forEach((update, at) => {
+    for (const [at, update] of updates.entries()) {
       const before = updates[at - 1];
-      if (before === undefined) return;
+      if (before === undefined) continue;
       if (update.acknowledged && !before.acknowledged) {
-        violations.push({ invariant: 4, fact: `update ${update.uuid} overtook another` });
+        yield { invariant: 4, fact: `update ${update.uuid} overtook another` };
       }
       if (isTerminal(before.state)) {
-        violations.push({ invariant: 4, fact: `update ${update.uuid} follows a terminal one` });
+        yield { invariant: 4, fact: `update ${update.uuid} follows a terminal one` };
       }
-    });
+    }
   }
   for (const update of state.tables.update.values()) {
     if (!state.tables.task.has(`${update.frameworkId}/${update.taskId}`)) {
-      violations.push({ invariant: 4, fact: `update ${update.uuid} has no task` });
+      yield { invariant: 4, fact: `update ${update.uuid} has no task` };
     }
   }
-  return violations;
 }
 
-function checkStreams(state: MasterState): Violation[] {
-  const violations: Violation[] = [];
+function* checkStreams(state: MasterState): Generator<Violation> {
   for (const framework of state.tables.framework.values()) {
     const { connection, id } = framework;
     const streams = state.index.streamsOfFramework(id).map((stream) => stream.id);
     const wanted = connection.state === "CONNECTED" ? [connection.streamId] : [];
     if (streams.join() !== wanted.join()) {
-      violations.push({ invariant: 5, fact: `${id} has streams ${streams.join()}` });
+      yield { invariant: 5, fact: `${id} has streams ${streams.join()}` };
     }
   }
-  return violations;
 }
 
-function checkRefusals({ tables, refusals }: MasterState): Violation[] {
+function* checkRefusals({ tables, refusals }: MasterState): Generator<Violation> {
   const fresh = new Refusals(tables);
   for (const table of ["agent", "filter"] as const) {
     for (const after of tables[table].values()) {
       fresh.follow({ table, key: "", before: undefined, after });
     }
   }
-  const violations: Violation[] = [];
   const numbers = new Set([...tables.agent.values()].map(({ number }) => number));
   if (numbers.size < tables.agent.size || refusals.freeNumber() !== fresh.freeNumber()) {
-    violations.push({ invariant: 7, fact: "agents' numbers are not what is noted" });
+    yield { invariant: 7, fact: "agents' numbers are not what is noted" };
   }
   for (const row of tables.filter.values()) {
     const { frameworkId, role } = row;
@@ -238,36 +218,18 @@ function checkRefusals({ tables, refusals }: MasterState): Violation[] {
           .join();
       if (seqs(fresh) === seqs(refusals)) continue;
       const fact = `what ${frameworkId} refused of ${agentId} is not what is noted`;
-      violations.push({ invariant: 7, fact });
+      yield { invariant: 7, fact };
     }
   }
-  return violations;
 }
 
 /** The state as a reload would find it: durable rows only, volatile ones gone. */
 export function reload(state: MasterState): MasterState {
-  return loadState(storedRows(state), {
-    cold: {
-      get: (table, number) => state.cold.get(table, number),
-      range: (...asked) => state.cold.range(...asked),
-    },
-    settings: state.settings,
-  });
+  return loadState(storedRows(state), { cold: state.cold, settings: state.settings });
 }
 
 /** What the store holds of the state, in the order of creation. */
-export function storedRows(state: MasterState): StoredRows {
-  const rows: { [T in TableName]?: Rows[T][] } = {};
-  for (const name of tableNames) collect(state, name, rows);
-  return rows;
-}
-
-function collect<T extends TableName>(
-  state: MasterState,
-  name: T,
-  into: { [K in TableName]?: Rows[K][] },
-): void {
-  const kept: Rows[T][] = [];
-  for (const row of state.tables[name].values()) if (durable[name](row)) kept.push(row);
-  Object.assign(into, { [name]: kept });
+export function storedRows({ tables }: MasterState): StoredRows {
+  const stored = <T extends TableName>(name: T) => [...tables[name].values()].filter(durable[name]);
+  return Object.fromEntries(tableNames.map((name) => [name, stored(name)]));
 }

@@ -6,25 +6,20 @@
  * changed and must be dropped.
  */
 
-import type { ClusterId, FrameworkId } from "../protocol/ids.ts";
+import type { ClusterId } from "../protocol/ids.ts";
 import { unreachable } from "../std/assert.ts";
 import { prng } from "../std/prng.ts";
 import type { Change } from "../std/table.ts";
 import { uuid } from "../std/uuid.ts";
 import { registerAgent } from "./agent/register.ts";
-import { agentExpired } from "./agent/remove.ts";
+import { forgetAgent } from "./agent/remove.ts";
 import { introduceAgents, relayBatch, relaySilent, watchAllRelays } from "./agent/reports.ts";
 import { settleDrains } from "./agent/service.ts";
 import { loseUntoldEnds } from "./agent/unreachable.ts";
 import { allocate } from "./allocator/allocate.ts";
 import { schedulerCall } from "./framework/call.ts";
-import {
-  failoverTimedOut,
-  heartbeat,
-  payOut,
-  recoverAll,
-  streamClosed,
-} from "./framework/connection.ts";
+import { heartbeat, payOut, recoverAll, streamClosed } from "./framework/connection.ts";
+import { removeFramework } from "./framework/remove.ts";
 import { subscribe } from "./framework/subscribe.ts";
 import { inverseFilterEnded, settleInverseOffers } from "./maintenance/inverse-offer.ts";
 import { offerTimedOut } from "./offer/timed-out.ts";
@@ -35,8 +30,8 @@ import { rimrockChange } from "./operator/rimrock/changes.ts";
 import type { ColdChange } from "./state/cold.ts";
 import type { Counted } from "./state/counters.ts";
 import type { Effect } from "./state/effect.ts";
-import type { DueRow } from "./state/index.ts";
 import type { Input, StampedInput } from "./state/input.ts";
+import type { Rows, TableName } from "./state/rows.ts";
 import { foundCounters, type MasterState, newSeq } from "./state/state.ts";
 import type { Turn } from "./state/turn.ts";
 
@@ -150,33 +145,25 @@ function handleDueRows(turn: Turn): void {
   for (let handled = 0; handled < DUE_ROWS_PER_TURN; handled++) {
     const due = turn.state.index.takeDue(turn.nowMs);
     if (due === undefined) return;
-    handleDueRow(turn, due);
+    handleDueRow(turn, due.table, due.key);
   }
 }
 
-function handleDueRow(turn: Turn, { table, key }: DueRow): void {
-  const { tables } = turn.state;
-  if (table === "framework") failoverTimedOut(turn, key as FrameworkId);
-  else if (table === "agent") agentExpired(turn, key);
-  else if (table === "goneAgent") tables.goneAgent.delete(key);
-  else if (table === "filter") tables.filter.delete(key);
-  else if (table === "stream") {
-    const row = tables.stream.get(key);
-    if (row !== undefined) heartbeat(turn, row);
-  } else if (table === "subscriber") {
-    const row = tables.subscriber.get(key);
-    if (row !== undefined) operatorHeartbeat(turn, row);
-  } else if (table === "offer") {
-    const row = tables.offer.get(key);
-    if (row !== undefined) offerTimedOut(turn, row);
-  } else if (table === "operation") {
-    const row = tables.operation.get(key);
-    if (row !== undefined) resendStatus(turn, row);
-  } else if (table === "inverseAnswer") {
-    const row = tables.inverseAnswer.get(key);
-    if (row !== undefined) inverseFilterEnded(turn, row);
-  } else if (table === "relayWatch") {
-    const row = tables.relayWatch.get(key);
-    if (row !== undefined) relaySilent(turn, row);
-  }
+/** What happens when a row's due time has come. */
+const whenDue: { readonly [T in TableName]?: (turn: Turn, row: Rows[T]) => void } = {
+  framework: removeFramework,
+  agent: forgetAgent,
+  goneAgent: ({ state }, { id }) => state.tables.goneAgent.delete(id),
+  filter: ({ state }, { seq }) => state.tables.filter.delete(String(seq)),
+  stream: heartbeat,
+  subscriber: operatorHeartbeat,
+  offer: offerTimedOut,
+  operation: resendStatus,
+  inverseAnswer: inverseFilterEnded,
+  relayWatch: relaySilent,
+};
+
+function handleDueRow<T extends TableName>(turn: Turn, table: T, key: string): void {
+  const row = turn.state.tables[table].get(key);
+  if (row !== undefined) whenDue[table]?.(turn, row);
 }

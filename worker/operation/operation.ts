@@ -19,6 +19,8 @@ export type OperationType = Exclude<
   "UNKNOWN" | "LAUNCH" | "LAUNCH_GROUP"
 >;
 
+export type TypedOperation = mesos.OfferOperation & { readonly type: OperationType };
+
 /** What decides about an operation beside its own words. */
 export interface OperationFacts {
   /** Who asks with offers; absent: an operator, who asks for what is free. */

@@ -11,7 +11,7 @@ import {
   object,
   string,
 } from "../protocol/wire/json-document.ts";
-import { assert, unreachable } from "../std/assert.ts";
+import { assert } from "../std/assert.ts";
 import { normalize, reservedRoles, reservedTo, unreserved } from "./algebra.ts";
 import { parseResources } from "./parse.ts";
 import { formatRanges } from "./ranges.ts";
@@ -69,18 +69,8 @@ function scalar({ thousandths }: Resource & { kind: "SCALAR" }): JsonText {
  * Amounts of one name become one, whomever they are reserved for; revocable ones are counted apart.
  */
 function bare(resource: Resource): Resource {
-  const { name, revocable } = resource;
-  const facts = { name, reservations: [], ...(revocable && { revocable }) };
-  switch (resource.kind) {
-    case "SCALAR":
-      return { ...facts, kind: "SCALAR", thousandths: resource.thousandths };
-    case "RANGES":
-      return { ...facts, kind: "RANGES", ranges: resource.ranges };
-    case "SET":
-      return { ...facts, kind: "SET", items: resource.items };
-    default:
-      return unreachable(resource);
-  }
+  const { disk: _disk, shared: _shared, providerId: _providerId, ...rest } = resource;
+  return { ...rest, reservations: [] };
 }
 
 /** Of a name that comes twice the last value is shown. */

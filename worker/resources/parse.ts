@@ -9,7 +9,7 @@ import { err, ok, type Result } from "../std/result.ts";
 import { normalize } from "./algebra.ts";
 import { compareText } from "./compare.ts";
 import { normalizeRanges, type Ranges } from "./ranges.ts";
-import type { Reservation, Resource, Resources } from "./resource.ts";
+import type { Reservation, Resource, Resources, ResourceValue } from "./resource.ts";
 import type { ResourceError, ResourceFault } from "./resource-error.ts";
 import { ANY_ROLE, checkRole, isStrictlyBelow } from "./roles.ts";
 
@@ -72,14 +72,9 @@ function parseResource(message: mesos.Resource): Result<Resource, ResourceFault>
   });
 }
 
-type Value =
-  | { readonly kind: "SCALAR"; readonly thousandths: number }
-  | { readonly kind: "RANGES"; readonly ranges: readonly (readonly [number, number])[] }
-  | { readonly kind: "SET"; readonly items: readonly string[] };
-
 const VALUE_FIELDS = ["scalar", "ranges", "set"] as const;
 
-function parseValue(message: mesos.Resource): Result<Value, ResourceFault> {
+function parseValue(message: mesos.Resource): Result<ResourceValue, ResourceFault> {
   const { type } = message;
   if (type === "TEXT") return err({ code: "TYPE_NOT_FOR_RESOURCES", type });
   const own = type === "SCALAR" ? "scalar" : type === "RANGES" ? "ranges" : "set";
@@ -117,7 +112,7 @@ function exceedsLimit(resource: Resource): boolean {
  */
 export const SCALAR_LIMIT = 1024 ** 4;
 
-const SMALLEST_NORMAL = 2 ** -1022;
+export const SMALLEST_NORMAL = 2 ** -1022;
 
 /** Thousandths, rounded half away from 0 as Mesos rounds. */
 export function parseScalar(name: string, value: number): Result<number, ResourceFault> {

@@ -5,8 +5,6 @@
 import { assert } from "../std/assert.ts";
 import type { Quantities, Resource, Resources } from "./resource.ts";
 
-export const NO_QUANTITIES: Quantities = {};
-
 /** Thousandths of one kind; 0 when it is not there. Safe for any name, "constructor" too. */
 export function quantityOf(quantities: Quantities, name: string): number {
   return Object.hasOwn(quantities, name) ? (quantities[name] ?? 0) : 0;

@@ -26,14 +26,14 @@ interface ResourceFacts {
   readonly providerId?: string;
 }
 
-export type Resource = ResourceFacts &
-  (
-    | { readonly kind: "SCALAR"; readonly thousandths: number }
-    /** Sorted, disjoint, not adjacent; both ends included. */
-    | { readonly kind: "RANGES"; readonly ranges: readonly (readonly [number, number])[] }
-    /** Sorted, without duplicates. */
-    | { readonly kind: "SET"; readonly items: readonly string[] }
-  );
+export type Resource = ResourceFacts & ResourceValue;
+
+export type ResourceValue =
+  | { readonly kind: "SCALAR"; readonly thousandths: number }
+  /** Sorted, disjoint, not adjacent; both ends included. */
+  | { readonly kind: "RANGES"; readonly ranges: readonly (readonly [number, number])[] }
+  /** Sorted, without duplicates. */
+  | { readonly kind: "SET"; readonly items: readonly string[] };
 
 /**
  * In normal form: nothing empty, nothing that could be merged, sorted by name and then by the other

@@ -96,7 +96,7 @@ const SEPARATOR = /;|[\r\n]+(?=[^;:\r\n[\]{}]*:)/;
 
 function readPieces<T>(
   text: string,
-  read: (piece: Piece) => Result<T, TextError>,
+  read: (piece: TextPiece) => Result<T, TextError>,
 ): Result<T[], TextError> {
   const values: T[] = [];
   for (const piece of text.split(SEPARATOR).map((part) => part.trim())) {
@@ -112,14 +112,14 @@ function readPieces<T>(
   return ok(values);
 }
 
-interface Piece {
+interface TextPiece {
   /** The whole of it, for errors. */
   readonly piece: string;
   readonly name: string;
   readonly value: string;
 }
 
-function readResource({ piece, name, value }: Piece): Result<mesos.Resource, TextError> {
+function readResource({ piece, name, value }: TextPiece): Result<mesos.Resource, TextError> {
   const match = /^([^()]+)(?:\(([^()]*)\))?$/.exec(name);
   if (match === null) return err({ code: "NAME_MALFORMED", piece });
   const facts = { name: (match[1] as string).trim(), role: match[2]?.trim() };
@@ -140,7 +140,7 @@ function readResource({ piece, name, value }: Piece): Result<mesos.Resource, Tex
   return ok({ ...facts, type: "SCALAR", scalar: { value: amount } });
 }
 
-function readAttribute({ piece, name, value }: Piece): Result<mesos.Attribute, TextError> {
+function readAttribute({ piece, name, value }: TextPiece): Result<mesos.Attribute, TextError> {
   if (value === "") return err({ code: "ATTRIBUTE_EMPTY", piece });
   if (value.startsWith("{")) return err({ code: "ATTRIBUTE_IS_SET", piece });
   if (isDecimal(value)) return ok({ name, type: "SCALAR", scalar: { value: Number(value) } });

@@ -12,7 +12,7 @@ import { executorOf } from "../facts/task.ts";
 import { count, countValidity } from "../state/counters.ts";
 import type { AgentRow, ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
 import { newSeq } from "../state/state.ts";
-import { executorKey, taskKey } from "../state/tables.ts";
+import { executorKey, keyOf, taskKey } from "../state/tables.ts";
 import { sendEvent, type Turn } from "../state/turn.ts";
 
 /** The agent's word that an executor has ended; it is repeated until a report is answered. */
@@ -21,7 +21,7 @@ export function executorExited(turn: Turn, agent: AgentRow, exit: link.ExecutorE
   count(turn, "messages_exited_executor");
   const [frameworkId, executorId] = [exit.framework_id.value, exit.executor_id.value];
   const row = tables.executor.get(executorKey(agent.id, frameworkId, executorId));
-  if (row !== undefined && !isNeeded(turn, row)) tables.executor.delete(keyOfRow(row));
+  if (row !== undefined && !isNeeded(turn, row)) tables.executor.delete(keyOf.executor(row));
   const framework = tables.framework.get(frameworkId);
   if (framework === undefined) return;
   const { executor_id, status } = exit;
@@ -65,18 +65,15 @@ export function reconcileExecutors(
     if (framework === undefined) continue;
     const key = executorKey(agent.id, framework.id, executor.executor_id.value);
     alive.add(key);
-    const name = {
-      agentId: agent.id,
-      frameworkId: framework.id,
-      id: executor.executor_id.value as ExecutorId,
-    };
+    const id = executor.executor_id.value as ExecutorId;
+    const name = { agentId: agent.id, frameworkId: framework.id, id };
     const isKnown = tables.executor.has(key);
     const isNew = !isKnown && (wasLost || tasksIn(turn, name).length > 0);
     if (isNew) adopt(turn, agent, framework, executor);
   }
   for (const row of index.executorsOfAgent(agent.id)) {
-    if (alive.has(keyOfRow(row)) || isNeeded(turn, row) || isOnItsWay(turn, row)) continue;
-    tables.executor.delete(keyOfRow(row));
+    if (alive.has(keyOf.executor(row)) || isNeeded(turn, row) || isOnItsWay(turn, row)) continue;
+    tables.executor.delete(keyOf.executor(row));
   }
 }
 
@@ -103,14 +100,14 @@ function adopt(
 /** They come back with the agent's next registration; until then they hold nothing. */
 export function loseExecutors(turn: Turn, agent: AgentRow): void {
   for (const row of turn.state.index.executorsOfAgent(agent.id)) {
-    if (!isOnItsWay(turn, row)) turn.state.tables.executor.delete(keyOfRow(row));
+    if (!isOnItsWay(turn, row)) turn.state.tables.executor.delete(keyOf.executor(row));
   }
 }
 
 /** The framework is removed, and its agents have been told to end all it runs. */
 export function endExecutors(turn: Turn, framework: FrameworkRow): void {
   for (const row of turn.state.index.executorsOfFramework(framework.id)) {
-    turn.state.tables.executor.delete(keyOfRow(row));
+    turn.state.tables.executor.delete(keyOf.executor(row));
   }
 }
 
@@ -129,10 +126,6 @@ function isOnItsWay(turn: Turn, { agentId, frameworkId, id }: ExecutorRow): bool
         return false;
     }
   });
-}
-
-function keyOfRow({ agentId, frameworkId, id }: ExecutorRow): string {
-  return executorKey(agentId, frameworkId, id);
 }
 
 /** Best effort in the other direction. */

@@ -24,30 +24,23 @@ type Origin = "KNOWN" | "STRANGER";
 export function reconcileRuns(
   turn: Turn,
   agent: AgentRow,
-  {
-    request,
-    origin,
-    wasLost,
-  }: {
-    readonly request: link.RegisterRequest;
-    readonly origin: Origin;
-    /** Nothing was known of what it runs until now. */
-    readonly wasLost: boolean;
-  },
+  request: link.RegisterRequest,
+  before: AgentRow | undefined,
 ): void {
+  const origin = before === undefined ? "STRANGER" : "KNOWN";
+  const wasLost = before?.connection.state !== "CONNECTED";
+  // If a known agent names an unknown framework, that framework was removed.
+  const infos = origin === "STRANGER" ? (request.frameworks ?? []) : [];
   const listed = new Set<string>();
   const unwanted = new Set<string>();
   for (const { task, run_number } of request.tasks ?? []) {
     const run = Number(run_number);
     listed.add(runKey(task.framework_id.value, task.task_id.value, run));
-    // Only a stranger can know more frameworks than we: what a known agent remembers was removed.
-    const infos = origin === "STRANGER" ? (request.frameworks ?? []) : [];
     const framework = adoptFramework(turn, task.framework_id.value, infos);
     if (framework === undefined) unwanted.add(task.framework_id.value);
     else believe(turn, { agent, origin }, framework, task, run);
   }
   for (const { framework_id } of request.executors ?? []) {
-    const infos = origin === "STRANGER" ? (request.frameworks ?? []) : [];
     const framework = adoptFramework(turn, framework_id.value, infos);
     if (framework === undefined) unwanted.add(framework_id.value);
   }
@@ -105,8 +98,7 @@ function believe(
   if (known?.agentId !== agent.id || known.run !== run) {
     // The run is completed: the registration was long on its way, or the agent's disk is an old
     // copy.
-    const taskId = task.task_id.value as TaskId;
-    if (!isTerminal(task.state)) killRun(turn, agent, framework.id, taskId, run);
+    if (!isTerminal(task.state)) killRun(turn, agent, task, run);
     return;
   }
   const end = [known.state, task.state].find(isTerminal);
@@ -134,7 +126,7 @@ function adoptTask(
   const ended = isTerminal(task.state);
   const resources = parseResources(task.resources);
   if (!resources.ok) {
-    if (!ended) killRun(turn, agent, framework.id, task.task_id.value as TaskId, run);
+    if (!ended) killRun(turn, agent, task, run);
     return;
   }
   const role = task.resources?.[0]?.allocation_info?.role ?? framework.roles[0] ?? "*";
@@ -181,22 +173,6 @@ function tellReturned(
   sendEvent(turn, framework, { type: "UPDATE", update: { status } });
 }
 
-function killRun(
-  turn: Turn,
-  agent: AgentRow,
-  frameworkId: FrameworkId,
-  taskId: TaskId,
-  run: number,
-): void {
-  enqueueCommand(turn, agent, {
-    type: "KILL_TASK",
-    frameworkId,
-    taskId,
-    run,
-    gracePeriodNs: undefined,
-  });
-}
-
 /** Its launch never arrived and will now: from here on it holds its resources again. */
 function launchAgain(turn: Turn, task: TaskRow): void {
   const framework = turn.state.tables.framework.get(task.frameworkId);
@@ -222,4 +198,10 @@ function askAboutMissing(turn: Turn, agent: AgentRow, listed: ReadonlySet<string
     if (!listed.has(runKey(frameworkId, taskId, run))) missing.push({ frameworkId, taskId, run });
   }
   if (missing.length > 0) enqueueCommand(turn, agent, { type: "RECONCILE_TASKS", runs: missing });
+}
+
+function killRun(turn: Turn, agent: AgentRow, task: mesos.Task, run: number): void {
+  const frameworkId = task.framework_id.value as FrameworkId;
+  const taskId = task.task_id.value as TaskId;
+  enqueueCommand(turn, agent, { type: "KILL_TASK", frameworkId, taskId, run });
 }

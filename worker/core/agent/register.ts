@@ -29,7 +29,7 @@ import { count } from "../state/counters.ts";
 import type { AgentRow } from "../state/rows.ts";
 import { leanAgentRow } from "../state/shared-values.ts";
 import { clusterId, countAbove, newSeq, takeNumber } from "../state/state.ts";
-import { reply, type Turn } from "../state/turn.ts";
+import { refuse, reply, type Turn } from "../state/turn.ts";
 import { checkAdmission, outOfBounds } from "./admission.ts";
 import { newAgentNumber } from "./number.ts";
 import { reconcileRuns } from "./reconcile-runs.ts";
@@ -39,7 +39,7 @@ export function registerAgent(turn: Turn, request: link.RegisterRequest): void {
   count(turn, request.agent_info.id ? "messages_reregister_slave" : "messages_register_slave");
   const checked = check(turn, request);
   if (!checked.ok) {
-    reply(turn, { type: "REFUSED", error: checked.error });
+    refuse(turn, checked.error);
     return;
   }
   countAbove(turn.state, "seq", Number(request.last_command ?? 0n));
@@ -58,9 +58,7 @@ export function registerAgent(turn: Turn, request: link.RegisterRequest): void {
     if (!isOffered) rescindOffersOfAgent(turn, agent.id);
   }
   reply(turn, { type: "REGISTERED", agentId: agent.id, relayId: agent.relayId });
-  const origin = known === undefined ? "STRANGER" : "KNOWN";
-  const wasLost = known?.connection.state !== "CONNECTED";
-  reconcileRuns(turn, agent, { request, origin, wasLost });
+  reconcileRuns(turn, agent, request, known);
   if (known?.connection.state === "UNREACHABLE") operationsReturned(turn, agent);
   const { relayId, sessionId } = agent;
   const commands = pendingCommands(turn.state, agent.id);

@@ -8,18 +8,19 @@
 
 import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
-import { stateToldTo } from "../facts/task.ts";
+import { defined } from "../../std/assert.ts";
 import { rescindOffersOfAgent } from "../offer/offer.ts";
 import { forgetRefusalsOf } from "../offer/refuse.ts";
 import { operationsGone } from "../operation/feedback.ts";
 import { removeFromRelay } from "../relay/assign.ts";
 import { GONE_AGENTS_MAX } from "../state/constants.ts";
 import { count } from "../state/counters.ts";
-import type { AgentRow, FrameworkRow, TaskRow } from "../state/rows.ts";
+import type { AgentRow, TaskRow } from "../state/rows.ts";
 import { newSeq } from "../state/state.ts";
 import { executorKey, taskKey } from "../state/tables.ts";
 import { sendCommands, sendEvent, type Turn } from "../state/turn.ts";
-import { completeTask, decodeStatus, withStatus } from "../task/complete.ts";
+import { completeTask, decodeStatus, lastStatus, withStatus } from "../task/complete.ts";
+import { sendUpdate } from "../task/update.ts";
 
 /** What becomes of its tasks, as their frameworks are told. */
 export interface Removal {
@@ -83,7 +84,8 @@ function endTask(turn: Turn, task: TaskRow, removal: Removal): void {
   const framework = tables.framework.get(task.frameworkId);
   const isTold = isTerminal(task.statusState) && task.unreachableMs === undefined;
   if (framework !== undefined && !isTold) {
-    tell(turn, framework, endReported(turn, task) ?? decodeStatus(ended.statuses.at(-1) ?? ""));
+    const status = endReported(turn, task) ?? lastStatus(ended);
+    sendUpdate(turn, framework, defined(status, "an ended task has a status"));
   }
   completeTask(turn, hadEnded ? task : ended);
 }
@@ -93,17 +95,6 @@ function endReported(turn: Turn, task: TaskRow): mesos.TaskStatus | undefined {
   const updates = turn.state.index.updatesOfTask(taskKey(task.frameworkId, task.id));
   const end = updates.find(({ state }) => isTerminal(state));
   return end && { ...decodeStatus(end.status), uuid: undefined };
-}
-
-function tell(turn: Turn, framework: FrameworkRow, status: mesos.TaskStatus): void {
-  const state = stateToldTo(framework, status.state);
-  sendEvent(turn, framework, { type: "UPDATE", update: { status: { ...status, state } } });
-}
-
-/** The agent's time to come back is over. */
-export function agentExpired(turn: Turn, id: string): void {
-  const agent = turn.state.tables.agent.get(id);
-  if (agent?.connection.state === "UNREACHABLE") forgetAgent(turn, agent);
 }
 
 /** When more than `most` agents are unreachable, those that are so for longest go. */

@@ -1,6 +1,6 @@
 /** What relays bring from their agents, and what relays have to know of them. */
 
-import type { RelayId } from "../../protocol/ids.ts";
+import type { AgentId, RelayId, SessionId } from "../../protocol/ids.ts";
 import { unreachable } from "../../std/assert.ts";
 import { operationApplied } from "../operation/feedback.ts";
 import { watch } from "../relay/assign.ts";
@@ -25,8 +25,14 @@ export function relayBatch(turn: Turn, { relayId, relayLife, messages }: RelayBa
   const isReplaced = noteRelayLife(turn, relayId, relayLife) === "REPLACED";
   const replies: RelayReply[] = isReplaced ? [{ type: "REPLACED" }] : [];
   for (const message of messages) {
-    if (isReplaced && message.type === "SILENT") continue;
-    const answer = relayMessage(turn, relayId, message);
+    if (message.type === "ALIVE" || (isReplaced && message.type === "SILENT")) continue;
+    if (message.type === "STARTED") {
+      if (message.acceptsTaskText === true) turn.state.taskTextRelays.add(relayId);
+      else turn.state.taskTextRelays.delete(relayId);
+      replies.push({ type: "ROSTER", agents: roster(turn, relayId) });
+      continue;
+    }
+    const answer = agentMessage(turn, message);
     if (answer !== undefined) replies.push(answer);
   }
   reply(turn, { type: "RELAY_REPLY", replies });
@@ -47,31 +53,14 @@ function noteRelayLife(
   return "LATEST";
 }
 
-function relayMessage(turn: Turn, relayId: RelayId, message: RelayMessage): RelayReply | undefined {
-  switch (message.type) {
-    case "STARTED":
-      if (message.acceptsTaskText === true) turn.state.taskTextRelays.add(relayId);
-      else turn.state.taskTextRelays.delete(relayId);
-      return { type: "ROSTER", agents: roster(turn, relayId) };
-    case "ALIVE":
-      return undefined;
-    case "WHO_IS":
-    case "ACKNOWLEDGED":
-    case "SILENT":
-    case "REPORT":
-      return agentMessage(turn, message);
-    default:
-      return unreachable(message);
-  }
-}
-
 type AgentMessage = Exclude<RelayMessage, { type: "STARTED" | "ALIVE" }>;
 
 function agentMessage(turn: Turn, message: AgentMessage): RelayReply | undefined {
-  const named = message.type === "REPORT" ? fromReport(message.report) : message;
-  const { agentId, sessionId } = named;
+  const isReport = message.type === "REPORT";
+  const agentId = isReport ? (message.report.agent_id.value as AgentId) : message.agentId;
+  const sessionId = isReport ? (message.report.session_id as SessionId) : message.sessionId;
   const agent = turn.state.tables.agent.get(agentId);
-  const { updates = [], executor_messages = [] } = message.type === "REPORT" ? message.report : {};
+  const { updates = [], executor_messages = [] } = isReport ? message.report : {};
   count(turn, "messages_status_update", updates.length);
   count(turn, "messages_executor_to_framework", executor_messages.length);
   if (agent?.sessionId !== sessionId || agent.connection.state !== "CONNECTED") {
@@ -88,7 +77,7 @@ function agentMessage(turn: Turn, message: AgentMessage): RelayReply | undefined
       acknowledgeCommands(turn, agent, message.commandNumber);
       return undefined;
     case "SILENT":
-      agentSilent(turn, agent, message.sessionId);
+      agentSilent(turn, agent);
       return undefined;
     case "REPORT": {
       updatesReported(turn, agent, updates);
@@ -102,15 +91,6 @@ function agentMessage(turn: Turn, message: AgentMessage): RelayReply | undefined
     default:
       return unreachable(message);
   }
-}
-
-function fromReport(
-  report: (RelayMessage & { type: "REPORT" })["report"],
-): Pick<AgentRow, "sessionId"> & { agentId: AgentRow["id"] } {
-  return {
-    agentId: report.agent_id.value as AgentRow["id"],
-    sessionId: report.session_id as AgentRow["sessionId"],
-  };
 }
 
 function roster(turn: Turn, relayId: RelayId): RosterEntry[] {
@@ -129,7 +109,7 @@ function entry(turn: Turn, agent: AgentRow): RosterEntry {
 export function relaySilent(turn: Turn, row: RelayWatchRow): void {
   const { relayId } = row;
   turn.state.tables.relayWatch.put({ ...row, dueMs: turn.nowMs + RELAY_SILENCE_MS });
-  if (turn.state.index.count("agentsOfRelay", relayId) === 0) return;
+  if (turn.state.index.agentCountOfRelay(relayId) === 0) return;
   turn.effects.push({ type: "WAKE_RELAY", relayId });
 }
 

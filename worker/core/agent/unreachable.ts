@@ -1,6 +1,5 @@
 /** An agent that gave no sign of life for too long (http-semantics 10.3). Nothing on it is killed. */
 
-import type { SessionId } from "../../protocol/ids.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import { rescindOffersOfAgent } from "../offer/offer.ts";
 import { operationsUnreachable } from "../operation/feedback.ts";
@@ -9,9 +8,8 @@ import { UNREACHABLE_AGENTS_MAX } from "../state/constants.ts";
 import { count } from "../state/counters.ts";
 import { type AgentRow, hearsLost, type TaskRow } from "../state/rows.ts";
 import { taskKey } from "../state/tables.ts";
-import { sendEvent, type Turn } from "../state/turn.ts";
+import { nanoseconds, sendEvent, type Turn } from "../state/turn.ts";
 import { putTaskState, withStatus } from "../task/complete.ts";
-import { nanoseconds } from "../task/reconcile.ts";
 import { tellUnreachable } from "../task/update.ts";
 import { loseExecutors } from "./executors.ts";
 import { boundUnreachable } from "./remove.ts";
@@ -58,8 +56,7 @@ function loseTask(turn: Turn, agent: AgentRow, task: TaskRow): void {
 }
 
 /** The relay heard nothing from this session. An older session's silence means nothing. */
-export function agentSilent(turn: Turn, agent: AgentRow, sessionId: SessionId): void {
-  if (agent.sessionId !== sessionId || agent.connection.state !== "CONNECTED") return;
+export function agentSilent(turn: Turn, agent: AgentRow): void {
   const { tables } = turn.state;
   removeFromRelay(turn, agent);
   count(turn, "slave_removals");

@@ -74,7 +74,7 @@ function unrolledSize(text: string): number {
   return open.reduce((sum, size) => sum + size, 0);
 }
 
-type Part = { readonly length: number } & (
+type ExpressionPart = { readonly length: number } & (
   | { readonly kind: "OPEN" | "CLOSE" }
   | { readonly kind: "ATOM"; readonly size: number }
   | { readonly kind: "REPEAT"; readonly times: number }
@@ -86,7 +86,7 @@ const ESCAPE = /\\Q(.*?)(?:\\E|$)|\\[xpP]\{[^}]*\}|\\.?/sy;
 const CLASS = /\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]\\])*\]?/sy;
 const REPETITION = /\{(\d+)(?:,(\d*))?\}/y;
 
-function nextPart(text: string, at: number): Part {
+function nextPart(text: string, at: number): ExpressionPart {
   const take = (pattern: RegExp): RegExpExecArray | null => {
     pattern.lastIndex = at;
     return pattern.exec(text);

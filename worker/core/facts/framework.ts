@@ -2,15 +2,16 @@
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
+import { SMALLEST_NORMAL } from "../../resources/parse.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { err, ok, type Result } from "../../std/result.ts";
-import type { CompletedFrameworkRow, FrameworkRow, OfferMinimum } from "../state/rows.ts";
+import type { AnyFramework, FrameworkRow, OfferMinimum } from "../state/rows.ts";
 import { decodeStored } from "../state/stored.ts";
 
 const decoded = new WeakMap<object, mesos.FrameworkInfo>();
 
 /** The framework's FrameworkInfo, id included. Decoded once per row. */
-export function frameworkInfo(row: FrameworkRow | CompletedFrameworkRow): mesos.FrameworkInfo {
+export function frameworkInfo(row: AnyFramework): mesos.FrameworkInfo {
   let info = decoded.get(row);
   if (info === undefined) {
     info = decodeStored("mesos.v1.FrameworkInfo", row.info);
@@ -43,9 +44,7 @@ export function constraintsText(
 }
 
 /** Absent = none; of a removed framework they are not kept. */
-export function offerConstraintsOf(
-  row: FrameworkRow | CompletedFrameworkRow,
-): scheduler.OfferConstraints {
+export function offerConstraintsOf(row: AnyFramework): scheduler.OfferConstraints {
   const text = "offerConstraints" in row ? row.offerConstraints : undefined;
   return text === undefined ? {} : decodeStored("mesos.v1.scheduler.OfferConstraints", text);
 }
@@ -57,22 +56,15 @@ export function hasCapability(
   return framework.capabilities.includes(capability);
 }
 
-type Facts = Pick<
+type FrameworkFacts = Omit<
   FrameworkRow,
-  | "info"
-  | "roles"
-  | "suppressedRoles"
-  | "capabilities"
-  | "principal"
-  | "failoverTimeoutMs"
-  | "offerConstraints"
-  | "offerMinimums"
+  "seq" | "id" | "registeredMs" | "reregisteredMs" | "connection"
 >;
 
 export function frameworkFacts(
   info: mesos.FrameworkInfo,
   wishes: Omit<Wishes, "framework_info">,
-): Facts {
+): FrameworkFacts {
   // An agent may bring a FrameworkInfo that no master would take: filters that are not valid are
   // nobody's, then.
   const minimums = parseOfferFilters(info);
@@ -95,8 +87,6 @@ export interface OfferFilterError {
   readonly name?: string;
   readonly value?: number;
 }
-
-const SMALLEST_NORMAL = 2 ** -1022;
 
 /** The roles need not be the framework's: a filter for another one waits for it. */
 export function parseOfferFilters(

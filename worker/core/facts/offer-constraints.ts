@@ -6,7 +6,6 @@
  * from rows and kept within bounds: losing them costs time only.
  */
 
-import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { assert } from "../../std/assert.ts";
 import { describeError, type ErrorOf } from "../../std/error-table.ts";
@@ -24,30 +23,30 @@ import {
 
 export interface ConstraintSet {
   /** By role; a role that is not here takes every agent. */
-  readonly groups: ReadonlyMap<string, readonly Group[]>;
+  readonly groups: ReadonlyMap<string, readonly ConstraintGroup[]>;
   /** By agent, then by role. An agent whose facts change is another row. */
   readonly verdicts: WeakMap<AgentRow, Map<string, boolean>>;
 }
 
 /** All of them hold. */
-type Group = readonly Constraint[];
+type ConstraintGroup = readonly Constraint[];
 type Constraint = (agent: AgentRow) => boolean;
 
 /** What an agent has under a name. */
-type Value =
+type AttributeValue =
   | { readonly kind: "ABSENT" }
   | { readonly kind: "TEXT"; readonly text: string }
   /** A number, ranges or a set: comparisons with a text hold for it whatever they are. */
   | { readonly kind: "NOT_TEXT" };
 
-const ABSENT: Value = { kind: "ABSENT" };
+const ABSENT: AttributeValue = { kind: "ABSENT" };
 
 /** The first fault ends it. */
 export function compileConstraints(
   message: scheduler.OfferConstraints,
 ): Result<ConstraintSet, ConstraintsError> {
   const expressions = new Map<string, Expression>();
-  const groups = new Map<string, readonly Group[]>();
+  const groups = new Map<string, readonly ConstraintGroup[]>();
   for (const [role, constraints] of Object.entries(message.role_constraints ?? {})) {
     const compiled = compileGroups(constraints.groups ?? [], expressions);
     if (!compiled.ok) return err({ role, ...compiled.error });
@@ -137,9 +136,9 @@ function keep(text: string, set: ConstraintSet): void {
 function compileGroups(
   messages: readonly scheduler.OfferConstraintsRoleConstraintsGroup[],
   expressions: Map<string, Expression>,
-): Result<readonly Group[], ConstraintFault> {
+): Result<readonly ConstraintGroup[], ConstraintFault> {
   if (messages.length === 0) return err({ code: "GROUPS_EMPTY" });
-  const groups: Group[] = [];
+  const groups: ConstraintGroup[] = [];
   for (const { attribute_constraints: constraints = [] } of messages) {
     if (constraints.length === 0) return err({ code: "GROUP_EMPTY" });
     const group: Constraint[] = [];
@@ -157,7 +156,7 @@ function compileGroups(
 
 function compileSelector(
   selector: scheduler.AttributeConstraintSelector,
-): Result<(agent: AgentRow) => Value, ConstraintFault> {
+): Result<(agent: AgentRow) => AttributeValue, ConstraintFault> {
   const { attribute_name: name, pseudoattribute_type: type } = selector;
   if ((name === undefined) === (type === undefined)) return err({ code: "SELECTOR_NOT_ONE" });
   if (name !== undefined) return ok((agent) => attributeValue(agent, name));
@@ -174,24 +173,20 @@ function compileSelector(
 }
 
 /** Of several attributes of one name the first counts. */
-function attributeValue(agent: AgentRow, name: string): Value {
+function attributeValue(agent: AgentRow, name: string): AttributeValue {
   const attribute = agentAttributes(agent)?.find((candidate) => candidate.name === name);
   if (attribute === undefined) return ABSENT;
-  return attribute.type === "TEXT" ? textValue(attributeText(attribute)) : { kind: "NOT_TEXT" };
+  return attribute.type === "TEXT" ? textValue(attribute.text?.value ?? "") : { kind: "NOT_TEXT" };
 }
 
-function attributeText({ text }: mesos.Attribute): string {
-  return text?.value ?? "";
-}
-
-function textValue(text: string | undefined): Value {
+function textValue(text: string | undefined): AttributeValue {
   return text === undefined ? ABSENT : { kind: "TEXT", text };
 }
 
 function compilePredicate(
   predicate: scheduler.AttributeConstraintPredicate,
   expressions: Map<string, Expression>,
-): Result<(value: Value) => boolean, ConstraintFault> {
+): Result<(value: AttributeValue) => boolean, ConstraintFault> {
   const named = Object.values(predicate).filter((part) => part !== undefined);
   if (named.length !== 1) return err({ code: "PREDICATE_NOT_ONE" });
   const { exists, not_exists, text_equals, text_not_equals } = predicate;
@@ -206,12 +201,12 @@ function compilePredicate(
   return ok(text_matches ? textIs(expression.value) : textIsNot(expression.value));
 }
 
-function textIs(test: (text: string) => boolean): (value: Value) => boolean {
+function textIs(test: (text: string) => boolean): (value: AttributeValue) => boolean {
   return (value) => (value.kind === "TEXT" ? test(value.text) : value.kind === "NOT_TEXT");
 }
 
 /** True also where there is no text to differ from. */
-function textIsNot(test: (text: string) => boolean): (value: Value) => boolean {
+function textIsNot(test: (text: string) => boolean): (value: AttributeValue) => boolean {
   return (value) => value.kind !== "TEXT" || !test(value.text);
 }
 

@@ -1,11 +1,11 @@
 /** What a role has: what counts against its quota (http-semantics 14.2), and its dominant share. */
 
-import { isTerminal } from "../../protocol/task-state.ts";
 import { reservedRole } from "../../resources/algebra.ts";
 import { addQuantities, meteredIn, quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities, Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import type { MasterState } from "../state/state.ts";
+import { holdsResources } from "./task.ts";
 
 /** What is reserved in the tree of the top-level role. */
 export function reservedInTree(total: Resources, top: string): Quantities {
@@ -30,8 +30,8 @@ export function consumptionOf(
   const count = (role: string, resources: Resources): void => {
     if (topRole(role) === top) sum = addQuantities(sum, meteredIn(resources));
   };
-  for (const { role, resources, state } of tables.task.values()) {
-    if (!isTerminal(state) && state !== "TASK_UNREACHABLE") count(role, resources);
+  for (const task of tables.task.values()) {
+    if (holdsResources(task)) count(task.role, task.resources);
   }
   for (const { role, resources } of tables.executor.values()) count(role, resources);
   if (offers === "NOT_COUNTED") return sum;

@@ -13,7 +13,7 @@ import { acknowledgeOperation, reconcileOperations } from "../operation/feedback
 import { enqueueCommand } from "../relay/commands.ts";
 import { count, countFor, countValidity } from "../state/counters.ts";
 import type { FrameworkRow } from "../state/rows.ts";
-import { reply, sendCommands, type Turn } from "../state/turn.ts";
+import { refuse, reply, sendCommands, type Turn } from "../state/turn.ts";
 import { kill } from "../task/kill.ts";
 import { reconcile } from "../task/reconcile.ts";
 import { acknowledge } from "../task/update.ts";
@@ -86,16 +86,16 @@ export function schedulerCall(
   const type = call.type ?? "UNKNOWN";
   const framework = admit(turn, streamId, call);
   if (!framework.ok) {
-    reply(turn, { type: "REFUSED", error: framework.error });
+    refuse(turn, framework.error);
     return;
   }
   const handler = handlers[type];
   if (handler === undefined) {
-    reply(turn, { type: "REFUSED", error: { code: "CALL_NOT_SERVED", callType: type } });
+    refuse(turn, { code: "CALL_NOT_SERVED", callType: type });
     return;
   }
   if (!isAuthorized(turn.principal, { type: "CALL_AS_FRAMEWORK", callType: type })) {
-    reply(turn, { type: "REFUSED", error: { code: "NOT_AUTHORIZED", action: type } });
+    refuse(turn, { code: "NOT_AUTHORIZED", action: type });
     return;
   }
   // What becomes of the others is told by events.

@@ -3,7 +3,7 @@
  * waits for room.
  */
 
-import type { FrameworkId, OfferId, StreamId } from "../../protocol/ids.ts";
+import type { OfferId, StreamId } from "../../protocol/ids.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { unreachable } from "../../std/assert.ts";
 import { forgetAllFilters } from "../offer/filter.ts";
@@ -32,18 +32,9 @@ export function streamClosed(
   turn.state.tables.stream.delete(streamId);
   const framework = turn.state.tables.framework.get(stream.frameworkId);
   if (framework === undefined) return;
-  switch (cause) {
-    case "CLIENT_CLOSED":
-      disconnect(turn, framework);
-      return;
-    case "READ_TOO_SLOWLY":
-      // It was we who ended the stream, so its failover timeout (which may be 0) must not kill its
-      // work.
-      recover(turn, framework);
-      return;
-    default:
-      unreachable(cause);
-  }
+  // If the master cut the stream, the failover timeout (which may be 0) must not kill the tasks.
+  if (cause === "READ_TOO_SLOWLY") recover(turn, framework);
+  else disconnect(turn, framework);
 }
 
 function disconnect(turn: Turn, framework: FrameworkRow): void {
@@ -85,13 +76,6 @@ export function recoverAll(turn: Turn): void {
   }
 }
 
-/** The time a framework had to come back is over. */
-export function failoverTimedOut(turn: Turn, id: FrameworkId): void {
-  const framework = turn.state.tables.framework.get(id);
-  if (framework === undefined || framework.connection.state === "CONNECTED") return;
-  removeFramework(turn, framework);
-}
-
 export function heartbeat(turn: Turn, stream: StreamRow): void {
   const framework = turn.state.tables.framework.get(stream.frameworkId);
   if (framework === undefined) return;
@@ -110,17 +94,12 @@ export function payOut(turn: Turn): void {
       streamClosed(turn, streamId, "READ_TOO_SLOWLY");
       continue;
     }
-    outflow.pay(streamId, (owed) => payOne(turn, { framework, streamId }, owed));
+    outflow.pay(streamId, (owed) => payOne(turn, framework, streamId, owed));
   }
 }
 
-interface Reader {
-  readonly framework: FrameworkRow;
-  readonly streamId: StreamId;
-}
-
 /** Sends the next thing of it; true: it was the last one. */
-function payOne(turn: Turn, { framework, streamId }: Reader, owed: Owed): boolean {
+function payOne(turn: Turn, framework: FrameworkRow, streamId: StreamId, owed: Owed): boolean {
   switch (owed.type) {
     case "EVENT": {
       const event = asOfNow(turn, streamId, owed.event);

@@ -53,7 +53,7 @@ export function accept(turn: Turn, framework: FrameworkRow, call: scheduler.Call
   }
   if (!taken.ok) {
     for (const operation of operations) {
-      refuse(turn, framework, operation, {
+      reportRefusal(turn, framework, operation, {
         state: "TASK_DROPPED",
         reason: "REASON_INVALID_OFFERS",
         message: `${subjectOf(operation)} with invalid offers: ${taken.error}`,
@@ -64,9 +64,10 @@ export function accept(turn: Turn, framework: FrameworkRow, call: scheduler.Call
   const { pool, first } = taken.value;
   // Ill-formed ones are told of before any other is carried out.
   const sound = operations.filter((operation) => {
-    const refusal = malformed(operation, pool.agent);
-    if (refusal !== undefined) refuse(turn, framework, operation, refusal);
-    return refusal === undefined;
+    const problem = malformed(operation, pool.agent);
+    const invalid = operation.type === "LAUNCH_GROUP" ? invalidGroup : invalidTask;
+    if (problem !== undefined) reportRefusal(turn, framework, operation, invalid(problem));
+    return problem === undefined;
   });
   let left = pool;
   for (const operation of sound) {
@@ -90,21 +91,10 @@ function isKnown(operation: mesos.OfferOperation): operation is Operation {
 }
 
 /** Of an operation that has no tasks only the message is told. */
-function malformed(operation: Operation, agent: AgentRow): TaskRefusal | undefined {
-  switch (operation.type) {
-    case "LAUNCH": {
-      const problem = malformedLaunch(operation);
-      return problem === undefined ? undefined : invalidTask(problem);
-    }
-    case "LAUNCH_GROUP": {
-      const problem = malformedGroup(operation);
-      return problem === undefined ? undefined : invalidGroup(problem);
-    }
-    default: {
-      const problem = malformedOperation(operation.type, operation, agent);
-      return problem === undefined ? undefined : invalidTask(problem);
-    }
-  }
+function malformed(operation: Operation, agent: AgentRow): string | undefined {
+  if (operation.type === "LAUNCH") return malformedLaunch(operation);
+  if (operation.type === "LAUNCH_GROUP") return malformedGroup(operation);
+  return malformedOperation(operation.type, operation, agent);
 }
 
 /** Returns the pool for later operations: the same object if this one had no effect. */
@@ -121,24 +111,17 @@ function perform(turn: Turn, framework: FrameworkRow, operation: Operation, pool
 }
 
 /** Told task by task, or by the operation's id; one without either vanishes silently. */
-function refuse(
+function reportRefusal(
   turn: Turn,
   framework: FrameworkRow,
   operation: Operation,
   refusal: TaskRefusal,
 ): void {
-  switch (operation.type) {
-    case "LAUNCH":
-    case "LAUNCH_GROUP": {
-      const { launch, launch_group: group } = operation;
-      const tasks =
-        (operation.type === "LAUNCH" ? launch?.task_infos : group?.task_group.tasks) ?? [];
-      for (const task of tasks) refuseTask(turn, framework, task, refusal);
-      return;
-    }
-    default:
-      refuseOperation(turn, framework, operation, refusal.message);
-  }
+  const { type, launch, launch_group: group } = operation;
+  if (type === "LAUNCH" || type === "LAUNCH_GROUP") {
+    const tasks = type === "LAUNCH" ? launch?.task_infos : group?.task_group.tasks;
+    for (const task of tasks ?? []) refuseTask(turn, framework, task, refusal);
+  } else refuseOperation(turn, framework, operation, refusal.message);
 }
 
 /**

@@ -81,10 +81,7 @@ const COVERED: readonly AgentCommand["type"][] = [
 /** Commands about the framework and its single tasks: a shutdown covers what they ask for. */
 function dropCommands(turn: Turn, agentId: string, frameworkId: FrameworkId): void {
   for (const row of turn.state.index.commandsOfAgent(agentId)) {
-    if (!COVERED.includes(row.command.type)) continue;
-    if (!("frameworkId" in row.command)) continue;
-    if (row.command.frameworkId === frameworkId) {
-      turn.state.tables.command.delete(String(row.seq));
-    }
+    if (!COVERED.includes(row.command.type) || !("frameworkId" in row.command)) continue;
+    if (row.command.frameworkId === frameworkId) turn.state.tables.command.delete(String(row.seq));
   }
 }

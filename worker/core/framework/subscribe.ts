@@ -16,7 +16,15 @@ import { HEARTBEAT_INTERVAL_MS } from "../state/constants.ts";
 import { count, countFor } from "../state/counters.ts";
 import type { FrameworkConnection, FrameworkRow } from "../state/rows.ts";
 import { clusterId, newSeq, takeNumber } from "../state/state.ts";
-import { reply, sendCommands, sendEvent, type Turn } from "../state/turn.ts";
+import {
+  authorized,
+  carryOut,
+  refuse,
+  reply,
+  sendCommands,
+  sendEvent,
+  type Turn,
+} from "../state/turn.ts";
 import { validateSubscribe, validateUpdate } from "./validate.ts";
 
 export function subscribe(turn: Turn, streamId: StreamId, call: scheduler.CallSubscribe): void {
@@ -24,7 +32,7 @@ export function subscribe(turn: Turn, streamId: StreamId, call: scheduler.CallSu
   const info = call.framework_info;
   count(turn, info.id ? "messages_reregister_framework" : "messages_register_framework");
   const known = turn.state.tables.framework.get(idOf(info) ?? "");
-  const refusal = refuse(turn, call, known);
+  const refusal = checkSubscribe(turn, call, known);
   if (refusal !== undefined) {
     turn.effects.push({ type: "SEND_EVENT", streamId, event: errorEvent(refusal) });
     turn.effects.push({ type: "CLOSE_STREAM", streamId });
@@ -37,7 +45,7 @@ export function subscribe(turn: Turn, streamId: StreamId, call: scheduler.CallSu
   if (known !== undefined) catchUp(turn, framework, known.connection);
 }
 
-function refuse(
+function checkSubscribe(
   turn: Turn,
   call: scheduler.CallSubscribe,
   known: FrameworkRow | undefined,
@@ -170,17 +178,14 @@ export function updateFramework(
 ): void {
   const problem = validateUpdate(turn.state, call, framework);
   if (problem !== undefined) {
-    reply(turn, { type: "REFUSED", error: { code: "FRAMEWORK_INVALID", problem } });
+    refuse(turn, { code: "FRAMEWORK_INVALID", problem });
     return;
   }
   const action = { type: "REGISTER_FRAMEWORK", roles: rolesOf(call.framework_info) } as const;
-  if (!isAuthorized(turn.principal, action)) {
-    reply(turn, { type: "REFUSED", error: { code: "NOT_AUTHORIZED", action: action.type } });
-    return;
-  }
-  reply(turn, { type: "DONE" });
-  countFor(turn, framework.id, "calls", "update_framework");
-  replaceFacts(turn, framework, call);
+  carryOut(turn, authorized(turn, action, call), () => {
+    countFor(turn, framework.id, "calls", "update_framework");
+    replaceFacts(turn, framework, call);
+  });
 }
 
 /**

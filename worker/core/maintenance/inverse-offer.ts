@@ -194,7 +194,7 @@ export function concernedBy({ tables, index, changes }: MasterState): Concerned 
       if (now === undefined) removedFrameworks.add(key);
       else if (old?.connection !== now.connection) newStreams.add(key);
     } else if (after !== undefined && namesAgent(table)) {
-      agentIds.add((after as NamesAgent).agentId);
+      agentIds.add((after as OfferRow | TaskRow | ExecutorRow | InverseAnswerRow).agentId);
     }
   }
   for (const id of newStreams) {
@@ -204,13 +204,6 @@ export function concernedBy({ tables, index, changes }: MasterState): Concerned 
   }
   return { agentIds, removedFrameworks, newStreams };
 }
-
-type NamesAgent = { readonly agentId: AgentRow["id"] } & (
-  | OfferRow
-  | TaskRow
-  | ExecutorRow
-  | InverseAnswerRow
-);
 
 function namesAgent(table: string): boolean {
   return table === "offer" || table === "task" || table === "executor" || table === "inverseAnswer";

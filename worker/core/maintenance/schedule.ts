@@ -16,8 +16,7 @@ import { rescindOffersOfAgent } from "../offer/offer.ts";
 import type { AgentRow, MachineRow } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { machineKey } from "../state/tables.ts";
-import type { Turn } from "../state/turn.ts";
-import { nanoseconds } from "../task/reconcile.ts";
+import { nanoseconds, type Turn } from "../state/turn.ts";
 import { forgetInverseOffers } from "./inverse-offer.ts";
 
 /** A machine and its window, before it is a row. */
@@ -43,7 +42,7 @@ export function parseSchedule({
     for (const id of machine_ids) {
       const machine = parseMachine(id);
       if (!machine.ok) return machine;
-      const key = machineKey(machine.value.hostname, machine.value.ip);
+      const key = rowKey(machine.value);
       if (seen.has(key)) return err({ code: "MACHINE_NAMED_TWICE", machine: machine.value });
       seen.add(key);
       machines.push({ ...machine.value, window, startNs, durationNs });
@@ -84,7 +83,7 @@ export function setSchedule(turn: Turn, schedule: readonly ScheduledMachine[]): 
     machine.put({ seq: newSeq(turn.state), ...row, mode });
   }
   for (const agent of [...turn.state.tables.agent.values()]) {
-    const key = machineKey(agent.hostname, agent.ip);
+    const key = rowKey(agent);
     const now = machine.get(key);
     if (!sameUnavailability(before.get(key), now)) unavailabilityChanged(turn, agent);
   }
@@ -98,22 +97,15 @@ export function unavailabilityChanged(turn: Turn, agent: AgentRow): void {
 
 /** As operators wrote it. */
 export function scheduleMessage({ tables }: MasterState): maintenance.Schedule {
-  const windows = new Map<number, MachineRow[]>();
+  type Window = { machine_ids: mesos.MachineID[]; unavailability: mesos.Unavailability };
+  const windows = new Map<number, Window>();
   for (const row of tables.machine.values()) {
-    const machines = windows.get(row.window) ?? [];
-    machines.push(row);
-    windows.set(row.window, machines);
+    const unavailability = unavailabilityMessage(row);
+    const window = windows.get(row.window) ?? { machine_ids: [], unavailability };
+    windows.set(row.window, window);
+    window.machine_ids.push(machineMessage(row));
   }
-  if (windows.size === 0) return {};
-  return {
-    windows: [...windows.values()].flatMap((machines) => {
-      const [first] = machines;
-      if (first === undefined) return [];
-      return [
-        { machine_ids: machines.map(machineMessage), unavailability: unavailabilityMessage(first) },
-      ];
-    }),
-  };
+  return windows.size === 0 ? {} : { windows: [...windows.values()] };
 }
 
 function rowKey({ hostname, ip }: Pick<MachineRow, "hostname" | "ip">): string {
@@ -182,9 +174,7 @@ export function startMaintenance(turn: Turn, machines: readonly MachineRow[]): v
 
 /** They leave the schedule with that. */
 export function stopMaintenance(turn: Turn, machines: readonly MachineRow[]): void {
-  for (const { hostname, ip } of machines) {
-    turn.state.tables.machine.delete(machineKey(hostname, ip));
-  }
+  for (const row of machines) turn.state.tables.machine.delete(rowKey(row));
   for (const agent of agentsOn(turn.state, machines)) unavailabilityChanged(turn, agent);
 }
 
@@ -198,7 +188,7 @@ function named(
   for (const id of ids) {
     const machine = parseMachine(id);
     if (!machine.ok) return machine;
-    const key = machineKey(machine.value.hostname, machine.value.ip);
+    const key = rowKey(machine.value);
     if (rows.has(key)) return err({ code: "MACHINE_NAMED_TWICE", machine: machine.value });
     const row = tables.machine.get(key);
     const problem = problemOf(machine.value, row);
@@ -209,10 +199,8 @@ function named(
 }
 
 function agentsOn({ tables }: MasterState, machines: readonly MachineRow[]): readonly AgentRow[] {
-  const keys = new Set(machines.map(({ hostname, ip }) => machineKey(hostname, ip)));
-  return [...tables.agent.values()].filter(({ hostname, ip }) => {
-    return keys.has(machineKey(hostname, ip));
-  });
+  const keys = new Set(machines.map(rowKey));
+  return [...tables.agent.values()].filter((agent) => keys.has(rowKey(agent)));
 }
 
 export function statusMessage(state: MasterState): maintenance.ClusterStatus {
@@ -222,7 +210,7 @@ export function statusMessage(state: MasterState): maintenance.ClusterStatus {
   for (const row of state.tables.machine.values()) {
     const id = machineMessage(row);
     if (row.mode === "DOWN") down.push(id);
-    else draining.push({ id, statuses: answers.get(machineKey(row.hostname, row.ip)) });
+    else draining.push({ id, statuses: answers.get(rowKey(row)) });
   }
   // What is empty is left out, as Mesos does.
   return {
@@ -238,7 +226,7 @@ function answersByMachine({
   for (const { frameworkId, agentId, status, answeredMs } of tables.inverseAnswer.values()) {
     const agent = tables.agent.get(agentId);
     if (agent === undefined) continue;
-    const key = machineKey(agent.hostname, agent.ip);
+    const key = rowKey(agent);
     const statuses = byMachine.get(key) ?? [];
     statuses.push({
       status,

@@ -13,7 +13,7 @@ import { defined } from "../../std/assert.ts";
 import { frameworkInfo, rolesOf } from "../facts/framework.ts";
 import { stateToldTo } from "../facts/task.ts";
 import { type Counters, increment } from "../state/counters.ts";
-import type { CompletedFrameworkRow, FrameworkRow, TaskRow } from "../state/rows.ts";
+import type { AnyFramework, CompletedFrameworkRow, FrameworkRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import type { Metrics } from "./gauges.ts";
 
@@ -88,7 +88,7 @@ export function activeTaskMetrics(frameworks: readonly FrameworkRow[], tally: Ta
 }
 
 /** "master/frameworks/<name>/<id>": names may hold anything, so they are percent-encoded. */
-function frameworkPrefix(framework: FrameworkRow | CompletedFrameworkRow): string {
+function frameworkPrefix(framework: AnyFramework): string {
   // Half a surrogate pair has no encoding.
   const name = frameworkInfo(framework).name.replace(/\p{Surrogate}/gu, "\ufffd");
   return `master/frameworks/${encodeURIComponent(name)}/${framework.id}`;

@@ -10,14 +10,13 @@
 import type { OperationUuid } from "../../protocol/ids.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
-import { decodeBase64, encodeBase64 } from "../../protocol/wire/base64.ts";
+import { encodeBase64 } from "../../protocol/wire/base64.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
-import { assert } from "../../std/assert.ts";
 import { uuidBytes } from "../../std/uuid.ts";
 import { OPERATION_RESEND_MAX_MS, OPERATION_RESEND_MS } from "../state/constants.ts";
 import { count, countOperation, countValidity } from "../state/counters.ts";
 import type { AgentRow, FrameworkRow, OperationRow } from "../state/rows.ts";
-import { decodeStored } from "../state/stored.ts";
+import { decodeStored, storedUuid } from "../state/stored.ts";
 import { sendEvent, type Turn } from "../state/turn.ts";
 
 /** The agent has the operation on disk. */
@@ -222,8 +221,6 @@ export function operationStatus(row: OperationRow): mesos.OperationStatus {
 
 /** As operators see it. */
 export function operationMessage(row: OperationRow): mesos.Operation {
-  const uuid = decodeBase64(row.uuid);
-  assert(uuid.ok, "a stored uuid decodes");
   const status = operationStatus(row);
   return {
     framework_id: row.frameworkId === undefined ? undefined : { value: row.frameworkId },
@@ -232,7 +229,7 @@ export function operationMessage(row: OperationRow): mesos.Operation {
     latest_status: status,
     // The agent has said nothing of a pending one.
     statuses: row.state === "OPERATION_PENDING" ? [] : [status],
-    uuid: { value: uuid.value },
+    uuid: { value: storedUuid(row.uuid) },
   };
 }
 

@@ -1,6 +1,6 @@
 /** An offer operation of an ACCEPT, carried out on what is left of the accepted offers. */
 import { checkForm, operations } from "../../operation/index.ts";
-import type { OperationType } from "../../operation/operation.ts";
+import type { OperationType, TypedOperation } from "../../operation/operation.ts";
 import { describeOperationError } from "../../operation/operation-error.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { add, subtract } from "../../resources/algebra.ts";
@@ -33,35 +33,30 @@ export function malformedOperation(
 export function performOperation(
   turn: Turn,
   framework: FrameworkRow,
-  operation: mesos.OfferOperation & { readonly type: OperationType },
+  operation: TypedOperation,
   pool: Pool,
 ): Pool {
   const { type } = operation;
+  const fail = (message: string): Pool => {
+    refuseOperation(turn, framework, operation, message);
+    return pool;
+  };
   const facts = operationFacts(turn.state, pool.agent, { framework, role: pool.role });
   const conversion = operations[type].convert(operation, facts);
   if (!conversion.ok) {
     const { id, hostname } = pool.agent;
     const what = describeOperationError(conversion.error);
-    refuseOperation(turn, framework, operation, `${what}; on agent ${id} (${hostname})`);
-    return pool;
+    return fail(`${what}; on agent ${id} (${hostname})`);
   }
   const { consumed, converted } = conversion.value;
   const forbidden = forbiddenAction({ value: framework.principal }, type, conversion.value);
-  if (forbidden !== undefined) {
-    refuseOperation(turn, framework, operation, `Not authorized to ${forbidden}`);
-    return pool;
-  }
+  if (forbidden !== undefined) return fail(`Not authorized to ${forbidden}`);
   if (!covers(pool.resources, consumed)) {
     const [left, needed] = [formatResources(pool.resources), formatResources(consumed)];
-    const message = `The accepted offers have ${left} left, which does not contain ${needed}`;
-    refuseOperation(turn, framework, operation, message);
-    return pool;
+    return fail(`The accepted offers have ${left} left, which does not contain ${needed}`);
   }
   const total = totalAfter(pool.agent, conversion.value);
-  if (!total.ok) {
-    refuseOperation(turn, framework, operation, describeOperationError(total.error));
-    return pool;
-  }
+  if (!total.ok) return fail(describeOperationError(total.error));
   if (type === "DESTROY") rescindOffersWith(turn, pool.agent, consumed);
   const agent = applyOperation(turn, pool.agent, {
     operation: withRole(operation, pool.role),
@@ -99,14 +94,8 @@ function withRole(operation: mesos.OfferOperation, role: string): mesos.OfferOpe
     ...resource,
     allocation_info: { role },
   });
-  const {
-    reserve,
-    unreserve,
-    create,
-    destroy,
-    grow_volume: grow,
-    shrink_volume: shrink,
-  } = operation;
+  const { reserve, unreserve, create, destroy } = operation;
+  const { grow_volume: grow, shrink_volume: shrink } = operation;
   return {
     ...operation,
     reserve: reserve && { ...reserve, resources: reserve.resources?.map(allocated) },

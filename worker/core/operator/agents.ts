@@ -9,18 +9,11 @@ import { renderForDocuments } from "../../resources/render.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import { markGone } from "../agent/remove.ts";
 import { deactivateAgent, drainAgent, reactivateAgent } from "../agent/service.ts";
-import { agentInfo, isInService, isRegistered, machineOf } from "../facts/agent.ts";
+import { agentInfo, isInService, machineOf } from "../facts/agent.ts";
+import { drainConfigMessage } from "../relay/commands.ts";
 import type { AgentRow, DrainConfig } from "../state/rows.ts";
-import type { Turn } from "../state/turn.ts";
-import { nanoseconds } from "../task/reconcile.ts";
-import { carryOut } from "./carry-out.ts";
-import {
-  groupsOf,
-  type Holdings,
-  NO_HOLDINGS,
-  renderAllocated,
-  type Snapshot,
-} from "./snapshot.ts";
+import { carryOut, nanoseconds, type Turn } from "../state/turn.ts";
+import { type Holdings, mapAgents, renderAllocated, type Snapshot } from "./snapshot.ts";
 
 /**
  * Unreachable agents are not listed; none waits as recovered, because an agent's row survives a
@@ -28,18 +21,13 @@ import {
  */
 export function getAgents(snapshot: Snapshot): LongMessage<"mesos.v1.master.Response.GetAgents"> {
   return longMessage("mesos.v1.master.Response.GetAgents", (of) => [
-    of.list("agents", function* () {
-      const { ofAgent } = yield* groupsOf(snapshot);
-      for (const agent of snapshot.agents) {
-        if (!isRegistered(agent)) {
-          yield undefined;
-          continue;
-        }
-        const message = agentMessage(agent, ofAgent.get(agent.id) ?? NO_HOLDINGS);
+    of.list("agents", () =>
+      mapAgents(snapshot, (agent, holdings) => {
+        const message = agentMessage(agent, holdings);
         // Mesos shows it here and nowhere else: a field of the API before v1.
-        yield { ...message, agent_info: { ...message.agent_info, checkpoint: true } };
-      }
-    }),
+        return { ...message, agent_info: { ...message.agent_info, checkpoint: true } };
+      }),
+    ),
     of.list("recovered_agents", () => []),
   ]);
 }
@@ -52,15 +40,7 @@ export function agentPid({ ip, port }: AgentRow): string {
 /** Undefined while the agent is not drained. */
 export function drainInfo({ service }: AgentRow): mesos.DrainInfo | undefined {
   if (service.state !== "DRAINING" && service.state !== "DRAINED") return undefined;
-  const { maxGracePeriodNs, markGone } = service.config;
-  const period = maxGracePeriodNs === undefined ? undefined : BigInt(maxGracePeriodNs);
-  return {
-    state: service.state,
-    config: {
-      ...(period !== undefined && { max_grace_period: { nanoseconds: period } }),
-      mark_gone: markGone,
-    },
-  };
+  return { state: service.state, config: drainConfigMessage(service.config) };
 }
 
 export function agentMessage(

@@ -18,7 +18,7 @@ import { frameworkInfo } from "../facts/framework.ts";
 import { AUDIT_ENTRIES_MAX } from "../state/constants.ts";
 import type { AuditChange, RoleRow, Rows, TableName } from "../state/rows.ts";
 import { newSeq } from "../state/state.ts";
-import { reply, type Turn } from "../state/turn.ts";
+import { refuse, type Turn } from "../state/turn.ts";
 import { refusalAtDoor } from "./sight.ts";
 
 /** Characters of the texts of one entry, and of one text in it. */
@@ -33,7 +33,7 @@ export function audited(
 ): void {
   const refused = refusalAtDoor(turn.principal, permission);
   if (refused !== undefined) {
-    reply(turn, { type: "REFUSED", error: refused });
+    refuse(turn, refused);
     return;
   }
   const { state, effects } = turn;
@@ -62,13 +62,13 @@ export function audited(
 }
 
 /** What an operator may want to know of a row: texts by what they are about. */
-type Facts = Readonly<Record<string, string | undefined>>;
+type AuditFields = Readonly<Record<string, string | undefined>>;
 
 /** How a row is called in an entry, and its facts; tables that are not here are not told of. */
 const told: {
   readonly [T in TableName]?: {
     readonly subject: (row: Rows[T]) => string;
-    readonly facts: (row: Rows[T]) => Facts;
+    readonly facts: (row: Rows[T]) => AuditFields;
     /** False: a row that goes is told of by somebody else. */
     readonly whenDeleted: boolean;
   };
@@ -129,13 +129,17 @@ function differences(change: Change): readonly AuditChange[] {
   const { before, after } = change;
   // A change's table is one of the master's, and its rows are of that table.
   const entry = told[change.table as TableName] as
-    | { subject: (row: unknown) => string; facts: (row: unknown) => Facts; whenDeleted: boolean }
+    | {
+        subject: (row: unknown) => string;
+        facts: (row: unknown) => AuditFields;
+        whenDeleted: boolean;
+      }
     | undefined;
   const row = after ?? before;
   if (entry === undefined || row === undefined) return [];
   if (after === undefined && !entry.whenDeleted) return [];
-  const old: Facts = before === undefined ? {} : entry.facts(before);
-  const now: Facts = after === undefined ? {} : entry.facts(after);
+  const old: AuditFields = before === undefined ? {} : entry.facts(before);
+  const now: AuditFields = after === undefined ? {} : entry.facts(after);
   const subject = cut(entry.subject(row));
   const fields = [...new Set([...Object.keys(old), ...Object.keys(now)])];
   return fields

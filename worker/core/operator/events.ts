@@ -17,18 +17,17 @@ import { type LongMessage, longMessage } from "../../protocol/wire/long-message.
 import { defined } from "../../std/assert.ts";
 import type { Change } from "../../std/table.ts";
 import { frameworkInfo } from "../facts/framework.ts";
-import { stateToldTo } from "../facts/task.ts";
+import { holdsResources, stateToldTo } from "../facts/task.ts";
 import { HEARTBEAT_INTERVAL_MS, SUBSCRIBERS_MAX } from "../state/constants.ts";
 import type { AgentRow, FrameworkRow, SubscriberRow, TaskRow } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { taskKey } from "../state/tables.ts";
-import { reply, type Turn, timestamp } from "../state/turn.ts";
+import { nanoseconds, reply, type Turn, timestamp } from "../state/turn.ts";
 import { decodeStatus } from "../task/complete.ts";
-import { nanoseconds } from "../task/reconcile.ts";
 import { agentMessage, getAgents } from "./agents.ts";
-import { frameworkFlags, getFrameworks } from "./frameworks.ts";
+import { frameworkBasics, getFrameworks } from "./frameworks.ts";
 import { isEventSeen, stateSeenBy } from "./sight.ts";
-import { offeredIn, type Snapshot, takeSnapshot, usedBy } from "./snapshot.ts";
+import { type Snapshot, sumByRole, takeSnapshot } from "./snapshot.ts";
 import { getExecutors, getTasks, shownTask } from "./tasks.ts";
 
 /** Statuses with these reasons are news although the state is the same. */
@@ -200,8 +199,9 @@ class Events {
 
   #agentAdded(agent: AgentRow): master.Event {
     const { index } = this.#turn.state;
-    const used = usedBy([...index.tasksOfAgent(agent.id)], index.executorsOfAgent(agent.id));
-    const offered = offeredIn(index.offersOfAgent(agent.id));
+    const tasks = index.tasksOfAgent(agent.id).filter(holdsResources);
+    const used = sumByRole([...tasks, ...index.executorsOfAgent(agent.id)]);
+    const offered = sumByRole(index.offersOfAgent(agent.id));
     const message = agentMessage(agent, { used, offered });
     return { type: "AGENT_ADDED", agent_added: { agent: message } };
   }
@@ -216,13 +216,7 @@ function isNews(before: FrameworkRow, after: FrameworkRow): boolean {
 }
 
 function frameworkMessage(row: FrameworkRow): master.ResponseGetFrameworksFramework {
-  return {
-    framework_info: frameworkInfo(row),
-    ...frameworkFlags(row),
-    registered_time: nanoseconds(row.registeredMs),
-    reregistered_time: nanoseconds(row.reregisteredMs),
-    unregistered_time: nanoseconds(0),
-  };
+  return { ...frameworkBasics(row), unregistered_time: nanoseconds(0) };
 }
 
 /** Tasks, executors, frameworks and agents of one moment. */

@@ -1,6 +1,5 @@
 /** Frameworks as operators see them, and TEARDOWN. */
 
-import { isAuthorized } from "../../api/authorizer.ts";
 import type * as master from "../../protocol/v1/master.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { type LongMessage, longMessage } from "../../protocol/wire/long-message.ts";
@@ -9,9 +8,8 @@ import { defined } from "../../std/assert.ts";
 import { frameworkInfo, offerConstraintsOf } from "../facts/framework.ts";
 import { removeFramework } from "../framework/remove.ts";
 import { offerMessage } from "../offer/offer-message.ts";
-import type { CompletedFrameworkRow, FrameworkRow, OfferRow } from "../state/rows.ts";
-import { reply, type Turn } from "../state/turn.ts";
-import { nanoseconds } from "../task/reconcile.ts";
+import type { AnyFramework, CompletedFrameworkRow, FrameworkRow, OfferRow } from "../state/rows.ts";
+import { authorized, carryOut, nanoseconds, refuse, type Turn } from "../state/turn.ts";
 import { type Groups, groupsOf, NO_HOLDINGS, renderAllocated, type Snapshot } from "./snapshot.ts";
 
 /**
@@ -32,11 +30,20 @@ export function getFrameworks(
 
 /** What a framework's connection means to operators. */
 export function frameworkFlags(
-  row: FrameworkRow | CompletedFrameworkRow,
+  row: AnyFramework,
 ): Pick<master.ResponseGetFrameworksFramework, "active" | "connected" | "recovered"> {
   const state = "connection" in row ? row.connection.state : "COMPLETED";
   const connected = state === "CONNECTED";
   return { active: connected, connected, recovered: state === "RECOVERED" };
+}
+
+export function frameworkBasics(row: AnyFramework): master.ResponseGetFrameworksFramework {
+  return {
+    framework_info: frameworkInfo(row),
+    ...frameworkFlags(row),
+    registered_time: nanoseconds(row.registeredMs),
+    reregistered_time: nanoseconds(row.reregisteredMs),
+  };
 }
 
 function frameworkMessage(
@@ -45,10 +52,7 @@ function frameworkMessage(
 ): master.ResponseGetFrameworksFramework {
   const { offers, used, offered } = groups.ofFramework.get(row.id) ?? NO_HOLDINGS;
   return {
-    framework_info: frameworkInfo(row),
-    ...frameworkFlags(row),
-    registered_time: nanoseconds(row.registeredMs),
-    reregistered_time: nanoseconds(row.reregisteredMs),
+    ...frameworkBasics(row),
     offers: offers.map((offer) => offerOf(groups, row, offer)),
     allocated_resources: renderAllocated(used),
     offered_resources: renderAllocated(offered),
@@ -58,10 +62,7 @@ function frameworkMessage(
 
 function completedMessage(row: CompletedFrameworkRow): master.ResponseGetFrameworksFramework {
   return {
-    framework_info: frameworkInfo(row),
-    ...frameworkFlags(row),
-    registered_time: nanoseconds(row.registeredMs),
-    reregistered_time: nanoseconds(row.reregisteredMs),
+    ...frameworkBasics(row),
     unregistered_time: nanoseconds(row.unregisteredMs),
     offer_constraints: {},
   };
@@ -84,14 +85,9 @@ export function teardown(turn: Turn, call: master.Call): void {
   const frameworkId = call.teardown?.framework_id.value ?? "";
   const framework = turn.state.tables.framework.get(frameworkId);
   if (framework === undefined) {
-    reply(turn, { type: "REFUSED", error: { code: "FRAMEWORK_NOT_FOUND", frameworkId } });
+    refuse(turn, { code: "FRAMEWORK_NOT_FOUND", frameworkId });
     return;
   }
   const action = { type: "TEARDOWN_FRAMEWORK", frameworkPrincipal: framework.principal } as const;
-  if (!isAuthorized(turn.principal, action)) {
-    reply(turn, { type: "REFUSED", error: { code: "NOT_AUTHORIZED", action: action.type } });
-    return;
-  }
-  reply(turn, { type: "DONE" });
-  removeFramework(turn, framework);
+  carryOut(turn, authorized(turn, action, framework), (row) => removeFramework(turn, row));
 }

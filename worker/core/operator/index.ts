@@ -9,7 +9,7 @@ import { masterCalls } from "../../api/master-calls.ts";
 import type * as master from "../../protocol/v1/master.ts";
 import { type LongMessage, longMessage } from "../../protocol/wire/long-message.ts";
 import type { MasterState } from "../state/state.ts";
-import { reply, type Turn } from "../state/turn.ts";
+import { refuse, type Turn } from "../state/turn.ts";
 import {
   deactivateAgentCall,
   drainAgentCall,
@@ -136,5 +136,5 @@ export function operatorCall(turn: Turn, call: master.Call): void {
   if (served.kind === "CHANGE") {
     const { permission } = masterCalls[callType];
     audited(turn, { call: callType, permission }, () => served.change(turn, call));
-  } else reply(turn, { type: "REFUSED", error: { code: "CALL_NOT_SERVED", callType } });
+  } else refuse(turn, { code: "CALL_NOT_SERVED", callType });
 }

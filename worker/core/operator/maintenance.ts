@@ -16,8 +16,7 @@ import {
   stopMaintenance,
 } from "../maintenance/schedule.ts";
 import type { MasterState } from "../state/state.ts";
-import type { Turn } from "../state/turn.ts";
-import { carryOut } from "./carry-out.ts";
+import { carryOut, type Turn } from "../state/turn.ts";
 
 export function getMaintenanceSchedule(state: MasterState): master.Response {
   const schedule = scheduleMessage(state);

@@ -2,7 +2,7 @@
 
 import type { CallError } from "../../api/master-errors.ts";
 import { checkForm, operations } from "../../operation/index.ts";
-import type { OperationType } from "../../operation/operation.ts";
+import type { TypedOperation } from "../../operation/operation.ts";
 import type * as master from "../../protocol/v1/master.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { add, common, isEmpty, subtract } from "../../resources/algebra.ts";
@@ -17,7 +17,7 @@ import { rescindOffersWith } from "../operation/perform.ts";
 import { DEFAULT_REFUSE_MS } from "../state/constants.ts";
 import type { AgentRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { reply, type Turn } from "../state/turn.ts";
+import { refuse, reply, type Turn } from "../state/turn.ts";
 
 /** Those on agents that are there: what becomes of the others nobody can say. */
 export function getOperations(state: MasterState): master.Response {
@@ -32,82 +32,71 @@ export function getOperations(state: MasterState): master.Response {
 
 export function reserveResources(turn: Turn, { reserve_resources: call }: master.Call): void {
   const { agent_id, resources, source } = call ?? {};
-  convertFree(turn, agent_id?.value ?? "", { type: "RESERVE", reserve: { resources, source } });
+  convertFree(turn, agent_id, { type: "RESERVE", reserve: { resources, source } });
 }
 
 export function unreserveResources(turn: Turn, { unreserve_resources: call }: master.Call): void {
   const { agent_id, resources } = call ?? {};
-  convertFree(turn, agent_id?.value ?? "", { type: "UNRESERVE", unreserve: { resources } });
+  convertFree(turn, agent_id, { type: "UNRESERVE", unreserve: { resources } });
 }
 
 export function createVolumes(turn: Turn, { create_volumes: call }: master.Call): void {
   const { agent_id, volumes } = call ?? {};
-  convertFree(turn, agent_id?.value ?? "", { type: "CREATE", create: { volumes } });
+  convertFree(turn, agent_id, { type: "CREATE", create: { volumes } });
 }
 
 export function destroyVolumes(turn: Turn, { destroy_volumes: call }: master.Call): void {
   const { agent_id, volumes } = call ?? {};
-  convertFree(turn, agent_id?.value ?? "", { type: "DESTROY", destroy: { volumes } });
+  convertFree(turn, agent_id, { type: "DESTROY", destroy: { volumes } });
 }
 
 export function growVolume(turn: Turn, { grow_volume: call }: master.Call): void {
   if (call === undefined) return;
   const { agent_id, volume, addition } = call;
-  const operation = { type: "GROW_VOLUME", grow_volume: { volume, addition } } as const;
-  convertFree(turn, agent_id?.value ?? "", operation);
+  convertFree(turn, agent_id, { type: "GROW_VOLUME", grow_volume: { volume, addition } });
 }
 
 export function shrinkVolume(turn: Turn, { shrink_volume: call }: master.Call): void {
   if (call === undefined) return;
   const { agent_id, volume, subtract } = call;
-  const operation = { type: "SHRINK_VOLUME", shrink_volume: { volume, subtract } } as const;
-  convertFree(turn, agent_id?.value ?? "", operation);
+  convertFree(turn, agent_id, { type: "SHRINK_VOLUME", shrink_volume: { volume, subtract } });
 }
 
-/** Carries out the operation, and answers. */
-export function convertFree(
+/** Converts free resources of an agent, rescinding offers if needed (http-semantics 8.2). */
+function convertFree(
+  turn: Turn,
+  agentId: mesos.AgentID | undefined,
+  operation: TypedOperation,
+): void {
+  const error = tryConversion(turn, agentId?.value ?? "", operation);
+  if (error !== undefined) refuse(turn, error);
+}
+
+function tryConversion(
   turn: Turn,
   agentId: string,
-  operation: mesos.OfferOperation & { readonly type: OperationType },
-): void {
+  operation: TypedOperation,
+): CallError | undefined {
   const { type } = operation;
-  const refuse = (error: CallError): void => reply(turn, { type: "REFUSED", error });
   const malformed = checkForm(type, operation);
-  if (malformed !== undefined) {
-    refuse({ code: "OPERATION_MALFORMED", reason: malformed });
-    return;
-  }
+  if (malformed !== undefined) return { code: "OPERATION_MALFORMED", reason: malformed };
   const agent = turn.state.tables.agent.get(agentId);
-  if (agent?.connection.state !== "CONNECTED") {
-    refuse({ code: "AGENT_UNKNOWN", agentId });
-    return;
-  }
+  if (agent?.connection.state !== "CONNECTED") return { code: "AGENT_UNKNOWN", agentId };
   const facts = operationFacts(turn.state, agent, { principal: turn.principal.value });
   const conversion = operations[type].convert(operation, facts);
-  if (!conversion.ok) {
-    refuse({ code: "OPERATION_INVALID", agentId, reason: conversion.error });
-    return;
-  }
+  if (!conversion.ok) return { code: "OPERATION_INVALID", agentId, reason: conversion.error };
   const forbidden = forbiddenAction(turn.principal, type, conversion.value);
-  if (forbidden !== undefined) {
-    refuse({ code: "NOT_AUTHORIZED", action: forbidden });
-    return;
-  }
+  if (forbidden !== undefined) return { code: "NOT_AUTHORIZED", action: forbidden };
   const needed = conversion.value.consumed;
   const free = freeWithoutOffers(turn, agent);
-  if (!covers(free, needed)) {
-    refuse({ code: "RESOURCES_NOT_FREE", agentId, free, needed });
-    return;
-  }
+  if (!covers(free, needed)) return { code: "RESOURCES_NOT_FREE", agentId, free, needed };
   const total = totalAfter(agent, conversion.value);
-  if (!total.ok) {
-    refuse({ code: "OPERATION_INVALID", agentId, reason: total.error });
-    return;
-  }
+  if (!total.ok) return { code: "OPERATION_INVALID", agentId, reason: total.error };
   if (type === "DESTROY") rescindOffersWith(turn, agent, needed);
   makeFree(turn, agent, needed);
   reply(turn, { type: "ACCEPTED" });
   applyOperation(turn, agent, { operation, total: total.value });
+  return undefined;
 }
 
 /** What would be free if every offer were rescinded: when that is not enough, none is. */

@@ -16,8 +16,7 @@ import { rescindForGuarantees, rescindOverLimits } from "../allocator/rescind.ts
 import { consumptionOf } from "../facts/role.ts";
 import type { RoleRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
-import type { Turn } from "../state/turn.ts";
-import { authorized, carryOut } from "./carry-out.ts";
+import { authorized, carryOut, type Turn } from "../state/turn.ts";
 import { putRole } from "./weights.ts";
 
 export type Quota = NonNullable<RoleRow["quota"]>;

@@ -10,6 +10,7 @@ import type * as own from "../../protocol/rimrock/operator.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { type LongMessage, longMessage } from "../../protocol/wire/long-message.ts";
 import { add } from "../../resources/algebra.ts";
+import { compareText } from "../../resources/compare.ts";
 import { addQuantities, quantitiesOf } from "../../resources/quantities.ts";
 import type { Quantities, Resource, Resources } from "../../resources/resource.ts";
 import { ANY_ROLE, isStrictlyBelow } from "../../resources/roles.ts";
@@ -17,8 +18,9 @@ import { unreachable } from "../../std/assert.ts";
 import { DEFAULT_ROLE_SETTINGS } from "../allocator/policy.ts";
 import { type DominantShare, dominantShare } from "../facts/role.ts";
 import { holdsResources } from "../facts/task.ts";
-import type { AgentRow, RoleRow } from "../state/rows.ts";
-import { type AllocatedResources, addTo, type Snapshot } from "./snapshot.ts";
+import { increment } from "../state/counters.ts";
+import type { AgentRow } from "../state/rows.ts";
+import { type AllocatedResources, addTo, inSteps, type Snapshot } from "./snapshot.ts";
 
 /**
  * Amounts per kind: units of a scalar, how many numbers in ranges, how many items of a set. Nothing
@@ -33,7 +35,7 @@ export interface RoleOverview {
   /** Of what is allocated and offered to it and below it, by its weight. */
   readonly share: DominantShare;
   /** By the same ids as `frameworkIds`. */
-  readonly frameworks: readonly FrameworkOverview[];
+  readonly frameworks: readonly own.FrameworkStanding[];
   /** Frameworks that subscribe to exactly this role, or hold something of it. */
   readonly frameworkIds: readonly string[];
   readonly allocated: Amounts;
@@ -49,18 +51,6 @@ export interface RoleOverview {
   readonly limits: Amounts;
 }
 
-/** What a framework has of exactly one role. */
-export interface FrameworkOverview {
-  readonly frameworkId: string;
-  /** Of all that there is, not of what its role has. */
-  readonly share: DominantShare;
-  /** Scalars only, as shares. */
-  readonly allocated: Amounts;
-  readonly offered: Amounts;
-  /** How many it has in hand. */
-  readonly offers: number;
-}
-
 /** Sorted by name. Yields where the reader may pause. */
 export function* rolesOverview(snapshot: Snapshot): Generator<undefined, readonly RoleOverview[]> {
   const sums = yield* sumsOf(snapshot);
@@ -68,12 +58,13 @@ export function* rolesOverview(snapshot: Snapshot): Generator<undefined, readonl
   const known = new Map(snapshot.roles.map((row) => [row.name, row]));
   const names = new Set([...frameworks.keys(), ...reserved.keys(), ...known.keys()]);
   const overview: RoleOverview[] = [];
-  for (const name of [...names].sort(byCodeUnits)) {
+  for (const name of [...names].sort(compareText)) {
     if (snapshot.sees?.({ type: "VIEW_ROLE", role: name }) === false) continue;
     const allocated = subtree(used, name);
     const offers = subtree(offered, name);
     const own = subtree(reserved, name);
-    const { weight, priority } = { ...DEFAULT_ROLE_SETTINGS, ...defined(known.get(name)) };
+    const weight = known.get(name)?.weight ?? DEFAULT_ROLE_SETTINGS.weight;
+    const priority = known.get(name)?.priority ?? DEFAULT_ROLE_SETTINGS.priority;
     const has = addQuantities(quantitiesOf(allocated), quantitiesOf(offers));
     const holders = [...(frameworks.get(name) ?? [])];
     const unreserved = allocated.filter(({ reservations, revocable }) => {
@@ -85,7 +76,7 @@ export function* rolesOverview(snapshot: Snapshot): Generator<undefined, readonl
       priority,
       share: dominantShare(has, total, weight),
       frameworkIds: holders.map(([id]) => id),
-      frameworks: holders.map(([id, holding]) => frameworkOverview(id, holding, total)),
+      frameworks: holders.map(([id, holding]) => frameworkStanding(id, holding, total)),
       allocated: amountsOf(allocated),
       offered: amountsOf(offers),
       reserved: amountsOf(own),
@@ -98,43 +89,41 @@ export function* rolesOverview(snapshot: Snapshot): Generator<undefined, readonl
   return overview;
 }
 
-function frameworkOverview(
+function frameworkStanding(
   frameworkId: string,
   { used, offered, offers }: Holding,
   total: Quantities,
-): FrameworkOverview {
+): own.FrameworkStanding {
   const share = dominantShare(addQuantities(used, offered), total);
-  return { frameworkId, share, allocated: unitsOf(used), offered: unitsOf(offered), offers };
-}
-
-/** Weight and priority of a row, as far as they are set. */
-function defined(row: RoleRow | undefined): { weight?: number; priority?: number } {
   return {
-    ...(row?.weight !== undefined && { weight: row.weight }),
-    ...(row?.priority !== undefined && { priority: row.priority }),
+    framework_id: frameworkId,
+    ...share,
+    allocated: unitsOf(used),
+    offered: unitsOf(offered),
+    offers,
   };
 }
 
+/** Adds in thousandths, so that the sum has no floating-point error. */
 export function addAmounts(a: Amounts, b: Amounts): Amounts {
-  const sums = new Map(Object.entries(a));
-  for (const [name, amount] of Object.entries(b)) sums.set(name, (sums.get(name) ?? 0) + amount);
-  return sorted(new Map([...sums].map(([name, sum]) => [name, thousandthsOf(sum) / 1_000])));
+  const sums = new Map<string, number>();
+  for (const [name, amount] of [a, b].flatMap(Object.entries<number>)) {
+    increment(sums, name, Math.round(amount * 1_000));
+  }
+  return unitsOf(Object.fromEntries(sums));
 }
 
 /** Sorted by name. */
 export function amountsOf(resources: Iterable<Resource>): Amounts {
   const sums = new Map<string, number>();
-  for (const resource of resources) {
-    const { name } = resource;
-    sums.set(name, (sums.get(name) ?? 0) + thousandthsIn(resource));
-  }
-  return sorted(new Map([...sums].map(([name, sum]) => [name, sum / 1_000])));
+  for (const resource of resources) increment(sums, resource.name, thousandthsIn(resource));
+  return unitsOf(Object.fromEntries(sums));
 }
 
 /** Sorted by name. */
 function unitsOf(quantities: Quantities): Amounts {
-  const entries = Object.entries(quantities);
-  return sorted(new Map(entries.map(([name, thousandths]) => [name, thousandths / 1_000])));
+  const entries = Object.entries(quantities).sort(([a], [b]) => compareText(a, b));
+  return Object.fromEntries(entries.map(([name, thousandths]) => [name, thousandths / 1_000]));
 }
 
 function thousandthsIn(resource: Resource): number {
@@ -150,20 +139,6 @@ function thousandthsIn(resource: Resource): number {
   }
 }
 
-/** Undoes what adding two decimal fractions did to their last bits. */
-function thousandthsOf(amount: number): number {
-  return Math.round(amount * 1_000);
-}
-
-function sorted(amounts: ReadonlyMap<string, number>): Amounts {
-  return Object.fromEntries([...amounts].sort(([a], [b]) => byCodeUnits(a, b)));
-}
-
-function byCodeUnits(a: string, b: string): number {
-  if (a === b) return 0;
-  return a < b ? -1 : 1;
-}
-
 function subtree(byRole: AllocatedResources, role: string): Resources {
   let sum: Resources = [];
   for (const [name, resources] of byRole) {
@@ -173,7 +148,7 @@ function subtree(byRole: AllocatedResources, role: string): Resources {
 }
 
 /** By role: what its holders have, what is reserved to it, and who subscribes to it or holds it. */
-interface RoleSums {
+interface RoleHoldings {
   readonly used: AllocatedResources;
   readonly offered: AllocatedResources;
   /** Of the connected agents. */
@@ -190,10 +165,7 @@ interface Holding {
   offers: number;
 }
 
-/** Rows gone through between two pauses. */
-const ROWS_AT_ONCE = 8;
-
-function* sumsOf(snapshot: Snapshot): Generator<undefined, RoleSums> {
+function* sumsOf(snapshot: Snapshot): Generator<undefined, RoleHoldings> {
   const used = new Map<string, Resources>();
   const offered = new Map<string, Resources>();
   const reserved = new Map<string, Resources>();
@@ -234,14 +206,6 @@ function* sumsOf(snapshot: Snapshot): Generator<undefined, RoleSums> {
     total = addQuantities(total, quantitiesOf(agent.total));
   });
   return { used, offered, reserved, frameworks, total };
-}
-
-function* inSteps<R>(rows: readonly R[], visit: (row: R) => void): Generator<undefined> {
-  let count = 0;
-  for (const row of rows) {
-    visit(row);
-    if (++count % ROWS_AT_ONCE === 0) yield;
-  }
 }
 
 function addReserved(byRole: Map<string, Resources>, { connection, total }: AgentRow): void {
@@ -293,12 +257,6 @@ export function roleStanding(role: RoleOverview): own.RoleStanding {
     allocated,
     offered,
     reserved,
-    frameworks: role.frameworks.map((framework) => ({
-      framework_id: framework.frameworkId,
-      ...framework.share,
-      allocated: framework.allocated,
-      offered: framework.offered,
-      offers: framework.offers,
-    })),
+    frameworks: role.frameworks,
   };
 }

@@ -8,7 +8,7 @@ import { type Permission, refusedAtDoor } from "../../api/permission.ts";
 import type * as master from "../../protocol/v1/master.ts";
 import { Table } from "../../std/table.ts";
 import { frameworkInfo } from "../facts/framework.ts";
-import type { AgentRow, Rows, TableName } from "../state/rows.ts";
+import type { AgentRow, AnyFramework, Rows, TableName } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf, type Tables } from "../state/tables.ts";
 
@@ -58,7 +58,7 @@ const visible: {
   readonly [V in View["type"]]?: (tables: Tables, sees: Sight) => Partial<Tables>;
 } = {
   VIEW_FRAMEWORK: (tables, sees) => {
-    const isSeen = (row: Rows["framework"] | Rows["completedFramework"]): boolean =>
+    const isSeen = (row: AnyFramework): boolean =>
       sees({ type: "VIEW_FRAMEWORK", user: frameworkInfo(row).user });
     const framework = only(tables, "framework", isSeen);
     const isOfSeen = ({ frameworkId }: { readonly frameworkId?: string }): boolean =>

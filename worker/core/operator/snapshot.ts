@@ -6,11 +6,11 @@
  * later. To be closed.
  */
 import type { Sight } from "../../api/authorizer.ts";
-import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { add } from "../../resources/algebra.ts";
 import { renderForDocuments } from "../../resources/render.ts";
 import type { Resources } from "../../resources/resource.ts";
+import { isRegistered } from "../facts/agent.ts";
 import { holdsResources } from "../facts/task.ts";
 import type { ColdView } from "../state/cold.ts";
 import type {
@@ -56,15 +56,15 @@ export function takeSnapshot({ tables, cold, sees }: MasterState): Snapshot {
 
 /** What somebody has of the cluster. */
 export interface Holdings {
-  readonly used: AllocatedResources;
-  readonly offered: AllocatedResources;
+  readonly used: Map<string, Resources>;
+  readonly offered: Map<string, Resources>;
 }
 
 /** What belongs to a framework. */
 export interface FrameworkHoldings extends Holdings {
-  readonly tasks: readonly TaskRow[];
-  readonly executors: readonly ExecutorRow[];
-  readonly offers: readonly OfferRow[];
+  readonly tasks: TaskRow[];
+  readonly executors: ExecutorRow[];
+  readonly offers: OfferRow[];
 }
 
 /** A snapshot by agent and by framework; those that have nothing are not there. */
@@ -75,13 +75,11 @@ export interface Groups {
   readonly ofFramework: ReadonlyMap<string, FrameworkHoldings>;
 }
 
-export const NO_HOLDINGS: FrameworkHoldings = {
-  used: new Map(),
-  offered: new Map(),
-  tasks: [],
-  executors: [],
-  offers: [],
-};
+export const NO_HOLDINGS = noHoldings();
+
+function noHoldings(): FrameworkHoldings {
+  return { used: new Map(), offered: new Map(), tasks: [], executors: [], offers: [] };
+}
 
 /** Rows gone through between two pauses. */
 const ROWS_AT_ONCE = 8;
@@ -92,105 +90,58 @@ const known = new WeakMap<Snapshot, Groups>();
 export function* groupsOf(snapshot: Snapshot): Generator<undefined, Groups> {
   const before = known.get(snapshot);
   if (before !== undefined) return before;
-  const groups = new Grouping(snapshot);
-  let count = 0;
-  for (const task of snapshot.tasks) {
-    groups.addTask(task);
-    if (++count % ROWS_AT_ONCE === 0) yield;
-  }
-  for (const executor of snapshot.executors) {
-    groups.addExecutor(executor);
-    if (++count % ROWS_AT_ONCE === 0) yield;
-  }
-  for (const offer of snapshot.offers) {
-    groups.addOffer(offer);
-    if (++count % ROWS_AT_ONCE === 0) yield;
-  }
+  const ofAgent = new Map<string, Holdings>();
+  const ofFramework = new Map<string, FrameworkHoldings>();
+  const framework = (id: string): FrameworkHoldings => {
+    const holdings = ofFramework.get(id) ?? noHoldings();
+    ofFramework.set(id, holdings);
+    return holdings;
+  };
+  const hold = (part: keyof Holdings, row: TaskRow | ExecutorRow | OfferRow): void => {
+    const agent = ofAgent.get(row.agentId) ?? { used: new Map(), offered: new Map() };
+    ofAgent.set(row.agentId, agent);
+    addTo(agent[part], row);
+    addTo(framework(row.frameworkId)[part], row);
+  };
+  yield* inSteps(snapshot.tasks, (task) => {
+    framework(task.frameworkId).tasks.push(task);
+    if (holdsResources(task)) hold("used", task);
+  });
+  yield* inSteps(snapshot.executors, (executor) => {
+    framework(executor.frameworkId).executors.push(executor);
+    hold("used", executor);
+  });
+  yield* inSteps(snapshot.offers, (offer) => {
+    framework(offer.frameworkId).offers.push(offer);
+    hold("offered", offer);
+  });
+  const frameworks = new Map(snapshot.frameworks.map((row) => [row.id, row]));
+  const agents = new Map(snapshot.agents.map((row) => [row.id, row]));
+  const groups = { frameworks, agents, ofAgent, ofFramework };
   known.set(snapshot, groups);
   return groups;
-}
-
-interface GrowingHoldings {
-  readonly used: Map<string, Resources>;
-  readonly offered: Map<string, Resources>;
-}
-
-interface GrowingFrameworkHoldings extends GrowingHoldings {
-  readonly tasks: TaskRow[];
-  readonly executors: ExecutorRow[];
-  readonly offers: OfferRow[];
-}
-
-class Grouping implements Groups {
-  readonly frameworks: ReadonlyMap<string, FrameworkRow>;
-  readonly agents: ReadonlyMap<string, AgentRow>;
-  readonly ofAgent = new Map<string, GrowingHoldings>();
-  readonly ofFramework = new Map<string, GrowingFrameworkHoldings>();
-
-  constructor({ frameworks, agents }: Snapshot) {
-    this.frameworks = new Map(frameworks.map((row) => [row.id, row]));
-    this.agents = new Map(agents.map((row) => [row.id, row]));
-  }
-
-  addTask(task: TaskRow): void {
-    const framework = this.#framework(task.frameworkId);
-    framework.tasks.push(task);
-    // What an ended or unreachable task had counts for nobody, as in the allocator.
-    if (isTerminal(task.state) || task.state === "TASK_UNREACHABLE") return;
-    addTo(framework.used, task);
-    addTo(this.#agent(task.agentId).used, task);
-  }
-
-  addExecutor(executor: ExecutorRow): void {
-    const framework = this.#framework(executor.frameworkId);
-    framework.executors.push(executor);
-    addTo(framework.used, executor);
-    addTo(this.#agent(executor.agentId).used, executor);
-  }
-
-  addOffer(offer: OfferRow): void {
-    const framework = this.#framework(offer.frameworkId);
-    framework.offers.push(offer);
-    addTo(framework.offered, offer);
-    addTo(this.#agent(offer.agentId).offered, offer);
-  }
-
-  #agent(id: string): GrowingHoldings {
-    const holdings = this.ofAgent.get(id) ?? { used: new Map(), offered: new Map() };
-    this.ofAgent.set(id, holdings);
-    return holdings;
-  }
-
-  #framework(id: string): GrowingFrameworkHoldings {
-    const holdings = this.ofFramework.get(id) ?? {
-      used: new Map(),
-      offered: new Map(),
-      tasks: [],
-      executors: [],
-      offers: [],
-    };
-    this.ofFramework.set(id, holdings);
-    return holdings;
-  }
 }
 
 /** Resources per role they are allocated to, in the order of first appearance. */
 export type AllocatedResources = ReadonlyMap<string, Resources>;
 
-export function usedBy(
-  tasks: Iterable<TaskRow>,
-  executors: Iterable<ExecutorRow> = [],
-): AllocatedResources {
+export function sumByRole(
+  rows: Iterable<TaskRow | ExecutorRow | OfferRow>,
+): Map<string, Resources> {
   const byRole = new Map<string, Resources>();
-  for (const task of tasks) if (holdsResources(task)) addTo(byRole, task);
-  for (const executor of executors) addTo(byRole, executor);
+  for (const row of rows) addTo(byRole, row);
   return byRole;
 }
 
-export function offeredIn(offers: Iterable<OfferRow>): AllocatedResources {
-  const byRole = new Map<string, Resources>();
-  for (const offer of offers) addTo(byRole, offer);
-  return byRole;
+/** Renders each registered agent. Yields undefined where the reader may pause. */
+export function* mapAgents<T>(
+  snapshot: Snapshot,
+  render: (agent: AgentRow, holdings: Holdings) => T,
+): Generator<T | undefined> {
+  const { ofAgent } = yield* groupsOf(snapshot);
+  for (const agent of snapshot.agents) {
+    yield isRegistered(agent) ? render(agent, ofAgent.get(agent.id) ?? NO_HOLDINGS) : undefined;
+  }
 }
 
 /** All of it, whatever the role. */
@@ -211,4 +162,12 @@ export function addTo(
   { role, resources }: { readonly role: string; readonly resources: Resources },
 ): void {
   byRole.set(role, add(byRole.get(role) ?? [], resources));
+}
+
+export function* inSteps<R>(rows: readonly R[], visit: (row: R) => void): Generator<undefined> {
+  let count = 0;
+  for (const row of rows) {
+    visit(row);
+    if (++count % ROWS_AT_ONCE === 0) yield;
+  }
 }

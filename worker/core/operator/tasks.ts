@@ -12,7 +12,7 @@ import { type LongMessage, longMessage } from "../../protocol/wire/long-message.
 import { defined } from "../../std/assert.ts";
 import { frameworkInfo } from "../facts/framework.ts";
 import { stateToldTo } from "../facts/task.ts";
-import type { CompletedFrameworkRow, ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
+import type { AnyFramework, ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
 import { decodeStored } from "../state/stored.ts";
 import {
   type BodyTexts,
@@ -61,14 +61,14 @@ export function* completedTasksOfAll(snapshot: Snapshot): Generator<mesos.Task |
 /** The bounded tail that is kept in the object, the oldest first. */
 export function* completedTasksOf(
   snapshot: Snapshot,
-  framework: FrameworkRow | CompletedFrameworkRow,
+  framework: AnyFramework,
 ): Generator<mesos.Task> {
   for (const { task } of completedEntriesOf(snapshot, framework)) yield task;
 }
 
 export function completedEntriesOf(
   { cold, sees }: Snapshot,
-  framework: FrameworkRow | CompletedFrameworkRow,
+  framework: AnyFramework,
 ): Iterable<CompletedTask> {
   if (sees?.({ type: "VIEW_TASK", user: frameworkInfo(framework).user }) === false) return [];
   const seq = "frameworkSeq" in framework ? framework.frameworkSeq : framework.seq;

@@ -15,8 +15,7 @@ import { DEFAULT_ROLE_SETTINGS } from "../allocator/policy.ts";
 import { rescindOffer } from "../offer/offer.ts";
 import type { RoleRow } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
-import type { Turn } from "../state/turn.ts";
-import { authorized, carryOut } from "./carry-out.ts";
+import { authorized, carryOut, type Turn } from "../state/turn.ts";
 
 /** New weights by role. */
 export type WeightUpdate = ReadonlyMap<string, number>;

@@ -10,7 +10,7 @@ import type { Turn } from "../state/turn.ts";
 export function assignRelay(turn: Turn): RelayId {
   const { relay } = turn.state.tables;
   for (const row of relay.values()) {
-    if (turn.state.index.count("agentsOfRelay", row.id) < AGENTS_PER_RELAY) return row.id;
+    if (turn.state.index.agentCountOfRelay(row.id) < AGENTS_PER_RELAY) return row.id;
   }
   const id = `relay-${relay.size + 1}` as RelayId;
   relay.put({ seq: newSeq(turn.state), id });

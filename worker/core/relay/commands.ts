@@ -7,14 +7,13 @@ import type { AgentId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
 import { withoutTaskText } from "../../protocol/link/task-text.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
-import { decodeBase64 } from "../../protocol/wire/base64.ts";
 import { renderForDocuments } from "../../resources/render.ts";
 import { assert, unreachable } from "../../std/assert.ts";
 import { roughLength } from "../../std/rough-length.ts";
 import { frameworkInfo } from "../facts/framework.ts";
 import type { AgentCommand, AgentRow, CommandRow, DrainConfig } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
-import { decodeStored } from "../state/stored.ts";
+import { decodeStored, storedUuid } from "../state/stored.ts";
 import { executorKey, taskKey } from "../state/tables.ts";
 import { sendCommands, type Turn } from "../state/turn.ts";
 
@@ -194,11 +193,9 @@ function applyOperationMessage(
   const operation = state.tables.operation.get(uuid);
   const agent = state.tables.agent.get(operation?.agentId ?? "");
   if (operation === undefined || agent === undefined) return undefined;
-  const bytes = decodeBase64(uuid);
-  assert(bytes.ok, "a stored uuid decodes");
   const { frameworkId } = operation;
   return {
-    operation_uuid: bytes.value,
+    operation_uuid: storedUuid(uuid),
     framework_id: frameworkId === undefined ? undefined : { value: frameworkId },
     info: decodeStored("mesos.v1.Offer.Operation", operation.info),
     resources: renderForDocuments(agent.total),

@@ -12,12 +12,10 @@ import type { ColdTableName } from "./rows.ts";
 export interface ColdReader {
   get(table: ColdTableName, number: number): string | undefined;
   /** The texts with the numbers from `first` to `last`, both included, by number. */
-  range(
-    table: ColdTableName,
-    first: number,
-    last: number,
-  ): Iterable<readonly [number: number, text: string]>;
+  range(table: ColdTableName, first: number, last: number): Iterable<ColdEntry>;
 }
+
+type ColdEntry = readonly [number: number, text: string];
 
 export interface ColdChange {
   readonly table: ColdTableName;
@@ -54,11 +52,7 @@ export class ColdStore {
   }
 
   /** As stored; only between steps, when no change is waiting. */
-  range(
-    table: ColdTableName,
-    first: number,
-    last: number,
-  ): Iterable<readonly [number: number, text: string]> {
+  range(table: ColdTableName, first: number, last: number): Iterable<ColdEntry> {
     return this.#reader.range(table, first, last);
   }
 
@@ -105,13 +99,7 @@ export class ColdStore {
 }
 
 /** The texts of one moment. Reads throw `ViewLost` once too much has changed since. */
-export interface ColdView {
-  get(table: ColdTableName, number: number): string | undefined;
-  range(
-    table: ColdTableName,
-    first: number,
-    last: number,
-  ): Iterable<readonly [number: number, text: string]>;
+export interface ColdView extends ColdReader {
   close(): void;
 }
 
@@ -152,10 +140,10 @@ class View implements ColdView {
     return this.#kept.has(key) ? this.#kept.get(key) : this.#reader.get(table, number);
   }
 
-  range(table: ColdTableName, first: number, last: number): (readonly [number, string])[] {
+  range(table: ColdTableName, first: number, last: number): ColdEntry[] {
     this.#assertKept();
     const found = new Map(this.#reader.range(table, first, last));
-    const texts: (readonly [number, string])[] = [];
+    const texts: ColdEntry[] = [];
     for (let number = first; number <= last; number++) {
       const key = keyOf(table, number);
       const text = this.#kept.has(key) ? this.#kept.get(key) : found.get(number);

@@ -3,11 +3,12 @@
  * due when.
  */
 
+import { defined } from "../../std/assert.ts";
 import type { Change, Row } from "../../std/table.ts";
 import { TimerQueue } from "../../std/timer-queue.ts";
 import { AGENT_MEMORY_MS } from "./constants.ts";
-import type { Rows, TableName, TaskRow, UpdateRow } from "./rows.ts";
-import type { Tables } from "./tables.ts";
+import type { Rows, TableName } from "./rows.ts";
+import { type Tables, taskKey } from "./tables.ts";
 
 /** A row that is due, by table and key. */
 export interface DueRow {
@@ -31,49 +32,38 @@ const dueMs: { readonly [T in TableName]?: (row: Rows[T]) => number | undefined 
   relayWatch: (row) => row.dueMs,
 };
 
-/** Where a row is filed: name of the look-up, then the key within it. */
-type Filing = readonly (readonly [lookUp: string, key: string])[];
-const filing: { readonly [T in TableName]?: (row: Rows[T]) => Filing } = {
-  task: (row) => [
-    ["tasksOfAgent", row.agentId],
-    ["tasksOfFramework", row.frameworkId],
-  ],
-  offer: (row) => [
-    ["offersOfAgent", row.agentId],
-    ["offersOfFramework", row.frameworkId],
-  ],
-  executor: (row) => [
-    ["executorsOfAgent", row.agentId],
-    ["executorsOfFramework", row.frameworkId],
-  ],
-  operation: (row) => [
-    ["operationsOfAgent", row.agentId],
-    ["operationsOfFramework", row.frameworkId ?? ""],
-  ],
-  inverseOffer: (row) => [
-    ["inverseOffersOfAgent", row.agentId],
-    ["inverseOffersOfFramework", row.frameworkId],
-  ],
-  inverseAnswer: (row) => [
-    ["inverseAnswersOfAgent", row.agentId],
-    ["inverseAnswersOfFramework", row.frameworkId],
-  ],
-  update: (row) => [["updatesOfTask", `${row.frameworkId}/${row.taskId}`]],
-  command: (row) => [["commandsOfAgent", row.agentId]],
-  stream: (row) => [["streamsOfFramework", row.frameworkId]],
-  agent: (row) => [
-    ["agentsOfRelay", row.relayId],
-    ["agentsOfSession", row.sessionId],
-  ],
-};
-
 /** Keys of the rows in one place; most places of most look-ups have one row. */
 type RowKeys = string | Set<string>;
 
+interface LookUp {
+  readonly groupOf: (row: Row) => string;
+  readonly groups: Map<string, RowKeys>;
+}
+
+/** Every look-up returns its rows in creation order. */
 export class Index {
   readonly #tables: Tables;
-  readonly #filed = new Map<string, Map<string, RowKeys>>();
+  readonly #lookUps = new Map<TableName, readonly LookUp[]>();
+  readonly #agentsByRelay = new Map<string, RowKeys>();
   readonly due = new TimerQueue<string>();
+
+  readonly tasksOfAgent = this.#by("task", (row) => row.agentId);
+  readonly tasksOfFramework = this.#by("task", (row) => row.frameworkId);
+  readonly offersOfAgent = this.#by("offer", (row) => row.agentId);
+  readonly offersOfFramework = this.#by("offer", (row) => row.frameworkId);
+  readonly executorsOfAgent = this.#by("executor", (row) => row.agentId);
+  readonly executorsOfFramework = this.#by("executor", (row) => row.frameworkId);
+  readonly operationsOfAgent = this.#by("operation", (row) => row.agentId);
+  readonly operationsOfFramework = this.#by("operation", (row) => row.frameworkId ?? "");
+  readonly inverseOffersOfAgent = this.#by("inverseOffer", (row) => row.agentId);
+  readonly inverseOffersOfFramework = this.#by("inverseOffer", (row) => row.frameworkId);
+  readonly inverseAnswersOfAgent = this.#by("inverseAnswer", (row) => row.agentId);
+  readonly inverseAnswersOfFramework = this.#by("inverseAnswer", (row) => row.frameworkId);
+  readonly updatesOfTask = this.#by("update", (row) => taskKey(row.frameworkId, row.taskId));
+  readonly commandsOfAgent = this.#by("command", (row) => row.agentId);
+  readonly streamsOfFramework = this.#by("stream", (row) => row.frameworkId);
+  readonly agentsOfRelay = this.#by("agent", (row) => row.relayId, this.#agentsByRelay);
+  readonly agentsOfSession = this.#by("agent", (row) => row.sessionId);
 
   constructor(tables: Tables) {
     this.#tables = tables;
@@ -81,15 +71,12 @@ export class Index {
 
   follow(change: Change): void {
     const table = change.table as TableName;
-    const file = filing[table] as ((row: Row) => Filing) | undefined;
-    if (file !== undefined) {
-      if (change.before !== undefined && change.after === undefined) {
-        for (const place of file(change.before)) this.#remove(place, change.key);
-      } else if (change.before !== undefined && change.after !== undefined) {
-        this.#move(file(change.before), file(change.after), change.key);
-      } else if (change.after !== undefined) {
-        for (const place of file(change.after)) this.#add(place, change.key);
-      }
+    for (const { groupOf, groups } of this.#lookUps.get(table) ?? []) {
+      const from = change.before && groupOf(change.before);
+      const to = change.after && groupOf(change.after);
+      if (from === to) continue;
+      if (from !== undefined) removeKey(groups, from, change.key);
+      if (to !== undefined) addKey(groups, to, change.key);
     }
     const due = dueMs[table] as ((row: Row) => number | undefined) | undefined;
     if (due === undefined) return;
@@ -110,80 +97,41 @@ export class Index {
     return { table: name.slice(0, bar) as TableName, key: name.slice(bar + 1) };
   }
 
-  tasksOfAgent = (id: string): TaskRow[] => this.#rows("task", "tasksOfAgent", id);
-  tasksOfFramework = (id: string): TaskRow[] => this.#rows("task", "tasksOfFramework", id);
-  offersOfAgent = (id: string): Rows["offer"][] => this.#rows("offer", "offersOfAgent", id);
-  offersOfFramework = (id: string): Rows["offer"][] => this.#rows("offer", "offersOfFramework", id);
-  executorsOfAgent = (id: string): Rows["executor"][] =>
-    this.#rows("executor", "executorsOfAgent", id);
-  executorsOfFramework = (id: string): Rows["executor"][] =>
-    this.#rows("executor", "executorsOfFramework", id);
-  operationsOfAgent = (id: string): Rows["operation"][] =>
-    this.#rows("operation", "operationsOfAgent", id);
-  operationsOfFramework = (id: string): Rows["operation"][] =>
-    this.#rows("operation", "operationsOfFramework", id);
-  inverseOffersOfAgent = (id: string): Rows["inverseOffer"][] =>
-    this.#rows("inverseOffer", "inverseOffersOfAgent", id);
-  inverseOffersOfFramework = (id: string): Rows["inverseOffer"][] =>
-    this.#rows("inverseOffer", "inverseOffersOfFramework", id);
-  inverseAnswersOfAgent = (id: string): Rows["inverseAnswer"][] =>
-    this.#rows("inverseAnswer", "inverseAnswersOfAgent", id);
-  inverseAnswersOfFramework = (id: string): Rows["inverseAnswer"][] =>
-    this.#rows("inverseAnswer", "inverseAnswersOfFramework", id);
-  /** In the order in which the agent reported them. */
-  updatesOfTask = (key: string): UpdateRow[] => this.#rows("update", "updatesOfTask", key);
-  /** In the order of their numbers. */
-  commandsOfAgent = (id: string): Rows["command"][] => this.#rows("command", "commandsOfAgent", id);
-  streamsOfFramework = (id: string): Rows["stream"][] =>
-    this.#rows("stream", "streamsOfFramework", id);
-  agentsOfRelay = (id: string): Rows["agent"][] => this.#rows("agent", "agentsOfRelay", id);
-  agentsOfSession = (id: string): Rows["agent"][] => this.#rows("agent", "agentsOfSession", id);
-
-  /** How many rows a look-up holds, without copying them. */
-  count(lookUp: "agentsOfRelay", key: string): number {
-    const keys = this.#filed.get(lookUp)?.get(key);
+  /** Like `agentsOfRelay(id).length`, without copying the rows. */
+  agentCountOfRelay(id: string): number {
+    const keys = this.#agentsByRelay.get(id);
     return typeof keys === "string" ? 1 : (keys?.size ?? 0);
   }
 
-  #rows<T extends TableName>(table: T, lookUp: string, key: string): Rows[T][] {
-    const keys = this.#filed.get(lookUp)?.get(key);
-    if (keys === undefined) return [];
-    if (typeof keys === "string") {
-      const row = this.#tables[table].get(keys);
-      return row === undefined ? [] : [row];
-    }
-    const rows: Rows[T][] = [];
-    for (const rowKey of keys) {
-      const row = this.#tables[table].get(rowKey);
-      if (row !== undefined) rows.push(row);
-    }
-    return rows.sort((a, b) => a.seq - b.seq);
+  #by<T extends TableName>(
+    table: T,
+    groupOf: (row: Rows[T]) => string,
+    groups = new Map<string, RowKeys>(),
+  ): (group: string) => Rows[T][] {
+    // `follow` passes it only rows of this table.
+    const lookUp = { groupOf: groupOf as (row: Row) => string, groups };
+    this.#lookUps.set(table, [...(this.#lookUps.get(table) ?? []), lookUp]);
+    const rowOf = (key: string) => defined(this.#tables[table].get(key), "an indexed row exists");
+    return (group) => {
+      const keys = groups.get(group);
+      if (keys === undefined) return [];
+      if (typeof keys === "string") return [rowOf(keys)];
+      return [...keys].map(rowOf).sort((a, b) => a.seq - b.seq);
+    };
   }
+}
 
-  #add([lookUp, key]: readonly [string, string], rowKey: string): void {
-    const byKey = this.#filed.get(lookUp) ?? new Map<string, RowKeys>();
-    this.#filed.set(lookUp, byKey);
-    const keys = byKey.get(key);
-    if (keys === undefined) byKey.set(key, rowKey);
-    else if (typeof keys !== "string") keys.add(rowKey);
-    else if (keys !== rowKey) byKey.set(key, new Set([keys, rowKey]));
-  }
+function addKey(groups: Map<string, RowKeys>, group: string, key: string): void {
+  const keys = groups.get(group);
+  if (keys === undefined) groups.set(group, key);
+  else if (typeof keys !== "string") keys.add(key);
+  else if (keys !== key) groups.set(group, new Set([keys, key]));
+}
 
-  #remove([lookUp, key]: readonly [string, string], rowKey: string): void {
-    const byKey = this.#filed.get(lookUp);
-    const keys = byKey?.get(key);
-    if (keys === rowKey) byKey?.delete(key);
-    if (keys === undefined || typeof keys === "string") return;
-    keys.delete(rowKey);
-    if (keys.size === 0) byKey?.delete(key);
-  }
-
-  #move(before: Filing, after: Filing, rowKey: string): void {
-    before.forEach((place, at) => {
-      const target = after[at];
-      if (target === undefined || target[1] === place[1]) return;
-      this.#remove(place, rowKey);
-      this.#add(target, rowKey);
-    });
-  }
+function removeKey(groups: Map<string, RowKeys>, group: string, key: string): void {
+  const keys = groups.get(group);
+  if (keys === key) groups.delete(group);
+  if (keys === undefined || typeof keys === "string") return;
+  keys.delete(key);
+  if (keys.size === 0) groups.delete(group);
 }

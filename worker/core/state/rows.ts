@@ -84,6 +84,8 @@ export interface CompletedFrameworkRow extends Row {
   readonly unregisteredMs: number;
 }
 
+export type AnyFramework = FrameworkRow | CompletedFrameworkRow;
+
 /** The live stream of a framework (volatile): when its next heartbeat is due. */
 export interface StreamRow extends Row {
   readonly id: StreamId;

@@ -1,5 +1,6 @@
 import type { MessageName, Messages } from "../../protocol/descriptors.ts";
 import { ANSWER_JSON } from "../../protocol/limits.ts";
+import { decodeBase64 } from "../../protocol/wire/base64.ts";
 import { decodeJsonWithin } from "../../protocol/wire/json.ts";
 import { assert } from "../../std/assert.ts";
 
@@ -11,4 +12,10 @@ export function decodeStored<N extends MessageName>(name: N, text: string): Mess
   const decoded = decodeJsonWithin(name, text, ANSWER_JSON);
   assert(decoded.ok, `a stored ${name} decodes`);
   return decoded.value;
+}
+
+export function storedUuid(text: string): Uint8Array {
+  const uuid = decodeBase64(text);
+  assert(uuid.ok, "a stored uuid decodes");
+  return uuid.value;
 }

@@ -4,10 +4,14 @@
  * caller could forget.
  */
 
+import { type Action, isAuthorized } from "../../api/authorizer.ts";
+import type { CallError } from "../../api/master-errors.ts";
 import type { TaskId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
+import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import type { Prng } from "../../std/prng.ts";
+import { err, ok, type Result } from "../../std/result.ts";
 import { type Counted, countFor } from "./counters.ts";
 import type { Effect, Reply } from "./effect.ts";
 import type { Principal } from "./input.ts";
@@ -24,6 +28,10 @@ export interface Turn extends Counted {
 
 export function reply(turn: Turn, answer: Reply): void {
   turn.effects.push({ type: "REPLY", reply: answer });
+}
+
+export function refuse(turn: Turn, error: CallError): void {
+  reply(turn, { type: "REFUSED", error });
 }
 
 /**
@@ -68,4 +76,29 @@ export function sendCommands(turn: Turn, agent: AgentRow, commands: link.Command
 /** Seconds since 1970, as Mesos' timestamps are. */
 export function timestamp(turn: Turn): number {
   return turn.nowMs / 1_000;
+}
+
+/** Answers by `checked`, and carries out what is in order. */
+export function carryOut<T>(
+  turn: Turn,
+  checked: Result<T, CallError>,
+  change: (value: T) => void,
+): void {
+  if (!checked.ok) {
+    refuse(turn, checked.error);
+    return;
+  }
+  reply(turn, { type: "DONE" });
+  change(checked.value);
+}
+
+/** `value`, if the caller may do `action` with it. */
+export function authorized<T>(turn: Turn, action: Action, value: T): Result<T, CallError> {
+  if (isAuthorized(turn.principal, action)) return ok(value);
+  return err({ code: "NOT_AUTHORIZED", action: action.type });
+}
+
+/** A time as the wire has it. */
+export function nanoseconds(ms: number): mesos.TimeInfo {
+  return { nanoseconds: BigInt(Math.round(ms)) * 1_000_000n };
 }

@@ -10,10 +10,9 @@
 import { healthCheckWithoutSecrets } from "../../protocol/secrets.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
-import { decodeBase64 } from "../../protocol/wire/base64.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
 import { renderResources } from "../../resources/render.ts";
-import { assert, defined } from "../../std/assert.ts";
+import { defined } from "../../std/assert.ts";
 import { executorOf, holdsResources, stateToldTo } from "../facts/task.ts";
 import type { ColdReader } from "../state/cold.ts";
 import {
@@ -24,7 +23,7 @@ import {
 import { countTask } from "../state/counters.ts";
 import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { decodeStored } from "../state/stored.ts";
+import { decodeStored, storedUuid } from "../state/stored.ts";
 import { taskKey } from "../state/tables.ts";
 import { type Turn, timestamp } from "../state/turn.ts";
 
@@ -58,8 +57,7 @@ export function withStatus(
  */
 export function appendStatus(task: TaskRow, status: mesos.TaskStatus): readonly string[] {
   const text = keptStatus(status);
-  const last = task.statuses.at(-1);
-  const repeated = last !== undefined && decodeStatus(last).state === status.state;
+  const repeated = lastStatus(task)?.state === status.state;
   const before = repeated ? task.statuses.slice(0, -1) : task.statuses;
   return [...before.slice(1 - KEPT_STATUSES), text];
 }
@@ -154,12 +152,6 @@ export function taskMessage(texts: BodyTexts, task: TaskRow): mesos.Task {
   };
 }
 
-function storedUuid(text: string): Uint8Array {
-  const uuid = decodeBase64(text);
-  assert(uuid.ok, "a stored uuid decodes");
-  return uuid.value;
-}
-
 export function decodeStatus(text: string): mesos.TaskStatus {
   return decodeStored("mesos.v1.TaskStatus", text);
 }
@@ -224,16 +216,6 @@ function countOf(text: string): number {
   return Number(text.slice(0, text.indexOf(" ")));
 }
 
-/** What a snapshot reads from. */
-export interface CompletedTexts {
-  get(table: "completedTask", number: number): string | undefined;
-  range(
-    table: "completedTask",
-    first: number,
-    last: number,
-  ): Iterable<readonly [number: number, text: string]>;
-}
-
 export interface CompletedTask {
   /** Of its text, while it is kept. */
   readonly number: number;
@@ -241,14 +223,14 @@ export interface CompletedTask {
 }
 
 /** The tasks of one framework, the one completed first first. */
-export function* completedTasks(cold: CompletedTexts, ring: number): Generator<CompletedTask> {
+export function* completedTasks(cold: ColdReader, ring: number): Generator<CompletedTask> {
   const count = countIn(ring, (number) => cold.get("completedTask", number));
   const oldest = count > SIZE ? count % SIZE : 0;
   yield* tasksIn(cold, ring + oldest, ring + Math.min(count, SIZE) - 1);
   yield* tasksIn(cold, ring, ring + oldest - 1);
 }
 
-function* tasksIn(cold: CompletedTexts, first: number, last: number): Generator<CompletedTask> {
+function* tasksIn(cold: ColdReader, first: number, last: number): Generator<CompletedTask> {
   for (let from = first; from <= last; from += TEXTS_AT_ONCE) {
     const to = Math.min(from + TEXTS_AT_ONCE - 1, last);
     for (const [number, text] of cold.range("completedTask", from, to)) {
@@ -258,7 +240,7 @@ function* tasksIn(cold: CompletedTexts, first: number, last: number): Generator<
 }
 
 /** A task that `completedTasks` gave, once more. */
-export function completedTaskAt(cold: CompletedTexts, number: number): mesos.Task {
+export function completedTaskAt(cold: ColdReader, number: number): mesos.Task {
   return taskIn(defined(cold.get("completedTask", number), `completed task ${number} is kept`));
 }
 

@@ -116,10 +116,7 @@ function validateTask(
   }
   const executor = executorOfTask(state, framework, task, pool);
   if (!executor.ok) return executor;
-  const valid = {
-    resources: resources.value,
-    ...(executor.value !== undefined && { executor: executor.value }),
-  };
+  const valid = { resources: resources.value, executor: executor.value };
   const needed = neededBy(valid);
   return covers(pool.resources, needed) ? ok(valid) : err(`Task needs ${notLeft(needed, pool)}`);
 }
@@ -237,7 +234,7 @@ export function invalidGroup(message: string): TaskRefusal {
 }
 
 /** A group that can be launched. */
-interface Group {
+interface ValidGroup {
   readonly executor: TaskExecutor;
   readonly tasks: readonly { readonly info: mesos.TaskInfo; readonly resources: Resources }[];
 }
@@ -277,7 +274,7 @@ function validateGroup(
   framework: FrameworkRow,
   asked: mesos.OfferOperationLaunchGroup,
   pool: Pool,
-): Result<Group, TaskRefusal> {
+): Result<ValidGroup, TaskRefusal> {
   const fail = (message: string): Result<never, TaskRefusal> => err(invalidGroup(message));
   const info = withRole(asked.executor, pool.role);
   const executorResources = validateGroupExecutor(framework, asked.executor, pool);
@@ -310,7 +307,7 @@ function validateGroup(
     : fail(`The group needs ${notLeft(needed, pool)}`);
 }
 
-function usedBy({ executor, tasks }: Group): Resources {
+function usedBy({ executor, tasks }: ValidGroup): Resources {
   return normalize([...takenBy(executor), ...tasks.flatMap(({ resources }) => resources)]);
 }
 
@@ -336,7 +333,7 @@ function problemInGroup(
   return "has another executor than the group; leave it out";
 }
 
-function addGroup(turn: Turn, framework: FrameworkRow, group: Group, pool: Pool): void {
+function addGroup(turn: Turn, framework: FrameworkRow, group: ValidGroup, pool: Pool): void {
   const { executor, tasks } = group;
   const executorId = executor.info.executor_id.value as ExecutorId;
   addExecutor(turn, framework, executor, pool);

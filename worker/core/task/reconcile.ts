@@ -4,11 +4,12 @@ import type { StreamId, TaskId } from "../../protocol/ids.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { unreachable } from "../../std/assert.ts";
-import { executorOf, stateToldTo } from "../facts/task.ts";
+import { executorOf } from "../facts/task.ts";
 import type { FrameworkRow, TaskRow } from "../state/rows.ts";
 import { taskKey } from "../state/tables.ts";
-import { sendEvent, type Turn, timestamp } from "../state/turn.ts";
-import { decodeStatus } from "./complete.ts";
+import { nanoseconds, type Turn, timestamp } from "../state/turn.ts";
+import { lastStatus } from "./complete.ts";
+import { sendUpdate } from "./update.ts";
 
 export function reconcile(
   turn: Turn,
@@ -107,8 +108,7 @@ function whatOfUnknown(
  */
 function answerKnown(turn: Turn, framework: FrameworkRow, task: TaskRow): void {
   const isUnreachable = task.unreachableMs !== undefined;
-  const last = task.statuses.at(-1);
-  const known = last === undefined ? undefined : decodeStatus(last);
+  const known = lastStatus(task);
   const executorId = executorOf(task);
   answer(turn, framework, {
     task_id: { value: task.id },
@@ -126,17 +126,10 @@ function answerKnown(turn: Turn, framework: FrameworkRow, task: TaskRow): void {
 }
 
 function answer(turn: Turn, framework: FrameworkRow, facts: mesos.TaskStatus): void {
-  const status: mesos.TaskStatus = {
+  sendUpdate(turn, framework, {
     ...facts,
-    state: stateToldTo(framework, facts.state),
     source: "SOURCE_MASTER",
     reason: "REASON_RECONCILIATION",
     timestamp: timestamp(turn),
-  };
-  sendEvent(turn, framework, { type: "UPDATE", update: { status } });
-}
-
-/** A time as the wire has it. */
-export function nanoseconds(ms: number): mesos.TimeInfo {
-  return { nanoseconds: BigInt(Math.round(ms)) * 1_000_000n };
+  });
 }

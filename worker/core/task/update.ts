@@ -22,7 +22,7 @@ import type { AgentRow, FrameworkRow, TaskRow, UpdateRow } from "../state/rows.t
 import { newSeq } from "../state/state.ts";
 import { taskKey } from "../state/tables.ts";
 import { hearsLater, sendCommands, sendEvent, type Turn } from "../state/turn.ts";
-import { appendStatus, completeTask, decodeStatus, putTaskState } from "./complete.ts";
+import { appendStatus, completeTask, decodeStatus, lastStatus, putTaskState } from "./complete.ts";
 
 /** An agent repeats after 10 s at the earliest; what comes sooner accompanies something new. */
 const REDELIVER_AFTER_MS = 5_000;
@@ -137,8 +137,7 @@ function deliver(turn: Turn, row: UpdateRow): void {
   if (streamId === undefined) return;
   tables.update.put({ ...row, deliveredMs: turn.nowMs, streamId });
   // The agent may have reported it before it heard what the framework can take now.
-  const told = { ...status, state: stateToldTo(framework, status.state) };
-  sendEvent(turn, framework, { type: "UPDATE", update: { status: told } });
+  sendUpdate(turn, framework, status);
 }
 
 /** The update that is next in turn, unless it has been sent on this stream. */
@@ -183,12 +182,8 @@ function acknowledgeToAgent(
   taskId: string,
   uuid: Uint8Array,
 ): void {
-  const acknowledged = {
-    framework_id: { value: frameworkId },
-    task_id: { value: taskId },
-    uuid,
-  };
-  sendCommands(turn, agent, [{ type: "ACKNOWLEDGE", acknowledge: acknowledged }]);
+  const acknowledge = { framework_id: { value: frameworkId }, task_id: { value: taskId }, uuid };
+  sendCommands(turn, agent, [{ type: "ACKNOWLEDGE", acknowledge }]);
 }
 
 /**
@@ -218,9 +213,12 @@ export function tellNews(turn: Turn, framework: FrameworkRow, taskId: TaskId): v
 /** The last status of an unreachable task, as this framework's capabilities have it. */
 export function tellUnreachable(turn: Turn, framework: FrameworkRow, task: TaskRow): void {
   if (hearsLater(turn, framework, task.id)) return;
-  const text = task.statuses.at(-1);
-  if (text === undefined) return;
-  const status = decodeStatus(text);
+  const status = lastStatus(task);
+  if (status !== undefined) sendUpdate(turn, framework, status);
+}
+
+/** Sends a status update, with TASK_LOST in place of a state that the framework does not know. */
+export function sendUpdate(turn: Turn, framework: FrameworkRow, status: mesos.TaskStatus): void {
   const state = stateToldTo(framework, status.state);
   sendEvent(turn, framework, { type: "UPDATE", update: { status: { ...status, state } } });
 }

@@ -13,9 +13,7 @@ export function validateCommand(
   command: mesos.CommandInfo | undefined,
 ): string | undefined {
   for (const variable of command?.environment?.variables ?? []) {
-    const problem = variable.name.includes("\0")
-      ? "contains a NUL character"
-      : problemOf(variable, textOf(variable));
+    const problem = variable.name.includes("\0") ? "contains a NUL character" : problemOf(variable);
     if (problem !== undefined)
       return `${owner}'s environment variable '${variable.name}' ${problem}`;
   }
@@ -23,7 +21,7 @@ export function validateCommand(
 }
 
 /** The end of a sentence. A secret is never repeated in it. */
-function problemOf(variable: mesos.EnvironmentVariable, text: string | undefined) {
+function problemOf(variable: mesos.EnvironmentVariable): string | undefined {
   const { type = "VALUE", value, secret } = variable;
   switch (type) {
     case "UNKNOWN":
@@ -44,14 +42,8 @@ function problemOf(variable: mesos.EnvironmentVariable, text: string | undefined
     default:
       return unreachable(type);
   }
-  return text?.includes("\0") === true ? "contains a NUL character" : undefined;
-}
-
-/** Bytes as characters of the same number: where a NUL is, there is one. */
-function textOf({ value, secret }: mesos.EnvironmentVariable): string | undefined {
-  const data = secret?.value?.data;
-  if (data === undefined) return value;
-  return data.includes(0) ? "\0" : "";
+  const hasNul = secret?.value?.data.includes(0) ?? value?.includes("\0");
+  return hasNul ? "contains a NUL character" : undefined;
 }
 
 /** `owner`: "Task" or "Executor". */
@@ -119,7 +111,7 @@ function validateCheck(check: mesos.CheckInfo | undefined): string | undefined {
   const { command, http, tcp } = check;
   return (
     validateType(owner, check.type, {
-      COMMAND: () => validateShellCommand(owner, command && { value: command.command }),
+      COMMAND: () => validateShellCommand(owner, command?.command),
       HTTP: () => validateHttp(owner, http),
       TCP: () => validateTcp(owner, tcp),
     }) ?? validateTimes(owner, check)
@@ -132,7 +124,7 @@ function validateHealthCheck(check: mesos.HealthCheck | undefined): string | und
   const { command, http, tcp, grace_period_seconds: grace } = check;
   return (
     validateType(owner, check.type, {
-      COMMAND: () => validateShellCommand(owner, command && { value: command }),
+      COMMAND: () => validateShellCommand(owner, command),
       HTTP: () => validateHttp(owner, http) ?? validateScheme(owner, http?.scheme),
       TCP: () => validateTcp(owner, tcp),
     }) ??
@@ -154,16 +146,15 @@ function validateType(
 
 function validateShellCommand(
   owner: string,
-  command: { readonly value: mesos.CommandInfo } | undefined,
+  command: mesos.CommandInfo | undefined,
 ): string | undefined {
   if (command === undefined) return `${owner} is of type COMMAND and has no command`;
-  const { value } = command;
-  if (value.value === undefined) return `${owner}'s command has no value; say what to run`;
-  const texts = [value.value, ...(value.arguments ?? [])];
+  if (command.value === undefined) return `${owner}'s command has no value; say what to run`;
+  const texts = [command.value, ...(command.arguments ?? [])];
   if (texts.some((text) => text.includes("\0"))) {
     return `${owner}'s command contains a NUL character`;
   }
-  return validateCommand(owner, value);
+  return validateCommand(owner, command);
 }
 
 function validateHttp(

@@ -23,18 +23,11 @@ import {
 } from "../../../resources/document-text.ts";
 import { renderForDocuments } from "../../../resources/render.ts";
 import type { Resources } from "../../../resources/resource.ts";
-import { agentAttributes, agentDomain, isInService, isRegistered } from "../../facts/agent.ts";
+import { agentAttributes, agentDomain, isInService } from "../../facts/agent.ts";
 import type { AgentRow } from "../../state/rows.ts";
 import type { MasterState } from "../../state/state.ts";
 import { agentPid, drainInfo } from "../agents.ts";
-import {
-  groupsOf,
-  type Holdings,
-  NO_HOLDINGS,
-  renderAllocated,
-  type Snapshot,
-  sumOf,
-} from "../snapshot.ts";
+import { type Holdings, mapAgents, renderAllocated, sumOf } from "../snapshot.ts";
 import { type LongText, listPieces, longDocument, type Query } from "./long-text.ts";
 
 /** What `/state`, `/slaves` and `/state-summary` have in common. */
@@ -81,20 +74,12 @@ export function fullResourcesMembers({ total }: AgentRow, { used, offered }: Hol
 
 /** `/slaves`: the agents that are connected, with their resources in full. Parameter: slave_id. */
 export function slavesDocument(state: MasterState, { slave_id: id }: Query): LongText {
+  const text = (agent: AgentRow, holdings: Holdings): JsonText | undefined => {
+    if (id !== undefined && agent.id !== id) return undefined;
+    return object({ ...agentMembers(agent, holdings), ...fullResourcesMembers(agent, holdings) });
+  };
   return longDocument(state, (snapshot) => ({
-    slaves: () => listPieces(agentTexts(snapshot, id)),
+    slaves: () => listPieces(mapAgents(snapshot, text)),
     recovered_slaves: list([]),
   }));
-}
-
-function* agentTexts(snapshot: Snapshot, id: string | undefined): Generator<JsonText | undefined> {
-  const { ofAgent } = yield* groupsOf(snapshot);
-  for (const agent of snapshot.agents) {
-    if (!isRegistered(agent) || (id !== undefined && agent.id !== id)) {
-      yield undefined;
-      continue;
-    }
-    const holdings = ofAgent.get(agent.id) ?? NO_HOLDINGS;
-    yield object({ ...agentMembers(agent, holdings), ...fullResourcesMembers(agent, holdings) });
-  }
 }

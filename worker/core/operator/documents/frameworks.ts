@@ -16,12 +16,7 @@ import {
 import { add } from "../../../resources/algebra.ts";
 import { labelsText, resourcesText, taskText } from "../../../resources/document-text.ts";
 import { capabilitiesOf, frameworkInfo, offerConstraintsOf } from "../../facts/framework.ts";
-import type {
-  CompletedFrameworkRow,
-  ExecutorRow,
-  FrameworkRow,
-  OfferRow,
-} from "../../state/rows.ts";
+import type { AnyFramework, ExecutorRow, OfferRow } from "../../state/rows.ts";
 import type { MasterState } from "../../state/state.ts";
 import { frameworkFlags } from "../frameworks.ts";
 import {
@@ -42,8 +37,6 @@ import {
   objectPieces,
   type Query,
 } from "./long-text.ts";
-
-type AnyFramework = FrameworkRow | CompletedFrameworkRow;
 
 /** Parameter: framework_id. */
 export function frameworksDocument(state: MasterState, { framework_id: id }: Query): LongText {

@@ -19,19 +19,7 @@ import { tasksDocument } from "./tasks.ts";
 
 export type Document = (state: MasterState, query: Query, nowMs: number) => string | LongText;
 
-export type DocumentPath =
-  | "/version"
-  | "/state"
-  | "/state-summary"
-  | "/slaves"
-  | "/frameworks"
-  | "/tasks"
-  | "/roles"
-  | "/flags"
-  | "/registrar(1)/registry"
-  | "/allocator/offer_constraints_debug";
-
-export const documents: { readonly [P in DocumentPath]: Document } = {
+const table = {
   "/version": versionDocument,
   "/state": stateDocument,
   "/state-summary": stateSummaryDocument,
@@ -43,3 +31,7 @@ export const documents: { readonly [P in DocumentPath]: Document } = {
   "/registrar(1)/registry": registryDocument,
   "/allocator/offer_constraints_debug": offerConstraintsDocument,
 };
+
+export type DocumentPath = keyof typeof table;
+
+export const documents: { readonly [P in DocumentPath]: Document } = table;

@@ -2,12 +2,12 @@
  * `/registrar(1)/registry`: what a Mesos master writes down to survive, out of what this one does.
  * Lists that are empty are left out, but for that of the agents.
  */
-import type * as mesos from "../../../protocol/v1/mesos.ts";
 import {
   boolean,
   integer,
   type JsonText,
   list,
+  type Members,
   message,
   messages,
   object,
@@ -21,10 +21,11 @@ import {
   unavailabilityMessage,
 } from "../../facts/agent.ts";
 import { masterInfo } from "../../facts/master-info.ts";
-import { machineMessage } from "../../maintenance/schedule.ts";
+import { machineMessage, scheduleMessage } from "../../maintenance/schedule.ts";
 import type { AgentRow, MachineRow } from "../../state/rows.ts";
 import type { MasterState } from "../../state/state.ts";
-import { nanoseconds } from "../../task/reconcile.ts";
+import { nanoseconds } from "../../state/turn.ts";
+import { drainInfo } from "../agents.ts";
 import { getQuota } from "../quota.ts";
 import { getWeights } from "../weights.ts";
 import {
@@ -49,7 +50,9 @@ export function registryDocument(state: MasterState): LongText {
       master: object({ info: message("mesos.v1.MasterInfo", masterInfo(state)) }),
       minimum_capabilities: some(capabilitiesNeeded(agents, quotas.length > 0), list),
       quota_configs: some(quotas, (all) => messages("mesos.v1.quota.QuotaConfig", all)),
-      schedules: some(machines, (all) => list([schedule(all)])),
+      schedules: some(machines, () =>
+        messages("mesos.v1.maintenance.Schedule", [scheduleMessage(state)]),
+      ),
       slaves: agentList(admitted, entry),
       unreachable: unreachable.length === 0 ? undefined : agentList(unreachable, unreachableEntry),
       weights: some(weights, (all) =>
@@ -95,11 +98,7 @@ function unreachableEntry(agent: AgentRow): JsonText {
   return agentEntry(agent.id, sinceMs, serviceMembers(agent));
 }
 
-function agentEntry(
-  id: string,
-  sinceMs: number,
-  members: Readonly<Record<string, JsonText | undefined>> = {},
-): JsonText {
+function agentEntry(id: string, sinceMs: number, members: Members = {}): JsonText {
   return object({
     ...members,
     id: object({ value: string(id) }),
@@ -107,19 +106,12 @@ function agentEntry(
   });
 }
 
-function serviceMembers({ service }: AgentRow): Readonly<Record<string, JsonText | undefined>> {
+function serviceMembers(agent: AgentRow): Members {
+  const draining = drainInfo(agent);
   return {
-    deactivated: boolean(service.state !== "ACTIVE"),
-    drain_info: "config" in service ? message("mesos.v1.DrainInfo", drainInfo(service)) : undefined,
+    deactivated: boolean(agent.service.state !== "ACTIVE"),
+    drain_info: draining && message("mesos.v1.DrainInfo", draining),
   };
-}
-
-function drainInfo({
-  state,
-  config: { maxGracePeriodNs: ns, markGone },
-}: Extract<AgentRow["service"], { readonly config: object }>): mesos.DrainInfo {
-  const max_grace_period = ns === undefined ? undefined : { nanoseconds: BigInt(ns) };
-  return { state, config: { max_grace_period, mark_gone: markGone } };
 }
 
 /** What an older Mesos would have to know to take this registry over. */
@@ -137,21 +129,6 @@ function machineEntry(machine: MachineRow): JsonText {
       id: machineMessage(machine),
       mode: machine.mode,
       unavailability: unavailabilityMessage(machine),
-    }),
-  });
-}
-
-/** The windows in the order in which the operator wrote them. */
-function schedule(machines: readonly MachineRow[]): JsonText {
-  const windows = [...new Set(machines.map(({ window }) => window))].sort((a, b) => a - b);
-  return message("mesos.v1.maintenance.Schedule", {
-    windows: windows.flatMap((number) => {
-      const within = machines.filter(({ window }) => window === number);
-      const [first] = within;
-      if (first === undefined) return [];
-      return [
-        { machine_ids: within.map(machineMessage), unavailability: unavailabilityMessage(first) },
-      ];
     }),
   });
 }

@@ -12,10 +12,9 @@ import {
   string,
   strings,
 } from "../../../protocol/wire/json-document.ts";
-import { isRegistered } from "../../facts/agent.ts";
 import { stateToldTo } from "../../facts/task.ts";
 import type { MasterState } from "../../state/state.ts";
-import { groupsOf, NO_HOLDINGS, type Snapshot } from "../snapshot.ts";
+import { groupsOf, mapAgents, NO_HOLDINGS, type Snapshot } from "../snapshot.ts";
 import { completedTasksOf } from "../tasks.ts";
 import { agentMembers } from "./agents.ts";
 import { frameworkSummary } from "./frameworks.ts";
@@ -62,18 +61,12 @@ export function stateSummaryDocument(state: MasterState): LongText {
 type Counting = () => Generator<undefined, Tallies>;
 
 function* agentTexts(snapshot: Snapshot, counting: Counting): Generator<JsonText | undefined> {
-  const { ofAgent } = yield* groupsOf(snapshot);
-  const tallies = yield* counting();
-  for (const agent of snapshot.agents) {
-    if (!isRegistered(agent)) {
-      yield undefined;
-      continue;
-    }
-    const tally = tallies.ofAgent.get(agent.id);
-    const ids = { framework_ids: strings(tally?.others ?? []) };
-    const holdings = ofAgent.get(agent.id) ?? NO_HOLDINGS;
-    yield object({ ...agentMembers(agent, holdings), ...stateMembers(tally), ...ids });
-  }
+  const { ofAgent } = yield* counting();
+  yield* mapAgents(snapshot, (agent, holdings) => {
+    const tally = ofAgent.get(agent.id);
+    const framework_ids = strings(tally?.others ?? []);
+    return object({ ...agentMembers(agent, holdings), ...stateMembers(tally), framework_ids });
+  });
 }
 
 function* frameworkTexts(snapshot: Snapshot, counting: Counting): Generator<JsonText | undefined> {

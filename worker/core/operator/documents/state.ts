@@ -14,17 +14,17 @@ import {
   strings,
 } from "../../../protocol/wire/json-document.ts";
 import { defined } from "../../../std/assert.ts";
-import { isInService, isRegistered } from "../../facts/agent.ts";
+import { isInService, registeredAgents } from "../../facts/agent.ts";
 import { masterInfo } from "../../facts/master-info.ts";
 import type { MasterState } from "../../state/state.ts";
 import { flagsOf } from "../flags.ts";
-import { groupsOf, NO_HOLDINGS, type Snapshot } from "../snapshot.ts";
+import { mapAgents } from "../snapshot.ts";
 import { agentMembers } from "./agents.ts";
 import { frameworksMembers } from "./frameworks.ts";
 import { type LongText, listPieces, longDocument } from "./long-text.ts";
 
 export function stateDocument(state: MasterState): LongText {
-  const registered = [...state.tables.agent.values()].filter(isRegistered);
+  const registered = registeredAgents(state);
   const active = registered.filter(isInService).length;
   const head = {
     version: string(state.settings.version),
@@ -38,20 +38,12 @@ export function stateDocument(state: MasterState): LongText {
   };
   return longDocument(state, (snapshot) => ({
     ...head,
-    slaves: () => listPieces(agentTexts(snapshot)),
+    slaves: () => listPieces(mapAgents(snapshot, (row, held) => object(agentMembers(row, held)))),
     recovered_slaves: list([]),
     ...frameworksMembers(snapshot, () => true),
     orphan_tasks: list([]),
     unregistered_frameworks: list([]),
   }));
-}
-
-function* agentTexts(snapshot: Snapshot): Generator<JsonText | undefined> {
-  const { ofAgent } = yield* groupsOf(snapshot);
-  for (const agent of snapshot.agents) {
-    if (!isRegistered(agent)) yield undefined;
-    else yield object(agentMembers(agent, ofAgent.get(agent.id) ?? NO_HOLDINGS));
-  }
 }
 
 /** The object leads from its start: there is nobody to be elected before. */
