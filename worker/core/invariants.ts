@@ -1,22 +1,18 @@
 /**
- * What must hold between any two steps. Numbered as in the list of the architecture document; a
- * violation names its number. All are checked after every step in tests and in the simulator.
+ * The invariants that hold between steps, numbered as in docs/ARCHITECTURE.md. Tests and the
+ * simulator check them after every step.
  *
- * 1. What is held of an agent is within its total, or the agent is over-committed from outside and
- * nothing of it is
- *    offered; no port and no set item is held twice.
- * 2. Every outstanding offer names a connected framework that wants its role, and a connected
- * agent in service; every inverse offer, at most one for the two, a connected framework and a
- * connected agent whose machine is to go.
- * 3. A role that has more than its limit of something is offered no more of it, nor is any role
- * below it.
- * 4. A task's updates are delivered in order: acknowledged ones come first, none follows a terminal
- * one, and each
- *    belongs to a task that is there. Every task has its body, its framework and its agent.
+ * 1. Resources held on an agent fit its total, unless it was over-committed from outside and has no
+ *    offers. No port or set item is held twice.
+ * 2. Every offer names a connected framework subscribed to its role, and an agent in service. Every
+ *    inverse offer is the only one for a connected framework and a connected agent whose machine is
+ *    scheduled for maintenance.
+ * 3. A role over its limit for a resource is offered no more of it, nor are its descendants.
+ * 4. A task's updates are in order: acknowledged ones first, none after a terminal one. Every
+ *    update has its task, and every task its body, framework and agent.
  * 5. A framework has one live stream when it is connected and none otherwise.
  * 6. `load(save(state))` equals `state`: see `reload`.
- * 7. What is derived (who holds what, who refused what) equals what the tables say; no two agents
- * have one number.
+ * 7. Derived data agrees with the tables.
  */
 
 import { isTerminal } from "../protocol/task-state.ts";
@@ -52,7 +48,7 @@ export function checkInvariants(state: MasterState): readonly Violation[] {
   ];
 }
 
-/** Agents of which more is held than they have. */
+/** Agents whose held resources exceed their total. */
 export function overcommitted(state: MasterState): ReadonlySet<string> {
   const ids = new Set<string>();
   for (const agent of state.tables.agent.values()) {
@@ -81,7 +77,7 @@ function* checkHolds(state: MasterState): Generator<Violation> {
   }
 }
 
-/** The first port or item that two of the holders have. */
+/** The first port or set item that has two holders. */
 function heldTwice(holds: readonly Resources[]): string | undefined {
   const seen = new Map<string, Set<string>>();
   for (const resource of holds.flat()) {
@@ -228,7 +224,7 @@ export function reload(state: MasterState): MasterState {
   return loadState(storedRows(state), { cold: state.cold, settings: state.settings });
 }
 
-/** What the store holds of the state, in the order of creation. */
+/** The durable rows, in creation order. */
 export function storedRows({ tables }: MasterState): StoredRows {
   const stored = <T extends TableName>(name: T) => [...tables[name].values()].filter(durable[name]);
   return Object.fromEntries(tableNames.map((name) => [name, stored(name)]));

@@ -84,7 +84,7 @@ export function loadState(rows: StoredRows, options: StateOptions): MasterState 
   return state;
 }
 
-/** As they would be if they had not been stored: a text of JSON has everything anew. */
+/** Interns the values that parsing JSON has duplicated. */
 function sharedRows(
   { agent = [], filter = [] }: StoredRows,
   shared: SharedValues,
@@ -110,7 +110,7 @@ function loadTable<T extends TableName>(
   }
 }
 
-/** What the allocation asks of the others is as it will be after the Change. */
+/** The order matters: the allocation reads the indexes that are updated before it. */
 function follow(state: MasterState, change: Change): void {
   state.index.follow(change);
   state.refusals.follow(change);
@@ -119,17 +119,14 @@ function follow(state: MasterState, change: Change): void {
   state.outflow.follow(change);
 }
 
-/**
- * The launches that may not have arrived: of tasks of which no agent has said anything. One that
- * did arrive is sent again, and the agent knows its number.
- */
+/** Rebuilds the launches of tasks without an update. Agents skip duplicates by their number. */
 function launchCommands({ task: tasks = [], framework = [] }: StoredRows): Rows["command"][] {
   const commands = new Map<number, Rows["command"]>();
   const hearLost = new Set(framework.filter(hearsLost).map(({ id }) => id));
   for (const task of tasks) {
     const { run: seq, agentId, frameworkId, id, group } = task;
     if (task.statusState !== "TASK_STAGING" || isTerminal(task.state)) continue;
-    // The launch was taken back when its framework was told that the task is lost.
+    // The launch was cancelled when the task was reported lost.
     if (task.unreachableMs !== undefined && hearLost.has(frameworkId)) continue;
     commands.set(seq, {
       seq,

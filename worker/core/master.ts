@@ -1,9 +1,8 @@
 /**
- * The master: one input in, what changed and what is to be done out.
+ * The master: takes one input, returns changes and effects.
  *
- * `step` is the only way in. It is synchronous and deterministic: the same state and the same
- * stamped input give the same outcome everywhere. It throws only on a bug; the state is then half
- * changed and must be dropped.
+ * `step` is the only entry point. It is synchronous and deterministic. It throws only on a bug; the
+ * state is then half changed and must be dropped.
  */
 
 import type { ClusterId } from "../protocol/ids.ts";
@@ -36,19 +35,19 @@ import { foundCounters, type MasterState, newSeq } from "./state/state.ts";
 import type { Turn } from "./state/turn.ts";
 
 export interface Outcome {
-  /** In the order in which they were made; a row may occur several times. */
+  /** In order; a row may occur several times. */
   readonly changes: readonly Change[];
   readonly coldChanges: readonly ColdChange[];
   /** To be performed in order, after the changes are durable. */
   readonly effects: readonly Effect[];
 }
 
-/** Due rows handled in one turn at most; the rest is due in the next. */
+/** Further due rows wait for the next turn. */
 const DUE_ROWS_PER_TURN = 1_000;
 
 /** Watches a step from outside; it must not touch the state. */
 export interface Probe extends Counted {
-  /** An allocation is due: `run` makes it, and has to be called. */
+  /** Wraps an allocation, and must call `run`. */
   readonly allocating: (run: () => void) => void;
 }
 
@@ -75,9 +74,7 @@ export function step(state: MasterState, stamped: StampedInput, probe?: Probe): 
   return { changes, coldChanges: state.cold.takeChanges(), effects: turn.effects };
 }
 
-/**
- * When TIMER_DUE is wanted next, ms; undefined = nothing waits. May lie in the past: then at once.
- */
+/** When to send TIMER_DUE next: at once if in the past, never if undefined. */
 export function nextDueMs(state: MasterState): number | undefined {
   if (state.allocation.hasWork() || state.outflow.hasWork) return 0;
   const [wakeAtMs, dueMs] = [state.allocation.wakeAtMs(), state.index.due.nextDueMs()];
@@ -125,7 +122,7 @@ function handle(turn: Turn, input: Input): void {
   }
 }
 
-/** A new life of the object: a new cluster is founded, an old one goes on. */
+/** The object has started: create the cluster, or resume it. */
 function restarted(turn: Turn): void {
   const { state, nowMs } = turn;
   state.startedMs = nowMs;

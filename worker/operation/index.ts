@@ -1,4 +1,4 @@
-/** The offer operations that convert resources: one file each, and this table. */
+/** The table of offer operations that convert resources. */
 import type * as mesos from "../protocol/v1/mesos.ts";
 import { parseResources } from "../resources/parse.ts";
 import { createDisk, destroyDisk } from "./disks.ts";
@@ -18,7 +18,7 @@ export const operations: { readonly [T in OperationType]: OperationModule } = {
   DESTROY_DISK: destroyDisk,
 };
 
-/** What is wrong with the operation by itself, whoever asks for it; undefined: nothing. */
+/** The checks that depend on neither the requester nor the agent. */
 export function checkForm(
   type: OperationType,
   operation: mesos.OfferOperation,

@@ -1,7 +1,4 @@
-/**
- * Why an offer operation is refused: codes and facts, and the one place that makes sentences of
- * them.
- */
+/** The errors of offer operations, with their messages. */
 import type * as mesos from "../protocol/v1/mesos.ts";
 import { describeResourceError, type ResourceError } from "../resources/parse.ts";
 import type { Resource } from "../resources/resource.ts";
@@ -16,29 +13,25 @@ export function describeOperationError(error: OperationError): string {
 }
 
 const operationErrors = {
-  /** `part`: the sub-message that has the operation's name. */
   PART_MISSING: (e: { part: string }) => `The operation's '${e.part}' is missing; set it`,
   RESOURCE_INVALID: (e: { error: ResourceError }) =>
     `The operation's ${describeResourceError(e.error)}`,
   RESOURCES_EMPTY: "The operation names no resources; name at least one with an amount above 0",
   PROVIDERS_DIFFER: "The resources are of several providers; use one operation for each",
-  /** `role`: that of the accepted offers. */
   ALLOCATED_TO_OTHER_ROLE: (e: { named: string; role: string }) =>
     `A resource is said to be allocated to role '${e.named}', but the accepted offers ` +
     `are of role '${e.role}'`,
-  /** Only what is offered is allocated; operators ask for what is free. */
+  /** Only offered resources are allocated; operators convert free ones. */
   ALLOCATION_NAMED: "Operators must not set 'allocation_info'; leave it out of every resource",
   FRAMEWORK_LACKS: (e: { capability: mesos.FrameworkInfoCapabilityType }) =>
     `The framework needs the capability ${e.capability} for this; subscribe with it`,
   AGENT_LACKS: (e: { capability: mesos.AgentInfoCapabilityType }) =>
     `The agent lacks the capability ${e.capability}, which this operation needs`,
-  /** `named` absent: the operation names no principal. */
   PRINCIPAL_DIFFERS: (e: { principal: string; named?: string }) => {
     const named = e.named === undefined ? "no principal" : `'${e.named}'`;
     const who = `The operation was asked for by principal '${e.principal}'`;
     return `${who}, but names ${named} in its reservation or volume; set it to '${e.principal}'`;
   },
-  /** `limit`: characters of everything that the agent has, each part with its labels. */
   TOTAL_TOO_LONG: (e: { limit: number }) =>
     `The agent's resources would be in too many parts (more than ${e.limit} characters); ` +
     "use fewer different labels and principals, or unreserve something first",
@@ -51,7 +44,6 @@ const operationErrors = {
   ROLE_NOT_SUBSCRIBED: (e: { role: string }) =>
     `The framework is not subscribed to role '${e.role}'`,
   SOURCE_NOT_FOR_FRAMEWORKS: "Only operators may set 'reserve.source'; leave it out",
-  /** `source` and `resources` of a RESERVE are not the same but for their reservations. */
   SOURCE_DIFFERS: "'source' and 'resources' must be the same resources but for their reservations",
   IS_VOLUME: (e: { id: string }) =>
     `Persistent volume '${e.id}' cannot be unreserved; destroy it first`,
@@ -82,7 +74,6 @@ const operationErrors = {
   DISK_SOURCE_UNFIT: (e: { type: string; wanted: string }) =>
     `'source' is a disk of type ${e.type}; it must be ${e.wanted}`,
   TARGET_UNFIT: (e: { type: string }) => `'target_type' is ${e.type}; it must be MOUNT or BLOCK`,
-  /** A profile is given exactly when the source has none. */
   PROFILE_UNFIT: (e: { sourceHasProfile: boolean }) =>
     e.sourceHasProfile
       ? "'target_profile' must not be set, since 'source' has a profile"

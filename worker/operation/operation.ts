@@ -1,11 +1,10 @@
 /**
- * The contract of an offer operation that makes resources of resources: one file each, listed in
- * `index.ts`. (LAUNCH and LAUNCH_GROUP use resources up and belong to the master.)
+ * The contract and shared checks of the offer operations in `index.ts`, which convert resources.
+ * (LAUNCH and LAUNCH_GROUP belong to the master.) The contract suite tests these rules:
  *
- * Rules that every operation keeps (the contract suite runs over the table):
- * 1. What it consumes and what it makes have the same quantities of every name.
- * 2. It decides by the operation and the facts alone, and names the first thing that is wrong.
- * 3. Whether the resources are there is not its question: whoever has the pool compares.
+ * 1. Consumed and converted resources have equal quantities per name.
+ * 2. The result depends only on the operation and the facts; the first error is reported.
+ * 3. The caller checks that the consumed resources are available.
  */
 import type * as mesos from "../protocol/v1/mesos.ts";
 import type { Conversion } from "../resources/conversion.ts";
@@ -21,31 +20,28 @@ export type OperationType = Exclude<
 
 export type TypedOperation = mesos.OfferOperation & { readonly type: OperationType };
 
-/** What decides about an operation beside its own words. */
+/** The context in which an operation is validated. */
 export interface OperationFacts {
-  /** Who asks with offers; absent: an operator, who asks for what is free. */
+  /** The accepting framework; absent for an operator, who converts free resources. */
   readonly framework?: {
     /** The role that the accepted offers are allocated to. */
     readonly role: string;
     readonly roles: readonly string[];
     readonly capabilities: readonly mesos.FrameworkInfoCapabilityType[];
   };
-  /** Absent: no credentials are configured, so anybody may be named. */
+  /** Absent without credentials; the operation may then name any principal. */
   readonly principal?: string;
   readonly agentCapabilities: readonly mesos.AgentInfoCapabilityType[];
-  /** All that the agent has. */
+  /** The agent's total. */
   readonly total: Resources;
-  /** What tasks and executors on the agent use; offers do not count. */
+  /** Used by tasks and executors on the agent; offers do not count. */
   readonly used: Resources;
 }
 
 export interface OperationModule {
-  /**
-   * Whether what it makes may be used by a later operation of the same ACCEPT. Otherwise it is
-   * offered afterwards.
-   */
+  /** Whether later operations of the same ACCEPT may use the result; otherwise it is offered. */
   readonly usableAtOnce: boolean;
-  /** The resource messages in it. Undefined: the part with the operation's name is missing. */
+  /** The operation's resource messages; undefined if its sub-message is missing. */
   readonly named: (operation: mesos.OfferOperation) => readonly mesos.Resource[] | undefined;
   /** Called with well-formed resources only (`checkForm`). */
   readonly convert: (
@@ -54,7 +50,7 @@ export interface OperationModule {
   ) => Result<Conversion, OperationError>;
 }
 
-/** In normal form, not empty, of one provider, and allocated to nobody but the one who asks. */
+/** Parses an operation's resources: not empty, from one provider, and in the requester's role. */
 export function readNamed(
   messages: readonly mesos.Resource[] | undefined,
   facts: OperationFacts,
@@ -79,12 +75,12 @@ function checkAllocation(
   return named === undefined ? undefined : { code: "ALLOCATED_TO_OTHER_ROLE", named, role };
 }
 
-/** The amount of a scalar; other kinds have none. */
+/** 0 for ranges and sets. */
 export function thousandthsOf(resource: Resource): number {
   return resource.kind === "SCALAR" ? resource.thousandths : 0;
 }
 
-/** Who is named must be who asks, as far as it is known who asks. */
+/** The named principal must be the requester, if the requester is known. */
 export function checkPrincipal(
   named: string | undefined,
   { principal }: OperationFacts,

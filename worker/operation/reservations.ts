@@ -83,7 +83,7 @@ function checkAgent(
   return undefined;
 }
 
-/** UNRESERVE: the last reservation goes. Who may is the authorizer's question. */
+/** UNRESERVE removes the last reservation. The authorizer decides who may do so. */
 export const unreserve: OperationModule = {
   usableAtOnce: true,
   named: ({ unreserve: part }) => part && (part.resources ?? []),

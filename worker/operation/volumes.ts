@@ -36,7 +36,7 @@ export const create: OperationModule = {
   },
 };
 
-/** Volumes are told apart by role and persistence id; neither may have a NUL. */
+/** Role and persistence id identify a volume; neither may contain a NUL. */
 function nameOf(volume: Resource): string {
   return `${reservedRole(volume)}\0${volume.disk?.persistence?.id}`;
 }
@@ -111,7 +111,7 @@ export const shrinkVolume: OperationModule = {
   },
 };
 
-/** The volume whose size GROW_VOLUME and SHRINK_VOLUME change: what both demand of it. */
+/** Parses and validates the volume of GROW_VOLUME or SHRINK_VOLUME. */
 export function readResized(
   message: mesos.Resource | undefined,
   facts: OperationFacts,

@@ -1,10 +1,9 @@
 /**
- * Addition, subtraction and containment of resources.
+ * Addition, subtraction and containment of resources, regardless of agents or allocation roles.
  *
- * 1. Every `Resources` taken and given is in normal form; `normalize` makes it. 2. Scalars are
- * integers, so nothing drifts: (a + b) − b = a whenever a and b have no range, set item in common.
- * 3. Containment goes by all facts: what is reserved does not contain what is not. Does not know
- * agents, offers or allocation roles.
+ * 1. Arguments and results are in normal form; see `normalize`.
+ * 2. Scalars are integers, so (a + b) − b = a unless a and b share a range or set item.
+ * 3. Containment compares all metadata: reserved resources do not contain unreserved ones.
  */
 import { assert, unreachable } from "../std/assert.ts";
 import { compareEntries, compareText, isIndivisible } from "./compare.ts";
@@ -14,7 +13,7 @@ import { mayUse } from "./roles.ts";
 
 export const NO_RESOURCES: Resources = [];
 
-/** Any entries, also empty, equal or overlapping ones → normal form. */
+/** Sorts and merges entries, and drops empty ones. */
 export function normalize(entries: readonly Resource[]): Resources {
   const sorted = entries
     .map(normalizeValue)
@@ -41,7 +40,7 @@ export function add(a: Resources, b: Resources): Resources {
   return sum;
 }
 
-/** What of `a` is left without `b`. Asserts `contains(a, b)`: the caller has checked. */
+/** Asserts `contains(a, b)`. */
 export function subtract(a: Resources, b: Resources): Resources {
   if (b.length === 0) return a;
   const rest: Resource[] = [];
@@ -61,7 +60,7 @@ export function subtract(a: Resources, b: Resources): Resources {
   return rest;
 }
 
-/** Whether all of `b` is in `a`. Everything contains nothing. */
+/** Whether all of `b` is in `a`; true if `b` is empty. */
 export function contains(a: Resources, b: Resources): boolean {
   let left = 0;
   for (const wanted of b) {
@@ -72,7 +71,7 @@ export function contains(a: Resources, b: Resources): boolean {
   return true;
 }
 
-/** What is in both, of scalars the smaller amount. `subtract(a, common(a, b))`: what `b` lacks. */
+/** The intersection; for scalars, the smaller amount. */
 export function common(a: Resources, b: Resources): Resources {
   const both: Resource[] = [];
   let left = 0;
@@ -97,7 +96,7 @@ export function isEmpty(resources: Resources): boolean {
   return resources.length === 0;
 }
 
-/** What a framework may use in `role`: unreserved, or reserved to the role or an ancestor of it. */
+/** The resources usable in `role`: unreserved, or reserved to it or an ancestor. */
 export function resourcesFor(resources: Resources, role: string): Resources {
   return resources.filter((resource) => {
     const reserved = reservedRole(resource);
@@ -114,21 +113,18 @@ export function reservedTo(resources: Resources, role: string): Resources {
   return resources.filter((resource) => reservedRole(resource) === role);
 }
 
-/** The roles that something is reserved to, sorted. */
+/** The roles that have reservations, sorted. */
 export function reservedRoles(resources: Resources): readonly string[] {
   const roles = resources.map(reservedRole).filter((role) => role !== undefined);
   return [...new Set(roles)].sort(compareText);
 }
 
-/**
- * The role that a resource is reserved to: that of its most refined reservation. Undefined:
- * unreserved.
- */
+/** The role of the most refined reservation; undefined if unreserved. */
 export function reservedRole(resource: Resource): string | undefined {
   return resource.reservations.at(-1)?.role;
 }
 
-/** Without those that RESERVATION_REFINEMENT is needed to understand (reserved more than once). */
+/** Drops resources with several reservations, which require RESERVATION_REFINEMENT. */
 export function withoutRefinements(resources: Resources): Resources {
   return resources.filter((resource) => resource.reservations.length < 2);
 }

@@ -1,14 +1,11 @@
 /**
- * The order of resources within `Resources`, and which of them are one.
- *
- * Resources of equal facts are added into one, except indivisible ones (persistent volumes, mounted
- * disks and the like), which stay side by side: two equal entries of a shared volume mean that it
- * is there twice.
+ * The order and identity of resource entries. Entries with equal metadata merge unless they are
+ * indivisible, like volumes and mount disks: two equal entries of a shared volume are two copies.
  */
 import { unreachable } from "../std/assert.ts";
 import type { Reservation, Resource } from "./resource.ts";
 
-/** Total order over entries: 0 = equal facts, and for indivisible ones also equal size. */
+/** A total order: 0 means equal metadata and, for indivisible entries, equal size. */
 export function compareEntries(a: Resource, b: Resource): number {
   return (
     compareText(a.name, b.name) ||
@@ -21,7 +18,7 @@ export function compareEntries(a: Resource, b: Resource): number {
   );
 }
 
-/** Given or taken whole or not at all: a volume's data and a mounted file system cannot be cut. */
+/** A volume's data and a mounted file system cannot be split. */
 export function isIndivisible(resource: Resource): boolean {
   const disk = resource.disk;
   if (disk === undefined) return false;
@@ -74,7 +71,7 @@ function compareOptional(a: string | undefined, b: string | undefined): number {
   return b === undefined ? 1 : compareText(a, b);
 }
 
-/** Absent comes first; otherwise by the text of a value whose object keys are in order. */
+/** Absent values come first; others compare by their JSON with sorted keys. */
 function compareJson(a: object | undefined, b: object | undefined): number {
   if (a === b) return 0;
   if (a === undefined) return -1;

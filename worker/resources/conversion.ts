@@ -1,12 +1,9 @@
-/**
- * What resources become when they are reserved, unreserved, or turned into persistent volumes and
- * back. Facts change, amounts stay.
- */
+/** Conversions for reservations and persistent volumes. They change metadata, never amounts. */
 import { assert } from "../std/assert.ts";
 import { normalize } from "./algebra.ts";
 import type { Resource, Resources } from "./resource.ts";
 
-/** What an offer operation makes of resources. In normal form, with equal amounts of each name. */
+/** An operation's input and output: in normal form, with equal amounts per name. */
 export interface Conversion {
   readonly consumed: Resources;
   readonly converted: Resources;
@@ -44,14 +41,13 @@ export function asConfigured(resources: Resources): Resources {
   );
 }
 
-/** The disk that a volume is on, as it was before; where the disk comes from (`source`) stays. */
+/** The plain disk under a volume; `source` is kept. */
 export function withoutVolume(resource: Resource): Resource {
   const { disk, shared: _, ...facts } = resource;
   if (disk?.persistence === undefined) return resource;
   return disk.source === undefined ? facts : { ...facts, disk: { source: disk.source } };
 }
 
-/** The same for all of them. */
 export function withoutVolumes(resources: Resources): Resources {
   return normalize(resources.map(withoutVolume));
 }

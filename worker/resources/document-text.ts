@@ -20,10 +20,7 @@ import { formatValue } from "./text.ts";
 
 const ALWAYS_SHOWN = ["disk", "mem", "gpus", "cpus"];
 
-/**
- * `{"disk":0.0,"mem":32.0,"gpus":0.0,"cpus":0.1,"ports":"[31000-31000]"}`: these four scalars are
- * always there.
- */
+/** `{"disk":0.0,"mem":32.0,"gpus":0.0,"cpus":0.1,"ports":"[31000-31000]"}` */
 export function resourcesText(resources: Resources): JsonText {
   const scalars = new Map(ALWAYS_SHOWN.map((name) => [name, 0]));
   const others: Resource[] = [];
@@ -41,7 +38,7 @@ export function resourcesText(resources: Resources): JsonText {
   return object(members);
 }
 
-/** The same of messages that were checked when they came in. */
+/** Like `resourcesText`, for messages that were validated on arrival. */
 export function resourceMessagesText(messages: readonly mesos.Resource[]): JsonText {
   const resources = parseResources(messages);
   assert(resources.ok, "resources that were stored parse");
@@ -65,15 +62,13 @@ function scalar({ thousandths }: Resource & { kind: "SCALAR" }): JsonText {
   return double(thousandths / 1_000);
 }
 
-/**
- * Amounts of one name become one, whomever they are reserved for; revocable ones are counted apart.
- */
+/** Strips metadata so that amounts merge by name; revocable resources stay separate. */
 function bare(resource: Resource): Resource {
   const { disk: _disk, shared: _shared, providerId: _providerId, ...rest } = resource;
   return { ...rest, reservations: [] };
 }
 
-/** Of a name that comes twice the last value is shown. */
+/** If a name occurs twice, the last value is shown. */
 export function attributesText(attributes: readonly mesos.Attribute[]): JsonText {
   return object(Object.fromEntries(attributes.map((a) => [a.name, attributeText(a)])));
 }
@@ -90,7 +85,6 @@ function attributeText({ scalar, ranges, set, text }: mesos.Attribute): JsonText
   return string(text?.value ?? "");
 }
 
-/** A task as every document shows it, the master's and the agents'. */
 export function taskText(task: mesos.Task): JsonText {
   const { executor_id, limits, user, labels, discovery, container, health_check } = task;
   return object({
@@ -133,7 +127,7 @@ function statusText(status: mesos.TaskStatus): JsonText {
   });
 }
 
-/** The container and its addresses: what service discovery reads, and no more. */
+/** Only the container and its addresses, which service discovery reads. */
 function containerStatusText({ container_id, network_infos }: mesos.ContainerStatus): JsonText {
   return object({
     container_id: container_id && message("mesos.v1.ContainerID", container_id),

@@ -1,6 +1,6 @@
 /**
- * Resource messages as they come → `Resources`. Everything that http-semantics 15.3 refuses is refused here, so
- * nobody checks again. Ignores `allocation_info`: `allocationRoles` reads it.
+ * Parses resource messages and applies all checks of http-semantics 15.3, so later code need not.
+ * Ignores `allocation_info`; see `allocationRoles`.
  */
 import { checkIdentifier } from "../protocol/identifiers.ts";
 import type * as mesos from "../protocol/v1/mesos.ts";
@@ -15,10 +15,7 @@ import { ANY_ROLE, checkRole, isStrictlyBelow } from "./roles.ts";
 
 export { describeResourceError, type ResourceError } from "./resource-error.ts";
 
-/**
- * The first fault ends it. Messages without an amount (0, no ranges, no items) are valid and leave
- * nothing.
- */
+/** Stops at the first fault. Empty amounts are valid, and are dropped. */
 export function parseResources(
   messages: readonly mesos.Resource[] | undefined,
 ): Result<Resources, ResourceError> {
@@ -37,7 +34,7 @@ export function parseResources(
   return err({ index, name, code: "SCALAR_TOO_LARGE", value, limit: SCALAR_LIMIT });
 }
 
-/** The roles that the messages say they are allocated to. All those of one task must be one. */
+/** The allocation roles that the messages name; a task may use only one. */
 export function allocationRoles(
   messages: readonly mesos.Resource[] | undefined,
 ): ReadonlySet<string> {
@@ -106,10 +103,7 @@ function exceedsLimit(resource: Resource): boolean {
   return resource.kind === "SCALAR" && resource.thousandths > SCALAR_LIMIT * 1_000;
 }
 
-/**
- * The largest scalar: an exabyte in MB, which is what Mesos allows as quota. Thousands of them
- * still add up exactly in thousandths.
- */
+/** An exabyte in MB, Mesos' quota limit. Sums of thousands are still exact in thousandths. */
 export const SCALAR_LIMIT = 1024 ** 4;
 
 export const SMALLEST_NORMAL = 2 ** -1022;
@@ -127,7 +121,7 @@ export function parseScalar(name: string, value: number): Result<number, Resourc
   return ok(thousandths);
 }
 
-/** Normal form. Overlaps are refused: what is given twice was meant as something else. */
+/** Returns normal form. Overlaps are refused as likely mistakes. */
 export function parseRanges(messages: readonly mesos.ValueRange[]): Result<Ranges, ResourceFault> {
   const limit = Number.MAX_SAFE_INTEGER;
   for (const { begin, end } of messages) {
@@ -145,7 +139,7 @@ export function parseRanges(messages: readonly mesos.ValueRange[]): Result<Range
   return ok(normalizeRanges(ranges));
 }
 
-/** In the order given. */
+/** Keeps the order. */
 export function parseItems(items: readonly string[]): Result<readonly string[], ResourceFault> {
   const seen = new Set<string>();
   for (const item of items) {
@@ -158,9 +152,8 @@ export function parseItems(items: readonly string[]): Result<readonly string[], 
 type Parsed = Result<readonly Reservation[], ResourceFault>;
 
 /**
- * The two ways to write a reservation: the old one (`role` and `reservation`, one reservation at
- * most) and the new one (`reservations`, from the outermost to the most refined). Both at once must
- * say the same.
+ * Accepts the old format (`role` and at most one `reservation`) and the new one (`reservations`,
+ * outermost first). If both are present they must agree.
  */
 export function parseReservations(message: mesos.Resource): Parsed {
   const old = parseOld(message);
@@ -227,7 +220,7 @@ function makeReservation(
   };
 }
 
-/** Only known fields and no bytes, so that it can be stored and compared as plain JSON. */
+/** Keeps only known fields and no bytes, so the result can be stored and compared as JSON. */
 export function parseDisk(
   message: mesos.Resource,
   reservations: readonly Reservation[],
@@ -296,7 +289,7 @@ function rootOf({ root }: { readonly root?: string }): { readonly root?: string 
   return root === undefined ? {} : { root };
 }
 
-/** Sorted, because labels are equal in any order; without labels = absent. */
+/** Sorts labels, because their order is irrelevant; undefined if there are none. */
 export function labelsOf(message: mesos.Labels | undefined): mesos.Labels | undefined {
   const labels = (message?.labels ?? []).map(({ key, value }) =>
     value === undefined ? { key } : { key, value },

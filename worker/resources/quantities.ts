@@ -1,11 +1,9 @@
-/**
- * Sums of scalars by name, reservations and other facts left aside; for shares, quota and minimums.
- */
+/** Sums of scalars by name, ignoring metadata; for shares, quota and minimums. */
 
 import { assert } from "../std/assert.ts";
 import type { Quantities, Resource, Resources } from "./resource.ts";
 
-/** Thousandths of one kind; 0 when it is not there. Safe for any name, "constructor" too. */
+/** Thousandths, or 0 if absent. Safe for any name, including "constructor". */
 export function quantityOf(quantities: Quantities, name: string): number {
   return Object.hasOwn(quantities, name) ? (quantities[name] ?? 0) : 0;
 }
@@ -49,12 +47,12 @@ export function isEmptyQuantities(quantities: Quantities): boolean {
   return Object.values(quantities).every((thousandths) => thousandths === 0);
 }
 
-/** Whether holding it counts against the quota of the role that holds it. */
+/** Whether the resource counts against its holder's quota. */
 export function isMetered(resource: Resource): boolean {
   return resource.kind === "SCALAR" && resource.reservations.length === 0 && !resource.revocable;
 }
 
-/** What of the resources counts against the quota of the role that holds them. */
+/** The quantities that count against the holder's quota. */
 export function meteredIn(resources: Resources): Quantities {
   return quantitiesOf(resources.filter(isMetered));
 }

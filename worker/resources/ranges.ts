@@ -1,7 +1,4 @@
-/**
- * Arithmetic on ranges of integers in normal form: sorted, disjoint, not adjacent, both ends
- * included.
- */
+/** Arithmetic on integer ranges in normal form: sorted, disjoint, not adjacent, inclusive. */
 
 export type Range = readonly [begin: number, end: number];
 export type Ranges = readonly Range[];
@@ -23,7 +20,7 @@ export function addRanges(a: Ranges, b: Ranges): Ranges {
   return normalizeRanges([...a, ...b]);
 }
 
-/** What of `a` is not in `b`. */
+/** The parts of `a` outside `b`. */
 export function subtractRanges(a: Ranges, b: Ranges): Ranges {
   const left: Range[] = [];
   let at = 0;

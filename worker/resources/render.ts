@@ -1,16 +1,13 @@
-/** `Resources` → resource messages, in either way to write a reservation. */
+/** Renders resource messages in either reservation format. */
 import type * as mesos from "../protocol/v1/mesos.ts";
 import { assert, unreachable } from "../std/assert.ts";
 import type { Reservation, Resource, Resources } from "./resource.ts";
 import { ANY_ROLE } from "./roles.ts";
 
 export interface RenderOptions {
-  /** The role that all of them are allocated to; absent = not said. */
+  /** If absent, `allocation_info` is omitted. */
   readonly allocationRole?: string;
-  /**
-   * True: `reservations`, for those with RESERVATION_REFINEMENT. False: `role` and `reservation`,
-   * which cannot say more than one reservation: asserts that `withoutRefinements` was used.
-   */
+  /** True: `reservations`. False: `role` and `reservation`; apply `withoutRefinements` first. */
   readonly refinedReservations: boolean;
 }
 
@@ -25,10 +22,7 @@ export function renderResources(resources: Resources, options: RenderOptions): m
   }));
 }
 
-/**
- * As the state documents show them (`reserved_resources_full` and the like): `role` and
- * `reservation` where they can say it, and `reservations` as well.
- */
+/** Renders both reservation formats where possible, as the state documents do. */
 export function renderForDocuments(resources: Resources): mesos.Resource[] {
   return resources.map((resource) => ({
     name: resource.name,

@@ -1,35 +1,28 @@
-/**
- * Why a resource message is refused: codes and facts, and the one place that makes sentences of
- * them.
- */
+/** The errors of resource messages, with their messages. */
 import { describeError, type ErrorOf } from "../std/error-table.ts";
 
-/** `index`: the message's place in its list. `name`: as it came, "" when it has none. */
+/** `index`: the message's position in its list. `name`: as received, possibly empty. */
 export type ResourceError = { readonly index: number; readonly name: string } & ResourceFault;
 
 export type ResourceFault = ErrorOf<typeof resourceFaults>;
 
-/**
- * Without a capital and a full stop, so that it can follow the owner: "Task's resource 'cpus' is
- * ...".
- */
+/** A clause that can follow its owner: "Task's resource 'cpus' is ...". */
 export function describeResourceError(error: ResourceError): string {
   const name = error.name === "" ? "" : ` '${error.name}'`;
   return `resource${name} (number ${error.index + 1} of the list) ${describeFault(error)}`;
 }
 
-/** The end of a sentence that begins with what has the fault. */
+/** The predicate of a sentence about the faulty resource or attribute. */
 export function describeFault(fault: ResourceFault): string {
   return describeError(resourceFaults, fault);
 }
 
 const resourceFaults = {
   NAME_EMPTY: "has no name; set 'name'",
-  /** A name that would be a trap for whoever keeps resources by name. */
+  /** "__proto__" would break objects keyed by resource name. */
   NAME_REFUSED: "has a name that is not allowed; choose another one",
   /** TEXT is a type of attributes only. */
   TYPE_NOT_FOR_RESOURCES: (e: { type: string }) => `has type ${e.type}; use SCALAR, RANGES or SET`,
-  /** `field`: where the value of this type belongs. */
   VALUE_MISSING: (e: { type: string; field: string }) =>
     `has type ${e.type} but no value; set '${e.field}'`,
   VALUE_OF_OTHER_TYPE: (e: { type: string; field: string }) =>
@@ -47,18 +40,14 @@ const resourceFaults = {
     `has the range [${e.begin}-${e.end}]; 'begin' must not be above 'end'`,
   RANGE_BOUND_TOO_LARGE: (e: { bound: bigint; limit: number }) =>
     `has a range with the bound ${e.bound}; at most ${e.limit} is possible`,
-  /** `bound` is in two of the ranges. */
   RANGES_OVERLAP: (e: { bound: number }) =>
     `has ranges that overlap at ${e.bound}; name each value once`,
   ITEM_REPEATED: (e: { item: string }) => `has the item '${e.item}' twice; name each item once`,
-  /** `problem`: as `checkRole` gives it. */
   ROLE_INVALID: (e: { role: string; problem: string }) =>
     `is reserved to the role '${e.role}', which ${e.problem}`,
   RESERVED_TO_ANY_ROLE: "is reserved to '*'; name the role it is reserved to",
-  /** `role` and `reservation` beside `reservations`, and they do not say the same. */
   RESERVATION_FORMATS_DISAGREE:
     "has 'role' or 'reservation' beside 'reservations'; use only 'reservations'",
-  /** `reservation` has a field that only an entry of `reservations` may have. */
   RESERVATION_FIELD_NOT_ALLOWED: (e: { field: "type" | "role" }) =>
     `has 'reservation.${e.field}'; set it in 'reservations' or leave it out`,
   RESERVATION_FIELD_MISSING: (e: { field: "type" | "role" }) =>
@@ -81,7 +70,6 @@ const resourceFaults = {
   PERSISTENCE_WITHOUT_RESERVATION:
     "is a persistent volume without a reservation; reserve the disk first",
   PERSISTENCE_REVOCABLE: "is a persistent volume, so it must not be revocable",
-  /** `problem`: as `checkIdentifier` gives it. */
   PERSISTENCE_ID_INVALID: (e: { id: string; problem: string }) =>
     `has the persistence id '${e.id}', which ${e.problem}`,
   VOLUME_FIELD_NOT_ALLOWED: (e: { field: "host_path" | "image" | "source" }) =>

@@ -1,9 +1,6 @@
 /**
- * Resources as everything inside counts them.
- *
- * Scalars are integer thousandths. Range bounds are safe integers (≤ 2^53 − 1); the wire carries
- * 64-bit bounds exactly, larger ones are refused when resources are parsed. The role that resources
- * are allocated to is not part of them: whoever holds them knows it.
+ * The internal form of resources. Scalars are integer thousandths. Range bounds are safe integers;
+ * parsing refuses larger ones. The allocation role is recorded by the holder, not here.
  */
 import type * as mesos from "../protocol/v1/mesos.ts";
 
@@ -19,7 +16,7 @@ interface ResourceFacts {
   readonly name: string;
   /** From the outermost to the most refined; empty = unreserved. */
   readonly reservations: readonly Reservation[];
-  /** Without bytes and with sorted labels, as `parse-disk.ts` makes it: plain JSON. */
+  /** Plain JSON: `parse.ts` drops bytes and sorts labels. */
   readonly disk?: mesos.ResourceDiskInfo;
   readonly revocable?: true;
   readonly shared?: true;

@@ -1,18 +1,14 @@
-/**
- * Role names: `*`, or a path of components joined by `/` ("eng/web"); `eng` is an ancestor of
- * `eng/web`.
- */
+/** Role names: `*`, or a path such as "eng/web", whose ancestor is "eng". */
 
 import { ROLE_BYTES } from "../protocol/limits.ts";
 import { utf8Length } from "../protocol/wire/utf8.ts";
 
-/** The role of resources that are reserved for nobody, and of frameworks that name none. */
+/** The role of unreserved resources, and of frameworks that name none. */
 export const ANY_ROLE = "*";
 
 /**
- * Checks a role's name. Returns what is wrong, as the rest of a sentence that begins with the name
- * ("must not begin with '/'"), or undefined when it is in order.
- * Source: http-semantics 15.2; the length is our own bound.
+ * Returns the problem as a predicate ("must not begin with '/'"), or undefined for a valid name.
+ * Source: http-semantics 15.2; the length limit is ours.
  */
 export function checkRole(role: string): string | undefined {
   if (role === ANY_ROLE) return undefined;
@@ -51,15 +47,12 @@ export function isStrictlyBelow(role: string, ancestor: string): boolean {
   return role.startsWith(`${ancestor}/`);
 }
 
-/**
- * Whether frameworks of `role` may use what is reserved to `reservedRole`: the role itself or an
- * ancestor.
- */
+/** A role may use its own reservations and those of its ancestors. */
 export function mayUse(role: string, reservedRole: string): boolean {
   return role === reservedRole || isStrictlyBelow(role, reservedRole);
 }
 
-/** The role at the top of the tree that `role` is in; quota is set there only. */
+/** The top-level ancestor, which is where quota is set. */
 export function topRole(role: string): string {
   const slash = role.indexOf("/");
   return slash < 0 ? role : role.slice(0, slash);

@@ -1,22 +1,19 @@
-/**
- * Shared volumes: an agent has one, and any number of tasks and offers may hold it at once. Among
- * what is held every holder has its own copy.
- */
+/** Any number of tasks and offers may hold a shared volume; held sums have a copy per holder. */
 import { contains, normalize, subtract } from "./algebra.ts";
 import { compareEntries } from "./compare.ts";
 import type { Resource, Resources } from "./resource.ts";
 
-/** Whether `total` has what is held: of a shared volume any number of copies. */
+/** Whether `total` contains `held`, allowing any number of copies of a shared volume. */
 export function covers(total: Resources, held: Resources): boolean {
   return contains(total, withoutCopies(held));
 }
 
-/** What of `total` may be given away beside what is held. Asserts `covers(total, held)`. */
+/** The part of `total` that can still be offered. Asserts `covers(total, held)`. */
 export function leftOf(total: Resources, held: Resources): Resources {
   return held.some(isShared) ? subtract(total, notShared(held)) : subtract(total, held);
 }
 
-/** Every shared volume once. */
+/** Keeps one copy of each shared volume. */
 export function withoutCopies(resources: Resources): Resources {
   const isCopy = (entry: Resource, at: number): boolean => {
     const before = resources[at - 1];
@@ -37,7 +34,7 @@ function isShared(resource: Resource): boolean {
   return resource.shared === true;
 }
 
-/** The union of what several holders have, shared volumes once. */
+/** The sum of the parts, with one copy of each shared volume. */
 export function pooled(parts: readonly Resources[]): Resources {
   return withoutCopies(normalize(parts.flat()));
 }

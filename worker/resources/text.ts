@@ -26,7 +26,7 @@ import {
   type ResourceFault,
 } from "./resource-error.ts";
 
-/** Reads `--resources`. Blank text is no resources; what names no role is of the default one. */
+/** Parses `--resources`. Blank text means none; entries without a role get `defaultRole`. */
 export function parseResourcesText(
   text: string,
   { defaultRole }: { readonly defaultRole: string } = { defaultRole: "*" },
@@ -41,7 +41,7 @@ export function parseResourcesText(
   return resources.ok ? resources : err({ code: "RESOURCE_INVALID", error: resources.error });
 }
 
-/** Reads `--attributes`. Blank text is no attributes; a name may come twice. */
+/** Parses `--attributes`. Blank text means none; a name may repeat. */
 export function parseAttributesText(text: string): Result<mesos.Attribute[], TextError> {
   return readPieces(text, readAttribute);
 }
@@ -85,13 +85,13 @@ function formatFacts({ name, reservations, disk, revocable, shared }: Resource):
 function readJson(text: string): Result<readonly mesos.Resource[], TextError> {
   const json = parseJson(text, REQUEST_JSON);
   if (!json.ok) return err({ code: "JSON_INVALID", error: json.error });
-  // This message is nothing but a list of resources, so that an error names the place in the list.
+  // Wrap the list in a message, so that errors give the position in the list.
   const holder = decodeJsonValue("mesos.v1.Request", { resources: json.value });
   if (!holder.ok) return err({ code: "JSON_INVALID", error: holder.error });
   return ok(holder.value.resources ?? []);
 }
 
-/** In a file each may have a line of its own. Ranges and sets may go on in the next one. */
+/** Newlines also separate entries, except within ranges and sets. */
 const SEPARATOR = /;|[\r\n]+(?=[^;:\r\n[\]{}]*:)/;
 
 function readPieces<T>(
@@ -113,7 +113,7 @@ function readPieces<T>(
 }
 
 interface TextPiece {
-  /** The whole of it, for errors. */
+  /** The whole text, for errors. */
   readonly piece: string;
   readonly name: string;
   readonly value: string;
@@ -152,7 +152,7 @@ function readAttribute({ piece, name, value }: TextPiece): Result<mesos.Attribut
   return ok({ name, type: "RANGES", ranges: { range } });
 }
 
-/** "[1-2, 5-9]"; undefined when it is not that. */
+/** Parses "[1-2, 5-9]"; undefined if malformed. */
 function readRanges(value: string): readonly mesos.ValueRange[] | undefined {
   if (!value.endsWith("]")) return undefined;
   const ranges: mesos.ValueRange[] = [];
@@ -164,7 +164,7 @@ function readRanges(value: string): readonly mesos.ValueRange[] | undefined {
   return ranges;
 }
 
-/** "{a, b}"; undefined when it is not that. */
+/** Parses "{a, b}"; undefined if malformed. */
 function readItems(value: string): readonly string[] | undefined {
   if (!value.endsWith("}")) return undefined;
   const items = listed(value);
@@ -182,7 +182,6 @@ const textErrors = {
   COLON_MISSING: (e: { piece: string }) => `'${e.piece}' has no ':'; write name:value`,
   NAME_MALFORMED: (e: { piece: string }) =>
     `'${e.piece}' does not begin with a name; write name:value or name(role):value`,
-  /** `meant`: the kind that this name is a slip of. */
   KIND_MISTAKEN: (e: { piece: string; meant: string }) =>
     `'${e.piece}' names no resource: did you mean ${e.meant}?`,
   VALUE_MALFORMED: (e: { piece: string }) =>

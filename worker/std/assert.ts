@@ -1,11 +1,9 @@
-/** A promise of our own code that does not hold. Never thrown for bad input. */
+/** A bug in our own code. Never thrown for bad input. */
 export class AssertionError extends Error {
   override readonly name = "AssertionError";
 }
 
-/**
- * States one fact that must hold. Stays on in production: a broken promise must not become a row.
- */
+/** Asserts one fact. Stays on in production, so that a bug is never stored as a row. */
 export function assert(condition: unknown, fact: string): asserts condition {
   if (!condition) throw new AssertionError(fact);
 }
@@ -15,7 +13,7 @@ export function unreachable(value: never): never {
   throw new AssertionError(`no case for ${JSON.stringify(value)}`);
 }
 
-/** The value, which our own code promises to be there. */
+/** Asserts that the value is defined. */
 export function defined<T>(value: T | undefined, fact: string): T {
   assert(value !== undefined, fact);
   return value;

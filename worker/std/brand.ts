@@ -1,4 +1,4 @@
 declare const brand: unique symbol;
 
-/** A string (or number) that only its own maker may produce, so that two kinds of id never mix. */
+/** A nominal string or number type, so that different kinds of id cannot be mixed up. */
 export type Brand<T, Name extends string> = T & { readonly [brand]: Name };

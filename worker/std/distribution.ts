@@ -1,6 +1,6 @@
-/** Measurements of the recent past, and what is told of them beside the last one, as in Mesos. */
+/** Recent samples and their statistics, as Mesos reports them. */
 
-/** Samples kept at most; when more fall into the window, only the newest of them count. */
+/** Only this many of the newest samples in the window count. */
 const SAMPLES_MAX = 1_000;
 
 const PERCENTILES = [
@@ -25,7 +25,7 @@ export class Distribution {
   add(value: number, atMs: number): void {
     this.#last = value;
     this.#samples.push({ value, atMs });
-    // Twice as many before they are dropped: a sample then costs constant time on average.
+    // Trim at twice the limit, for amortized constant time.
     if (this.#samples.length >= 2 * SAMPLES_MAX) this.#samples = this.#samples.slice(-SAMPLES_MAX);
   }
 
@@ -50,7 +50,7 @@ export class Distribution {
   }
 }
 
-/** The value below which this share of the sorted `values` lies, between its two neighbours. */
+/** The quantile `share` of the sorted `values`, linearly interpolated. */
 function at(values: readonly number[], share: number): number {
   const place = share * (values.length - 1);
   const below = Math.floor(place);

@@ -1,7 +1,4 @@
-/**
- * Durations as people type them ("90s", "5m", "1h30m") and as Mesos writes them
- * ("15secs", "10mins", "1weeks"): one parser for every option, flag and parameter.
- */
+/** Durations as people type them ("90s", "1h30m") and as Mesos writes them ("15secs", "1weeks"). */
 import { err, ok, type Result } from "./result.ts";
 
 /** Mesos' names. */
@@ -28,7 +25,7 @@ const OTHER_NAMES: { readonly [U in keyof typeof UNIT_MS]: readonly string[] } =
 };
 
 const MS_OF_NAME: ReadonlyMap<string, number> = new Map(
-  // The entries of the table above are its own keys.
+  // `Object.entries` loses the key type.
   (Object.entries(OTHER_NAMES) as [keyof typeof UNIT_MS, readonly string[]][]).flatMap(
     ([unit, names]) => [unit, ...names].map((name) => [name, UNIT_MS[unit]] as const),
   ),
@@ -39,10 +36,7 @@ export type DurationError = { code: "DURATION_MALFORMED"; text: string };
 /** For errors: how a duration is written. Continues "write ...". */
 export const DURATION_FORM = "a number with its unit (ms, s, m, h, d or w), like 90s, 5m or 1h30m";
 
-/**
- * Into milliseconds. Units are taken in any case. A bare number is refused unless `bareUnit` says
- * what it counts.
- */
+/** Units are case-insensitive; a bare number needs `bareUnit`. */
 export function parseDurationMs(
   text: string,
   { bareUnit }: { readonly bareUnit?: keyof typeof UNIT_MS } = {},

@@ -1,8 +1,6 @@
-/**
- * What somebody may have meant: the known word that takes the fewest slips to become the one given.
- */
+/** Spelling suggestions: the known word at the smallest edit distance. */
 
-/** Undefined when nothing known is near enough to be meant. */
+/** Undefined if no known word is close enough. */
 export function nearest(word: string, known: Iterable<string>): string | undefined {
   let best: string | undefined;
   let bestSlips = Math.max(2, Math.floor(word.length / 3)) + 1;
@@ -16,7 +14,7 @@ export function nearest(word: string, known: Iterable<string>): string | undefin
   return best;
 }
 
-/** Edit distance in which two exchanged neighbours are one slip (optimal string alignment). */
+/** Edit distance in which a transposition counts as one edit (optimal string alignment). */
 function slipsBetween(a: string, b: string): number {
   let beforeLast: number[] = [];
   let last = Array.from({ length: b.length + 1 }, (_, column) => column);

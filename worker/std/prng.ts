@@ -1,4 +1,4 @@
-/** A deterministic source of randomness: the same seed gives the same numbers on every platform. */
+/** A deterministic random source: a seed gives the same numbers on every platform. */
 export interface Prng {
   /** Uniform in [0, 1). */
   next(): number;

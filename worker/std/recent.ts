@@ -1,9 +1,7 @@
 /**
- * Values by key, as long as they are asked for now and then: a bounded cache.
- *
- * Two generations: what is asked for moves to the young one, and when that is full, it becomes the
- * old one and what was old goes. So a value stays for at least `most` others that were asked for
- * since, and there are never more than twice as many.
+ * A bounded cache with two generations. A lookup moves its value to the young one; when that is
+ * full it replaces the old one. So it keeps at least the last `most` values, and at most twice
+ * that.
  */
 export class Recent<K, V> {
   readonly #most: number;
@@ -14,7 +12,7 @@ export class Recent<K, V> {
     this.#most = most;
   }
 
-  /** The value that is kept for the key, or else what `make` makes. */
+  /** The cached value, computed by `make` on a miss. */
   of(key: K, make: (key: K) => V): V {
     const young = this.#young.get(key);
     if (young !== undefined) return young;

@@ -1,7 +1,4 @@
-/**
- * About as many characters as the value has in JSON: what it takes to cut a list into portions
- * without writing it twice. Only strings and bytes count for what they are.
- */
+/** Estimates JSON length without encoding; only strings and bytes count at their real size. */
 export function roughLength(value: unknown): number {
   if (typeof value === "string") return value.length + 2;
   if (typeof value !== "object" || value === null) return 8;
@@ -12,7 +9,7 @@ export function roughLength(value: unknown): number {
   return length;
 }
 
-/** The first items that have at most `most` together; one at least, if there is one. */
+/** The longest prefix whose rough length fits `most`, but at least one item. */
 export function firstPortion<T>(items: readonly T[], most: number): readonly T[] {
   let length = 0;
   const end = items.findIndex((item, at) => {

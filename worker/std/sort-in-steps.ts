@@ -31,7 +31,7 @@ function* mergeInSteps<T>(
   const merged: T[] = [];
   let [l, r] = [0, 0];
   while (l < left.length || r < right.length) {
-    // Within both lengths, so both are elements.
+    // Both indexes are in range wherever they are used.
     const takeLeft =
       r >= right.length || (l < left.length && compare(left[l] as T, right[r] as T) <= 0);
     merged.push((takeLeft ? left[l++] : right[r++]) as T);

@@ -1,10 +1,9 @@
 /**
- * Tables of immutable rows, and the Changes that say what a step did to them.
+ * Tables of immutable rows, and the Changes that a step made to them.
  *
- * 1. A row is never changed in place: `put` replaces it. 2. Rows iterate in the order of their
- * `seq`, which a row gets once, when its key first appears: a reloaded table and a live one iterate
- * alike. 3. Every `put` and `delete` reaches the recorder, so that whoever follows the Changes
- * knows everything.
+ * 1. A row is never changed in place: `put` replaces it.
+ * 2. A key keeps its first `seq`, and rows iterate in `seq` order, before and after a reload.
+ * 3. Every `put` and `delete` reaches the recorder.
  */
 import { assert } from "./assert.ts";
 
@@ -90,7 +89,7 @@ export class Table<R extends Row, K extends string = string> {
     }
     const reinserted = !this.#rows.has(key);
     this.put(change.before as R);
-    // Many are undone together: they are brought in order when somebody asks for it.
+    // Undos come in batches, so sort lazily.
     if (reinserted) this.#isUnsorted = true;
   }
 

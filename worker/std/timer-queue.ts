@@ -14,7 +14,7 @@ interface Timer<K> {
  */
 export class TimerQueue<K> {
   #heap: Timer<K>[] = [];
-  /** Of each key the entry of the heap that counts. */
+  /** Each key's current heap entry. */
   #live = new Map<K, Timer<K>>();
   #order = 0;
 

@@ -1,9 +1,8 @@
 /**
  * Which agents may register (http-semantics 10.1).
  *
- * What an agent names when it registers becomes rows, and a row is bounded. All of it came from a
- * master once, which had checked it, so an agent that brings more is refused. The bounds allow for
- * what masters and agents have added since.
+ * A registration becomes rows, so its size is limited. A master once validated all of its content;
+ * the limits leave room for the fields that masters and agents have added since.
  */
 
 import type { CallError } from "../../api/master-errors.ts";
@@ -20,7 +19,7 @@ import { utf8Length } from "../../protocol/wire/utf8.ts";
 import { machineOf } from "../facts/agent.ts";
 import type { Turn } from "../state/turn.ts";
 
-/** Undefined: the agent may register, as far as operators are concerned. */
+/** Refuses an agent that is gone, whose machine is down, or that has moved. */
 export function checkAdmission(
   { state }: Turn,
   { agent_info: { id, hostname }, ip }: link.RegisterRequest,
@@ -37,13 +36,13 @@ export function checkAdmission(
   return { code: "AGENT_INVALID", field: "agent_info.id", message };
 }
 
-/** Numbers above leave too little room for a cluster's life: no master of ours has given them. */
+/** No master issues higher numbers, and they would leave too little room to count on. */
 export const COMMAND_NUMBER_MAX = 2n ** 50n;
 
 /** Characters of an address or a version. */
 const FACT_LENGTH_MAX = 255;
 
-/** Bytes of the ids and defaults that an accepted message may have got since. */
+/** Bytes of ids and defaults that may have been added to an accepted message. */
 const ADDED_BYTES = 10_000;
 
 export interface OutOfBounds {
@@ -69,7 +68,7 @@ export function outOfBounds(request: link.RegisterRequest): OutOfBounds | undefi
       wrongId("executors.framework_id", framework_id.value) ??
       wrongId("executors.executor.executor_id", executor.executor_id.value);
     if (wrong !== undefined) return wrong;
-    // Masters add the role to each of them.
+    // The master added the role to each resource.
     const resources = executor.resources?.map(({ allocation_info: _, ...rest }) => rest);
     const accepted = { ...executor, resources };
     if (!isWithin("mesos.v1.ExecutorInfo", accepted, EXECUTOR_INFO_BYTES)) {

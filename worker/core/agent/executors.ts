@@ -1,7 +1,4 @@
-/**
- * Executors on agents: custom ones, and those of task groups. A row stands for one that the agent
- * runs or is about to run, and holds its resources; the agent says when it has ended.
- */
+/** Custom and task group executors. A row holds resources from launch until the reported exit. */
 
 import type { ExecutorId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
@@ -15,7 +12,7 @@ import { newSeq } from "../state/state.ts";
 import { executorKey, keyOf, taskKey } from "../state/tables.ts";
 import { sendEvent, type Turn } from "../state/turn.ts";
 
-/** The agent's word that an executor has ended; it is repeated until a report is answered. */
+/** The agent repeats an exit until its report is answered. */
 export function executorExited(turn: Turn, agent: AgentRow, exit: link.ExecutorExit): void {
   const { tables } = turn.state;
   count(turn, "messages_exited_executor");
@@ -31,10 +28,7 @@ export function executorExited(turn: Turn, agent: AgentRow, exit: link.ExecutorE
   });
 }
 
-/**
- * Its tasks end before an executor does. So when it has some, they were launched since, and the
- * agent has started it anew for them, or is about to.
- */
+/** Tasks end before their executor, so live tasks were launched since and will restart it. */
 function isNeeded(turn: Turn, executor: ExecutorName): boolean {
   return tasksIn(turn, executor).some(({ state }) => !isTerminal(state));
 }
@@ -48,10 +42,9 @@ function tasksIn(turn: Turn, { agentId, frameworkId, id }: ExecutorName): readon
 }
 
 /**
- * The agent named the executors that are alive, after its tasks. But a registration may be an old
- * one that was long on its way: an executor that nobody knows is believed in only if it has a task
- * or its agent was lost, as a custom one stays when its tasks have ended; and one that is not named
- * has ended only if it has none that lives, or is on its way.
+ * Reconciles the executors named in a registration, after its tasks. The registration may be stale,
+ * so adopt an unknown executor only if it has a task or its agent was lost (a custom executor
+ * outlives its tasks). Remove an unnamed one only if it has no live or pending task.
  */
 export function reconcileExecutors(
   turn: Turn,
@@ -92,19 +85,19 @@ function adopt(
     agentId: agent.id,
     info: encodeJson("mesos.v1.ExecutorInfo", executor),
     role,
-    // The agent has it from a master, which had parsed it.
+    // A master validated these at launch.
     resources: resources.ok ? resources.value : [],
   });
 }
 
-/** They come back with the agent's next registration; until then they hold nothing. */
+/** Frees the executors' resources; the agent's next registration restores the rows. */
 export function loseExecutors(turn: Turn, agent: AgentRow): void {
   for (const row of turn.state.index.executorsOfAgent(agent.id)) {
     if (!isOnItsWay(turn, row)) turn.state.tables.executor.delete(keyOf.executor(row));
   }
 }
 
-/** The framework is removed, and its agents have been told to end all it runs. */
+/** The framework is removed, and its agents have been sent SHUTDOWN_FRAMEWORK. */
 export function endExecutors(turn: Turn, framework: FrameworkRow): void {
   for (const row of turn.state.index.executorsOfFramework(framework.id)) {
     turn.state.tables.executor.delete(keyOf.executor(row));
@@ -128,7 +121,7 @@ function isOnItsWay(turn: Turn, { agentId, frameworkId, id }: ExecutorRow): bool
   });
 }
 
-/** Best effort in the other direction. */
+/** Best effort, as in Mesos. */
 export function messageFromExecutor(
   turn: Turn,
   agent: AgentRow,

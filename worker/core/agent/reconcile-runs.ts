@@ -1,6 +1,6 @@
 /**
- * What an agent runs, held against what the master believes. Task truth is the agent's: runs it has
- * are believed, runs it lacks are asked about, runs nobody wants are ended.
+ * Reconciles the master's tasks with a registering agent, which is the source of truth: accept the
+ * runs that it has, ask about those that it lacks, and kill those that are unwanted.
  */
 
 import type { FrameworkId, TaskId } from "../../protocol/ids.ts";
@@ -18,7 +18,7 @@ import { sendEvent, type Turn } from "../state/turn.ts";
 import { decodeStatus, putTaskState, withStatus } from "../task/complete.ts";
 import { reconcileExecutors } from "./executors.ts";
 
-/** STRANGER: the agent brings its id from a life of the cluster that the master has lost. */
+/** STRANGER: the master has no row for the agent, possibly because it lost its disk. */
 type Origin = "KNOWN" | "STRANGER";
 
 export function reconcileRuns(
@@ -55,10 +55,7 @@ function runKey(frameworkId: string, taskId: string, run: number): string {
   return `${taskKey(frameworkId, taskId)}/${run}`;
 }
 
-/**
- * The task's framework. One that only the agent remembers (the master lost its disk) waits as
- * recovered.
- */
+/** Finds the framework, or adds it as recovered if only the agent remembers it. */
 function adoptFramework(
   turn: Turn,
   id: string,
@@ -81,7 +78,7 @@ function adoptFramework(
   });
 }
 
-/** Takes over what the agent says of one run. */
+/** Applies the agent's state of one run. */
 function believe(
   turn: Turn,
   { agent, origin }: { readonly agent: AgentRow; readonly origin: Origin },
@@ -96,15 +93,13 @@ function believe(
     return;
   }
   if (known?.agentId !== agent.id || known.run !== run) {
-    // The run is completed: the registration was long on its way, or the agent's disk is an old
-    // copy.
+    // The run is completed: the registration is stale, or the agent's disk is an old copy.
     if (!isTerminal(task.state)) killRun(turn, agent, task, run);
     return;
   }
   const end = [known.state, task.state].find(isTerminal);
   if (known.unreachableMs !== undefined) {
-    // How it ended is told by the agent's own update, which wants an acknowledgement and is on its
-    // way.
+    // The agent reports an end with its own update, which needs acknowledging.
     if (end === undefined) tellReturned(turn, framework, known, task.state);
     else putTaskState(turn, { ...known, state: end, unreachableMs: undefined });
   } else if (!isTerminal(known.state) && known.state !== task.state) {
@@ -112,10 +107,7 @@ function believe(
   }
 }
 
-/**
- * A task that nobody here knows. One that has ended is named because its end is not acknowledged:
- * the agent's update will tell it.
- */
+/** Adopts an unknown task. If it has ended, the agent still has the unacknowledged update. */
 function adoptTask(
   turn: Turn,
   agent: AgentRow,
@@ -137,7 +129,7 @@ function adoptTask(
     agentId: agent.id,
     run,
     executorId: (task.executor_id?.value ?? task.task_id.value) as TaskRow["executorId"],
-    // Agents name no executor of a command task.
+    // Agents omit the executor of a command task.
     ...(task.executor_id !== undefined && { hasOwnExecutor: true as const }),
     name: task.name,
     role,
@@ -150,10 +142,7 @@ function adoptTask(
   else tellReturned(turn, framework, row, task.state);
 }
 
-/**
- * Nothing of its absence is kept: its statuses are again what the agent said, as in Mesos, which
- * takes the task from the agent's list.
- */
+/** Drops the TASK_UNREACHABLE statuses, like Mesos, which takes the task from the agent's list. */
 function tellReturned(
   turn: Turn,
   framework: FrameworkRow,
@@ -173,14 +162,14 @@ function tellReturned(
   sendEvent(turn, framework, { type: "UPDATE", update: { status } });
 }
 
-/** Its launch never arrived and will now: from here on it holds its resources again. */
+/** The launch is about to be resent, so the task holds its resources again. */
 function launchAgain(turn: Turn, task: TaskRow): void {
   const framework = turn.state.tables.framework.get(task.frameworkId);
   if (framework === undefined || task.state !== "TASK_UNREACHABLE") return;
   tellReturned(turn, framework, task, "TASK_STAGING");
 }
 
-/** Runs the agent should have but did not name, unless their launch is still on its way. */
+/** Asks about runs that the agent did not name, unless their launch is still pending. */
 function askAboutMissing(turn: Turn, agent: AgentRow, listed: ReadonlySet<string>): void {
   const waiting = new Set<number>();
   for (const row of turn.state.index.commandsOfAgent(agent.id)) {

@@ -1,6 +1,4 @@
-/**
- * An agent registers: for the first time, after its process restarted, or after it was unreachable.
- */
+/** Agent registration: the first time, after a restart, or after being unreachable. */
 
 import { isAuthorized } from "../../api/authorizer.ts";
 import type { CallError } from "../../api/master-errors.ts";
@@ -66,10 +64,7 @@ export function registerAgent(turn: Turn, request: link.RegisterRequest): void {
   turn.effects.push({ type: "ADD_TO_RELAY", relayId, agent: entry });
 }
 
-/**
- * An agent that has no id yet may have got one: the answer to its first registration was lost, or
- * the registration came twice. A session is one life of one agent, so it tells.
- */
+/** An agent without an id is found by session: its reply was lost, or it registered twice. */
 function knownAgent(
   turn: Turn,
   { agent_info, session_id }: link.RegisterRequest,
@@ -79,9 +74,9 @@ function knownAgent(
 }
 
 interface Checked {
-  /** As the agent was started. */
+  /** The resources that the agent was started with. */
   readonly configured: Resources;
-  /** With what operations made of it, as far as the agent has that on disk; absent: nothing. */
+  /** The resources after the operations that the agent has checkpointed, if any. */
   readonly checkpointed?: Resources;
 }
 
@@ -153,9 +148,9 @@ function newAgent(turn: Turn, request: link.RegisterRequest, total: Resources): 
 function newAgentId(turn: Turn): string {
   const prefix = clusterId(turn.state);
   for (;;) {
-    // Joined it is one string; put together it would be kept with its two halves beside it.
+    // `join` makes a flat string; concatenation would keep the parts in memory.
     const id = [prefix, "-S", takeNumber(turn.state, "agent")].join("");
-    // An agent may have come with such an id after the master had lost its disk.
+    // An agent adopted after the master lost its disk may already have this id.
     if (!turn.state.tables.agent.has(id)) return id;
   }
 }
@@ -204,16 +199,13 @@ function agentFacts(request: link.RegisterRequest, total: Resources): AgentFacts
   };
 }
 
-/** Whether offers of the agent as it was are still true of the agent as it is. */
+/** Whether outstanding offers still describe the agent. */
 function sameOffer(before: AgentRow, after: AgentFacts): boolean {
   const facts = ["info", "attributes", "hostname", "ip"] as const;
   return facts.every((fact) => before[fact] === after[fact]) && equals(before.total, after.total);
 }
 
-/**
- * Of an agent that comes back with another configuration, reservations that still fit stay, and so
- * do all volumes: their data is there.
- */
+/** A reconfigured agent keeps the reservations that still fit, and all volumes: they hold data. */
 export function totalAtReturn(known: AgentRow, configured: Resources): Resources {
   const before = parseResources(agentInfo(known).resources);
   assert(before.ok, "a registered agent's resources are well-formed");

@@ -1,9 +1,6 @@
 /**
- * An agent leaves the cluster: an operator marked it gone, its machine is down, or it has been
- * silent for weeks. Everything that names it goes with it.
- *
- * Unreachable agents and those marked gone are remembered for a while, as in Mesos' registry
- * (http-semantics 10.4). Their rows are their timers.
+ * Removes an agent that is marked gone, whose machine is down, or that has been silent for weeks.
+ * Unreachable and gone agents are remembered for a while, as in Mesos (http-semantics 10.4).
  */
 
 import { isTerminal } from "../../protocol/task-state.ts";
@@ -22,7 +19,7 @@ import { sendCommands, sendEvent, type Turn } from "../state/turn.ts";
 import { completeTask, decodeStatus, lastStatus, withStatus } from "../task/complete.ts";
 import { sendUpdate } from "../task/update.ts";
 
-/** What becomes of its tasks, as their frameworks are told. */
+/** The status that the agent's tasks end with. */
 export interface Removal {
   readonly state: Extract<mesos.TaskState, "TASK_GONE_BY_OPERATOR" | "TASK_LOST">;
   readonly reason: Extract<
@@ -30,14 +27,11 @@ export interface Removal {
     "REASON_AGENT_REMOVED" | "REASON_AGENT_REMOVED_BY_OPERATOR"
   >;
   readonly message: string;
-  /** What has to be done before it can join again, for who reads the agent's log. */
+  /** How to rejoin, for the agent's log. */
   readonly advice: string;
 }
 
-/**
- * Everybody is told, and so is the agent: it ends what it runs, and itself. If that word is lost,
- * it is told when it registers again (`admission.ts`).
- */
+/** Notifies all frameworks and shuts the agent down. If that is lost, `admission.ts` refuses it. */
 export function removeAgent(turn: Turn, agent: AgentRow, removal: Removal): void {
   const { tables, index } = turn.state;
   for (const task of index.tasksOfAgent(agent.id)) endTask(turn, task, removal);
@@ -55,7 +49,7 @@ export function removeAgent(turn: Turn, agent: AgentRow, removal: Removal): void
   }
 }
 
-/** Without a word: its frameworks have long been told that it is unreachable. */
+/** Removes an agent silently: frameworks already know that it is unreachable. */
 export function forgetAgent(turn: Turn, agent: AgentRow): void {
   const { tables, index } = turn.state;
   for (const task of index.tasksOfAgent(agent.id)) completeTask(turn, task);
@@ -74,7 +68,7 @@ function forget(turn: Turn, agent: AgentRow): void {
   tables.agent.delete(agent.id);
 }
 
-/** A task that had ended keeps its end; its framework hears of it if it has not yet. */
+/** A task that has already ended keeps its state, which is sent if the framework lacks it. */
 function endTask(turn: Turn, task: TaskRow, removal: Removal): void {
   const { tables } = turn.state;
   const hadEnded = isTerminal(task.state);
@@ -90,17 +84,17 @@ function endTask(turn: Turn, task: TaskRow, removal: Removal): void {
   completeTask(turn, hadEnded ? task : ended);
 }
 
-/** The end that the agent reported. No acknowledgement is asked for: nobody is left to have it. */
+/** The agent's terminal status, without uuid: the agent can no longer take an acknowledgement. */
 function endReported(turn: Turn, task: TaskRow): mesos.TaskStatus | undefined {
   const updates = turn.state.index.updatesOfTask(taskKey(task.frameworkId, task.id));
   const end = updates.find(({ state }) => isTerminal(state));
   return end && { ...decodeStatus(end.status), uuid: undefined };
 }
 
-/** When more than `most` agents are unreachable, those that are so for longest go. */
+/** Forgets the agents that have been unreachable longest, down to `most`. */
 export function boundUnreachable(turn: Turn, most: number): void {
   const { agent } = turn.state.tables;
-  // Looked at one by one only when there may be too many.
+  // Scan only if there may be too many.
   if (agent.size <= most) return;
   const unreachable: { readonly row: AgentRow; readonly sinceMs: number }[] = [];
   for (const row of agent.values()) {

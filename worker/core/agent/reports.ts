@@ -1,4 +1,4 @@
-/** What relays bring from their agents, and what relays have to know of them. */
+/** Handles the relays' batches, and keeps their rosters up to date. */
 
 import type { AgentId, RelayId, SessionId } from "../../protocol/ids.ts";
 import { unreachable } from "../../std/assert.ts";
@@ -17,10 +17,7 @@ import { executorExited, messageFromExecutor } from "./executors.ts";
 import { standingReported } from "./service.ts";
 import { agentSilent } from "./unreachable.ts";
 
-/**
- * What a relay gathered. Messages of sessions that are over are answered, not obeyed. Of a relay
- * that was replaced the words of agents count, and not its own.
- */
+/** Refuses messages from stale sessions. A replaced relay may forward, but not report silence. */
 export function relayBatch(turn: Turn, { relayId, relayLife, messages }: RelayBatch): void {
   const isReplaced = noteRelayLife(turn, relayId, relayLife) === "REPLACED";
   const replies: RelayReply[] = isReplaced ? [{ type: "REPLACED" }] : [];
@@ -105,7 +102,7 @@ function entry(turn: Turn, agent: AgentRow): RosterEntry {
   return { agentId: agent.id, sessionId: agent.sessionId, commands };
 }
 
-/** A relay that has agents must be heard of: only it counts their signs of life. */
+/** Wakes a silent relay that has agents, because only the relay detects their silence. */
 export function relaySilent(turn: Turn, row: RelayWatchRow): void {
   const { relayId } = row;
   turn.state.tables.relayWatch.put({ ...row, dueMs: turn.nowMs + RELAY_SILENCE_MS });
@@ -113,10 +110,7 @@ export function relaySilent(turn: Turn, row: RelayWatchRow): void {
   turn.effects.push({ type: "WAKE_RELAY", relayId });
 }
 
-/**
- * After a restart the relays are told of all their agents and of what waits for them: effects of
- * the last turn may have been lost, and a relay that was not restarted itself does not ask.
- */
+/** Resends rosters after a restart: effects may be lost, and a running relay would not ask. */
 export function introduceAgents(turn: Turn): void {
   for (const agent of turn.state.tables.agent.values()) {
     if (agent.connection.state !== "CONNECTED") continue;
@@ -125,7 +119,7 @@ export function introduceAgents(turn: Turn): void {
   }
 }
 
-/** After a restart every relay's silence counts afresh. */
+/** Starts every relay's silence timer after a restart. */
 export function watchAllRelays(turn: Turn): void {
   for (const relay of turn.state.tables.relay.values()) watch(turn, relay.id);
 }

@@ -1,11 +1,9 @@
 /**
- * Whether an agent takes tasks: what operators decide (http-semantics 13.3), and what the agent
- * itself reports.
+ * Whether an agent takes tasks, as operators decide (http-semantics 13.3) and the agent reports.
  *
- * A deactivated agent is offered to nobody and keeps its tasks; a draining one kills them, and is
- * DRAINED when no task and no operation is left, all their ends acknowledged. An agent that cannot
- * start anything, or that leaves, is not offered either. One that has left is still counted by its
- * relay: when it is not back in time it is unreachable, like one that fell silent.
+ * A deactivated agent is not offered but keeps its tasks. A draining agent kills them, and is
+ * DRAINED once all tasks and operations have ended and been acknowledged. An obstructed or stopped
+ * agent is not offered either; a stopped one becomes unreachable unless it returns in time.
  */
 
 import type * as link from "../../protocol/link/messages.ts";
@@ -28,7 +26,7 @@ export function deactivateAgent(turn: Turn, agent: AgentRow): void {
   rescindOffersOfAgent(turn, agent.id);
 }
 
-/** An agent that is drained already gets the new configuration, and starts over. */
+/** Draining an agent again starts over with the new configuration. */
 export function drainAgent(turn: Turn, agent: AgentRow, config: DrainConfig): void {
   const draining = turn.state.tables.agent.put({
     ...agent,
@@ -40,14 +38,14 @@ export function drainAgent(turn: Turn, agent: AgentRow, config: DrainConfig): vo
 }
 
 export function reactivateAgent(turn: Turn, agent: AgentRow): void {
-  // An agent that has not heard of its drain yet is not to hear of it any more.
+  // Cancel a DRAIN that the agent has not acknowledged.
   for (const { seq, command } of turn.state.index.commandsOfAgent(agent.id)) {
     if (command.type === "DRAIN") turn.state.tables.command.delete(String(seq));
   }
   turn.state.tables.agent.put({ ...agent, service: { state: "ACTIVE" } });
 }
 
-/** At the end of a turn: whether something that ended was the last on an agent that is drained. */
+/** At the end of a turn, finishes the drains whose last task or operation has gone. */
 export function settleDrains(turn: Turn): void {
   const agentIds = new Set<string>();
   for (const { table, before, after } of turn.state.changes) {
@@ -70,12 +68,11 @@ function settleDrain(turn: Turn, agent: AgentRow): void {
   if (service.config.markGone) markGone(turn, drained);
 }
 
-/** Characters of an obstacle's text: it is a sentence for who asks why. */
+/** Characters of an obstacle's message, which `why` shows. */
 const OBSTACLE_LENGTH_MAX = 1_000;
 
 type Connected = Extract<AgentConnection, { readonly state: "CONNECTED" }>;
 
-/** The agent reported it. */
 export function standingReported(turn: Turn, agent: AgentRow, standing: link.Standing): void {
   const connection = connectionWith(turn, agent.connection, standing);
   if (connection === agent.connection) return;
@@ -83,10 +80,7 @@ export function standingReported(turn: Turn, agent: AgentRow, standing: link.Sta
   if (!isInService(row)) rescindOffersOfAgent(turn, row.id);
 }
 
-/**
- * The connection of an agent that registers. `before`: of the same session; a registration that was
- * long on its way says nothing that has not been said better since.
- */
+/** `before` is the same session's connection, which a stale registration must not overwrite. */
 export function connectionAtRegistration(
   turn: Turn,
   { standing }: link.RegisterRequest,
@@ -97,7 +91,7 @@ export function connectionAtRegistration(
   return standing === undefined ? known : connectionWith(turn, known, standing);
 }
 
-/** The same connection when the agent has said something newer. */
+/** Returns `connection` itself if the report is stale. */
 function connectionWith(
   turn: Turn,
   connection: AgentConnection,

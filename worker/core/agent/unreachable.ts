@@ -1,4 +1,4 @@
-/** An agent that gave no sign of life for too long (http-semantics 10.3). Nothing on it is killed. */
+/** Marks a silent agent unreachable (http-semantics 10.3). Its tasks are not killed. */
 
 import { isTerminal } from "../../protocol/task-state.ts";
 import { rescindOffersOfAgent } from "../offer/offer.ts";
@@ -14,10 +14,7 @@ import { tellUnreachable } from "../task/update.ts";
 import { loseExecutors } from "./executors.ts";
 import { boundUnreachable } from "./remove.ts";
 
-/**
- * After a restart what agents had reported and frameworks had not heard is gone; of an agent that
- * is away nobody can repeat it.
- */
+/** A restart loses undelivered updates, and an unreachable agent cannot resend them. */
 export function loseUntoldEnds(turn: Turn): void {
   for (const agent of turn.state.tables.agent.values()) {
     if (agent.connection.state !== "UNREACHABLE") continue;
@@ -27,10 +24,7 @@ export function loseUntoldEnds(turn: Turn): void {
   }
 }
 
-/**
- * The framework is told that the task is unreachable, unless it knows how it ended, or will be
- * told. A task known to have ended stays ended; only the news of it is unreachable.
- */
+/** Reports the task unreachable unless its end is delivered or queued. A terminal state stays. */
 function loseTask(turn: Turn, agent: AgentRow, task: TaskRow): void {
   const { tables, index } = turn.state;
   const ended = isTerminal(task.state);
@@ -50,12 +44,12 @@ function loseTask(turn: Turn, agent: AgentRow, task: TaskRow): void {
   const framework = tables.framework.get(task.frameworkId);
   if (framework === undefined) return;
   tellUnreachable(turn, framework, row);
-  // It launches the task elsewhere: one that the agent has not got is not to run as well.
+  // The framework will relaunch the task elsewhere, so cancel a launch that is still pending.
   const wasHeardOf = task.statusState !== "TASK_STAGING";
   if (!wasHeardOf && hearsLost(framework)) tables.command.delete(String(row.run));
 }
 
-/** The relay heard nothing from this session. An older session's silence means nothing. */
+/** The relay has heard nothing from the agent's live session. */
 export function agentSilent(turn: Turn, agent: AgentRow): void {
   const { tables } = turn.state;
   removeFromRelay(turn, agent);
@@ -64,7 +58,7 @@ export function agentSilent(turn: Turn, agent: AgentRow): void {
   count(turn, "slave_unreachable_scheduled");
   count(turn, "slave_unreachable_completed");
   tables.agent.put({ ...agent, connection: { state: "UNREACHABLE", sinceMs: turn.nowMs } });
-  // In the order in which Mesos tells it: tasks, operations, offers, and then everybody.
+  // Mesos' order: tasks, operations, offers, then FAILURE to all frameworks.
   for (const task of turn.state.index.tasksOfAgent(agent.id)) loseTask(turn, agent, task);
   operationsUnreachable(turn, agent);
   loseExecutors(turn, agent);

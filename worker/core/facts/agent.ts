@@ -1,9 +1,6 @@
 /**
- * What a row says of an agent: its AgentInfo, whether it may be offered, and the maintenance of its
- * machine.
- *
- * AgentInfo is kept as texts. What is an agent's own is in the row beside them, so that agents of
- * one kind in one place have the same texts, which are in memory once.
+ * Facts about an agent: its AgentInfo, whether it may be offered, and its machine's maintenance.
+ * AgentInfo is stored without the agent's id and host name, so similar agents share one text.
  */
 
 import type * as mesos from "../../protocol/v1/mesos.ts";
@@ -16,11 +13,10 @@ import { machineKey } from "../state/tables.ts";
 
 type InfoTexts = Pick<AgentRow, "info" | "attributes">;
 
-/** Texts that are kept decoded: agents of one cluster have some hundred different ones. */
+/** Decoded texts to cache; a cluster has a few hundred distinct ones. */
 const KEPT = 2_000;
 const decoded = new Recent<string, mesos.AgentInfo>(KEPT);
 
-/** A row's texts of its AgentInfo. */
 export function infoTexts(info: mesos.AgentInfo): InfoTexts {
   const { id: _, attributes, ...others } = info;
   const text = (part: Partial<mesos.AgentInfo>): string =>
@@ -38,12 +34,12 @@ export function agentInfo(row: AgentRow): mesos.AgentInfo {
   return { ...decode(row.info), id: { value: id }, hostname, ...(attributes && { attributes }) };
 }
 
-/** The same list for all agents that have the same; undefined: it has none. */
+/** Agents with equal attributes share one list. */
 export function agentAttributes({ attributes }: AgentRow): mesos.AgentInfo["attributes"] {
   return attributes === undefined ? undefined : decode(attributes).attributes;
 }
 
-/** The same message for all agents of one place; undefined: nobody said where it is. */
+/** Agents with equal info share one message. */
 export function agentDomain({ info }: AgentRow): mesos.DomainInfo | undefined {
   return decode(info).domain;
 }
@@ -52,14 +48,14 @@ function decode(text: string): mesos.AgentInfo {
   return decoded.of(text, (wanted) => decodeStored("mesos.v1.AgentInfo", wanted));
 }
 
-/** Whether it may be offered, as far as the agent and operators are concerned. */
+/** Whether both the agent and the operators allow offers. */
 export function isInService({ connection, service }: AgentRow): boolean {
   if (connection.state !== "CONNECTED" || service.state !== "ACTIVE") return false;
   const { standing } = connection;
   return standing === undefined || standing.state === "READY";
 }
 
-/** The scheduled machine that the agent runs on: its host name and its address are the agent's. */
+/** The scheduled machine with the agent's host name and IP address. */
 export function machineOf(
   state: MasterState,
   { hostname, ip }: Pick<AgentRow, "hostname" | "ip">,
@@ -67,7 +63,7 @@ export function machineOf(
   return state.tables.machine.get(machineKey(hostname, ip));
 }
 
-/** As offers show it; undefined: no maintenance of the agent's machine is scheduled. */
+/** Undefined if no maintenance is scheduled for the agent's machine. */
 export function unavailabilityOf(
   state: MasterState,
   agent: AgentRow,

@@ -1,8 +1,6 @@
 /**
- * Regular expressions that frameworks send, in RE2's syntax. They match in time linear in the text,
- * so none can stall the master; what is too large is refused before it costs anything.
- *
- * The engine is `re2js`, used nowhere else: docs/decisions/0011.
+ * Regular expressions from frameworks, in RE2 syntax (docs/decisions/0011). Matching takes linear
+ * time, so it cannot stall the master; oversized expressions are refused before compiling.
  */
 import { RE2JS, RE2JSException } from "re2js";
 import { utf8Length } from "../../protocol/wire/utf8.ts";
@@ -25,10 +23,7 @@ export type ExpressionError = ErrorOf<typeof expressionErrors>;
 export const EXPRESSION_BYTES = 4_096;
 export const PROGRAM_SIZE = 100;
 
-/**
- * Parts of an expression with its repetitions written out. `x{1000}` twelve times over is short to
- * send and a second's work to compile, only to be refused by its size.
- */
+/** Size with repetitions expanded. Twelve times `x{1000}` is short but takes 1 s to compile. */
 const UNROLLED_MOST = 4_096;
 
 export function compileExpression(text: string): Result<Expression, ExpressionError> {
@@ -51,12 +46,11 @@ export function compileExpression(text: string): Result<Expression, ExpressionEr
 }
 
 /**
- * About how many instructions the expression compiles to: one for each character, class, escape or
- * group, times the repetitions around it. A malformed expression has a size, too; its fault is the
- * engine's to find.
+ * Estimates the program size: one per character, class, escape or group, times the enclosing
+ * repetitions. Syntax errors are left to the engine.
  */
 function unrolledSize(text: string): number {
-  /** Sizes of the groups that are open, the outermost first. */
+  /** Sizes of the open groups, outermost first. */
   const open = [0];
   let last = 0;
   const add = (size: number): void => {
@@ -82,7 +76,7 @@ type ExpressionPart = { readonly length: number } & (
 
 /** A quotation, an escape that names a character or a class, any other escape. */
 const ESCAPE = /\\Q(.*?)(?:\\E|$)|\\[xpP]\{[^}]*\}|\\.?/sy;
-/** Up to the bracket that ends it: one that comes first, or is escaped, is a member. */
+/** A character class; a leading or escaped `]` is a member. */
 const CLASS = /\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]\\])*\]?/sy;
 const REPETITION = /\{(\d+)(?:,(\d*))?\}/y;
 

@@ -1,4 +1,4 @@
-/** What a framework says of itself: FrameworkInfo, and the row that is made of it. */
+/** Conversions between FrameworkInfo and a framework's row. */
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
@@ -20,12 +20,12 @@ export function frameworkInfo(row: AnyFramework): mesos.FrameworkInfo {
   return info;
 }
 
-/** The id that a framework claims; an empty one is none, as in Mesos. */
+/** An empty id counts as absent, as in Mesos. */
 export function idOf({ id }: mesos.FrameworkInfo): string | undefined {
   return id?.value === "" ? undefined : id?.value;
 }
 
-/** A capability that is not known here is one all the same, and listed as such. */
+/** Unknown capabilities are kept, as UNKNOWN. */
 export function capabilitiesOf(info: mesos.FrameworkInfo): mesos.FrameworkInfoCapabilityType[] {
   return (info.capabilities ?? []).map(({ type }) => type ?? "UNKNOWN");
 }
@@ -35,7 +35,7 @@ export function rolesOf(info: mesos.FrameworkInfo): readonly string[] {
   return capabilitiesOf(info).includes("MULTI_ROLE") ? (info.roles ?? []) : [info.role ?? "*"];
 }
 
-/** What a row keeps of offer constraints; a set for no role is none. */
+/** The stored form of offer constraints; undefined if they name no role. */
 export function constraintsText(
   constraints: scheduler.OfferConstraints | undefined,
 ): string | undefined {
@@ -43,7 +43,7 @@ export function constraintsText(
   return constraints && encodeJson("mesos.v1.scheduler.OfferConstraints", constraints);
 }
 
-/** Absent = none; of a removed framework they are not kept. */
+/** Empty for a removed framework, whose constraints are not kept. */
 export function offerConstraintsOf(row: AnyFramework): scheduler.OfferConstraints {
   const text = "offerConstraints" in row ? row.offerConstraints : undefined;
   return text === undefined ? {} : decodeStored("mesos.v1.scheduler.OfferConstraints", text);
@@ -65,8 +65,7 @@ export function frameworkFacts(
   info: mesos.FrameworkInfo,
   wishes: Omit<Wishes, "framework_info">,
 ): FrameworkFacts {
-  // An agent may bring a FrameworkInfo that no master would take: filters that are not valid are
-  // nobody's, then.
+  // A FrameworkInfo from an agent has not been validated; ignore invalid filters.
   const minimums = parseOfferFilters(info);
   return {
     info: encodeJson("mesos.v1.FrameworkInfo", info),
@@ -83,12 +82,12 @@ export function frameworkFacts(
 export interface OfferFilterError {
   readonly role: string;
   readonly code: "SET_EMPTY" | "QUANTITY_INVALID";
-  /** Of the quantity that is not valid: its resource, and its value. */
+  /** The invalid quantity. */
   readonly name?: string;
   readonly value?: number;
 }
 
-/** The roles need not be the framework's: a filter for another one waits for it. */
+/** A filter may name a role that the framework has not subscribed to yet. */
 export function parseOfferFilters(
   info: mesos.FrameworkInfo,
 ): Result<readonly OfferMinimum[], OfferFilterError> {
@@ -117,10 +116,10 @@ function isQuantity(value: number): boolean {
   return Number.isFinite(value) && (value === 0 || value >= SMALLEST_NORMAL);
 }
 
-/** More than any cluster has stays more than any cluster has. */
+/** The cap is still more than any cluster has. */
 function thousandths(value: number): number {
   return Math.min(Math.round(value * 1_000), Number.MAX_SAFE_INTEGER);
 }
 
-/** What a framework says of itself and of the offers it wants: the same in both calls. */
+/** Both calls describe a framework and the offers that it wants. */
 export type Wishes = scheduler.CallSubscribe | scheduler.CallUpdateFramework;

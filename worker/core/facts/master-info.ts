@@ -1,7 +1,6 @@
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { clusterId, type MasterState } from "../state/state.ts";
 
-/** The master as clients are told of it. */
 export function masterInfo(
   state: MasterState,
   { hostname, ip, port } = state.settings.address,

@@ -1,9 +1,6 @@
 /**
- * Offer constraints: what a framework demands of an agent, role by role, before it is offered
- * anything of it (http-semantics 12.6).
- *
- * A set is valid or invalid as a whole. Compiled sets and what they say of an agent are derived
- * from rows and kept within bounds: losing them costs time only.
+ * Offer constraints: per role, the agents that a framework wants offers from (http-semantics 12.6).
+ * A set is valid or invalid as a whole. Compiled sets and their verdicts are bounded caches.
  */
 
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
@@ -22,26 +19,25 @@ import {
 } from "./expression.ts";
 
 export interface ConstraintSet {
-  /** By role; a role that is not here takes every agent. */
+  /** By role; a role without an entry accepts every agent. */
   readonly groups: ReadonlyMap<string, readonly ConstraintGroup[]>;
-  /** By agent, then by role. An agent whose facts change is another row. */
+  /** By agent, then by role. A changed agent has a new row, which invalidates its entry. */
   readonly verdicts: WeakMap<AgentRow, Map<string, boolean>>;
 }
 
-/** All of them hold. */
+/** Matches if all of its constraints do. */
 type ConstraintGroup = readonly Constraint[];
 type Constraint = (agent: AgentRow) => boolean;
 
-/** What an agent has under a name. */
 type AttributeValue =
   | { readonly kind: "ABSENT" }
   | { readonly kind: "TEXT"; readonly text: string }
-  /** A number, ranges or a set: comparisons with a text hold for it whatever they are. */
+  /** A scalar, ranges or a set, which passes every text comparison. */
   | { readonly kind: "NOT_TEXT" };
 
 const ABSENT: AttributeValue = { kind: "ABSENT" };
 
-/** The first fault ends it. */
+/** Stops at the first fault. */
 export function compileConstraints(
   message: scheduler.OfferConstraints,
 ): Result<ConstraintSet, ConstraintsError> {
@@ -66,10 +62,7 @@ export function admits(constraints: ConstraintSet, role: string, agent: AgentRow
   return verdict;
 }
 
-/**
- * Of each group of the role the place of the first constraint that does not hold for the agent;
- * only where `admits` is false.
- */
+/** For an excluded agent, the index of the first failing constraint in each group. */
 export function failing(
   constraints: ConstraintSet,
   role: string,
@@ -79,11 +72,11 @@ export function failing(
   return groups.map((group) => group.findIndex((constraint) => !constraint(agent)));
 }
 
-/** Compiled sets by their text. All that are in use fit in; what is over was used longest ago. */
+/** An LRU cache of compiled sets by text, large enough for all sets in use. */
 const kept = new Map<string, ConstraintSet>();
 let keptLength = 0;
 
-/** What is wrong with the set, of which `text` is the JSON; undefined = nothing. */
+/** Validates and caches a set; `text` is its JSON. */
 export function checkConstraints(
   message: scheduler.OfferConstraints,
   text: string,
@@ -97,7 +90,7 @@ export function checkConstraints(
 
 const ofRow = new WeakMap<FrameworkRow, ConstraintSet>();
 
-/** The framework's set; undefined = it has none. Looked up by its row: texts may be long. */
+/** The framework's set, if any. Cached by row, because texts may be long. */
 export function constraintsOf(framework: FrameworkRow): ConstraintSet | undefined {
   const { offerConstraints: text } = framework;
   if (text === undefined) return undefined;
@@ -109,7 +102,7 @@ export function constraintsOf(framework: FrameworkRow): ConstraintSet | undefine
   return set;
 }
 
-/** The set that a row holds as text, which was valid when it came. */
+/** Compiles a stored set, which was validated on arrival. */
 export function storedConstraints(text: string): ConstraintSet {
   const known = kept.get(text);
   if (known !== undefined) {
@@ -122,7 +115,7 @@ export function storedConstraints(text: string): ConstraintSet {
   return compiled.value;
 }
 
-/** As the one that was used last. */
+/** Marks the set as most recently used. */
 function keep(text: string, set: ConstraintSet): void {
   if (!kept.delete(text)) keptLength += text.length;
   kept.set(text, set);
@@ -172,7 +165,7 @@ function compileSelector(
   }
 }
 
-/** Of several attributes of one name the first counts. */
+/** The first attribute with that name counts. */
 function attributeValue(agent: AgentRow, name: string): AttributeValue {
   const attribute = agentAttributes(agent)?.find((candidate) => candidate.name === name);
   if (attribute === undefined) return ABSENT;
@@ -205,7 +198,7 @@ function textIs(test: (text: string) => boolean): (value: AttributeValue) => boo
   return (value) => (value.kind === "TEXT" ? test(value.text) : value.kind === "NOT_TEXT");
 }
 
-/** True also where there is no text to differ from. */
+/** Also true if the value is absent or not a text. */
 function textIsNot(test: (text: string) => boolean): (value: AttributeValue) => boolean {
   return (value) => value.kind !== "TEXT" || !test(value.text);
 }
@@ -226,7 +219,7 @@ export type ConstraintsError = { readonly role: string } & ConstraintFault;
 
 type ConstraintFault = ErrorOf<typeof constraintFaults>;
 
-/** Characters of an expression that a sentence repeats. */
+/** Characters of an expression quoted in an error. */
 const QUOTED = 64;
 
 export function describeConstraintsError(error: ConstraintsError): string {

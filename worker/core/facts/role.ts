@@ -1,4 +1,4 @@
-/** What a role has: what counts against its quota (http-semantics 14.2), and its dominant share. */
+/** A role's quota consumption (http-semantics 14.2) and dominant share. */
 
 import { reservedRole } from "../../resources/algebra.ts";
 import { addQuantities, meteredIn, quantitiesOf, quantityOf } from "../../resources/quantities.ts";
@@ -7,7 +7,7 @@ import { topRole } from "../../resources/roles.ts";
 import type { MasterState } from "../state/state.ts";
 import { holdsResources } from "./task.ts";
 
-/** What is reserved in the tree of the top-level role. */
+/** The reservations of a top-level role and its descendants. */
 export function reservedInTree(total: Resources, top: string): Quantities {
   return quantitiesOf(
     total.filter((resource) => {
@@ -17,7 +17,7 @@ export function reservedInTree(total: Resources, top: string): Quantities {
   );
 }
 
-/** Read off the tables, for the checks of an operator's call; the allocator keeps count of it. */
+/** Scans the tables, to validate operator calls; the allocator keeps running totals. */
 export function consumptionOf(
   { tables }: Pick<MasterState, "tables">,
   top: string,
@@ -42,22 +42,20 @@ export function consumptionOf(
 export interface DominantShare {
   /** ≥ 0, not capped at 1. */
   readonly share: number;
-  /** The kind of which it is the share; absent = of no kind is there anything. */
+  /** The dominant resource; absent if the share is 0. */
   readonly dominant?: string;
 }
 
 /**
- * The largest fraction of any one kind, divided by the weight. A kind that the total does not have
- * counts as 0; of equal fractions the kind that comes first by name is the dominant one.
- *
- * `has`, `total`: thousandths per kind. Never fails.
- * Source: Ghodsi et al., "Dominant Resource Fairness", NSDI 2011; Mesos' `DRFSorter`.
+ * The largest fraction of any one resource, divided by the weight. A resource missing from `total`
+ * counts as 0; ties go to the first name. `has`, `total`: thousandths per resource. Source: Ghodsi
+ * et al., "Dominant Resource Fairness", NSDI 2011; Mesos' `DRFSorter`.
  */
 export function dominantShare(has: Quantities, total: Quantities, weight = 1): DominantShare {
   let found: DominantShare = { share: 0 };
   for (const kind of Object.keys(has).sort()) {
     const all = quantityOf(total, kind);
-    // One division, so that shares that are equal as fractions are equal as numbers too.
+    // Divide only once, so that equal fractions give equal numbers.
     const share = all > 0 ? quantityOf(has, kind) / (all * weight) : 0;
     if (share > found.share) found = { share, dominant: kind };
   }

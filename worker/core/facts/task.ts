@@ -1,14 +1,11 @@
-/**
- * What a row says of a task: its executor, whether it holds resources, and the state its framework
- * is told (http-semantics 6).
- */
+/** A task's executor, resources, and state as its framework sees it (http-semantics 6). */
 
 import type { ExecutorId } from "../../protocol/ids.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { type FrameworkRow, hearsLost, type TaskRow } from "../state/rows.ts";
 
-/** States that only partition-aware frameworks know; the others are told TASK_LOST. */
+/** Frameworks that are not partition-aware get TASK_LOST instead. */
 const PARTITION_AWARE_ONLY: ReadonlySet<mesos.TaskState> = new Set([
   "TASK_DROPPED",
   "TASK_UNREACHABLE",
@@ -22,8 +19,8 @@ export function stateToldTo(framework: FrameworkRow, state: mesos.TaskState): me
 }
 
 /**
- * The executor that the task runs in; undefined: the agent runs it by itself, under the task's own
- * id. A task that came back after the master had lost its disk has no group any more.
+ * Undefined for a command task, which the agent runs under the task's own id. A task adopted after
+ * the master lost its disk has no group.
  */
 export function executorOf(task: TaskRow): ExecutorId | undefined {
   const { id, executorId, group, hasOwnExecutor } = task;

@@ -1,7 +1,4 @@
-/**
- * Scheduler calls but SUBSCRIBE: who may call, then which call (http-semantics 3.1, steps 10 to
- * 14).
- */
+/** Admits and dispatches scheduler calls except SUBSCRIBE (http-semantics 3.1, steps 10 to 14). */
 
 import { isAuthorized } from "../../api/authorizer.ts";
 import type { CallError } from "../../api/master-errors.ts";
@@ -23,10 +20,7 @@ import { updateFramework } from "./subscribe.ts";
 
 type Handler = (turn: Turn, framework: FrameworkRow, call: scheduler.Call) => void;
 
-/**
- * How each call is carried out. Undefined: not served yet. A call whose sub-message is missing was
- * refused before it came here, except where the sub-message is optional.
- */
+/** Undefined: not served here. The edge has refused calls that lack a required sub-message. */
 const handlers: { readonly [T in scheduler.CallType]: Handler | undefined } = {
   UNKNOWN: undefined,
   SUBSCRIBE: undefined,
@@ -58,7 +52,7 @@ const handlers: { readonly [T in scheduler.CallType]: Handler | undefined } = {
   RECONCILE_OPERATIONS: (turn, framework, { reconcile_operations: call }) =>
     call && reconcileOperations(turn, framework, call),
   MESSAGE: (turn, framework, { message: call }) => call && messageToExecutor(turn, framework, call),
-  // The allocator makes nothing of requests, as in Mesos.
+  // The allocator ignores requests, as in Mesos.
   REQUEST: () => {},
   UPDATE_FRAMEWORK: (turn, framework, { update_framework: call }) =>
     call && updateFramework(turn, framework, call),
@@ -98,7 +92,7 @@ export function schedulerCall(
     refuse(turn, { code: "NOT_AUTHORIZED", action: type });
     return;
   }
-  // What becomes of the others is told by events.
+  // UPDATE_FRAMEWORK sends its own reply; other calls report their outcome as events.
   if (type !== "UPDATE_FRAMEWORK") {
     reply(turn, { type: "ACCEPTED" });
     countFor(turn, framework.value.id, "calls", type);
@@ -107,7 +101,7 @@ export function schedulerCall(
   handler(turn, framework.value, call);
 }
 
-/** The framework, if it may call: known, its principal, subscribed, on its live stream. */
+/** The calling framework must be known, match the principal, and use its live stream. */
 function admit(
   turn: Turn,
   streamId: StreamId | undefined,
@@ -147,7 +141,7 @@ export function messageToExecutor(
   sendCommands(turn, agent, [{ type: "FRAMEWORK_MESSAGE", framework_message }]);
 }
 
-/** The executor is told to end and its container is destroyed after the grace period. */
+/** Asks the executor to exit; its container is destroyed after the grace period. */
 export function shutdownExecutor(
   turn: Turn,
   framework: FrameworkRow,

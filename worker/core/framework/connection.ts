@@ -1,7 +1,4 @@
-/**
- * The streams of frameworks: how they are lost, what becomes of a framework then, and sending what
- * waits for room.
- */
+/** Framework streams: disconnection, recovery, heartbeats, and sending the backlog. */
 
 import type { OfferId, StreamId } from "../../protocol/ids.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
@@ -59,9 +56,8 @@ function deactivate(turn: Turn, framework: FrameworkRow, connection: FrameworkCo
 }
 
 /**
- * After a restart no stream is left; nobody is to blame, so nobody's timer starts at once. An
- * object that merely slept is woken in time for whom it waits; when a wait is over for long, nobody
- * could have come back meanwhile, and it begins anew.
+ * A restart loses all streams through no fault of the frameworks, so they get the recovery wait. A
+ * deadline that is long past means an outage, during which they could not return: restart it.
  */
 export function recoverAll(turn: Turn): void {
   for (const framework of [...turn.state.tables.framework.values()]) {
@@ -98,7 +94,7 @@ export function payOut(turn: Turn): void {
   }
 }
 
-/** Sends the next thing of it; true: it was the last one. */
+/** Sends the entry's next item; returns whether the entry is done. */
 function payOne(turn: Turn, framework: FrameworkRow, streamId: StreamId, owed: Owed): boolean {
   switch (owed.type) {
     case "EVENT": {
@@ -126,7 +122,7 @@ function payOne(turn: Turn, framework: FrameworkRow, streamId: StreamId, owed: O
   }
 }
 
-/** An offer that was withdrawn while it stood in line is not sent, and neither is its RESCIND. */
+/** Drops offers that were withdrawn while queued, and their RESCIND events. */
 function asOfNow(
   { state }: Turn,
   streamId: StreamId,

@@ -1,8 +1,6 @@
 /**
- * What frameworks do with offers: ACCEPT, DECLINE, REVIVE and SUPPRESS.
- *
- * An ACCEPT spends its offers on operations, in order; what is left returns with a filter
- * (http-semantics 5.2).
+ * ACCEPT, DECLINE, REVIVE and SUPPRESS. An ACCEPT spends its offers on operations, in order; the
+ * rest returns with a filter (http-semantics 5.2).
  */
 
 import type { OperationType } from "../../operation/operation.ts";
@@ -37,13 +35,13 @@ import {
   type TaskRefusal,
 } from "../task/launch.ts";
 
-/** One with a type that something can be done with. */
+/** An operation of a known type. */
 type Operation = mesos.OfferOperation & {
   readonly type: OperationType | "LAUNCH" | "LAUNCH_GROUP";
 };
 
 export function accept(turn: Turn, framework: FrameworkRow, call: scheduler.CallAccept): void {
-  // Taken first: whatever fails below, these offers are never spent a second time.
+  // Take the offers first, so that they are never spent twice, whatever fails below.
   const taken = takeOffers(turn, framework, call.offer_ids ?? []);
   const operations = (call.operations ?? []).filter(isKnown);
   for (const { type, launch } of operations) {
@@ -62,7 +60,7 @@ export function accept(turn: Turn, framework: FrameworkRow, call: scheduler.Call
     return;
   }
   const { pool, first } = taken.value;
-  // Ill-formed ones are told of before any other is carried out.
+  // Report malformed operations before carrying out any.
   const sound = operations.filter((operation) => {
     const problem = malformed(operation, pool.agent);
     const invalid = operation.type === "LAUNCH_GROUP" ? invalidGroup : invalidTask;
@@ -75,7 +73,7 @@ export function accept(turn: Turn, framework: FrameworkRow, call: scheduler.Call
     left = perform(turn, framework, operation, left);
     if (left !== before) countFor(turn, framework.id, "operations", operation.type);
   }
-  // What operations made and no task took is offered again at once.
+  // Converted resources that no task took are offered again at once.
   const refused = common(left.resources, pool.resources);
   const durationMs = refuseMs(call.filters);
   addFilter(turn, first, { refused, durationMs, cause: "LEFT_OVER" });
@@ -90,7 +88,6 @@ function isKnown(operation: mesos.OfferOperation): operation is Operation {
   return operation.type !== undefined && operation.type !== "UNKNOWN";
 }
 
-/** Of an operation that has no tasks only the message is told. */
 function malformed(operation: Operation, agent: AgentRow): string | undefined {
   if (operation.type === "LAUNCH") return malformedLaunch(operation);
   if (operation.type === "LAUNCH_GROUP") return malformedGroup(operation);
@@ -110,7 +107,7 @@ function perform(turn: Turn, framework: FrameworkRow, operation: Operation, pool
   }
 }
 
-/** Told task by task, or by the operation's id; one without either vanishes silently. */
+/** Reports per task or by operation id; an operation with neither fails silently. */
 function reportRefusal(
   turn: Turn,
   framework: FrameworkRow,
@@ -124,10 +121,7 @@ function reportRefusal(
   } else refuseOperation(turn, framework, operation, refusal.message);
 }
 
-/**
- * Ends the named offers; all of them must be this framework's, of one agent and one role. Otherwise
- * the good ones among them are lost too, and the sentence says why.
- */
+/** Consumes the offers, even on error. All must be the framework's, for one agent and role. */
 export function takeOffers(
   turn: Turn,
   framework: FrameworkRow,
@@ -168,10 +162,7 @@ export function takeOffers(
   return ok({ first, pool: { agent, role: first.role, resources } });
 }
 
-/**
- * DECLINE: the offers end and their resources stay away for a while. Unknown and foreign ids are
- * ignored.
- */
+/** DECLINE ends the offers and filters their resources. Unknown and foreign ids are ignored. */
 export function decline(turn: Turn, framework: FrameworkRow, call: scheduler.CallDecline): void {
   const offers: RefusedOffer[] = [];
   for (const { value: id } of call.offer_ids ?? []) {
@@ -185,17 +176,16 @@ export function decline(turn: Turn, framework: FrameworkRow, call: scheduler.Cal
   addFilters(turn, framework.id, offers, { cause: "DECLINED", durationMs });
 }
 
-/** Offers for these roles (none named = all) again, and forgets what was refused for them; not the
- * brakes, which end within a second. */
+/** Unsuppresses these roles (none = all) and lifts their filters, except the one-second brakes. */
 export function revive(turn: Turn, framework: FrameworkRow, named: readonly string[]): void {
   const roles = concerned(framework, named);
   if (roles === undefined) return;
   liftFilters(turn, framework.id, (role) => roles.includes(role));
-  // Those have no role, so that one role's REVIVE forgets them all, as in Mesos.
+  // Inverse offer filters have no role, so any REVIVE clears them all, as in Mesos.
   forgetInverseFilters(turn, framework.id);
   const suppressedRoles = framework.suppressedRoles.filter((role) => !roles.includes(role));
-  // Whoever refused nothing and suppressed nothing has been offered all that is free: no pass. But
-  // of a shared volume there is always another copy.
+  // Without filters or suppressed roles the framework has been offered everything that is free, so
+  // no allocation is needed. A shared volume, though, can always be offered again.
   if (hasCapability(framework, "SHARED_RESOURCES")) turn.state.allocation.queueAll();
   if (suppressedRoles.length === framework.suppressedRoles.length) return;
   turn.state.tables.framework.put({ ...framework, suppressedRoles });

@@ -1,4 +1,4 @@
-/** The end of a framework: TEARDOWN, or nobody came back in time. */
+/** Removes a framework after TEARDOWN or its failover timeout. */
 
 import type { FrameworkId } from "../../protocol/ids.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
@@ -14,8 +14,8 @@ import type { Turn } from "../state/turn.ts";
 import { completeTask, forgetCompleted, ringOf, withStatus } from "../task/complete.ts";
 
 /**
- * Its agents end its executors, its tasks are booked as killed (nobody is told: there is no stream
- * left to tell), its id is refused while the completed list remembers it.
+ * Shuts down its executors and marks its tasks killed, without updates: its stream is gone. Its id
+ * is refused for as long as it is listed as completed.
  */
 export function removeFramework(turn: Turn, framework: FrameworkRow): void {
   const { tables } = turn.state;
@@ -57,7 +57,7 @@ function endTasks(turn: Turn, framework: FrameworkRow): void {
     enqueueCommand(turn, agent, { type: "SHUTDOWN_FRAMEWORK", frameworkId: framework.id });
   }
   for (const task of tasks) {
-    // One that has ended keeps its end, told or not: a terminal task never changes its state.
+    // A terminal task never changes state, even if its last update was not delivered.
     if (isTerminal(task.state)) {
       completeTask(turn, task);
       continue;
@@ -78,7 +78,7 @@ const COVERED: readonly AgentCommand["type"][] = [
   "UPDATE_FRAMEWORK",
 ];
 
-/** Commands about the framework and its single tasks: a shutdown covers what they ask for. */
+/** Drops the commands that SHUTDOWN_FRAMEWORK supersedes. */
 function dropCommands(turn: Turn, agentId: string, frameworkId: FrameworkId): void {
   for (const row of turn.state.index.commandsOfAgent(agentId)) {
     if (!COVERED.includes(row.command.type) || !("frameworkId" in row.command)) continue;

@@ -1,7 +1,4 @@
-/**
- * SUBSCRIBE: a new framework, the return of a known one, or the failover from a live stream to a
- * new one. UPDATE_FRAMEWORK: the same facts anew, without a new stream (http-semantics 11.3).
- */
+/** SUBSCRIBE (new, returning or failing over) and UPDATE_FRAMEWORK (http-semantics 11.3). */
 
 import { isAuthorized } from "../../api/authorizer.ts";
 import type { FrameworkId, StreamId } from "../../protocol/ids.ts";
@@ -131,9 +128,8 @@ export function errorEvent(message: string): scheduler.Event {
 }
 
 /**
- * Puts what the framework says now in the place of what it said before; its tasks stay. Offers of
- * roles that it dropped are rescinded, and refusals forgotten of these and of roles that are no
- * longer suppressed.
+ * Replaces the framework's settings and keeps its tasks. Rescinds the offers of dropped roles, and
+ * clears the filters of dropped and unsuppressed roles.
  */
 export function replaceFacts(
   turn: Turn,
@@ -153,15 +149,14 @@ export function replaceFacts(
   const unsuppressed = known.suppressedRoles.filter((role) => !now.suppressedRoles.includes(role));
   forgetFilters(turn, known.id, (role) => !roles.has(role));
   liftFilters(turn, known.id, (role) => unsuppressed.includes(role));
-  // Also without a new role it may want what it did not want before: it has another capability, or
-  // demands less.
+  // New capabilities or looser constraints may allow new offers for the same roles.
   state.allocation.queueAll();
   const framework = state.tables.framework.put(now);
   if (framework.info !== known.info) tellAgents(turn, framework);
   return framework;
 }
 
-/** The agents that run something of it know its FrameworkInfo: its capabilities count there. */
+/** Agents that run the framework's tasks need its current capabilities. */
 function tellAgents(turn: Turn, { id }: FrameworkRow): void {
   const { index, tables } = turn.state;
   const rows = [...index.tasksOfFramework(id), ...index.executorsOfFramework(id)];
@@ -189,9 +184,8 @@ export function updateFramework(
 }
 
 /**
- * Unacknowledged updates are delivered again, and so is the news of unreachable tasks, which no
- * agent can repeat. Updates that were queued in an earlier life of the object are with the agents:
- * those are asked for them.
+ * Resends unacknowledged updates and the news of unreachable tasks, which no agent can repeat. Asks
+ * the agents for updates that were queued before the master restarted.
  */
 export function catchUp(turn: Turn, framework: FrameworkRow, before: FrameworkConnection): void {
   const tasks = turn.state.index.tasksOfFramework(framework.id);

@@ -1,6 +1,6 @@
 /**
- * The semantic checks of SUBSCRIBE and UPDATE_FRAMEWORK (http-semantics 3.3, 11.2). What is wrong
- * is told in one sentence: by an ERROR event on the stream, or as the answer to the update.
+ * Validates SUBSCRIBE and UPDATE_FRAMEWORK (http-semantics 3.3, 11.2). An error is one sentence,
+ * sent as an ERROR event or as the reply to the update.
  */
 
 import { checkIdentifier } from "../../protocol/identifiers.ts";
@@ -22,7 +22,6 @@ import { FAILOVER_TIMEOUT_MAX_MS, OFFER_CONSTRAINTS_LENGTH_MAX } from "../state/
 import type { FrameworkRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 
-/** A sentence, or undefined when the subscription is in order. */
 export function validateSubscribe(
   state: MasterState,
   subscribe: scheduler.CallSubscribe,
@@ -34,7 +33,7 @@ export function validateSubscribe(
   );
 }
 
-/** As SUBSCRIBE, but what it would keep silently may not change either. */
+/** Also refuses the changes that SUBSCRIBE silently ignores. */
 export function validateUpdate(
   state: MasterState,
   update: scheduler.CallUpdateFramework,
@@ -126,7 +125,7 @@ function validateConstraints(wishes: Wishes): string | undefined {
   return error && describeConstraintsError(error);
 }
 
-/** The sets of all frameworks are kept compiled, so that no agent is judged by one that is not. */
+/** The constraints of all frameworks must fit the cache of compiled sets. */
 function validateRoom(
   { tables }: MasterState,
   wishes: Wishes,

@@ -1,10 +1,9 @@
 /**
- * Inverse offers (http-semantics 13.2): frameworks that hold something of an agent whose machine is
- * to go are asked to give it back, and asked again when the filter of their answer ends. Nothing is
- * enforced: the operator sees the answers and decides.
+ * Inverse offers (http-semantics 13.2) ask frameworks to release an agent that is scheduled for
+ * maintenance, and ask again when the answer's filter expires. Answers only inform the operator.
  *
- * 1. At most one is outstanding per framework and agent, with a framework that is connected.
- * 2. They follow the Changes of a turn, as offers do: there is no tick.
+ * 1. At most one is outstanding per connected framework and agent.
+ * 2. Like offers, they follow the Changes of a turn: there is no tick.
  */
 
 import type { OfferId } from "../../protocol/ids.ts";
@@ -56,12 +55,12 @@ export function answerInverseOffers(
   }
 }
 
-/** The time of its filter is over: whether it is asked again is seen at the end of the turn. */
+/** `settleInverseOffers` decides whether to ask again. */
 export function inverseFilterEnded(turn: Turn, answer: InverseAnswerRow): void {
   turn.state.tables.inverseAnswer.put({ ...answer, askAgainMs: undefined });
 }
 
-/** The agent's unavailability has changed: what was asked and answered is void. */
+/** The agent's unavailability has changed, which voids its inverse offers and their answers. */
 export function forgetInverseOffers(turn: Turn, agentId: string): void {
   rescindInverseOffers(turn, agentId);
   const { index, tables } = turn.state;
@@ -70,7 +69,7 @@ export function forgetInverseOffers(turn: Turn, agentId: string): void {
   }
 }
 
-/** At the end of a turn: withdraws what has lost its reason, and asks who has to be asked now. */
+/** At the end of a turn, withdraws obsolete inverse offers and makes new ones. */
 export function settleInverseOffers(turn: Turn): void {
   const { tables } = turn.state;
   const { machine, inverseOffer, inverseAnswer } = tables;
@@ -95,7 +94,7 @@ export function settleInverseOffers(turn: Turn): void {
 function askHolders(turn: Turn, agent: AgentRow, asked: Map<string, mesos.InverseOffer[]>): void {
   const machine = machineOf(turn.state, agent);
   if (machine?.mode !== "DRAINING") {
-    // An agent may come back with another name: then the schedule does not speak of it any more.
+    // The agent may have returned under a name that is not in the schedule.
     rescindInverseOffers(turn, agent.id);
     return;
   }
@@ -159,7 +158,7 @@ function rescindInverseOffers(turn: Turn, agentId: string): void {
   }
 }
 
-/** Without a word: they ended with the stream they were sent on. */
+/** Sends no event: the inverse offers ended with their stream. */
 function withdrawInverseOffers(turn: Turn, frameworkId: string): void {
   for (const { id } of turn.state.index.inverseOffersOfFramework(frameworkId)) {
     turn.state.tables.inverseOffer.delete(id);
@@ -174,10 +173,10 @@ function forgetFramework(turn: Turn, frameworkId: string): void {
 }
 
 export interface Concerned {
-  /** Somebody may now hold something of them, may have ceased to, or may be asked again. */
+  /** Agents whose holders or filters may have changed. */
   readonly agentIds: ReadonlySet<string>;
   readonly removedFrameworks: ReadonlySet<string>;
-  /** Frameworks whose stream is gone, or another one. */
+  /** Frameworks whose stream was closed or replaced. */
   readonly newStreams: ReadonlySet<string>;
 }
 

@@ -1,8 +1,6 @@
 /**
- * The maintenance schedule (http-semantics 13.1): which machines are expected to be away when,
- * taking them down and up again, and what frameworks answered.
- *
- * A machine in the schedule is DRAINING, until it is taken DOWN; one that is not in it is UP.
+ * The maintenance schedule (http-semantics 13.1). A scheduled machine is DRAINING until it is taken
+ * DOWN; any other machine is UP.
  */
 
 import type { MachineName, MachineNameError, MaintenanceError } from "../../api/master-errors.ts";
@@ -19,13 +17,12 @@ import { machineKey } from "../state/tables.ts";
 import { nanoseconds, type Turn } from "../state/turn.ts";
 import { forgetInverseOffers } from "./inverse-offer.ts";
 
-/** A machine and its window, before it is a row. */
 export type ScheduledMachine = Pick<
   MachineRow,
   "hostname" | "ip" | "window" | "startNs" | "durationNs"
 >;
 
-/** A whole new schedule, checked by itself. */
+/** Validates a schedule without regard to the cluster's state. */
 export function parseSchedule({
   windows = [],
 }: maintenance.Schedule): Result<readonly ScheduledMachine[], MaintenanceError> {
@@ -51,7 +48,7 @@ export function parseSchedule({
   return ok(machines);
 }
 
-/** Whether the schedule may take the place of the present one. */
+/** Whether the schedule may replace the current one. */
 export function checkSchedule(
   { tables }: MasterState,
   schedule: readonly ScheduledMachine[],
@@ -72,11 +69,11 @@ export function checkSchedule(
   return undefined;
 }
 
-/** The whole schedule is replaced; a machine that is down stays so. */
+/** Replaces the whole schedule; machines that are down stay down. */
 export function setSchedule(turn: Turn, schedule: readonly ScheduledMachine[]): void {
   const { machine } = turn.state.tables;
   const before = new Map([...machine.values()].map((row) => [rowKey(row), row]));
-  // In the order of the new schedule, which is shown as it was given.
+  // Recreate all rows, so that the schedule is shown in the order given.
   for (const key of before.keys()) machine.delete(key);
   for (const row of schedule) {
     const mode = before.get(rowKey(row))?.mode ?? "DRAINING";
@@ -89,13 +86,13 @@ export function setSchedule(turn: Turn, schedule: readonly ScheduledMachine[]): 
   }
 }
 
-/** Offers show it: the old ones are taken back, and made again with the new one. */
+/** Offers include the unavailability, so they have to be made again. */
 export function unavailabilityChanged(turn: Turn, agent: AgentRow): void {
   rescindOffersOfAgent(turn, agent.id);
   forgetInverseOffers(turn, agent.id);
 }
 
-/** As operators wrote it. */
+/** The schedule in the order in which the operator wrote it. */
 export function scheduleMessage({ tables }: MasterState): maintenance.Schedule {
   type Window = { machine_ids: mesos.MachineID[]; unavailability: mesos.Unavailability };
   const windows = new Map<number, Window>();
@@ -123,7 +120,6 @@ export function parseMachine(id: mesos.MachineID): Result<MachineName, MachineNa
   return ok({ hostname, ip });
 }
 
-/** As the schedule shows it: what is empty is left out. */
 export function machineMessage({ hostname, ip }: MachineName): mesos.MachineID {
   return { hostname: hostname || undefined, ip: ip || undefined };
 }
@@ -133,7 +129,7 @@ function isIpv4(text: string): boolean {
   return parts.length === 4 && parts.every((part) => /^\d{1,3}$/.test(part) && Number(part) < 256);
 }
 
-/** The machines named, all of which are in the schedule and may be taken down. */
+/** The named machines, which must be scheduled and not yet down. */
 export function checkStart(
   state: MasterState,
   ids: readonly mesos.MachineID[],
@@ -144,7 +140,7 @@ export function checkStart(
   });
 }
 
-/** The machines named, all of which are down. */
+/** The named machines, which must be down. */
 export function checkStop(
   state: MasterState,
   ids: readonly mesos.MachineID[],
@@ -154,14 +150,12 @@ export function checkStop(
   });
 }
 
-/**
- * The agents there are told to end, and removed; none may register there until the machine is up.
- */
+/** Shuts down and removes the machines' agents; none may register until the machine is up. */
 export function startMaintenance(turn: Turn, machines: readonly MachineRow[]): void {
   const { tables } = turn.state;
   for (const row of machines) tables.machine.put({ ...row, mode: "DOWN" });
   for (const agent of agentsOn(turn.state, machines)) {
-    // Of an agent that nobody can reach nothing is known: it stays unreachable.
+    // The fate of an unreachable agent is unknown, so it stays unreachable.
     if (agent.connection.state === "UNREACHABLE") continue;
     removeAgent(turn, agent, {
       state: "TASK_LOST",
@@ -172,7 +166,7 @@ export function startMaintenance(turn: Turn, machines: readonly MachineRow[]): v
   }
 }
 
-/** They leave the schedule with that. */
+/** Also removes the machines from the schedule. */
 export function stopMaintenance(turn: Turn, machines: readonly MachineRow[]): void {
   for (const row of machines) turn.state.tables.machine.delete(rowKey(row));
   for (const agent of agentsOn(turn.state, machines)) unavailabilityChanged(turn, agent);
@@ -212,7 +206,7 @@ export function statusMessage(state: MasterState): maintenance.ClusterStatus {
     if (row.mode === "DOWN") down.push(id);
     else draining.push({ id, statuses: answers.get(rowKey(row)) });
   }
-  // What is empty is left out, as Mesos does.
+  // Mesos omits empty lists.
   return {
     ...(draining.length > 0 && { draining_machines: draining }),
     ...(down.length > 0 && { down_machines: down }),

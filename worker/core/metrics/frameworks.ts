@@ -1,9 +1,6 @@
 /**
- * Metrics of single frameworks, where every name is shown from the framework's first moment, and of
- * how many tasks are in which state.
- *
- * A removed framework keeps its metrics, as in Mesos, for as long as it is listed as completed; one
- * that was removed in an earlier life of the object has none left.
+ * Per-framework metrics, all shown from the start, and task counts by state. As in Mesos, a removed
+ * framework keeps its metrics while it is listed as completed, or until the master restarts.
  */
 
 import { enumRows } from "../../protocol/descriptors.ts";
@@ -17,7 +14,6 @@ import type { AnyFramework, CompletedFrameworkRow, FrameworkRow, TaskRow } from 
 import type { MasterState } from "../state/state.ts";
 import type { Metrics } from "./gauges.ts";
 
-/** The states a task can be in before it ends, as the metrics name them. */
 const ACTIVE_STATES = [
   "TASK_STAGING",
   "TASK_STARTING",
@@ -53,10 +49,7 @@ function countersPerType(kind: string, enumName: string): readonly string[] {
   return [kind, ...known.map((type) => `${kind}/${type.toLowerCase()}`)];
 }
 
-/**
- * All but how many tasks are active. Without `counters`: gauges only, and those of live frameworks
- * only.
- */
+/** Excludes active task counts. Without `counters`, only the gauges of live frameworks. */
 export function frameworkMetrics(state: MasterState, counters: Counters | undefined): Metrics {
   const metrics: Record<string, number> = {};
   const add = (prefix: string, values: Metrics): void => {
@@ -74,7 +67,7 @@ export function frameworkMetrics(state: MasterState, counters: Counters | undefi
   return metrics;
 }
 
-/** How many of each framework's tasks are in a state before the end. */
+/** Each framework's tasks by non-terminal state. */
 export function activeTaskMetrics(frameworks: readonly FrameworkRow[], tally: TaskTally): Metrics {
   const metrics: Record<string, number> = {};
   for (const framework of frameworks) {
@@ -104,7 +97,7 @@ function gaugesOf(framework: FrameworkRow): Record<string, number> {
   return metrics;
 }
 
-/** Nothing is left of it; the roles are those of its last FrameworkInfo. */
+/** The roles are those of its last FrameworkInfo. */
 function gaugesOfCompleted(framework: CompletedFrameworkRow): Record<string, number> {
   const metrics: Record<string, number> = { subscribed: 0 };
   for (const role of rolesOf(frameworkInfo(framework))) metrics[`roles/${role}/suppressed`] = 0;
@@ -132,10 +125,7 @@ export class TaskTally {
     else increment(own, state, 1);
   }
 
-  /**
-   * A framework's tasks in the states that it is told of: an unreachable one is lost for a
-   * framework that knows no partitions.
-   */
+  /** Counts by the state that the framework sees, which may be lost instead of unreachable. */
   toldTo(framework: FrameworkRow): StateCounts {
     const told = new Map<mesos.TaskState, number>();
     for (const [state, n] of this.#counts.get(framework.id) ?? []) {
@@ -145,7 +135,7 @@ export class TaskTally {
   }
 }
 
-/** `frameworks`: all that have tasks. */
+/** `frameworks` must include every framework that has tasks. */
 export function taskMetrics(frameworks: readonly FrameworkRow[], tally: TaskTally): Metrics {
   const sum = new Map<mesos.TaskState, number>();
   for (const framework of frameworks) {

@@ -1,8 +1,6 @@
 /**
- * What is read off the state at once: not what has to be added up over all tasks.
- *
- * Amounts of resources are units (not thousandths), "percent" is a fraction, as in Mesos. They are
- * read off what is kept per agent, so they cost nothing more per task.
+ * Gauges that need no pass over the tasks. As in Mesos, amounts are in units, not thousandths, and
+ * "percent" is a fraction.
  */
 
 import { operations } from "../../operation/index.ts";
@@ -26,10 +24,7 @@ export function gauges(state: MasterState, nowMs: number): Metrics {
   };
 }
 
-/**
- * The master takes each input as it comes and has no queue of its own; an allocation that is cut
- * into several turns waits for the next one.
- */
+/** The master has no input queue; only an allocation that spans turns can be waiting. */
 function queueGauges(state: MasterState): Metrics {
   const allocations = state.allocation.hasWork() ? 1 : 0;
   return {
@@ -41,13 +36,13 @@ function queueGauges(state: MasterState): Metrics {
   };
 }
 
-/** A connected agent is active unless an operator took it out of service, or it did itself. */
+/** A connected agent is active while it is in service. */
 function agentGauges(state: MasterState): Metrics {
   const connected = registeredAgents(state);
   const active = connected.filter(isInService).length;
   return {
     "master/slaves_connected": connected.length,
-    // An agent is connected or unreachable; there is nothing between the two.
+    // An agent is either connected or unreachable.
     "master/slaves_disconnected": 0,
     "master/slaves_active": active,
     "master/slaves_inactive": connected.length - active,
@@ -93,7 +88,7 @@ export function resourceMetrics(state: MasterState): Metrics {
   return metrics;
 }
 
-/** What may be taken back at any time is counted apart. */
+/** Counts revocable resources separately. */
 class Shares {
   readonly lasting = new ScalarSums();
   readonly revocable = new ScalarSums();
@@ -112,7 +107,7 @@ class Shares {
 export class ScalarSums {
   readonly #sums = new Map<string, number>();
 
-  /** `counts`: which of them; absent = all. */
+  /** `counts` selects the resources to add; the default is all. */
   add(resources: Resources, counts?: (resource: Resource) => boolean): void {
     for (const resource of resources) {
       if (resource.kind !== "SCALAR" || counts?.(resource) === false) continue;

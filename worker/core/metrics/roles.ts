@@ -1,7 +1,4 @@
-/**
- * Metrics of the allocator about single roles. Amounts are units (not thousandths) of scalars, and
- * count a role with everything below it, as quota does.
- */
+/** Per-role allocator metrics in units, not thousandths. A role includes its descendants. */
 
 import { isMetered } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
@@ -13,14 +10,12 @@ import type { MasterState } from "../state/state.ts";
 import { type Metrics, ScalarSums } from "./gauges.ts";
 
 /**
- * The root, and every role that a framework subscribes to or holds something of, that something is
- * reserved for, or that an operator has set something of.
- *
- * Made of the state as it is now, all but its tasks: these are added one by one.
+ * Sums for the root and every role that has subscribers, allocations, reservations or settings. The
+ * constructor reads everything except tasks, which are added one by one.
  */
 export class RoleSums {
   readonly #own = new Map<string, RoleAmounts>();
-  /** What every framework holds, by its id. */
+  /** Held resources by framework id. */
   readonly #frameworks = new Map<string, ScalarSums>();
   readonly #total = new ScalarSums();
   readonly #filters: ReadonlyMap<string, number>;
@@ -63,7 +58,7 @@ export class RoleSums {
         metrics[`allocator/mesos/offer_filters/roles/${name}/active`] =
           this.#filters.get(name) ?? 0;
       }
-      // Only a role that somebody may be offered resources for has a share.
+      // Only a role with frameworks has a share.
       if (role.hasFrameworks) {
         metrics[`allocator/mesos/roles/${name}/shares/dominant`] = dominantShare(role, this.#total);
       }
@@ -76,7 +71,7 @@ export class RoleSums {
     return { ...metrics, ...this.#ownMetrics(roles) };
   }
 
-  /** What Mesos does not measure; of those with the largest shares, so that labels are bounded. */
+  /** Rimrock's own metrics, for the largest shares only, to limit the number of names. */
   #ownMetrics(roles: ReadonlyMap<string, RoleAmounts>): Metrics {
     const metrics: Record<string, number> = {};
     const byRole = [...roles]
@@ -118,16 +113,16 @@ export class RoleSums {
 }
 
 interface RoleAmounts {
-  /** Some framework subscribes to exactly this role, or holds something of it. */
+  /** A framework subscribes to exactly this role, or holds resources for it. */
   hasFrameworks: boolean;
   /** Allocated or offered. */
   readonly held: ScalarSums;
   readonly offered: ScalarSums;
-  /** What counts against its quota: reserved for it, or held and neither reserved nor revocable. */
+  /** Counts against quota: reservations, plus held resources neither reserved nor revocable. */
   readonly consumed: ScalarSums;
 }
 
-/** Something of an agent that is a framework's, for a role. */
+/** A task, executor or offer. */
 interface Hold {
   readonly role: string;
   readonly frameworkId: string;
@@ -139,10 +134,10 @@ function noAmounts(hasFrameworks: boolean): RoleAmounts {
   return { hasFrameworks, held, offered, consumed };
 }
 
-/** Of so many roles and frameworks there are metrics of ours. */
+/** How many roles, and how many frameworks, get Rimrock's own metrics. */
 const MEASURED_MAX = 200;
 
-/** Those with the largest shares; of equal ones the first by name. */
+/** The largest shares; ties go by name. */
 function largest<T extends { readonly name: string; readonly share: number }>(
   all: readonly T[],
 ): readonly T[] {

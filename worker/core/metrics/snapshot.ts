@@ -1,9 +1,6 @@
 /**
- * Every metric by its Mesos name: for `/metrics/snapshot` and GET_METRICS. What is not measured is
- * left out.
- *
- * All of them are of one moment. What has to be added up over the tasks, of which there may be very
- * many, is added up while the answer is read.
+ * All measured metrics of one moment by their Mesos names, for `/metrics/snapshot` and GET_METRICS.
+ * There may be very many tasks, so they are summed while the response is read.
  */
 import type * as master from "../../protocol/v1/master.ts";
 import { double, object } from "../../protocol/wire/json-document.ts";
@@ -16,9 +13,9 @@ import { RoleSums } from "./roles.ts";
 export interface Measured {
   readonly state: MasterState;
   readonly nowMs: number;
-  /** Without them: gauges only. */
+  /** If absent, only gauges are reported. */
   readonly counters?: Counters;
-  /** What the object around the core measures of itself. */
+  /** The shell's measurements of itself. */
   readonly shell?: Metrics;
 }
 
@@ -30,10 +27,10 @@ interface Metric {
 /** Yields where the reader may pause; returns the metrics sorted by name. */
 export type Measuring = Generator<undefined, readonly Metric[]>;
 
-/** Tasks gone through between two pauses. */
+/** Tasks visited between pauses. */
 const TASKS_AT_ONCE = 256;
 
-/** Only between steps: the state is read now, and only what was read is added up later. */
+/** Call between steps: captures the state now and sums it later. */
 export function measure({ state, nowMs, counters, shell }: Measured): Measuring {
   const metrics = new Map(Object.entries(gauges(state, nowMs)));
   const add = (some: Iterable<readonly [string, number]>, prefix = ""): void => {
@@ -73,7 +70,7 @@ export function metricsResponse(metrics: readonly Metric[]): master.Response {
   return { type: "GET_METRICS", get_metrics: { metrics } };
 }
 
-/** The whole of it at once. */
+/** Measures without pausing. */
 export function metricsOf(measured: Measured): readonly Metric[] {
   const measuring = measure(measured);
   for (;;) {

@@ -1,9 +1,6 @@
 /**
- * What the master's object measures of its own work: how long allocations and writes take, and how
- * busy it is. The shell takes the times, because nothing in the core knows a clock.
- *
- * Where the platform lets a clock stand still while code runs (at the edge, against timing attacks)
- * what does no I/O takes 0 ms; writes are measured everywhere.
+ * The object's allocation times, write times and load, timed by the shell: the core has no clock.
+ * At the edge the clock stands still while code runs, so work without I/O measures 0 ms.
  */
 import { double, integer, type JsonText, object } from "../../protocol/wire/json-document.ts";
 import { Distribution } from "../../std/distribution.ts";
@@ -20,7 +17,7 @@ export class Vitals {
   #allocations = 0;
   #fetchMs: number | undefined;
 
-  /** `latencyMs`: from what made the allocation necessary to its beginning. */
+  /** `latencyMs`: from the triggering input to the start of the allocation. */
   allocated(times: { readonly latencyMs: number; readonly tookMs: number }, nowMs: number): void {
     this.#allocations++;
     this.#allocation.add(times.tookMs, nowMs);
@@ -60,12 +57,7 @@ export class Vitals {
   }
 }
 
-/**
- * How busy the master is, in the way of Unix' load averages: the mean number of turns in progress,
- * from their beginning until they are on disk, where what is longer ago counts less and less.
- *
- * One object takes one turn at a time, so 1 is all it can do.
- */
+/** Unix-style load: a decaying mean of the turns in progress or being stored; 1 is saturation. */
 const PERIODS_MS = { one: 60_000, five: 300_000, fifteen: 900_000 };
 
 export type LoadAverages = { readonly [P in keyof typeof PERIODS_MS]: number };
@@ -93,10 +85,7 @@ export class LoadAverage {
   }
 }
 
-/**
- * `/system/stats.json`, from the metrics that the object takes of itself. How much memory it may
- * use and has left is not known to it.
- */
+/** `/system/stats.json`. Omits memory, which the object cannot measure. */
 export function systemStats(metrics: Metrics): string {
   const number = (name: string, write: (value: number) => JsonText): JsonText | undefined => {
     const value = metrics[`system/${name}`];

@@ -1,10 +1,7 @@
 /**
- * What every offer operation goes through, whoever asks for it: facts, permission, and taking
- * effect.
- *
- * The agent has from now on what the operation makes, so that it can be offered or used at once,
- * and is told to write that down. The operation is finished when the agent has it on disk
- * (docs/decisions/0012).
+ * The steps common to offer operations of frameworks and operators. The agent's total changes at
+ * once, so the result can be offered or used immediately. The operation is finished when the agent
+ * has checkpointed it (docs/decisions/0012).
  */
 
 import { type Action, isAuthorized } from "../../api/authorizer.ts";
@@ -29,13 +26,13 @@ import type { Turn } from "../state/turn.ts";
 
 export interface Applicable {
   readonly operation: mesos.OfferOperation;
-  /** What the agent has from now on: see `totalAfter`. */
+  /** The agent's new total: see `totalAfter`. */
   readonly total: Resources;
-  /** Whose it is; absent: an operator's. */
+  /** Absent if an operator requested it. */
   readonly framework?: FrameworkRow;
 }
 
-/** Returns the agent as it is now. */
+/** Returns the updated agent. */
 export function applyOperation(
   turn: Turn,
   agent: AgentRow,
@@ -64,7 +61,7 @@ export function applyOperation(
   return changed;
 }
 
-/** What decides about an operation on the agent; `asks`: a framework with offers, an operator. */
+/** `asks`: the requester, either a framework with offers or an operator. */
 export function operationFacts(
   state: MasterState,
   agent: AgentRow,
@@ -82,7 +79,7 @@ export function operationFacts(
   return { ...facts, principal, framework: { role: asks.role, roles, capabilities } };
 }
 
-/** What tasks and executors have of the agent. */
+/** The resources that tasks and executors use on the agent. */
 function usedOf(state: MasterState, agent: AgentRow): Resources {
   const tasks = state.index.tasksOfAgent(agent.id).filter(holdsResources);
   const holders = [...tasks, ...state.index.executorsOfAgent(agent.id)];
@@ -91,13 +88,13 @@ function usedOf(state: MasterState, agent: AgentRow): Resources {
 
 const roleOf = (resource: Resource): string => reservedRole(resource) ?? "*";
 
-/** One action for each resource that the operation makes, or takes. */
+/** One authorizer action for each resource that the operation produces or consumes. */
 const actions: {
   readonly [T in OperationType]: (conversion: Conversion) => readonly Action[];
 } = {
   RESERVE: ({ consumed, converted }) => [
     ...converted.map((made) => ({ type: "RESERVE_RESOURCES", role: roleOf(made) }) as const),
-    // What comes from another reservation leaves that one.
+    // Moving resources out of another reservation unreserves them.
     ...consumed.filter(isElsewhere(converted)).map(unreserving),
   ],
   UNRESERVE: ({ consumed }) => consumed.map(unreserving),
@@ -116,7 +113,7 @@ const actions: {
   DESTROY_DISK: () => [],
 };
 
-/** The first action that the caller may not take; undefined: everything is allowed. */
+/** The first action that the caller may not take, if any. */
 export function forbiddenAction(
   principal: Principal,
   type: OperationType,
@@ -130,7 +127,7 @@ function unreserving(resource: Resource): Action {
   return { type: "UNRESERVE_RESOURCES", reserverPrincipal };
 }
 
-/** Dynamically reserved, and not what one of `made` is refined from. */
+/** Matches dynamic reservations that nothing in `made` refines. */
 function isElsewhere(made: readonly Resource[]): (resource: Resource) => boolean {
   return ({ reservations }) =>
     reservations.at(-1)?.type === "DYNAMIC" &&
@@ -146,9 +143,8 @@ function resizing({ converted }: Conversion): readonly Action[] {
 }
 
 /**
- * What the agent has when the operation is done. Every label and principal makes a part of its own
- * of what is reserved with it, and all of them are in the agent's row and in each of its commands,
- * so there is a bound. Asserts that the agent has what is consumed.
+ * The agent's total after the operation. Its length is limited, because each distinct label or
+ * principal adds an entry to the agent's row and commands. Asserts that the agent has `consumed`.
  */
 export function totalAfter(
   agent: AgentRow,
@@ -157,7 +153,7 @@ export function totalAfter(
   const total = add(subtract(agent.total, consumed), converted);
   const { length } = JSON.stringify(total);
   const limit = AGENT_TOTAL_LENGTH_MAX;
-  // What makes it shorter is allowed in any case.
+  // Always allow an operation that shortens it.
   const isTooLong = length > limit && length > JSON.stringify(agent.total).length;
   return isTooLong ? err({ code: "TOTAL_TOO_LONG", limit }) : ok(total);
 }

@@ -1,10 +1,7 @@
 /**
- * Offer operation feedback (http-semantics 5.4, 5.5): an operation with an id is told to its
- * framework when it is finished, and told again, later and later, until that is acknowledged. The
- * others end without a word.
- *
- * While an agent is unreachable its operations are forgotten, as far as anybody can see: their rows
- * wait for its return.
+ * Offer operation feedback (http-semantics 5.4, 5.5). An operation with an id is reported when it
+ * finishes, and again with back-off until it is acknowledged; the others finish silently. The
+ * operations of an unreachable agent are hidden, but their rows wait for its return.
  */
 
 import type { OperationUuid } from "../../protocol/ids.ts";
@@ -39,18 +36,17 @@ export function operationApplied(turn: Turn, uuid: OperationUuid): void {
     state: status.state,
   });
   const framework = tables.framework.get(row.frameworkId ?? "");
-  // Nobody is there to acknowledge it.
+  // No acknowledgement will come.
   if (framework === undefined || row.operationId === undefined) tables.operation.delete(uuid);
   else tellFinished(turn, framework, finished);
 }
 
-/** Its time to be told again has come. */
 export function resendStatus(turn: Turn, row: OperationRow): void {
   const framework = turn.state.tables.framework.get(row.frameworkId ?? "");
   if (framework !== undefined) tellFinished(turn, framework, row, row.resend?.intervalMs);
 }
 
-/** To a framework that is away it is told at its return (`tellOperations`). */
+/** A disconnected framework gets the status when it returns (`tellOperations`). */
 function tellFinished(
   turn: Turn,
   framework: FrameworkRow,
@@ -74,7 +70,7 @@ export function tell(turn: Turn, framework: FrameworkRow, status: mesos.Operatio
   });
 }
 
-/** The framework has come back: it is told what it has not acknowledged, or could not hear. */
+/** Sends a returning framework the statuses that it missed or has not acknowledged. */
 export function tellOperations(turn: Turn, framework: FrameworkRow): void {
   for (const row of turn.state.index.operationsOfFramework(framework.id)) {
     if (row.operationId === undefined) continue;
@@ -83,7 +79,7 @@ export function tellOperations(turn: Turn, framework: FrameworkRow): void {
   }
 }
 
-/** ACKNOWLEDGE_OPERATION_STATUS. What does not name a status that waits for it is dropped. */
+/** ACKNOWLEDGE_OPERATION_STATUS; ignored unless it names an unacknowledged status. */
 export function acknowledgeOperation(
   turn: Turn,
   framework: FrameworkRow,
@@ -112,7 +108,7 @@ export function operationsUnreachable(turn: Turn, agent: AgentRow): void {
   }
 }
 
-/** The agent is back: what was not acknowledged is told again. */
+/** The agent is back: resend unacknowledged statuses. */
 export function operationsReturned(turn: Turn, agent: AgentRow): void {
   for (const row of turn.state.index.operationsOfAgent(agent.id)) {
     if (row.state === "OPERATION_FINISHED") resendStatus(turn, { ...row, resend: undefined });
@@ -131,7 +127,7 @@ export function operationsGone(turn: Turn, agent: AgentRow): void {
   }
 }
 
-/** The framework is removed. What its agents have not written down yet ends when they have. */
+/** The framework is removed. Pending operations end when their agents have checkpointed them. */
 export function endOperations(turn: Turn, framework: FrameworkRow): void {
   for (const row of turn.state.index.operationsOfFramework(framework.id)) {
     if (row.state === "OPERATION_PENDING") continue;
@@ -139,7 +135,7 @@ export function endOperations(turn: Turn, framework: FrameworkRow): void {
   }
 }
 
-/** Whether nobody can say what became of the operation. */
+/** Whether the operation's agent is unreachable or gone. */
 export function isAway(turn: Pick<Turn, "state">, row: OperationRow): boolean {
   return turn.state.tables.agent.get(row.agentId)?.connection.state !== "CONNECTED";
 }
@@ -214,12 +210,12 @@ function unknownStatus(
   return { ...facts, state: "OPERATION_UNKNOWN", message: "Reconciliation: Operation is unknown" };
 }
 
-/** The latest one; its uuid is there when it wants an acknowledgement. */
+/** The latest status; it has a uuid if it needs acknowledging. */
 export function operationStatus(row: OperationRow): mesos.OperationStatus {
   return decodeStored("mesos.v1.OperationStatus", row.status);
 }
 
-/** As operators see it. */
+/** The operation as GET_OPERATIONS shows it. */
 export function operationMessage(row: OperationRow): mesos.Operation {
   const status = operationStatus(row);
   return {
@@ -227,7 +223,7 @@ export function operationMessage(row: OperationRow): mesos.Operation {
     agent_id: { value: row.agentId },
     info: operationInfo(row),
     latest_status: status,
-    // The agent has said nothing of a pending one.
+    // The agent has not reported on a pending operation.
     statuses: row.state === "OPERATION_PENDING" ? [] : [status],
     uuid: { value: storedUuid(row.uuid) },
   };

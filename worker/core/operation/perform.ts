@@ -14,7 +14,7 @@ import type { Turn } from "../state/turn.ts";
 import { applyOperation, forbiddenAction, operationFacts, totalAfter } from "./apply.ts";
 import { tell } from "./feedback.ts";
 
-/** What is wrong with the operation before anything is carried out, as a sentence. */
+/** The error message for a malformed operation. */
 export function malformedOperation(
   type: OperationType,
   operation: mesos.OfferOperation,
@@ -68,7 +68,7 @@ export function performOperation(
   return { ...pool, agent, resources: usableAtOnce ? add(rest, converted) : rest };
 }
 
-/** Told only by its id: an operation without one is refused silently. */
+/** An operation without an id is refused silently. */
 export function refuseOperation(
   turn: Turn,
   framework: FrameworkRow,
@@ -80,7 +80,7 @@ export function refuseOperation(
   tell(turn, framework, { operation_id: operation.id, state: "OPERATION_ERROR", message });
 }
 
-/** A volume that is about to vanish is taken out of the hands of everybody. */
+/** Rescinds all offers that contain a volume about to be destroyed. */
 export function rescindOffersWith(turn: Turn, agent: AgentRow, volumes: Resources): void {
   for (const offer of turn.state.index.offersOfAgent(agent.id)) {
     const isIn = volumes.some((volume) => covers(offer.resources, [volume]));
@@ -88,7 +88,7 @@ export function rescindOffersWith(turn: Turn, agent: AgentRow, volumes: Resource
   }
 }
 
-/** Resources without an allocation role are given the offer's, as Mesos shows operations. */
+/** Allocates the resources to the offer's role, as Mesos shows them in operations. */
 function withRole(operation: mesos.OfferOperation, role: string): mesos.OfferOperation {
   const allocated = (resource: mesos.Resource): mesos.Resource => ({
     ...resource,

@@ -15,16 +15,13 @@ import type { AgentRow, DrainConfig } from "../state/rows.ts";
 import { carryOut, nanoseconds, type Turn } from "../state/turn.ts";
 import { type Holdings, mapAgents, renderAllocated, type Snapshot } from "./snapshot.ts";
 
-/**
- * Unreachable agents are not listed; none waits as recovered, because an agent's row survives a
- * restart.
- */
+/** Omits unreachable agents. No agent is ever "recovered", because rows survive a restart. */
 export function getAgents(snapshot: Snapshot): LongMessage<"mesos.v1.master.Response.GetAgents"> {
   return longMessage("mesos.v1.master.Response.GetAgents", (of) => [
     of.list("agents", () =>
       mapAgents(snapshot, (agent, holdings) => {
         const message = agentMessage(agent, holdings);
-        // Mesos shows it here and nowhere else: a field of the API before v1.
+        // Mesos shows this pre-v1 field only here.
         return { ...message, agent_info: { ...message.agent_info, checkpoint: true } };
       }),
     ),
@@ -32,12 +29,12 @@ export function getAgents(snapshot: Snapshot): LongMessage<"mesos.v1.master.Resp
   ]);
 }
 
-/** The agent's address as an actor, which old clients take apart. */
+/** The agent's libprocess address, which old clients parse. */
 export function agentPid({ ip, port }: AgentRow): string {
   return `slave(1)@${ip}:${port}`;
 }
 
-/** Undefined while the agent is not drained. */
+/** Undefined unless the agent is draining or drained. */
 export function drainInfo({ service }: AgentRow): mesos.DrainInfo | undefined {
   if (service.state !== "DRAINING" && service.state !== "DRAINED") return undefined;
   return { state: service.state, config: drainConfigMessage(service.config) };
@@ -106,7 +103,7 @@ function nanosecondsOf(duration: protobuf.Duration | undefined): bigint | undefi
   return (duration.seconds ?? 0n) * 1_000_000_000n + BigInt(duration.nanos ?? 0);
 }
 
-/** Also of an unreachable agent; of one that is gone already it is no mistake. */
+/** Also accepts an agent that is unreachable or already gone. */
 export function markAgentGone(turn: Turn, { mark_agent_gone: call }: master.Call): void {
   carryOut(turn, checkGone(turn, call?.agent_id.value ?? ""), (agent) => {
     if (agent !== undefined) markGone(turn, agent);
@@ -120,7 +117,7 @@ function checkGone(turn: Turn, agentId: string): Result<AgentRow | undefined, Ca
   return err({ code: "AGENT_NOT_FOUND", agentId });
 }
 
-/** Nothing more of the agent is offered; its tasks stay. One that is drained stays so. */
+/** Stops offering the agent and keeps its tasks. A drained agent stays drained. */
 export function deactivateAgentCall(turn: Turn, { deactivate_agent: call }: master.Call): void {
   const agent = namedAgent(turn, call?.agent_id.value ?? "");
   carryOut(turn, agent, (row) => deactivateAgent(turn, row));
@@ -140,7 +137,7 @@ function checkReactivation(turn: Turn, agentId: string): Result<AgentRow, CallEr
   return agent;
 }
 
-/** The agent that a call names, also when it is unreachable. */
+/** The agent that a call names, even if it is unreachable. */
 export function namedAgent(turn: Turn, agentId: string): Result<AgentRow, CallError> {
   const agent = turn.state.tables.agent.get(agentId);
   return agent === undefined ? err({ code: "AGENT_UNKNOWN", agentId }) : ok(agent);

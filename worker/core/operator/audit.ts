@@ -1,14 +1,13 @@
 /**
- * What operators have changed: who, when, with which call, and what was so before and after.
+ * The audit log: who changed what, when, and with which call.
  *
- * Every call that changes the cluster for an operator goes through `audited`, Mesos' calls and our
- * own alike: what it did is read off the Changes of rows that hold an operator's settings, so a new
- * call is in the books without a line of its own. What only follows from a call (offers that are
- * rescinded, tasks that end) is not in them; neither is a call that was refused.
+ * Every operator call that changes the cluster goes through `audited`, which derives the entry from
+ * the Changes, so a new call needs no code here. Refused calls and side effects, such as rescinded
+ * offers, are not logged.
  *
- * 1. The last `AUDIT_ENTRIES_MAX` entries are kept, the oldest goes first. 2. An entry is bounded:
- * long texts are cut, and changes that have no room are counted. 3. An entry is written in the same
- * transaction as what it tells.
+ * 1. The last `AUDIT_ENTRIES_MAX` entries are kept.
+ * 2. An entry is bounded: long texts are cut, and changes that do not fit are counted.
+ * 3. An entry is written in the same transaction as its changes.
  */
 import type { Permission } from "../../api/permission.ts";
 import type { Quantities } from "../../resources/resource.ts";
@@ -21,11 +20,11 @@ import { newSeq } from "../state/state.ts";
 import { refuse, type Turn } from "../state/turn.ts";
 import { refusalAtDoor } from "./sight.ts";
 
-/** Characters of the texts of one entry, and of one text in it. */
+/** Characters per entry, and per text in it. */
 const ENTRY_LENGTH = 4_000;
 const TEXT_LENGTH = 400;
 
-/** `call`: the name of the call that `change` carries out, if the caller may and it is in order. */
+/** Authorizes the call, runs `change`, and logs it unless it was refused. */
 export function audited(
   turn: Turn,
   { call, permission }: { readonly call: string; readonly permission: Permission },
@@ -61,15 +60,15 @@ export function audited(
   }
 }
 
-/** What an operator may want to know of a row: texts by what they are about. */
+/** The audited values of a row, by field name. */
 type AuditFields = Readonly<Record<string, string | undefined>>;
 
-/** How a row is called in an entry, and its facts; tables that are not here are not told of. */
+/** The audited tables: how to name a row, and which values to compare. */
 const told: {
   readonly [T in TableName]?: {
     readonly subject: (row: Rows[T]) => string;
     readonly facts: (row: Rows[T]) => AuditFields;
-    /** False: a row that goes is told of by somebody else. */
+    /** Whether to log the row's deletion. */
     readonly whenDeleted: boolean;
   };
 } = {
@@ -114,7 +113,7 @@ const told: {
   },
 };
 
-/** A row that changed several times is told of once, from its first state to its last. */
+/** A row that changed several times is logged once, from its first state to its last. */
 function changesToTell(changes: readonly Change[]): readonly AuditChange[] {
   const ends = new Map<string, Change>();
   for (const change of changes) {
@@ -127,7 +126,7 @@ function changesToTell(changes: readonly Change[]): readonly AuditChange[] {
 
 function differences(change: Change): readonly AuditChange[] {
   const { before, after } = change;
-  // A change's table is one of the master's, and its rows are of that table.
+  // The table name determines the row type.
   const entry = told[change.table as TableName] as
     | {
         subject: (row: unknown) => string;
@@ -170,13 +169,13 @@ function cut(text: string): string {
   return text.length <= TEXT_LENGTH ? text : `${text.slice(0, TEXT_LENGTH - 1)}…`;
 }
 
-/** Of nanoseconds since 1970 as decimal text; beyond what a date can be, as they are. */
+/** Formats nanoseconds since 1970; values beyond the range of Date stay as they are. */
 function isoTime(ns: string): string {
   const date = new Date(Number(BigInt(ns) / 1_000_000n));
   return Number.isNaN(date.getTime()) ? `${ns}ns` : date.toISOString();
 }
 
-/** "guarantees cpus:2;mem:64, limits cpus:4"; a limit of nothing is one. */
+/** "guarantees cpus:2;mem:64, limits cpus:4"; a limit of 0 is shown. */
 export function quotaText({ guarantees, limits }: NonNullable<RoleRow["quota"]>): string {
   const parts = [
     ["guarantees", amountsText(guarantees)],

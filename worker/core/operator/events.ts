@@ -1,11 +1,10 @@
 /**
- * What operators who subscribed are told, derived from the Changes of a turn: this is the only
- * place that knows when an event is due (http-semantics 8.3).
+ * The operator event stream, derived here from each turn's Changes (http-semantics 8.3).
  *
- * 1. A reader that holds the events against the snapshot it began with knows every agent, framework
- * and task there is. 2. Of a task it knows the state that its framework was told last, as in Mesos,
- * where an agent says nothing more until that is acknowledged; an end, and what the master itself
- * says, it knows at once. 3. Without a subscriber nothing is done.
+ * 1. The first snapshot plus the events give every agent, framework and task.
+ * 2. As in Mesos, a task's update is published when its framework gets it. Terminal states and the
+ *    master's own statuses are published at once.
+ * 3. Without subscribers this costs nothing.
  */
 import { sightOf } from "../../api/authorizer.ts";
 import { masterCalls } from "../../api/master-calls.ts";
@@ -30,7 +29,7 @@ import { isEventSeen, stateSeenBy } from "./sight.ts";
 import { type Snapshot, sumByRole, takeSnapshot } from "./snapshot.ts";
 import { getExecutors, getTasks, shownTask } from "./tasks.ts";
 
-/** Statuses with these reasons are news although the state is the same. */
+/** Statuses with these reasons are published even if the state is unchanged. */
 const CHECK_REASONS: ReadonlySet<mesos.TaskStatusReason | undefined> = new Set([
   "REASON_TASK_CHECK_STATUS_UPDATED",
   "REASON_TASK_HEALTH_CHECK_STATUS_UPDATED",
@@ -48,7 +47,7 @@ export function subscribedEvent(snapshot: Snapshot): LongMessage<"mesos.v1.maste
   ]);
 }
 
-/** To be called when everything but the allocation is done: offers are no news to operators. */
+/** Runs after everything but the allocation: offers cause no operator events. */
 export function publishEvents(turn: Turn): void {
   const { state } = turn;
   if (state.tables.subscriber.size === 0) return;
@@ -65,7 +64,7 @@ export function publishEvents(turn: Turn): void {
   }
   for (const { table, before, after } of state.changes) {
     if (table !== "subscriber" || before !== undefined || after === undefined) continue;
-    // Whoever is new begins with the state after this turn, so what happened in it is no news.
+    // A new subscriber starts from the state after this turn, so it skips this turn's events.
     const { id: streamId } = after as SubscriberRow;
     turn.effects.push({ type: "SEND_SNAPSHOT", streamId });
     turn.effects.push({ type: "SEND_OPERATOR_EVENT", streamId, event: { type: "HEARTBEAT" } });
@@ -77,7 +76,7 @@ class Events {
   readonly #events: master.Event[] = [];
   /** Frameworks that this turn removes: their tasks end with them. */
   readonly #removed = new Map<string, FrameworkRow>();
-  /** Agents are told last: their tasks come before them, as in Mesos. */
+  /** AGENT_ADDED comes last, after the agent's tasks, as in Mesos. */
   readonly #agents = new Set<string>();
 
   constructor(turn: Turn) {
@@ -88,7 +87,7 @@ class Events {
     }
   }
 
-  /** Rows of a table are of its type: `Table` records them under its own name. */
+  /** The table name determines the row type. */
   follow({ table, before, after }: Change): void {
     if (table === "task") this.#task(before as TaskRow | undefined, after as TaskRow | undefined);
     else if (table === "framework") {
@@ -117,14 +116,14 @@ class Events {
     if (after.state !== before.state && isMasters) {
       this.#taskUpdated(after, decodeStatus(last), after.state);
     } else if (after.state !== before.state && isTerminal(after.state)) {
-      // An end is told as soon as it is known, whatever the framework has yet to hear before.
+      // Publish an end at once, even if the framework has earlier updates to acknowledge.
       this.#taskUpdated(after, this.#endOf(after), after.state);
     } else if (isTold && !isTerminal(after.state)) {
       this.#delivered(before, after);
     }
   }
 
-  /** A task's update has come to its framework: operators hear of it with the framework. */
+  /** Publishes an update that has just been delivered to its framework. */
   #delivered(before: TaskRow, after: TaskRow): void {
     const rows = this.#turn.state.index.updatesOfTask(taskKey(after.frameworkId, after.id));
     const text = rows.find((row) => row.uuid === after.statusUuid)?.status;
@@ -133,7 +132,7 @@ class Events {
     this.#taskUpdated(after, status, status.state);
   }
 
-  /** What the agent says of it; when it has only named the state, the update is on its way. */
+  /** The agent's terminal status, or a substitute if only the state has arrived so far. */
   #endOf(task: TaskRow): mesos.TaskStatus {
     const rows = this.#turn.state.index.updatesOfTask(taskKey(task.frameworkId, task.id));
     const text = rows.find(({ state }) => state === task.state)?.status;
@@ -189,7 +188,7 @@ class Events {
     if (after === undefined) {
       const id = defined(before, "a change has a row before or after it").id;
       this.#agents.delete(id);
-      // Of an agent that is gone, as of one that is unreachable, operators learn through its tasks.
+      // Operators learn of gone and unreachable agents through their tasks.
       if (this.#turn.state.tables.goneAgent.has(id)) return;
       this.#events.push({ type: "AGENT_REMOVED", agent_removed: { agent_id: { value: id } } });
     } else if (after.connection.state === "CONNECTED" && before?.connection.state !== "CONNECTED") {
@@ -207,7 +206,7 @@ class Events {
   }
 }
 
-/** A mere disconnect is none. */
+/** A mere disconnect is not published. */
 function isNews(before: FrameworkRow, after: FrameworkRow): boolean {
   if (before.info !== after.info || before.offerConstraints !== after.offerConstraints) return true;
   if (after.connection.state !== "CONNECTED") return false;
@@ -244,7 +243,7 @@ export function subscribeOperator(turn: Turn, streamId: StreamId): void {
   reply(turn, { type: "STREAMING", streamId });
 }
 
-/** The state that the stream begins with: what its reader may see. */
+/** The stream's first snapshot, filtered for its reader. */
 export function snapshotFor(state: MasterState, streamId: StreamId): Snapshot {
   const { principal = {} } = state.tables.subscriber.get(streamId) ?? {};
   return takeSnapshot(stateSeenBy(state, principal, masterCalls.SUBSCRIBE.permission));

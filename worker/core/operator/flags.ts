@@ -1,9 +1,6 @@
 /**
- * The flags of the master: one table for `/flags`, `/state` and GET_FLAGS.
- *
- * A flag of Mesos that has a meaning here has its true value. One that stands for something this
- * master does not have says so in the way Mesos prints it: a switch is "false", a name is "none",
- * a wait that nobody keeps is "0ns", and one that never ends is the longest time Mesos knows.
+ * The master's flags, for `/flags`, `/state` and GET_FLAGS. A Mesos flag that applies here has its
+ * real value; the others have Mesos' notation for off, none, no wait or forever.
  */
 
 import { versionFacts } from "../../protocol/build-facts.ts";
@@ -28,7 +25,7 @@ export interface Flag {
   readonly value: string;
 }
 
-/** In the order of their names; those that are not set are left out. */
+/** Sorted by name; omits unset flags. */
 export function flagsOf(state: MasterState): readonly Flag[] {
   return flagNames.flatMap((name) => {
     const given = flags[name];
@@ -40,7 +37,7 @@ export function flagsOf(state: MasterState): readonly Flag[] {
 /** Every flag that a Mesos 1.12 master shows, and those that are shown only when they are set. */
 export type FlagName = keyof typeof flags;
 
-/** What a flag of Mesos says of something that is not there. */
+/** Values for features that this master lacks. */
 const OFF = "false";
 const NONE = "none";
 const NOT_AWAITED = "0ns";
@@ -53,11 +50,11 @@ const policy = (state: MasterState): string =>
   state.tables.cluster.get("cluster")?.policy ?? state.settings.policy;
 
 const flags = {
-  // There are no pings to count: a silence of both together makes an agent unreachable.
+  // There are no pings: only the product with max_agent_ping_timeouts counts.
   agent_ping_timeout: ({ settings }: MasterState) => formatDuration(settings.agentPing.timeoutMs),
-  // After a restart of the master an agent is awaited exactly as at any other time.
+  // Agents get the usual timeout after a master restart.
   agent_reregister_timeout: ({ settings }: MasterState) => formatDuration(agentSilenceMs(settings)),
-  // Nothing waits for a tick, but what a framework declined comes back to it no sooner.
+  // There is no tick, but declined resources return to the same framework no sooner.
   allocation_interval: formatDuration(MIN_REFUSE_MS),
   allocator: "hierarchical",
   // The state survives a restart, so offers do not wait for agents to come back.
@@ -102,7 +99,7 @@ const flags = {
   recovery_agent_removal_limit: "100%",
   registry: "sqlite",
   registry_fetch_timeout: FOR_EVER,
-  // What is too old is forgotten at its time, not at the next round.
+  // Entries expire on time, without a periodic sweep.
   registry_gc_interval: NOT_AWAITED,
   registry_max_agent_age: formatDuration(AGENT_MEMORY_MS),
   registry_max_agent_count: String(UNREACHABLE_AGENTS_MAX),
@@ -117,7 +114,7 @@ const flags = {
   zk_session_timeout: NOT_AWAITED,
 } satisfies Readonly<Record<string, string | ((state: MasterState) => string | undefined)>>;
 
-// The keys of an object are texts to the compiler, whatever they are called.
+// `Object.keys` is typed as returning plain strings.
 const flagNames = Object.keys(flags) as FlagName[];
 
 export function getFlags(state: MasterState): master.Response {
@@ -136,7 +133,7 @@ export function getVersion(state: MasterState): master.Response {
   };
 }
 
-/** Both times are the start of this life of the object: there is nobody to be elected before. */
+/** There is no election, so both times are the object's start. */
 export function getMaster(state: MasterState): master.Response {
   const seconds = state.startedMs / 1_000;
   return {

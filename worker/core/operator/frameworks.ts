@@ -12,10 +12,7 @@ import type { AnyFramework, CompletedFrameworkRow, FrameworkRow, OfferRow } from
 import { authorized, carryOut, nanoseconds, refuse, type Turn } from "../state/turn.ts";
 import { type Groups, groupsOf, NO_HOLDINGS, renderAllocated, type Snapshot } from "./snapshot.ts";
 
-/**
- * A framework that has yet to come back is among `frameworks`, as recovered; the deprecated list is
- * never there.
- */
+/** Recovered frameworks are listed in `frameworks`; the deprecated list is omitted. */
 export function getFrameworks(
   snapshot: Snapshot,
 ): LongMessage<"mesos.v1.master.Response.GetFrameworks"> {
@@ -28,7 +25,6 @@ export function getFrameworks(
   ]);
 }
 
-/** What a framework's connection means to operators. */
 export function frameworkFlags(
   row: AnyFramework,
 ): Pick<master.ResponseGetFrameworksFramework, "active" | "connected" | "recovered"> {
@@ -68,7 +64,7 @@ function completedMessage(row: CompletedFrameworkRow): master.ResponseGetFramewo
   };
 }
 
-/** In the form that says most, whatever form its framework gets. */
+/** Always uses the refined reservation format, whichever one the framework gets. */
 function offerOf(groups: Groups, framework: FrameworkRow, offer: OfferRow): mesos.Offer {
   const agent = defined(groups.agents.get(offer.agentId), `offer ${offer.id} has its agent`);
   const { role } = offer;
@@ -80,7 +76,6 @@ function offerOf(groups: Groups, framework: FrameworkRow, offer: OfferRow): meso
   };
 }
 
-/** An operator ends a framework. */
 export function teardown(turn: Turn, call: master.Call): void {
   const frameworkId = call.teardown?.framework_id.value ?? "";
   const framework = turn.state.tables.framework.get(frameworkId);

@@ -1,9 +1,6 @@
 /**
- * The calls of the operator API: one file per call, and this table.
- *
- * A read looks at the state between two steps and changes nothing; a long one is made from a
- * snapshot, piece by piece, so its answer is one consistent moment too. A change is a turn of the
- * master: it answers with a reply, as every turn does, after it has asked the authorizer.
+ * The handlers of the operator API. A read sees the state between two steps; a long read renders a
+ * snapshot piece by piece. A change is a turn, which asks the authorizer and replies.
  */
 import { masterCalls } from "../../api/master-calls.ts";
 import type * as master from "../../protocol/v1/master.ts";
@@ -49,13 +46,13 @@ export type OperatorRead = (
   call: master.Call,
 ) => master.Response;
 
-/** The answer, made of the snapshot while it is read. */
+/** Renders the response lazily from the snapshot. */
 export type OperatorLongRead = (
   snapshot: Snapshot,
   call: master.Call,
 ) => LongMessage<"mesos.v1.master.Response">;
 
-/** The part of the call that goes by its type's name is there: the edge has checked that. */
+/** The edge has checked that the call has its sub-message. */
 export type OperatorChange = (turn: Turn, call: master.Call) => void;
 
 export type OperatorCall =
@@ -64,7 +61,7 @@ export type OperatorCall =
   | { readonly kind: "CHANGE"; readonly change: OperatorChange }
   /** SUBSCRIBE: answered with a stream of events. */
   | { readonly kind: "STREAM" }
-  /** Answered by the object around the core: it is about that, not about the cluster. */
+  /** Concerns the object rather than the cluster, so the shell answers it. */
   | { readonly kind: "SHELL" }
   | { readonly kind: "NOT_SERVED" };
 

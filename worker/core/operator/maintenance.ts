@@ -47,13 +47,11 @@ function check(
   return problem === undefined ? parsed : err(problem);
 }
 
-/** Takes machines down that the schedule names. */
 export function startMaintenanceCall(turn: Turn, { start_maintenance: call }: master.Call): void {
   const found = checkStart(turn.state, call?.machines ?? []);
   carryOut(turn, found, (machines) => startMaintenance(turn, machines));
 }
 
-/** Brings machines up that are down. */
 export function stopMaintenanceCall(turn: Turn, { stop_maintenance: call }: master.Call): void {
   const found = checkStop(turn.state, call?.machines ?? []);
   carryOut(turn, found, (machines) => stopMaintenance(turn, machines));

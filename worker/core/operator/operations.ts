@@ -19,7 +19,7 @@ import type { AgentRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { refuse, reply, type Turn } from "../state/turn.ts";
 
-/** Those on agents that are there: what becomes of the others nobody can say. */
+/** Omits operations on unreachable agents, whose fate is unknown. */
 export function getOperations(state: MasterState): master.Response {
   const operations = [...state.tables.operation.values()]
     .filter(({ agentId }) => state.tables.agent.get(agentId)?.connection.state === "CONNECTED")
@@ -99,7 +99,7 @@ function tryConversion(
   return undefined;
 }
 
-/** What would be free if every offer were rescinded: when that is not enough, none is. */
+/** The resources free once all offers are rescinded. If these do not suffice, the offers stay. */
 function freeWithoutOffers(turn: Turn, agent: AgentRow): Resources {
   const { allocation, index } = turn.state;
   const offers = index.offersOfAgent(agent.id);
@@ -109,8 +109,8 @@ function freeWithoutOffers(turn: Turn, agent: AgentRow): Resources {
 }
 
 /**
- * Rescinds offers one after the other until `needed` is free. Their frameworks are offered the same
- * again no sooner than 5 s later, as in Mesos, so that what is left is not snatched away meanwhile.
+ * Rescinds offers until `needed` is free. As in Mesos, a 5 s filter keeps their frameworks from
+ * taking the rest straight back.
  */
 function makeFree(turn: Turn, agent: AgentRow, needed: Resources): void {
   const isFree = (): boolean => {

@@ -1,7 +1,4 @@
-/**
- * Quota: what the tree of a top-level role is guaranteed, and what it may have at most
- * (http-semantics 14.2). Operators set it; the allocator keeps to it (`allocator/quota.ts`).
- */
+/** Sets the guarantees and limits of top-level roles for the allocator (http-semantics 14.2). */
 
 import type { CallError, QuotaError, RoleError } from "../../api/master-errors.ts";
 import type * as master from "../../protocol/v1/master.ts";
@@ -21,16 +18,16 @@ import { putRole } from "./weights.ts";
 
 export type Quota = NonNullable<RoleRow["quota"]>;
 
-/** New quotas by role; undefined: the role has none any more. */
+/** New quotas by role; undefined removes the quota. */
 export type QuotaUpdate = ReadonlyMap<string, Quota | undefined>;
 
 type Part = "guarantees" | "limits";
 
-/** An exabyte, in MB; of what is not counted in MB, a trillion. */
+/** An exabyte in MB; a trillion for other resources. */
 const AMOUNT_MAX: { readonly [kind: string]: number } = { mem: 1024 ** 4, disk: 1024 ** 4 };
 const OTHER_AMOUNT_MAX = 10 ** 12;
 
-/** The configurations of one call: all of them are in order, or none is set. */
+/** One invalid configuration fails the whole call. */
 export function parseQuotaConfigs(
   configs: readonly quota.QuotaConfig[],
 ): Result<QuotaUpdate, QuotaError | RoleError> {
@@ -48,7 +45,7 @@ export function parseQuotaConfigs(
   return ok(update);
 }
 
-/** Undefined: it says nothing, which is the quota of a role without one. */
+/** Undefined for an empty configuration, which means no quota. */
 function parseQuota({
   role,
   guarantees = {},
@@ -65,7 +62,7 @@ function parseQuota({
       return err({ code: "QUOTA_GUARANTEE_ABOVE_LIMIT", role, kind, guarantee, limit });
     }
   }
-  // A guarantee of nothing is none; a limit of nothing is one.
+  // A guarantee of 0 is dropped, but a limit of 0 is a real limit.
   const some = Object.entries(guaranteed.value).filter(([, thousandths]) => thousandths > 0);
   const isDefault = some.length === 0 && Object.keys(limited.value).length === 0;
   return ok(
@@ -89,10 +86,7 @@ function parseAmounts(
   return ok(Object.fromEntries(parsed));
 }
 
-/**
- * Whether the cluster as it is can keep to the update: no role has more than its new limit, and all
- * guarantees together fit. Outstanding offers do not count: they are taken back.
- */
+/** No role may exceed its new limit and all guarantees must fit. Offers can be rescinded. */
 export function checkQuotaUpdate(state: MasterState, update: QuotaUpdate): QuotaError | undefined {
   for (const [role, set] of update) {
     const consumption = consumptionOf(state, role, { offers: "NOT_COUNTED" });
@@ -112,7 +106,7 @@ export function checkQuotaUpdate(state: MasterState, update: QuotaUpdate): Quota
   return undefined;
 }
 
-/** Everything that is not revocable on the agents that are there. */
+/** The non-revocable resources of connected agents. */
 function capacityOf({ tables }: MasterState): Quantities {
   let sum: Quantities = {};
   for (const { connection, total } of tables.agent.values()) {
@@ -128,15 +122,15 @@ function guaranteedWith({ tables }: MasterState, update: QuotaUpdate): Quantitie
   return quotas.reduce<Quantities>((sum, one) => addQuantities(sum, one?.guarantees ?? {}), {});
 }
 
-/** Sets all of them, and takes back the offers that stand against them. */
+/** Sets the quotas and rescinds conflicting offers. */
 export function setQuotas(turn: Turn, update: QuotaUpdate): void {
   for (const [name, quota] of update) putRole(turn.state, name, { quota });
-  // What stands against a limit goes anyway, and may be all that a guarantee needs.
+  // Limits first: rescinding for them may free all that the guarantees need.
   rescindOverLimits(turn);
   rescindForGuarantees(turn);
 }
 
-/** `infos` is the older form of the same: guarantees only. */
+/** `infos` is the older format, with guarantees only. */
 export function getQuota(state: MasterState): master.Response {
   const infos: quota.QuotaInfo[] = [];
   const configs: quota.QuotaConfig[] = [];
@@ -149,7 +143,7 @@ export function getQuota(state: MasterState): master.Response {
     infos.push({ role, guarantee });
     configs.push({ role, guarantees, limits: amountMessages(set.limits) });
   }
-  // What is empty is left out, as Mesos does.
+  // Mesos omits empty lists.
   const status = infos.length === 0 ? {} : { infos, configs };
   return { type: "GET_QUOTA", get_quota: { status } };
 }
@@ -159,7 +153,7 @@ function amountMessages(quantities: Quantities): Readonly<Record<string, mesos.V
   return Object.fromEntries(entries.map(([kind, amount]) => [kind, { value: amount / 1_000 }]));
 }
 
-/** The older way to give a role a quota: what it is guaranteed is also its limit. */
+/** The older call, in which the guarantee is also the limit. */
 export function setQuota(turn: Turn, { set_quota: call }: master.Call): void {
   carryOut(turn, checkSetQuota(turn, call?.quota_request ?? {}), (update) =>
     setQuotas(turn, update),
@@ -186,7 +180,7 @@ function checkSetQuota(turn: Turn, request: quota.QuotaRequest): Result<QuotaUpd
   return err({ ...unmet, code: "QUOTA_REQUEST_EXCEEDS_CAPACITY" });
 }
 
-/** Undefined: every kind once, as a plain amount. */
+/** Each resource must appear once, as a plain scalar. */
 function guaranteeProblem(guarantee: readonly mesos.Resource[]): string | undefined {
   if (guarantee.length === 0) return "is empty; name at least one resource";
   const parsed = parseResources(guarantee);
@@ -219,7 +213,7 @@ function checkRemoveQuota(turn: Turn, role: string): Result<string, CallError> {
   return authorized(turn, { type: "UPDATE_QUOTA", roles: [role] }, role);
 }
 
-/** Sets the quotas of some roles, all or none; with `force` also what cannot be kept to now. */
+/** Sets all quotas or none; `force` skips the checks against capacity and consumption. */
 export function updateQuota(turn: Turn, { update_quota: call }: master.Call): void {
   carryOut(turn, checkUpdateQuota(turn, call ?? {}), (update) => setQuotas(turn, update));
 }

@@ -1,9 +1,6 @@
 /**
- * The roles of the cluster and what each has: for GET_ROLES, the `/roles` document and the metrics.
- *
- * A role is known while a framework subscribes to it, something is held or reserved for it, or an
- * operator gave it a weight or a quota. Amounts count the role and everything below it, as quota
- * does.
+ * Roles for GET_ROLES and `/roles`. A role is listed while it has subscribers, allocations,
+ * reservations or operator settings. Amounts include its descendants, as quota does.
  */
 
 import type * as own from "../../protocol/rimrock/operator.ts";
@@ -22,29 +19,23 @@ import { increment } from "../state/counters.ts";
 import type { AgentRow } from "../state/rows.ts";
 import { type AllocatedResources, addTo, inSteps, type Snapshot } from "./snapshot.ts";
 
-/**
- * Amounts per kind: units of a scalar, how many numbers in ranges, how many items of a set. Nothing
- * is 0.
- */
+/** Per resource: units of a scalar, or the size of ranges or a set. */
 export type Amounts = Readonly<Record<string, number>>;
 
 export interface RoleOverview {
   readonly name: string;
   readonly weight: number;
   readonly priority: number;
-  /** Of what is allocated and offered to it and below it, by its weight. */
+  /** The weighted share of allocated and offered resources. */
   readonly share: DominantShare;
-  /** By the same ids as `frameworkIds`. */
+  /** In the order of `frameworkIds`: scalars of exactly this role, shares of the whole cluster. */
   readonly frameworks: readonly own.FrameworkStanding[];
-  /** Frameworks that subscribe to exactly this role, or hold something of it. */
+  /** Frameworks that subscribe to exactly this role, or hold resources for it. */
   readonly frameworkIds: readonly string[];
   readonly allocated: Amounts;
   readonly offered: Amounts;
   readonly reserved: Amounts;
-  /**
-   * What counts against its quota: reserved for it, or allocated to it and neither reserved nor
-   * revocable.
-   */
+  /** Counts against quota: reservations, plus allocations neither reserved nor revocable. */
   readonly consumed: Amounts;
   /** Its quota; a limit may be 0. */
   readonly guarantees: Amounts;
@@ -147,18 +138,18 @@ function subtree(byRole: AllocatedResources, role: string): Resources {
   return sum;
 }
 
-/** By role: what its holders have, what is reserved to it, and who subscribes to it or holds it. */
+/** Sums by role, without descendants. */
 interface RoleHoldings {
   readonly used: AllocatedResources;
   readonly offered: AllocatedResources;
-  /** Of the connected agents. */
+  /** On connected agents. */
   readonly reserved: AllocatedResources;
   readonly frameworks: ReadonlyMap<string, ReadonlyMap<string, Holding>>;
-  /** Of the connected agents. */
+  /** On connected agents. */
   readonly total: Quantities;
 }
 
-/** What one framework has of one role. */
+/** One framework's resources in one role. */
 interface Holding {
   used: Quantities;
   offered: Quantities;
@@ -245,7 +236,7 @@ function scalarMessages(amounts: Amounts): readonly mesos.Resource[] {
   }));
 }
 
-/** What Mesos does not say of a role: its share, its quota and use, and each of its frameworks. */
+/** Rimrock's additions to a role: its share, quota, usage and frameworks. */
 export function roleStanding(role: RoleOverview): own.RoleStanding {
   const { priority, share, guarantees, limits, consumed, allocated, offered, reserved } = role;
   return {

@@ -1,7 +1,4 @@
-/**
- * What a principal sees of the cluster: the one place where lists lose the objects that the
- * authorizer hides. Who sees everything gets the state itself, at no cost.
- */
+/** Filters the state by what a principal may see. A principal who sees everything costs nothing. */
 import { type Identity, type Sight, sightOf, type View } from "../../api/authorizer.ts";
 import type { CallError } from "../../api/master-errors.ts";
 import { type Permission, refusedAtDoor } from "../../api/permission.ts";
@@ -12,7 +9,7 @@ import type { AgentRow, AnyFramework, Rows, TableName } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf, type Tables } from "../state/tables.ts";
 
-/** Why a call is refused before anything is looked at; undefined: it is not. */
+/** Checks the part of a permission that does not depend on the state. */
 export function refusalAtDoor(identity: Identity, permission: Permission): CallError | undefined {
   const action = refusedAtDoor(identity, permission);
   return action === undefined ? undefined : { code: "NOT_AUTHORIZED", action };
@@ -31,7 +28,7 @@ export function stateSeenBy(
   return { ...state, tables, sees };
 }
 
-/** Whether a stream of events that began with the state seen by `sees` goes on with this one. */
+/** Whether a subscriber may see the event. */
 export function isEventSeen({ tables }: MasterState, sees: Sight, event: master.Event): boolean {
   const { task_added, task_updated, agent_added } = event;
   const frameworkId = task_added?.task.framework_id ?? task_updated?.framework_id;
@@ -53,7 +50,7 @@ export function isEventSeen({ tables }: MasterState, sees: Sight, event: master.
   );
 }
 
-/** The tables that each view leaves something out of. */
+/** The tables that each view filters. */
 const visible: {
   readonly [V in View["type"]]?: (tables: Tables, sees: Sight) => Partial<Tables>;
 } = {
@@ -108,7 +105,7 @@ const visible: {
   }),
 };
 
-/** A table with some of its rows, changed by `shown`. */
+/** A copy of a table with the visible rows, mapped by `shown`. */
 function only<T extends TableName>(
   tables: Tables,
   name: T,
@@ -125,7 +122,7 @@ function userOf({ framework, completedFramework }: Tables, id: string): string {
   return row === undefined ? "" : frameworkInfo(row).user;
 }
 
-/** Without what is reserved for roles that are hidden. */
+/** Drops reservations for hidden roles. */
 function withoutHiddenRoles(agent: AgentRow, sees: Sight): AgentRow {
   const total = agent.total.filter(({ reservations }) =>
     reservations.every(({ role }) => sees({ type: "VIEW_ROLE", role })),

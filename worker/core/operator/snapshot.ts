@@ -1,9 +1,6 @@
 /**
- * The state of one moment, for reads that take longer than the moment: references to the rows,
- * which never change, and a view of the texts on disk.
- *
- * Taking one costs a copy of the lists that have changed since the last one, whatever is made of it
- * later. To be closed.
+ * A consistent snapshot for long reads: references to the immutable rows, and a view of the cold
+ * texts that the reader must close. Taking one copies only the lists that changed since the last.
  */
 import type { Sight } from "../../api/authorizer.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
@@ -25,17 +22,17 @@ import type {
 import type { MasterState } from "../state/state.ts";
 
 export interface Snapshot {
-  /** All of them, also those that are unreachable. */
+  /** Includes unreachable agents. */
   readonly agents: readonly AgentRow[];
   readonly frameworks: readonly FrameworkRow[];
   readonly completedFrameworks: readonly CompletedFrameworkRow[];
   readonly tasks: readonly TaskRow[];
   readonly executors: readonly ExecutorRow[];
   readonly offers: readonly OfferRow[];
-  /** Those that an operator set something for. */
+  /** Roles with operator settings. */
   readonly roles: readonly RoleRow[];
   readonly cold: ColdView;
-  /** As in the state that it was taken of. */
+  /** See `MasterState.sees`. */
   readonly sees?: Sight;
 }
 
@@ -54,20 +51,19 @@ export function takeSnapshot({ tables, cold, sees }: MasterState): Snapshot {
   };
 }
 
-/** What somebody has of the cluster. */
+/** The resources of an agent or framework, by allocation role. */
 export interface Holdings {
   readonly used: Map<string, Resources>;
   readonly offered: Map<string, Resources>;
 }
 
-/** What belongs to a framework. */
 export interface FrameworkHoldings extends Holdings {
   readonly tasks: TaskRow[];
   readonly executors: ExecutorRow[];
   readonly offers: OfferRow[];
 }
 
-/** A snapshot by agent and by framework; those that have nothing are not there. */
+/** A snapshot grouped by agent and framework; those that hold nothing have no holdings entry. */
 export interface Groups {
   readonly frameworks: ReadonlyMap<string, FrameworkRow>;
   readonly agents: ReadonlyMap<string, AgentRow>;
@@ -81,7 +77,7 @@ function noHoldings(): FrameworkHoldings {
   return { used: new Map(), offered: new Map(), tasks: [], executors: [], offers: [] };
 }
 
-/** Rows gone through between two pauses. */
+/** Rows visited between pauses. */
 const ROWS_AT_ONCE = 8;
 
 const known = new WeakMap<Snapshot, Groups>();
@@ -144,19 +140,18 @@ export function* mapAgents<T>(
   }
 }
 
-/** All of it, whatever the role. */
+/** The sum over all roles. */
 export function sumOf(allocated: AllocatedResources): Resources {
   return [...allocated.values()].reduce<Resources>(add, []);
 }
 
-/** As resource messages that name the role they are allocated to. */
+/** Resource messages with their allocation role. */
 export function renderAllocated(allocated: AllocatedResources): readonly mesos.Resource[] {
   return [...allocated].flatMap(([role, resources]) =>
     renderForDocuments(resources).map((resource) => ({ ...resource, allocation_info: { role } })),
   );
 }
 
-/** Adds what is held for a role to what is held for it already. */
 export function addTo(
   byRole: Map<string, Resources>,
   { role, resources }: { readonly role: string; readonly resources: Resources },

@@ -1,9 +1,6 @@
 /**
- * Tasks as operators are shown them: in the three lists of Mesos, and in the states their framework
- * was told.
- *
- * A task that has ended stays in the first list until its framework has acknowledged that, as in
- * Mesos. Everything here is made while it is read; where nothing is yielded the reader may pause.
+ * Tasks for operators, in Mesos' three lists and in the states that their frameworks see. An ended
+ * task stays in the first list until acknowledged. Generators yield undefined to allow a pause.
  */
 
 import { executorWithoutSecrets } from "../../protocol/secrets.ts";
@@ -23,10 +20,9 @@ import {
 } from "../task/complete.ts";
 import { groupsOf, type Snapshot } from "./snapshot.ts";
 
-/** REACHABLE: all that are not unreachable. */
 export type Reach = "REACHABLE" | "UNREACHABLE";
 
-/** Rows passed over between two pauses. */
+/** Rows skipped between pauses. */
 const ROWS_AT_ONCE = 256;
 
 export function* liveTasks(
@@ -50,7 +46,7 @@ export function reachOf({ state }: TaskRow): Reach {
   return state === "TASK_UNREACHABLE" ? "UNREACHABLE" : "REACHABLE";
 }
 
-/** Of every framework, in the order of their registration; completed frameworks come last. */
+/** By framework, in registration order; completed frameworks come last. */
 export function* completedTasksOfAll(snapshot: Snapshot): Generator<mesos.Task | undefined> {
   for (const row of [...snapshot.frameworks, ...snapshot.completedFrameworks]) {
     yield* completedTasksOf(snapshot, row);
@@ -58,7 +54,7 @@ export function* completedTasksOfAll(snapshot: Snapshot): Generator<mesos.Task |
   }
 }
 
-/** The bounded tail that is kept in the object, the oldest first. */
+/** The retained completed tasks, oldest first. */
 export function* completedTasksOf(
   snapshot: Snapshot,
   framework: AnyFramework,
@@ -75,10 +71,7 @@ export function completedEntriesOf(
   return completedTasks(cold, ringOf(seq));
 }
 
-/**
- * A framework that knows no partitions is told TASK_LOST, and so are the operators who look at its
- * tasks.
- */
+/** Operators see TASK_LOST wherever the task's framework does. */
 export function shownTask(texts: BodyTexts, framework: FrameworkRow, row: TaskRow): mesos.Task {
   const told = (state: mesos.TaskState): mesos.TaskState => stateToldTo(framework, state);
   const task = taskMessage(texts, row);
@@ -90,10 +83,7 @@ export function shownTask(texts: BodyTexts, framework: FrameworkRow, row: TaskRo
   };
 }
 
-/**
- * `pending_tasks` and `orphan_tasks` are never there: a task is a row from its launch on, and never
- * without its framework.
- */
+/** Omits `pending_tasks` and `orphan_tasks`: a task always has a row and a framework. */
 export function getTasks(snapshot: Snapshot): LongMessage<"mesos.v1.master.Response.GetTasks"> {
   return longMessage("mesos.v1.master.Response.GetTasks", (of) => [
     of.list("tasks", () => liveTasks(snapshot, snapshot.tasks, "REACHABLE")),
@@ -102,7 +92,7 @@ export function getTasks(snapshot: Snapshot): LongMessage<"mesos.v1.master.Respo
   ]);
 }
 
-/** Custom executors and those of task groups: a command task's one is the agent's own affair. */
+/** Custom and task group executors; the agent runs command tasks itself. */
 export function getExecutors(
   snapshot: Snapshot,
 ): LongMessage<"mesos.v1.master.Response.GetExecutors"> {
@@ -115,7 +105,6 @@ export function getExecutors(
   ]);
 }
 
-/** As it is shown: without secrets. */
 export function executorInfo({ info }: ExecutorRow): mesos.ExecutorInfo {
   return executorWithoutSecrets(decodeStored("mesos.v1.ExecutorInfo", info));
 }

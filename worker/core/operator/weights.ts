@@ -1,9 +1,7 @@
 /**
- * Weights and priorities of roles.
- *
- * A role with weight 2 is due twice as much as one with weight 1 (http-semantics 14.3). Under the
- * policy `priority`, a role is offered only what every role beside it that has a higher one was
- * passed over with; under another policy priorities are kept, and mean nothing.
+ * Weights and priorities of roles. Weight 2 gets twice the share of weight 1 (http-semantics 14.3).
+ * Under the policy `priority` a role gets only what its higher-priority siblings pass up; other
+ * policies keep priorities but ignore them.
  */
 
 import type { CallError, RoleError } from "../../api/master-errors.ts";
@@ -20,7 +18,7 @@ import { authorized, carryOut, type Turn } from "../state/turn.ts";
 /** New weights by role. */
 export type WeightUpdate = ReadonlyMap<string, number>;
 
-/** A role that is named twice has the weight named last. */
+/** If a role is named twice, the last weight wins. */
 export function parseWeights(infos: readonly mesos.WeightInfo[]): Result<WeightUpdate, RoleError> {
   const update = new Map<string, number>();
   for (const { role = "", weight } of infos) {
@@ -34,10 +32,7 @@ export function parseWeights(infos: readonly mesos.WeightInfo[]): Result<WeightU
   return ok(update);
 }
 
-/**
- * Sets all of them. When frameworks are subscribed to one of the roles, who is due what has
- * changed: all offers are taken back, and made again by the new weights.
- */
+/** Rescinds all offers if any of the roles has subscribers, so that the new weights apply. */
 export function setWeights(turn: Turn, update: WeightUpdate): void {
   const { framework, offer } = turn.state.tables;
   for (const [name, weight] of update) putRole(turn.state, name, { weight });
@@ -49,10 +44,10 @@ export function setWeights(turn: Turn, update: WeightUpdate): void {
 /** New priorities by role. */
 export type PriorityUpdate = ReadonlyMap<string, number>;
 
-/** Far from where a sum or difference of two would lose digits, and short enough to read. */
+/** Small enough to read, and to add or subtract exactly. */
 export const PRIORITY_MOST = 1_000_000;
 
-/** A role that is named twice has the priority named last. */
+/** If a role is named twice, the last priority wins. */
 export function parsePriorities(
   given: readonly { readonly role: string; readonly priority: number }[],
 ): Result<PriorityUpdate, RoleError> {
@@ -63,16 +58,13 @@ export function parsePriorities(
     if (!Number.isInteger(priority) || Math.abs(priority) > PRIORITY_MOST) {
       return err({ code: "PRIORITY_INVALID", role, priority, most: PRIORITY_MOST });
     }
-    // Minus nothing is nothing.
+    // Normalizes -0.
     update.set(role, priority === 0 ? 0 : priority);
   }
   return ok(update);
 }
 
-/**
- * Sets all of them. When frameworks are subscribed to one of the roles, or below one, and the
- * policy looks at priorities, all offers are taken back and made again.
- */
+/** Under the policy `priority`, rescinds all offers if a role or a descendant has subscribers. */
 export function setPriorities(turn: Turn, update: PriorityUpdate): void {
   const { cluster, framework, offer } = turn.state.tables;
   for (const [name, priority] of update) {
@@ -86,7 +78,7 @@ export function setPriorities(turn: Turn, update: PriorityUpdate): void {
   for (const row of [...offer.values()]) rescindOffer(turn, row);
 }
 
-/** Sets some of what operators set for a role; of which nothing is set has no row. */
+/** Merges settings into a role's row. A role without settings has no row. */
 export function putRole(
   state: MasterState,
   name: string,
@@ -101,7 +93,7 @@ export function putRole(
   } else if (known !== undefined) role.delete(name);
 }
 
-/** The roles that an operator gave a weight; without any, the answer has no list either. */
+/** The weights that operators have set; the response omits an empty list. */
 export function getWeights(state: MasterState): master.Response {
   const infos: mesos.WeightInfo[] = [];
   for (const { name: role, weight } of state.tables.role.values()) {

@@ -1,4 +1,4 @@
-/** Which relay serves an agent, and that a relay is watched. */
+/** Assigns agents to relays, and watches the relays. */
 
 import type { RelayId } from "../../protocol/ids.ts";
 import { AGENTS_PER_RELAY, RELAY_SILENCE_MS } from "../state/constants.ts";
@@ -6,7 +6,7 @@ import type { AgentRow } from "../state/rows.ts";
 import { newSeq } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";
 
-/** The relay for a new agent: the first with room, or one more. */
+/** The first relay with room, or a new one. */
 export function assignRelay(turn: Turn): RelayId {
   const { relay } = turn.state.tables;
   for (const row of relay.values()) {
@@ -23,7 +23,7 @@ export function removeFromRelay(turn: Turn, agent: AgentRow): void {
   turn.effects.push({ type: "REMOVE_FROM_RELAY", relayId, agentId: id, sessionId });
 }
 
-/** The relay was heard of: its silence counts from now. */
+/** Restarts the relay's silence timer. */
 export function watch(turn: Turn, relayId: RelayId): void {
   const { relayWatch } = turn.state.tables;
   const seq = relayWatch.get(relayId)?.seq ?? newSeq(turn.state);

@@ -1,7 +1,4 @@
-/**
- * Commands to agents: rows until the agent has acknowledged their number, and what they look like
- * on the link.
- */
+/** Commands to agents, kept as rows until acknowledged, and their link messages. */
 
 import type { AgentId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
@@ -17,15 +14,14 @@ import { decodeStored, storedUuid } from "../state/stored.ts";
 import { executorKey, taskKey } from "../state/tables.ts";
 import { sendCommands, type Turn } from "../state/turn.ts";
 
-/** Characters of one message to a relay, roughly: a call between objects has 32 MiB at most. */
+/** Approximate characters per relay message; a call between objects is limited to 32 MiB. */
 const COMMANDS_LENGTH_MAX = 8 * 1024 * 1024;
 /** Longer launches travel decoded: escapes can make a text six times as long as its message. */
 const TASK_TEXT_LENGTH_MAX = 256 * 1024;
 
 /**
- * Stores a command and sends it if the agent is connected; otherwise it waits for its return. It
- * takes the place of one that says the same, and of an older list of runs to answer for: what is
- * repeated while an agent is away does not pile up.
+ * Stores a command and sends it if the agent is connected. It replaces an identical command or an
+ * older RECONCILE_TASKS, so that repeats do not pile up while the agent is away.
  */
 export function enqueueCommand(turn: Turn, agent: AgentRow, command: AgentCommand): void {
   const text = JSON.stringify(command);
@@ -37,7 +33,7 @@ export function enqueueCommand(turn: Turn, agent: AgentRow, command: AgentComman
   enqueueNumbered(turn, agent, command, newSeq(turn.state));
 }
 
-/** The same with a number taken before (a launch writes it into the task's row first). */
+/** Enqueues under a given number, which a launch has already written into the task's row. */
 export function enqueueNumbered(
   turn: Turn,
   agent: AgentRow,
@@ -45,7 +41,7 @@ export function enqueueNumbered(
   seq: number,
 ): CommandRow {
   const row = turn.state.tables.command.put({ seq, agentId: agent.id, command });
-  // Behind those that wait for an acknowledgement of what is before them.
+  // Stay behind the commands that are already withheld.
   if (turn.state.withheldCommands.has(agent.id)) return row;
   const message = commandMessage(turn.state, row);
   if (message === undefined) return row;
@@ -55,10 +51,7 @@ export function enqueueNumbered(
   return row;
 }
 
-/**
- * What the agent has not acknowledged, in order: as much as goes into one message to its relay. The
- * rest follows when that is acknowledged.
- */
+/** The unacknowledged commands that fit one relay message. Acknowledging them sends the rest. */
 export function pendingCommands(state: MasterState, agentId: AgentId): readonly link.Command[] {
   state.withheldCommands.delete(agentId);
   const messages: link.Command[] = [];
@@ -80,7 +73,7 @@ export function pendingCommands(state: MasterState, agentId: AgentId): readonly 
   return messages;
 }
 
-/** Undefined: what the command is about has ended meanwhile, so nobody needs it any more. */
+/** Undefined if the command is obsolete because its subject is gone. */
 function commandMessage(state: MasterState, row: CommandRow): link.Command | undefined {
   const { command } = row;
   const number = BigInt(row.seq);
@@ -157,12 +150,12 @@ function runTaskMessage(
   const task = state.tables.task.get(taskKey(frameworkId, taskId));
   if (framework === undefined || task === undefined || task.run !== run) return undefined;
   const body = state.cold.get("taskBody", task.seq);
-  // A task that came back after the master had lost its disk has none: its agent has the launch.
+  // A task adopted after the master lost its disk has no body; its agent has the launch.
   if (body === undefined) return undefined;
   return { framework: frameworkInfo(framework), tasks: [body] };
 }
 
-/** Undefined once a task of the group is gone: the agent has had the launch. */
+/** Undefined once any task of the group is gone, since the agent has then had the launch. */
 function runTaskGroupMessage(
   state: MasterState,
   { frameworkId, executorId, taskIds }: AgentCommand & { type: "RUN_TASK_GROUP" },
@@ -202,7 +195,6 @@ function applyOperationMessage(
   };
 }
 
-/** As it is told to the agent and shown to operators. */
 export function drainConfigMessage({ maxGracePeriodNs, markGone }: DrainConfig): mesos.DrainConfig {
   const grace =
     maxGracePeriodNs === undefined ? undefined : { nanoseconds: BigInt(maxGracePeriodNs) };

@@ -1,15 +1,13 @@
 /**
- * What goes between the master's object and a relay's object. Two channels, each in order but not
- * with each other: the relay's batches with their answers, and what the master sends on its own.
+ * Messages between the master and a relay. There are two channels, each ordered only in itself: the
+ * relay's batches with their replies, and the master's own calls.
  *
- * `life` is a random name of one life of the master object's memory. When a relay sees a new one,
- * effects of the old one may be lost, so it asks for its roster again. `turn` is the turn that made
- * a message; with it the relay can tell whether a roster in an answer is older or newer than
- * something that it heard on the other channel.
+ * `life` is a random name that changes when the master restarts. Effects may have been lost then,
+ * so the relay requests its roster again. `turn` lets the relay order a roster against messages
+ * from the other channel.
  *
- * `relayLife` counts the lives of a relay's object. The platform may start another one while the
- * last still runs: then the last hears nothing of agents that are alive, and is not believed when
- * it calls them silent.
+ * `relayLife` counts restarts of the relay. The platform may start a new instance while the old one
+ * still runs. The old one hears no agents, so the master ignores its SILENT messages.
  */
 import type { RelayId } from "../../protocol/ids.ts";
 import type { Effect, RelayReply } from "../state/effect.ts";
@@ -21,7 +19,7 @@ export type RelayEffect = Extract<
   { readonly type: "SEND_COMMANDS" | "ADD_TO_RELAY" | "REMOVE_FROM_RELAY" | "WAKE_RELAY" }
 >;
 
-/** Master to relay; without messages it only tells the relay of the master's new life. */
+/** Master to relay; without messages it only announces a restart. */
 export interface MasterCall {
   readonly relayId: RelayId;
   readonly life: string;
@@ -32,9 +30,7 @@ export interface TurnMessage {
   readonly message: RelayEffect;
 }
 
-/**
- * Relay to master: everything it gathered since its last batch. The same batch may arrive twice.
- */
+/** Relay to master. The same batch may arrive twice. */
 export interface RelayBatch {
   readonly relayId: RelayId;
   readonly relayLife?: number | undefined;

@@ -1,17 +1,16 @@
 /**
- * Texts that live on disk and are read back on demand. Reads see this step's own puts; what-if
- * drops them.
+ * Texts that live on disk and are read on demand. Reads see the current step's writes.
  *
- * A view shows the texts as they were when it was opened, for as long as it is open: whatever a
- * later step writes over or deletes is copied into the views that are open, before it is stored.
+ * A view shows the texts as they were when it was opened: before a later step overwrites or deletes
+ * a text, the old value is copied into every open view.
  */
 import { assert } from "../../std/assert.ts";
 import type { ColdTableName } from "./rows.ts";
 
-/** Where the stored texts are. Synchronous: SQLite in a Durable Object is. */
+/** Reads stored texts. Synchronous, like SQLite in a Durable Object. */
 export interface ColdReader {
   get(table: ColdTableName, number: number): string | undefined;
-  /** The texts with the numbers from `first` to `last`, both included, by number. */
+  /** The texts from `first` to `last` inclusive, in order. */
   range(table: ColdTableName, first: number, last: number): Iterable<ColdEntry>;
 }
 
@@ -24,7 +23,7 @@ export interface ColdChange {
   readonly after: string | undefined;
 }
 
-/** Characters that all open views together have copied at most: memory is 128 MB for everything. */
+/** Characters copied by all open views together; the object has only 128 MB. */
 const COPIED_LENGTH_MAX = 8_000_000;
 
 export class ColdStore {
@@ -51,12 +50,12 @@ export class ColdStore {
     this.#change({ table, number, after: undefined });
   }
 
-  /** As stored; only between steps, when no change is waiting. */
+  /** Reads stored texts only, so call it between steps. */
   range(table: ColdTableName, first: number, last: number): Iterable<ColdEntry> {
     return this.#reader.range(table, first, last);
   }
 
-  /** The texts as they are now; only between steps. To be closed. */
+  /** Opens a view; only between steps. The caller must close it. */
   view(): ColdView {
     assert(this.#changes.length === 0, "a view is opened between two steps");
     const view = new View(this.#reader, (closed) => this.#views.delete(closed));
@@ -65,9 +64,8 @@ export class ColdStore {
   }
 
   /**
-   * Hands over the changes of the step that ends. Until they are stored nobody may read. What-if
-   * takes them too and stores nothing; then a view has copied what has not changed, which does no
-   * harm.
+   * Hands over this step's changes, which must be stored before the next read. What-if discards
+   * them instead; views have then copied unchanged texts, which is harmless.
    */
   takeChanges(): readonly ColdChange[] {
     const changes = this.#changes;
@@ -103,7 +101,7 @@ export interface ColdView extends ColdReader {
   close(): void;
 }
 
-/** So much was written since a view was opened that it was given up; its reader starts again. */
+/** The view was dropped because too much changed; its reader has to start again. */
 export class ViewLost extends Error {
   override readonly name = "ViewLost";
 }

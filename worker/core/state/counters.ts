@@ -7,9 +7,9 @@ import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 
 export interface Counters {
-  /** By their names below "master/". */
+  /** By name, without the "master/" prefix. */
   readonly master: Map<string, number>;
-  /** Per framework id, by their names below the framework's prefix. */
+  /** By framework id, then by name without the framework's prefix. */
   readonly frameworks: Map<string, Map<string, number>>;
 }
 
@@ -19,10 +19,7 @@ export function createCounters(): Counters {
   return { master, frameworks: new Map() };
 }
 
-/**
- * Shown from the start, at 0. Those that stand for something that cannot happen here stay there:
- * messages of drivers that do not speak HTTP, a rate limit of removals, a cache of answers.
- */
+/** Shown from the start. Those of non-HTTP drivers, removal rate limits and caches stay at 0. */
 const MASTER_COUNTERS: readonly string[] = [
   "dropped_messages",
   "http_cache_hits",

@@ -1,7 +1,4 @@
-/**
- * Look-ups derived from the tables, kept in step by their Changes: who has what, and which row is
- * due when.
- */
+/** Look-ups by owner and by due time, derived from the tables and updated by their Changes. */
 
 import { defined } from "../../std/assert.ts";
 import type { Change, Row } from "../../std/table.ts";
@@ -10,13 +7,12 @@ import { AGENT_MEMORY_MS } from "./constants.ts";
 import type { Rows, TableName } from "./rows.ts";
 import { type Tables, taskKey } from "./tables.ts";
 
-/** A row that is due, by table and key. */
 export interface DueRow {
   readonly table: TableName;
   readonly key: string;
 }
 
-/** When a row wants attention, ms; undefined = never. A row with a due time is a timer. */
+/** When a row is due; undefined = never. A row with a due time is a timer. */
 const dueMs: { readonly [T in TableName]?: (row: Rows[T]) => number | undefined } = {
   framework: ({ connection }) =>
     connection.state === "CONNECTED" ? undefined : connection.removeAtMs,
@@ -32,7 +28,7 @@ const dueMs: { readonly [T in TableName]?: (row: Rows[T]) => number | undefined 
   relayWatch: (row) => row.dueMs,
 };
 
-/** Keys of the rows in one place; most places of most look-ups have one row. */
+/** The row keys of one group. Most groups have a single row, which needs no set. */
 type RowKeys = string | Set<string>;
 
 interface LookUp {
@@ -82,14 +78,11 @@ export class Index {
     if (due === undefined) return;
     const at = change.after === undefined ? undefined : due(change.after);
     if (at === undefined) this.due.delete(`${table}|${change.key}`);
-    // Joined it is one string, as in the ids of offers.
+    // `join` makes a flat string; concatenation would keep both halves in memory.
     else this.due.set([table, change.key].join("|"), at);
   }
 
-  /**
-   * Takes out the first row that is due; its due time counts again when the row is put with a new
-   * one.
-   */
+  /** Takes the first due row. It is scheduled again when it is put with a due time. */
   takeDue(nowMs: number): DueRow | undefined {
     const name = this.due.takeDue(nowMs);
     if (name === undefined) return undefined;

@@ -12,14 +12,14 @@ import type { MasterSettings } from "./settings.ts";
 /** Who is calling. `value` is absent while no credentials are configured. */
 export interface Principal {
   readonly value?: string;
-  /** Where it reaches the master, if the deployment does not say. */
+  /** The address at which the caller reached the master, unless the deployment sets one. */
   readonly address?: MasterSettings["address"];
 }
 
 export type Input =
   /** SUBSCRIBE: the shell has opened a stream and given it this id. */
   | { readonly type: "SUBSCRIBE"; readonly streamId: StreamId; readonly call: scheduler.Call }
-  /** Every other scheduler call; `streamId` is the header's value as it came. */
+  /** Any other scheduler call; `streamId` is the raw header value. */
   | { readonly type: "SCHEDULER_CALL"; readonly streamId?: StreamId; readonly call: scheduler.Call }
   /** A stream ended from outside: its client closed it, or it was cut for reading too slowly. */
   | {
@@ -27,7 +27,7 @@ export type Input =
       readonly streamId: StreamId;
       readonly cause: "CLIENT_CLOSED" | "READ_TOO_SLOWLY";
     }
-  /** A framework has taken everything that was sent before AWAIT_READER. */
+  /** The framework has read everything sent before AWAIT_READER. */
   | { readonly type: "STREAM_READ"; readonly streamId: StreamId }
   /** A call of the operator API that changes something; see `operator/index.ts`. */
   | { readonly type: "OPERATOR_CALL"; readonly call: master.Call }
@@ -36,20 +36,17 @@ export type Input =
   /** SUBSCRIBE of the operator API: the shell has opened a stream and given it this id. */
   | { readonly type: "OPERATOR_SUBSCRIBE"; readonly streamId: StreamId }
   | { readonly type: "AGENT_REGISTER"; readonly request: link.RegisterRequest }
-  /** What one relay gathered since its last batch, in the order of arrival. */
+  /** The messages that a relay has collected since its last batch, in arrival order. */
   | {
       readonly type: "RELAY_BATCH";
       readonly relayId: RelayId;
-      /** Counts the lives of the relay's object; absent: it is of a release that does not. */
+      /** Counts restarts of the relay object; absent in older releases. */
       readonly relayLife?: number | undefined;
       readonly messages: readonly RelayMessage[];
     }
-  /**
-   * The object has just loaded its rows: every stream and every volatile row of its last life is
-   * gone.
-   */
+  /** The object has just loaded its rows; all streams and volatile rows are gone. */
   | { readonly type: "RESTARTED" }
-  /** A row's due time has come (or may have come: a wake-up too early does nothing). */
+  /** A row may be due; an early wake-up does nothing. */
   | { readonly type: "TIMER_DUE" };
 
 export type RelayMessage =
@@ -67,13 +64,13 @@ export type RelayMessage =
   | { readonly type: "REPORT"; readonly report: link.ReportRequest }
   /** No sign of life for 75 s. */
   | { readonly type: "SILENT"; readonly agentId: AgentId; readonly sessionId: SessionId }
-  /** The relay has nothing to say but is there: keeps the master from waking it. */
+  /** Keeps the master from waking an idle relay. */
   | { readonly type: "ALIVE" };
 
 export interface StampedInput {
-  /** Number of this turn in this object's life; for logs and reproductions. */
+  /** Counts turns since the object started; for logs and reproductions. */
   readonly turn: number;
-  /** Wall clock, ms since 1970. Never runs backwards within one life. */
+  /** Wall clock, ms since 1970. Monotonic until the object restarts. */
   readonly nowMs: number;
   /** Seeds this turn's randomness. 32 bits. */
   readonly seed: number;

@@ -1,8 +1,6 @@
 /**
- * When every framework was last made an offer for each of its roles; for `why`.
- *
- * Not from rows: offers leave none behind. So it is not known of before this life of the master,
- * and forgotten with the framework or the role.
+ * When each framework last got an offer for each role, for `why`. Offers leave no rows behind, so
+ * this is lost on restart. Entries are dropped with their framework or role.
  */
 import type { FrameworkId } from "../../protocol/ids.ts";
 import type { Change } from "../../std/table.ts";
@@ -15,19 +13,19 @@ export class LastOffers {
   readonly #of = new Map<FrameworkId, Map<string, number>>();
 
   follow({ table, before, after }: Change): void {
-    // A change's row is one of its table.
+    // The table name determines the row type.
     if (table === "offer" && before === undefined) this.#made(after as OfferRow);
     else if (table === "framework" && before !== undefined) {
       this.#keep((before as FrameworkRow).id, (after as FrameworkRow | undefined)?.roles ?? []);
     }
   }
 
-  /** Undefined: none in this life of the master. */
+  /** Undefined if there was no offer since the restart. */
   lastMs(frameworkId: FrameworkId, role: string): number | undefined {
     return this.#of.get(frameworkId)?.get(role);
   }
 
-  /** For what-if: as it is now, to be put back after an undo. */
+  /** A copy for what-if to restore. */
   marks(): LastOfferMarks {
     return copyOf(this.#of);
   }

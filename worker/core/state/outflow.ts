@@ -1,10 +1,10 @@
 /**
- * What the event streams of frameworks have room for, and what waits in line for room.
+ * Flow control for framework event streams.
  *
- * 1. A reader is sent a portion at a time: when one has been taken, the next follows. So what a
- * framework is owed costs memory only where it is anyway (tasks, updates), and a slow reader costs
- * the others nothing. 2. Everything leaves in the order in which it was owed. 3. What waits is
- * volatile, like the streams: at the next SUBSCRIBE rows say again what is owed.
+ * 1. A reader gets the next portion only when it has read the previous one. The backlog mostly
+ *    refers to existing rows, so a slow reader costs little memory and does not delay others.
+ * 2. The backlog is sent in order.
+ * 3. The backlog is volatile, like the streams; the next SUBSCRIBE rebuilds it from rows.
  */
 
 import type { StreamId, TaskId } from "../../protocol/ids.ts";
@@ -13,14 +13,14 @@ import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { defined } from "../../std/assert.ts";
 import type { Change } from "../../std/table.ts";
 
-/** What a framework is owed, as short as it can be said; told as things are when it leaves. */
+/** A backlog entry. Task entries hold only ids; their events are built when they are sent. */
 export type Owed =
   | { readonly type: "EVENT"; readonly event: scheduler.Event; readonly weight: number }
-  /** The status updates that are next in turn for these tasks, or that they are unreachable. */
+  /** Each task's next status update, or the news that it is unreachable. */
   | { readonly type: "NEWS"; readonly taskIds: TaskId[]; next: number }
   /** Answers to RECONCILE without tasks. */
   | { readonly type: "KNOWN_TASKS"; taskIds: readonly TaskId[]; next: number }
-  /** Answers to RECONCILE of these. */
+  /** Answers to RECONCILE for these tasks. */
   | { readonly type: "ASKED_TASKS"; readonly tasks: readonly AskedTask[]; next: number };
 
 export interface AskedTask {
@@ -28,45 +28,42 @@ export interface AskedTask {
   readonly agentId: string | undefined;
 }
 
-/** In bytes, about: what is sent before the reader has taken what was sent earlier. */
+/** Approximate bytes that may be sent ahead of the readers. */
 export interface OutflowLimits {
-  /** By all streams together. */
+  /** For all streams together. */
   readonly all: number;
-  /** By one stream, when there are few and when there are many. */
+  /** Per stream: the upper bound applies to few streams, the lower to many. */
   readonly most: number;
   readonly least: number;
 }
 
-/**
- * The object has 128 MB for everything. A portion has room for an event of 200 offers, the most
- * that one turn makes.
- */
+/** The object has 128 MB. A portion fits 200 offers, the most that one turn makes. */
 export const defaultOutflowLimits: OutflowLimits = {
   all: 16 * 1024 * 1024,
   most: 512 * 1024,
   least: 16 * 1024,
 };
 
-/** Events that wait whole: an executor's messages may be lost, by contract, beyond the first. */
+/** Queued bytes beyond which we drop executor messages (lossy by contract), then the stream. */
 const MESSAGES_WAITING = 1024 * 1024;
 const EVENTS_WAITING = 16 * 1024 * 1024;
 
-/** Things looked at for one stream in one turn, sent or not: a turn is to be short. */
+/** Backlog items examined per stream and turn, to keep turns short. */
 const STEPS_PER_TURN = 2_000;
 
 interface Flow {
-  /** Since the shell was last asked to say when the reader has taken everything. */
+  /** Bytes since the last AWAIT_READER. */
   sent: number;
   isAwaited: boolean;
   waiting: Owed[];
-  /** Weight of the events among them. */
+  /** Bytes of the EVENT entries in `waiting`. */
   eventsWaiting: number;
-  /** Offers that were withdrawn in line: their RESCIND, which stands behind them, is not sent. */
+  /** Offers withdrawn while queued; their queued RESCIND is skipped too. */
   readonly withdrawn: Set<string>;
   isOverrun: boolean;
 }
 
-/** For what-if: as it is now, to be put back after an undo. */
+/** A copy for what-if to restore. */
 export type OutflowMarks = ReadonlyMap<StreamId, Flow>;
 
 export class Outflow {
@@ -74,7 +71,7 @@ export class Outflow {
   readonly #flows = new Map<StreamId, Flow>();
   readonly #behind = new Set<StreamId>();
   #paying: StreamId | undefined;
-  /** Steps that are only tried show all they would send. */
+  /** What-if steps bypass flow control, to show everything that they would send. */
   #isTrial = false;
 
   constructor(limits: OutflowLimits) {
@@ -83,7 +80,6 @@ export class Outflow {
 
   follow({ table, key, before, after }: Change): void {
     if (table !== "stream") return;
-    // The key of the table `stream`.
     const streamId = key as StreamId;
     if (before === undefined) this.#flows.set(streamId, newFlow());
     else if (after === undefined) {
@@ -92,18 +88,18 @@ export class Outflow {
     }
   }
 
-  /** Streams with something in line. */
+  /** Streams with a backlog. */
   get behind(): readonly StreamId[] {
     return this.#isTrial ? [] : [...this.#behind];
   }
 
-  /** Whether something in line has room: it leaves in the next turn, which is wanted at once. */
+  /** Whether a backlog can be sent now, so that another turn is due at once. */
   get hasWork(): boolean {
     for (const streamId of this.#behind) if (this.hasRoom(streamId)) return true;
     return false;
   }
 
-  /** True: what is to be sent now has to stand in line. */
+  /** Whether new events have to be queued. */
   isHeldUp(streamId: StreamId): boolean {
     const flow = this.#flows.get(streamId);
     if (flow === undefined || this.#isTrial || this.#paying === streamId) return false;
@@ -115,7 +111,7 @@ export class Outflow {
     return flow !== undefined && !(flow.isAwaited && flow.sent >= this.#portion());
   }
 
-  /** An event leaves. True: the shell has to say when the reader has taken it. */
+  /** Accounts for a sent event. Returns whether AWAIT_READER must follow. */
   sends(streamId: StreamId, event: scheduler.Event): boolean {
     const flow = this.#flows.get(streamId);
     if (flow === undefined || this.#isTrial) return false;
@@ -126,13 +122,13 @@ export class Outflow {
     return true;
   }
 
-  /** The reader has taken everything that was sent when the shell was asked. */
+  /** The reader has read everything up to the last AWAIT_READER. */
   taken(streamId: StreamId): void {
     const flow = this.#flows.get(streamId);
     if (flow !== undefined) flow.isAwaited = false;
   }
 
-  /** What is in line, the first one first. */
+  /** The backlog, oldest first. */
   waiting(streamId: StreamId): readonly Owed[] {
     return this.#flows.get(streamId)?.waiting ?? [];
   }
@@ -144,7 +140,6 @@ export class Outflow {
     this.#behind.add(streamId);
   }
 
-  /** The news of tasks, as they are when they leave. */
   oweNews(streamId: StreamId, taskIds: readonly TaskId[]): void {
     if (taskIds.length === 0) return;
     const last = this.#flows.get(streamId)?.waiting.at(-1);
@@ -166,15 +161,12 @@ export class Outflow {
     return defined(this.#flows.get(streamId), "what stands in line has a stream").withdrawn;
   }
 
-  /** True: it asks for more, again and again, than it reads. */
+  /** Whether the framework keeps requesting more than it reads. */
   isOverrun(streamId: StreamId): boolean {
     return this.#flows.get(streamId)?.isOverrun === true;
   }
 
-  /**
-   * Takes what is in line as long as there is room. `pay` sends one thing of it, and returns
-   * whether that was the last one.
-   */
+  /** Drains the backlog while there is room. `pay` sends one item; true = the entry is done. */
   pay(streamId: StreamId, pay: (owed: Owed) => boolean): void {
     const flow = defined(this.#flows.get(streamId), "a stream that is behind is open");
     this.#paying = streamId;
@@ -191,7 +183,7 @@ export class Outflow {
     if (flow.waiting.length === 0) this.#behind.delete(streamId);
   }
 
-  /** From here on nothing is counted and nothing stands in line, until `restore`. */
+  /** Suspends flow control until `restore`. */
   marks(): OutflowMarks {
     this.#isTrial = true;
     return new Map(this.#flows);
@@ -209,7 +201,7 @@ export class Outflow {
 
   #portion(): number {
     const { all, most, least } = this.#limits;
-    // Two portions are under way at most: one that is awaited, and the one behind it.
+    // At most two portions are in flight: the awaited one and the next.
     return Math.min(most, Math.max(least, all / 2 / Math.max(this.#flows.size, 1)));
   }
 }
@@ -225,14 +217,14 @@ function newFlow(): Flow {
   };
 }
 
-/** Characters of its JSON, about. */
+/** The approximate length of the event's JSON. */
 export function weightOf(event: scheduler.Event): number {
   const offers = event.offers?.offers;
   if (offers === undefined) return lengthOf(event);
   return offers.reduce((sum, offer) => sum + weightOfOffer(offer), 0);
 }
 
-/** Most of an offer is said of its agent again and again, by the same objects. */
+/** Offers of one agent share most of their objects, so lengths are cached. */
 const known = new WeakMap<object, number>();
 
 function weightOfOffer(offer: mesos.Offer): number {
@@ -255,7 +247,7 @@ function weightOfOffer(offer: mesos.Offer): number {
 /** One event's worth of offers: agents may have a megabyte of attributes each. */
 const OFFERS_WEIGHT_MAX = 1024 * 1024;
 
-/** Offers for one event each; nearly always all of them. */
+/** Splits offers into events; one is nearly always enough. */
 export function portionsOf(offers: readonly mesos.Offer[]): readonly mesos.Offer[][] {
   const portions: mesos.Offer[][] = [];
   let weight = Number.POSITIVE_INFINITY;

@@ -1,9 +1,8 @@
 /**
- * The rows of the master's tables. Plain JSON values: the store writes them as they are.
+ * The rows of the master's tables: plain JSON values that the store writes as they are.
  *
- * A table is durable unless its entry in `durability` says otherwise: a volatile row lives as long
- * as the object's memory, because it stands for something that ends with it (an offer ends with the
- * stream it was sent on; see docs/decisions).
+ * `durable` says which rows are stored. A volatile row stands for something that ends with the
+ * object's memory anyway: an offer, for example, ends with the stream it was sent on.
  */
 
 import type {
@@ -30,7 +29,7 @@ export interface ClusterRow extends Row {
   readonly policy: string;
 }
 
-/** Streams of numbers that must never repeat. `next` is stored ahead, a block at a time. */
+/** Sequences that must never repeat. Numbers are reserved on disk a block at a time. */
 export type CounterName = "seq" | "agent" | "framework" | "offer";
 export interface CounterRow extends Row {
   readonly name: CounterName;
@@ -40,12 +39,9 @@ export interface CounterRow extends Row {
 
 export type FrameworkConnection =
   | { readonly state: "CONNECTED"; readonly streamId: StreamId }
-  /** Its client closed the stream, or failed it: removed when the failover timeout has passed. */
+  /** The client closed or broke the stream; removed after the failover timeout. */
   | { readonly state: "DISCONNECTED"; readonly sinceMs: number; readonly removeAtMs: number }
-  /**
-   * Its stream was lost with the object: nobody's fault, so it has at least 10 minutes to come
-   * back.
-   */
+  /** The master lost the stream, so the framework has at least 10 minutes to return. */
   | { readonly state: "RECOVERED"; readonly sinceMs: number; readonly removeAtMs: number };
 
 export interface FrameworkRow extends Row {
@@ -60,24 +56,24 @@ export interface FrameworkRow extends Row {
   readonly failoverTimeoutMs: number;
   /** OfferConstraints as wire JSON, known to be valid; absent = none. */
   readonly offerConstraints?: string;
-  /** What it takes as too little, for the roles that have an offer filter of their own. */
+  /** Minimum offer sizes, for the roles that have their own offer filter. */
   readonly offerMinimums?: readonly OfferMinimum[];
   readonly registeredMs: number;
   readonly reregisteredMs: number;
   readonly connection: FrameworkConnection;
 }
 
-/** For offers of a role: at least one of these sets has to be in it. None = anything will do. */
+/** An offer for the role must contain one of these sets. With no sets, any offer will do. */
 export interface OfferMinimum {
   readonly role: string;
   readonly anyOf: readonly Quantities[];
 }
 
-/** A removed framework, kept for the state documents and to refuse its id. Bounded, oldest out. */
+/** A removed framework, kept for the state documents and to refuse its id; the oldest go first. */
 export interface CompletedFrameworkRow extends Row {
   readonly id: FrameworkId;
   readonly info: string;
-  /** The `seq` that it had as a framework: where its completed tasks are. */
+  /** The `seq` of its former framework row, which locates its completed tasks. */
   readonly frameworkSeq: number;
   readonly registeredMs: number;
   readonly reregisteredMs: number;
@@ -94,21 +90,21 @@ export interface StreamRow extends Row {
 }
 
 export type AgentConnection =
-  /** `standing`: what it said of itself in this session; absent: nothing, it takes tasks. */
+  /** `standing`: the agent's last report in this session; absent = it takes tasks. */
   | { readonly state: "CONNECTED"; readonly standing?: AgentStanding }
   | { readonly state: "UNREACHABLE"; readonly sinceMs: number };
 
-/** `number`: of the agent's word in its session; one with a lower number comes too late. */
+/** `number` orders the reports of a session; a lower one is stale. */
 export type AgentStanding =
   | { readonly state: "READY"; readonly number: number }
-  /** It cannot start anything; `obstacle`: why, in words. */
+  /** The agent cannot start tasks; `obstacle` says why. */
   | {
       readonly state: "OBSTRUCTED";
       readonly number: number;
       readonly obstacle: string;
       readonly sinceMs: number;
     }
-  /** It was stopped on purpose: what runs on it goes on, and the next process finds it. */
+  /** The agent was stopped on purpose; its tasks keep running for the next process to recover. */
   | { readonly state: "LEFT"; readonly number: number; readonly sinceMs: number };
 
 /** Whether an operator lets an agent be offered; its running tasks stay unless it is drained. */
@@ -119,12 +115,12 @@ export type AgentService =
   | {
       readonly state: "DRAINING" | "DRAINED";
       readonly config: DrainConfig;
-      /** When it was asked for last. */
+      /** Time of the latest drain request. */
       readonly startedMs: number;
     };
 
 export interface DrainConfig {
-  /** Nanoseconds as decimal text: 64 bits. Absent: what each task's kill policy says. */
+  /** 64-bit nanoseconds as decimal text. Absent: each task's kill policy applies. */
   readonly maxGracePeriodNs?: string;
   readonly markGone: boolean;
 }
@@ -133,16 +129,16 @@ export interface AgentRow extends Row {
   readonly id: AgentId;
   /** What refusals name it by; another one when what is offered of it is no longer the same. */
   readonly number: number;
-  /** AgentInfo as wire JSON but for id, host name and attributes; `agentInfo(row)` has all. */
+  /** AgentInfo as wire JSON without id, host name and attributes; see `agentInfo(row)`. */
   readonly info: string;
-  /** An AgentInfo with nothing but attributes as wire JSON; absent: it has none. */
+  /** An AgentInfo with only the attributes, as wire JSON; absent if there are none. */
   readonly attributes?: string | undefined;
   readonly hostname: string;
   readonly ip: string;
   readonly port: number;
   readonly version: string;
   readonly capabilities: readonly mesos.AgentInfoCapabilityType[];
-  /** What it has now: as it registered, with what offer operations made of it since. */
+  /** The registered resources, as converted by offer operations since. */
   readonly total: Resources;
   readonly relayId: RelayId;
   readonly sessionId: SessionId;
@@ -152,7 +148,7 @@ export interface AgentRow extends Row {
   readonly service: AgentService;
 }
 
-/** An agent that an operator declared gone: it may never come back. Bounded, oldest out. */
+/** An agent that an operator marked gone, which may never return; the oldest rows go first. */
 export interface GoneAgentRow extends Row {
   readonly id: AgentId;
   readonly goneMs: number;
@@ -175,39 +171,31 @@ export interface TaskRow extends Row {
   readonly frameworkId: FrameworkId;
   readonly id: TaskId;
   readonly agentId: AgentId;
-  /**
-   * Number of the RUN_TASK command that launched it: tells this run from an older one of the same
-   * id.
-   */
+  /** Number of its RUN_TASK command; distinguishes runs with the same task id. */
   readonly run: number;
   readonly executorId?: ExecutorId;
-  /** LAUNCHed with an executor of the framework's own, whose id may be the task's. */
+  /** Launched with a custom executor, whose id may equal the task's. */
   readonly hasOwnExecutor?: true;
-  /** The group it was launched in (LAUNCH_GROUP): all tasks of it, which have the same `run`. */
+  /** Its LAUNCH_GROUP; all tasks of a group have the same `run`. */
   readonly group?: { readonly executorId: ExecutorId; readonly taskIds: readonly TaskId[] };
   readonly name: string;
   /** The role its resources are allocated to. */
   readonly role: string;
   readonly resources: Resources;
-  /** The newest state known, which may be ahead of what the framework has been told. */
+  /** The latest known state, which may be ahead of the updates sent to the framework. */
   readonly state: mesos.TaskState;
-  /**
-   * State of the last update sent towards the framework, and its uuid (base64) when it wants
-   * acknowledgement.
-   */
+  /** State of the last update for the framework, and its base64 uuid if it needs acknowledging. */
   readonly statusState: mesos.TaskState;
   readonly statusUuid?: string;
-  /**
-   * TaskStatus as wire JSON without `data`: the last one of each run of equal states, oldest first.
-   */
+  /** TaskStatus as wire JSON without `data`, oldest first; of repeated states only the last. */
   readonly statuses: readonly string[];
-  /** Since when its framework has been told that it is unreachable, ms; absent while it is not. */
+  /** When the task was reported unreachable; absent while it is reachable. */
   readonly unreachableMs?: number;
-  /** An operator has asked for its end: who (absent: nobody known), and when last. */
+  /** The latest kill request by an operator; `principal` is absent if anonymous. */
   readonly killedBy?: { readonly principal?: string; readonly atMs: number };
 }
 
-/** An executor that tasks run in: custom, or the built-in one of task groups. Not of a command. */
+/** A custom executor, or the default executor of task groups. Command tasks have no row here. */
 export interface ExecutorRow extends Row {
   readonly frameworkId: FrameworkId;
   readonly id: ExecutorId;
@@ -222,24 +210,23 @@ export interface ExecutorRow extends Row {
 /** An offer operation that is not finished, or whose last status is not acknowledged. */
 export interface OperationRow extends Row {
   readonly uuid: OperationUuid;
-  /** Absent: an operator's. */
+  /** Absent if an operator requested it. */
   readonly frameworkId?: FrameworkId;
   readonly agentId: AgentId;
-  /** The framework's name of it; absent: it wants no feedback. */
+  /** Chosen by the framework; absent if it wants no feedback. */
   readonly operationId?: string;
   /** Offer.Operation as wire JSON. */
   readonly info: string;
   /** OperationStatus as wire JSON: the latest one. */
   readonly status: string;
   readonly state: mesos.OperationState;
-  /** The status is sent again until it is acknowledged: when next, and how long after that. */
+  /** The next resend of the unacknowledged status, and the interval after that. */
   readonly resend?: { readonly dueMs: number; readonly intervalMs: number };
 }
 
 /**
- * An update that an agent reported (volatile: the agent keeps the truth). A task's rows stay in the
- * order of their report until the task is completed; the first one that is not acknowledged is with
- * the framework.
+ * An update reported by an agent (volatile: the agent keeps the truth). Rows stay in report order
+ * until the task is completed; the framework has the first unacknowledged one.
  */
 export interface UpdateRow extends Row {
   readonly frameworkId: FrameworkId;
@@ -253,7 +240,7 @@ export interface UpdateRow extends Row {
   readonly acknowledged: boolean;
   /** When it was last sent to its framework; absent = not yet. */
   readonly deliveredMs?: number;
-  /** The stream that it was sent on, or on which it stands in line. */
+  /** The stream on which it was sent or is queued. */
   readonly streamId?: StreamId;
 }
 
@@ -276,9 +263,7 @@ export type AgentCommand =
   | { readonly type: "SHUTDOWN_FRAMEWORK"; readonly frameworkId: FrameworkId }
   /** The FrameworkInfo is read from the framework's row when the command is sent. */
   | { readonly type: "UPDATE_FRAMEWORK"; readonly frameworkId: FrameworkId }
-  /**
-   * The agent did not name these runs when it registered: it answers for each one it does not have.
-   */
+  /** Runs missing from the agent's registration; it reports each one that it does not have. */
   | { readonly type: "RECONCILE_TASKS"; readonly runs: readonly RunKey[] }
   /** The tasks of one LAUNCH_GROUP; their TaskInfos are read from the tasks' bodies. */
   | {
@@ -290,7 +275,7 @@ export type AgentCommand =
   /** Once the agent has it on disk the operation is finished. */
   | { readonly type: "APPLY_OPERATION"; readonly uuid: OperationUuid }
   | { readonly type: "DRAIN"; readonly config: DrainConfig }
-  /** The agent ends everything it runs, and itself. */
+  /** The agent kills all its tasks and exits. */
   | { readonly type: "SHUTDOWN"; readonly message: string }
   | {
       readonly type: "SHUTDOWN_EXECUTOR";
@@ -328,29 +313,29 @@ export interface FilterRow extends Row {
   readonly blocksAll: boolean;
 }
 
-/** Something an operator set for a role. */
+/** An operator's settings for a role. */
 export interface RoleRow extends Row {
   readonly name: string;
   /** Absent = 1. */
   readonly weight?: number;
   /** Higher first, under the policy `priority`. Absent = 0. */
   readonly priority?: number;
-  /** Of top-level roles only, per kind; absent = no quota. A kind without a limit has none. */
+  /** Top-level roles only. A resource that `limits` omits is unlimited. */
   readonly quota?: { readonly guarantees: Quantities; readonly limits: Quantities };
 }
 
-/** What one call of an operator changed; see `operator/audit.ts`. Bounded, oldest out. */
+/** The changes made by one operator call; see `operator/audit.ts`. */
 export interface AuditRow extends Row {
   readonly atMs: number;
-  /** Absent: the caller did not say who it is. */
+  /** Absent for an anonymous caller. */
   readonly principal?: string;
   /** Name of the call's type. */
   readonly call: string;
   readonly changes: readonly AuditChange[];
-  /** So many changes had no room. */
+  /** How many changes did not fit. */
   readonly leftOut?: number;
 }
-/** Texts; absent `before` = there was none, absent `after` = there is none any more. */
+/** `before` is absent for a new value, `after` for a removed one. */
 export interface AuditChange {
   readonly subject: string;
   readonly field: string;
@@ -379,33 +364,30 @@ export interface InverseOfferRow extends Row {
   readonly createdMs: number;
 }
 
-/** What a framework said to an inverse offer last, and until when it is not asked again. */
+/** A framework's last answer to an inverse offer. */
 export interface InverseAnswerRow extends Row {
   readonly frameworkId: FrameworkId;
   readonly agentId: AgentId;
   readonly status: "ACCEPT" | "DECLINE";
   readonly answeredMs: number;
-  /** When it is asked again; absent = this wait is over. */
+  /** Absent once the answer's filter has expired. */
   readonly askAgainMs?: number;
 }
 
 /** An open stream of operator events (volatile): when its next heartbeat is due. */
 export interface SubscriberRow extends Row {
   readonly id: StreamId;
-  /** Who reads it. */
   readonly principal: { readonly value?: string };
   readonly heartbeatDueMs: number;
 }
 
 export interface RelayRow extends Row {
   readonly id: RelayId;
-  /** The latest life of its object that was heard of; absent: none has said which it is. */
+  /** The highest `relayLife` seen, if any. */
   readonly life?: number;
 }
 
-/**
- * When the master wakes a relay that has been silent (volatile, started afresh after a restart).
- */
+/** When the master wakes a silent relay (volatile). */
 export interface RelayWatchRow extends Row {
   readonly relayId: RelayId;
   readonly heardMs: number;
@@ -443,7 +425,7 @@ export type TableName = keyof Rows;
 export type ColdTableName =
   /** TaskInfo as wire JSON, by the task row's seq. */
   | "taskBody"
-  /** Task (message) as wire JSON behind a number: see `task/complete.ts`. */
+  /** A number followed by a Task as wire JSON: see `task/complete.ts`. */
   | "completedTask";
 
 /** A filter that does not outlive a restart and re-subscription is not worth a row. */
@@ -463,7 +445,7 @@ export const durable: { readonly [T in TableName]: (row: Rows[T]) => boolean } =
   executor: () => true,
   operation: () => true,
   update: () => false,
-  // A launch follows from its task's row: `launchCommands` makes it again.
+  // `launchCommands` rebuilds launches from the task rows.
   command: ({ command }) => command.type !== "RUN_TASK" && command.type !== "RUN_TASK_GROUP",
   filter: (row) => row.expiresAtMs - row.createdMs > FILTER_DURABLE_MS,
   role: () => true,
@@ -476,7 +458,7 @@ export const durable: { readonly [T in TableName]: (row: Rows[T]) => boolean } =
   relayWatch: () => false,
 };
 
-/** Whether a task that is unreachable is over for the framework: it is told that it is lost. */
+/** Whether the framework gets TASK_LOST for an unreachable task, and so considers it ended. */
 export function hearsLost({ capabilities }: Pick<FrameworkRow, "capabilities">): boolean {
   return !capabilities.includes("PARTITION_AWARE");
 }

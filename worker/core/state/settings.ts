@@ -2,33 +2,21 @@ import type { BuildFacts } from "../../protocol/build-facts.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { defaultOutflowLimits, type OutflowLimits } from "./outflow.ts";
 
-/** What a deployment decides about its master; the same for one life of the object. */
+/** The deployment's settings; fixed until the object restarts. */
 export interface MasterSettings {
-  /**
-   * Where clients reach the master, as told in SUBSCRIBED and in the state documents. `ip`: empty
-   * when only a name is known.
-   */
+  /** The address in SUBSCRIBED and the state documents. `ip` is empty if unknown. */
   readonly address: { readonly hostname: string; readonly ip: string; readonly port: number };
-  /** The Mesos version that clients are told: they compare it as `N.N.N`. */
+  /** The Mesos version reported to clients, which compare it as `N.N.N`. */
   readonly version: string;
-  /**
-   * When and by whom this code was built, for the version documents; absent = the build does not
-   * say.
-   */
+  /** For the version documents; absent if the build did not record it. */
   readonly build?: BuildFacts;
-  /** Where the master is: agents of other regions are for frameworks that ask for them. */
+  /** Agents in other regions are offered only to frameworks that ask for them. */
   readonly domain?: mesos.DomainInfo;
-  /**
-   * Offers that a framework has in hand at once, at most; undefined = any number. Why there is a
-   * bound, and why offers end: docs/decisions/0016-no-hoarding.md.
-   */
+  /** Outstanding offers; undefined = unlimited. See docs/decisions/0016-no-hoarding.md. */
   readonly maxOffersPerFramework?: number;
   /** Offers older than this are rescinded; undefined = never. */
   readonly offerTimeoutMs?: number;
-  /**
-   * An agent of which nothing is heard for so long, so many times in a row, is unreachable. There
-   * are no pings here: only the product counts (`agentSilenceMs`).
-   */
+  /** There are no pings: an agent silent for the product of the two becomes unreachable. */
   readonly agentPing: { readonly timeoutMs: number; readonly maxTimeouts: number };
   /** How far frameworks' streams are sent ahead of their readers. */
   readonly outflow: OutflowLimits;

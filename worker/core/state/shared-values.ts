@@ -1,9 +1,6 @@
 /**
- * Values that many rows have alike, kept once: what thousands of equal agents have, and what
- * hundreds of frameworks refuse of them.
- *
- * Only memory depends on it, and it stays small by itself: when it has seen too many different
- * values it forgets all of them, and begins again.
+ * Interns values that many rows have in common, such as the resources of identical agents. This
+ * only saves memory. A cache that grows too large is cleared.
  */
 
 import { equals } from "../../resources/algebra.ts";
@@ -11,7 +8,7 @@ import type { Resource, Resources } from "../../resources/resource.ts";
 import { unreachable } from "../../std/assert.ts";
 import type { AgentRow } from "./rows.ts";
 
-/** Different values of a sort; a cluster of machines bought together has a few dozen. */
+/** Distinct values per cache; a cluster of similar machines has a few dozen. */
 const VALUES_MAX = 2_000;
 
 export class SharedValues {
@@ -20,24 +17,22 @@ export class SharedValues {
   readonly #entries = new Bucket<Resource>(hashOf, (a, b) => equals([a], [b]));
   readonly #resources = new Bucket<Resources>(hashOfAll, isSame);
 
-  /** The same text, as it was first seen. */
   text<T extends string>(text: T): T {
     return firstOf(this.#texts, text, text);
   }
 
-  /** The same small value, of which nobody knows whether it is the same object. */
+  /** Interns a small value whose identity does not matter. */
   json<T extends object>(value: T): T {
     return firstOf(this.#small, JSON.stringify(value), value);
   }
 
-  /** Equal resources, as they were first seen. */
   resources(resources: Resources): Resources {
     const entries = resources.map((entry) => this.#entries.first(entry));
     return this.#resources.first(entries);
   }
 }
 
-/** What is known by the key is what `value` would be: equal keys are equal values. */
+/** Equal keys must mean equal values. */
 function firstOf<T>(known: Map<string, unknown>, key: string, value: T): T {
   const first = known.get(key);
   if (first !== undefined) return first as T;
@@ -46,7 +41,7 @@ function firstOf<T>(known: Map<string, unknown>, key: string, value: T): T {
   return value;
 }
 
-/** The first of equal values. */
+/** Interns values by hash and equality. */
 class Bucket<V> {
   readonly #values = new Map<number, V[]>();
   #size = 0;
@@ -74,7 +69,7 @@ class Bucket<V> {
   }
 }
 
-/** Their entries are shared ones already. */
+/** The entries are already interned. */
 function isSame(a: Resources, b: Resources): boolean {
   return a.length === b.length && a.every((entry, at) => entry === b[at]);
 }
@@ -103,8 +98,8 @@ function mixed(hash: number, value: number): number {
 }
 
 /**
- * The row with everything shared that other agents have too: of 50,000 rows each byte counts. Its
- * fields are named one by one, because an object that is spread has room for more.
+ * Interns the row's values: with 50,000 rows every byte counts. The fields are listed one by one
+ * because a spread object reserves room for more.
  */
 export function leanAgentRow(row: AgentRow, shared: SharedValues): AgentRow {
   return {

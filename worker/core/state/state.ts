@@ -1,8 +1,6 @@
 /**
- * The master's state: tables, cold texts, and indexes derived from the tables.
- *
- * Only tables and cold texts are truth. Everything in `index` follows from the Changes of the
- * tables and is equal to what a fresh load would make (checked by `checkInvariants`).
+ * The master's state. Tables and cold texts are the source of truth; indexes follow their Changes
+ * and equal what a fresh load would build (see `checkInvariants`).
  */
 import type { Sight } from "../../api/authorizer.ts";
 import type { AgentId, ClusterId, RelayId } from "../../protocol/ids.ts";
@@ -44,30 +42,26 @@ export interface MasterState {
   readonly index: Index;
   readonly refusals: Refusals;
   readonly allocation: Allocator;
-  /** Values that many rows have alike. */
   readonly shared: SharedValues;
   readonly lastOffers: LastOffers;
   readonly outflow: Outflow;
-  /** Of whoever it was made smaller for (`operator/sight.ts`); absent: all of the cluster. */
+  /** Set on a copy that is filtered for one principal (`operator/sight.ts`). */
   readonly sees?: Sight;
   /** Changes since the current step began. */
   changes: Change[];
-  /** When this life began (the stamp of RESTARTED), ms; volatile rows are younger. */
+  /** The time of RESTARTED; all volatile rows are younger. */
   startedMs: number;
   /** Next number of every counter; stored ahead in blocks (`CounterRow`). */
   readonly next: Map<CounterName, number>;
-  /**
-   * By agent: the last of its commands that its relay was given, when there are more than go into
-   * one message. Made anew whenever the relay is told of the agent.
-   */
+  /** The last command sent, per agent whose commands did not fit into one relay message. */
   readonly withheldCommands: Map<AgentId, number>;
   /** Relays that accept `Command.launch`. Each says so again after a restart of either side. */
   readonly taskTextRelays: Set<RelayId>;
-  /** How many tasks frameworks have completed, as far as it was asked: see `task/complete.ts`. */
+  /** Caches the number of completed tasks per ring: see `task/complete.ts`. */
   readonly completedCounts: Map<number, number>;
 }
 
-/** Numbers taken from disk at once. After a restart the rest of a block is skipped. */
+/** Numbers reserved on disk at once. A restart skips the rest of a block. */
 const COUNTER_BLOCK: { readonly [C in CounterName]: number } = {
   seq: 10_000,
   agent: 1,
@@ -76,14 +70,14 @@ const COUNTER_BLOCK: { readonly [C in CounterName]: number } = {
 };
 export const counterNames: readonly CounterName[] = ["seq", "agent", "framework", "offer"];
 
-/** Makes the counters' rows, all at once, so that they are in the order of their seqs. */
+/** Creates all counter rows at once, so that they are in seq order. */
 export function foundCounters(state: MasterState): void {
   counterNames.forEach((name, seq) => {
     state.tables.counter.put({ seq, name, reserved: state.next.get(name) ?? 0 });
   });
 }
 
-/** The next number of a counter; never given twice, also not after a restart. */
+/** The counter's next number, which never repeats, even after a restart. */
 export function takeNumber(state: MasterState, name: CounterName): number {
   const number = defined(state.next.get(name), `counter ${name} is set up`);
   state.next.set(name, number + 1);
@@ -94,7 +88,7 @@ export function takeNumber(state: MasterState, name: CounterName): number {
   return number;
 }
 
-/** Makes a counter go on above `number`. */
+/** Advances a counter past `number`. */
 export function countAbove(state: MasterState, name: CounterName, number: number): void {
   if (number < defined(state.next.get(name), `counter ${name} is set up`)) return;
   state.next.set(name, number + 1);

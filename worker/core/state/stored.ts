@@ -4,10 +4,7 @@ import { decodeBase64 } from "../../protocol/wire/base64.ts";
 import { decodeJsonWithin } from "../../protocol/wire/json.ts";
 import { assert } from "../../std/assert.ts";
 
-/**
- * Reads back a message that `encodeJson` wrote into a row. Not within a request's limits: with its
- * defaults filled in it may be longer than what the client had sent.
- */
+/** Decodes a message from a row. Request limits do not apply: defaults may have made it longer. */
 export function decodeStored<N extends MessageName>(name: N, text: string): Messages[N] {
   const decoded = decodeJsonWithin(name, text, ANSWER_JSON);
   assert(decoded.ok, `a stored ${name} decodes`);

@@ -1,11 +1,11 @@
-/** The master's tables by name: how they are called, and how a row is found in each. */
+/** The master's tables and their keys. */
 
 import type { Table } from "../../std/table.ts";
 import type { Rows, TableName } from "./rows.ts";
 
 export type Tables = { readonly [T in TableName]: Table<Rows[T]> };
 
-/** How a row is found. Two parts are joined by "/", which no id may contain. */
+/** A row's key. Parts are joined by "/", which no id may contain. */
 export const keyOf: { readonly [T in TableName]: (row: Rows[T]) => string } = {
   cluster: () => "cluster",
   counter: (row) => row.name,
@@ -42,7 +42,7 @@ export function executorKey(agentId: string, frameworkId: string, executorId: st
   return `${agentId}/${frameworkId}/${executorId}`;
 }
 
-/** Host names are equal in any case. */
+/** Host names are case-insensitive. */
 export function machineKey(hostname: string, ip: string): string {
   return `${hostname.toLowerCase()}/${ip}`;
 }

@@ -1,7 +1,6 @@
 /**
- * One turn: the state, the stamp, and the effects gathered so far. Handlers get it as their first
- * argument, change rows through `turn.state.tables` and push effects; they return nothing the
- * caller could forget.
+ * One turn: the state, the stamp and the effects so far. Handlers take it as their first argument,
+ * change rows through `turn.state.tables` and push effects.
  */
 
 import { type Action, isAuthorized } from "../../api/authorizer.ts";
@@ -35,14 +34,13 @@ export function refuse(turn: Turn, error: CallError): void {
 }
 
 /**
- * To a framework that is not connected nothing is sent: rows say what it is told when it returns.
- * For one that reads more slowly than it is told, it stands in line: see `state/outflow.ts`.
+ * Queues the event for a slow reader (`outflow.ts`). Drops it for a disconnected framework, which
+ * catches up from rows when it returns.
  */
 export function sendEvent(turn: Turn, framework: FrameworkRow, event: scheduler.Event): void {
   if (framework.connection.state !== "CONNECTED") return;
   const { outflow } = turn.state;
   const { streamId } = framework.connection;
-  // A sign of life and a last word wait for nothing.
   const isUrgent = event.type === "HEARTBEAT" || event.type === "ERROR";
   if (!isUrgent && outflow.isHeldUp(streamId)) {
     outflow.oweEvent(streamId, event);
@@ -54,10 +52,7 @@ export function sendEvent(turn: Turn, framework: FrameworkRow, event: scheduler.
   if (outflow.sends(streamId, event)) turn.effects.push({ type: "AWAIT_READER", streamId });
 }
 
-/**
- * Whether the framework reads more slowly than it is told. Then it hears of the task when its turn
- * comes, as the task is by then.
- */
+/** For a slow reader, queues news of the task to be built when it is sent, and returns true. */
 export function hearsLater(turn: Turn, framework: FrameworkRow, taskId: TaskId): boolean {
   if (framework.connection.state !== "CONNECTED") return false;
   const { streamId } = framework.connection;
@@ -66,19 +61,19 @@ export function hearsLater(turn: Turn, framework: FrameworkRow, taskId: TaskId):
   return true;
 }
 
-/** To an agent that is not connected nothing is sent: its numbered commands wait as rows. */
+/** Sends nothing to a disconnected agent: its numbered commands wait as rows. */
 export function sendCommands(turn: Turn, agent: AgentRow, commands: link.Command[]): void {
   if (agent.connection.state !== "CONNECTED" || commands.length === 0) return;
   const { relayId, id, sessionId } = agent;
   turn.effects.push({ type: "SEND_COMMANDS", relayId, agentId: id, sessionId, commands });
 }
 
-/** Seconds since 1970, as Mesos' timestamps are. */
+/** Seconds since 1970, the unit of Mesos' timestamps. */
 export function timestamp(turn: Turn): number {
   return turn.nowMs / 1_000;
 }
 
-/** Answers by `checked`, and carries out what is in order. */
+/** Replies according to `checked`, and applies the change if it is valid. */
 export function carryOut<T>(
   turn: Turn,
   checked: Result<T, CallError>,
@@ -92,13 +87,12 @@ export function carryOut<T>(
   change(checked.value);
 }
 
-/** `value`, if the caller may do `action` with it. */
+/** `value`, if the caller may take `action`. */
 export function authorized<T>(turn: Turn, action: Action, value: T): Result<T, CallError> {
   if (isAuthorized(turn.principal, action)) return ok(value);
   return err({ code: "NOT_AUTHORIZED", action: action.type });
 }
 
-/** A time as the wire has it. */
 export function nanoseconds(ms: number): mesos.TimeInfo {
   return { nanoseconds: BigInt(Math.round(ms)) * 1_000_000n };
 }

@@ -1,10 +1,9 @@
 /**
- * A task's statuses, and its end: out of memory, into the bounded tail on disk.
+ * A task's statuses and its completion, which moves it from memory to a ring of texts on disk. Each
+ * framework has a ring of `COMPLETED_TASKS_PER_FRAMEWORK_MAX` slots.
  *
- * Each framework keeps its newest `COMPLETED_TASKS_PER_FRAMEWORK_MAX` completed tasks as texts, in
- * a ring of its own. 1. A framework's n-th completed task has the number `ring + n mod size`, so it
- * takes the place of the oldest one. 2. Its text begins with n, so that nothing needs to be
- * remembered: where a ring goes on follows from its texts.
+ * 1. The n-th completed task has the number `ring + n mod size`, and replaces the oldest.
+ * 2. Its text begins with n, so the write position can be recovered from the ring itself.
  */
 
 import { healthCheckWithoutSecrets } from "../../protocol/secrets.ts";
@@ -27,10 +26,7 @@ import { decodeStored, storedUuid } from "../state/stored.ts";
 import { taskKey } from "../state/tables.ts";
 import { type Turn, timestamp } from "../state/turn.ts";
 
-/**
- * The task with one more status by the master itself: its state becomes the status' one. What it
- * was told last by its agent (`statusState`, `statusUuid`) stays, as in Mesos.
- */
+/** Applies a status from the master. `statusState` and `statusUuid` stay, as in Mesos. */
 export function withStatus(
   turn: Turn,
   task: TaskRow,
@@ -52,9 +48,7 @@ export function withStatus(
   return { ...task, state: facts.state, statuses };
 }
 
-/**
- * The kept statuses and this one: of a run of equal states only the last is kept, and `data` never.
- */
+/** A status replaces the previous one if both have the same state. */
 export function appendStatus(task: TaskRow, status: mesos.TaskStatus): readonly string[] {
   const text = keptStatus(status);
   const repeated = lastStatus(task)?.state === status.state;
@@ -62,7 +56,7 @@ export function appendStatus(task: TaskRow, status: mesos.TaskStatus): readonly 
   return [...before.slice(1 - KEPT_STATUSES), text];
 }
 
-/** Without `data`; one that is too long for a row is cut down to what decisions need. */
+/** Drops `data`, and cuts an oversized status down to its essential fields. */
 function keptStatus(status: mesos.TaskStatus): string {
   const { data: _, ...kept } = status;
   const text = encodeJson("mesos.v1.TaskStatus", kept);
@@ -73,9 +67,7 @@ function keptStatus(status: mesos.TaskStatus): string {
   return encodeJson("mesos.v1.TaskStatus", facts);
 }
 
-/**
- * Ends a task's row. Its Task message goes to its framework's completed tasks, over the oldest one.
- */
+/** Deletes the task's row and adds the task to its framework's completed tasks. */
 export function completeTask(turn: Turn, task: TaskRow): void {
   const { state } = turn;
   const key = taskKey(task.frameworkId, task.id);
@@ -83,13 +75,12 @@ export function completeTask(turn: Turn, task: TaskRow): void {
   const { seq } = defined(framework, `task ${key} has its framework`);
   keepCompleted(state, ringOf(seq), taskMessage(state, task));
   state.cold.delete("taskBody", task.seq);
-  // How it ended may be news: whoever follows the Changes is to see it before the row goes.
+  // Readers of the Changes must see the final state before the row is deleted.
   if (state.tables.task.get(key) !== task) putTaskState(turn, task);
   for (const update of state.index.updatesOfTask(key)) {
     state.tables.update.delete(String(update.seq));
   }
-  // The agent has carried it out; without its task it can not be sent again, so nobody would
-  // acknowledge it.
+  // Without its task the launch cannot be resent, so it would never be acknowledged.
   state.tables.command.delete(String(task.run));
   state.tables.task.delete(key);
 }
@@ -115,7 +106,7 @@ export function lastStatus({ statuses }: TaskRow): mesos.TaskStatus | undefined 
   return text === undefined ? undefined : decodeStatus(text);
 }
 
-/** Where the bodies of tasks are read: the state, or a snapshot of it. */
+/** The source of task bodies: the state or a snapshot. */
 export interface BodyTexts {
   readonly cold: Pick<ColdReader, "get">;
 }
@@ -136,11 +127,11 @@ export function taskMessage(texts: BodyTexts, task: TaskRow): mesos.Task {
         allocationRole: task.role,
         refinedReservations: true,
       }),
-      // Nothing of a kind is nothing to the allocator, but it was asked for in so many words.
+      // Normal form drops zero amounts, but show them because the task listed them.
       ...(info?.resources ?? []).filter(({ scalar }) => scalar?.value === 0),
     ],
     statuses: task.statuses.map(decodeStatus),
-    // Of one that no agent has said anything of there is none.
+    // Absent until the agent has sent an update.
     status_update_state: task.statusUuid === undefined ? undefined : task.statusState,
     status_update_uuid: task.statusUuid === undefined ? undefined : storedUuid(task.statusUuid),
     labels: info?.labels,
@@ -156,7 +147,7 @@ export function decodeStatus(text: string): mesos.TaskStatus {
   return decodeStored("mesos.v1.TaskStatus", text);
 }
 
-/** Undefined for a task that came back with its agent after the master had lost its disk. */
+/** Undefined for a task adopted after the master lost its disk. */
 function taskInfo({ cold }: BodyTexts, task: TaskRow): mesos.TaskInfo | undefined {
   const body = cold.get("taskBody", task.seq);
   if (body === undefined) return undefined;
@@ -166,7 +157,7 @@ function taskInfo({ cold }: BodyTexts, task: TaskRow): mesos.TaskInfo | undefine
 /** Texts read from disk at once: each may have a megabyte. */
 const TEXTS_AT_ONCE = 16;
 
-/** `frameworkSeq`: the `seq` that the framework had while it was not completed. */
+/** `frameworkSeq`: the `seq` of the framework's row before its removal. */
 export function ringOf(frameworkSeq: number): number {
   return frameworkSeq * SIZE;
 }
@@ -178,14 +169,13 @@ export function keepCompleted(state: MasterState, ring: number, task: mesos.Task
   state.completedCounts.set(ring, count + 1);
 }
 
-/** The framework is shown no more. */
 export function forgetCompleted(state: MasterState, ring: number): void {
   const kept = Math.min(completedCount(state, ring), SIZE);
   for (let slot = 0; slot < kept; slot++) state.cold.delete("completedTask", ring + slot);
   state.completedCounts.delete(ring);
 }
 
-/** How many tasks the framework has completed in its life. */
+/** How many tasks the framework has ever completed. */
 function completedCount(state: MasterState, ring: number): number {
   const known = state.completedCounts.get(ring);
   if (known !== undefined) return known;
@@ -194,10 +184,7 @@ function completedCount(state: MasterState, ring: number): number {
   return count;
 }
 
-/**
- * From the first slot on the numbers go up by one, as far as the newest; so it is found in ten
- * steps.
- */
+/** Binary search: the numbers rise by one from the first slot to the newest. */
 function countIn(ring: number, textAt: (number: number) => string | undefined): number {
   const first = textAt(ring);
   if (first === undefined) return 0;
@@ -217,12 +204,12 @@ function countOf(text: string): number {
 }
 
 export interface CompletedTask {
-  /** Of its text, while it is kept. */
+  /** The number of its cold text. */
   readonly number: number;
   readonly task: mesos.Task;
 }
 
-/** The tasks of one framework, the one completed first first. */
+/** One framework's completed tasks, oldest first. */
 export function* completedTasks(cold: ColdReader, ring: number): Generator<CompletedTask> {
   const count = countIn(ring, (number) => cold.get("completedTask", number));
   const oldest = count > SIZE ? count % SIZE : 0;
@@ -239,7 +226,7 @@ function* tasksIn(cold: ColdReader, first: number, last: number): Generator<Comp
   }
 }
 
-/** A task that `completedTasks` gave, once more. */
+/** Reads a task from `completedTasks` again. */
 export function completedTaskAt(cold: ColdReader, number: number): mesos.Task {
   return taskIn(defined(cold.get("completedTask", number), `completed task ${number} is kept`));
 }

@@ -8,9 +8,8 @@ import type { Turn } from "../state/turn.ts";
 import { reconcileTask } from "./reconcile.ts";
 
 /**
- * KILL: a command that waits for the agent if it is away. An unknown task is answered as RECONCILE
- * would; a known one with another agent's id is ignored. An unreachable one is answered, too, since
- * Mesos would not know it any more; it is killed when it comes back.
+ * KILL. An unknown task is reconciled; a call with the wrong agent id is ignored. An unreachable
+ * task is reconciled too, since Mesos would no longer know it, and is killed when it returns.
  */
 export function kill(turn: Turn, framework: FrameworkRow, call: scheduler.CallKill): void {
   const task = turn.state.tables.task.get(taskKey(framework.id, call.task_id.value));

@@ -30,7 +30,7 @@ import {
 } from "./validate.ts";
 import { hasNetworkCheck } from "./validate-parts.ts";
 
-/** What is wrong with the LAUNCH as a whole, as a sentence: it fails every task in it. */
+/** The error message for a malformed LAUNCH, which fails all of its tasks. */
 export function malformedLaunch(operation: mesos.OfferOperation): string | undefined {
   if (operation.id !== undefined) {
     return "LAUNCH must not have an operation id; remove operation.id";
@@ -38,7 +38,7 @@ export function malformedLaunch(operation: mesos.OfferOperation): string | undef
   return malformedTask(operation.launch?.task_infos ?? []);
 }
 
-/** One ill-formed resource spoils all tasks that come with it (http-semantics 21, trap 11). */
+/** One malformed resource fails all tasks of the operation (http-semantics 21, trap 11). */
 export function malformedTask(tasks: readonly mesos.TaskInfo[]): string | undefined {
   for (const { task_id, resources, executor } of tasks) {
     const own = parseResources(resources);
@@ -49,7 +49,7 @@ export function malformedTask(tasks: readonly mesos.TaskInfo[]): string | undefi
   return undefined;
 }
 
-/** Launches what can be launched; returns what is left of the pool. */
+/** Launches the valid tasks and returns the rest of the pool. */
 export function launchTasks(
   turn: Turn,
   framework: FrameworkRow,
@@ -79,7 +79,7 @@ function launchTask(turn: Turn, framework: FrameworkRow, task: mesos.TaskInfo, p
   const { resources, executor } = valid.value;
   if (executor !== undefined) addExecutor(turn, framework, executor, pool);
   const taskId = task.task_id.value as TaskId;
-  // What the executor was checked as is what the agent gets.
+  // The agent gets the executor as it was validated.
   const info = executor === undefined ? task : { ...task, executor: executor.info };
   const executorId = executor?.info.executor_id.value ?? taskId;
   const run = addTask(turn, framework, info, {
@@ -102,7 +102,7 @@ function neededBy({ resources, executor }: ValidTask): Resources {
   return executor === undefined ? resources : normalize([...takenBy(executor), ...resources]);
 }
 
-/** The error is the sentence for the task's TASK_ERROR. */
+/** The error is the message of the TASK_ERROR. */
 function validateTask(
   state: MasterState,
   framework: FrameworkRow,
@@ -135,12 +135,12 @@ function executorOfTask(
   return taskExecutor(state, framework, { info, resources: resources.value }, pool);
 }
 
-/** What is left when a task has taken its part: shared volumes stay for others. */
+/** Shared volumes stay available to other tasks. */
 export function afterUse(left: Resources, used: Resources): Resources {
   return subtract(left, notShared(used));
 }
 
-/** The user that the task may not be run as; undefined: it may. */
+/** The task's user, if the principal may not run tasks as that user. */
 export function forbiddenUser(
   turn: Turn,
   framework: FrameworkRow,
@@ -150,7 +150,7 @@ export function forbiddenUser(
   return isAuthorized(turn.principal, { type: "RUN_TASK", user }) ? undefined : user;
 }
 
-/** A task as it begins; returns the number of the command that is to launch it. */
+/** Adds a staging task and returns the number for its launch command. */
 export function addTask(
   turn: Turn,
   framework: FrameworkRow,
@@ -187,10 +187,7 @@ export function addTask(
   return run;
 }
 
-/**
- * Resources without an allocation role are given the offer's, as Mesos does before anyone else sees
- * them.
- */
+/** Allocates the resources to the offer's role, as Mesos does on arrival. */
 export function withRole<T extends Pick<mesos.TaskInfo, "resources">>(task: T, role: string): T {
   const resources = task.resources?.map((r) => ({ ...r, allocation_info: { role } }));
   return { ...task, resources };
@@ -203,7 +200,7 @@ export interface TaskRefusal {
   readonly message: string;
 }
 
-/** Tells the framework that a task was never launched. No uuid: there is nothing to acknowledge. */
+/** Reports that a task was not launched. The update has no uuid and needs no acknowledgement. */
 export function refuseTask(
   turn: Turn,
   framework: FrameworkRow,
@@ -223,23 +220,20 @@ export function refuseTask(
   sendEvent(turn, framework, { type: "UPDATE", update: { status } });
 }
 
-/** Of a LAUNCH, for the task that is at fault. */
 export function invalidTask(message: string): TaskRefusal {
   return { state: "TASK_ERROR", reason: "REASON_TASK_INVALID", message };
 }
 
-/** Of a LAUNCH_GROUP, for every task of the group. */
 export function invalidGroup(message: string): TaskRefusal {
   return { state: "TASK_ERROR", reason: "REASON_TASK_GROUP_INVALID", message };
 }
 
-/** A group that can be launched. */
 interface ValidGroup {
   readonly executor: TaskExecutor;
   readonly tasks: readonly { readonly info: mesos.TaskInfo; readonly resources: Resources }[];
 }
 
-/** What is wrong with the operation before anything is carried out, as a sentence. */
+/** The error message for a malformed operation. */
 export function malformedGroup(operation: mesos.OfferOperation): string | undefined {
   if (operation.id !== undefined) {
     return "LAUNCH_GROUP must not have an operation id; remove operation.id";
@@ -294,7 +288,7 @@ function validateGroup(
       const reason = "REASON_TASK_GROUP_UNAUTHORIZED";
       return err({ state: "TASK_ERROR", reason, message });
     }
-    // The command names the executor once for all of them.
+    // The command carries the executor once for the whole group.
     tasks.push({ info: { ...task, executor: undefined }, resources: resources.value });
   }
   const resources = executorResources.value;
@@ -317,7 +311,7 @@ function problemInGroup(
   executor: mesos.ExecutorInfo,
   role: string,
 ): string | undefined {
-  // A custom executor knows by itself what to do.
+  // Only the default executor needs a command.
   if (task.command === undefined && executor.type === "DEFAULT") return "has no command";
   if (task.container?.type === "DOCKER") {
     return "has a container of type DOCKER, which cannot be in a group; use MESOS";
@@ -325,7 +319,7 @@ function problemInGroup(
   if (hasNetworkCheck(task) && (task.container?.network_infos ?? []).length > 0) {
     return "has a check over the network, and a network of its own: use a check of type COMMAND";
   }
-  // The containers of a group share their executor's cgroup, which has no limits of single tasks.
+  // A group shares its executor's cgroup, which has no per-task limits.
   if (task.limits !== undefined) return "has limits, which need 'linux_info.share_cgroups' false";
   if (task.executor === undefined) return undefined;
   const own = encodeJson("mesos.v1.ExecutorInfo", withRole(task.executor, role));
@@ -353,12 +347,12 @@ function addGroup(turn: Turn, framework: FrameworkRow, group: ValidGroup, pool: 
 
 export interface TaskExecutor {
   readonly info: mesos.ExecutorInfo;
-  /** It does not run yet: its own resources are taken too. */
+  /** The executor is not running yet, so the launch also takes its resources. */
   readonly isNew: boolean;
   readonly resources: Resources;
 }
 
-/** The error is a sentence. `info`: with its framework's id and its resources' role. */
+/** Finds the running executor or describes a new one. `info` includes framework id and role. */
 export function taskExecutor(
   state: MasterState,
   framework: FrameworkRow,
@@ -372,12 +366,11 @@ export function taskExecutor(
   return err(`Executor '${id}' runs on the agent already, and is not described in the same way`);
 }
 
-/** What launching in it takes besides the tasks' own. */
+/** The resources that the launch needs in addition to those of its tasks. */
 export function takenBy({ isNew, resources }: TaskExecutor): Resources {
   return isNew ? resources : [];
 }
 
-/** It holds its resources from now on. */
 export function addExecutor(
   turn: Turn,
   framework: FrameworkRow,

@@ -1,4 +1,4 @@
-/** RECONCILE: what the master knows of tasks, told as updates that want no acknowledgement (http-semantics 6.5). */
+/** RECONCILE, answered with updates that need no acknowledgement (http-semantics 6.5). */
 
 import type { StreamId, TaskId } from "../../protocol/ids.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
@@ -29,7 +29,7 @@ function oweKnownTasks({ state }: Turn, framework: FrameworkRow, streamId: Strea
     .filter(({ unreachableMs }) => unreachableMs === undefined)
     .map(({ id }) => id);
   if (taskIds.length === 0) return;
-  // One that has not begun to be answered is answered together with this one.
+  // Merge with a queued request that has not been started.
   const line = state.outflow.waiting(streamId);
   const same = line.find((owed) => owed.type === "KNOWN_TASKS" && owed.next === 0);
   if (same?.type === "KNOWN_TASKS") same.taskIds = taskIds;
@@ -41,7 +41,7 @@ function oweAskedTasks(
   streamId: StreamId,
   asked: readonly scheduler.CallReconcileTask[],
 ): void {
-  // Who asks again before it has read the answer has it coming.
+  // Skip tasks whose answer is already queued.
   const coming = new Set<string>();
   for (const owed of state.outflow.waiting(streamId)) {
     if (owed.type !== "ASKED_TASKS") continue;
@@ -75,7 +75,7 @@ export function reconcileTask(
   answer(turn, framework, { ...facts, ...whatOfUnknown(turn, agentId ?? "") });
 }
 
-/** What has become of a task that the master does not know, as far as its agent tells. */
+/** Infers the state of an unknown task from its agent. */
 function whatOfUnknown(
   turn: Turn,
   agentId: string,
@@ -102,10 +102,7 @@ function whatOfUnknown(
   }
 }
 
-/**
- * The last state the framework was told (or would have been), not a newer one still to be
- * delivered.
- */
+/** Reports the last state released to the framework, not a newer one that is still queued. */
 function answerKnown(turn: Turn, framework: FrameworkRow, task: TaskRow): void {
   const isUnreachable = task.unreachableMs !== undefined;
   const known = lastStatus(task);

@@ -1,10 +1,7 @@
 /**
- * Status updates: the agent reports them, the framework gets them one at a time, in order, until it
- * acknowledges (http-semantics 6.3).
- *
- * The agent sends all it has; the order of delivery is kept here, so that an acknowledgement
- * releases the next update without a trip to the agent. The rows are volatile: after a restart the
- * agent sends them again.
+ * Status updates: the framework gets them in order, each until it acknowledges it
+ * (http-semantics 6.3). The agent sends all it has, so an acknowledgement releases the next update
+ * without a round trip. The rows are volatile: the agent resends them after a restart.
  */
 
 import type { TaskId } from "../../protocol/ids.ts";
@@ -24,10 +21,9 @@ import { taskKey } from "../state/tables.ts";
 import { hearsLater, sendCommands, sendEvent, type Turn } from "../state/turn.ts";
 import { appendStatus, completeTask, decodeStatus, lastStatus, putTaskState } from "./complete.ts";
 
-/** An agent repeats after 10 s at the earliest; what comes sooner accompanies something new. */
+/** Agents retry after 10 s or more; an earlier copy only accompanies a new update. */
 const REDELIVER_AFTER_MS = 5_000;
 
-/** What an agent reported, or repeated. */
 export function updatesReported(
   turn: Turn,
   agent: AgentRow,
@@ -62,7 +58,7 @@ function updateReported(
   countValidity(turn, "status_updates", ours);
   if (uuid === undefined) return;
   if (task === undefined || !ours) {
-    // Of a run that is completed: its framework has acknowledged this one before, or is gone.
+    // The run is completed: its framework has already acknowledged the update, or is gone.
     acknowledgeToAgent(turn, agent, update.framework_id.value, status.task_id.value, uuid);
     return;
   }
@@ -75,27 +71,24 @@ function updateReported(
   }
   if (known === undefined) {
     if (rows.some((row) => isTerminal(row.state))) {
-      // Nothing follows a terminal update; the agent need not repeat what nobody will be told.
+      // Nothing is delivered after a terminal update, so stop the agent's retries.
       acknowledgeToAgent(turn, agent, task.frameworkId, task.id, uuid);
       return;
     }
     queueUpdate(turn, task, update, text);
-    // The newest state counts at once: resources of an ended task are free before anybody
-    // acknowledges.
+    // Apply the latest state now, to free an ended task's resources before the acknowledgement.
     const state = isTerminal(task.state) ? task.state : update.latest_state;
     if (task.state !== state || task.unreachableMs !== undefined) {
       putTaskState(turn, { ...task, state, unreachableMs: undefined }, ends.get(key));
     }
   }
   const head = turn.state.index.updatesOfTask(key).find((row) => !row.acknowledged);
-  // A repeated update wakes also an older one that its agent no longer has: after a restart of the
-  // master an old copy of a report may have brought it back, and nobody else would tell the
-  // framework again.
+  // A retry also redelivers an older update that the agent no longer has. A stale report may have
+  // restored it after a master restart, and nothing else would resend it.
   const isRepeated = known !== undefined && !delivered.has(key);
   if (head === undefined || (head.uuid !== text && !isRepeated)) return;
   delivered.add(key);
-  // A report takes along what is unacknowledged of its run: what the framework has just been told
-  // is not told again.
+  // Reports include all unacknowledged updates of a run; skip one that was just delivered.
   const sinceMs = turn.nowMs - (head.deliveredMs ?? Number.NEGATIVE_INFINITY);
   if (sinceMs >= REDELIVER_AFTER_MS) deliver(turn, head);
 }
@@ -113,7 +106,7 @@ function queueUpdate(turn: Turn, task: TaskRow, update: link.StatusUpdate, uuid:
   });
 }
 
-/** Sends the update to its framework and notes that this is what the framework was told last. */
+/** Sends the update to its framework and records it in the task's row. */
 function deliver(turn: Turn, row: UpdateRow): void {
   const { tables } = turn.state;
   const key = taskKey(row.frameworkId, row.taskId);
@@ -123,7 +116,7 @@ function deliver(turn: Turn, row: UpdateRow): void {
   const { connection } = framework;
   const streamId = connection.state === "CONNECTED" ? connection.streamId : undefined;
   if (streamId !== undefined && turn.state.outflow.isHeldUp(streamId)) {
-    // What an agent repeats meanwhile is in line already, or the framework has it.
+    // A retry is already queued or delivered on this stream.
     if (row.streamId === streamId) return;
     tables.update.put({ ...row, deliveredMs: undefined, streamId });
     turn.state.outflow.oweNews(streamId, [row.taskId]);
@@ -136,11 +129,11 @@ function deliver(turn: Turn, row: UpdateRow): void {
   }
   if (streamId === undefined) return;
   tables.update.put({ ...row, deliveredMs: turn.nowMs, streamId });
-  // The agent may have reported it before it heard what the framework can take now.
+  // The agent may not have known the framework's current capabilities.
   sendUpdate(turn, framework, status);
 }
 
-/** The update that is next in turn, unless it has been sent on this stream. */
+/** Delivers the first unacknowledged update, unless this stream already has it. */
 export function deliverNext(turn: Turn, { id, connection }: FrameworkRow, task: TaskRow): void {
   const rows = turn.state.index.updatesOfTask(taskKey(id, task.id));
   const head = rows.find((row) => !row.acknowledged);
@@ -163,7 +156,7 @@ export function acknowledge(
   const agent = tables.agent.get(call.agent_id.value);
   const rows = index.updatesOfTask(key);
   const head = rows.find((row) => !row.acknowledged);
-  // After a restart the queue is empty, but the row still knows what the framework was told last.
+  // After a restart the queue is empty, but the task's row has the last delivered uuid.
   const current = head === undefined ? task?.statusUuid === uuid : head.uuid === uuid;
   const isValid = current && agent !== undefined && task?.agentId === agent.id;
   countValidity(turn, "status_update_acknowledgements", isValid && isRegistered(agent));
@@ -174,7 +167,7 @@ export function acknowledge(
   else deliverNext(turn, framework, task);
 }
 
-/** Volatile: when it is lost the agent repeats the update and is told again. */
+/** Not stored: if this is lost, the agent retries and is acknowledged again. */
 function acknowledgeToAgent(
   turn: Turn,
   agent: AgentRow,
@@ -186,10 +179,7 @@ function acknowledgeToAgent(
   sendCommands(turn, agent, [{ type: "ACKNOWLEDGE", acknowledge }]);
 }
 
-/**
- * The agent's status, with who asked for the end. Mesos has no reason for this; the nearest is the
- * one for containers that the cluster ends for its own sake. What ended in another way is as it is.
- */
+/** Names the operator in TASK_KILLED. Mesos has no reason for this; preemption is the nearest. */
 export function withKiller({ killedBy }: TaskRow, status: mesos.TaskStatus): mesos.TaskStatus {
   if (killedBy === undefined || status.state !== "TASK_KILLED") return status;
   const { principal } = killedBy;
@@ -202,7 +192,7 @@ export function withKiller({ killedBy }: TaskRow, status: mesos.TaskStatus): mes
   };
 }
 
-/** What the framework is to hear of the task, as it stands now. */
+/** Sends the task's next update, or the news that it is unreachable. */
 export function tellNews(turn: Turn, framework: FrameworkRow, taskId: TaskId): void {
   const task = turn.state.tables.task.get(taskKey(framework.id, taskId));
   if (task === undefined) return;
@@ -210,7 +200,6 @@ export function tellNews(turn: Turn, framework: FrameworkRow, taskId: TaskId): v
   else deliverNext(turn, framework, task);
 }
 
-/** The last status of an unreachable task, as this framework's capabilities have it. */
 export function tellUnreachable(turn: Turn, framework: FrameworkRow, task: TaskRow): void {
   if (hearsLater(turn, framework, task.id)) return;
   const status = lastStatus(task);

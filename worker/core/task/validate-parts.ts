@@ -1,13 +1,11 @@
 /**
- * Checks of what tasks and executors are made of: commands (http-semantics 15.4, row 6), containers
- * (row 7), and health checks (16).
- *
- * What depends on the agent, its machine and its operator, the agent checks.
+ * Validates commands (http-semantics 15.4, row 6), containers (row 7) and health checks (16). The
+ * agent validates whatever depends on its machine or configuration.
  */
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { unreachable } from "../../std/assert.ts";
 
-/** `owner`: like "Task" or "Executor", for the sentence. */
+/** `owner` begins the message, such as "Task" or "Executor". */
 export function validateCommand(
   owner: string,
   command: mesos.CommandInfo | undefined,
@@ -20,7 +18,7 @@ export function validateCommand(
   return undefined;
 }
 
-/** The end of a sentence. A secret is never repeated in it. */
+/** The end of an error message. It never quotes a secret. */
 function problemOf(variable: mesos.EnvironmentVariable): string | undefined {
   const { type = "VALUE", value, secret } = variable;
   switch (type) {
@@ -83,7 +81,7 @@ function volumeMistake({ host_path, image, source }: mesos.Volume): string | und
   return source[member] === undefined ? `has a 'source' without '${member}'` : undefined;
 }
 
-/** Of each type of a volume's source; undefined: none is meant. */
+/** The field that each type of volume source requires. */
 const MEMBERS = {
   UNKNOWN: undefined,
   DOCKER_VOLUME: "docker_volume",
@@ -100,7 +98,6 @@ export function validateChecks(task: mesos.TaskInfo): string | undefined {
   return validateCheck(task.check) ?? validateHealthCheck(task.health_check);
 }
 
-/** Whether one of the two is made over the network. */
 export function hasNetworkCheck({ check, health_check }: mesos.TaskInfo): boolean {
   return [check?.type, health_check?.type].some((type) => type === "HTTP" || type === "TCP");
 }

@@ -1,7 +1,4 @@
-/**
- * Checks of a task and of its executor before they are launched, in Mesos' order; the first failure
- * is reported (http-semantics 15.4, 15.5).
- */
+/** Validates tasks and executors in Mesos' order (http-semantics 15.4, 15.5). */
 
 import { checkIdentifier } from "../../protocol/identifiers.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
@@ -23,7 +20,7 @@ export function notLeft(needed: Resources, pool: Pool): string {
   return `${wanted}, but the accepted offers have only ${left} left`;
 }
 
-/** The rules of a task however it is launched: rows 1 to 8. */
+/** The rules common to LAUNCH and LAUNCH_GROUP: rows 1 to 8. */
 export function validateTaskItself(
   state: MasterState,
   framework: FrameworkRow,
@@ -73,7 +70,7 @@ function validateTimes(task: mesos.TaskInfo): string | undefined {
   return undefined;
 }
 
-/** A task may use more than it asked for up to its limits, which are not below that. */
+/** A limit must be at least the requested amount. */
 function validateLimits(
   { limits }: mesos.TaskInfo,
   resources: Resources,
@@ -84,7 +81,7 @@ function validateLimits(
       return `Task's limits name '${name}'; only cpus and mem can have a limit`;
     }
     const requested = quantityOf(quantitiesOf(resources), name);
-    // Infinity is a limit, NaN is none.
+    // Accepts Infinity and refuses NaN.
     if (!(value * 1_000 >= requested)) {
       return `Task's limit of ${value} ${name} is below the ${requested / 1_000} that it requests`;
     }
@@ -95,7 +92,7 @@ function validateLimits(
   return undefined;
 }
 
-/** `owner`: "Task" or "Executor", for the sentence. A task without resources is in order. */
+/** `owner`: "Task" or "Executor". A task without resources is valid. */
 export function validateResources(
   owner: string,
   messages: readonly mesos.Resource[] | undefined,
@@ -115,11 +112,11 @@ export function validateResources(
   return ok(parsed.value);
 }
 
-/** What an executor of task groups needs, in thousandths. */
+/** The minimum for a task group's executor, in thousandths. */
 const LEAST_CPUS = 10;
 const LEAST_MEM = 32_000;
 
-/** The resources of the executor that a single task brings. */
+/** Validates the executor of a single task and returns its resources. */
 export function validateCustomExecutor(
   framework: FrameworkRow,
   executor: mesos.ExecutorInfo,
@@ -131,7 +128,7 @@ export function validateCustomExecutor(
   return validateExecutor(framework, executor, pool);
 }
 
-/** The resources of a group's executor. */
+/** Validates the executor of a group and returns its resources. */
 export function validateGroupExecutor(
   framework: FrameworkRow,
   executor: mesos.ExecutorInfo,
@@ -193,14 +190,14 @@ function validateIdentity(
 const oneTaskErrors = {
   PERSISTENCE_ID_REPEATED: (e: { id: string }) =>
     `two of its volumes have the persistence id '${e.id}'; name each volume once`,
-  /** Revocable and not revocable at once: it would not be clear which of it may be taken away. */
+  /** It would be unclear which part may be revoked. */
   REVOCABLE_MIXED: (e: { name: string }) =>
     `its '${e.name}' is partly revocable; use only revocable or only other resources`,
 };
 
 export type OneTaskError = ErrorOf<typeof oneTaskErrors>;
 
-/** Undefined when they are in order. Source: http-semantics 15.3, last row. */
+/** Checks one task's or executor's resources against each other (http-semantics 15.3, last row). */
 export function checkOneTask(resources: Resources): OneTaskError | undefined {
   const ids = new Set<string>();
   const revocability = new Map<string, boolean>();
@@ -215,7 +212,7 @@ export function checkOneTask(resources: Resources): OneTaskError | undefined {
   return undefined;
 }
 
-/** Without a capital and a full stop, to follow "Task ...: ". */
+/** A clause that follows "Task ...: ". */
 export function describeOneTaskError(error: OneTaskError): string {
   return describeError(oneTaskErrors, error);
 }

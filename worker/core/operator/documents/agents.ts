@@ -30,7 +30,7 @@ import { agentPid, drainInfo } from "../agents.ts";
 import { type Holdings, mapAgents, renderAllocated, sumOf } from "../snapshot.ts";
 import { type LongText, listPieces, longDocument, type Query } from "./long-text.ts";
 
-/** What `/state`, `/slaves` and `/state-summary` have in common. */
+/** The members common to `/state`, `/slaves` and `/state-summary`. */
 export function agentMembers(agent: AgentRow, { used, offered }: Holdings): Members {
   const { id, total, registeredMs, reregisteredMs, service } = agent;
   const draining = drainInfo(agent);

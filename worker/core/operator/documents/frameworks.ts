@@ -69,7 +69,7 @@ function* frameworkTexts(
   }
 }
 
-/** What `/state-summary` shows of a framework; the other documents begin with it. */
+/** The members in `/state-summary`; the other documents begin with them. */
 export function frameworkSummary(row: AnyFramework, { used, offered }: Holdings): Members {
   const info = frameworkInfo(row);
   const { active, connected, recovered } = frameworkFlags(row);
@@ -110,14 +110,14 @@ function frameworkPieces(
       listPieces(textsOf(liveTasks(snapshot, tasks, "UNREACHABLE"), taskText)),
     completed_tasks: () => listPieces(textsOf(completedTasksOf(snapshot, row), taskText)),
     offers: () => listPieces(textsOf(offers, offerText)),
-    // A command task has no executor of its own: it is the agent's own affair.
+    // Command tasks have no executor to list: the agent runs them itself.
     executors: () => listPieces(textsOf(executors, executorText)),
     labels: info.labels && labelsText(info.labels),
     offer_constraints: message("mesos.v1.scheduler.OfferConstraints", offerConstraintsOf(row)),
   });
 }
 
-/** One text after the other, when it is wanted. */
+/** Renders the values lazily. */
 function* textsOf<V extends object>(
   values: Iterable<V | undefined>,
   textOf: (value: V) => JsonText,
@@ -125,7 +125,7 @@ function* textsOf<V extends object>(
   for (const value of values) yield value && textOf(value);
 }
 
-/** In the field that the framework itself uses. */
+/** `role` or `roles`, whichever the framework uses. */
 function rolesMembers(info: mesos.FrameworkInfo): Members {
   const isMultiRole = capabilitiesOf(info).includes("MULTI_ROLE");
   return isMultiRole ? { roles: strings(info.roles ?? []) } : { role: string(info.role ?? "*") };

@@ -1,10 +1,8 @@
 /**
- * The JSON documents of Mesos' older HTTP interface, by path: one file each, and this table.
+ * The JSON documents of Mesos' older HTTP interface, by path.
  *
- * A document is the text of one consistent moment between two steps, in one piece or, when it may
- * be long, made while it is read. Doubles keep their fraction
- * ("4.0"), times are seconds since 1970. Whether the answer is wrapped for `jsonp` is the HTTP
- * layer's business.
+ * Each shows one moment between steps; long ones are rendered while they are read. Doubles keep
+ * their fraction ("4.0"), and times are seconds since 1970. The HTTP layer handles `jsonp`.
  */
 import type { MasterState } from "../../state/state.ts";
 import { slavesDocument } from "./agents.ts";

@@ -1,7 +1,4 @@
-/**
- * Documents too long to be made at once: made of a snapshot, piece by piece, while they are read.
- * An empty piece is work that brought no text: whoever reads may pause there as behind any other.
- */
+/** Long documents, rendered lazily from a snapshot. An empty piece only lets the reader pause. */
 
 import { type JsonText, string } from "../../../protocol/wire/json-document.ts";
 import type { MasterState } from "../../state/state.ts";
@@ -9,16 +6,16 @@ import { type Snapshot, takeSnapshot } from "../snapshot.ts";
 
 export interface LongText {
   readonly pieces: Iterable<string>;
-  /** To be called when nobody reads on. */
+  /** Releases the snapshot. */
   close(): void;
 }
 
-/** The value of a member or an element: short, or made while it is read. */
+/** A JSON value, either complete or rendered lazily. */
 export type LongJson = JsonText | (() => Iterable<string>);
 
 export type LongMembers = Readonly<Record<string, LongJson | undefined>>;
 
-/** `members` are made of the state as it is now; whatever is long in them only of the snapshot. */
+/** `members` runs at once; its lazy values may read only the snapshot. */
 export function longDocument(
   state: MasterState,
   members: (snapshot: Snapshot) => LongMembers,
@@ -27,7 +24,7 @@ export function longDocument(
   return { pieces: objectPieces(members(snapshot)), close: () => snapshot.cold.close() };
 }
 
-/** In the order of the keys; what is undefined is left out. */
+/** Keeps the key order and omits undefined members. */
 export function* objectPieces(members: LongMembers): Generator<string> {
   let text = "";
   let opening = "{";
@@ -46,7 +43,7 @@ export function* objectPieces(members: LongMembers): Generator<string> {
   yield opening === "{" ? "{}" : `${text}}`;
 }
 
-/** A list; undefined is no element, but a pause. */
+/** An undefined element only marks a pause. */
 export function* listPieces(elements: Iterable<LongJson | undefined>): Generator<string> {
   let opening = "[";
   for (const element of elements) {
@@ -64,7 +61,7 @@ export function* listPieces(elements: Iterable<LongJson | undefined>): Generator
   yield opening === "[" ? "[]" : "]";
 }
 
-/** What somebody makes piece by piece, as one text. */
+/** Renders the document without pausing. */
 export function wholeText(text: string | LongText): string {
   if (typeof text === "string") return text;
   const whole = [...text.pieces].join("");

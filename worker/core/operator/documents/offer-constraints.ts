@@ -1,7 +1,4 @@
-/**
- * `/allocator/offer_constraints_debug`: which agents each framework excludes, role by role, and
- * which of its roles are suppressed.
- */
+/** `/allocator/offer_constraints_debug`: each framework's excluded agents and suppressed roles. */
 
 import { strings } from "../../../protocol/wire/json-document.ts";
 import { admits, storedConstraints } from "../../facts/offer-constraints.ts";

@@ -1,7 +1,4 @@
-/**
- * `/registrar(1)/registry`: what a Mesos master writes down to survive, out of what this one does.
- * Lists that are empty are left out, but for that of the agents.
- */
+/** `/registrar(1)/registry`: the state as a Mesos registry. Omits empty lists, except agents. */
 import {
   boolean,
   integer,
@@ -66,7 +63,7 @@ function some<T, R>(items: readonly T[], make: (items: readonly T[]) => R): R | 
   return items.length === 0 ? undefined : make(items);
 }
 
-/** Made while it is read: a cluster may have many. */
+/** Rendered lazily, because there may be many agents. */
 function agentList(agents: readonly AgentRow[], make: (agent: AgentRow) => JsonText): LongJson {
   const entries = (): Iterable<string> => listPieces(agents.map((agent) => () => [make(agent)]));
   return () => objectPieces({ slaves: agents.length === 0 ? undefined : entries });
@@ -76,7 +73,7 @@ function isUnreachable({ connection }: AgentRow): boolean {
   return connection.state === "UNREACHABLE";
 }
 
-/** In the form of the old API. */
+/** An agent in the pre-v1 format. */
 function entry(agent: AgentRow): JsonText {
   const [attributes, domain] = [agentAttributes(agent), agentDomain(agent)];
   return object({
@@ -114,7 +111,7 @@ function serviceMembers(agent: AgentRow): Members {
   };
 }
 
-/** What an older Mesos would have to know to take this registry over. */
+/** The capabilities that a Mesos master would need to load this registry. */
 function capabilitiesNeeded(agents: readonly AgentRow[], hasQuota: boolean): readonly JsonText[] {
   const needed = [
     ...(agents.some(({ service }) => service.state !== "ACTIVE") ? ["AGENT_DRAINING"] : []),

@@ -1,7 +1,4 @@
-/**
- * `/state-summary`: agents and frameworks with how many tasks they have in each state, and nothing
- * long.
- */
+/** `/state-summary`: agents and frameworks with their task counts by state. */
 
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import {
@@ -20,7 +17,7 @@ import { agentMembers } from "./agents.ts";
 import { frameworkSummary } from "./frameworks.ts";
 import { type LongText, listPieces, longDocument } from "./long-text.ts";
 
-/** Those that Mesos shows, in its order. */
+/** The states that Mesos shows, in its order. */
 const STATES_SHOWN: readonly mesos.TaskState[] = [
   "TASK_STAGING",
   "TASK_STARTING",
@@ -37,7 +34,7 @@ const STATES_SHOWN: readonly mesos.TaskState[] = [
 /** The tasks of one agent or framework. */
 interface Tally {
   readonly states: Map<mesos.TaskState, number>;
-  /** The frameworks that an agent has tasks of, or the agents that a framework has tasks on. */
+  /** An agent's frameworks, or a framework's agents. */
   readonly others: Set<string>;
 }
 
@@ -80,7 +77,7 @@ function* frameworkTexts(snapshot: Snapshot, counting: Counting): Generator<Json
   }
 }
 
-/** Counts at the first call. */
+/** Counts on the first call and caches the result. */
 function once(snapshot: Snapshot): Counting {
   let known: Tallies | undefined;
   return function* () {

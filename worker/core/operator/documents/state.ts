@@ -46,7 +46,7 @@ export function stateDocument(state: MasterState): LongText {
   }));
 }
 
-/** The object leads from its start: there is nobody to be elected before. */
+/** There is no election: the object leads from its start. */
 function masterMembers(state: MasterState): Members {
   const { id, pid, hostname, capabilities, domain } = masterInfo(state);
   return {

@@ -1,4 +1,4 @@
-/** `/tasks`, and a task as every document shows it. */
+/** The `/tasks` document. */
 
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import type { JsonText } from "../../../protocol/wire/json-document.ts";
@@ -13,18 +13,17 @@ import { type LongText, listPieces, longDocument, type Query } from "./long-text
 
 const TASKS_SHOWN = 100;
 
-/** A task that was asked for, by what it is sorted by. */
+/** A matching task and its sort key. */
 interface Found {
   readonly firstTime: number;
-  /** Made again when it is shown: thousands of messages would be too much to keep. */
+  /** Rebuilds the message on demand; keeping thousands would take too much memory. */
   readonly show: () => mesos.Task;
 }
 
 /**
- * Active, unreachable and completed tasks of all frameworks, the latest first; by the time of the
- * first status, tasks that have none counting as the oldest. Parameters: framework_id, task_id,
- * limit (100), offset (0), order ("asc" = the oldest first). As in Mesos what is not a whole number
- * counts as not given, and a limit below 0 as none.
+ * Active, unreachable and completed tasks, newest first by their first status; tasks without one
+ * count as oldest. Parameters: framework_id, task_id, limit (100), offset (0), order ("asc"). As in
+ * Mesos, a non-integer is ignored and a negative limit means no limit.
  */
 export function tasksDocument(state: MasterState, query: Query): LongText {
   return longDocument(state, (snapshot) => ({
@@ -63,7 +62,7 @@ function* tasksAsked(
   }
 }
 
-/** Those that are unreachable come last. */
+/** Unreachable tasks come last. */
 function* liveTasksAsked(
   snapshot: Snapshot,
   frameworks: readonly FrameworkRow[],
