@@ -4,7 +4,7 @@
  * turn.
  */
 
-import { stateToldTo } from "../../worker/core/facts/task.ts";
+import { shownState } from "../../worker/core/facts/task.ts";
 import { subscribedEvent } from "../../worker/core/operator/events.ts";
 import { takeSnapshot } from "../../worker/core/operator/snapshot.ts";
 import type { Effect } from "../../worker/core/state/effect.ts";
@@ -53,7 +53,7 @@ export class OperatorReader {
       }
     }
     const unknown = [...this.#frameworks].find((id) => !tables.framework.has(id));
-    if (unknown !== undefined) return `operators believe in framework ${unknown}`;
+    if (unknown !== undefined) return `operators reconcileRun in framework ${unknown}`;
     for (const framework of tables.framework.values()) {
       if (!this.#frameworks.has(framework.id)) return `operators do not know ${framework.id}`;
     }
@@ -61,7 +61,7 @@ export class OperatorReader {
       const framework = defined(tables.framework.get(task.frameworkId), "a task has a framework");
       const key = taskKey(task.frameworkId, task.id);
       const known = this.#tasks.get(key);
-      const unaware = stateToldTo({ ...framework, capabilities: [] }, task.state);
+      const unaware = shownState({ ...framework, capabilities: [] }, task.state);
       // Its framework may have become aware of partitions since, or ceased to be.
       if (known === task.state || known === unaware) continue;
       // What is under way is known as its framework was told of it, or as it was in the beginning,
@@ -69,12 +69,12 @@ export class OperatorReader {
       const isUnderWay = !isTerminal(task.state) && task.state !== "TASK_UNREACHABLE";
       const isOld = known === task.statusState || this.#begunWith.has(key);
       if (isUnderWay && isOld && known !== undefined && !isTerminal(known)) continue;
-      return `operators believe task ${task.id} is ${known}, not ${task.state}`;
+      return `operators reconcileRun task ${task.id} is ${known}, not ${task.state}`;
     }
     const alive = [...this.#tasks].find(
       ([key, state]) => !isTerminal(state) && !tables.task.has(key),
     );
-    return alive && `operators believe task ${alive[0]} is ${alive[1]}`;
+    return alive && `operators reconcileRun task ${alive[0]} is ${alive[1]}`;
   }
 
   #begin(state: MasterState): void {

@@ -7,7 +7,7 @@ import { Index } from "./state/index.ts";
 import { LastOffers } from "./state/last-offers.ts";
 import { Outflow } from "./state/outflow.ts";
 import type { CounterName, Rows, TableName } from "./state/rows.ts";
-import { hearsLost } from "./state/rows.ts";
+import { expectsTaskLost } from "./state/rows.ts";
 import { defaultSettings, type MasterSettings } from "./state/settings.ts";
 import { leanAgentRow, SharedValues } from "./state/shared-values.ts";
 import { counterNames, type MasterState, type StoredRows } from "./state/state.ts";
@@ -122,12 +122,12 @@ function follow(state: MasterState, change: Change): void {
 /** Rebuilds the launches of tasks without an update. Agents skip duplicates by their number. */
 function launchCommands({ task: tasks = [], framework = [] }: StoredRows): Rows["command"][] {
   const commands = new Map<number, Rows["command"]>();
-  const hearLost = new Set(framework.filter(hearsLost).map(({ id }) => id));
+  const expectLost = new Set(framework.filter(expectsTaskLost).map(({ id }) => id));
   for (const task of tasks) {
     const { run: seq, agentId, frameworkId, id, group } = task;
     if (task.statusState !== "TASK_STAGING" || isTerminal(task.state)) continue;
     // The launch was cancelled when the task was reported lost.
-    if (task.unreachableMs !== undefined && hearLost.has(frameworkId)) continue;
+    if (task.unreachableMs !== undefined && expectLost.has(frameworkId)) continue;
     commands.set(seq, {
       seq,
       agentId,

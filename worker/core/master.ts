@@ -14,10 +14,10 @@ import { registerAgent } from "./agent/register.ts";
 import { forgetAgent } from "./agent/remove.ts";
 import { introduceAgents, relayBatch, relaySilent, watchAllRelays } from "./agent/reports.ts";
 import { settleDrains } from "./agent/service.ts";
-import { loseUntoldEnds } from "./agent/unreachable.ts";
+import { reportUndeliveredEnds } from "./agent/unreachable.ts";
 import { allocate } from "./allocator/allocate.ts";
 import { schedulerCall } from "./framework/call.ts";
-import { heartbeat, payOut, recoverAll, streamClosed } from "./framework/connection.ts";
+import { heartbeat, recoverAll, sendBacklogs, streamClosed } from "./framework/connection.ts";
 import { removeFramework } from "./framework/remove.ts";
 import { subscribe } from "./framework/subscribe.ts";
 import { inverseFilterEnded, settleInverseOffers } from "./maintenance/inverse-offer.ts";
@@ -31,7 +31,7 @@ import type { Counted } from "./state/counters.ts";
 import type { Effect } from "./state/effect.ts";
 import type { Input, StampedInput } from "./state/input.ts";
 import type { Rows, TableName } from "./state/rows.ts";
-import { foundCounters, type MasterState, newSeq } from "./state/state.ts";
+import { createCounterRows, type MasterState, newSeq } from "./state/state.ts";
 import type { Turn } from "./state/turn.ts";
 
 export interface Outcome {
@@ -64,7 +64,7 @@ export function step(state: MasterState, stamped: StampedInput, probe?: Probe): 
   handle(turn, stamped.input);
   handleDueRows(turn);
   settleDrains(turn);
-  payOut(turn);
+  sendBacklogs(turn);
   publishEvents(turn);
   if (probe !== undefined && state.allocation.hasWork()) probe.allocating(() => allocate(turn));
   else allocate(turn);
@@ -127,13 +127,13 @@ function restarted(turn: Turn): void {
   const { state, nowMs } = turn;
   state.startedMs = nowMs;
   if (!state.tables.cluster.has("cluster")) {
-    foundCounters(state);
+    createCounterRows(state);
     const id = uuid(turn.random) as ClusterId;
     const { policy } = state.settings;
     state.tables.cluster.put({ seq: newSeq(state), id, createdMs: nowMs, policy });
   }
   recoverAll(turn);
-  loseUntoldEnds(turn);
+  reportUndeliveredEnds(turn);
   watchAllRelays(turn);
   introduceAgents(turn);
 }

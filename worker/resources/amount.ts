@@ -3,7 +3,7 @@ import { BYTES_FORM, parseBytes } from "../std/bytes.ts";
 import { err, ok, type Result } from "../std/result.ts";
 
 /** The standard resource names and their common misspellings. */
-const SLIPS: ReadonlyMap<string, string> = new Map([
+const SPELLINGS: ReadonlyMap<string, string> = new Map([
   ...[["cpu", "cpus"] as const, ["gpu", "gpus"] as const, ["port", "ports"] as const],
   ...[["memory", "mem"] as const, ["disks", "disk"] as const],
   ...["cpus", "mem", "disk", "gpus", "ports"].map((kind) => [kind, kind] as const),
@@ -11,7 +11,7 @@ const SLIPS: ReadonlyMap<string, string> = new Map([
 
 /** The standard name for a misspelling such as "cpu", on which a limit would have no effect. */
 export function meantKind(name: string): string | undefined {
-  const meant = SLIPS.get(name.toLowerCase());
+  const meant = SPELLINGS.get(name.toLowerCase());
   return meant === name ? undefined : meant;
 }
 

@@ -60,13 +60,13 @@ export function outOfBounds(request: link.RegisterRequest): OutOfBounds | undefi
     return { field: long, message: `must have at most ${FACT_LENGTH_MAX} characters` };
   }
   for (const named of request.tasks ?? []) {
-    const wrong = wrongTask(named);
+    const wrong = checkTask(named);
     if (wrong !== undefined) return wrong;
   }
   for (const { framework_id, executor } of request.executors ?? []) {
     const wrong =
-      wrongId("executors.framework_id", framework_id.value) ??
-      wrongId("executors.executor.executor_id", executor.executor_id.value);
+      checkId("executors.framework_id", framework_id.value) ??
+      checkId("executors.executor.executor_id", executor.executor_id.value);
     if (wrong !== undefined) return wrong;
     // The master added the role to each resource.
     const resources = executor.resources?.map(({ allocation_info: _, ...rest }) => rest);
@@ -87,20 +87,20 @@ function isWithin<N extends MessageName>(name: N, message: Messages[N], most: nu
   return utf8Length(encodeJson(name, message)) <= most + ADDED_BYTES;
 }
 
-function wrongTask({ task, run_number }: link.AgentTask): OutOfBounds | undefined {
+function checkTask({ task, run_number }: link.AgentTask): OutOfBounds | undefined {
   if (run_number > COMMAND_NUMBER_MAX) {
     return { field: "tasks.run_number", message: `must be at most ${COMMAND_NUMBER_MAX}` };
   }
   if (utf8Length(task.name) > TASK_INFO_BYTES) return tooLong("tasks.task.name", TASK_INFO_BYTES);
   const executorId = task.executor_id?.value;
   return (
-    wrongId("tasks.task.task_id", task.task_id.value) ??
-    wrongId("tasks.task.framework_id", task.framework_id.value) ??
-    (executorId === undefined ? undefined : wrongId("tasks.task.executor_id", executorId))
+    checkId("tasks.task.task_id", task.task_id.value) ??
+    checkId("tasks.task.framework_id", task.framework_id.value) ??
+    (executorId === undefined ? undefined : checkId("tasks.task.executor_id", executorId))
   );
 }
 
-function wrongId(field: string, id: string): OutOfBounds | undefined {
+function checkId(field: string, id: string): OutOfBounds | undefined {
   const message = checkIdentifier(id);
   return message === undefined ? undefined : { field, message };
 }

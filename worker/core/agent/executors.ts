@@ -65,7 +65,8 @@ export function reconcileExecutors(
     if (isNew) adopt(turn, agent, framework, executor);
   }
   for (const row of index.executorsOfAgent(agent.id)) {
-    if (alive.has(keyOf.executor(row)) || isNeeded(turn, row) || isOnItsWay(turn, row)) continue;
+    if (alive.has(keyOf.executor(row)) || isNeeded(turn, row) || hasPendingLaunch(turn, row))
+      continue;
     tables.executor.delete(keyOf.executor(row));
   }
 }
@@ -93,7 +94,7 @@ function adopt(
 /** Frees the executors' resources; the agent's next registration restores the rows. */
 export function loseExecutors(turn: Turn, agent: AgentRow): void {
   for (const row of turn.state.index.executorsOfAgent(agent.id)) {
-    if (!isOnItsWay(turn, row)) turn.state.tables.executor.delete(keyOf.executor(row));
+    if (!hasPendingLaunch(turn, row)) turn.state.tables.executor.delete(keyOf.executor(row));
   }
 }
 
@@ -105,7 +106,7 @@ export function endExecutors(turn: Turn, framework: FrameworkRow): void {
 }
 
 /** A launch that needs the executor has not been acknowledged. */
-function isOnItsWay(turn: Turn, { agentId, frameworkId, id }: ExecutorRow): boolean {
+function hasPendingLaunch(turn: Turn, { agentId, frameworkId, id }: ExecutorRow): boolean {
   const { index, tables } = turn.state;
   return index.commandsOfAgent(agentId).some(({ command }) => {
     switch (command.type) {

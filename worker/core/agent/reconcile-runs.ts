@@ -18,8 +18,8 @@ import { sendEvent, type Turn } from "../state/turn.ts";
 import { decodeStatus, putTaskState, withStatus } from "../task/complete.ts";
 import { reconcileExecutors } from "./executors.ts";
 
-/** STRANGER: the master has no row for the agent, possibly because it lost its disk. */
-type Origin = "KNOWN" | "STRANGER";
+/** UNKNOWN: the master has no row for the agent, possibly because it lost its disk. */
+type Origin = "KNOWN" | "UNKNOWN";
 
 export function reconcileRuns(
   turn: Turn,
@@ -27,10 +27,10 @@ export function reconcileRuns(
   request: link.RegisterRequest,
   before: AgentRow | undefined,
 ): void {
-  const origin = before === undefined ? "STRANGER" : "KNOWN";
+  const origin = before === undefined ? "UNKNOWN" : "KNOWN";
   const wasLost = before?.connection.state !== "CONNECTED";
   // If a known agent names an unknown framework, that framework was removed.
-  const infos = origin === "STRANGER" ? (request.frameworks ?? []) : [];
+  const infos = origin === "UNKNOWN" ? (request.frameworks ?? []) : [];
   const listed = new Set<string>();
   const unwanted = new Set<string>();
   for (const { task, run_number } of request.tasks ?? []) {
@@ -38,7 +38,7 @@ export function reconcileRuns(
     listed.add(runKey(task.framework_id.value, task.task_id.value, run));
     const framework = adoptFramework(turn, task.framework_id.value, infos);
     if (framework === undefined) unwanted.add(task.framework_id.value);
-    else believe(turn, { agent, origin }, framework, task, run);
+    else reconcileRun(turn, { agent, origin }, framework, task, run);
   }
   for (const { framework_id } of request.executors ?? []) {
     const framework = adoptFramework(turn, framework_id.value, infos);
@@ -79,7 +79,7 @@ function adoptFramework(
 }
 
 /** Applies the agent's state of one run. */
-function believe(
+function reconcileRun(
   turn: Turn,
   { agent, origin }: { readonly agent: AgentRow; readonly origin: Origin },
   framework: FrameworkRow,
@@ -88,7 +88,7 @@ function believe(
 ): void {
   const { tables } = turn.state;
   const known = tables.task.get(taskKey(framework.id, task.task_id.value));
-  if (known === undefined && origin === "STRANGER") {
+  if (known === undefined && origin === "UNKNOWN") {
     adoptTask(turn, agent, framework, task, run);
     return;
   }
@@ -100,7 +100,7 @@ function believe(
   const end = [known.state, task.state].find(isTerminal);
   if (known.unreachableMs !== undefined) {
     // The agent reports an end with its own update, which needs acknowledging.
-    if (end === undefined) tellReturned(turn, framework, known, task.state);
+    if (end === undefined) reportReturned(turn, framework, known, task.state);
     else putTaskState(turn, { ...known, state: end, unreachableMs: undefined });
   } else if (!isTerminal(known.state) && known.state !== task.state) {
     putTaskState(turn, { ...known, state: task.state });
@@ -139,11 +139,11 @@ function adoptTask(
     statuses: [],
   };
   if (ended) putTaskState(turn, row);
-  else tellReturned(turn, framework, row, task.state);
+  else reportReturned(turn, framework, row, task.state);
 }
 
 /** Drops the TASK_UNREACHABLE statuses, like Mesos, which takes the task from the agent's list. */
-function tellReturned(
+function reportReturned(
   turn: Turn,
   framework: FrameworkRow,
   task: TaskRow,
@@ -166,7 +166,7 @@ function tellReturned(
 function launchAgain(turn: Turn, task: TaskRow): void {
   const framework = turn.state.tables.framework.get(task.frameworkId);
   if (framework === undefined || task.state !== "TASK_UNREACHABLE") return;
-  tellReturned(turn, framework, task, "TASK_STAGING");
+  reportReturned(turn, framework, task, "TASK_STAGING");
 }
 
 /** Asks about runs that the agent did not name, unless their launch is still pending. */

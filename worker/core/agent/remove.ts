@@ -76,8 +76,8 @@ function endTask(turn: Turn, task: TaskRow, removal: Removal): void {
   const { reason, message } = removal;
   const ended = withStatus(turn, task, { state, reason, message });
   const framework = tables.framework.get(task.frameworkId);
-  const isTold = isTerminal(task.statusState) && task.unreachableMs === undefined;
-  if (framework !== undefined && !isTold) {
+  const isDelivered = isTerminal(task.statusState) && task.unreachableMs === undefined;
+  if (framework !== undefined && !isDelivered) {
     const status = endReported(turn, task) ?? lastStatus(ended);
     sendUpdate(turn, framework, defined(status, "an ended task has a status"));
   }

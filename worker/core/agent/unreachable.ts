@@ -6,16 +6,16 @@ import { operationsUnreachable } from "../operation/feedback.ts";
 import { removeFromRelay } from "../relay/assign.ts";
 import { UNREACHABLE_AGENTS_MAX } from "../state/constants.ts";
 import { count } from "../state/counters.ts";
-import { type AgentRow, hearsLost, type TaskRow } from "../state/rows.ts";
+import { type AgentRow, expectsTaskLost, type TaskRow } from "../state/rows.ts";
 import { taskKey } from "../state/tables.ts";
 import { nanoseconds, sendEvent, type Turn } from "../state/turn.ts";
 import { putTaskState, withStatus } from "../task/complete.ts";
-import { tellUnreachable } from "../task/update.ts";
+import { sendUnreachable } from "../task/update.ts";
 import { loseExecutors } from "./executors.ts";
 import { boundUnreachable } from "./remove.ts";
 
 /** A restart loses undelivered updates, and an unreachable agent cannot resend them. */
-export function loseUntoldEnds(turn: Turn): void {
+export function reportUndeliveredEnds(turn: Turn): void {
   for (const agent of turn.state.tables.agent.values()) {
     if (agent.connection.state !== "UNREACHABLE") continue;
     for (const task of turn.state.index.tasksOfAgent(agent.id)) {
@@ -30,8 +30,9 @@ function loseTask(turn: Turn, agent: AgentRow, task: TaskRow): void {
   const ended = isTerminal(task.state);
   if (ended) {
     const updates = index.updatesOfTask(taskKey(task.frameworkId, task.id));
-    const isTold = isTerminal(task.statusState) || updates.some(({ state }) => isTerminal(state));
-    if (isTold) return;
+    const isDelivered =
+      isTerminal(task.statusState) || updates.some(({ state }) => isTerminal(state));
+    if (isDelivered) return;
   }
   const lost = withStatus(turn, task, {
     state: "TASK_UNREACHABLE",
@@ -43,10 +44,10 @@ function loseTask(turn: Turn, agent: AgentRow, task: TaskRow): void {
   const row = putTaskState(turn, { ...lost, state, unreachableMs: turn.nowMs });
   const framework = tables.framework.get(task.frameworkId);
   if (framework === undefined) return;
-  tellUnreachable(turn, framework, row);
+  sendUnreachable(turn, framework, row);
   // The framework will relaunch the task elsewhere, so cancel a launch that is still pending.
   const wasHeardOf = task.statusState !== "TASK_STAGING";
-  if (!wasHeardOf && hearsLost(framework)) tables.command.delete(String(row.run));
+  if (!wasHeardOf && expectsTaskLost(framework)) tables.command.delete(String(row.run));
 }
 
 /** The relay has heard nothing from the agent's live session. */

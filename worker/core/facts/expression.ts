@@ -24,14 +24,14 @@ export const EXPRESSION_BYTES = 4_096;
 export const PROGRAM_SIZE = 100;
 
 /** Size with repetitions expanded. Twelve times `x{1000}` is short but takes 1 s to compile. */
-const UNROLLED_MOST = 4_096;
+const UNROLLED_MAX = 4_096;
 
 export function compileExpression(text: string): Result<Expression, ExpressionError> {
   if (text.length > EXPRESSION_BYTES || utf8Length(text) > EXPRESSION_BYTES) {
     return err({ code: "EXPRESSION_TOO_LONG", limit: EXPRESSION_BYTES });
   }
   const tooLarge = err({ code: "EXPRESSION_TOO_LARGE", limit: PROGRAM_SIZE } as const);
-  if (unrolledSize(text) > UNROLLED_MOST) return tooLarge;
+  if (unrolledSize(text) > UNROLLED_MAX) return tooLarge;
   try {
     const compiled = RE2JS.compile(text);
     if (compiled.programSize() > PROGRAM_SIZE) return tooLarge;

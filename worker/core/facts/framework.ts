@@ -63,18 +63,18 @@ type FrameworkFacts = Omit<
 
 export function frameworkFacts(
   info: mesos.FrameworkInfo,
-  wishes: Omit<Wishes, "framework_info">,
+  request: Omit<FrameworkRequest, "framework_info">,
 ): FrameworkFacts {
   // A FrameworkInfo from an agent has not been validated; ignore invalid filters.
   const minimums = parseOfferFilters(info);
   return {
     info: encodeJson("mesos.v1.FrameworkInfo", info),
     roles: rolesOf(info),
-    suppressedRoles: [...new Set(wishes.suppressed_roles)],
+    suppressedRoles: [...new Set(request.suppressed_roles)],
     capabilities: capabilitiesOf(info),
     principal: info.principal,
     failoverTimeoutMs: Math.max(0, (info.failover_timeout ?? 0) * 1_000),
-    offerConstraints: constraintsText(wishes.offer_constraints),
+    offerConstraints: constraintsText(request.offer_constraints),
     offerMinimums: minimums.ok && minimums.value.length > 0 ? minimums.value : undefined,
   };
 }
@@ -122,4 +122,4 @@ function thousandths(value: number): number {
 }
 
 /** Both calls describe a framework and the offers that it wants. */
-export type Wishes = scheduler.CallSubscribe | scheduler.CallUpdateFramework;
+export type FrameworkRequest = scheduler.CallSubscribe | scheduler.CallUpdateFramework;

@@ -3,7 +3,7 @@
 import type { ExecutorId } from "../../protocol/ids.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
-import { type FrameworkRow, hearsLost, type TaskRow } from "../state/rows.ts";
+import { expectsTaskLost, type FrameworkRow, type TaskRow } from "../state/rows.ts";
 
 /** Frameworks that are not partition-aware get TASK_LOST instead. */
 const PARTITION_AWARE_ONLY: ReadonlySet<mesos.TaskState> = new Set([
@@ -14,8 +14,8 @@ const PARTITION_AWARE_ONLY: ReadonlySet<mesos.TaskState> = new Set([
   "TASK_UNKNOWN",
 ]);
 
-export function stateToldTo(framework: FrameworkRow, state: mesos.TaskState): mesos.TaskState {
-  return PARTITION_AWARE_ONLY.has(state) && hearsLost(framework) ? "TASK_LOST" : state;
+export function shownState(framework: FrameworkRow, state: mesos.TaskState): mesos.TaskState {
+  return PARTITION_AWARE_ONLY.has(state) && expectsTaskLost(framework) ? "TASK_LOST" : state;
 }
 
 /**

@@ -10,11 +10,11 @@ import {
   OUTAGE_MS,
   RECOVERED_FRAMEWORK_WAIT_MS,
 } from "../state/constants.ts";
-import type { Owed } from "../state/outflow.ts";
+import type { BacklogEntry } from "../state/outflow.ts";
 import type { FrameworkConnection, FrameworkRow, StreamRow } from "../state/rows.ts";
 import { sendEvent, type Turn } from "../state/turn.ts";
 import { answerKnownTask, reconcileTask } from "../task/reconcile.ts";
-import { tellNews } from "../task/update.ts";
+import { sendNews } from "../task/update.ts";
 import { removeFramework } from "./remove.ts";
 
 /** A stream ended from outside. A stream that was already replaced changes nothing. */
@@ -80,7 +80,7 @@ export function heartbeat(turn: Turn, stream: StreamRow): void {
   turn.state.tables.stream.put({ ...stream, heartbeatDueMs });
 }
 
-export function payOut(turn: Turn): void {
+export function sendBacklogs(turn: Turn): void {
   const { outflow, tables } = turn.state;
   for (const streamId of outflow.behind) {
     const framework = tables.framework.get(tables.stream.get(streamId)?.frameworkId ?? "");
@@ -90,40 +90,45 @@ export function payOut(turn: Turn): void {
       streamClosed(turn, streamId, "READ_TOO_SLOWLY");
       continue;
     }
-    outflow.pay(streamId, (owed) => payOne(turn, framework, streamId, owed));
+    outflow.drain(streamId, (entry) => sendNextItem(turn, framework, streamId, entry));
   }
 }
 
 /** Sends the entry's next item; returns whether the entry is done. */
-function payOne(turn: Turn, framework: FrameworkRow, streamId: StreamId, owed: Owed): boolean {
-  switch (owed.type) {
+function sendNextItem(
+  turn: Turn,
+  framework: FrameworkRow,
+  streamId: StreamId,
+  entry: BacklogEntry,
+): boolean {
+  switch (entry.type) {
     case "EVENT": {
-      const event = asOfNow(turn, streamId, owed.event);
+      const event = withoutWithdrawn(turn, streamId, entry.event);
       if (event !== undefined) sendEvent(turn, framework, event);
       return true;
     }
     case "NEWS": {
-      const taskId = owed.taskIds[owed.next++];
-      if (taskId !== undefined) tellNews(turn, framework, taskId);
-      return owed.next >= owed.taskIds.length;
+      const taskId = entry.taskIds[entry.next++];
+      if (taskId !== undefined) sendNews(turn, framework, taskId);
+      return entry.next >= entry.taskIds.length;
     }
     case "KNOWN_TASKS": {
-      const taskId = owed.taskIds[owed.next++];
+      const taskId = entry.taskIds[entry.next++];
       if (taskId !== undefined) answerKnownTask(turn, framework, taskId);
-      return owed.next >= owed.taskIds.length;
+      return entry.next >= entry.taskIds.length;
     }
     case "ASKED_TASKS": {
-      const asked = owed.tasks[owed.next++];
+      const asked = entry.tasks[entry.next++];
       if (asked !== undefined) reconcileTask(turn, framework, asked.taskId, asked.agentId);
-      return owed.next >= owed.tasks.length;
+      return entry.next >= entry.tasks.length;
     }
     default:
-      return unreachable(owed);
+      return unreachable(entry);
   }
 }
 
 /** Drops offers that were withdrawn while queued, and their RESCIND events. */
-function asOfNow(
+function withoutWithdrawn(
   { state }: Turn,
   streamId: StreamId,
   event: scheduler.Event,

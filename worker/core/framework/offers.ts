@@ -61,14 +61,14 @@ export function accept(turn: Turn, framework: FrameworkRow, call: scheduler.Call
   }
   const { pool, first } = taken.value;
   // Report malformed operations before carrying out any.
-  const sound = operations.filter((operation) => {
+  const wellFormed = operations.filter((operation) => {
     const problem = malformed(operation, pool.agent);
     const invalid = operation.type === "LAUNCH_GROUP" ? invalidGroup : invalidTask;
     if (problem !== undefined) reportRefusal(turn, framework, operation, invalid(problem));
     return problem === undefined;
   });
   let left = pool;
-  for (const operation of sound) {
+  for (const operation of wellFormed) {
     const before = left;
     left = perform(turn, framework, operation, left);
     if (left !== before) countFor(turn, framework.id, "operations", operation.type);
@@ -141,10 +141,10 @@ export function takeOffers(
     seen.add(id);
   }
   const first = offers[0];
-  const stranger = offers.find((o) => o.agentId !== first?.agentId || o.role !== first?.role);
+  const mismatch = offers.find((o) => o.agentId !== first?.agentId || o.role !== first?.role);
   if (ids.length === 0) failures.push("No offers specified");
-  if (stranger !== undefined) {
-    failures.push(`Offer ${stranger.id} is of another agent or role than ${first?.id}`);
+  if (mismatch !== undefined) {
+    failures.push(`Offer ${mismatch.id} is of another agent or role than ${first?.id}`);
   }
   for (const offer of offers) {
     tables.offer.delete(offer.id);
@@ -178,7 +178,7 @@ export function decline(turn: Turn, framework: FrameworkRow, call: scheduler.Cal
 
 /** Unsuppresses these roles (none = all) and lifts their filters, except the one-second brakes. */
 export function revive(turn: Turn, framework: FrameworkRow, named: readonly string[]): void {
-  const roles = concerned(framework, named);
+  const roles = affectedRoles(framework, named);
   if (roles === undefined) return;
   liftFilters(turn, framework.id, (role) => roles.includes(role));
   // Inverse offer filters have no role, so any REVIVE clears them all, as in Mesos.
@@ -193,7 +193,7 @@ export function revive(turn: Turn, framework: FrameworkRow, named: readonly stri
 
 /** No further offers for these roles (none named = all). Outstanding offers stay. */
 export function suppress(turn: Turn, framework: FrameworkRow, named: readonly string[]): void {
-  const roles = concerned(framework, named);
+  const roles = affectedRoles(framework, named);
   if (roles === undefined) return;
   const suppressedRoles = [...new Set([...framework.suppressedRoles, ...roles])];
   if (suppressedRoles.length === framework.suppressedRoles.length) return;
@@ -201,7 +201,7 @@ export function suppress(turn: Turn, framework: FrameworkRow, named: readonly st
 }
 
 /** Undefined: a role is not the framework's, so the whole call is ignored (http-semantics 4.1). */
-function concerned(
+function affectedRoles(
   framework: FrameworkRow,
   named: readonly string[],
 ): readonly string[] | undefined {

@@ -3,11 +3,17 @@
 import { isAuthorized } from "../../api/authorizer.ts";
 import type { FrameworkId, StreamId } from "../../protocol/ids.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
-import { frameworkFacts, frameworkInfo, idOf, rolesOf, type Wishes } from "../facts/framework.ts";
+import {
+  type FrameworkRequest,
+  frameworkFacts,
+  frameworkInfo,
+  idOf,
+  rolesOf,
+} from "../facts/framework.ts";
 import { masterInfo } from "../facts/master-info.ts";
 import { forgetAllFilters, forgetFilters, liftFilters } from "../offer/filter.ts";
 import { rescindOffer, withdrawOffers } from "../offer/offer.ts";
-import { tellOperations } from "../operation/feedback.ts";
+import { resendOperations } from "../operation/feedback.ts";
 import { enqueueCommand } from "../relay/commands.ts";
 import { HEARTBEAT_INTERVAL_MS } from "../state/constants.ts";
 import { count, countFor } from "../state/counters.ts";
@@ -134,14 +140,14 @@ export function errorEvent(message: string): scheduler.Event {
 export function replaceFacts(
   turn: Turn,
   known: FrameworkRow,
-  wishes: Wishes,
+  request: FrameworkRequest,
   changes: Partial<Pick<FrameworkRow, "reregisteredMs" | "connection">> = {},
 ): FrameworkRow {
   // `user` and `checkpoint` keep their first value: silently in SUBSCRIBE, as in Mesos.
   const { user, checkpoint } = frameworkInfo(known);
-  const info = { ...wishes.framework_info, id: { value: known.id }, user, checkpoint };
+  const info = { ...request.framework_info, id: { value: known.id }, user, checkpoint };
   const { state } = turn;
-  const now = { ...known, ...frameworkFacts(info, wishes), ...changes };
+  const now = { ...known, ...frameworkFacts(info, request), ...changes };
   const roles = new Set(now.roles);
   for (const offer of state.index.offersOfFramework(known.id)) {
     if (!roles.has(offer.role)) rescindOffer(turn, offer);
@@ -152,12 +158,12 @@ export function replaceFacts(
   // New capabilities or looser constraints may allow new offers for the same roles.
   state.allocation.queueAll();
   const framework = state.tables.framework.put(now);
-  if (framework.info !== known.info) tellAgents(turn, framework);
+  if (framework.info !== known.info) updateAgents(turn, framework);
   return framework;
 }
 
 /** Agents that run the framework's tasks need its current capabilities. */
-function tellAgents(turn: Turn, { id }: FrameworkRow): void {
+function updateAgents(turn: Turn, { id }: FrameworkRow): void {
   const { index, tables } = turn.state;
   const rows = [...index.tasksOfFramework(id), ...index.executorsOfFramework(id)];
   for (const agentId of new Set(rows.map((row) => row.agentId))) {
@@ -191,9 +197,9 @@ export function catchUp(turn: Turn, framework: FrameworkRow, before: FrameworkCo
   const tasks = turn.state.index.tasksOfFramework(framework.id);
   if (framework.connection.state === "CONNECTED") {
     const taskIds = tasks.map(({ id }) => id);
-    turn.state.outflow.oweNews(framework.connection.streamId, taskIds);
+    turn.state.outflow.enqueueNews(framework.connection.streamId, taskIds);
   }
-  tellOperations(turn, framework);
+  resendOperations(turn, framework);
   const queueIsWhole = before.state === "CONNECTED" || before.sinceMs > turn.state.startedMs;
   if (queueIsWhole) return;
   for (const agentId of new Set(tasks.map((task) => task.agentId))) {

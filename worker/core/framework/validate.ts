@@ -11,11 +11,11 @@ import { checkRole } from "../../resources/roles.ts";
 import {
   capabilitiesOf,
   constraintsText,
+  type FrameworkRequest,
   frameworkInfo,
   idOf,
   parseOfferFilters,
   rolesOf,
-  type Wishes,
 } from "../facts/framework.ts";
 import { checkConstraints, describeConstraintsError } from "../facts/offer-constraints.ts";
 import { FAILOVER_TIMEOUT_MAX_MS, OFFER_CONSTRAINTS_LENGTH_MAX } from "../state/constants.ts";
@@ -28,7 +28,7 @@ export function validateSubscribe(
   known: FrameworkRow | undefined,
 ): string | undefined {
   return (
-    validateWishes(state, subscribe, known) ??
+    validateRequest(state, subscribe, known) ??
     (known === undefined ? undefined : validatePrincipal(subscribe.framework_info, known))
   );
 }
@@ -39,23 +39,23 @@ export function validateUpdate(
   update: scheduler.CallUpdateFramework,
   known: FrameworkRow,
 ): string | undefined {
-  return validateWishes(state, update, known) ?? validateFixed(update.framework_info, known);
+  return validateRequest(state, update, known) ?? validateFixed(update.framework_info, known);
 }
 
-function validateWishes(
+function validateRequest(
   state: MasterState,
-  wishes: Wishes,
+  request: FrameworkRequest,
   known: FrameworkRow | undefined,
 ): string | undefined {
-  const info = wishes.framework_info;
+  const info = request.framework_info;
   return (
     validateId(info) ??
     validateRoles(info) ??
     validateTimeout(info) ??
     validateFilters(info) ??
-    validateSuppressed(wishes) ??
-    validateConstraints(wishes) ??
-    validateRoom(state, wishes, known)
+    validateSuppressed(request) ??
+    validateConstraints(request) ??
+    validateRoom(state, request, known)
   );
 }
 
@@ -105,21 +105,21 @@ function validateFilters(info: mesos.FrameworkInfo): string | undefined {
   return `${filter}: the quantity of '${name}' is ${value}; it has to be a number from 0 up`;
 }
 
-function validateSuppressed(wishes: Wishes): string | undefined {
-  const roles = new Set(rolesOf(wishes.framework_info));
-  const stranger = (wishes.suppressed_roles ?? []).find((role) => !roles.has(role));
-  if (stranger === undefined) return undefined;
-  return `suppressed_roles names '${stranger}', which is not among the framework's roles`;
+function validateSuppressed(request: FrameworkRequest): string | undefined {
+  const roles = new Set(rolesOf(request.framework_info));
+  const unsubscribed = (request.suppressed_roles ?? []).find((role) => !roles.has(role));
+  if (unsubscribed === undefined) return undefined;
+  return `suppressed_roles names '${unsubscribed}', which is not among the framework's roles`;
 }
 
-function validateConstraints(wishes: Wishes): string | undefined {
-  const constraints = wishes.offer_constraints;
+function validateConstraints(request: FrameworkRequest): string | undefined {
+  const constraints = request.offer_constraints;
   if (constraints === undefined) return undefined;
-  const roles = new Set(rolesOf(wishes.framework_info));
+  const roles = new Set(rolesOf(request.framework_info));
   const named = Object.keys(constraints.role_constraints ?? {});
-  const stranger = named.find((role) => !roles.has(role));
-  if (stranger !== undefined) {
-    return `offer_constraints.role_constraints names '${stranger}', which is not among the framework's roles`;
+  const unsubscribed = named.find((role) => !roles.has(role));
+  if (unsubscribed !== undefined) {
+    return `offer_constraints.role_constraints names '${unsubscribed}', which is not among the framework's roles`;
   }
   const error = checkConstraints(constraints, constraintsText(constraints) ?? "");
   return error && describeConstraintsError(error);
@@ -128,10 +128,10 @@ function validateConstraints(wishes: Wishes): string | undefined {
 /** The constraints of all frameworks must fit the cache of compiled sets. */
 function validateRoom(
   { tables }: MasterState,
-  wishes: Wishes,
+  request: FrameworkRequest,
   known: FrameworkRow | undefined,
 ): string | undefined {
-  let total = constraintsText(wishes.offer_constraints)?.length ?? 0;
+  let total = constraintsText(request.offer_constraints)?.length ?? 0;
   if (total === 0) return undefined;
   for (const { id, offerConstraints } of tables.framework.values()) {
     if (id !== known?.id) total += offerConstraints?.length ?? 0;

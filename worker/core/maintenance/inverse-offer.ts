@@ -74,7 +74,7 @@ export function settleInverseOffers(turn: Turn): void {
   const { tables } = turn.state;
   const { machine, inverseOffer, inverseAnswer } = tables;
   if (machine.size + inverseOffer.size + inverseAnswer.size === 0) return;
-  const { agentIds, removedFrameworks, newStreams } = concernedBy(turn.state);
+  const { agentIds, removedFrameworks, newStreams } = affectedBy(turn.state);
   for (const id of removedFrameworks) forgetFramework(turn, id);
   for (const id of newStreams) withdrawInverseOffers(turn, id);
   const asked = new Map<string, mesos.InverseOffer[]>();
@@ -172,7 +172,7 @@ function forgetFramework(turn: Turn, frameworkId: string): void {
   }
 }
 
-export interface Concerned {
+export interface Affected {
   /** Agents whose holders or filters may have changed. */
   readonly agentIds: ReadonlySet<string>;
   readonly removedFrameworks: ReadonlySet<string>;
@@ -180,7 +180,7 @@ export interface Concerned {
   readonly newStreams: ReadonlySet<string>;
 }
 
-export function concernedBy({ tables, index, changes }: MasterState): Concerned {
+export function affectedBy({ tables, index, changes }: MasterState): Affected {
   const agentIds = new Set<string>();
   const removedFrameworks = new Set<string>();
   const newStreams = new Set<string>();

@@ -8,7 +8,7 @@ import type { FrameworkId } from "../../protocol/ids.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { defined } from "../../std/assert.ts";
 import { frameworkInfo, rolesOf } from "../facts/framework.ts";
-import { stateToldTo } from "../facts/task.ts";
+import { shownState } from "../facts/task.ts";
 import { type Counters, increment } from "../state/counters.ts";
 import type { AnyFramework, CompletedFrameworkRow, FrameworkRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
@@ -71,10 +71,10 @@ export function frameworkMetrics(state: MasterState, counters: Counters | undefi
 export function activeTaskMetrics(frameworks: readonly FrameworkRow[], tally: TaskTally): Metrics {
   const metrics: Record<string, number> = {};
   for (const framework of frameworks) {
-    const told = tally.toldTo(framework);
+    const shown = tally.countsOf(framework);
     const prefix = frameworkPrefix(framework);
     for (const active of ACTIVE_STATES) {
-      metrics[`${prefix}/${activeName(active)}`] = told.get(active) ?? 0;
+      metrics[`${prefix}/${activeName(active)}`] = shown.get(active) ?? 0;
     }
   }
   return metrics;
@@ -126,12 +126,12 @@ export class TaskTally {
   }
 
   /** Counts by the state that the framework sees, which may be lost instead of unreachable. */
-  toldTo(framework: FrameworkRow): StateCounts {
-    const told = new Map<mesos.TaskState, number>();
+  countsOf(framework: FrameworkRow): StateCounts {
+    const shown = new Map<mesos.TaskState, number>();
     for (const [state, n] of this.#counts.get(framework.id) ?? []) {
-      increment(told, stateToldTo(framework, state), n);
+      increment(shown, shownState(framework, state), n);
     }
-    return told;
+    return shown;
   }
 }
 
@@ -139,7 +139,7 @@ export class TaskTally {
 export function taskMetrics(frameworks: readonly FrameworkRow[], tally: TaskTally): Metrics {
   const sum = new Map<mesos.TaskState, number>();
   for (const framework of frameworks) {
-    for (const [state, n] of tally.toldTo(framework)) increment(sum, state, n);
+    for (const [state, n] of tally.countsOf(framework)) increment(sum, state, n);
   }
   return {
     "master/tasks_staging": sum.get("TASK_STAGING") ?? 0,

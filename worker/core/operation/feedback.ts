@@ -38,16 +38,16 @@ export function operationApplied(turn: Turn, uuid: OperationUuid): void {
   const framework = tables.framework.get(row.frameworkId ?? "");
   // No acknowledgement will come.
   if (framework === undefined || row.operationId === undefined) tables.operation.delete(uuid);
-  else tellFinished(turn, framework, finished);
+  else sendFinished(turn, framework, finished);
 }
 
 export function resendStatus(turn: Turn, row: OperationRow): void {
   const framework = turn.state.tables.framework.get(row.frameworkId ?? "");
-  if (framework !== undefined) tellFinished(turn, framework, row, row.resend?.intervalMs);
+  if (framework !== undefined) sendFinished(turn, framework, row, row.resend?.intervalMs);
 }
 
-/** A disconnected framework gets the status when it returns (`tellOperations`). */
-function tellFinished(
+/** A disconnected framework gets the status when it returns (`resendOperations`). */
+function sendFinished(
   turn: Turn,
   framework: FrameworkRow,
   row: OperationRow,
@@ -58,12 +58,16 @@ function tellFinished(
     operation.put({ ...row, resend: undefined });
     return;
   }
-  tell(turn, framework, operationStatus(row));
+  sendStatus(turn, framework, operationStatus(row));
   const intervalMs = Math.min(2 * afterMs, OPERATION_RESEND_MAX_MS);
   operation.put({ ...row, resend: { dueMs: turn.nowMs + afterMs, intervalMs } });
 }
 
-export function tell(turn: Turn, framework: FrameworkRow, status: mesos.OperationStatus): void {
+export function sendStatus(
+  turn: Turn,
+  framework: FrameworkRow,
+  status: mesos.OperationStatus,
+): void {
   sendEvent(turn, framework, {
     type: "UPDATE_OPERATION_STATUS",
     update_operation_status: { status },
@@ -71,11 +75,11 @@ export function tell(turn: Turn, framework: FrameworkRow, status: mesos.Operatio
 }
 
 /** Sends a returning framework the statuses that it missed or has not acknowledged. */
-export function tellOperations(turn: Turn, framework: FrameworkRow): void {
+export function resendOperations(turn: Turn, framework: FrameworkRow): void {
   for (const row of turn.state.index.operationsOfFramework(framework.id)) {
     if (row.operationId === undefined) continue;
-    if (isAway(turn, row)) tell(turn, framework, unreachableStatus(row));
-    else if (row.state === "OPERATION_FINISHED") tellFinished(turn, framework, row);
+    if (isAway(turn, row)) sendStatus(turn, framework, unreachableStatus(row));
+    else if (row.state === "OPERATION_FINISHED") sendFinished(turn, framework, row);
   }
 }
 
@@ -89,8 +93,8 @@ export function acknowledgeOperation(
   const uuid = encodeBase64(call.uuid);
   const row = index.operationsOfFramework(framework.id).find((candidate) => {
     if (candidate.operationId !== call.operation_id.value) return false;
-    const told = operationStatus(candidate).uuid;
-    return told !== undefined && encodeBase64(told.value) === uuid;
+    const sent = operationStatus(candidate).uuid;
+    return sent !== undefined && encodeBase64(sent.value) === uuid;
   });
   const named = call.agent_id?.value;
   const isValid = row !== undefined && (named === undefined || named === row.agentId);
@@ -104,7 +108,7 @@ export function operationsUnreachable(turn: Turn, agent: AgentRow): void {
     tables.operation.put({ ...row, resend: undefined });
     const framework = tables.framework.get(row.frameworkId ?? "");
     if (framework === undefined || row.operationId === undefined) continue;
-    tell(turn, framework, unreachableStatus(row));
+    sendStatus(turn, framework, unreachableStatus(row));
   }
 }
 
@@ -123,7 +127,7 @@ export function operationsGone(turn: Turn, agent: AgentRow): void {
     tables.operation.delete(row.uuid);
     const framework = tables.framework.get(row.frameworkId ?? "");
     if (framework === undefined || row.operationId === undefined) continue;
-    tell(turn, framework, endStatus(row, "OPERATION_GONE_BY_OPERATOR", "was marked gone"));
+    sendStatus(turn, framework, endStatus(row, "OPERATION_GONE_BY_OPERATOR", "was marked gone"));
   }
 }
 
@@ -170,7 +174,7 @@ export function reconcileOperations(
   const asked = call.operations ?? [];
   if (asked.length === 0) {
     for (const row of known.values()) {
-      if (!isAway(turn, row)) tell(turn, framework, latestStatus(row));
+      if (!isAway(turn, row)) sendStatus(turn, framework, latestStatus(row));
     }
     return;
   }
@@ -182,7 +186,7 @@ export function reconcileOperations(
         : isAway(turn, row)
           ? unreachableStatus(row)
           : latestStatus(row);
-    tell(turn, framework, status);
+    sendStatus(turn, framework, status);
   }
 }
 

@@ -12,7 +12,7 @@ import { countOperation } from "../state/counters.ts";
 import type { AgentRow, FrameworkRow } from "../state/rows.ts";
 import type { Turn } from "../state/turn.ts";
 import { applyOperation, forbiddenAction, operationFacts, totalAfter } from "./apply.ts";
-import { tell } from "./feedback.ts";
+import { sendStatus } from "./feedback.ts";
 
 /** The error message for a malformed operation. */
 export function malformedOperation(
@@ -77,7 +77,7 @@ export function refuseOperation(
 ): void {
   if (operation.id === undefined) return;
   countOperation(turn, operation, "error");
-  tell(turn, framework, { operation_id: operation.id, state: "OPERATION_ERROR", message });
+  sendStatus(turn, framework, { operation_id: operation.id, state: "OPERATION_ERROR", message });
 }
 
 /** Rescinds all offers that contain a volume about to be destroyed. */

@@ -44,8 +44,7 @@ export function audited(
     .some((effect) => effect.type === "REPLY" && effect.reply.type !== "REFUSED");
   if (!isCarriedOut) return;
   const { audit } = state.tables;
-  const told = changesToTell(state.changes.slice(firstChange));
-  const { kept, leftOut } = bounded(told);
+  const { kept, leftOut } = bounded(auditChanges(state.changes.slice(firstChange)));
   audit.put({
     seq: newSeq(state),
     atMs: turn.nowMs,
@@ -64,7 +63,7 @@ export function audited(
 type AuditFields = Readonly<Record<string, string | undefined>>;
 
 /** The audited tables: how to name a row, and which values to compare. */
-const told: {
+const auditedTables: {
   readonly [T in TableName]?: {
     readonly subject: (row: Rows[T]) => string;
     readonly facts: (row: Rows[T]) => AuditFields;
@@ -114,7 +113,7 @@ const told: {
 };
 
 /** A row that changed several times is logged once, from its first state to its last. */
-function changesToTell(changes: readonly Change[]): readonly AuditChange[] {
+function auditChanges(changes: readonly Change[]): readonly AuditChange[] {
   const ends = new Map<string, Change>();
   for (const change of changes) {
     const place = `${change.table}|${change.key}`;
@@ -127,7 +126,7 @@ function changesToTell(changes: readonly Change[]): readonly AuditChange[] {
 function differences(change: Change): readonly AuditChange[] {
   const { before, after } = change;
   // The table name determines the row type.
-  const entry = told[change.table as TableName] as
+  const entry = auditedTables[change.table as TableName] as
     | {
         subject: (row: unknown) => string;
         facts: (row: unknown) => AuditFields;

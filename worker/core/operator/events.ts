@@ -16,7 +16,7 @@ import { type LongMessage, longMessage } from "../../protocol/wire/long-message.
 import { defined } from "../../std/assert.ts";
 import type { Change } from "../../std/table.ts";
 import { frameworkInfo } from "../facts/framework.ts";
-import { holdsResources, stateToldTo } from "../facts/task.ts";
+import { holdsResources, shownState } from "../facts/task.ts";
 import { HEARTBEAT_INTERVAL_MS, SUBSCRIBERS_MAX } from "../state/constants.ts";
 import type { AgentRow, FrameworkRow, SubscriberRow, TaskRow } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
@@ -111,14 +111,14 @@ class Events {
       return;
     }
     const last = after.statuses.at(-1);
-    const isTold = after.statusUuid !== before.statusUuid;
-    const isMasters = last !== undefined && last !== before.statuses.at(-1) && !isTold;
+    const isDelivered = after.statusUuid !== before.statusUuid;
+    const isMasters = last !== undefined && last !== before.statuses.at(-1) && !isDelivered;
     if (after.state !== before.state && isMasters) {
       this.#taskUpdated(after, decodeStatus(last), after.state);
     } else if (after.state !== before.state && isTerminal(after.state)) {
       // Publish an end at once, even if the framework has earlier updates to acknowledge.
       this.#taskUpdated(after, this.#endOf(after), after.state);
-    } else if (isTold && !isTerminal(after.state)) {
+    } else if (isDelivered && !isTerminal(after.state)) {
       this.#delivered(before, after);
     }
   }
@@ -159,8 +159,8 @@ class Events {
       type: "TASK_UPDATED",
       task_updated: {
         framework_id: { value: task.frameworkId },
-        status: { ...status, state: stateToldTo(framework, status.state) },
-        state: stateToldTo(framework, state),
+        status: { ...status, state: shownState(framework, status.state) },
+        state: shownState(framework, state),
       },
     });
   }

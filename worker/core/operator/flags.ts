@@ -42,7 +42,7 @@ const OFF = "false";
 const NONE = "none";
 const NOT_AWAITED = "0ns";
 /** 2^63 - 1 ns, as Mesos writes it. */
-const FOR_EVER = "15250.2844524715weeks";
+const FOREVER = "15250.2844524715weeks";
 /** 2^64 - 1: the largest count that Mesos can write. */
 const UNBOUNDED = "18446744073709551615";
 
@@ -98,12 +98,12 @@ const flags = {
   quiet: OFF,
   recovery_agent_removal_limit: "100%",
   registry: "sqlite",
-  registry_fetch_timeout: FOR_EVER,
+  registry_fetch_timeout: FOREVER,
   // Entries expire on time, without a periodic sweep.
   registry_gc_interval: NOT_AWAITED,
   registry_max_agent_age: formatDuration(AGENT_MEMORY_MS),
   registry_max_agent_count: String(UNREACHABLE_AGENTS_MAX),
-  registry_store_timeout: FOR_EVER,
+  registry_store_timeout: FOREVER,
   registry_strict: "true",
   require_agent_domain: OFF,
   role_sorter: policy,

@@ -8,7 +8,7 @@ import type * as mesos from "../../protocol/v1/mesos.ts";
 import { type LongMessage, longMessage } from "../../protocol/wire/long-message.ts";
 import { defined } from "../../std/assert.ts";
 import { frameworkInfo } from "../facts/framework.ts";
-import { stateToldTo } from "../facts/task.ts";
+import { shownState } from "../facts/task.ts";
 import type { AnyFramework, ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
 import { decodeStored } from "../state/stored.ts";
 import {
@@ -73,13 +73,13 @@ export function completedEntriesOf(
 
 /** Operators see TASK_LOST wherever the task's framework does. */
 export function shownTask(texts: BodyTexts, framework: FrameworkRow, row: TaskRow): mesos.Task {
-  const told = (state: mesos.TaskState): mesos.TaskState => stateToldTo(framework, state);
+  const shown = (state: mesos.TaskState): mesos.TaskState => shownState(framework, state);
   const task = taskMessage(texts, row);
   return {
     ...task,
-    state: told(task.state),
-    status_update_state: task.status_update_state && told(task.status_update_state),
-    statuses: task.statuses?.map((status) => ({ ...status, state: told(status.state) })),
+    state: shown(task.state),
+    status_update_state: task.status_update_state && shown(task.status_update_state),
+    statuses: task.statuses?.map((status) => ({ ...status, state: shown(status.state) })),
   };
 }
 

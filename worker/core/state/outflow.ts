@@ -14,7 +14,7 @@ import { defined } from "../../std/assert.ts";
 import type { Change } from "../../std/table.ts";
 
 /** A backlog entry. Task entries hold only ids; their events are built when they are sent. */
-export type Owed =
+export type BacklogEntry =
   | { readonly type: "EVENT"; readonly event: scheduler.Event; readonly weight: number }
   /** Each task's next status update, or the news that it is unreachable. */
   | { readonly type: "NEWS"; readonly taskIds: TaskId[]; next: number }
@@ -55,7 +55,7 @@ interface Flow {
   /** Bytes since the last AWAIT_READER. */
   sent: number;
   isAwaited: boolean;
-  waiting: Owed[];
+  waiting: BacklogEntry[];
   /** Bytes of the EVENT entries in `waiting`. */
   eventsWaiting: number;
   /** Offers withdrawn while queued; their queued RESCIND is skipped too. */
@@ -70,7 +70,7 @@ export class Outflow {
   readonly #limits: OutflowLimits;
   readonly #flows = new Map<StreamId, Flow>();
   readonly #behind = new Set<StreamId>();
-  #paying: StreamId | undefined;
+  #draining: StreamId | undefined;
   /** What-if steps bypass flow control, to show everything that they would send. */
   #isTrial = false;
 
@@ -100,9 +100,9 @@ export class Outflow {
   }
 
   /** Whether new events have to be queued. */
-  isHeldUp(streamId: StreamId): boolean {
+  mustQueue(streamId: StreamId): boolean {
     const flow = this.#flows.get(streamId);
-    if (flow === undefined || this.#isTrial || this.#paying === streamId) return false;
+    if (flow === undefined || this.#isTrial || this.#draining === streamId) return false;
     return flow.waiting.length > 0 || !this.hasRoom(streamId);
   }
 
@@ -129,32 +129,33 @@ export class Outflow {
   }
 
   /** The backlog, oldest first. */
-  waiting(streamId: StreamId): readonly Owed[] {
+  waiting(streamId: StreamId): readonly BacklogEntry[] {
     return this.#flows.get(streamId)?.waiting ?? [];
   }
 
-  owe(streamId: StreamId, owed: Owed): void {
+  enqueue(streamId: StreamId, entry: BacklogEntry): void {
     const flow = this.#flows.get(streamId);
     if (flow === undefined) return;
-    flow.waiting.push(owed);
+    flow.waiting.push(entry);
     this.#behind.add(streamId);
   }
 
-  oweNews(streamId: StreamId, taskIds: readonly TaskId[]): void {
+  enqueueNews(streamId: StreamId, taskIds: readonly TaskId[]): void {
     if (taskIds.length === 0) return;
     const last = this.#flows.get(streamId)?.waiting.at(-1);
-    if (last?.type !== "NEWS") this.owe(streamId, { type: "NEWS", taskIds: [...taskIds], next: 0 });
+    if (last?.type !== "NEWS")
+      this.enqueue(streamId, { type: "NEWS", taskIds: [...taskIds], next: 0 });
     else for (const taskId of taskIds) last.taskIds.push(taskId);
   }
 
-  oweEvent(streamId: StreamId, event: scheduler.Event): void {
+  enqueueEvent(streamId: StreamId, event: scheduler.Event): void {
     const flow = this.#flows.get(streamId);
     if (flow === undefined) return;
     const weight = weightOf(event);
     if (event.type === "MESSAGE" && flow.eventsWaiting + weight > MESSAGES_WAITING) return;
     flow.eventsWaiting += weight;
     flow.isOverrun ||= flow.eventsWaiting > EVENTS_WAITING;
-    this.owe(streamId, { type: "EVENT", event, weight });
+    this.enqueue(streamId, { type: "EVENT", event, weight });
   }
 
   withdrawnOffers(streamId: StreamId): Set<string> {
@@ -166,19 +167,19 @@ export class Outflow {
     return this.#flows.get(streamId)?.isOverrun === true;
   }
 
-  /** Drains the backlog while there is room. `pay` sends one item; true = the entry is done. */
-  pay(streamId: StreamId, pay: (owed: Owed) => boolean): void {
+  /** Drains the backlog while there is room. `send` sends one item; true = the entry is done. */
+  drain(streamId: StreamId, send: (entry: BacklogEntry) => boolean): void {
     const flow = defined(this.#flows.get(streamId), "a stream that is behind is open");
-    this.#paying = streamId;
+    this.#draining = streamId;
     let [done, steps] = [0, 0];
-    for (const owed of flow.waiting) {
-      let isPaid = false;
-      while (!isPaid && steps++ < STEPS_PER_TURN && this.hasRoom(streamId)) isPaid = pay(owed);
-      if (!isPaid) break;
-      if (owed.type === "EVENT") flow.eventsWaiting -= owed.weight;
+    for (const entry of flow.waiting) {
+      let isDone = false;
+      while (!isDone && steps++ < STEPS_PER_TURN && this.hasRoom(streamId)) isDone = send(entry);
+      if (!isDone) break;
+      if (entry.type === "EVENT") flow.eventsWaiting -= entry.weight;
       done++;
     }
-    this.#paying = undefined;
+    this.#draining = undefined;
     flow.waiting.splice(0, done);
     if (flow.waiting.length === 0) this.#behind.delete(streamId);
   }

@@ -459,6 +459,6 @@ export const durable: { readonly [T in TableName]: (row: Rows[T]) => boolean } =
 };
 
 /** Whether the framework gets TASK_LOST for an unreachable task, and so considers it ended. */
-export function hearsLost({ capabilities }: Pick<FrameworkRow, "capabilities">): boolean {
+export function expectsTaskLost({ capabilities }: Pick<FrameworkRow, "capabilities">): boolean {
   return !capabilities.includes("PARTITION_AWARE");
 }

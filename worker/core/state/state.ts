@@ -71,7 +71,7 @@ const COUNTER_BLOCK: { readonly [C in CounterName]: number } = {
 export const counterNames: readonly CounterName[] = ["seq", "agent", "framework", "offer"];
 
 /** Creates all counter rows at once, so that they are in seq order. */
-export function foundCounters(state: MasterState): void {
+export function createCounterRows(state: MasterState): void {
   counterNames.forEach((name, seq) => {
     state.tables.counter.put({ seq, name, reserved: state.next.get(name) ?? 0 });
   });

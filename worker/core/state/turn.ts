@@ -42,8 +42,8 @@ export function sendEvent(turn: Turn, framework: FrameworkRow, event: scheduler.
   const { outflow } = turn.state;
   const { streamId } = framework.connection;
   const isUrgent = event.type === "HEARTBEAT" || event.type === "ERROR";
-  if (!isUrgent && outflow.isHeldUp(streamId)) {
-    outflow.oweEvent(streamId, event);
+  if (!isUrgent && outflow.mustQueue(streamId)) {
+    outflow.enqueueEvent(streamId, event);
     return;
   }
   turn.effects.push({ type: "SEND_EVENT", streamId, event });
@@ -53,11 +53,11 @@ export function sendEvent(turn: Turn, framework: FrameworkRow, event: scheduler.
 }
 
 /** For a slow reader, queues news of the task to be built when it is sent, and returns true. */
-export function hearsLater(turn: Turn, framework: FrameworkRow, taskId: TaskId): boolean {
+export function deferNews(turn: Turn, framework: FrameworkRow, taskId: TaskId): boolean {
   if (framework.connection.state !== "CONNECTED") return false;
   const { streamId } = framework.connection;
-  if (!turn.state.outflow.isHeldUp(streamId)) return false;
-  turn.state.outflow.oweNews(streamId, [taskId]);
+  if (!turn.state.outflow.mustQueue(streamId)) return false;
+  turn.state.outflow.enqueueNews(streamId, [taskId]);
   return true;
 }
 

@@ -12,7 +12,7 @@ import type * as mesos from "../../protocol/v1/mesos.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
 import { renderResources } from "../../resources/render.ts";
 import { defined } from "../../std/assert.ts";
-import { executorOf, holdsResources, stateToldTo } from "../facts/task.ts";
+import { executorOf, holdsResources, shownState } from "../facts/task.ts";
 import type { ColdReader } from "../state/cold.ts";
 import {
   KEPT_STATUS_LENGTH,
@@ -94,9 +94,9 @@ export function putTaskState(turn: Turn, task: TaskRow, cause?: mesos.TaskStatus
   if (turn.counters === undefined || holdsResources(task)) return tables.task.put(task);
   const framework = defined(tables.framework.get(task.frameworkId), "a task has its framework");
   const before = tables.task.get(taskKey(task.frameworkId, task.id))?.state ?? "TASK_STAGING";
-  if (before !== task.state && !isTerminal(stateToldTo(framework, before))) {
+  if (before !== task.state && !isTerminal(shownState(framework, before))) {
     const { source, reason } = cause ?? lastStatus(task) ?? {};
-    countTask(turn, framework.id, { state: stateToldTo(framework, task.state), source, reason });
+    countTask(turn, framework.id, { state: shownState(framework, task.state), source, reason });
   }
   return tables.task.put(task);
 }

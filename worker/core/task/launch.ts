@@ -13,7 +13,7 @@ import type { Resources } from "../../resources/resource.ts";
 import { covers, notShared } from "../../resources/shared.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import { frameworkInfo } from "../facts/framework.ts";
-import { stateToldTo } from "../facts/task.ts";
+import { shownState } from "../facts/task.ts";
 import type { Pool } from "../offer/offer.ts";
 import { enqueueNumbered } from "../relay/commands.ts";
 import { countTask } from "../state/counters.ts";
@@ -209,7 +209,7 @@ export function refuseTask(
 ): void {
   const status: mesos.TaskStatus = {
     task_id: task.task_id,
-    state: stateToldTo(framework, refusal.state),
+    state: shownState(framework, refusal.state),
     message: refusal.message,
     source: "SOURCE_MASTER",
     reason: refusal.reason,

@@ -19,11 +19,11 @@ export function reconcile(
   const { connection } = framework;
   if (connection.state !== "CONNECTED") return;
   const asked = call.tasks ?? [];
-  if (asked.length === 0) oweKnownTasks(turn, framework, connection.streamId);
-  else oweAskedTasks(turn, connection.streamId, asked);
+  if (asked.length === 0) enqueueKnownTasks(turn, framework, connection.streamId);
+  else enqueueAskedTasks(turn, connection.streamId, asked);
 }
 
-function oweKnownTasks({ state }: Turn, framework: FrameworkRow, streamId: StreamId): void {
+function enqueueKnownTasks({ state }: Turn, framework: FrameworkRow, streamId: StreamId): void {
   const taskIds = state.index
     .tasksOfFramework(framework.id)
     .filter(({ unreachableMs }) => unreachableMs === undefined)
@@ -31,26 +31,26 @@ function oweKnownTasks({ state }: Turn, framework: FrameworkRow, streamId: Strea
   if (taskIds.length === 0) return;
   // Merge with a queued request that has not been started.
   const line = state.outflow.waiting(streamId);
-  const same = line.find((owed) => owed.type === "KNOWN_TASKS" && owed.next === 0);
+  const same = line.find((entry) => entry.type === "KNOWN_TASKS" && entry.next === 0);
   if (same?.type === "KNOWN_TASKS") same.taskIds = taskIds;
-  else state.outflow.owe(streamId, { type: "KNOWN_TASKS", taskIds, next: 0 });
+  else state.outflow.enqueue(streamId, { type: "KNOWN_TASKS", taskIds, next: 0 });
 }
 
-function oweAskedTasks(
+function enqueueAskedTasks(
   { state }: Turn,
   streamId: StreamId,
   asked: readonly scheduler.CallReconcileTask[],
 ): void {
   // Skip tasks whose answer is already queued.
   const coming = new Set<string>();
-  for (const owed of state.outflow.waiting(streamId)) {
-    if (owed.type !== "ASKED_TASKS") continue;
-    for (const { taskId } of owed.tasks.slice(owed.next)) coming.add(taskId);
+  for (const entry of state.outflow.waiting(streamId)) {
+    if (entry.type !== "ASKED_TASKS") continue;
+    for (const { taskId } of entry.tasks.slice(entry.next)) coming.add(taskId);
   }
   const tasks = asked
     .filter(({ task_id }) => !coming.has(task_id.value))
     .map(({ task_id, agent_id }) => ({ taskId: task_id.value, agentId: agent_id?.value }));
-  if (tasks.length > 0) state.outflow.owe(streamId, { type: "ASKED_TASKS", tasks, next: 0 });
+  if (tasks.length > 0) state.outflow.enqueue(streamId, { type: "ASKED_TASKS", tasks, next: 0 });
 }
 
 /** The answer for a task that was known when the framework asked. */
@@ -72,11 +72,11 @@ export function reconcileTask(
     return;
   }
   const facts = { task_id: { value: taskId }, agent_id: agentId ? { value: agentId } : undefined };
-  answer(turn, framework, { ...facts, ...whatOfUnknown(turn, agentId ?? "") });
+  answer(turn, framework, { ...facts, ...statusOfUnknown(turn, agentId ?? "") });
 }
 
 /** Infers the state of an unknown task from its agent. */
-function whatOfUnknown(
+function statusOfUnknown(
   turn: Turn,
   agentId: string,
 ): Pick<mesos.TaskStatus, "state" | "message" | "unreachable_time"> {

@@ -13,12 +13,12 @@ import { encodeBase64 } from "../../protocol/wire/base64.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
 import { assert } from "../../std/assert.ts";
 import { isRegistered } from "../facts/agent.ts";
-import { stateToldTo } from "../facts/task.ts";
+import { shownState } from "../facts/task.ts";
 import { countValidity } from "../state/counters.ts";
 import type { AgentRow, FrameworkRow, TaskRow, UpdateRow } from "../state/rows.ts";
 import { newSeq } from "../state/state.ts";
 import { taskKey } from "../state/tables.ts";
-import { hearsLater, sendCommands, sendEvent, type Turn } from "../state/turn.ts";
+import { deferNews, sendCommands, sendEvent, type Turn } from "../state/turn.ts";
 import { appendStatus, completeTask, decodeStatus, lastStatus, putTaskState } from "./complete.ts";
 
 /** Agents retry after 10 s or more; an earlier copy only accompanies a new update. */
@@ -115,11 +115,11 @@ function deliver(turn: Turn, row: UpdateRow): void {
   assert(task !== undefined && framework !== undefined, `update ${row.seq} has task and framework`);
   const { connection } = framework;
   const streamId = connection.state === "CONNECTED" ? connection.streamId : undefined;
-  if (streamId !== undefined && turn.state.outflow.isHeldUp(streamId)) {
+  if (streamId !== undefined && turn.state.outflow.mustQueue(streamId)) {
     // A retry is already queued or delivered on this stream.
     if (row.streamId === streamId) return;
     tables.update.put({ ...row, deliveredMs: undefined, streamId });
-    turn.state.outflow.oweNews(streamId, [row.taskId]);
+    turn.state.outflow.enqueueNews(streamId, [row.taskId]);
     return;
   }
   const status = decodeStatus(row.status);
@@ -193,21 +193,21 @@ export function withKiller({ killedBy }: TaskRow, status: mesos.TaskStatus): mes
 }
 
 /** Sends the task's next update, or the news that it is unreachable. */
-export function tellNews(turn: Turn, framework: FrameworkRow, taskId: TaskId): void {
+export function sendNews(turn: Turn, framework: FrameworkRow, taskId: TaskId): void {
   const task = turn.state.tables.task.get(taskKey(framework.id, taskId));
   if (task === undefined) return;
-  if (task.unreachableMs !== undefined) tellUnreachable(turn, framework, task);
+  if (task.unreachableMs !== undefined) sendUnreachable(turn, framework, task);
   else deliverNext(turn, framework, task);
 }
 
-export function tellUnreachable(turn: Turn, framework: FrameworkRow, task: TaskRow): void {
-  if (hearsLater(turn, framework, task.id)) return;
+export function sendUnreachable(turn: Turn, framework: FrameworkRow, task: TaskRow): void {
+  if (deferNews(turn, framework, task.id)) return;
   const status = lastStatus(task);
   if (status !== undefined) sendUpdate(turn, framework, status);
 }
 
 /** Sends a status update, with TASK_LOST in place of a state that the framework does not know. */
 export function sendUpdate(turn: Turn, framework: FrameworkRow, status: mesos.TaskStatus): void {
-  const state = stateToldTo(framework, status.state);
+  const state = shownState(framework, status.state);
   sendEvent(turn, framework, { type: "UPDATE", update: { status: { ...status, state } } });
 }

@@ -9,7 +9,7 @@ import {
   string,
   strings,
 } from "../../../protocol/wire/json-document.ts";
-import { stateToldTo } from "../../facts/task.ts";
+import { shownState } from "../../facts/task.ts";
 import type { MasterState } from "../../state/state.ts";
 import { groupsOf, mapAgents, NO_HOLDINGS, type Snapshot } from "../snapshot.ts";
 import { completedTasksOf } from "../tasks.ts";
@@ -96,7 +96,7 @@ function* talliesOf(snapshot: Snapshot): Generator<undefined, Tallies> {
   };
   for (const framework of snapshot.frameworks) {
     for (const task of groups.get(framework.id)?.tasks ?? []) {
-      note(framework.id, task.agentId, stateToldTo(framework, task.state));
+      note(framework.id, task.agentId, shownState(framework, task.state));
       yield;
     }
     for (const task of completedTasksOf(snapshot, framework)) {
