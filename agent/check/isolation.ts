@@ -3,19 +3,19 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { parseMounts } from "../containerizer/cgroups/hierarchy.ts";
-import { reportIsolation } from "../containerizer/cgroups/isolation-report.ts";
-import { readFilter } from "../containerizer/cgroups/seccomp/filters.ts";
-import { whyNoFilters } from "../containerizer/cgroups/seccomp/machine.ts";
-import { whyNoUserNamespaces } from "../containerizer/cgroups/space/host-facts.ts";
+import { readFilter, whyNoFilters } from "../containerizer/cgroups/seccomp/filters.ts";
+import { reportIsolation, whyNoUserNamespaces } from "../containerizer/cgroups/space/host-facts.ts";
 import { DEFAULT_CAPABILITIES } from "../containerizer/cgroups/space/privileges.ts";
 import type { SeccompOptions } from "../containerizer/containerizer.ts";
+import { readIfReadable } from "../containerizer/host/files.ts";
+import { captureProgram } from "../containerizer/host/programs.ts";
 import { whyNoImages } from "../containerizer/images/machine.ts";
 import { DEFAULT_REGISTRY } from "../containerizer/images/options.ts";
 import { containerizers } from "../containerizer/index.ts";
 import type { ContainerizerReason } from "../containerizer-options.ts";
 import { discoverGpus } from "../discovery/gpus.ts";
 import { errnoOf } from "../shell/errno.ts";
-import { type Check, type Finding, runProgram } from "./machine.ts";
+import type { Check, Finding } from "./machine.ts";
 
 /** No loss where the machine has no such thing, or another means does the work. */
 const HARMLESS: readonly string[] = ["gpu/nvidia", "cgroups/devices"];
@@ -39,15 +39,9 @@ export const isolationCheck: Check = {
       };
     }
     const { isolation, allowedCapabilities, seccomp, users, disk } = config.isolation;
-    const report = reportIsolation({
-      runtimeDirectory: tmpdir(),
-      cgroupRoot: "rimrock-check",
-      ...(isolation !== undefined && { isolation }),
-      ...(allowedCapabilities !== undefined && { allowedCapabilities }),
-      ...(seccomp !== undefined && { seccomp }),
-      ...(users !== undefined && { users }),
-      disk,
-    });
+    const names = { runtimeDirectory: tmpdir(), cgroupRoot: "rimrock-check" };
+    const options = { ...names, isolation, allowedCapabilities, seccomp, users, disk };
+    const report = reportIsolation(options);
     if (report === undefined) return { state: "LACKING", detail: "there are no cgroups" };
     const works = report.works.join(", ");
     const lacks = report.lacking.map(({ isolator, why }) => `${isolator} (${why})`).join("; ");
@@ -83,12 +77,11 @@ export const cgroupsCheck: Check = {
 };
 
 function controllersOf(folder: string): readonly string[] {
-  try {
-    return readFileSync(`${folder}/cgroup.controllers`, "utf8").trim().split(" ").filter(Boolean);
-  } catch {
-    return [];
-  }
+  const listed = readIfReadable(`${folder}/cgroup.controllers`) ?? "";
+  return listed.trim().split(" ").filter(Boolean);
 }
+
+const PROBE = { timeout: 5_000 };
 
 const NAMESPACES = ["mount", "pid", "ipc", "uts", "user"] as const;
 
@@ -98,7 +91,7 @@ export const namespacesCheck: Check = {
     const tried = await Promise.all(
       NAMESPACES.map(async (name) => {
         const more = name === "user" ? ["--map-root-user"] : name === "pid" ? ["--fork"] : [];
-        const { code } = await runProgram("unshare", [`--${name}`, ...more, "true"]);
+        const { code } = await captureProgram("unshare", [`--${name}`, ...more, "true"], PROBE);
         return { name, works: code === 0 };
       }),
     );
@@ -119,8 +112,8 @@ export const gpusCheck: Check = {
     const question = { program: "nvidia-smi", deviceDirectory: "/dev", chosen: undefined };
     const found = await discoverGpus(question);
     if (!found.ok) return { state: "LACKING", detail: `no task gets one: ${found.error}` };
-    const { code, output } = await runProgram("nvidia-smi", ["--list-gpus"]);
-    const gpus = code === 0 ? output.split("\n").filter((line) => line.startsWith("GPU ")) : [];
+    const { code, stdout } = await captureProgram("nvidia-smi", ["--list-gpus"], PROBE);
+    const gpus = code === 0 ? stdout.split("\n").filter((line) => line.startsWith("GPU ")) : [];
     if (gpus.length > 0) return { state: "OK", detail: gpus.join("; ") };
     return { state: "OK", detail: "none (nvidia-smi lists no NVIDIA GPU)" };
   },
@@ -176,7 +169,8 @@ export const containerizerChecks: readonly Check[] = Object.entries(containerize
       const runtimeDirectory = mkdtempSync(join(tmpdir(), "rimrock-check-"));
       try {
         const works = await module.check({
-          ...{ runtimeDirectory, cgroupRoot: "rimrock-check" },
+          runtimeDirectory,
+          cgroupRoot: "rimrock-check",
           docker: config.docker,
         });
         if (works.ok) return { state: "OK", detail: module.summary };

@@ -1,5 +1,3 @@
-/** Whether the machine itself serves: the account, the folder, the programs. */
-import { spawn } from "node:child_process";
 import { existsSync, mkdtempSync, rmdirSync, statfsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Config } from "../config.ts";
@@ -77,15 +75,8 @@ export const programsCheck: Check = {
   },
 };
 
-interface HelperProgram {
-  readonly name: string;
-  /** What is not there without it. */
-  readonly use: string;
-  readonly package: string;
-  readonly isNeeded: boolean;
-}
-
-const helperPrograms: readonly HelperProgram[] = [
+/** `use`: the feature that needs the program. */
+const helperPrograms = [
   { name: "sh", use: "every task", package: "dash", isNeeded: true },
   { name: "setsid", use: "every task", package: "util-linux", isNeeded: true },
   { name: "env", use: "every task", package: "coreutils", isNeeded: true },
@@ -98,26 +89,6 @@ const helperPrograms: readonly HelperProgram[] = [
   { name: "mkfifo", use: "input of containers", package: "coreutils", isNeeded: false },
   { name: "tar", use: "fetched archives", package: "tar", isNeeded: false },
 ];
-
-interface Ran {
-  readonly code: number | undefined;
-  readonly output: string;
-}
-
-/** `code` is undefined when it could not be started, or did not end in time. */
-export function runProgram(file: string, argv: readonly string[], timeoutMs = 5_000): Promise<Ran> {
-  return new Promise((resolve) => {
-    const child = spawn(file, argv, { stdio: ["ignore", "pipe", "pipe"], timeout: timeoutMs });
-    let output = "";
-    for (const stream of [child.stdout, child.stderr]) {
-      stream.on("data", (chunk: Buffer) => {
-        output += chunk.toString("utf8").slice(0, 10_000);
-      });
-    }
-    child.once("error", (cause) => resolve({ code: undefined, output: cause.message }));
-    child.once("close", (code) => resolve({ code: code ?? undefined, output: output.trim() }));
-  });
-}
 
 const TIMEOUT_MS = 10_000;
 /** Certificates, tokens and logs begin to suffer beyond this. */

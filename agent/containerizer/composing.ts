@@ -1,9 +1,4 @@
-/**
- * Several containerizers as one, by Mesos' rule: a container of type DOCKER is the docker
- * containerizer's, every other one, and every task without one, is mesos' (that is the one that
- * `--containerizer` names). What lives inside a container is its containerizer's too.
- */
-import type { ResourceStatistics } from "../../worker/protocol/v1/mesos.ts";
+import { defined } from "../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import {
   type ContainerId,
@@ -11,25 +6,21 @@ import {
   type ContainerizerOptions,
   type ContainerRecord,
   type ContainerSpec,
-  type ContainerTermination,
   describeLaunchError,
-  type KillError,
   type LaunchError,
   type Launched,
   type RecoveredContainer,
   type Recovery,
-  type ResizeError,
   type ResourceLimits,
-  type TerminalSize,
-  type UpdateError,
-  type UsageError,
 } from "./containerizer.ts";
 import { DockerRecords } from "./docker/records.ts";
+import { ForwardingContainerizer } from "./forwarding.ts";
 import { GpuPool } from "./gpu-pool.ts";
-import { ImagedContainerizer, type Pruned } from "./images/imaged-containerizer.ts";
-import type { ImageFetcher, ImageOptions, ImageRequest } from "./images/options.ts";
+import { errnoOf } from "./host/files.ts";
+import { ImagedContainerizer } from "./images/imaged-containerizer.ts";
+import type { ImageOptions, ImageRequest } from "./images/options.ts";
+import type { Pruned } from "./images/store.ts";
 import { type ContainerizerKind, containerizers, type MesosContainerizerKind } from "./index.ts";
-import { errnoOf } from "./supervisor/file-error.ts";
 
 /** As the contract has it: thousandths. */
 const CPUS_LIMIT_MIN = 10;
@@ -77,12 +68,8 @@ export async function composeContainerizers(
   if (imaged !== undefined) made.mesos = imaged.value;
   const records = new DockerRecords(options.runtimeDirectory);
   const { capsCpus = false } = choice;
-  return ok(
-    new ComposingContainerizer({
-      ...{ ...made, capsCpus, isDocker: (id) => records.has(id) },
-      ...(imaged !== undefined && { images: imaged.value }),
-    }),
-  );
+  const isDocker = (id: ContainerId): boolean => records.has(id);
+  return ok(new ComposingContainerizer({ ...made, capsCpus, isDocker, images: imaged?.value }));
 }
 
 /** What images cannot do here they are refused for; only a store is needed to begin with. */
@@ -109,12 +96,13 @@ export interface Composed {
   readonly isDocker: (id: ContainerId) => boolean;
 }
 
-export class ComposingContainerizer implements Containerizer, ImageFetcher {
+export class ComposingContainerizer extends ForwardingContainerizer implements Containerizer {
   readonly #composed: Composed;
   /** Whose each container is that lives, or has not been removed. */
   readonly #names = new Map<ContainerId, ContainerizerName>();
 
   constructor(composed: Composed) {
+    super();
     this.#composed = composed;
   }
 
@@ -154,40 +142,12 @@ export class ComposingContainerizer implements Containerizer, ImageFetcher {
     return launched;
   }
 
-  update(id: ContainerId, limits: ResourceLimits): Promise<Result<void, UpdateError>> {
-    return this.#of(id).update(id, this.#capped(limits));
-  }
-
-  usage(id: ContainerId): Promise<Result<ResourceStatistics, UsageError>> {
-    return this.#of(id).usage(id);
-  }
-
-  wait(id: ContainerId): Promise<ContainerTermination> {
-    return this.#of(id).wait(id);
-  }
-
-  kill(id: ContainerId, signal: string): Promise<Result<void, KillError>> {
-    return this.#of(id).kill(id, signal);
-  }
-
-  terminate(id: ContainerId): Promise<Result<void, KillError>> {
-    return this.#of(id).terminate(id);
-  }
-
-  hasEnded(id: ContainerId): Promise<boolean> {
-    return this.#of(id).hasEnded(id);
-  }
-
-  resize(id: ContainerId, size: TerminalSize): Promise<Result<void, ResizeError>> {
-    return this.#of(id).resize(id, size);
-  }
-
-  destroy(id: ContainerId): Promise<void> {
-    return this.#of(id).destroy(id);
+  override update(id: ContainerId, limits: ResourceLimits) {
+    return super.update(id, this.#capped(limits));
   }
 
   async remove(id: ContainerId): Promise<void> {
-    await this.#of(id).remove(id);
+    await this.delegate(id).remove(id);
     this.#names.delete(id);
   }
 
@@ -215,12 +175,10 @@ export class ComposingContainerizer implements Containerizer, ImageFetcher {
   }
 
   /** A container that nobody knows is as unknown to one as to the other. */
-  #of(id: ContainerId): Containerizer {
+  protected delegate(id: ContainerId): Containerizer {
     const { mesos, docker } = this.#composed;
     const named = this.#names.get(id) === "docker" ? docker : mesos;
-    const containerizer = named ?? mesos ?? docker;
-    if (containerizer === undefined) throw new Error("an agent has at least one containerizer");
-    return containerizer;
+    return defined(named ?? mesos ?? docker, "an agent has at least one containerizer");
   }
 }
 

@@ -17,7 +17,7 @@ import type {
   CapabilityInfoCapability,
   ResourceStatistics,
 } from "../../worker/protocol/v1/mesos.ts";
-import { unreachable } from "../../worker/std/assert.ts";
+import { assert, unreachable } from "../../worker/std/assert.ts";
 import type { Brand } from "../../worker/std/brand.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { type DockerError, describeDockerError } from "./docker/errors.ts";
@@ -37,6 +37,13 @@ export function containerId(
   return CONTAINER_ID.test(text)
     ? ok(text as ContainerId)
     : err({ code: "CONTAINER_ID_MALFORMED", text });
+}
+
+/** For ids that the agent makes up itself. */
+export function generatedId(text: string): ContainerId {
+  const id = containerId(text);
+  assert(id.ok, "a generated container id is well formed");
+  return id.value;
 }
 
 /**
@@ -152,11 +159,14 @@ export interface RootFileSystem {
   /** Absolute, as the container sees it. */
   readonly workingDirectory: string;
   /** As whom the command runs; absent: as the agent. */
-  readonly account?: {
-    readonly userId: number;
-    readonly groupId: number;
-    readonly supplementaryGroupIds: readonly number[];
-  };
+  readonly account?: Required<Account>;
+}
+
+export interface Account {
+  readonly userId: number;
+  readonly groupId: number;
+  /** Default: those in the host's /etc/group. */
+  readonly supplementaryGroupIds?: readonly number[];
 }
 
 export interface ImageLayer {
@@ -258,6 +268,11 @@ export interface Recovery {
 /** What it used more of than it may. */
 export type LimitReason = "MEMORY" | "DISK";
 
+export interface Limitation {
+  readonly reason: LimitReason;
+  readonly message: string;
+}
+
 /** How a container ended. `waitStatus` is wait(2)'s raw number: `code << 8`, or the signal. */
 export type ContainerTermination =
   /**
@@ -268,12 +283,7 @@ export type ContainerTermination =
   /** A signal ended it. `signal` like "SIGTERM". */
   | { readonly kind: "SIGNALED"; readonly signal: string; readonly waitStatus: number }
   /** It was ended for going beyond a limit. No `waitStatus`: the command's own end was not seen. */
-  | {
-      readonly kind: "LIMITED";
-      readonly reason: LimitReason;
-      readonly message: string;
-      readonly waitStatus?: number;
-    }
+  | ({ readonly kind: "LIMITED"; readonly waitStatus?: number } & Limitation)
   /** The command never ran: it could not be confined, or its supervisor died before. */
   | { readonly kind: "NOT_STARTED"; readonly message: string }
   /** Nobody knows how; what was left of it is killed. `isUntraced`: no record of its start. */
@@ -289,15 +299,13 @@ export interface FileError {
   readonly errno: string;
 }
 
+/** Each `why` is a clause that `describeLaunchError` builds into a sentence. */
 export type LaunchError =
   | FileError
   | DockerError
   | ContainerNotRunning
-  /** `why` is a sentence without its full stop. */
   | { readonly code: "IMAGE_FAILED"; readonly image: string; readonly why: string }
-  /** `why` is a sentence without its full stop. */
   | { readonly code: "VOLUME_REFUSED"; readonly containerPath: string; readonly why: string }
-  /** `what` was asked for and is not to be had here; `why` is a sentence without its full stop. */
   | { readonly code: "NOT_SUPPORTED"; readonly what: string; readonly why: string }
   | { readonly code: "CONTAINER_EXISTS"; readonly containerId: ContainerId }
   | { readonly code: "COMMAND_INVALID"; readonly why: string }
@@ -446,9 +454,7 @@ export interface ContainerizerModule {
 }
 
 /** The sentence for the task's status message. */
-export function describeLaunchError(
-  error: LaunchError | UpdateError | KillError | ResizeError,
-): string {
+export function describeLaunchError(error: LaunchError | KillError | ResizeError): string {
   switch (error.code) {
     case "FILE_FAILED": {
       const written = error.value === undefined ? "" : ` '${error.value}'`;

@@ -1,12 +1,16 @@
-/**
- * Disk space that containers use, measured one after the other, every so often. du(1) measures a
- * sandbox: what is mounted into one lives in the container's mount namespace and so is not counted,
- * nor are volumes behind links. A file that was deleted and is still open counts for nobody.
- */
-import { spawn } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import type { ResourceStatistics } from "../../worker/protocol/v1/mesos.ts";
-import type { ContainerId } from "./containerizer.ts";
+import { ok, type Result } from "../../worker/std/result.ts";
+import type {
+  ContainerId,
+  ContainerizerOptions,
+  ContainerSpec,
+  FileError,
+  Limitation,
+} from "./containerizer.ts";
+import { ignoreErrors, writePrivate } from "./host/files.ts";
+import { captureProgram } from "./host/programs.ts";
 import { findProgram } from "./supervisor/host-tools.ts";
 
 /** Where nobody says; ms. */
@@ -16,53 +20,44 @@ const MEASURE_TIMEOUT_MS = 30_000;
 const KILOBYTE = 1_024;
 const MEGABYTE = 1_048_576;
 
-export interface DiskUsage {
-  readonly usedBytes: number | undefined;
-  readonly limitBytes: number;
-}
-
 interface Watched {
   readonly sandboxDirectory: string;
   /** What it has changed of its image. */
   readonly changesDirectory?: string;
   limitBytes: number;
-  usedBytes: number | undefined;
+  usedBytes?: number;
 }
 
-export interface DiskWatchOptions {
-  /** Where `<id>.disk` remembers what is watched, for the next agent process. */
-  readonly runtimeDirectory: string;
-  readonly everyMs: number;
-  /** Bytes that a container uses; undefined: that cannot be told now. */
+interface DiskWatchHooks {
+  /** Bytes that a container uses; undefined if that cannot be measured now. */
   readonly measure: (id: ContainerId, sandboxDirectory: string) => Promise<number | undefined>;
-  /** Told once for each container that is above its limit; undefined: nobody is. */
-  readonly exceeded: ((id: ContainerId, usage: Required<DiskUsage>) => void) | undefined;
+  /** Called once for each container that exceeds its limit, if limits are enforced. */
+  readonly exceeded: (id: ContainerId, limitation: Limitation) => void;
 }
 
 export class DiskWatch {
-  readonly #options: DiskWatchOptions;
+  readonly #options: ContainerizerOptions & DiskWatchHooks;
   readonly #watched = new Map<ContainerId, Watched>();
   #timer: NodeJS.Timeout | undefined;
   #isMeasuring = false;
 
-  constructor(options: DiskWatchOptions) {
-    this.#options = options;
+  constructor(options: ContainerizerOptions, hooks: DiskWatchHooks) {
+    this.#options = { ...options, ...hooks };
   }
 
-  add(id: ContainerId, watched: Omit<Watched, "usedBytes">): void {
-    writeFileSync(this.#pathOf(id), JSON.stringify(watched), { mode: 0o600 });
-    this.#watch(id, { ...watched, usedBytes: undefined });
+  /** Watches a container that has a disk limit, and records that in `<id>.disk`. */
+  add({ containerId: id, sandboxDirectory, limits, root }: ContainerSpec): Result<void, FileError> {
+    if (limits.diskLimitBytes === undefined) return ok(undefined);
+    const changesDirectory = root && join(root.folder, "upper");
+    const watched = { sandboxDirectory, limitBytes: limits.diskLimitBytes, changesDirectory };
+    const written = writePrivate(this.#pathOf(id), JSON.stringify(watched));
+    if (written.ok) this.#watch(id, watched);
+    return written;
   }
 
-  /** What an earlier agent process watched. */
+  /** The record is missing if the container has no limit, and torn if the disk was full. */
   recover(id: ContainerId): void {
-    try {
-      // Written by `add`.
-      const watched = JSON.parse(readFileSync(this.#pathOf(id), "utf8")) as Watched;
-      this.#watch(id, { ...watched, usedBytes: undefined });
-    } catch {
-      // It had no limit, or the disk was full when it was to be written.
-    }
+    ignoreErrors(() => this.#watch(id, JSON.parse(readFileSync(this.#pathOf(id), "utf8"))));
   }
 
   setLimit(id: ContainerId, limitBytes: number): void {
@@ -70,8 +65,13 @@ export class DiskWatch {
     if (watched !== undefined) watched.limitBytes = limitBytes;
   }
 
-  usage(id: ContainerId): DiskUsage | undefined {
-    return this.#watched.get(id);
+  statistics(id: ContainerId): Partial<ResourceStatistics> {
+    const watched = this.#watched.get(id);
+    if (watched === undefined) return {};
+    return {
+      disk_limit_bytes: BigInt(watched.limitBytes),
+      ...(watched.usedBytes !== undefined && { disk_used_bytes: BigInt(watched.usedBytes) }),
+    };
   }
 
   delete(id: ContainerId): void {
@@ -83,7 +83,8 @@ export class DiskWatch {
 
   #watch(id: ContainerId, watched: Watched): void {
     this.#watched.set(id, watched);
-    this.#timer ??= setInterval(() => void this.#measureAll(), this.#options.everyMs).unref();
+    const everyMs = this.#options.disk?.everyMs ?? DISK_WATCH_MS;
+    this.#timer ??= setInterval(() => void this.#measureAll(), everyMs).unref();
   }
 
   async #measureAll(): Promise<void> {
@@ -94,9 +95,10 @@ export class DiskWatch {
       if (usedBytes === undefined || this.#watched.get(id) !== watched) continue;
       watched.usedBytes = usedBytes;
       const { limitBytes } = watched;
-      if (usedBytes <= limitBytes || this.#options.exceeded === undefined) continue;
+      if (usedBytes <= limitBytes || this.#options.disk?.isEnforced !== true) continue;
       this.delete(id);
-      this.#options.exceeded(id, { usedBytes, limitBytes });
+      const used = `limit ${megabytes(limitBytes)}, used ${megabytes(usedBytes)}`;
+      this.#options.exceeded(id, { reason: "DISK", message: `Disk limit exceeded: ${used}` });
     }
     this.#isMeasuring = false;
   }
@@ -114,42 +116,19 @@ export class DiskWatch {
   }
 }
 
-/** What is told of a container that has ended for it. */
-export function diskMessage({ usedBytes, limitBytes }: Required<DiskUsage>): string {
-  return `Disk limit exceeded: limit ${megabytes(limitBytes)}, used ${megabytes(usedBytes)}`;
-}
-
-function megabytes(bytes: number | undefined): string {
+export function megabytes(bytes: number | undefined): string {
   return bytes === undefined ? "unknown" : `${Number((bytes / MEGABYTE).toFixed(1))} MB`;
 }
 
-/** As statistics have them. */
-export function diskStatistics(usage: DiskUsage | undefined): Partial<ResourceStatistics> {
-  if (usage === undefined) return {};
-  const { limitBytes, usedBytes } = usage;
-  return {
-    disk_limit_bytes: BigInt(limitBytes),
-    ...(usedBytes !== undefined && { disk_used_bytes: BigInt(usedBytes) }),
-  };
-}
-
 /** Bytes on disk; undefined: it could not be measured. Files that vanish meanwhile do no harm. */
-export function measureFolder(folder: string): Promise<number | undefined> {
-  return new Promise((resolve) => {
-    const child = spawn(findProgram("du") ?? "du", ["-s", "-x", "-k", "--", folder], {
-      stdio: ["ignore", "pipe", "ignore"],
-      env: { LC_ALL: "C" },
-      timeout: MEASURE_TIMEOUT_MS,
-      killSignal: "SIGKILL",
-    });
-    let printed = "";
-    child.stdout.setEncoding("utf8").on("data", (text: string) => {
-      printed += text;
-    });
-    child.on("error", () => resolve(undefined));
-    child.on("close", () => {
-      const kilobytes = /^(\d+)\s/.exec(printed)?.[1];
-      resolve(kilobytes === undefined ? undefined : Number(kilobytes) * KILOBYTE);
-    });
+export async function measureFolder(folder: string): Promise<number | undefined> {
+  const argv = ["-s", "-x", "-k", "--", folder];
+  const { stdout } = await captureProgram(findProgram("du") ?? "du", argv, {
+    stdio: ["ignore", "pipe", "ignore"],
+    env: { LC_ALL: "C" },
+    timeout: MEASURE_TIMEOUT_MS,
+    killSignal: "SIGKILL",
   });
+  const kilobytes = /^(\d+)\s/.exec(stdout)?.[1];
+  return kilobytes === undefined ? undefined : Number(kilobytes) * KILOBYTE;
 }

@@ -1,11 +1,6 @@
-/**
- * NVIDIA GPUs, each for one container at a time. `<id>.gpus` in the runtime directory remembers
- * whose they are, for the next agent process.
- */
-import { readFileSync, writeFileSync } from "node:fs";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import type { ContainerId, FileError, GpuDevice, GpuOwners, LaunchError } from "./containerizer.ts";
-import { fileError } from "./supervisor/file-error.ts";
+import type { ContainerId, GpuDevice, GpuOwners, LaunchError } from "./containerizer.ts";
+import { readIfReadable, writePrivate } from "./host/files.ts";
 
 export class GpuPool implements GpuOwners {
   readonly #runtimeDirectory: string;
@@ -25,33 +20,19 @@ export class GpuPool implements GpuOwners {
       return err({ code: "NOT_SUPPORTED", what: `${count} GPUs`, why });
     }
     const taken = free.slice(0, count);
-    const written = this.#remember(id, taken);
+    const written = writePrivate(this.#pathOf(id), taken.map(({ minor }) => minor).join(","));
     if (!written.ok) return written;
     for (const { minor } of taken) this.#owners.set(minor, id);
     return ok(taken);
   }
 
   recover(id: ContainerId): void {
-    try {
-      const text = readFileSync(this.#pathOf(id), "utf8");
-      for (const minor of text.split(",").filter(Boolean)) this.#owners.set(Number(minor), id);
-    } catch {
-      // It has none.
-    }
+    const text = readIfReadable(this.#pathOf(id)) ?? "";
+    for (const minor of text.split(",").filter(Boolean)) this.#owners.set(Number(minor), id);
   }
 
   release(id: ContainerId): void {
     for (const [minor, owner] of [...this.#owners]) if (owner === id) this.#owners.delete(minor);
-  }
-
-  #remember(id: ContainerId, taken: readonly GpuDevice[]): Result<void, FileError> {
-    const path = this.#pathOf(id);
-    try {
-      writeFileSync(path, taken.map(({ minor }) => minor).join(","), { mode: 0o600 });
-      return ok(undefined);
-    } catch (cause) {
-      return err(fileError("write", path, cause));
-    }
   }
 
   #pathOf(id: ContainerId): string {

@@ -18,9 +18,8 @@ import {
   type Stats,
 } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { ContainerSpec } from "./containerizer.ts";
-import { errnoOf } from "./supervisor/file-error.ts";
-import type { Account } from "./supervisor/users.ts";
+import type { Account, ContainerSpec } from "./containerizer.ts";
+import { errnoOf } from "./host/files.ts";
 
 const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants;
 /** After so many the agent does something else for a moment. */
@@ -69,13 +68,8 @@ function giveFolder(path: string, account: Account): void {
   }
 }
 
-interface Opened {
-  readonly file: number;
-  readonly stat: Stats;
-}
-
 /** Everything in a folder but links and sockets, a folder after what is in it. */
-async function* contentOf(folder: number): AsyncGenerator<Opened> {
+async function* contentOf(folder: number): AsyncGenerator<{ file: number; stat: Stats }> {
   // Bytes: not every name is UTF-8.
   const names = readdirSync(`/proc/self/fd/${folder}`, { encoding: "buffer" });
   for (const [index, name] of names.entries()) {

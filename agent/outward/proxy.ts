@@ -35,8 +35,10 @@ function variable(name: string): string | undefined {
 }
 
 const PORTS: Readonly<Record<string, string>> = {
-  ...{ "http:": "80", "https:": "443" },
-  ...{ "ftp:": "21", "ftps:": "990" },
+  "http:": "80",
+  "https:": "443",
+  "ftp:": "21",
+  "ftps:": "990",
 };
 
 /** Whether `no_proxy` has it: hosts with all below them, addresses, networks; each with a port. */

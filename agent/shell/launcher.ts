@@ -5,6 +5,7 @@
 import { closeSync, rmSync } from "node:fs";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import {
+  type Account,
   type ContainerId,
   type Containerizer,
   type ContainerSpec,
@@ -15,7 +16,7 @@ import {
 } from "../containerizer/containerizer.ts";
 import type { ImageFetcher } from "../containerizer/images/options.ts";
 import { openOutput, tellTask } from "../containerizer/supervisor/output.ts";
-import { type Account, findUser, ownerOf } from "../containerizer/supervisor/users.ts";
+import { findUser, ownerOf } from "../containerizer/supervisor/users.ts";
 import { commandEnvironment } from "../core/container-spec.ts";
 import type { Launch } from "../core/effect.ts";
 import { imageOf } from "../core/mesos-image.ts";

@@ -22,8 +22,7 @@ import {
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import type { ContainerSpec } from "../containerizer/containerizer.ts";
-import type { Account } from "../containerizer/supervisor/users.ts";
+import type { Account, ContainerSpec } from "../containerizer/containerizer.ts";
 import type { VolumeName } from "../core/rows.ts";
 import type { MountedVolume } from "../core/volumes.ts";
 import { errnoOf } from "./errno.ts";

@@ -3,8 +3,6 @@ import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { unreachable } from "../../worker/std/assert.ts";
 import { type CheckKind, checkPlan, healthPlan } from "../core/check-plan.ts";
 
-export type CheckType = "COMMAND" | "HTTP" | "TCP";
-
 export interface HttpCheck {
   readonly type: "HTTP";
   readonly scheme: "http" | "https";

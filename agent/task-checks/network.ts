@@ -3,13 +3,14 @@
  * of ours is sent there, since Node cannot go there itself: this very program, started by
  * nsenter(1) with one argument and the check on its standard input.
  */
-import { spawn } from "node:child_process";
+
 import { constants } from "node:crypto";
 import { readlinkSync } from "node:fs";
-import { connect, connect as connectPlainly, isIP, type Socket } from "node:net";
+import { connect, isIP, type Socket } from "node:net";
 import { addAbortSignal } from "node:stream";
+import { text as readText } from "node:stream/consumers";
 import { connect as connectSecurely } from "node:tls";
-import { unreachable } from "../../worker/std/assert.ts";
+import { captureProgram } from "../containerizer/host/programs.ts";
 import type { CheckResult } from "../core/check-plan.ts";
 import type { HttpCheck, TcpCheck } from "./definition.ts";
 
@@ -31,51 +32,25 @@ export async function checkNetwork(
   signal: AbortSignal,
 ): Promise<CheckResult> {
   if (pid === undefined || !hasOtherNetwork(pid)) return await checkHere(check, signal);
-  return await checkThere(check, { pid, program }, signal);
+  const argv = [`--target=${pid}`, "--net", "--", ...program, CHECK_ARGUMENT];
+  const input = JSON.stringify(check);
+  const { code, error, stdout } = await captureProgram("nsenter", argv, { input, signal });
+  // Written by `makeOneCheck`.
+  if (code === 0) return JSON.parse(stdout);
+  const why = `cannot enter the task's network: ${error?.message ?? `nsenter ended with ${code}`}`;
+  return { kind: "NONE", why: signal.aborted ? "no answer in time" : why };
 }
 
 /** What the process that was sent somewhere does: a check in, its result out. */
 export async function makeOneCheck(): Promise<void> {
-  const pieces: Buffer[] = [];
-  for await (const piece of process.stdin) pieces.push(piece);
   // From `checkThere`, of this same program.
-  const check: NetworkCheck = JSON.parse(Buffer.concat(pieces).toString("utf8"));
+  const check: NetworkCheck = JSON.parse(await readText(process.stdin));
   const result = await checkHere(check, new AbortController().signal);
   process.stdout.write(JSON.stringify(result));
 }
 
 async function checkHere(check: NetworkCheck, signal: AbortSignal): Promise<CheckResult> {
-  switch (check.type) {
-    case "HTTP":
-      return await checkHttp(check, signal);
-    case "TCP":
-      return await checkTcp(check, signal);
-    default:
-      return unreachable(check);
-  }
-}
-
-function checkThere(
-  check: NetworkCheck,
-  { pid, program }: Place,
-  signal: AbortSignal,
-): Promise<CheckResult> {
-  const argv = [`--target=${pid}`, "--net", "--", ...program, CHECK_ARGUMENT];
-  return new Promise((resolve) => {
-    const child = spawn("nsenter", argv, { stdio: ["pipe", "pipe", "ignore"], signal });
-    const pieces: Buffer[] = [];
-    const failed = (why: string): void =>
-      resolve({ kind: "NONE", why: signal.aborted ? "no answer in time" : why });
-    child.on("error", ({ message }) => failed(`cannot enter the task's network: ${message}`));
-    child.stdout.on("data", (piece: Buffer) => pieces.push(piece));
-    child.on("close", (code) => {
-      if (code !== 0) failed(`cannot enter the task's network: nsenter ended with ${code}`);
-      // Written by `makeOneCheck`, of this same program.
-      else resolve(JSON.parse(Buffer.concat(pieces).toString("utf8")));
-    });
-    child.stdin.on("error", () => {});
-    child.stdin.end(JSON.stringify(check));
-  });
+  return await (check.type === "HTTP" ? checkHttp(check, signal) : checkTcp(check, signal));
 }
 
 /** A process that is gone is not looked for: the check will find nobody. */
@@ -173,9 +148,10 @@ function askStatus(url: URL, signal: AbortSignal): Promise<Answer> {
 
 function connectTo(url: URL): Socket {
   const host = url.hostname.replace(/^\[(.*)\]$/, "$1");
-  if (url.protocol === "http:") return connectPlainly({ host, port: Number(url.port || 80) });
+  if (url.protocol === "http:") return connect({ host, port: Number(url.port || 80) });
   return connectSecurely({
-    ...{ host, port: Number(url.port || 443) },
+    host,
+    port: Number(url.port || 443),
     ...(isIP(host) === 0 && { servername: host }),
     // Nothing secret is sent, and nothing that comes back is trusted: old servers are welcome.
     rejectUnauthorized: false,

@@ -1,59 +1,38 @@
 /**
  * The files of a cgroup. They live in memory and answer in microseconds, so they are read in place.
  */
+
 import { closeSync, constants, openSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
+import type { ResourceStatistics } from "../../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import type { FileError } from "../containerizer.ts";
-import { fileError } from "../supervisor/file-error.ts";
+import type { FileError, ResourceLimits } from "../containerizer.ts";
+import { fileError, tryFile } from "../host/files.ts";
 
 export function readCgroupFile(cgroup: string, name: string): Result<string, FileError> {
   const path = join(cgroup, name);
-  try {
-    return ok(readFileSync(path, "utf8"));
-  } catch (cause) {
-    return err(fileError("read", path, cause));
-  }
+  return tryFile("read", path, () => readFileSync(path, "utf8"));
 }
 
+/** Writes each value with a call of its own, and stops at the first failure. */
 export function writeCgroupFile(
   cgroup: string,
   name: string,
-  value: string | number,
+  ...values: readonly (string | number)[]
 ): Result<void, FileError> {
   const path = join(cgroup, name);
+  let value = values[0];
   try {
-    // Never created: a file that the kernel does not offer is an error.
+    // No O_CREAT: a file that the kernel does not provide is an error.
     const file = openSync(path, constants.O_WRONLY | constants.O_TRUNC);
     try {
-      writeSync(file, String(value));
+      for (value of values) writeSync(file, String(value));
     } finally {
       closeSync(file);
     }
     return ok(undefined);
   } catch (cause) {
-    return err(fileError("write", path, cause, String(value)));
-  }
-}
-
-/** For a file that takes one line at a time: in order, up to the first failure. */
-export function writeCgroupLines(
-  cgroup: string,
-  name: string,
-  lines: readonly string[],
-): Result<void, FileError> {
-  const path = join(cgroup, name);
-  let value: string | undefined;
-  try {
-    const file = openSync(path, constants.O_WRONLY | constants.O_TRUNC);
-    try {
-      for (value of lines) writeSync(file, value);
-    } finally {
-      closeSync(file);
-    }
-    return ok(undefined);
-  } catch (cause) {
-    return err(fileError("write", path, cause, value));
+    return err({ ...fileError("write", path, cause), value: String(value) });
   }
 }
 
@@ -93,6 +72,12 @@ export function readAmount(cgroup: string, name: string): Result<number | undefi
   return text.ok ? ok(parseAmount(text.value)) : text;
 }
 
+/** For a file that not every kernel has. */
+export function optionalAmount(cgroup: string, name: string): number | undefined {
+  const amount = readAmount(cgroup, name);
+  return amount.ok ? amount.value : undefined;
+}
+
 // 9223372036854771712: v1 shows the largest multiple of a page for "no limit".
 const NO_LIMIT = 2 ** 62;
 
@@ -100,3 +85,16 @@ export function parseAmount(text: string): number | undefined {
   const amount = text.trim() === "max" ? Number.POSITIVE_INFINITY : Number(text);
   return amount >= NO_LIMIT || amount < 0 ? undefined : amount;
 }
+
+// What a cgroup controller is to us: it takes limits and tells usage, one way per version.
+
+export type CgroupVersion = 1 | 2;
+
+export interface ControllerVersion {
+  /** `cgroup`: the container's directory in this controller's hierarchy. */
+  apply(cgroup: string, limits: ResourceLimits): Result<void, FileError>;
+  usage(cgroup: string): Result<Partial<ResourceStatistics>, FileError>;
+}
+
+/** Undefined: that version has no such controller; another one, or the core, does its work. */
+export type Controller = { readonly [V in CgroupVersion]: ControllerVersion | undefined };

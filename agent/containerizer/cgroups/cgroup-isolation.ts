@@ -6,7 +6,7 @@
  */
 import { chmodSync, existsSync, mkdirSync, rmSync, statSync } from "node:fs";
 import { totalmem } from "node:os";
-import { dirname, join } from "node:path";
+import { dirname } from "node:path";
 import type { ResourceStatistics } from "../../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type {
@@ -16,33 +16,26 @@ import type {
   FileError,
   GpuOwners,
   LaunchError,
+  Limitation,
   ResourceLimits,
   UserRange,
 } from "../containerizer.ts";
-import {
-  DISK_WATCH_MS,
-  DiskWatch,
-  diskMessage,
-  diskStatistics,
-  measureFolder,
-} from "../disk-watch.ts";
+import { DiskWatch, measureFolder, megabytes } from "../disk-watch.ts";
 import { GpuPool } from "../gpu-pool.ts";
+import { tryFile } from "../host/files.ts";
 import type { Isolator } from "../isolators.ts";
 import { processLimits } from "../supervisor/command-line.ts";
-import { fileError } from "../supervisor/file-error.ts";
-import type { Confined, Entry, Isolation, Place, Preparation } from "../supervisor/isolation.ts";
-import type { Limitation, ProcessIdentity } from "../supervisor/records.ts";
-import { type Account, ownerIn } from "../supervisor/users.ts";
+import type { Confined, Entry, Isolation, Preparation } from "../supervisor/isolation.ts";
+import type { Place, ProcessIdentity } from "../supervisor/records.ts";
+import { ownerIn } from "../supervisor/users.ts";
 import { allowDevices } from "./controllers/devices.ts";
 import { killAllIn, processesIn } from "./controllers/freezer.ts";
 import { controllers } from "./controllers/index.ts";
-import { raisedLimit } from "./controllers/memory.ts";
+import { OutOfMemoryWatch, outOfMemory, raisedLimit } from "./controllers/memory.ts";
 import { GroupProcesses } from "./group-processes.ts";
 import { controllersOf, directoryOf, entrancesOf, type Hierarchy } from "./hierarchy.ts";
 import { joinSpace } from "./joined-space.ts";
-import { applyLimits, outOfMemoryScore } from "./limits.ts";
-import { OutOfMemoryWatch, outOfMemory } from "./out-of-memory.ts";
-import { SeccompFilters } from "./seccomp/filters.ts";
+import { filterPath } from "./seccomp/filters.ts";
 import type { DeviceFile } from "./space/device-folder.ts";
 import { readHostFacts } from "./space/host-facts.ts";
 import {
@@ -51,6 +44,7 @@ import {
   filterOf,
   firstRefusal,
   groupShm,
+  type NewContainer,
   newSpace,
   privilegesOf,
   type SpaceContext,
@@ -58,17 +52,19 @@ import {
 import { DEFAULT_CAPABILITIES } from "./space/privileges.ts";
 import { realPath } from "./space/volumes.ts";
 import {
+  applyLimits,
   createCgroup,
   createInnerCgroup,
   createLeaf,
+  outOfMemoryScore,
   removeCgroup,
   removeEmptyParents,
 } from "./tree.ts";
-import { USERS_FILE, USERS_PATH, UserNamespaces } from "./user-namespaces.ts";
-
-const MEGABYTE = 1_048_576;
+import { assignedUsers, assignUsers, USERS_FILE, USERS_PATH } from "./user-namespaces.ts";
 
 type Exceeded = (id: ContainerId, limitation: Limitation) => void;
+/** `filter`: path of the compiled seccomp filter. */
+type Confinement = Pick<NewContainer, "devices" | "groupProcess" | "users"> & { filter?: string };
 
 export class CgroupIsolation implements Isolation {
   readonly #hierarchy: Hierarchy;
@@ -81,37 +77,29 @@ export class CgroupIsolation implements Isolation {
   readonly #gpus: GpuOwners;
   readonly #groups = new GroupMemory();
   readonly #groupProcesses: GroupProcesses;
-  readonly #users: UserNamespaces;
+  readonly #users: UserRange | undefined;
   readonly #present = new Set<ContainerId>();
   #exceeded: Exceeded | undefined;
 
   constructor(hierarchy: Hierarchy, options: ContainerizerOptions) {
-    const { runtimeDirectory, disk } = options;
+    const { runtimeDirectory } = options;
     this.#hierarchy = hierarchy;
     this.#root = options.cgroupRoot;
     this.#space = {
       facts: readHostFacts(options, hierarchy.version),
       runtimeDirectory,
       hidden: realPath(options.hiddenDirectory ?? runtimeDirectory),
-      seccomp: new SeccompFilters(runtimeDirectory, options.seccomp),
+      seccomp: options.seccomp,
       allowedCapabilities: options.allowedCapabilities ?? DEFAULT_CAPABILITIES,
     };
-    const { isolators } = this.#space.facts;
-    const users = isolators.has("namespaces/user") ? options.users : undefined;
-    this.#users = new UserNamespaces(runtimeDirectory, users);
+    this.#users = this.#has("namespaces/user") ? options.users : undefined;
     this.#groupProcesses = new GroupProcesses(runtimeDirectory);
     this.#gpus = options.gpuPool ?? new GpuPool(runtimeDirectory, options.gpus ?? []);
     const look = (containerId: ContainerId): void => this.#lookForKills({ containerId });
     this.#memory = hierarchy.version === 1 ? new OutOfMemoryWatch(look) : undefined;
-    const everyMs = disk?.everyMs ?? DISK_WATCH_MS;
-    const isEnforced = disk?.isEnforced === true;
-    this.#disk = new DiskWatch({
-      runtimeDirectory,
-      everyMs,
+    this.#disk = new DiskWatch(options, {
       measure: (_id, sandboxDirectory) => measureFolder(sandboxDirectory),
-      exceeded: isEnforced
-        ? (id, used) => this.#exceeded?.(id, { reason: "DISK", message: diskMessage(used) })
-        : undefined,
+      exceeded: (id, limitation) => this.#exceeded?.(id, limitation),
     });
   }
 
@@ -129,48 +117,62 @@ export class CgroupIsolation implements Isolation {
     if (this.#has("disk/du")) this.#disk.recover(containerId);
   }
 
-  prepare({ spec, account, outer, peer }: Preparation): Result<Entry, LaunchError> {
+  prepare(preparation: Preparation): Result<Entry, LaunchError> {
+    const { spec, account, outer } = preparation;
     this.#present.add(spec.containerId);
-    const { group } = spec;
-    const shared =
-      outer === undefined && group !== undefined
-        ? this.#groups.add(group.id, spec.containerId)
-        : ok(undefined);
-    if (!shared.ok) return shared;
-    const refused = outer === undefined ? firstRefusal(this.#space.facts, spec) : undefined;
-    if (refused !== undefined) return err(refused);
-    const files = outer === undefined ? this.#confine(spec) : this.#enclose(spec);
-    if (!files.ok) return files;
-    const filter = this.#filter({ spec, account, outer });
-    if (!filter.ok) return filter;
-    const filterFiles = filter.value === undefined ? [] : [{ ...FILTER_FILE, path: filter.value }];
-    const groupProcess = outer === undefined ? this.#joinProcesses(spec) : ok(undefined);
-    if (!groupProcess.ok) return groupProcess;
-    const users =
-      outer === undefined ? this.#users.make(spec, account) : ok(this.#users.of(outer.containerId));
-    if (!users.ok) return users;
-    const usersFiles = users.value === undefined ? [] : [USERS_FILE];
-    const container = {
-      ...{ spec, account, peer, groupProcess: groupProcess.value, users: users.value },
-      devices: [...files.value, ...filterFiles, ...usersFiles],
-    };
+    const made = outer === undefined ? this.#prepareOwn(preparation) : this.#prepareIn(outer, spec);
+    if (!made.ok) return made;
+    const { filter, users, groupProcess } = made.value;
+    const devices = [...made.value.devices];
+    if (filter !== undefined) devices.push({ ...FILTER_FILE, path: filter });
+    if (users !== undefined) devices.push(USERS_FILE);
+    const container = { ...preparation, groupProcess, users, devices };
     const privileges = privilegesOf(this.#space, container);
     if (!privileges.ok) return privileges;
-    // Last, because it opens descriptors that are closed with the entry.
+    // Comes last because it opens descriptors, which the receiver of the entry closes.
     const space = outer === undefined ? newSpace(this.#space, container) : joinSpace(outer);
     if (!space.ok) return space;
-    const resourceLimits = processLimits(spec);
-    const name = this.#name(spec);
     const score = outOfMemoryScore(spec.limits, totalmem());
     return ok({
-      joinFiles: entrancesOf(this.#hierarchy, name, { hasLimits: outer === undefined }),
+      joinFiles: entrancesOf(this.#hierarchy, this.#name(spec), { hasLimits: outer === undefined }),
       privileges: privileges.value,
-      ...(space.value && { space: space.value }),
-      ...(filter.value !== undefined && { seccompFilter: FILTER_PATH }),
-      ...this.#usersOf(account, users.value),
-      ...(resourceLimits && { resourceLimits }),
+      space: space.value,
+      resourceLimits: processLimits(spec),
+      ...(filter !== undefined && { seccompFilter: FILTER_PATH }),
+      ...(users !== undefined && { owner: ownerIn(users, account), userNamespace: USERS_PATH }),
       ...(outer === undefined && score !== 0 && { oomScoreAdjust: score }),
     });
+  }
+
+  #prepareOwn({ spec, account }: Preparation): Result<Confinement, LaunchError> {
+    const shared = spec.group && this.#groups.add(spec.group.id, spec.containerId);
+    if (shared?.ok === false) return shared;
+    const refused = firstRefusal(this.#space.facts, spec);
+    if (refused !== undefined) return err(refused);
+    const files = this.#confine(spec);
+    if (!files.ok) return files;
+    const filter = filterOf(this.#space, { spec, account });
+    if (!filter.ok) return filter;
+    const holder = this.#joinProcesses(spec);
+    if (!holder.ok) return holder;
+    const users = this.#users;
+    const assigned = users && assignUsers(this.#space.runtimeDirectory, users, { spec, account });
+    if (assigned?.ok === false) return assigned;
+    return ok({ devices: files.value, filter: filter.value, groupProcess: holder.value, users });
+  }
+
+  /** A nested container has the limits, seccomp filter and users of the outer one. */
+  #prepareIn({ containerId }: Place, spec: ContainerSpec): Result<Confinement, LaunchError> {
+    const created = createInnerCgroup(this.#hierarchy, this.#name(spec));
+    if (!created.ok) return created;
+    if (spec.seccomp !== undefined) {
+      const why = "it has the one of the container that it is in; leave `seccomp` out";
+      return err({ code: "NOT_SUPPORTED", what: "a seccomp profile of its own", why });
+    }
+    const { runtimeDirectory } = this.#space;
+    const path = filterPath(runtimeDirectory, containerId);
+    const users = assignedUsers(runtimeDirectory, containerId);
+    return ok({ devices: [], filter: existsSync(path) ? path : undefined, users });
   }
 
   update(place: Place, limits: ResourceLimits): Result<void, FileError> {
@@ -202,7 +204,7 @@ export class CgroupIsolation implements Isolation {
       if (usage?.ok === false) return usage;
       statistics = { ...statistics, ...usage?.value };
     }
-    return ok({ ...statistics, ...diskStatistics(this.#disk.usage(place.containerId)) });
+    return ok({ ...statistics, ...this.#disk.statistics(place.containerId) });
   }
 
   async processes(place: Confined): Promise<readonly number[]> {
@@ -258,22 +260,8 @@ export class CgroupIsolation implements Isolation {
     if (!restricted.ok) return restricted;
     const leaf = createLeaf(this.#hierarchy, this.#name(spec));
     if (!leaf.ok) return leaf;
-    const watched = this.#watchDisk(spec);
+    const watched = this.#has("disk/du") ? this.#disk.add(spec) : ok(undefined);
     return watched.ok ? ok([...files.values()]) : watched;
-  }
-
-  /** The cgroup of a container in another one, whose limits are that one's. */
-  #enclose(spec: ContainerSpec): Result<readonly DeviceFile[], LaunchError> {
-    const created = createInnerCgroup(this.#hierarchy, this.#name(spec));
-    return created.ok ? ok([]) : created;
-  }
-
-  #usersOf(
-    account: Account | undefined,
-    users: UserRange | undefined,
-  ): Pick<Entry, "owner" | "userNamespace"> {
-    const owner = users === undefined ? undefined : ownerIn(users, account);
-    return owner === undefined ? {} : { owner, userNamespace: USERS_PATH };
   }
 
   /** The first process of its group's namespace, where it wants to be in that. */
@@ -282,20 +270,6 @@ export class CgroupIsolation implements Isolation {
     const isShared = sharesProcesses === true && this.#has("namespaces/pid");
     if (!isShared || group === undefined) return ok(undefined);
     return this.#groupProcesses.join(group.id, containerId);
-  }
-
-  /** Its own, or that of the container which it is in: the file with it. */
-  #filter({
-    spec,
-    account,
-    outer,
-  }: Pick<Preparation, "spec" | "account" | "outer">): Result<string | undefined, LaunchError> {
-    if (outer === undefined) return filterOf(this.#space, { spec, account });
-    if (spec.seccomp !== undefined) {
-      const why = "it has the one of the container that it is in; leave `seccomp` out";
-      return err({ code: "NOT_SUPPORTED", what: "a seccomp profile of its own", why });
-    }
-    return ok(this.#space.seccomp.fileOf(outer.containerId));
   }
 
   #restrictDevices(place: Place, files: readonly DeviceFile[]): Result<void, FileError> {
@@ -307,21 +281,6 @@ export class CgroupIsolation implements Isolation {
       return stat?.isCharacterDevice() ? [numbersOf(stat.rdev)] : [];
     });
     return allowDevices(directory, numbers);
-  }
-
-  #watchDisk(spec: ContainerSpec): Result<void, FileError> {
-    const { containerId, sandboxDirectory, limits, root } = spec;
-    const { diskLimitBytes: limitBytes } = limits;
-    if (limitBytes === undefined || !this.#has("disk/du")) return ok(undefined);
-    try {
-      this.#disk.add(containerId, {
-        ...{ sandboxDirectory, limitBytes },
-        ...(root !== undefined && { changesDirectory: join(root.folder, "upper") }),
-      });
-      return ok(undefined);
-    } catch (cause) {
-      return err(fileError("write", `${this.#space.runtimeDirectory}/${containerId}.disk`, cause));
-    }
   }
 
   #has(isolator: Isolator): boolean {
@@ -345,10 +304,6 @@ function numbersOf(device: number): readonly [major: number, minor: number] {
   return [Number(major), Number(minor)];
 }
 
-function megabytes(bytes: number | undefined): string {
-  return bytes === undefined ? "unknown" : `${Number((bytes / MEGABYTE).toFixed(1))} MB`;
-}
-
 /**
  * The folders behind /dev/shm of groups, in the machine's own: made for a group's first container,
  * removed with its last.
@@ -361,14 +316,11 @@ export class GroupMemory {
     this.#members.set(groupId, members.add(id));
     const folder = groupShm(groupId);
     if (existsSync(folder) || !existsSync(dirname(folder))) return ok(undefined);
-    try {
+    return tryFile("create", folder, () => {
       mkdirSync(folder);
-      // Against the agent's umask.
+      // Override the agent's umask.
       chmodSync(folder, 0o1777);
-      return ok(undefined);
-    } catch (cause) {
-      return err(fileError("create", folder, cause));
-    }
+    });
   }
 
   delete(groupId: ContainerId, id: ContainerId): void {

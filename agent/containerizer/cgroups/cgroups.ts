@@ -6,33 +6,28 @@
  */
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { defined } from "../../../worker/std/assert.ts";
-import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { err, ok } from "../../../worker/std/result.ts";
 import {
   type ContainerizerModule,
   type ContainerizerOptions,
-  containerId,
   describeLaunchError,
   describeTermination,
   type FileError,
+  generatedId,
 } from "../containerizer.ts";
 import { type Isolator, isolatorNames } from "../isolators.ts";
-import { checkSupervisor } from "../supervisor/self-test.ts";
-import { SPARE_SUPERVISORS } from "../supervisor/spares.ts";
+import { type Check, checkSupervisor, runTrial } from "../supervisor/self-test.ts";
 import { SupervisedContainerizer } from "../supervisor/supervised-containerizer.ts";
+import { SPARE_SUPERVISORS } from "../supervisor/supervisors.ts";
 import { CgroupIsolation } from "./cgroup-isolation.ts";
 import { detectHierarchy, type Hierarchy } from "./hierarchy.ts";
-import { describeReport, type IsolationReport, reportIsolation } from "./isolation-report.ts";
-import { applyLimits } from "./limits.ts";
-import { readFilter } from "./seccomp/filters.ts";
-import { whyNoFilters } from "./seccomp/machine.ts";
+import { readFilter, whyNoFilters } from "./seccomp/filters.ts";
+import { describeReport, type IsolationReport, reportIsolation } from "./space/host-facts.ts";
 import { DEFAULT_CAPABILITIES } from "./space/privileges.ts";
-import { createCgroup, removeCgroup, removeEmptyParents } from "./tree.ts";
+import { applyLimits, createCgroup, removeCgroup, removeEmptyParents } from "./tree.ts";
 
 const MEGABYTE = 1_048_576;
 const EVERYTHING: ReadonlySet<Isolator> = new Set(isolatorNames);
-
-type Check = Result<void, { readonly why: string }>;
 
 const ROOT_NAME = /^[A-Za-z0-9_][A-Za-z0-9_.@-]*(?:\/[A-Za-z0-9_][A-Za-z0-9_.@-]*)*$/;
 
@@ -124,39 +119,23 @@ export const cgroupsContainerizer: ContainerizerModule = {
  *
  * `why`: one sentence, what failed. The runtime directory exists.
  */
-async function tryContainer(
-  hierarchy: Hierarchy,
-  options: ContainerizerOptions,
-): Promise<Result<void, { readonly why: string }>> {
+async function tryContainer(hierarchy: Hierarchy, options: ContainerizerOptions): Promise<Check> {
   const directory = mkdtempSync(join(options.runtimeDirectory, "check-"));
-  const [runtimeDirectory, sandboxDirectory] = [join(directory, "run"), join(directory, "box")];
-  for (const path of [runtimeDirectory, sandboxDirectory]) mkdirSync(path);
+  const [runtimeDirectory, sandbox] = [join(directory, "run"), join(directory, "box")];
+  for (const path of [runtimeDirectory, sandbox]) mkdirSync(path);
   const { disk: _disk, gpus: _gpus, gpuPool: _pool, ...rest } = options;
   const cgroupRoot = `${options.cgroupRoot}/check-${process.pid}`;
   const own = { ...rest, runtimeDirectory, cgroupRoot, hiddenDirectory: directory };
-  const containerizer = new SupervisedContainerizer(
-    runtimeDirectory,
-    new CgroupIsolation(hierarchy, own),
-  );
-  // Supervisors do not keep the process from ending, and at this time nothing else may yet.
-  const hold = setInterval(() => {}, 1_000);
+  const isolation = new CgroupIsolation(hierarchy, own);
+  const containerizer = new SupervisedContainerizer(runtimeDirectory, isolation);
   try {
-    const made = containerId("trial");
-    const id = defined(made.ok ? made.value : undefined, "a constant id is well formed");
-    const launched = await containerizer.launch({
-      containerId: id,
-      command: { shell: true, value: "exit 7" },
-      environment: {},
-      sandboxDirectory,
-      limits: { cpusRequest: 1_000 },
-    });
-    if (!launched.ok) return err({ why: describeLaunchError(launched.error) });
-    const end = await containerizer.wait(id);
+    const id = generatedId("trial");
+    const end = await runTrial(containerizer, id, { command: "exit 7", sandbox });
+    if (!end.ok) return end;
     await containerizer.remove(id);
-    if (end.kind === "EXITED" && end.code === 7) return ok(undefined);
-    return err({ why: `A container cannot be set up (${describeTermination(end)})` });
+    if (end.value.kind === "EXITED" && end.value.code === 7) return ok(undefined);
+    return err({ why: `A container cannot be set up (${describeTermination(end.value)})` });
   } finally {
-    clearInterval(hold);
     for (const path of [directory, `${runtimeDirectory}.devices`]) {
       rmSync(path, { recursive: true, force: true });
     }

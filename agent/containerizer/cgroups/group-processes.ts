@@ -12,8 +12,8 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { type ContainerId, containerId, type LaunchError } from "../containerizer.ts";
+import { fileError, ignoreErrors, readIfReadable, writePrivate } from "../host/files.ts";
 import { isAlive } from "../supervisor/ends.ts";
-import { fileError } from "../supervisor/file-error.ts";
 import { findProgram } from "../supervisor/host-tools.ts";
 import { signalProcess } from "../supervisor/isolation.ts";
 import { bootId, readProcess } from "../supervisor/process-table.ts";
@@ -49,7 +49,7 @@ export class GroupProcesses {
 
   /** Takes up what an earlier agent process joined. */
   recover(id: ContainerId): void {
-    const groupId = containerId(this.#read(this.#pathOf(id, "processes")) ?? "");
+    const groupId = containerId(readIfReadable(this.#pathOf(id, "processes")) ?? "");
     if (groupId.ok) this.#add(groupId.value, id);
   }
 
@@ -71,7 +71,9 @@ export class GroupProcesses {
     const path = this.#pathOf(groupId, "holder");
     const argv = ["--pid", findProgram("sh") ?? "sh", "-c", HOLD, "sh", path];
     const { stdout, stderr, error } = spawnSync(findProgram("unshare") ?? "unshare", argv, {
-      ...{ encoding: "utf8", env: { PATH: "/usr/sbin:/usr/bin:/sbin:/bin" }, cwd: "/" },
+      encoding: "utf8",
+      env: { PATH: "/usr/sbin:/usr/bin:/sbin:/bin" },
+      cwd: "/",
     });
     const pid = Number(stdout);
     const process = pid > 0 ? readProcess(pid) : undefined;
@@ -80,35 +82,20 @@ export class GroupProcesses {
       return err({ code: "NOT_SUPPORTED", what: "the process ids of its group", why });
     }
     const holder = { bootId: bootId(), pid, startTicks: process.startTicks };
-    try {
-      writeFileSync(path, JSON.stringify(holder), { mode: 0o600 });
-      return ok(holder);
-    } catch (cause) {
-      signalProcess(pid, "SIGKILL");
-      return err(fileError("write", path, cause));
-    }
+    const written = writePrivate(path, JSON.stringify(holder));
+    if (written.ok) return ok(holder);
+    signalProcess(pid, "SIGKILL");
+    return written;
   }
 
   /** Undefined: there is none, or it has ended, and all of its namespace with it. */
   #holder(groupId: ContainerId): ProcessIdentity | undefined {
-    const text = this.#read(this.#pathOf(groupId, "holder"));
-    if (text === undefined) return undefined;
-    try {
-      // Written by `#start`; of a crash in between, half of it.
-      const holder = JSON.parse(text) as ProcessIdentity;
+    const path = this.#pathOf(groupId, "holder");
+    return ignoreErrors(() => {
+      // Written by `#start`; a crash may have torn it.
+      const holder: ProcessIdentity = JSON.parse(readFileSync(path, "utf8"));
       return isAlive(holder) ? holder : undefined;
-    } catch {
-      return undefined;
-    }
-  }
-
-  #read(path: string): string | undefined {
-    try {
-      return readFileSync(path, "utf8");
-    } catch {
-      // It shares nothing.
-      return undefined;
-    }
+    });
   }
 
   #pathOf(id: ContainerId, suffix: "processes" | "holder"): string {

@@ -2,10 +2,11 @@
  * Where this machine keeps its cgroups: one v2 tree that has our controllers, or a v1 tree per
  * controller. Hybrid machines mount both; what counts is who has the controllers.
  */
-import { accessSync, constants, readFileSync } from "node:fs";
+import { constants, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { defined } from "../../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { canAccess, unescapePath } from "../host/files.ts";
 import { readCgroupFile } from "./cgroup-file.ts";
 import {
   type ControllerName,
@@ -57,13 +58,6 @@ export function parseMounts(mountinfo: string): readonly CgroupMount[] {
   return mounts;
 }
 
-/** Blanks in a path are written `\040`. */
-export function unescapePath(path: string): string {
-  return path.replace(/\\([0-7]{3})/g, (_match, octal: string) =>
-    String.fromCharCode(Number.parseInt(octal, 8)),
-  );
-}
-
 const v2Controllers = controllerNames.filter((name) => controllers[name][2] !== undefined);
 const v1Controllers = controllerNames.filter((name) => controllers[name][1] !== undefined);
 
@@ -105,18 +99,9 @@ function otherTrees(
   roots: ReadonlyMap<ControllerName, string>,
 ): readonly string[] {
   const known = new Set(roots.values());
-  const ofVersion1 = mounts.filter(({ type }) => type === "cgroup");
-  return ofVersion1.map(({ directory }) => directory).filter((at) => !known.has(at) && isOurs(at));
-}
-
-/** One that we may not make cgroups in is as far away from containers. */
-function isOurs(directory: string): boolean {
-  try {
-    accessSync(directory, constants.W_OK);
-    return true;
-  } catch {
-    return false;
-  }
+  const trees = mounts.filter(({ type }) => type === "cgroup").map(({ directory }) => directory);
+  // Skip trees that we cannot write to: containers cannot reach them either.
+  return trees.filter((tree) => !known.has(tree) && canAccess(tree, constants.W_OK));
 }
 
 /** Those that this machine has. */

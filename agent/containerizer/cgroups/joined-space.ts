@@ -10,6 +10,7 @@ import { isAlive } from "../supervisor/ends.ts";
 import { findProgram } from "../supervisor/host-tools.ts";
 import type { Confined, JoinedSpace } from "../supervisor/isolation.ts";
 import type { ProcessIdentity } from "../supervisor/records.ts";
+import { FIRST_DESCRIPTOR } from "../supervisor/supervisor.ts";
 
 /**
  * nsenter's options, by the supervisor's files: it lives in all of its container's namespaces but
@@ -24,9 +25,6 @@ const OPTIONS = {
 } as const;
 type NamespaceFile = keyof typeof OPTIONS;
 const ALL: readonly NamespaceFile[] = ["mnt", "pid_for_children", "ipc", "uts"];
-
-/** Descriptors from 5 on are free in the supervisor, and up to 8 in the shells that close them. */
-export const FIRST_DESCRIPTOR = 5;
 
 /** All namespaces of its own; undefined: it has none. */
 export function joinSpace(outer: Confined): Result<JoinedSpace | undefined, LaunchError> {

@@ -1,14 +1,21 @@
 /** Makes and removes the directories of cgroups, with the parents that they need. */
-import { mkdirSync, rmdirSync } from "node:fs";
+import { mkdirSync, readFileSync, rmdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import type { FileError } from "../containerizer.ts";
-import { errnoOf, fileError } from "../supervisor/file-error.ts";
+import type { FileError, ResourceLimits } from "../containerizer.ts";
+import { errnoOf, fileError, tryFile } from "../host/files.ts";
+import type { Isolator } from "../isolators.ts";
 import { readCgroupFile, writeCgroupFile } from "./cgroup-file.ts";
 import { cgroupsIn } from "./controllers/freezer.ts";
-import { kernelName } from "./controllers/index.ts";
-import { directoriesOf, directoryOf, type Hierarchy, leavesOf } from "./hierarchy.ts";
+import { type ControllerName, controllers, kernelName } from "./controllers/index.ts";
+import {
+  controllersOf,
+  directoriesOf,
+  directoryOf,
+  type Hierarchy,
+  leavesOf,
+} from "./hierarchy.ts";
 
 /** Another agent may remove an empty parent between our mkdir and the child's. */
 const CREATE_TRIES = 3;
@@ -95,14 +102,13 @@ function shareDownTo(root: string, name: string): Result<void, FileError> {
  */
 export function createLeaf(hierarchy: Hierarchy, name: string): Result<void, FileError> {
   const counted = hierarchy.version === 1 ? countBelow(hierarchy, name) : ok(undefined);
-  if (!counted.ok) return counted;
-  for (const directory of leavesOf(hierarchy, name)) {
-    try {
-      mkdirSync(directory);
-    } catch (cause) {
-      if (errnoOf(cause) === "EEXIST") continue;
-      return err(fileError("create the cgroup", directory, cause));
-    }
+  return counted.ok ? makeDirectories(leavesOf(hierarchy, name)) : counted;
+}
+
+function makeDirectories(directories: readonly string[]): Result<void, FileError> {
+  for (const directory of directories) {
+    const made = tryFile("create the cgroup", directory, () => mkdirSync(directory));
+    if (!made.ok && made.error.errno !== "EEXIST") return made;
   }
   return ok(undefined);
 }
@@ -122,15 +128,8 @@ const COUNT_BELOW = "memory.use_hierarchy";
  * above has processes): it bounds nothing by itself, and tells who belongs to it.
  */
 export function createInnerCgroup(hierarchy: Hierarchy, name: string): Result<void, FileError> {
-  for (const directory of directoriesOf(hierarchy, name)) {
-    try {
-      mkdirSync(directory);
-    } catch (cause) {
-      if (errnoOf(cause) === "EEXIST") continue;
-      return err(fileError("create the cgroup", directory, cause));
-    }
-  }
-  return shareProcessors(hierarchy, name);
+  const made = makeDirectories(directoriesOf(hierarchy, name));
+  return made.ok ? shareProcessors(hierarchy, name) : made;
 }
 
 /** In v2 every level above must hand the controllers down: "+cpu +memory +pids". */
@@ -182,4 +181,55 @@ function removed(directory: string): boolean {
   } catch (cause) {
     return errnoOf(cause) === "ENOENT";
   }
+}
+
+// Limits of a container in its cgroups, as far as the operator wants them held.
+
+/** Controllers that hold limits, by the isolator that wants it. */
+const ISOLATORS: { readonly [K in ControllerName]?: Isolator } = {
+  cpu: "cgroups/cpu",
+  memory: "cgroups/mem",
+  pids: "cgroups/pids",
+};
+
+export function applyLimits(
+  hierarchy: Hierarchy,
+  cgroup: { readonly name: string; readonly isolators: ReadonlySet<Isolator> },
+  limits: ResourceLimits,
+): Result<void, FileError> {
+  const { name, isolators } = cgroup;
+  const bounded = { ...limits, pidsLimit: limits.pidsLimit ?? pidsShare() };
+  for (const controller of controllersOf(hierarchy)) {
+    const isolator = ISOLATORS[controller];
+    if (isolator === undefined || !isolators.has(isolator)) continue;
+    const version = controllers[controller][hierarchy.version];
+    const applied = version?.apply(directoryOf(hierarchy, controller, name), bounded);
+    if (applied?.ok === false) return applied;
+  }
+  return ok(undefined);
+}
+
+/** What systemd gives a service that names no bound: no container alone uses the machine's up. */
+const PIDS_SHARE = 0.15;
+let cachedPidsShare: number | undefined;
+
+function pidsShare(): number {
+  const read = (name: string): number => Number(readFileSync(`/proc/sys/kernel/${name}`, "utf8"));
+  cachedPidsShare ??= Math.floor(PIDS_SHARE * Math.min(read("pid_max"), read("threads-max")));
+  return cachedPidsShare;
+}
+
+const BURST_SCORE_MIN = 3;
+const BURST_SCORE_MAX = 999;
+
+/**
+ * For the kernel's choice when the machine has no memory left: a container that may use more than
+ * it asked for goes before others, and the less it asked for, the sooner. 0 for all others, so that
+ * they stand as the machine's own programs do. (Mesos' `calculateOOMScoreAdj`.)
+ */
+export function outOfMemoryScore(limits: ResourceLimits, machineBytes: number): number {
+  const { memoryRequestBytes } = limits;
+  if (memoryRequestBytes === undefined) return 0;
+  const score = Math.floor(1_000 - (1_000 * memoryRequestBytes) / machineBytes);
+  return Math.min(BURST_SCORE_MAX, Math.max(BURST_SCORE_MIN, score));
 }

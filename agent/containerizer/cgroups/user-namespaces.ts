@@ -1,73 +1,30 @@
-/**
- * Users that containers have of their own: which ids of this machine stand for theirs. A container
- * keeps what it began with, `<id>.users`, for commands that an agent started later runs inside it.
- */
-import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { ContainerId, LaunchError, UserRange } from "../containerizer.ts";
-import { fileError } from "../supervisor/file-error.ts";
-import type { Account } from "../supervisor/users.ts";
+import { readIfReadable, writePrivate } from "../host/files.ts";
+import type { Preparation } from "../supervisor/isolation.ts";
 
 /** Where a container sees the namespace that its users are in, once it is mounted there. */
 export const USERS_FILE = { name: ".users", path: "/dev/null" } as const;
 export const USERS_PATH = `/dev/${USERS_FILE.name}`;
 
-export class UserNamespaces {
-  readonly #runtimeDirectory: string;
-  /** Undefined: containers have the machine's users. */
-  readonly #users: UserRange | undefined;
-
-  constructor(runtimeDirectory: string, users: UserRange | undefined) {
-    this.#runtimeDirectory = runtimeDirectory;
-    this.#users = users;
-  }
-
-  /** Of a new container. */
-  make(
-    { containerId, user }: { readonly containerId: ContainerId; readonly user?: string },
-    account: Account | undefined,
-  ): Result<UserRange | undefined, LaunchError> {
-    const users = this.#users;
-    if (users === undefined) return ok(undefined);
-    const refused = beyond(users, user, account);
-    if (refused !== undefined) return err(refused);
-    const path = this.#pathOf(containerId);
-    try {
-      writeFileSync(path, `${users.from}:${users.count}`, { mode: 0o600 });
-      return ok(users);
-    } catch (cause) {
-      return err(fileError("write", path, cause));
-    }
-  }
-
-  /** Those of a container that is there. */
-  of(id: ContainerId): UserRange | undefined {
-    let text: string;
-    try {
-      text = readFileSync(this.#pathOf(id), "utf8");
-    } catch {
-      // It has the machine's.
-      return undefined;
-    }
-    const parsed = parseUserRange(text);
-    return parsed.ok ? parsed.value : undefined;
-  }
-
-  #pathOf(id: ContainerId): string {
-    return join(this.#runtimeDirectory, `${id}.users`);
-  }
+/** Records a new container's id range. Refuses an account that does not fit into it. */
+export function assignUsers(
+  runtimeDirectory: string,
+  { from, count }: UserRange,
+  { spec, account }: Pick<Preparation, "spec" | "account">,
+): Result<void, LaunchError> {
+  const id = Math.max(account?.userId ?? 0, account?.groupId ?? 0);
+  const path = join(runtimeDirectory, `${spec.containerId}.users`);
+  if (id < count) return writePrivate(path, `${from}:${count}`);
+  const why = `its id ${id} is beyond the ${count} ids that containers have (--user-namespace-ids)`;
+  return err({ code: "NOT_SUPPORTED", what: `the user '${spec.user ?? ""}'`, why });
 }
 
-function beyond(
-  { count }: UserRange,
-  user: string | undefined,
-  account: Account | undefined,
-): LaunchError | undefined {
-  const id = Math.max(account?.userId ?? 0, account?.groupId ?? 0);
-  if (id < count) return undefined;
-  const why = `its id ${id} is beyond the ${count} ids that containers have (--user-namespace-ids)`;
-  return { code: "NOT_SUPPORTED", what: `the user '${user ?? ""}'`, why };
+/** Undefined if the container has the host's users. */
+export function assignedUsers(runtimeDirectory: string, id: ContainerId): UserRange | undefined {
+  const parsed = parseUserRange(readIfReadable(join(runtimeDirectory, `${id}.users`)) ?? "");
+  return parsed.ok ? parsed.value : undefined;
 }
 
 /** Below it are the accounts of machines, nobody's 65534 among them. */

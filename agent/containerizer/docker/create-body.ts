@@ -6,7 +6,7 @@ import type {
   GpuDevice,
   ResourceLimits,
 } from "../containerizer.ts";
-import { type Json, objectOf } from "./engine.ts";
+import { type Json, objectOf } from "./json.ts";
 import { DOCKER_SANDBOX, type DockerNetwork, type DockerSpec, type DockerVolume } from "./spec.ts";
 
 /** Names a container to people, and keeps two of one id from being. As in Mesos. */
@@ -49,7 +49,9 @@ export function createBody(
       [OWNER_LABEL]: owner,
     },
     // Nobody has to be at the other end of a pipe for the container to run.
-    ...{ AttachStdin: false, OpenStdin: false, Tty: false },
+    AttachStdin: false,
+    OpenStdin: false,
+    Tty: false,
     HostConfig: { ...hostConfigOf(spec, docker, hostConfig), ...gpuRequest(gpus) },
     ...(network.mode === "user" && {
       NetworkingConfig: { EndpointsConfig: { [network.name]: endpoint } },
@@ -104,7 +106,8 @@ function hostConfigOf(spec: ContainerSpec, docker: DockerSpec, overrides: Json):
     LogConfig: log.Type === undefined ? mergedLog(log) : { Config: {}, ...log },
     Privileged: docker.privileged,
     // Its end is the framework's to judge, and its remains are needed until that is told.
-    ...{ RestartPolicy: { Name: "no" }, AutoRemove: false },
+    RestartPolicy: { Name: "no" },
+    AutoRemove: false,
   };
 }
 
@@ -151,7 +154,10 @@ function bindings({ portMappings }: DockerSpec): Json {
 /** Persistent volumes: links in the sandbox lead to their own paths, or they are where they say. */
 function ownMounts({ agentFolders = [], volumes = [] }: ContainerSpec): readonly Json[] {
   const mount = (source: string, target: string, readOnly: boolean): Json => ({
-    ...{ Type: "bind", Source: source, Target: target, ReadOnly: readOnly },
+    Type: "bind",
+    Source: source,
+    Target: target,
+    ReadOnly: readOnly,
   });
   return [
     ...agentFolders.map(({ path, readOnly }) => mount(path, path, readOnly)),

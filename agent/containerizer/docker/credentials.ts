@@ -11,12 +11,20 @@ import { closeSync, constants, fstatSync, openSync, readFileSync } from "node:fs
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { errnoOf } from "../supervisor/file-error.ts";
-import { type Json, objectOf, text } from "./engine.ts";
+import { errnoOf } from "../host/files.ts";
 import type { DockerError } from "./errors.ts";
+import { type Json, objectOf, parseJson, text } from "./json.ts";
 
-/** The Engine's `X-Registry-Auth`; undefined: nobody in particular. */
-export type RegistryAuth = string | undefined;
+/** A login to a registry, with the field names of the Engine's `X-Registry-Auth`. */
+export interface RegistryLogin {
+  readonly serveraddress: string;
+  readonly username?: string;
+  readonly password?: string;
+  /** A refresh token, exchanged for access tokens. */
+  readonly identitytoken?: string;
+  /** An access token. */
+  readonly registrytoken?: string;
+}
 
 export interface CredentialSource {
   /** A path, or the file's JSON itself; undefined: `$DOCKER_CONFIG` or `~/.docker`. */
@@ -30,10 +38,19 @@ const FILE_BYTES_MAX = 1_048_576;
 const HELPER_TIMEOUT_MS = 30_000;
 const IN_SANDBOX = [[".docker", "config.json"], [".dockercfg"]] as const;
 
+/** The value of `X-Registry-Auth`; undefined for an anonymous pull. */
 export async function credentialsFor(
   registry: string,
+  source: CredentialSource,
+): Promise<Result<string | undefined, DockerError>> {
+  const login = await findLogin(registry, source);
+  return login.ok ? ok(login.value && encode(login.value)) : login;
+}
+
+export async function findLogin(
+  registry: string,
   { config, sandboxDirectory }: CredentialSource,
-): Promise<Result<RegistryAuth, DockerError>> {
+): Promise<Result<RegistryLogin | undefined, DockerError>> {
   for (const names of IN_SANDBOX) {
     const read = readOwn(sandboxDirectory, names);
     if (!read.ok) return read;
@@ -61,25 +78,25 @@ function namesOf(registry: string): readonly string[] {
   ];
 }
 
-function inFile(file: Json, registry: string): RegistryAuth {
+function inFile(file: Json, registry: string): RegistryLogin | undefined {
   const auths = "auths" in file ? objectOf(file.auths) : file;
   const name = namesOf(registry).find((each) => Object.hasOwn(auths, each));
   if (name === undefined) return undefined;
   const entry = objectOf(auths[name]);
   const identitytoken = text(entry.identitytoken);
-  if (identitytoken !== undefined) return encode({ identitytoken, serveraddress: name });
+  if (identitytoken !== undefined) return { identitytoken, serveraddress: name };
   const registrytoken = text(entry.registrytoken);
-  if (registrytoken !== undefined) return encode({ registrytoken, serveraddress: name });
+  if (registrytoken !== undefined) return { registrytoken, serveraddress: name };
   const pair = Buffer.from(text(entry.auth) ?? "", "base64").toString("utf8");
   const colon = pair.indexOf(":");
   const username = colon < 0 ? text(entry.username) : pair.slice(0, colon);
   const password = colon < 0 ? text(entry.password) : pair.slice(colon + 1).replace(/\0+$/, "");
   if (username === undefined || password === undefined) return undefined;
-  return encode({ username, password, serveraddress: name });
+  return { username, password, serveraddress: name };
 }
 
 /** With padding, without which Docker takes it for nobody's. */
-function encode(auth: Readonly<Record<string, string>>): string {
+function encode(auth: RegistryLogin): string {
   const encoded = Buffer.from(JSON.stringify(auth)).toString("base64");
   return encoded.replaceAll("+", "-").replaceAll("/", "_");
 }
@@ -134,12 +151,8 @@ function readOwn(sandbox: string, names: readonly string[]): Result<Json | undef
 }
 
 function parse(content: string, from: string): Result<Json, DockerError> {
-  try {
-    return ok(objectOf(JSON.parse(content)));
-  } catch {
-    // The parser's message would quote what may be a password.
-    return err({ code: "CREDENTIALS_UNUSABLE", from, why: "it is not JSON" });
-  }
+  const file = parseJson(content);
+  return file ? ok(file) : err({ code: "CREDENTIALS_UNUSABLE", from, why: "it is not JSON" });
 }
 
 function helperFor(file: Json, registry: string): string | undefined {
@@ -157,7 +170,7 @@ async function askHelper(
   helper: string,
   registry: string,
   from: string,
-): Promise<Result<RegistryAuth, DockerError>> {
+): Promise<Result<RegistryLogin | undefined, DockerError>> {
   if (!/^[A-Za-z0-9][A-Za-z0-9._-]*$/.test(helper)) {
     return err({ code: "CREDENTIALS_UNUSABLE", from, why: `'${helper}' names no program` });
   }
@@ -183,8 +196,8 @@ async function askHelper(
   if (!parsed.ok) return parsed;
   const [username, password] = [text(parsed.value.Username), text(parsed.value.Secret)];
   if (username === undefined || password === undefined) return ok(undefined);
-  if (username === "<token>") return ok(encode({ identitytoken: password, serveraddress: server }));
-  return ok(encode({ username, password, serveraddress: server }));
+  if (username === "<token>") return ok({ identitytoken: password, serveraddress: server });
+  return ok({ username, password, serveraddress: server });
 }
 
 function whyOf(failed: Error, stdout: string): string {

@@ -25,6 +25,7 @@ import {
   type KillError,
   type LaunchError,
   type Launched,
+  type Limitation,
   type Recovery,
   type ResizeError,
   type ResourceLimits,
@@ -32,23 +33,26 @@ import {
   type UpdateError,
   type UsageError,
 } from "../containerizer.ts";
-import { type DiskWatch, diskStatistics } from "../disk-watch.ts";
+import { DiskWatch, measureFolder } from "../disk-watch.ts";
 import { GpuPool } from "../gpu-pool.ts";
-import { errnoOf } from "../supervisor/file-error.ts";
-import type { Limitation } from "../supervisor/records.ts";
+import { makePrivateDirectory } from "../host/files.ts";
+import { lost } from "../supervisor/ends.ts";
 import { OWNER_LABEL } from "./create-body.ts";
-import { DockerContainer, watchDockerDisk } from "./docker-container.ts";
-import { type LaunchTools, launchedAs, launchRefusal, makeAndStart } from "./docker-launch.ts";
-import { DockerRecovery } from "./docker-recovery.ts";
+import {
+  DockerContainer,
+  type LaunchTools,
+  launchedAs,
+  launchRefusal,
+  makeAndStart,
+  recoverContainer,
+} from "./docker-launch.ts";
 import { Engine } from "./engine.ts";
-import { EngineCalls } from "./engine-calls.ts";
-import { EventWatch } from "./event-watch.ts";
+import { EngineCalls, EventWatch } from "./engine-calls.ts";
 import { Execs } from "./execs.ts";
 import { Images } from "./images.ts";
-import { type Inspected, memoryLimitation, terminationOf } from "./inspected.ts";
+import { type Inspected, memoryLimitation, statisticsOf, terminationOf } from "./inspected.ts";
 import { LogPump } from "./log-pump.ts";
 import { DockerRecords } from "./records.ts";
-import { statisticsOf } from "./statistics.ts";
 
 const KILL_RETRY_MIN_MS = 20;
 const KILL_RETRY_MAX_MS = 2_000;
@@ -81,37 +85,39 @@ export class DockerContainerizer implements Containerizer {
       return container.ok ? container.value.dockerId : undefined;
     };
     this.#execs = new Execs(this.#engine, this.#records, dockerIdOf);
-    const exceeded = (id: ContainerId, limitation: Limitation): void =>
-      this.#exceeded(id, limitation);
-    this.#disk = watchDockerDisk(given, { calls: this.#calls, dockerIdOf, exceeded });
+    if (given.disk?.isEnforced === true || given.isolation?.has("disk/du") === true) {
+      this.#disk = new DiskWatch(given, {
+        measure: (id) => this.#measureDisk(id),
+        exceeded: (id, limitation) => this.#exceeded(id, limitation),
+      });
+    }
     const { config, allowPrivileged, pullStallMs } = options;
     const pulled = (tookMs: number): void => given.imagePulled?.("DOCKER", tookMs);
     const pull = { engine: this.#engine, log: this.#log, stallMs: pullStallMs, pulled };
     this.#tools = {
-      ...{ calls: this.#calls, records: this.#records, images: new Images(pull) },
-      ...{ config, allowPrivileged },
+      calls: this.#calls,
+      records: this.#records,
+      images: new Images(pull),
+      config,
+      allowPrivileged,
       gpus: gpuPool ?? new GpuPool(runtimeDirectory, gpus),
     };
   }
 
   async recover(known: readonly ContainerRecord[]): Promise<Recovery> {
-    const created = this.#records.createDirectory();
+    const created = makePrivateDirectory(this.#records.directory);
     // Not an empty recovery: it would call running tasks lost.
     if (!created.ok) throw new Error(describeLaunchError(created.error));
-    const owner = this.#ownerId();
-    const recovery = new DockerRecovery({
-      ...{ calls: this.#calls, records: this.#records, execs: this.#execs },
-      adopt: (id, sandbox, found) => this.#adopt(id, sandbox, found),
-    });
-    const listed = await this.#calls.list(owner);
+    const recovery = { ...this.#tools, execs: this.#execs, adopt: this.#adopt.bind(this) };
+    const listed = await this.#calls.list(this.#ownerId());
     if (!listed.ok) throw new Error(describeLaunchError(listed.error));
-    const containers = await Promise.all(known.map((record) => recovery.one(record.containerId)));
+    const containers = await Promise.all(known.map((record) => recoverContainer(record, recovery)));
     for (const each of containers) {
       if (each.state !== "ENDED" || this.#containers.has(each.containerId)) continue;
       const ended = new DockerContainer(each.containerId, "");
       ended.dockerId =
         listed.value.find((one) => one.containerId === each.containerId)?.dockerId ?? "";
-      ended.launchEnded();
+      ended.launch.resolve();
       ended.end(each.termination);
       this.#containers.set(each.containerId, ended);
     }
@@ -153,7 +159,7 @@ export class DockerContainerizer implements Containerizer {
     } else {
       await this.#undo(container);
     }
-    container.launchEnded();
+    container.launch.resolve();
     return started.ok ? ok(launchedAs(started.value)) : started;
   }
 
@@ -180,14 +186,12 @@ export class DockerContainerizer implements Containerizer {
     const stats = await this.#calls.stats(container.value.dockerId);
     if (!stats.ok) return stats;
     const used = statisticsOf(stats.value, { nowMs: Date.now() });
-    return ok({ ...used, ...diskStatistics(this.#disk?.usage(id)) });
+    return ok({ ...used, ...this.#disk?.statistics(id) });
   }
 
   wait(id: ContainerId): Promise<ContainerTermination> {
     const ended = this.#containers.get(id)?.ended ?? this.#execs.wait(id);
-    if (ended !== undefined) return ended;
-    const message = `Container ${id} is not known to this agent`;
-    return Promise.resolve({ kind: "LOST", message });
+    return ended ?? Promise.resolve(lost(`Container ${id} is not known to this agent`));
   }
 
   /**
@@ -232,7 +236,7 @@ export class DockerContainerizer implements Containerizer {
       container.isDestroyed = true;
     }
     container.cancel.abort();
-    await container.launched;
+    await container.launch.promise;
     if (!this.#containers.has(id)) return;
     await this.#execs.destroyInside(id);
     let pauseMs = KILL_RETRY_MIN_MS;
@@ -275,7 +279,7 @@ export class DockerContainerizer implements Containerizer {
   #adopt(id: ContainerId, sandboxDirectory: string, found: Inspected): DockerContainer {
     const container = new DockerContainer(id, sandboxDirectory);
     container.dockerId = found.dockerId;
-    container.launchEnded();
+    container.launch.resolve();
     this.#containers.set(id, container);
     this.#tools.gpus.recover(id);
     container.limitation = this.#records.read(id)?.limitation;
@@ -290,8 +294,12 @@ export class DockerContainerizer implements Containerizer {
     container.stopSignal = found.stopSignal;
     const { containerId: id, dockerId, sandboxDirectory } = container;
     container.pump = new LogPump({
-      ...{ engine: this.#engine, records: this.#records, log: this.#log },
-      ...{ containerId: id, dockerId, sandboxDirectory },
+      engine: this.#engine,
+      records: this.#records,
+      log: this.#log,
+      containerId: id,
+      dockerId,
+      sandboxDirectory,
       streamEnded: () => void this.#look(container),
     });
     // It may have ended before anybody listened.
@@ -342,14 +350,24 @@ export class DockerContainerizer implements Containerizer {
     container.end(termination);
   }
 
-  /** It is ended without it, too, but its usage is not known then. */
-  #watchDisk({ containerId: id, sandboxDirectory, limits }: ContainerSpec): void {
-    if (limits.diskLimitBytes === undefined) return;
-    try {
-      this.#disk?.add(id, { sandboxDirectory, limitBytes: limits.diskLimitBytes });
-    } catch (cause) {
-      this.#log(`the disk space of the container ${id} is not watched: ${errnoOf(cause)}`);
-    }
+  /** If this fails the container still runs, but its disk usage is unknown. */
+  #watchDisk(spec: ContainerSpec): void {
+    const added = this.#disk?.add(spec);
+    if (added?.ok !== false) return;
+    const { errno } = added.error;
+    this.#log(`the disk space of the container ${spec.containerId} is not watched: ${errno}`);
+  }
+
+  /** The sandbox plus the container's writable layer. Mesos limits neither. */
+  async #measureDisk(id: ContainerId): Promise<number | undefined> {
+    const container = this.#running(id);
+    if (!container.ok) return undefined;
+    const [sandbox, own] = await Promise.all([
+      measureFolder(container.value.sandboxDirectory),
+      this.#calls.ownBytes(container.value.dockerId),
+    ]);
+    if (sandbox === undefined || !own.ok || own.value === undefined) return undefined;
+    return sandbox + own.value;
   }
 
   /** Why is written first: an agent that dies now leaves it to the next. */
@@ -369,11 +387,10 @@ export class DockerContainerizer implements Containerizer {
     this.#watch ??= new EventWatch({
       engine: this.#engine,
       label: `${OWNER_LABEL}=${this.#ownerId()}`,
-      ended: (dockerId) => {
-        for (const each of this.#of(dockerId)) void this.#look(each);
-      },
-      ranOutOfMemory: (dockerId) => {
-        for (const each of this.#of(dockerId)) void this.#look(each, { isOutOfMemory: true });
+      onEvent: (dockerId, event) => {
+        for (const each of this.#containers.values()) {
+          if (each.dockerId === dockerId) void this.#look(each, event);
+        }
       },
       connected: () => {
         for (const each of this.#containers.values()) void this.#look(each);
@@ -386,10 +403,6 @@ export class DockerContainerizer implements Containerizer {
             : `the Docker daemon at ${socketPath} is away (${why}); its tasks are looked at when it is back`,
         ),
     });
-  }
-
-  #of(dockerId: string): readonly DockerContainer[] {
-    return [...this.#containers.values()].filter((each) => each.dockerId === dockerId);
   }
 
   /** Nothing is asked while there is no container. */

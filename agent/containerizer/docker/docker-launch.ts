@@ -2,26 +2,43 @@
  * From a spec to a running Docker container, in steps that each leave a trace: what an agent finds
  * that comes after one that died between any two of them tells it how far the launch got.
  */
+
 import { closeSync, lstatSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { lookBeneath, namesOf } from "../cgroups/space/beneath.ts";
-import type { ContainerSpec, GpuOwners, LaunchError, Launched } from "../containerizer.ts";
+import {
+  type Account,
+  type ContainerId,
+  type ContainerRecord,
+  type ContainerSpec,
+  type ContainerTermination,
+  describeLaunchError,
+  type GpuOwners,
+  type LaunchError,
+  type Launched,
+  type Limitation,
+  type RecoveredContainer,
+} from "../containerizer.ts";
 import { handOver } from "../hand-over.ts";
+import { errnoOf } from "../host/files.ts";
+import { deferred } from "../host/waiting.ts";
 import { type AccountFiles, FILE_BYTES_MAX, imageAccount } from "../images/accounts.ts";
-import { BlockReader } from "../images/block-reader.ts";
-import { BLOCK_BYTES, isZero, padded, parseHeader } from "../images/tar-blocks.ts";
-import { errnoOf } from "../supervisor/file-error.ts";
+import { BLOCK_BYTES, BlockReader, isZero, padded, parseHeader } from "../images/tar-blocks.ts";
+import { EMPTY_COMMAND, invalidText } from "../supervisor/command-line.ts";
+import { lost } from "../supervisor/ends.ts";
 import { openOutput } from "../supervisor/output.ts";
-import { type Account, accountToBecome } from "../supervisor/users.ts";
+import { accountToBecome } from "../supervisor/users.ts";
 import { createBody } from "./create-body.ts";
-import type { DockerContainer } from "./docker-container.ts";
-import { type EngineCalls, lacksImage } from "./engine-calls.ts";
+import { type EngineCalls, isStatus, lacksImage } from "./engine-calls.ts";
 import type { DockerError } from "./errors.ts";
+import type { Execs } from "./execs.ts";
 import { imageName } from "./image-name.ts";
 import type { Images } from "./images.ts";
-import type { Inspected } from "./inspected.ts";
+import { type Inspected, terminationOf } from "./inspected.ts";
+import type { LogPump } from "./log-pump.ts";
 import type { DockerRecords } from "./records.ts";
 import type { DockerSpec } from "./spec.ts";
 
@@ -57,13 +74,8 @@ export function launchRefusal(
 }
 
 /** An empty command is the image's own, but a shell needs one. */
-function invalid({ command, environment }: ContainerSpec): string | undefined {
-  if (command.shell && command.value === "") return "it is empty; set command.value";
-  const words = command.shell ? [command.value] : [command.value, ...command.arguments];
-  const bad = [...words, ...Object.values(environment)].find((text) => text.includes("\0"));
-  if (bad !== undefined) return `'${bad.replaceAll("\0", "\\0")}' has a NUL byte`;
-  const name = Object.keys(environment).find((key) => key === "" || /[=\0]/.test(key));
-  return name === undefined ? undefined : `'${name}' is no name for an environment variable`;
+function invalid(spec: ContainerSpec): string | undefined {
+  return spec.command.shell && spec.command.value === "" ? EMPTY_COMMAND : invalidText(spec);
 }
 
 /** Makes and starts it, with its record written before each step. */
@@ -148,17 +160,13 @@ async function create(
 ): Promise<Result<string, DockerError>> {
   const { image, forcePull, overrides } = docker;
   const { platform } = overrides;
-  const pull = (): Promise<Result<void, DockerError>> =>
-    images.pull({
-      ...{ image, platform },
-      credentials: { config, sandboxDirectory: spec.sandboxDirectory },
-      signal: container.cancel.signal,
-    });
   if (!forcePull) {
     const created = await calls.create(spec.containerId, body, platform);
     if (!lacksImage(created)) return created;
   }
-  const pulled = await pull();
+  const credentials = { config, sandboxDirectory: spec.sandboxDirectory };
+  const { signal } = container.cancel;
+  const pulled = await images.pull({ image, platform, credentials, signal });
   return pulled.ok ? calls.create(spec.containerId, body, platform) : pulled;
 }
 
@@ -224,5 +232,104 @@ async function firstMember(
     return undefined;
   } finally {
     await reader.close();
+  }
+}
+
+// What became of the containers of an agent process that died: Docker knows of those that it was
+// told to start, and the record says whether it was.
+
+/** A start that the dead agent asked for may still be on its way. */
+const START_TRIES = 10;
+const START_PAUSE_MS = 50;
+
+interface RecoveryTools extends LaunchTools {
+  readonly execs: Execs;
+  /** Takes a container over that has run, or does. */
+  readonly adopt: (id: ContainerId, sandbox: string, found: Inspected) => DockerContainer;
+}
+
+/** Rejects if Docker does not answer, because the container's state is then unknown. */
+export async function recoverContainer(
+  { containerId }: ContainerRecord,
+  { calls, records, execs, adopt }: RecoveryTools,
+): Promise<RecoveredContainer> {
+  const ended = (termination: ContainerTermination) =>
+    ({ containerId, state: "ENDED", termination }) as const;
+  const record = records.read(containerId);
+  if (record === undefined) {
+    const message = `There is no record of it in ${records.directory}`;
+    return ended({ kind: "LOST", message, isUntraced: true });
+  }
+  const { stage, sandboxDirectory } = record;
+  if (stage.state === "ENDED") return ended(stage.termination);
+  if (stage.state === "CREATING") {
+    const message = "The agent ended before it started the container";
+    return ended({ kind: "NOT_STARTED", message });
+  }
+  if (stage.state === "INSIDE") {
+    await execs.endStray(containerId);
+    return ended(lost("The agent that followed this command ended, and the command with it"));
+  }
+  const found = await settled(calls, stage.dockerId);
+  if (found === undefined) {
+    return ended(lost("Somebody removed the container from Docker while no agent ran"));
+  }
+  if (found.status === "CREATED") return ended(terminationOf(found, { destroyed: false }));
+  const container = adopt(containerId, sandboxDirectory, found);
+  if (found.status === "RUNNING") return { containerId, state: "RUNNING", ...launchedAs(found) };
+  return ended(await container.ended);
+}
+
+/**
+ * As it is once nothing is on its way any more. One that was not started in this time is taken
+ * away, which Docker refuses if it runs after all.
+ */
+async function settled(calls: EngineCalls, dockerId: string): Promise<Inspected | undefined> {
+  for (let tries = 0; ; tries++) {
+    const found = await calls.inspect(dockerId);
+    if (!found.ok) throw new Error(describeLaunchError(found.error));
+    if (found.value?.status !== "CREATED" || found.value.error !== "") return found.value;
+    if (tries >= START_TRIES) {
+      const removed = await calls.remove(dockerId, { force: false });
+      if (removed.ok) return found.value;
+      if (!isStatus(removed, 409)) throw new Error(describeLaunchError(removed.error));
+    }
+    await sleep(START_PAUSE_MS);
+  }
+}
+
+// One Docker container as this agent process knows it. Its end is told once, to everybody who asks.
+//
+//   LAUNCHING ──▶ RUNNING ──▶ ENDING (output is brought in) ──▶ ENDED
+
+export class DockerContainer {
+  readonly containerId: ContainerId;
+  readonly sandboxDirectory: string;
+  state: "LAUNCHING" | "RUNNING" | "ENDING" | "ENDED" = "LAUNCHING";
+  /** Empty before Docker has made it. */
+  dockerId = "";
+  pump: LogPump | undefined;
+  /** The agent is ending it: how it ends is no fault of its own. */
+  isDestroyed = false;
+  /** What it is being ended for, if for going beyond a limit. */
+  limitation: Limitation | undefined;
+  /** Waits for the daemon to come back. */
+  pendingSignal: string | undefined;
+  stopSignal = "SIGTERM";
+  /** Ends a launch that goes on. */
+  readonly cancel = new AbortController();
+  readonly #end = deferred<ContainerTermination>();
+  readonly ended = this.#end.promise;
+  /** Resolved when the launch is over, whether or not it succeeded. */
+  readonly launch = deferred();
+
+  constructor(containerId: ContainerId, sandboxDirectory: string) {
+    this.containerId = containerId;
+    this.sandboxDirectory = sandboxDirectory;
+  }
+
+  end(termination: ContainerTermination): void {
+    this.state = "ENDED";
+    this.#end.resolve(termination);
   }
 }

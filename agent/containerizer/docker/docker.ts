@@ -7,7 +7,7 @@ import {
   describeLaunchError,
 } from "../containerizer.ts";
 import { DockerContainerizer } from "./docker-containerizer.ts";
-import { Engine } from "./engine.ts";
+import { Engine, type EngineVersion, isBefore } from "./engine.ts";
 
 /** What holds where nobody says. */
 export const DOCKER_DEFAULTS: DockerOptions = {
@@ -57,6 +57,10 @@ interface Version {
   readonly candidate: number;
 }
 
+/**
+ * Versions with known container escapes. The agent refuses them, unless their distribution has no
+ * fixed package; then it logs a warning.
+ */
 const escapes: readonly Escape[] = [
   {
     id: "CVE-2019-5736",
@@ -102,24 +106,15 @@ const escapes: readonly Escape[] = [
   },
 ];
 
-/**
- * Versions out of which a container can escape. An agent does not hand its machine to those,
- * unless their distribution has nothing to upgrade them to: then its log says so.
- */
-interface EngineVersions {
-  readonly engine: string;
-  readonly runc: string | undefined;
-}
-
 /** What lets a container escape and can be upgraded, as a sentence; undefined: nothing known. */
-export function knownEscape(versions: EngineVersions): string | undefined {
+export function knownEscape(versions: EngineVersion): string | undefined {
   const found = escapesOf(versions).find(({ isFixable }) => isFixable);
   if (found === undefined) return undefined;
   return `${found.what} lets containers escape (${found.id}); upgrade it to ${found.fixed}`;
 }
 
 /** The same of what its distribution has no fix for. */
-export function openEscape(versions: EngineVersions): string | undefined {
+export function openEscape(versions: EngineVersion): string | undefined {
   const found = escapesOf(versions).find(({ isFixable }) => !isFixable);
   if (found === undefined) return undefined;
   return (
@@ -128,7 +123,7 @@ export function openEscape(versions: EngineVersions): string | undefined {
   );
 }
 
-function escapesOf(versions: EngineVersions) {
+function escapesOf(versions: EngineVersion) {
   const given = { Docker: versions.engine, runc: versions.runc };
   return escapes.flatMap(({ id, component, isVulnerable, fixed, patched, unfixed = [] }) => {
     const text = given[component];
@@ -146,14 +141,6 @@ function parse(text: string): Version | undefined {
   if (found === null) return undefined;
   const candidate = found[4] === undefined ? Number.POSITIVE_INFINITY : Number(found[4]);
   return { numbers: [Number(found[1]), Number(found[2]), Number(found[3] ?? 0)], candidate };
-}
-
-function isBefore(one: Version["numbers"], other: Version["numbers"]): boolean {
-  for (const [index, number] of one.entries()) {
-    const against = other[index] ?? 0;
-    if (number !== against) return number < against;
-  }
-  return false;
 }
 
 function is(one: Version["numbers"], other: Version["numbers"]): boolean {

@@ -7,11 +7,9 @@
 import { Agent, type IncomingMessage, request } from "node:http";
 import type { Duplex } from "node:stream";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { errnoOf } from "../supervisor/file-error.ts";
+import { errnoOf } from "../host/files.ts";
 import type { DockerError } from "./errors.ts";
-
-/** An answer's body, or one line of it: JSON whose shape the caller looks at. */
-export type Json = Readonly<Record<string, unknown>>;
+import { type Json, listOf, objectOf, parseJson, text } from "./json.ts";
 
 export interface EngineRequest {
   readonly method: "GET" | "POST" | "DELETE" | "HEAD";
@@ -55,20 +53,19 @@ export class Engine {
   /** Asks which API the daemon speaks; every later request is made in that version. */
   async negotiate(): Promise<Result<EngineVersion, DockerError>> {
     this.#prefix = undefined;
-    const asked = await this.#json({
-      ...{ method: "GET", path: "/version", operation: "tell its version", idleMs: 10_000 },
-    });
+    const operation = "tell its version";
+    const asked = await this.#json({ method: "GET", path: "/version", operation, idleMs: 10_000 });
     if (!asked.ok) return asked;
     const podman = podmanOf(asked.value);
     if (podman !== undefined) return err({ code: "DOCKER_VERSION", why: this.#notDocker(podman) });
     const newest = versionOf(asked.value.ApiVersion) ?? API_OLDEST;
     const oldest = versionOf(asked.value.MinAPIVersion) ?? API_OLDEST;
-    if (isOlder(newest, API_OLDEST) || isOlder(API_NEWEST, oldest)) {
+    if (isBefore(newest, API_OLDEST) || isBefore(API_NEWEST, oldest)) {
       const range = `${oldest.join(".")} to ${newest.join(".")}`;
       const why = `The Docker daemon at ${this.socketPath} speaks API ${range}, this agent ${API_OLDEST.join(".")} to ${API_NEWEST.join(".")}`;
       return err({ code: "DOCKER_VERSION", why });
     }
-    const used = isOlder(newest, API_NEWEST) ? newest : API_NEWEST;
+    const used = isBefore(newest, API_NEWEST) ? newest : API_NEWEST;
     this.#prefix = `/v${used.join(".")}`;
     return ok({ engine: text(asked.value.Version) ?? "unknown", runc: runcOf(asked.value) });
   }
@@ -92,12 +89,15 @@ export class Engine {
     const payload = JSON.stringify(asked.body ?? {});
     return new Promise((resolve) => {
       const sent = request({
-        ...{ socketPath: this.socketPath, method: asked.method },
+        socketPath: this.socketPath,
+        method: asked.method,
         path: `${this.#prefix ?? ""}${asked.path}`,
         headers: {
-          ...{ host: "docker", "content-type": "application/json" },
+          host: "docker",
+          "content-type": "application/json",
           "content-length": Buffer.byteLength(payload),
-          ...{ connection: "Upgrade", upgrade: "tcp" },
+          connection: "Upgrade",
+          upgrade: "tcp",
         },
       });
       sent.on("error", (cause) => resolve(err(this.#unreachable(cause))));
@@ -105,12 +105,7 @@ export class Engine {
         if (head.length > 0) socket.unshift(head);
         resolve(ok(socket));
       });
-      sent.on("response", (answer) => {
-        const status = answer.statusCode ?? 0;
-        void refusalOf(answer).then((message) =>
-          resolve(err({ code: "DOCKER_REFUSED", operation: asked.operation, status, message })),
-        );
-      });
+      sent.on("response", (answer) => resolve(refusalOf(answer, asked.operation)));
       sent.end(payload);
     });
   }
@@ -137,7 +132,9 @@ export class Engine {
     const length = { "content-length": payload === undefined ? 0 : Buffer.byteLength(payload) };
     return new Promise((resolve) => {
       const sent = request({
-        ...{ agent: this.#agent, socketPath: this.socketPath, method },
+        agent: this.#agent,
+        socketPath: this.socketPath,
+        method,
         path: `${this.#prefix ?? ""}${path}`,
         headers: { host: "docker", ...type, ...(method !== "GET" && length), ...headers },
         ...(signal !== undefined && { signal }),
@@ -147,11 +144,7 @@ export class Engine {
       }
       sent.on("error", (cause) => resolve(err(this.#unreachable(cause))));
       sent.on("response", (answer) => {
-        const status = answer.statusCode ?? 0;
-        if (status < 400) return resolve(ok(answer));
-        void refusalOf(answer).then((message) =>
-          resolve(err({ code: "DOCKER_REFUSED", operation, status, message })),
-        );
+        resolve((answer.statusCode ?? 0) < 400 ? ok(answer) : refusalOf(answer, operation));
       });
       sent.end(payload);
     });
@@ -193,24 +186,6 @@ export async function* jsonLines(answer: IncomingMessage): AsyncGenerator<Json> 
   if (rest.trim() !== "") yield objectOf(JSON.parse(rest));
 }
 
-export function text(value: unknown): string | undefined {
-  return typeof value === "string" ? value : undefined;
-}
-
-export function number(value: unknown): number | undefined {
-  return typeof value === "number" ? value : undefined;
-}
-
-/** The object at `value`; an empty one when it is none. */
-export function objectOf(value: unknown): Json {
-  // Any object can be asked for any member.
-  return typeof value === "object" && value !== null ? (value as Json) : {};
-}
-
-export function listOf(value: unknown): readonly unknown[] {
-  return Array.isArray(value) ? value : Object.values(objectOf(value));
-}
-
 async function textOf(answer: IncomingMessage, bytesMax: number): Promise<string> {
   answer.setEncoding("utf8");
   let body = "";
@@ -218,25 +193,23 @@ async function textOf(answer: IncomingMessage, bytesMax: number): Promise<string
   return body;
 }
 
-async function refusalOf(answer: IncomingMessage): Promise<string> {
+async function refusalOf(answer: IncomingMessage, operation: string) {
   const body = await textOf(answer, ERROR_BYTES_MAX).catch(() => "");
-  try {
-    return text(objectOf(JSON.parse(body)).message) ?? body;
-  } catch {
-    // A proxy in between may answer in HTML.
-    return body;
-  }
+  // A proxy may answer in HTML.
+  const message = text(parseJson(body)?.message) ?? body;
+  const status = answer.statusCode ?? 0;
+  return err<DockerError>({ code: "DOCKER_REFUSED", operation, status, message });
 }
 
-type ApiVersion = readonly [number, number];
-
-function versionOf(value: unknown): ApiVersion | undefined {
+function versionOf(value: unknown): readonly number[] | undefined {
   const found = /^(\d+)\.(\d+)$/.exec(text(value) ?? "");
   return found === null ? undefined : [Number(found[1]), Number(found[2])];
 }
 
-function isOlder(one: ApiVersion, other: ApiVersion): boolean {
-  return one[0] < other[0] || (one[0] === other[0] && one[1] < other[1]);
+/** Compares two versions number by number. */
+export function isBefore(one: readonly number[], other: readonly number[]): boolean {
+  const at = one.findIndex((number, index) => number !== other[index]);
+  return at >= 0 && (one[at] ?? 0) < (other[at] ?? 0);
 }
 
 /** Its version; undefined: it is another one. */

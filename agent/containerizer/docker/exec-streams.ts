@@ -8,7 +8,8 @@ import type { Duplex, Readable, Writable } from "node:stream";
 import { finished } from "node:stream/promises";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { LaunchError } from "../containerizer.ts";
-import { errnoOf } from "../supervisor/file-error.ts";
+import { errnoOf } from "../host/files.ts";
+import type { SandboxOutput } from "../supervisor/output.ts";
 
 export interface ExecStreams {
   readonly stdin: Readable | undefined;
@@ -19,11 +20,9 @@ export interface ExecStreams {
 
 const { O_APPEND, O_NONBLOCK, O_RDONLY, O_WRONLY } = constants;
 
-export function openStreams(given: {
-  readonly stdin?: number;
-  readonly stdout: number;
-  readonly stderr: number;
-}): Result<ExecStreams, LaunchError> {
+export function openStreams(
+  given: SandboxOutput & { readonly stdin?: number },
+): Result<ExecStreams, LaunchError> {
   const opened: number[] = [];
   try {
     const again = (file: number, flags: number): number => {
@@ -34,30 +33,24 @@ export function openStreams(given: {
     const stdin = given.stdin === undefined ? undefined : reader(again(given.stdin, O_RDONLY));
     const stdout = writer(again(given.stdout, O_WRONLY | O_APPEND));
     const stderr = writer(again(given.stderr, O_WRONLY | O_APPEND));
-    return ok({
-      ...{ stdin, stdout, stderr },
-      close: () => {
-        for (const stream of [stdin, stdout, stderr]) stream?.destroy();
-      },
-    });
+    const close = (): void => {
+      for (const stream of [stdin, stdout, stderr]) stream?.destroy();
+    };
+    return ok({ stdin, stdout, stderr, close });
   } catch (cause) {
     for (const file of opened) closeSync(file);
     return err({ code: "SPAWN_FAILED", path: "the command's streams", errno: errnoOf(cause) });
   }
 }
 
-/** Resolves when the command's side has ended and everything of it is passed on. */
+/**
+ * Resolves when the command's output has ended and is all passed on. `unread` is called when the
+ * output loses its reader, which Docker would not signal to the command.
+ */
 export async function passThrough(
   exec: Duplex,
   { stdin, stdout, stderr, close }: ExecStreams,
-  {
-    isRaw,
-    unread,
-  }: {
-    readonly isRaw: boolean;
-    /** Called when nobody reads any more what the command writes; Docker does not tell it. */
-    readonly unread: () => void;
-  },
+  { isRaw, unread }: { readonly isRaw: boolean; readonly unread: () => void },
 ): Promise<void> {
   for (const output of [stdout, stderr]) {
     output.on("error", () => {
@@ -95,16 +88,12 @@ function write(output: Writable, data: Buffer): Promise<void> {
   });
 }
 
-function isFile(file: number): boolean {
-  return fstatSync(file).isFile();
-}
-
 function reader(file: number): Readable {
   return new Socket({ fd: file, readable: true, writable: false });
 }
 
 function writer(file: number): Writable {
-  if (isFile(file)) return createWriteStream("", { fd: file });
+  if (fstatSync(file).isFile()) return createWriteStream("", { fd: file });
   return new Socket({ fd: file, readable: false, writable: true });
 }
 

@@ -21,9 +21,10 @@ import type {
 import { signalProcess } from "../supervisor/isolation.ts";
 import { openOutput } from "../supervisor/output.ts";
 import { CONTAINER_MARK, ProcessTable, readMark } from "../supervisor/process-table.ts";
-import { type Engine, type Json, number, objectOf, query, text } from "./engine.ts";
+import { type Engine, query } from "./engine.ts";
 import type { DockerError } from "./errors.ts";
 import { openStreams, passThrough } from "./exec-streams.ts";
+import { type Json, number, objectOf, text } from "./json.ts";
 import type { DockerRecords } from "./records.ts";
 
 interface Exec {
@@ -121,7 +122,11 @@ export class Execs {
     const unread = (): void => void this.kill(id, "SIGPIPE");
     const passed = passThrough(opened.value, streams.value, { isRaw, unread });
     const exec: Exec = {
-      ...{ execId, inside, hasTerminal: isRaw, isRunning: true, isDestroyed: false },
+      execId,
+      inside,
+      hasTerminal: isRaw,
+      isRunning: true,
+      isDestroyed: false,
       ended: this.#end(id, execId, { stream: opened.value, passed }),
     };
     this.#execs.set(id, exec);
@@ -277,7 +282,8 @@ function execBody(spec: ContainerSpec): Json {
       : [command.value, ...command.arguments.slice(1)],
     Env: Object.entries(all).map(([name, value]) => `${name}=${value}`),
     AttachStdin: streams !== undefined,
-    ...{ AttachStdout: true, AttachStderr: true },
+    AttachStdout: true,
+    AttachStderr: true,
     Tty: terminal !== undefined,
     // Engines that do not know it are told by a resize.
     ...(terminal !== undefined && { ConsoleSize: [terminal.rows, terminal.columns] }),

@@ -4,10 +4,12 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { SharedJobs } from "../host/waiting.ts";
 import { type CredentialSource, credentialsFor } from "./credentials.ts";
-import { type Engine, type Json, jsonLines, number, objectOf, query, text } from "./engine.ts";
+import { type Engine, jsonLines, query } from "./engine.ts";
 import type { DockerError } from "./errors.ts";
 import { type ImageName, imageName } from "./image-name.ts";
+import { type Json, number, objectOf, text } from "./json.ts";
 
 export interface PullOptions {
   readonly engine: Engine;
@@ -22,12 +24,6 @@ export interface PullRequest {
   readonly platform: string | undefined;
   readonly credentials: CredentialSource;
   readonly signal: AbortSignal;
-}
-
-interface Pull {
-  readonly done: Promise<Result<void, DockerError>>;
-  readonly abort: AbortController;
-  waiting: number;
 }
 
 /** How it is pulled, and by what it ends early. */
@@ -52,7 +48,7 @@ const PROGRESS_EVERY_MS = 10_000;
 export class Images {
   readonly #options: PullOptions;
   /** By what is pulled, for whom. */
-  readonly #pulls = new Map<string, Pull>();
+  readonly #pulls = new SharedJobs<Result<void, DockerError>>();
 
   constructor(options: PullOptions) {
     this.#options = options;
@@ -66,35 +62,10 @@ export class Images {
     if (!auth.ok) return auth;
     // Who has other credentials may be refused what the first one gets.
     const key = JSON.stringify([image, platform, auth.value]);
-    const pull =
-      this.#pulls.get(key) ?? this.#start(key, name.value, { platform, auth: auth.value });
-    pull.waiting += 1;
-    const cancelled = new Promise<Result<void, DockerError>>((resolve) => {
-      const cancel = (): void => resolve(err({ code: "LAUNCH_CANCELLED" }));
-      if (signal.aborted) cancel();
-      else signal.addEventListener("abort", cancel, { once: true });
-    });
-    const outcome = await Promise.race([pull.done, cancelled]);
-    pull.waiting -= 1;
-    if (pull.waiting === 0) {
-      this.#pulls.delete(key);
-      pull.abort.abort();
-    }
-    return outcome;
-  }
-
-  #start(
-    key: string,
-    name: ImageName,
-    how: { readonly platform: string | undefined; readonly auth: string | undefined },
-  ): Pull {
-    const abort = new AbortController();
-    const done = this.#pull(name, { ...how, abort }).finally(() => {
-      if (this.#pulls.get(key) === pull) this.#pulls.delete(key);
-    });
-    const pull: Pull = { done, abort, waiting: 0 };
-    this.#pulls.set(key, pull);
-    return pull;
+    const pulled = await this.#pulls.join(key, { signal }, (abort) =>
+      this.#pull(name.value, { platform, auth: auth.value, abort }),
+    );
+    return pulled ?? err({ code: "LAUNCH_CANCELLED" });
   }
 
   async #pull(name: ImageName, how: PullHow): Promise<Result<void, DockerError>> {

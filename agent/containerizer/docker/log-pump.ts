@@ -10,7 +10,7 @@ import { closeSync, constants, fstatSync, openSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ContainerId } from "../containerizer.ts";
-import { errnoOf } from "../supervisor/file-error.ts";
+import { errnoOf } from "../host/files.ts";
 import { type Engine, query } from "./engine.ts";
 import { type Entry, entryOf, type Frame, framesOf, secondsOf } from "./exec-streams.ts";
 import type { DockerRecords, LogPosition } from "./records.ts";
@@ -133,11 +133,13 @@ export class LogPump {
   async #read({ follow }: { readonly follow: boolean }): Promise<boolean> {
     const { engine, dockerId, containerId, log } = this.#options;
     const { time } = this.#position;
+    const isFromStart = time === "" || this.#isClockBehind();
     const members = {
-      ...{ stdout: "1", stderr: "1", timestamps: "1", follow: follow ? "1" : "0" },
-      ...(this.#isClockBehind() || time === ""
-        ? {}
-        : { since: String(secondsOf(time) - DISORDER_SECONDS) }),
+      stdout: "1",
+      stderr: "1",
+      timestamps: "1",
+      follow: follow ? "1" : "0",
+      since: isFromStart ? undefined : String(secondsOf(time) - DISORDER_SECONDS),
     };
     const answer = await engine.stream({
       method: "GET",
@@ -159,7 +161,8 @@ export class LogPump {
     let isWhole = true;
     try {
       for await (const frames of framesOf(answer.value)) {
-        await this.#take(seek, frames);
+        const entries = frames.flatMap((frame) => entryOf(frame) ?? []);
+        await this.#write(entries.flatMap((entry) => seek.pass(entry)));
         if (this.#isTrouble(frames)) isWhole = false;
       }
       await this.#write(seek.rest());
@@ -187,11 +190,6 @@ export class LogPump {
       this.#said = text;
     }
     return own.length > 0;
-  }
-
-  async #take(seek: Seek, frames: readonly Frame[]): Promise<void> {
-    const entries = frames.flatMap((frame) => entryOf(frame) ?? []);
-    await this.#write(entries.flatMap((entry) => seek.pass(entry)));
   }
 
   async #write(entries: readonly Entry[]): Promise<void> {

@@ -7,7 +7,8 @@
  * 2. What the image says of itself (`USER`) counts where the command would be root's otherwise.
  */
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { type Account, accountToBecome } from "../supervisor/users.ts";
+import type { Account } from "../containerizer.ts";
+import { accountToBecome } from "../supervisor/users.ts";
 
 /** An account with all of its groups. */
 export type ImageAccount = Required<Account>;
@@ -68,11 +69,7 @@ function idOf(text: string): number | undefined {
   return number !== undefined && number <= ID_MAX ? number : undefined;
 }
 
-interface PasswdEntry {
-  readonly name: string;
-  readonly userId: number;
-  readonly groupId: number;
-}
+type PasswdEntry = Account & { readonly name: string };
 
 function passwdEntry(
   tree: AccountFiles,

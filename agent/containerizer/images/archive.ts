@@ -1,34 +1,26 @@
-/**
- * Images from a folder of archives that `docker save` (or any builder of its format) has made, as
- * Mesos' local puller takes them: `<folder>/<name>.tar`, by the name that the task gives, with its
- * tag and without. Archives of OCI's layout will do, too. Sources:
- * https://github.com/moby/moby/blob/master/image/spec/spec.md (manifest.json),
- * https://github.com/opencontainers/image-spec/blob/main/image-layout.md
- */
-import { createHash } from "node:crypto";
 import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { listOf, objectOf, text } from "../docker/engine.ts";
 import type { ImageName } from "../docker/image-name.ts";
-import { errnoOf } from "../supervisor/file-error.ts";
-import { chooseImage, type ManifestSource } from "./choose-image.ts";
+import { listOf, objectOf, text } from "../docker/json.ts";
+import { errnoOf, ignoreErrors } from "../host/files.ts";
 import { machineFacts } from "./machine.ts";
-import { type ImageConfig, parseConfig } from "./manifest.ts";
+import {
+  chooseImage,
+  digestOf,
+  type ImageConfig,
+  type ManifestSource,
+  parseConfig,
+} from "./manifest.ts";
 import { platformsOf } from "./platforms.ts";
 import type { ImageStore, StoredImage } from "./store.ts";
-import { runProgram, unpackLayer } from "./unpack.ts";
-
-interface Importing {
-  readonly store: ImageStore;
-  readonly signal: AbortSignal;
-}
+import { runImageTool, unpackLayer } from "./unpack.ts";
 
 /** The error is a clause. */
 export async function importArchive(
   name: ImageName,
   folder: string,
-  { store, signal }: Importing,
+  { store, signal }: { readonly store: ImageStore; readonly signal: AbortSignal },
 ): Promise<Result<StoredImage, string>> {
   if (name.text.includes("@")) {
     return err("no digest can be checked in a folder of archives; name the image by its tag");
@@ -41,14 +33,15 @@ export async function importArchive(
   if (path === undefined) return err(`there is no ${files.join(", nor ")}`);
   const unpacked = await store.temporaryFolder();
   try {
-    const extracted = await runProgram(
+    const extracted = await runImageTool(
       ["tar", "--extract", "--no-same-owner", "--no-same-permissions", `--file=${path}`],
-      { folder: unpacked, signal },
+      { directory: unpacked, signal },
     );
     if (!extracted.ok) return extracted;
-    const read = existsSync(join(unpacked, "manifest.json"))
-      ? readManifest(unpacked)
-      : await readLayout(unpacked);
+    const reader = existsSync(join(unpacked, "manifest.json")) ? readManifest : readLayout;
+    const read = await reader(unpacked).catch((cause) =>
+      err(`it cannot be read (${errnoOf(cause)})`),
+    );
     if (!read.ok) return err(`${path}: ${read.error}`);
     const { config, layers, digest } = read.value;
     store.pin(config.diffIds);
@@ -78,18 +71,14 @@ interface Contents {
   readonly digest: string;
 }
 
-function readManifest(folder: string): Result<Contents, string> {
-  try {
-    const manifest = readInside(folder, "manifest.json");
-    const first = objectOf(listOf(JSON.parse(manifest ?? "[]"))[0]);
-    const layers = listOf(first.Layers).flatMap((each) => text(each) ?? []);
-    const content = readInside(folder, text(first.Config) ?? "");
-    if (content === undefined) return err(NO_ARCHIVE);
-    const config = parseConfig(content, layers.length);
-    return config.ok ? ok({ config: config.value, layers, digest: digestOf(content) }) : config;
-  } catch (cause) {
-    return err(`it cannot be read (${errnoOf(cause)})`);
-  }
+async function readManifest(folder: string): Promise<Result<Contents, string>> {
+  const manifest = readInside(folder, "manifest.json");
+  const first = objectOf(listOf(JSON.parse(manifest ?? "[]"))[0]);
+  const layers = listOf(first.Layers).flatMap((each) => text(each) ?? []);
+  const content = readInside(folder, text(first.Config) ?? "");
+  if (content === undefined) return err(NO_ARCHIVE);
+  const config = parseConfig(content, layers.length);
+  return config.ok ? ok({ config: config.value, layers, digest: digestOf(content) }) : config;
 }
 
 const NO_ARCHIVE = "it is no archive as `docker save` makes them, nor one of OCI's layout";
@@ -108,26 +97,18 @@ async function readLayout(folder: string): Promise<Result<Contents, string>> {
     config: async ({ digest }) => read(blobOf(digest)),
   };
   if (!existsSync(join(folder, INDEX))) return err(NO_ARCHIVE);
-  try {
-    const platforms = platformsOf(machineFacts());
-    const chosen = await chooseImage(layout, INDEX, { platforms });
-    if (!chosen.ok) return chosen;
-    const { digest, layers } = chosen.value;
-    const content = await layout.config(chosen.value.config);
-    const config = content.ok ? parseConfig(content.value, layers.length) : content;
-    if (!config.ok) return config;
-    return ok({ config: config.value, layers: layers.map((one) => blobOf(one.digest)), digest });
-  } catch (cause) {
-    return err(`it cannot be read (${errnoOf(cause)})`);
-  }
+  const platforms = platformsOf(machineFacts());
+  const chosen = await chooseImage(layout, INDEX, { platforms });
+  if (!chosen.ok) return chosen;
+  const { digest, layers } = chosen.value;
+  const content = await layout.config(chosen.value.config);
+  const config = content.ok ? parseConfig(content.value, layers.length) : content;
+  if (!config.ok) return config;
+  return ok({ config: config.value, layers: layers.map((one) => blobOf(one.digest)), digest });
 }
 
 function blobOf(digest: string): string {
   return `blobs/${digest.replace(":", "/")}`;
-}
-
-function digestOf(content: string): string {
-  return `sha256:${createHash("sha256").update(content).digest("hex")}`;
 }
 
 function readInside(folder: string, name: string): string | undefined {
@@ -142,9 +123,5 @@ function insideOf(folder: string, name: string): string | undefined {
 }
 
 function realFile(path: string): string | undefined {
-  try {
-    return realpathSync(path);
-  } catch {
-    return undefined;
-  }
+  return ignoreErrors(() => realpathSync(path));
 }

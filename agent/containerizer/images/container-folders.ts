@@ -5,7 +5,7 @@
  *   box, run      see `root-change.ts`
  *   root.json     what the container stands on, and how commands run in it; written first
  */
-import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type {
@@ -14,19 +14,17 @@ import type {
   ContainerSpec,
   ContainerTermination,
   LaunchError,
-  RootFileSystem,
 } from "../containerizer.ts";
-import { objectOf, text } from "../docker/engine.ts";
+import { parseJson, strings, text } from "../docker/json.ts";
 import { DOCKER_SANDBOX } from "../docker/spec.ts";
 import { handOver } from "../hand-over.ts";
-import { errnoOf, fileError } from "../supervisor/file-error.ts";
-import { BOX_FOLDERS } from "../supervisor/root-change.ts";
+import { fileError, readIfExists } from "../host/files.ts";
+import { SYSTEM_PATH } from "../host/programs.ts";
+import { BOX_FOLDERS, makeToolbox } from "../supervisor/root-change.ts";
 import { accountIn } from "./accounts.ts";
-import { LayeredTree } from "./layered-tree.ts";
-import { type ImageConfig, parseJson } from "./manifest.ts";
-import { makeImplied, makeMountPoint } from "./mount-points.ts";
+import { LayeredTree, makeImplied, makeMountPoint } from "./layered-tree.ts";
+import type { ImageConfig } from "./manifest.ts";
 import type { ImageStore, StoredImage } from "./store.ts";
-import { makeToolbox } from "./toolbox.ts";
 
 /** What is remembered of a container while its folder is there. */
 interface RootRecord {
@@ -63,8 +61,11 @@ export class ContainerFolders {
     // Somebody stands on it: what an earlier process left has gone by now.
     if (existsSync(folder)) return err({ code: "CONTAINER_EXISTS", containerId });
     const workingDirectory = config.workingDirectory || DOCKER_SANDBOX;
+    const { diffIds, user, env } = config;
+    const { sandboxDirectory } = spec;
+    const record = { image: image.name, diffIds, sandboxDirectory, workingDirectory, user, env };
     try {
-      this.#fill(folder, recordOf(spec, image, workingDirectory));
+      this.#fill(folder, record);
       this.#toolbox ??= makeToolbox(this.#store.directory);
       await handOver(spec, account.value);
     } catch (cause) {
@@ -78,10 +79,8 @@ export class ContainerFolders {
       const isRoot = /^\/+$/.test(workingDirectory);
       if (!found.ok && !isRoot) return unusable(`its working directory: ${found.error}`);
     }
-    const root: RootFileSystem = {
-      ...{ folder, toolbox: this.#toolbox, layers, workingDirectory },
-      account: account.value,
-    };
+    const toolbox = this.#toolbox;
+    const root = { folder, toolbox, layers, workingDirectory, account: account.value };
     const environment = environmentOf(spec.environment, config);
     return ok({ ...spec, command: command.value, environment, root });
   }
@@ -103,9 +102,7 @@ export class ContainerFolders {
       const seen = isPath && value === spec.sandboxDirectory;
       return [name, seen ? own : value] as const;
     });
-    const root: RootFileSystem = {
-      ...{ folder, toolbox: "", layers: [], workingDirectory, account: account.value },
-    };
+    const root = { folder, toolbox: "", layers: [], workingDirectory, account: account.value };
     return ok({ ...spec, environment: Object.fromEntries(mapped), root });
   }
 
@@ -141,15 +138,6 @@ export class ContainerFolders {
   }
 }
 
-function recordOf(
-  { sandboxDirectory }: ContainerSpec,
-  { name, config }: StoredImage,
-  workingDirectory: string,
-): RootRecord {
-  const { diffIds, user, env } = config;
-  return { image: name, diffIds, sandboxDirectory, workingDirectory, user, env };
-}
-
 /** A path in the sandbox as the container sees it. */
 function inContainer(sandbox: string, path: string): string {
   return path.startsWith(`${sandbox}/`)
@@ -159,17 +147,9 @@ function inContainer(sandbox: string, path: string): string {
 
 /** Undefined: the container has no image. Throws what cannot be told. */
 function readRecord(folder: string): RootRecord | undefined {
-  let content: string;
-  try {
-    content = readFileSync(join(folder, "root.json"), "utf8");
-  } catch (cause) {
-    if (errnoOf(cause) === "ENOENT") return undefined;
-    throw cause;
-  }
-  const json = parseJson(content);
-  const record = objectOf(json.ok ? json.value : undefined);
-  const strings = (value: unknown): readonly string[] =>
-    Array.isArray(value) ? value.filter((each) => typeof each === "string") : [];
+  const content = readIfExists(join(folder, "root.json"));
+  if (content === undefined) return undefined;
+  const record = parseJson(content) ?? {};
   return {
     image: text(record.image) ?? "",
     diffIds: strings(record.diffIds),
@@ -201,9 +181,6 @@ function commandOf(
   return ok({ shell: false, value: first, arguments: [first, ...words] });
 }
 
-/** Where a container of neither image nor task has a PATH. */
-const DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-
 /** The task's variables go before the image's. */
 function environmentOf(
   asked: Readonly<Record<string, string>>,
@@ -213,5 +190,5 @@ function environmentOf(
     const equals = variable.indexOf("=");
     return equals < 1 ? [] : [[variable.slice(0, equals), variable.slice(equals + 1)]];
   });
-  return { PATH: DEFAULT_PATH, ...Object.fromEntries(own), ...asked };
+  return { PATH: SYSTEM_PATH, ...Object.fromEntries(own), ...asked };
 }

@@ -1,15 +1,3 @@
-/**
- * Images for another containerizer's containers: it brings an image here, makes a root file system
- * of it, and hands on a spec that has `root` as well.
- *
- *   launch: pull ─▶ folder on disk ─▶ the other one's launch ─▶ ... ─▶ ended: the folder goes
- *
- * 1. A container's folder names the layers that it stands on, and is there before the container
- * is: as long as it exists, they are not deleted.
- * 2. What is launched inside a container with an image has the same root, by that folder.
- * 3. The end of a wait for an image is the end of its download, when nobody else waits for it.
- */
-import type { ResourceStatistics } from "../../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import {
   type ContainerId,
@@ -20,36 +8,25 @@ import {
   containerId,
   describeLaunchError,
   type ImageSpec,
-  type KillError,
   type LaunchError,
   type Launched,
   type Recovery,
-  type ResizeError,
-  type ResourceLimits,
-  type TerminalSize,
-  type UpdateError,
-  type UsageError,
 } from "../containerizer.ts";
 import { imageName } from "../docker/image-name.ts";
+import { ForwardingContainerizer } from "../forwarding.ts";
 import { tellTask } from "../supervisor/output.ts";
 import { ContainerFolders } from "./container-folders.ts";
 import { whyNoImages } from "./machine.ts";
-import type { ImageFetcher, ImageOptions, ImageRequest } from "./options.ts";
+import type { ImageOptions, ImageRequest } from "./options.ts";
 import { Pulls } from "./pulls.ts";
-import { ImageStore, type StoredImage } from "./store.ts";
+import { ImageStore, type Pruned, type StoredImage } from "./store.ts";
 
 interface Launching {
   readonly abort: AbortController;
   readonly done: Promise<Result<Launched, LaunchError>>;
 }
 
-/** What was deleted. */
-export interface Pruned {
-  readonly images: readonly string[];
-  readonly bytes: number;
-}
-
-export class ImagedContainerizer implements Containerizer, ImageFetcher {
+export class ImagedContainerizer extends ForwardingContainerizer implements Containerizer {
   readonly #inner: Containerizer;
   readonly #store: ImageStore;
   readonly #pulls: Pulls;
@@ -60,6 +37,7 @@ export class ImagedContainerizer implements Containerizer, ImageFetcher {
 
   /** Throws what keeps the store's folder from being used. */
   constructor(inner: Containerizer, options: ImageOptions) {
+    super();
     this.#inner = inner;
     this.#store = new ImageStore(options.storeDirectory);
     this.#store.claim(options.owner);
@@ -95,36 +73,20 @@ export class ImagedContainerizer implements Containerizer, ImageFetcher {
     return launched;
   }
 
-  async update(id: ContainerId, limits: ResourceLimits): Promise<Result<void, UpdateError>> {
-    return await this.#inner.update(id, limits);
+  protected delegate(): Containerizer {
+    return this.#inner;
   }
 
-  async usage(id: ContainerId): Promise<Result<ResourceStatistics, UsageError>> {
-    return await this.#inner.usage(id);
-  }
-
-  async wait(id: ContainerId): Promise<ContainerTermination> {
+  override async wait(id: ContainerId): Promise<ContainerTermination> {
     await this.#launching.get(id)?.done;
     return await this.#inner.wait(id);
   }
 
-  async kill(id: ContainerId, signal: string): Promise<Result<void, KillError>> {
-    return await this.#inner.kill(id, signal);
-  }
-
-  async terminate(id: ContainerId): Promise<Result<void, KillError>> {
-    return await this.#inner.terminate(id);
-  }
-
-  async hasEnded(id: ContainerId): Promise<boolean> {
+  override async hasEnded(id: ContainerId): Promise<boolean> {
     return !this.#launching.has(id) && (await this.#inner.hasEnded(id));
   }
 
-  async resize(id: ContainerId, size: TerminalSize): Promise<Result<void, ResizeError>> {
-    return await this.#inner.resize(id, size);
-  }
-
-  async destroy(id: ContainerId): Promise<void> {
+  override async destroy(id: ContainerId): Promise<void> {
     const launching = this.#launching.get(id);
     launching?.abort.abort();
     await launching?.done;
@@ -159,7 +121,7 @@ export class ImagedContainerizer implements Containerizer, ImageFetcher {
   /** Its layers are pinned. */
   async #pull(request: ImageRequest): Promise<Result<StoredImage, LaunchError>> {
     const { image, sandboxDirectory, signal } = request;
-    const say = (line: string): void => tellTask(sandboxDirectory, line);
+    const report = (line: string): void => tellTask(sandboxDirectory, line);
     const name = imageName(image.name);
     if (!name.ok) return name;
     const why = this.#isTried ? undefined : await whyNoImages(this.#store.temporaryDirectory);
@@ -167,9 +129,9 @@ export class ImagedContainerizer implements Containerizer, ImageFetcher {
       return err({ code: "NOT_SUPPORTED", what: `the image '${image.name}'`, why });
     }
     this.#isTried = true;
-    const wanted = { name: name.value, spec: image, sandboxDirectory, signal, say };
+    const wanted = { name: name.value, spec: image, sandboxDirectory, signal, say: report };
     const pulled = await this.#pulls.get(wanted);
-    if (!signal.aborted) return pulled.ok ? pulled : failed(image, pulled.error, say);
+    if (!signal.aborted) return pulled.ok ? pulled : failed(request, pulled.error);
     if (pulled.ok) this.#store.unpin(pulled.value.config.diffIds);
     return err({ code: "LAUNCH_CANCELLED" });
   }
@@ -179,15 +141,14 @@ export class ImagedContainerizer implements Containerizer, ImageFetcher {
     image: ImageSpec,
     signal: AbortSignal,
   ): Promise<Result<Launched, LaunchError>> {
-    const { sandboxDirectory } = spec;
-    const pulled = await this.#pull({ image, sandboxDirectory, signal });
+    const request = { image, sandboxDirectory: spec.sandboxDirectory, signal };
+    const pulled = await this.#pull(request);
     if (!pulled.ok) return pulled;
     // Its folder holds them from here on.
     const launched = await this.#launchMade(spec, pulled.value, signal);
     this.#store.unpin(pulled.value.config.diffIds);
-    return launched.ok || launched.error.code !== "IMAGE_FAILED"
-      ? launched
-      : failed(image, launched.error.why, (line) => tellTask(sandboxDirectory, line));
+    if (launched.ok || launched.error.code !== "IMAGE_FAILED") return launched;
+    return failed(request, launched.error.why);
   }
 
   async #launchMade(
@@ -208,12 +169,8 @@ export class ImagedContainerizer implements Containerizer, ImageFetcher {
   }
 }
 
-function failed(
-  image: ImageSpec,
-  why: string,
-  say: (line: string) => void,
-): Result<never, LaunchError> {
-  const error = { code: "IMAGE_FAILED", image: image.name, why } as const;
-  say(describeLaunchError(error));
+function failed(request: ImageRequest, why: string): Result<never, LaunchError> {
+  const error = { code: "IMAGE_FAILED", image: request.image.name, why } as const;
+  tellTask(request.sandboxDirectory, describeLaunchError(error));
   return err(error);
 }

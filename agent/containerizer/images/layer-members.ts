@@ -11,9 +11,9 @@
  * directories".
  */
 import { assert } from "../../../worker/std/assert.ts";
-import { BlockReader } from "./block-reader.ts";
 import {
   BLOCK_BYTES,
+  BlockReader,
   type Header,
   isZero,
   padded,
@@ -43,16 +43,16 @@ const OVERLAY_OPAQUE = "SCHILY.xattr.trusted.overlay.opaque";
 const EXTENSION_BYTES_MAX = 1_048_576;
 const MEMBERS_MAX = 2_000_000;
 
-interface Seen {
-  /** All names, those of folders on the way to them included. */
-  readonly names: Set<string>;
-  readonly folders: Map<string, Header>;
-  /** Folders on the way to members, whether they are members themselves or not. */
-  readonly parents: Set<string>;
-  /** Links that lead to elsewhere. */
-  readonly links: Set<string>;
-  readonly whiteouts: Set<string>;
-  readonly opaque: Set<string>;
+class Seen {
+  /** All member names and their parent directories. */
+  readonly names = new Set<string>();
+  readonly folders = new Map<string, Header>();
+  /** Parent directories of members, whether or not they are members themselves. */
+  readonly parents = new Set<string>();
+  /** Symlinks whose target is absolute or contains `..`. */
+  readonly links = new Set<string>();
+  readonly whiteouts = new Set<string>();
+  readonly opaque = new Set<string>();
 }
 
 /** What comes before a member's own header. */
@@ -70,10 +70,7 @@ export async function* overlayMembers(
   { bytesMax }: { readonly bytesMax: number },
 ): AsyncGenerator<Buffer> {
   const reader = new BlockReader(layer);
-  const seen: Seen = {
-    ...{ names: new Set(), folders: new Map(), parents: new Set(), links: new Set() },
-    ...{ whiteouts: new Set(), opaque: new Set() },
-  };
+  const seen = new Seen();
   try {
     yield* passedMembers(reader, seen, { facts, bytesMax });
     yield* lastMembers(seen, facts);
@@ -255,9 +252,7 @@ function* lastMembers(seen: Seen, facts: LayerFacts): Generator<Buffer> {
 }
 
 function folderMember(name: string, known: Header | undefined): Omit<Header, "link" | "size"> {
-  const { mode, userId, groupId, modifiedS } = known ?? {
-    ...{ mode: 0o755, userId: 0, groupId: 0, modifiedS: 0 },
-  };
+  const { mode = 0o755, userId = 0, groupId = 0, modifiedS = 0 } = known ?? {};
   return { name: `${name === "" ? "." : name}/`, type: "5", mode, userId, groupId, modifiedS };
 }
 

@@ -1,11 +1,12 @@
 /** What this machine can do with images: which it runs, and whether it can mount their layers. */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { endianness } from "node:os";
 import { join } from "node:path";
+import { readIfReadable } from "../host/files.ts";
 import { findProgram } from "../supervisor/host-tools.ts";
 import { findRootTools } from "../supervisor/root-change.ts";
 import type { MachineFacts } from "./platforms.ts";
-import { runProgram } from "./unpack.ts";
+import { runImageTool } from "./unpack.ts";
 
 const NEWER = "images need util-linux 2.33 or newer";
 
@@ -18,21 +19,12 @@ const TRIAL = `cd "$1" &&
 cd root && exec "$3" . .`;
 
 export function machineFacts(): MachineFacts {
-  const flags = /^flags\s*:(.*)$/m.exec(processorText())?.[1] ?? "";
+  const flags = /^flags\s*:(.*)$/m.exec(readIfReadable("/proc/cpuinfo") ?? "")?.[1] ?? "";
   return {
     architecture: process.arch,
     endianness: endianness(),
     processorFlags: new Set(flags.split(" ")),
   };
-}
-
-/** Who cannot read it has a processor of which nothing is known. */
-function processorText(): string {
-  try {
-    return readFileSync("/proc/cpuinfo", "utf8");
-  } catch {
-    return "";
-  }
 }
 
 /**
@@ -56,14 +48,13 @@ export async function whyNoImages(
     for (const name of ["lower", "upper", "work", "root"]) mkdirSync(join(folder, name));
     const { unshare, pivot_root } = tools.value;
     const words = [sh, "-c", TRIAL, "sh", folder, mount, pivot_root] as const;
-    const signal = new AbortController().signal;
-    const tried = await runProgram([unshare, "--mount", ...words], { folder: "/", signal });
+    const tried = await runImageTool([unshare, "--mount", ...words], { directory: "/" });
     if (!tried.ok) {
       const where = `put layers together in ${directory} by overlayfs`;
       return `the kernel does not ${where} (${tried.error}); choose another --docker-store-dir`;
     }
     const away = [sh, "-c", UMOUNT_TRIAL, "sh", mount, umount ?? "umount", folder] as const;
-    const unmounted = await runProgram([unshare, "--mount", ...away], { folder: "/", signal });
+    const unmounted = await runImageTool([unshare, "--mount", ...away], { directory: "/" });
     if (unmounted.ok) return undefined;
     return `umount cannot work in another mount namespace (${unmounted.error}); ${NEWER}`;
   } finally {

@@ -4,8 +4,10 @@
  * https://github.com/opencontainers/image-spec (manifest.md, image-index.md, config.md),
  * https://distribution.github.io/distribution/spec/manifest-v2-2/
  */
+
+import { createHash } from "node:crypto";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { type Json, listOf, objectOf, text } from "../docker/engine.ts";
+import { type Json, listOf, objectOf, parseJson, strings, text } from "../docker/json.ts";
 import { type Platform, rankOf } from "./platforms.ts";
 
 export interface Descriptor {
@@ -54,9 +56,8 @@ export function parseManifest(
   content: string,
   platforms: readonly Platform[],
 ): Result<Manifest, string> {
-  const read = parseJson(content);
-  if (!read.ok) return err("its manifest is not JSON");
-  const manifest = read.value;
+  const manifest = parseJson(content);
+  if (manifest === undefined) return err("its manifest is not JSON");
   if (manifest.schemaVersion === 1) {
     return err("its manifest has the old schema 1; push it again with a builder of this decade");
   }
@@ -119,8 +120,8 @@ export function configObjection(
   platforms: readonly Platform[],
 ): string | undefined {
   const read = parseJson(content);
-  if (!read.ok || text(read.value.architecture) === undefined) return "it is no image";
-  const platform = platformIn(read.value);
+  if (read === undefined || text(read.architecture) === undefined) return "it is no image";
+  const platform = platformIn(read);
   const runs = rankOf(platform, platforms) !== undefined;
   return runs ? undefined : notMadeFor(platforms, [nameOf(platform)]);
 }
@@ -128,8 +129,8 @@ export function configObjection(
 /** `layers`: how many its manifest has. The error is a clause. */
 export function parseConfig(content: string, layers: number): Result<ImageConfig, string> {
   const read = parseJson(content);
-  if (!read.ok) return err("its configuration is not JSON");
-  const { os, rootfs, config } = read.value;
+  if (read === undefined) return err("its configuration is not JSON");
+  const { os, rootfs, config } = read;
   if (text(os) !== undefined && os !== "linux") return err(`it is made for ${os}, not for linux`);
   const diffIds = strings(objectOf(rootfs).diff_ids);
   if (diffIds.length !== layers || !diffIds.every((digest) => DIGEST.test(digest))) {
@@ -137,7 +138,9 @@ export function parseConfig(content: string, layers: number): Result<ImageConfig
   }
   const { Env, Entrypoint, Cmd, WorkingDir, User } = objectOf(config);
   return ok({
-    ...{ env: strings(Env), entrypoint: strings(Entrypoint), cmd: strings(Cmd) },
+    env: strings(Env),
+    entrypoint: strings(Entrypoint),
+    cmd: strings(Cmd),
     workingDirectory: text(WorkingDir) ?? "",
     user: text(User) ?? "",
     diffIds,
@@ -151,14 +154,52 @@ function descriptor(value: unknown): Descriptor | undefined {
   return { digest, size };
 }
 
-function strings(value: unknown): readonly string[] {
-  return Array.isArray(value) ? value.filter((each) => typeof each === "string") : [];
+export function digestOf(content: string | Buffer): string {
+  return `sha256:${createHash("sha256").update(content).digest("hex")}`;
 }
 
-export function parseJson(content: string): Result<Json, string> {
-  try {
-    return ok(objectOf(JSON.parse(content)));
-  } catch {
-    return err("it is not JSON");
+// From a name's manifest to the one image that is meant by it: through lists of images by platform,
+// which may have further lists in them, and entries that do not say what they are made for.
+// Source: image-spec, image-index.md; containerd's order (`images.Manifest`).
+
+export interface ChosenImage {
+  /** Of its manifest. */
+  readonly digest: string;
+  readonly config: Descriptor;
+  readonly layers: readonly Descriptor[];
+}
+
+/** A registry, or a folder that is laid out like one. */
+export interface ManifestSource {
+  manifest(version: string): Promise<Result<{ content: string; digest: string }, string>>;
+  config(descriptor: Descriptor): Promise<Result<string, string>>;
+}
+
+const LISTS_MAX = 3;
+
+/** `version`: a tag or a digest. The error is a clause. */
+export async function chooseImage(
+  source: ManifestSource,
+  version: string,
+  { platforms, lists = 0 }: { readonly platforms: readonly Platform[]; readonly lists?: number },
+): Promise<Result<ChosenImage, string>> {
+  const read = await source.manifest(version);
+  if (!read.ok) return read;
+  const manifest = parseManifest(read.value.content, platforms);
+  if (!manifest.ok) return manifest;
+  if (manifest.value.kind === "IMAGE") {
+    const { config, layers } = manifest.value;
+    return ok({ digest: read.value.digest, config, layers });
   }
+  if (lists === LISTS_MAX) return err(`it is behind more than ${LISTS_MAX} lists of platforms`);
+  let refused: Result<ChosenImage, string> = err("its list of platforms is empty");
+  for (const { digest, isSure } of manifest.value.candidates) {
+    const chosen = await chooseImage(source, digest, { platforms, lists: lists + 1 });
+    if (isSure) return chosen;
+    const config = chosen.ok ? await source.config(chosen.value.config) : chosen;
+    const why = config.ok ? configObjection(config.value, platforms) : config.error;
+    if (why === undefined) return chosen;
+    refused = err(why);
+  }
+  return refused;
 }

@@ -64,8 +64,12 @@ export function rankOf(platform: Platform, platforms: readonly Platform[]): numb
 }
 
 const SYNONYMS: Readonly<Record<string, readonly [architecture: string, variant?: string]>> = {
-  ...{ i386: ["386", ""], x86_64: ["amd64"], "x86-64": ["amd64"] },
-  ...{ aarch64: ["arm64"], armhf: ["arm", "v7"], armel: ["arm", "v6"] },
+  i386: ["386", ""],
+  x86_64: ["amd64"],
+  "x86-64": ["amd64"],
+  aarch64: ["arm64"],
+  armhf: ["arm", "v7"],
+  armel: ["arm", "v6"],
 };
 /** What a variant is without being named. */
 const PLAIN: Readonly<Record<string, string>> = { amd64: "v1", arm64: "v8" };

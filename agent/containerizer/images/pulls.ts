@@ -7,19 +7,18 @@ import { open, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { ImageSpec } from "../containerizer.ts";
-import { credentialsFor } from "../docker/credentials.ts";
-import { text } from "../docker/engine.ts";
+import { findLogin, type RegistryLogin } from "../docker/credentials.ts";
 import { describeDockerError } from "../docker/errors.ts";
 import type { ImageName } from "../docker/image-name.ts";
-import { errnoOf } from "../supervisor/file-error.ts";
+import { parseJson } from "../docker/json.ts";
+import { errnoOf } from "../host/files.ts";
+import { SharedJobs } from "../host/waiting.ts";
 import { importArchive } from "./archive.ts";
-import { chooseImage } from "./choose-image.ts";
 import { machineFacts } from "./machine.ts";
-import { type Descriptor, parseConfig, parseJson } from "./manifest.ts";
+import { chooseImage, type Descriptor, parseConfig } from "./manifest.ts";
 import type { ImageOptions } from "./options.ts";
 import { platformsOf } from "./platforms.ts";
-import { Registry, type RegistryLogin } from "./registry.ts";
-import { placeOf, type RegistryPlace } from "./registry-place.ts";
+import { placeOf, Registry, type RegistryPlace } from "./registry.ts";
 import type { ImageStore, StoredImage } from "./store.ts";
 import { unpackLayer } from "./unpack.ts";
 
@@ -35,12 +34,6 @@ export interface PullRequest {
 
 type Pulled = Result<StoredImage, string>;
 
-interface Pull {
-  readonly abort: AbortController;
-  readonly listeners: Set<(line: string) => void>;
-  readonly done: Promise<Pulled>;
-}
-
 /** Layers of one image that are fetched at one time. */
 const LAYERS_AT_ONCE = 3;
 
@@ -48,7 +41,7 @@ export class Pulls {
   readonly #store: ImageStore;
   readonly #options: ImageOptions;
   /** By image and who asks. */
-  readonly #pulls = new Map<string, Pull>();
+  readonly #pulls = new SharedJobs<Pulled>();
   /** By digest: several images may share what is under way. */
   readonly #layers = new Map<string, Promise<Result<void, string>>>();
 
@@ -59,27 +52,25 @@ export class Pulls {
 
   /** The layers stay until they are unpinned (`ImageStore.unpin`). The error is a clause. */
   async get(request: PullRequest): Promise<Pulled> {
-    const { spec, signal, say } = request;
+    const { name, spec } = request;
     const stored = spec.cached ? this.#stored(spec.name) : undefined;
     if (stored !== undefined) {
       this.#store.pin(stored.config.diffIds);
       return ok(stored);
     }
-    const login = await loginFor(this.#placeOf(request.name), {
-      ...{ config: this.#options.dockerConfig, own: spec.credentials },
-      sandboxDirectory: request.sandboxDirectory,
-    });
+    const { source, dockerConfig } = this.#options;
+    const login = await loginFor(this.#placeOf(name), request, dockerConfig);
     if (!login.ok) return login;
     // Who has other credentials may be refused what the first one gets.
     const key = JSON.stringify([spec.name, login.value]);
-    const pull = this.#pulls.get(key) ?? this.#begin(key, request.name, login.value);
-    pull.listeners.add(say);
-    const pulled = await Promise.race([pull.done, aborted(signal)]);
-    pull.listeners.delete(say);
-    if (pull.listeners.size === 0) {
-      this.#pulls.delete(key);
-      pull.abort.abort();
-    }
+    const waiter = { signal: request.signal, report: request.say };
+    const pulled = await this.#pulls.join(key, waiter, ({ signal }, say) => {
+      const pulling =
+        source.kind === "FOLDER"
+          ? importArchive(name, source.path, { store: this.#store, signal })
+          : this.#pull(name, login.value, { signal, say });
+      return pulling.catch((cause) => err(errnoOf(cause)));
+    });
     if (pulled?.ok === true) this.#store.pin(pulled.value.config.diffIds);
     return pulled ?? err("it was cancelled");
   }
@@ -90,35 +81,13 @@ export class Pulls {
     return image !== undefined && this.#store.layersOf(image) !== undefined ? image : undefined;
   }
 
-  #begin(key: string, name: ImageName, login: RegistryLogin | undefined): Pull {
-    const abort = new AbortController();
-    const listeners = new Set<(line: string) => void>();
-    const say = (line: string): void => {
-      for (const listener of listeners) listener(line);
-    };
-    const fetch = { signal: abort.signal, say };
-    const { source } = this.#options;
-    const done = (
-      source.kind === "FOLDER"
-        ? importArchive(name, source.path, { store: this.#store, signal: abort.signal })
-        : this.#pull(name, login, fetch)
-    )
-      .catch((cause: unknown): Pulled => err(errnoOf(cause)))
-      .finally(() => {
-        if (this.#pulls.get(key) === pull) this.#pulls.delete(key);
-      });
-    const pull: Pull = { abort, listeners, done };
-    this.#pulls.set(key, pull);
-    return pull;
-  }
-
   async #pull(
     name: ImageName,
     login: RegistryLogin | undefined,
     { signal, say }: { readonly signal: AbortSignal; readonly say: (line: string) => void },
   ): Promise<Pulled> {
     const startMs = performance.now();
-    const registry = this.#registryOf(name, login, signal);
+    const registry = new Registry({ ...this.#options, ...this.#placeOf(name), login, signal });
     const platforms = platformsOf(machineFacts());
     const chosen = await chooseImage(registry, name.version, { platforms });
     if (!chosen.ok) return chosen;
@@ -140,11 +109,8 @@ export class Pulls {
         const isThere = from === undefined || this.#store.layer(diffId) !== undefined;
         return isThere || !isFirst ? [] : [{ diffId, from }];
       });
-      const progress = new Progress(
-        name.text,
-        wanted.map(({ from }) => from.size),
-        say,
-      );
+      const sizes = wanted.map(({ from }) => from.size);
+      const progress = new Progress(name.text, sizes, say);
       const fetched = await this.#fetchAll(wanted, { registry, progress, signal });
       if (!fetched.ok) return fetched;
       const image = { name: name.text, digest, config: config.value };
@@ -155,12 +121,6 @@ export class Pulls {
     } finally {
       this.#store.unpin(diffIds);
     }
-  }
-
-  #registryOf(name: ImageName, login: RegistryLogin | undefined, signal: AbortSignal): Registry {
-    const { outward, stallMs } = this.#options;
-    const { url, repository } = this.#placeOf(name);
-    return new Registry({ url, repository, login, outward, signal, stallMs });
   }
 
   #placeOf(name: ImageName): RegistryPlace {
@@ -230,59 +190,26 @@ interface LayerFetch {
   readonly signal: AbortSignal;
 }
 
-function aborted(signal: AbortSignal): Promise<undefined> {
-  return new Promise((resolve) => {
-    if (signal.aborted) resolve(undefined);
-    signal.addEventListener("abort", () => resolve(undefined), { once: true });
-  });
-}
-
-/**
- * Who this agent, or a task, is to a registry; the formats are Docker's (`docker/credentials`).
- */
-interface LoginSource {
-  /** The operator's: a path or JSON. */
-  readonly config: string | undefined;
-  /** The task's own: JSON. */
-  readonly own: string | undefined;
-  readonly sandboxDirectory: string;
-}
-
-/** Undefined: nobody in particular. The error is a clause. */
+/** Prefers the task's credentials to the operator's `config`. The error is a clause. */
 async function loginFor(
-  { registry }: Pick<RegistryPlace, "registry">,
-  { config, own, sandboxDirectory }: LoginSource,
-): Promise<Result<RegistryLogin | undefined, string>> {
-  if (own !== undefined) {
-    const read = parseJson(own);
-    if (!read.ok) return err("the credentials in its `docker.config` are not JSON");
-    // Data only: a task names no program of this machine to ask.
-    const { credHelpers: _helpers, credsStore: _store, ...data } = read.value;
-    const found = await decoded(registry, JSON.stringify(data), sandboxDirectory);
-    if (!found.ok || found.value !== undefined) return found;
-  }
-  return await decoded(registry, config, sandboxDirectory);
-}
-
-async function decoded(
-  registry: string,
+  { registry }: RegistryPlace,
+  { spec, sandboxDirectory }: PullRequest,
   config: string | undefined,
-  sandboxDirectory: string,
 ): Promise<Result<RegistryLogin | undefined, string>> {
-  const auth = await credentialsFor(registry, { config, sandboxDirectory });
-  if (!auth.ok) return err(describeDockerError(auth.error));
-  if (auth.value === undefined) return ok(undefined);
-  const json = parseJson(Buffer.from(auth.value, "base64url").toString("utf8"));
-  if (!json.ok) return ok(undefined);
-  const { username, password, identitytoken, registrytoken } = json.value;
-  const [user, secret] = [text(username), text(password)];
-  const [identity, token] = [text(identitytoken), text(registrytoken)];
-  return ok({
-    ...(user !== undefined && { username: user }),
-    ...(secret !== undefined && { password: secret }),
-    ...(identity !== undefined && { identityToken: identity }),
-    ...(token !== undefined && { registryToken: token }),
-  });
+  const configs = [config];
+  if (spec.credentials !== undefined) {
+    const own = parseJson(spec.credentials);
+    if (own === undefined) return err("the credentials in its `docker.config` are not JSON");
+    // A task must not name a helper program for the agent to run.
+    const { credHelpers: _helpers, credsStore: _store, ...data } = own;
+    configs.unshift(JSON.stringify(data));
+  }
+  for (const each of configs) {
+    const login = await findLogin(registry, { config: each, sandboxDirectory });
+    if (!login.ok) return err(describeDockerError(login.error));
+    if (login.value !== undefined) return login;
+  }
+  return ok(undefined);
 }
 
 /** How long nothing is said, and then again; ms. */

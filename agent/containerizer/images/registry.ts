@@ -9,36 +9,28 @@
  * Sources: https://github.com/opencontainers/distribution-spec/blob/main/spec.md,
  * https://distribution.github.io/distribution/spec/auth/token/
  */
+
 import { createHash } from "node:crypto";
 import type { FileHandle } from "node:fs/promises";
-import { request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from "node:http";
+import {
+  request as httpRequest,
+  type IncomingHttpHeaders,
+  type IncomingMessage,
+  type OutgoingHttpHeaders,
+} from "node:http";
 import { request as httpsRequest } from "node:https";
 import { setTimeout as sleep } from "node:timers/promises";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { listOf, objectOf, text } from "../docker/engine.ts";
-import { type Descriptor, MANIFEST_TYPES, parseJson } from "./manifest.ts";
-import type { ImageOutward } from "./options.ts";
+import type { RegistryLogin } from "../docker/credentials.ts";
+import type { ImageName } from "../docker/image-name.ts";
+import { listOf, objectOf, parseJson, text } from "../docker/json.ts";
+import { describeTransferError, errnoOf } from "../host/files.ts";
+import { type Descriptor, digestOf, MANIFEST_TYPES } from "./manifest.ts";
+import { DEFAULT_REGISTRY, type ImageOptions } from "./options.ts";
 
-/** What `docker login` has written of a registry. */
-export interface RegistryLogin {
-  readonly username?: string;
-  readonly password?: string;
-  /** To get tokens with. */
-  readonly identityToken?: string;
-  /** A token itself. */
-  readonly registryToken?: string;
-}
-
-export interface RegistryOptions {
-  /** Like https://registry-1.docker.io, without a path. */
-  readonly url: URL;
-  /** Like "library/debian". */
-  readonly repository: string;
+export interface RegistryOptions extends RegistryPlace, Pick<ImageOptions, "outward" | "stallMs"> {
   readonly login: RegistryLogin | undefined;
-  readonly outward: ImageOutward;
   readonly signal: AbortSignal;
-  /** Longest time without a byte. */
-  readonly stallMs: number;
 }
 
 interface Answer {
@@ -62,7 +54,7 @@ export class Registry {
 
   constructor(options: RegistryOptions) {
     this.#options = options;
-    const token = options.login?.registryToken;
+    const token = options.login?.registrytoken;
     if (token !== undefined) this.#authorization = `Bearer ${token}`;
   }
 
@@ -70,7 +62,7 @@ export class Registry {
   async manifest(version: string): Promise<Result<{ content: string; digest: string }, string>> {
     const read = await this.#text(`manifests/${version}`, MANIFEST_TYPES.join(", "));
     if (!read.ok) return read;
-    const digest = `sha256:${createHash("sha256").update(read.value).digest("hex")}`;
+    const digest = digestOf(read.value);
     if (version.includes(":") && version !== digest) return err(wrongDigest(version, digest));
     return ok({ content: read.value.toString("utf8"), digest });
   }
@@ -79,7 +71,7 @@ export class Registry {
   async config({ digest }: Descriptor): Promise<Result<string, string>> {
     const read = await this.#text(`blobs/${digest}`, "*/*");
     if (!read.ok) return read;
-    const found = `sha256:${createHash("sha256").update(read.value).digest("hex")}`;
+    const found = digestOf(read.value);
     return found === digest ? ok(read.value.toString("utf8")) : err(wrongDigest(digest, found));
   }
 
@@ -135,10 +127,7 @@ export class Registry {
   }
 
   /** With a token where one is wanted, and patience where it is asked for. */
-  async #ask(
-    path: string,
-    headers: Readonly<Record<string, string>>,
-  ): Promise<Result<Answer, string>> {
+  async #ask(path: string, headers: OutgoingHttpHeaders): Promise<Result<Answer, string>> {
     const { url, repository } = this.#options;
     const target = new URL(`/v2/${repository}/${path}`, url);
     let isKnown = false;
@@ -164,10 +153,7 @@ export class Registry {
     }
   }
 
-  async #follow(
-    from: URL,
-    headers: Readonly<Record<string, string>>,
-  ): Promise<Result<Answer, string>> {
+  async #follow(from: URL, headers: OutgoingHttpHeaders): Promise<Result<Answer, string>> {
     let url = from;
     for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
       // A store that it is redirected to has its own way of knowing, in the URL.
@@ -193,11 +179,7 @@ export class Registry {
 
   #send(
     url: URL,
-    sent: {
-      readonly method: string;
-      readonly headers: Readonly<Record<string, string>>;
-      readonly body?: string;
-    },
+    sent: { method: string; headers: OutgoingHttpHeaders; body?: string },
   ): Promise<Result<Answer, string>> {
     const { outward, signal, stallMs } = this.#options;
     const { method } = sent;
@@ -249,7 +231,7 @@ export class Registry {
         `its registry wants a token from ${from.host} by ${from.protocol}, which is not safe`,
       );
     }
-    const identity = login?.identityToken;
+    const identity = login?.identitytoken;
     const fields = new URLSearchParams({ ...(service !== undefined && { service }), scope });
     let answer: Result<Answer, string>;
     if (identity === undefined) {
@@ -258,13 +240,9 @@ export class Registry {
       const headers = { ...(authorization !== undefined && { authorization }) };
       answer = await this.#send(from, { method: "GET", headers });
     } else {
-      for (const [name, value] of [
-        ["grant_type", "refresh_token"],
-        ["refresh_token", identity],
-        ["client_id", USER_AGENT],
-      ] as const) {
-        fields.set(name, value);
-      }
+      fields.set("grant_type", "refresh_token");
+      fields.set("refresh_token", identity);
+      fields.set("client_id", USER_AGENT);
       const headers = { "content-type": "application/x-www-form-urlencoded" };
       answer = await this.#send(from, { method: "POST", headers, body: fields.toString() });
     }
@@ -275,8 +253,7 @@ export class Registry {
     }
     const read = await readAll(answer.value.body);
     if (!read.ok) return read;
-    const json = parseJson(read.value.toString("utf8"));
-    const members = json.ok ? json.value : {};
+    const members = parseJson(read.value.toString("utf8")) ?? {};
     const token = text(members.token) ?? text(members.access_token);
     if (answer.value.status !== 200 || token === undefined) {
       return err(`${from.host} gives no token for it (HTTP ${answer.value.status})`);
@@ -287,9 +264,8 @@ export class Registry {
   async #refused(answer: Answer): Promise<Result<never, string>> {
     const { status, url, body } = answer;
     const read = await readAll(body);
-    const said = read.ok ? read.value.toString("utf8") : "";
-    const json = parseJson(said);
-    const first = objectOf(listOf(json.ok ? json.value.errors : [])[0]);
+    const json = read.ok ? parseJson(read.value.toString("utf8")) : undefined;
+    const first = objectOf(listOf(json?.errors)[0]);
     const message = text(first.message) ?? "";
     const words = message === "" ? "" : ` (${message.slice(0, 200)})`;
     if (status === 401 || status === 403) return err(`${this.#unknown()}${words}`);
@@ -350,14 +326,10 @@ async function readAll(body: IncomingMessage): Promise<Result<Buffer, string>> {
 }
 
 function whyFailed(cause: unknown): string {
-  if (!(cause instanceof Error)) return String(cause);
-  const code = "code" in cause ? String(cause.code) : undefined;
-  if (code === "ABORT_ERR") return "it was cancelled";
-  if (code === "ECONNRESET" || code === "ERR_STREAM_PREMATURE_CLOSE") {
-    return "the connection broke before its end";
-  }
-  if (code === "ENOSPC") return "ENOSPC: no space is left for it; free some, or prune images";
-  return code ?? cause.message;
+  const errno = errnoOf(cause);
+  if (errno === "ABORT_ERR") return "it was cancelled";
+  if (errno === "ENOSPC") return "ENOSPC: no space is left for it; free some, or prune images";
+  return describeTransferError(cause);
 }
 
 /** The header `www-authenticate`, as far as registries use it. Pure. Source: RFC 9110, 11.6.1. */
@@ -406,4 +378,41 @@ function challengesOf(header: string): readonly Challenge[] {
     parameters = {};
     if (scheme === "basic" || scheme === "bearer") found.push({ scheme, parameters });
   }
+}
+
+// Where an image is: names without a registry are the operator's own one's, or Docker's. Pure.
+
+export interface RegistryPlace {
+  readonly url: URL;
+  /** As files with credentials call it: "docker.io", or a host with its port. */
+  readonly registry: string;
+  /** As the registry calls it, like "library/debian". */
+  readonly repository: string;
+}
+
+const DOCKERS_OWN = ["docker.io", "index.docker.io", "registry-1.docker.io"];
+
+/** `given`: the operator's, of names without one. */
+export function placeOf(
+  { registry, repository }: ImageName,
+  given: URL | undefined,
+): RegistryPlace {
+  const isNamed = repository.startsWith(`${registry}/`);
+  const path = isNamed ? repository.slice(registry.length + 1) : repository;
+  const host = isNamed ? registry : (given?.host ?? registry);
+  if (!DOCKERS_OWN.includes(host)) {
+    return { url: given?.host === host ? given : urlOf(host), registry: host, repository: path };
+  }
+  // Docker's has a folder for names without one; no other registry does.
+  return {
+    url: !isNamed && given !== undefined ? given : new URL(DEFAULT_REGISTRY),
+    registry: "docker.io",
+    repository: path.includes("/") ? path : `library/${path}`,
+  };
+}
+
+/** On this machine none needs TLS. */
+function urlOf(registry: string): URL {
+  const isHere = /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d+)?$/.test(registry);
+  return new URL(`${isHere ? "http" : "https"}://${registry}`);
 }

@@ -15,12 +15,12 @@
  */
 import { createHash, randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
+import { mkdir, open, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { ImageLayer } from "../containerizer.ts";
-import { listOf, objectOf, text } from "../docker/engine.ts";
-import { errnoOf } from "../supervisor/file-error.ts";
-import { type ImageConfig, parseJson } from "./manifest.ts";
+import { type Json, objectOf, parseJson, strings, text } from "../docker/json.ts";
+import { errnoOf, readIfExists, withFile } from "../host/files.ts";
+import type { ImageConfig } from "./manifest.ts";
 
 export interface StoredImage {
   /** As tasks name it. */
@@ -89,11 +89,7 @@ export class ImageStore {
    * what is below changes nothing then, and overlayfs takes none twice. Undefined: not all of them
    * are there.
    */
-  layersOf({
-    config,
-  }: {
-    readonly config: Pick<ImageConfig, "diffIds">;
-  }): readonly StoredLayer[] | undefined {
+  layersOf({ config }: { config: Pick<ImageConfig, "diffIds"> }): StoredLayer[] | undefined {
     const layers = [...new Set(config.diffIds.toReversed())].map((diffId) => this.layer(diffId));
     const found = layers.flatMap((layer) => (layer === undefined ? [] : [layer]));
     if (found.length < layers.length) return undefined;
@@ -108,10 +104,8 @@ export class ImageStore {
     if (stored?.diffId !== diffId || typeof stored.bytes !== "number") return undefined;
     const { bytes, opaque, implied } = stored;
     if (!Array.isArray(opaque)) return undefined;
-    const texts = (all: unknown): readonly string[] =>
-      listOf(all).flatMap((each) => text(each) ?? []);
     // Agents before this one did not write down which are implied.
-    return { path, diffId, bytes, opaque: texts(opaque), implied: texts(implied) };
+    return { path, diffId, bytes, opaque: strings(opaque), implied: strings(implied) };
   }
 
   /** `from`: its files, on this file system, synced. */
@@ -164,7 +158,7 @@ export class ImageStore {
   async prune(kept: {
     readonly images: (image: StoredImage) => boolean;
     readonly layers: ReadonlySet<string>;
-  }): Promise<{ readonly images: readonly string[]; readonly bytes: number }> {
+  }): Promise<Pruned> {
     const all = this.images();
     const gone = all.filter((image) => !kept.images(image));
     const used = new Set([...kept.layers, ...this.#pinned.keys()]);
@@ -228,20 +222,12 @@ export class ImageStore {
 
   async #writeWhole(path: string, content: string): Promise<void> {
     const fresh = join(this.directory, "tmp", randomUUID());
-    const file = await open(fresh, "wx", 0o600);
-    try {
+    await withFile(open(fresh, "wx", 0o600), async (file) => {
       await file.writeFile(content);
       await file.sync();
-    } finally {
-      await file.close();
-    }
+    });
     await rename(fresh, path);
-    const folder = await open(join(path, ".."), "r");
-    try {
-      await folder.sync();
-    } finally {
-      await folder.close();
-    }
+    await withFile(open(join(path, ".."), "r"), (folder) => folder.sync());
   }
 }
 
@@ -250,21 +236,12 @@ function imageFile(name: string): string {
   return `${createHash("sha256").update(name).digest("hex").slice(0, 32)}.json`;
 }
 
-function readJson(path: string): ReturnType<typeof objectOf> | undefined {
-  let content: string;
-  try {
-    content = readFileSync(path, "utf8");
-  } catch (cause) {
-    if (errnoOf(cause) === "ENOENT") return undefined;
-    throw cause;
-  }
-  const json = parseJson(content);
-  return json.ok ? json.value : undefined;
+function readJson(path: string): Json | undefined {
+  return parseJson(readIfExists(path) ?? "");
 }
 
-export async function isFolder(path: string): Promise<boolean> {
-  return await stat(path).then(
-    (found) => found.isDirectory(),
-    () => false,
-  );
+/** What was deleted. */
+export interface Pruned {
+  readonly images: readonly string[];
+  readonly bytes: number;
 }

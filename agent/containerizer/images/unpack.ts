@@ -7,17 +7,13 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { errnoOf } from "../supervisor/file-error.ts";
+import { errnoOf } from "../host/files.ts";
+import { BARE_ENVIRONMENT, describeExit, exitOf, runProgram } from "../host/programs.ts";
 import { LayerError, type LayerFacts, overlayMembers } from "./layer-members.ts";
 import type { ImageStore } from "./store.ts";
 
 /** Far beyond what anybody ships; bounds what a small file may become. */
 const LAYER_BYTES_MAX = 64 * 1024 ** 3;
-const STDERR_KEPT = 1_000;
-const ENVIRONMENT = {
-  PATH: "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
-  LC_ALL: "C",
-};
 
 /**
  * Owners are the image's numbers; of extended attributes there are file capabilities and the mark
@@ -42,7 +38,7 @@ export async function unpackLayer(
     if (found.value !== diffId) {
       return err(`a layer's content has the digest ${found.value}, not ${diffId} as it should`);
     }
-    const synced = await runProgram(["sync", "-f", folder], { folder, signal });
+    const synced = await runImageTool(["sync", "-f", folder], { directory: folder, signal });
     if (!synced.ok) return synced;
     await store.addLayer(folder, { diffId, ...facts });
     return ok(undefined);
@@ -70,7 +66,7 @@ async function extract(
     }
   };
   const members = Readable.from(overlayMembers(hashed(), facts, { bytesMax: LAYER_BYTES_MAX }));
-  const tar = await runProgram(TAR, { folder, signal: either, input: members });
+  const tar = await runImageTool(TAR, { directory: folder, signal: either, stdin: members });
   // Nobody reads on where tar has failed.
   if (!tar.ok) ended.abort();
   const uncompressed = await opened.done;
@@ -106,63 +102,22 @@ async function openUncompressed(path: string, signal: AbortSignal): Promise<Unco
   if (magic !== "28b52ffd") return { bytes: stream, done: Promise.resolve(ok(undefined)) };
   stream.destroy();
   const child = spawn("zstd", ["-d", "-q", "-c", path], {
-    ...{ env: ENVIRONMENT, signal, stdio: ["ignore", "pipe", "ignore"] as const },
+    env: BARE_ENVIRONMENT,
+    signal,
+    stdio: ["ignore", "pipe", "ignore"],
   });
-  const done = new Promise<Result<void, string>>((resolve) => {
-    child.once("error", (cause) => {
-      const isMissing = errnoOf(cause) === "ENOENT";
-      resolve(
-        isMissing ? err("zstd is not installed on this agent") : err(`zstd: ${errnoOf(cause)}`),
-      );
-    });
-    child.once("close", (code) =>
-      resolve(code === 0 ? ok(undefined) : err("zstd cannot read a layer")),
-    );
+  const done = exitOf(child).then((exit) => {
+    if (exit.code === 0) return ok(undefined);
+    return err(exit.error === undefined ? "zstd cannot read a layer" : describeExit("zstd", exit));
   });
   return { bytes: child.stdout, done };
 }
 
-/** The error is a clause. */
-export async function runProgram(
-  [file, ...argv]: readonly [string, ...string[]],
-  options: { readonly folder: string; readonly signal: AbortSignal; readonly input?: Readable },
-): Promise<Result<void, string>> {
-  const { folder, signal, input } = options;
-  const child = spawn(file, argv, {
-    ...{ cwd: folder, env: ENVIRONMENT, signal },
-    stdio: [input === undefined ? "ignore" : "pipe", "ignore", "pipe"],
-  });
-  let stderr = "";
-  child.stderr?.on("data", (chunk: Buffer) => {
-    stderr = (stderr + chunk.toString("utf8")).slice(-STDERR_KEPT);
-  });
-  const ended = new Promise<Result<void, string>>((resolve) => {
-    child.once("error", (cause) => {
-      const errno = errnoOf(cause);
-      if (errno === "ABORT_ERR") return resolve(err("it was cancelled"));
-      const isMissing = errno === "ENOENT";
-      resolve(err(isMissing ? `${file} is not installed on this agent` : `${file}: ${errno}`));
-    });
-    child.once("close", (code, end) => {
-      if (code === 0) return resolve(ok(undefined));
-      const how = end === null ? `exited with status ${code}` : `was ended by ${end}`;
-      // GNU tar's last line says nothing but that there were others.
-      const said = stderr
-        .trim()
-        .split("\n")
-        .filter((line) => !/previous errors$/.test(line));
-      resolve(err(withAdvice(`${file} ${how} (${said.at(-1) ?? ""})`)));
-    });
-  });
-  if (input !== undefined && child.stdin !== null) {
-    // Its failure is the input's, or the program's, and told by them.
-    await pipeline(input, child.stdin).catch(() => child.kill("SIGTERM"));
-  }
-  return await ended;
-}
-
-function withAdvice(text: string): string {
-  if (/no space left/i.test(text)) return `${text}; free some space, or prune images`;
-  if (/unrecognized option/i.test(text)) return `${text}; install GNU tar`;
-  return text;
-}
+/** `runProgram`, with advice added to the errors that an operator can fix. */
+export const runImageTool: typeof runProgram = async (...call) => {
+  const ran = await runProgram(...call);
+  if (ran.ok) return ran;
+  if (/no space left/i.test(ran.error))
+    return err(`${ran.error}; free some space, or prune images`);
+  return /unrecognized option/i.test(ran.error) ? err(`${ran.error}; install GNU tar`) : ran;
+};

@@ -18,17 +18,17 @@ import {
   type Preparation,
   signalProcess,
 } from "../supervisor/isolation.ts";
-import { pageBytes } from "../supervisor/page-bytes.ts";
 import {
   type ProcessStat,
   ProcessTable,
+  pageBytes,
   readMark,
   readProcess,
   TICKS_PER_SECOND,
 } from "../supervisor/process-table.ts";
 import { checkSupervisor } from "../supervisor/self-test.ts";
-import { SPARE_SUPERVISORS } from "../supervisor/spares.ts";
 import { SupervisedContainerizer } from "../supervisor/supervised-containerizer.ts";
+import { SPARE_SUPERVISORS } from "../supervisor/supervisors.ts";
 
 class ProcessIsolation implements Isolation {
   readonly #table = new ProcessTable();
@@ -144,15 +144,12 @@ function membersOf(container: Confined, processes: readonly ProcessStat[]): read
  * environment would be read again for every container.
  */
 function markOf(process: ProcessStat): string | undefined {
-  const known = marks.get(process);
-  if (known !== undefined) return known.mark;
-  const mark = readMark(process.pid);
-  marks.set(process, { mark });
-  return mark;
+  if (!marks.has(process)) marks.set(process, readMark(process.pid));
+  return marks.get(process);
 }
 
 /** Goes with the snapshot that the process is in. */
-const marks = new WeakMap<ProcessStat, { readonly mark: string | undefined }>();
+const marks = new WeakMap<ProcessStat, string | undefined>();
 
 function descendants(family: Set<number>, candidates: readonly ProcessStat[]): ProcessStat[] {
   const found: ProcessStat[] = [];

@@ -11,14 +11,13 @@
  */
 import { basename } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import type { ContainerSpec, LaunchError, RootFileSystem } from "../containerizer.ts";
+import type { Account, ContainerSpec, LaunchError, RootFileSystem } from "../containerizer.ts";
 import { findProgram, type HostTools } from "./host-tools.ts";
 import type { Entry } from "./isolation.ts";
 import { CONTAINER_MARK } from "./process-table.ts";
 import { changeRoot, throughGate } from "./root-change.ts";
 import { BECOME_SCRIPT, INSIDE_SCRIPT } from "./script.ts";
 import { atTerminal } from "./terminal.ts";
-import type { Account } from "./users.ts";
 
 export interface CommandLine {
   /** NAME=value, what the shell exports before it becomes `argv`. */
@@ -30,6 +29,7 @@ export interface CommandPlan {
   readonly spec: ContainerSpec;
   readonly account: Account | undefined;
   readonly entry: Entry;
+  readonly tools: HostTools;
 }
 
 const SHELL_NAME = /^[A-Za-z_][A-Za-z0-9_]*$/;
@@ -47,22 +47,22 @@ const WORDS_BYTES_MAX = 2 * 1_024 * 1_024;
 const POINTER_BYTES = 8;
 
 /** Pure. */
-export function commandLine(plan: CommandPlan, tools: HostTools): Result<CommandLine, LaunchError> {
-  const { spec } = plan;
-  const invalid = findInvalid(spec);
+export function commandLine(plan: CommandPlan): Result<CommandLine, LaunchError> {
+  const { spec, tools } = plan;
+  const invalid = spec.command.value === "" ? EMPTY_COMMAND : invalidText(spec);
   if (invalid !== undefined) return err({ code: "COMMAND_INVALID", why: invalid });
-  if (spec.root !== undefined) return commandInRoot(plan, spec.root, tools);
+  if (spec.root !== undefined) return commandInRoot(plan, spec.root);
 
   const variables = Object.entries({ ...spec.environment, [CONTAINER_MARK]: spec.containerId });
   const shells = variables.filter(([name]) => SHELL_NAME.test(name) && !SHELL_OWN.test(name));
   // A shell cannot hand these on; as arguments of env(1) they are visible to `ps` for an instant.
   const handed = variables.filter(([name]) => !SHELL_NAME.test(name) || SHELL_OWN.test(name));
-  const argv = commandAtTerminal(spec, tools);
-  if (!argv.ok) return argv;
+  const argv = commandAtTerminal(plan);
+  if (!argv.ok) return err({ code: "COMMAND_INVALID", why: argv.error });
   const command = throughEnv({ argv: argv.value, handed, tools });
   const exported = shells.map(([name, value]) => `${name}=${value}`);
-  const inner = joinNamespaces(plan, tools);
-  const wrapped = [...inner, ...changePrivileges(plan, tools)];
+  const inner = joinNamespaces(plan);
+  const wrapped = [...inner, ...changePrivileges(plan)];
   // A session of its own there, too: nsenter has forked.
   const session = inner.length === 0 ? [] : [tools.setsid];
   const become = [String(exported.length), ...session, ...command];
@@ -77,12 +77,8 @@ export function commandLine(plan: CommandPlan, tools: HostTools): Result<Command
 }
 
 /** Where the machine's programs are out of reach in the end: the last shell does it all. */
-function commandInRoot(
-  plan: CommandPlan,
-  root: RootFileSystem,
-  tools: HostTools,
-): Result<CommandLine, LaunchError> {
-  const { spec } = plan;
+function commandInRoot(plan: CommandPlan, root: RootFileSystem): Result<CommandLine, LaunchError> {
+  const { spec, tools } = plan;
   const { command, containerId, terminal } = spec;
   const variables = Object.entries({ ...spec.environment, [CONTAINER_MARK]: containerId });
   const handed = variables.filter(([name]) => !SHELL_NAME.test(name));
@@ -105,15 +101,11 @@ function commandInRoot(
   if (!ended.ok) return err({ code: "COMMAND_INVALID", why: ended.error });
   const change = changeRoot(root, { containerId, tools });
   if (!change.ok) return change;
-  const inner = joinNamespaces(plan, tools);
-  const line = {
-    exported,
-    argv: [
-      ...[...inner, ...change.value, ...changePrivileges(plan, tools)],
-      ...(inner.length === 0 ? [] : [tools.setsid]),
-      ...throughEnv({ argv: ended.value, handed, tools }),
-    ],
-  };
+  const inner = joinNamespaces(plan);
+  const wrapped = [...inner, ...change.value, ...changePrivileges(plan)];
+  const session = inner.length === 0 ? [] : [tools.setsid];
+  const last = throughEnv({ argv: ended.value, handed, tools });
+  const line = { exported, argv: [...wrapped, ...session, ...last] };
   return isTooLong(line) ? err({ code: "SPAWN_FAILED", path: tools.sh, errno: "E2BIG" }) : ok(line);
 }
 
@@ -123,9 +115,10 @@ function isTooLong({ exported, argv }: CommandLine): boolean {
   return sum > WORDS_BYTES_MAX || bytes.some((each) => each > WORD_BYTES_MAX);
 }
 
-function findInvalid(spec: ContainerSpec): string | undefined {
-  const { command, environment } = spec;
-  if (command.value === "") return "it is empty; set command.value";
+export const EMPTY_COMMAND = "it is empty; set command.value";
+
+/** Why exec could not pass the command or its environment on, if so. */
+export function invalidText({ command, environment }: ContainerSpec): string | undefined {
   const words = command.shell ? [command.value] : [command.value, ...command.arguments];
   const bad = [...words, ...Object.values(environment)].find((text) => text.includes("\0"));
   if (bad !== undefined) return `'${bad.replaceAll("\0", "\\0")}' has a NUL byte`;
@@ -134,10 +127,7 @@ function findInvalid(spec: ContainerSpec): string | undefined {
   return undefined;
 }
 
-function commandArgv(
-  spec: ContainerSpec,
-  tools: HostTools,
-): Result<readonly string[], LaunchError> {
+function commandArgv({ spec, tools }: CommandPlan): Result<readonly string[], string> {
   const { command } = spec;
   if (command.shell) return ok([tools.sh, "-c", command.value]);
   const [name = command.value, ...rest] = command.arguments;
@@ -148,18 +138,14 @@ function commandArgv(
     return ok([tools.bash, "-c", 'exec -a "$@"', "bash", name, command.value, ...rest]);
   }
   const why = `arguments[0] '${name}' differs from the file '${command.value}', which needs bash on the agent`;
-  return err({ code: "COMMAND_INVALID", why });
+  return err(why);
 }
 
-function commandAtTerminal(
-  spec: ContainerSpec,
-  tools: HostTools,
-): Result<readonly string[], LaunchError> {
-  const argv = commandArgv(spec, tools);
+function commandAtTerminal(plan: CommandPlan): Result<readonly string[], string> {
+  const { spec, tools } = plan;
+  const argv = commandArgv(plan);
   if (!argv.ok || spec.terminal === undefined) return argv;
-  const shellVariable = spec.environment.SHELL;
-  const wrapped = atTerminal(argv.value, spec.terminal, { tools, shellVariable });
-  return wrapped.ok ? wrapped : err({ code: "COMMAND_INVALID", why: wrapped.error });
+  return atTerminal(argv.value, spec.terminal, { tools, shellVariable: spec.environment.SHELL });
 }
 
 function throughEnv(step: {
@@ -180,12 +166,12 @@ function throughEnv(step: {
   return [tools.env, ...options, ...handed.map(([name, value]) => `${name}=${value}`), ...guarded];
 }
 
-function joinNamespaces({ spec, entry }: CommandPlan, tools: HostTools): readonly string[] {
+function joinNamespaces({ spec, entry, tools }: CommandPlan): readonly string[] {
   if (entry.space?.kind !== "JOINED") return [];
   return [...entry.space.enter, tools.sh, "-c", INSIDE_SCRIPT, "sh", spec.sandboxDirectory];
 }
 
-function changePrivileges({ account, entry }: CommandPlan, tools: HostTools): readonly string[] {
+function changePrivileges({ account, entry, tools }: CommandPlan): readonly string[] {
   const { privileges = [], seccompFilter, userNamespace } = entry;
   const setpriv = tools.setpriv ?? "setpriv";
   // A call of its own, because setpriv(1) loads a filter first and changes the user under it. It

@@ -1,10 +1,16 @@
 /** What the containerizer remembers of one container while it has not been removed. */
 import { readlinkSync } from "node:fs";
 import { basename } from "node:path";
-import { defined } from "../../../worker/std/assert.ts";
-import type { ContainerId, ContainerTermination, TerminalSize } from "../containerizer.ts";
+import type {
+  ContainerId,
+  ContainerTermination,
+  Limitation,
+  TerminalSize,
+} from "../containerizer.ts";
+import { ignoreErrors } from "../host/files.ts";
+import { deferred } from "../host/waiting.ts";
 import { type Confined, signalProcess } from "./isolation.ts";
-import type { Limitation, Records, StartedRecord } from "./records.ts";
+import type { Records, StartedRecord } from "./records.ts";
 
 /** RUNNING → ENDING (its command has ended, the rest of it is being killed) → ENDED. */
 export type ContainerState = "RUNNING" | "ENDING" | "ENDED";
@@ -14,8 +20,9 @@ export class Container implements Confined {
   readonly vouched: boolean;
   readonly inside: ContainerId | undefined;
   readonly groupId: ContainerId | undefined;
+  readonly #end = deferred<ContainerTermination>();
   /** Resolves when the state becomes ENDED. */
-  readonly ended: Promise<ContainerTermination>;
+  readonly ended = this.#end.promise;
   state: ContainerState = "RUNNING";
   /** It was asked to end, and lasts until none of its processes is left. */
   hasGrace: boolean;
@@ -30,19 +37,8 @@ export class Container implements Confined {
   supervisorPid: number | undefined;
   readonly #records: Records;
   #started: StartedRecord | undefined;
-  #resolve: ((termination: ContainerTermination) => void) | undefined;
 
-  constructor(
-    records: Records,
-    fields: {
-      readonly containerId: ContainerId;
-      readonly hasGrace: boolean;
-      readonly vouched: boolean;
-      readonly supervisorPid: number | undefined;
-      readonly inside: ContainerId | undefined;
-      readonly groupId: ContainerId | undefined;
-    },
-  ) {
+  constructor(records: Records, fields: Omit<Confined, "started"> & Pick<Container, "hasGrace">) {
     this.#records = records;
     this.containerId = fields.containerId;
     this.hasGrace = fields.hasGrace;
@@ -50,9 +46,6 @@ export class Container implements Confined {
     this.inside = fields.inside;
     this.groupId = fields.groupId;
     this.supervisorPid = fields.supervisorPid;
-    this.ended = new Promise((resolve) => {
-      this.#resolve = resolve;
-    });
   }
 
   /** Read from disk until it is complete: a launch does not wait for the supervisor to write it. */
@@ -67,7 +60,7 @@ export class Container implements Confined {
   end(termination: ContainerTermination): void {
     this.state = "ENDED";
     this.supervisorPid = undefined;
-    defined(this.#resolve, "the promise's executor ran in the constructor")(termination);
+    this.#end.resolve(termination);
   }
 }
 
@@ -100,26 +93,5 @@ export function killBehindGateway(pids: readonly number[], container: Confined):
 }
 
 function isNsenter(pid: number): boolean {
-  try {
-    return basename(readlinkSync(`/proc/${pid}/exe`)) === "nsenter";
-  } catch {
-    return false;
-  }
-}
-
-/** Things that are done one after the other, per key. */
-export class Turns<K> {
-  readonly #last = new Map<K, Promise<unknown>>();
-
-  /** Does it when all that took a turn before has been done, however that ended. */
-  async take<T>(key: K, act: () => Promise<T>): Promise<T> {
-    const before = this.#last.get(key) ?? Promise.resolve();
-    const turn = before.then(act, act);
-    this.#last.set(key, turn);
-    try {
-      return await turn;
-    } finally {
-      if (this.#last.get(key) === turn) this.#last.delete(key);
-    }
-  }
+  return ignoreErrors(() => basename(readlinkSync(`/proc/${pid}/exe`))) === "nsenter";
 }

@@ -1,8 +1,10 @@
 /** What can be known of a container's end from its records and the process table. */
+import { type FSWatcher, watch } from "node:fs";
 import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ContainerId, ContainerTermination } from "../containerizer.ts";
-import { errnoOf } from "./file-error.ts";
+import { type ContainerId, type ContainerTermination, containerId } from "../containerizer.ts";
+import { errnoOf } from "../host/files.ts";
+import type { Confined } from "./isolation.ts";
 import { bootId, readProcess } from "./process-table.ts";
 import type { ProcessIdentity, Records, StartedRecord } from "./records.ts";
 import { REFUSED_STATUS, waitStatusOf } from "./script.ts";
@@ -15,7 +17,8 @@ export function recordedEnd(records: Records, id: ContainerId): ContainerTermina
   if (end === undefined) return undefined;
   const waitStatus = waitStatusOf(end);
   if (end.kind === "SIGNALED") {
-    return { kind: "SIGNALED", signal: signalName(end.signal), waitStatus };
+    // Node has no names for real-time signals.
+    return { kind: "SIGNALED", signal: signalName(end.signal) ?? `SIG${end.signal}`, waitStatus };
   }
   const refusal = end.code === REFUSED_STATUS ? records.refusal(id) : undefined;
   if (refusal !== undefined) return { kind: "NOT_STARTED", message: refusal };
@@ -30,13 +33,9 @@ export function recordedEnd(records: Records, id: ContainerId): ContainerTermina
  */
 export function unrecordedEnd(
   records: Records,
-  fields: {
-    readonly id: ContainerId;
-    readonly started: StartedRecord | undefined;
-    readonly why: string;
-  },
+  { containerId: id, started }: Confined,
+  why: string,
 ): ContainerTermination {
-  const { id, started, why } = fields;
   // The record of the start is written before the command is forked.
   if (started !== undefined) return lost(why);
   if (records.started(id) === "ABSENT") return { kind: "LOST", message: why, isUntraced: true };
@@ -65,16 +64,9 @@ export function whyGone(started: StartedRecord | "RESERVED" | "ABSENT", director
   return "Its supervisor was killed while no agent ran";
 }
 
-// Reversed, so that of two names for one number (SIGABRT, SIGIOT) the first stays.
-const SIGNAL_NAMES = new Map(
-  Object.entries(constants.signals)
-    .toReversed()
-    .map(([name, number]) => [number, name]),
-);
-
-function signalName(number: number): string {
-  // Real-time signals have no name in Node.
-  return SIGNAL_NAMES.get(number) ?? `SIG${number}`;
+/** The first name wins if a number has two (SIGABRT, SIGIOT). */
+export function signalName(signal: number): string | undefined {
+  return Object.entries(constants.signals).find(([, number]) => number === signal)?.[0];
 }
 
 const EXHAUSTED = ["EMFILE", "ENFILE", "ENOMEM", "EAGAIN"];
@@ -93,5 +85,71 @@ export async function patiently<T>(look: () => T | Promise<T>): Promise<T> {
       if (!EXHAUSTED.includes(errnoOf(cause))) throw cause;
       await sleep(EXHAUSTED_PAUSE_MS);
     }
+  }
+}
+
+// Notices the end of containers whose supervisor is no child of this agent process. One watch on
+// the runtime directory serves them all and tells at once; a slow poll finds supervisors that were
+// killed and so wrote nothing. Neither exists while there is nothing to watch.
+
+const POLL_MS = 5_000;
+/** Without a watch (the user's inotify instances are used up) the poll is all there is. */
+const POLL_WITHOUT_WATCH_MS = 250;
+
+export class EndWatch {
+  readonly #directory: string;
+  /** Called with a container that may have ended; often without cause. */
+  readonly #inspect: (id: ContainerId) => void;
+  readonly #watched = new Set<ContainerId>();
+  #watcher: FSWatcher | undefined;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(directory: string, inspect: (id: ContainerId) => void) {
+    this.#directory = directory;
+    this.#inspect = inspect;
+  }
+
+  add(id: ContainerId): void {
+    this.#watched.add(id);
+    if (this.#timer === undefined) this.#open();
+  }
+
+  delete(id: ContainerId): void {
+    if (!this.#watched.delete(id) || this.#watched.size > 0) return;
+    this.#watcher?.close();
+    clearInterval(this.#timer);
+    this.#watcher = undefined;
+    this.#timer = undefined;
+  }
+
+  #open(): void {
+    try {
+      this.#watcher = watch(this.#directory, { persistent: false }, (_event, name) =>
+        this.#changed(name),
+      );
+      this.#watcher.on("error", () => this.#withoutWatch());
+      this.#poll(POLL_MS);
+    } catch {
+      this.#withoutWatch();
+    }
+  }
+
+  #withoutWatch(): void {
+    this.#watcher?.close();
+    this.#watcher = undefined;
+    this.#poll(POLL_WITHOUT_WATCH_MS);
+  }
+
+  #poll(everyMs: number): void {
+    clearInterval(this.#timer);
+    this.#timer = setInterval(() => {
+      for (const id of [...this.#watched]) this.#inspect(id);
+    }, everyMs).unref();
+  }
+
+  #changed(name: string | null): void {
+    if (!name?.endsWith(".ended")) return;
+    const id = containerId(name.slice(0, -".ended".length));
+    if (id.ok && this.#watched.has(id.value)) this.#inspect(id.value);
   }
 }

@@ -1,9 +1,7 @@
-/**
- * The few programs of the machine that starting a container takes, and what they are able to do.
- */
-import { spawn } from "node:child_process";
-import { accessSync, constants } from "node:fs";
+import { constants } from "node:fs";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { canAccess } from "../host/files.ts";
+import { succeeds } from "../host/programs.ts";
 
 export interface HostTools {
   readonly sh: string;
@@ -64,22 +62,8 @@ export async function findHostTools(
 
 /** Where a program of this name is, undefined = nowhere that tasks would look. */
 export function findProgram(name: string): string | undefined {
-  return DIRECTORIES.map((directory) => `${directory}/${name}`).find((path) => {
-    try {
-      accessSync(path, constants.X_OK);
-      return true;
-    } catch {
-      return false;
-    }
-  });
-}
-
-function succeeds(file: string, argv: readonly string[]): Promise<boolean> {
-  return new Promise((resolve) => {
-    const child = spawn(file, argv, { stdio: "ignore", env: {} });
-    child.on("error", () => resolve(false));
-    child.on("exit", (code) => resolve(code === 0));
-  });
+  const paths = DIRECTORIES.map((directory) => `${directory}/${name}`);
+  return paths.find((path) => canAccess(path, constants.X_OK));
 }
 
 /** One word, whatever is in the text. A NUL byte has no place in it. */

@@ -28,12 +28,8 @@ export function preparation(mountProgram: string, mountsFile: string): string {
   return sentences(["machine=", `mount_all ${quotedAll([mountProgram, "/", mountsFile])}`]);
 }
 
-export function instructions({
-  entry,
-  sandboxDirectory,
-  mountsFile,
-  command,
-}: Instructions): string {
+export function instructions(launch: Instructions): string {
+  const { entry, sandboxDirectory, mountsFile, command } = launch;
   const { space, joinFiles, resourceLimits, oomScoreAdjust } = entry;
   const setup = space?.kind === "NEW" ? space.setup : undefined;
   const machine = setup === undefined ? "" : `/proc/self/fd/${MACHINE_DESCRIPTOR}`;

@@ -6,23 +6,17 @@
 import type { ResourceStatistics } from "../../../worker/protocol/v1/mesos.ts";
 import type { Result } from "../../../worker/std/result.ts";
 import type {
+  Account,
   ContainerId,
   ContainerSpec,
   FileError,
   LaunchError,
+  Limitation,
   ResourceLimits,
   UserRange,
 } from "../containerizer.ts";
-import type { Limitation, StartedRecord } from "./records.ts";
-import type { Account } from "./users.ts";
-
-/** Which container it is, and the one that it lives in. */
-export interface Place {
-  readonly containerId: ContainerId;
-  readonly inside?: ContainerId | undefined;
-  /** The group whose shared memory it has. */
-  readonly groupId?: ContainerId | undefined;
-}
+import { ignoreErrors } from "../host/files.ts";
+import type { Place, StartedRecord } from "./records.ts";
 
 /** A container as its isolation sees it. */
 export interface Confined extends Place {
@@ -133,10 +127,5 @@ export interface Isolation {
 
 /** Sends a signal; false when the process is gone (or not ours to signal). */
 export function signalProcess(pid: number, signal: string): boolean {
-  try {
-    process.kill(pid, signal);
-    return true;
-  } catch {
-    return false;
-  }
+  return ignoreErrors(() => process.kill(pid, signal)) === true;
 }

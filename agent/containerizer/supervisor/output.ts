@@ -11,19 +11,15 @@ import {
 } from "node:fs";
 import { isAbsolute, join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import type { LaunchError } from "../containerizer.ts";
-import { errnoOf } from "./file-error.ts";
-import type { Account } from "./users.ts";
+import type { Account, LaunchError, StandardStreams } from "../containerizer.ts";
+import { errnoOf, ignoreErrors } from "../host/files.ts";
 
 const { O_APPEND, O_CREAT, O_NOFOLLOW, O_WRONLY } = constants;
 
 /** In the place of a system's name, which it has none for. */
 export const NOT_ABSOLUTE = "not an absolute path";
 
-export interface SandboxOutput {
-  readonly stdout: number;
-  readonly stderr: number;
-}
+export type SandboxOutput = Omit<StandardStreams, "stdin">;
 
 /**
  * Opens `stdout` and `stderr` for appending, and hands the sandbox to the user that the command
@@ -83,19 +79,12 @@ export function placeOutput(
  *
  * `account`: the owner that the file gets; undefined: it stays whose it is.
  */
-export function tellTask(
-  sandboxDirectory: string,
-  line: string,
-  account: Account | undefined = undefined,
-): void {
+export function tellTask(sandboxDirectory: string, line: string, account?: Account): void {
   // A sandbox that cannot be written to has its reason told elsewhere.
   const output = openOutput(sandboxDirectory, account);
   if (!output.ok) return;
-  try {
-    writeSync(output.value.stderr, `${line}\n`);
-  } catch {
-    // A full disk: the task's status says it too.
-  }
+  // If the disk is full, the task's status still carries the message.
+  ignoreErrors(() => writeSync(output.value.stderr, `${line}\n`));
   closeSync(output.value.stdout);
   closeSync(output.value.stderr);
 }

@@ -3,8 +3,9 @@
  * does not hold the agent up. It knows nothing of containers but the name of their mark.
  */
 import { readdirSync, readFileSync } from "node:fs";
+import { endianness } from "node:os";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { errnoOf } from "./file-error.ts";
+import { errnoOf } from "../host/files.ts";
 
 /** The variable in a process' environment that says which container it belongs to. */
 export const CONTAINER_MARK = "RIMROCK_CONTAINER_ID";
@@ -62,14 +63,10 @@ export function readProcess(pid: number): ProcessStat | undefined {
   try {
     return parseStat(readFileSync(`/proc/${pid}/stat`, "utf8"));
   } catch (cause) {
-    if (isGone(cause)) return undefined;
+    // The process ended before or during the read.
+    if (["ENOENT", "ESRCH"].includes(errnoOf(cause))) return undefined;
     throw cause;
   }
-}
-
-/** What reading a file of /proc says when the process has ended before or during the read. */
-function isGone(cause: unknown): boolean {
-  return ["ENOENT", "ESRCH"].includes(errnoOf(cause));
 }
 
 /**
@@ -122,4 +119,27 @@ export class ProcessTable {
     }
     return processes;
   }
+}
+
+// How long the machine's pages of memory are: 4 KiB on most, 64 KiB on some kernels for ARM.
+
+/** Of getauxval(3). */
+const AT_PAGESZ = 6n;
+const WORD_BYTES = 8;
+const USUAL_BYTES = 4_096;
+
+let cached: number | undefined;
+export function pageBytes(): number {
+  cached ??= parsePageBytes(readFileSync("/proc/self/auxv"), endianness());
+  return cached;
+}
+
+/** `auxv`: pairs of words, as the kernel gives them to every process. Node runs on 64 bits only. */
+export function parsePageBytes(auxv: Buffer, order: "BE" | "LE"): number {
+  const word = (at: number): bigint =>
+    order === "LE" ? auxv.readBigUInt64LE(at) : auxv.readBigUInt64BE(at);
+  for (let at = 0; at + 2 * WORD_BYTES <= auxv.length; at += 2 * WORD_BYTES) {
+    if (word(at) === AT_PAGESZ) return Number(word(at + WORD_BYTES));
+  }
+  return USUAL_BYTES;
 }

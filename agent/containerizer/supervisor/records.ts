@@ -19,23 +19,21 @@ import {
   mkdirSync,
   openSync,
   readdirSync,
-  readFileSync,
   renameSync,
   rmSync,
   statSync,
-  writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { ok, type Result } from "../../../worker/std/result.ts";
 import {
   type ContainerId,
   containerId,
   type FileError,
-  type LimitReason,
+  type Limitation,
 } from "../containerizer.ts";
-import { errnoOf, fileError } from "./file-error.ts";
+import { ignoreErrors, listRecords, readIfExists, tryFile, writePrivate } from "../host/files.ts";
 import { parseStat } from "./process-table.ts";
-import { type CommandEnd, parseEnded, parseReady, parseRefusal } from "./script.ts";
+import { type CommandEnd, parseEnded } from "./script.ts";
 
 export interface ProcessIdentity {
   readonly bootId: string;
@@ -63,6 +61,7 @@ const SUFFIXES = [
   ".processes",
   ".users",
 ] as const;
+type Suffix = (typeof SUFFIXES)[number];
 
 /** What a file takes at least, on most file systems. */
 const BLOCK_BYTES = 4_096;
@@ -75,48 +74,27 @@ const SPARES = ".spares";
 const SPARE_SUFFIXES = [".ended", ".started"] as const;
 
 export class Records {
-  readonly #directory: string;
+  readonly directory: string;
 
   constructor(directory: string) {
-    this.#directory = directory;
-  }
-
-  get directory(): string {
-    return this.#directory;
+    this.directory = directory;
   }
 
   /** The path that the supervisor appends its suffixes to. */
   pathOf(id: ContainerId): string {
-    return join(this.#directory, id);
-  }
-
-  createDirectory(): Result<void, FileError> {
-    try {
-      mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
-      return ok(undefined);
-    } catch (cause) {
-      return err(fileError("create", this.#directory, cause));
-    }
+    return join(this.directory, id);
   }
 
   /** The system's short name of what keeps records from being written; undefined: nothing does. */
   whyUnwritable(): string | undefined {
-    const path = join(this.#directory, ".trial");
-    const written = this.#writeFile(path, "x".repeat(BLOCK_BYTES));
+    const path = join(this.directory, ".trial");
+    const written = writePrivate(path, "x".repeat(BLOCK_BYTES));
     rmSync(path, { force: true });
     return written.ok ? undefined : written.error.errno;
   }
 
-  /** Every container that has a record, in no particular order. */
   list(): ContainerId[] {
-    const ids: ContainerId[] = [];
-    for (const name of readdirSync(this.#directory)) {
-      const id = name.endsWith(".started")
-        ? containerId(name.slice(0, -".started".length))
-        : undefined;
-      if (id?.ok) ids.push(id.value);
-    }
-    return ids;
+    return listRecords(this.directory, ".started");
   }
 
   /**
@@ -124,17 +102,12 @@ export class Records {
    */
   reserve(id: ContainerId): Result<void, FileError> {
     const path = `${this.pathOf(id)}.started`;
-    try {
-      closeSync(openSync(path, "wx", 0o600));
-      return ok(undefined);
-    } catch (cause) {
-      return err(fileError("create", path, cause));
-    }
+    return tryFile("create", path, () => closeSync(openSync(path, "wx", 0o600)));
   }
 
   /** The path without suffix for the records of a supervisor that is nobody's yet. */
   spare(name: string): string {
-    return join(this.#directory, SPARES, name);
+    return join(this.directory, SPARES, name);
   }
 
   /**
@@ -142,7 +115,7 @@ export class Records {
    * or are about to.
    */
   clearSpares(): void {
-    const path = join(this.#directory, SPARES);
+    const path = join(this.directory, SPARES);
     try {
       mkdirSync(path, { recursive: true, mode: 0o700 });
       for (const name of readdirSync(path)) rmSync(join(path, name), { force: true });
@@ -170,19 +143,18 @@ export class Records {
 
   /** What the spare has written about itself; undefined while it is not complete. */
   spareStarted(spare: string): StartedRecord | undefined {
-    const started = parseStarted(readIfThere(`${spare}.started`) ?? "");
+    const started = parseStarted(readIfExists(`${spare}.started`) ?? "");
     return started?.commandPid === undefined ? undefined : started;
   }
 
   /** RESERVED: no supervisor has written yet. ABSENT: nothing is known of the container. */
   started(id: ContainerId): StartedRecord | "RESERVED" | "ABSENT" {
-    const text = readIfThere(`${this.pathOf(id)}.started`);
+    const text = this.#read(id, ".started");
     return text === undefined ? "ABSENT" : (parseStarted(text) ?? "RESERVED");
   }
 
   ended(id: ContainerId): CommandEnd | undefined {
-    const text = readIfThere(`${this.pathOf(id)}.ended`);
-    return text === undefined ? undefined : parseEnded(text);
+    return parseEnded(this.#read(id, ".ended") ?? "");
   }
 
   /** Has its supervisor stay when the command has ended, until `leave`: see `script.ts`. */
@@ -200,75 +172,50 @@ export class Records {
   }
 
   #mark(id: ContainerId, mode: number): void {
-    try {
-      chmodSync(`${this.pathOf(id)}.ended`, mode);
-    } catch {
-      // There is no such file any more: nor is there anybody who looks at it.
-    }
+    // If the file is gone, so is the supervisor that polls it.
+    ignoreErrors(() => chmodSync(`${this.pathOf(id)}.ended`, mode));
   }
 
   /** Why the command was never started, if that is so. */
   refusal(id: ContainerId): string | undefined {
-    const text = readIfThere(`${this.pathOf(id)}.ended`);
-    return text === undefined ? undefined : parseRefusal(text);
+    return /^refused (.*)$/m.exec(this.#read(id, ".ended") ?? "")?.[1];
   }
 
   /** Whether what is set up beside the command is done. */
   isReady(id: ContainerId): boolean {
-    return parseReady(readIfThere(`${this.pathOf(id)}.ended`) ?? "");
+    return /^ready$/m.test(this.#read(id, ".ended") ?? "");
   }
 
-  inside(id: ContainerId): ContainerId | undefined {
-    return this.#readId(id, ".inside");
+  place(id: ContainerId): Place {
+    const [inside, groupId] = [this.#readId(id, ".inside"), this.#readId(id, ".group")];
+    return { containerId: id, inside, groupId };
   }
 
-  writeInside(id: ContainerId, outer: ContainerId): Result<void, FileError> {
-    return this.#write(id, ".inside", outer);
-  }
-
-  group(id: ContainerId): ContainerId | undefined {
-    return this.#readId(id, ".group");
-  }
-
-  writeGroup(id: ContainerId, group: ContainerId): Result<void, FileError> {
-    return this.#write(id, ".group", group);
-  }
-
-  #readId(id: ContainerId, suffix: (typeof SUFFIXES)[number]): ContainerId | undefined {
-    const text = readIfThere(this.pathOf(id) + suffix);
-    const read = text === undefined ? undefined : containerId(text);
-    return read?.ok ? read.value : undefined;
+  #readId(id: ContainerId, suffix: Suffix): ContainerId | undefined {
+    const read = containerId(this.#read(id, suffix) ?? "");
+    return read.ok ? read.value : undefined;
   }
 
   /** Of a container, or of a spare supervisor. The file's path. */
   writeMounts(record: string, table: string): Result<string, FileError> {
-    return this.#writeFile(`${record}.mounts`, table);
+    const written = writePrivate(`${record}.mounts`, table);
+    return written.ok ? ok(`${record}.mounts`) : written;
   }
 
   removeMounts(record: string): void {
     rmSync(`${record}.mounts`, { force: true });
   }
 
-  #write(
-    id: ContainerId,
-    suffix: (typeof SUFFIXES)[number],
-    text: string,
-  ): Result<void, FileError> {
-    const written = this.#writeFile(this.pathOf(id) + suffix, text);
-    return written.ok ? ok(undefined) : written;
+  #read(id: ContainerId, suffix: Suffix): string | undefined {
+    return readIfExists(this.pathOf(id) + suffix);
   }
 
-  #writeFile(path: string, text: string): Result<string, FileError> {
-    try {
-      writeFileSync(path, text, { mode: 0o600 });
-      return ok(path);
-    } catch (cause) {
-      return err(fileError("write", path, cause));
-    }
+  write(id: ContainerId, suffix: Suffix, text: string): Result<void, FileError> {
+    return writePrivate(this.pathOf(id) + suffix, text);
   }
 
   limited(id: ContainerId): Limitation | undefined {
-    const text = readIfThere(`${this.pathOf(id)}.limited`);
+    const text = this.#read(id, ".limited");
     if (text === undefined) return undefined;
     const [reason, message = ""] = text.split("\n");
     return { reason: reason === "DISK" ? "DISK" : "MEMORY", message };
@@ -276,7 +223,7 @@ export class Records {
 
   /** A failure (the disk is full) costs only the agent processes after this one the reason. */
   writeLimited(id: ContainerId, { reason, message }: Limitation): void {
-    this.#write(id, ".limited", `${reason}\n${message}`);
+    this.write(id, ".limited", `${reason}\n${message}`);
   }
 
   /** The one by which containers are found goes last: after a crash a sweep finds the rest. */
@@ -298,20 +245,10 @@ export function parseStarted(text: string): StartedRecord | undefined {
   return { supervisor, commandPid };
 }
 
-/**
- * Throws when the file may be there and cannot be read, as when the agent is out of descriptors.
- */
-function readIfThere(path: string): string | undefined {
-  try {
-    return readFileSync(path, "utf8");
-  } catch (cause) {
-    if (errnoOf(cause) === "ENOENT") return undefined;
-    throw cause;
-  }
-}
-
-export interface Limitation {
-  readonly reason: LimitReason;
-  /** A sentence without its full stop. */
-  readonly message: string;
+/** Which container it is, and the one that it lives in. */
+export interface Place {
+  readonly containerId: ContainerId;
+  readonly inside?: ContainerId | undefined;
+  /** The group whose shared memory it has. */
+  readonly groupId?: ContainerId | undefined;
 }

@@ -1,54 +1,3 @@
-/**
- * The supervisor: the one small shell that is a container's parent and outlives the agent.
- *
- * It stays outside the container's cgroups, so that neither the OOM killer nor a kill of the whole
- * container takes it, and it leaves two files in the runtime directory:
- *   <id>.started   line 1: boot id and its own /proc/<pid>/stat; line 2: the command's process id
- *   <id>.ended     `refused <why>` if the command was never started, the shell's own report of the
- *                  job, then `<status> end`
- * No other process is started for a container. `mv` would be one (a millisecond at every end), so
- * `.ended` is not renamed into place: a file that lacks its `end` line counts as not written, which
- * gives a reader the same promise. The kernel's boot id stands for everything a crash could tear.
- * It begins with an empty line, so that a disk that fills meanwhile has room for the end. It is
- * opened at the start and written through descriptor 3: the agent may give it another name
- * (`spares.ts`), and by the end the supervisor's mount namespace may show something else at its
- * path. The command gets no descriptor but 0, 1 and 2.
- *
- * Its child, the command-to-be, is a second shell, which reads what it is to do from a socket of
- * the agent's at descriptor 9 and becomes the command (`instructions.ts`). When the agent ends
- * before it has said that, the shell ends, and then its supervisor.
- *
- * In a process id namespace the supervisor's only child is the namespace's first process: a fork of
- * the same shell that plays init. It does what the supervisor does otherwise (`lead`); the command
- * cannot be the first process itself, whom signals of its own namespace do not reach. When it ends,
- * the kernel kills everything else in the namespace.
- *
- * Where a container was asked to end, its processes have time for it even when the command itself
- * is gone. Until then the namespace's first process must stay, which the agent says by a bit in the
- * mode of `.ended`. A shell buries orphans, too, whenever it waits for a sleep(1).
- *
- * What the container's file system and host name look like is set up by children of the
- * command-to-be, with the agent's rights, before that one enters its cgroups, which would slow them
- * down. The mounts make the cgroups read-only; a descriptor of the machine's root leads past them.
- *
- * Exit status or signal? `$?` is 143 for both `exit 143` and SIGTERM. Reading the zombie's exit
- * code in /proc is no way out: every shell reaps within `wait`. But a shell's job table knows, and
- * the builtin `jobs` tells: `Done(143)` or `Exit 143` after an exit, the signal's name otherwise.
- * dash and busybox still list a job after `wait`; bash only inside a CHLD trap. `self-test.ts`
- * proves at start that the shell of this machine does. The trap ends bash's `wait`, so it waits
- * twice; but of a command that was quicker than the first `wait` the second one knows nothing
- * (127). Hence what the job table says of an exit status counts.
- *
- * A shell without job control gives `&` children an empty input, whatever it has itself: hence the
- * detour of it over descriptor 4.
- *
- * A shell without job control also makes `&` children ignore SIGINT and SIGQUIT. bash takes that
- * back by `trap -`; dash and busybox cannot, so there env(1) does (coreutils 8.31 and later). Where
- * that one is older (Ubuntu 20.04) bash supervises, if there is one; else the two stay ignored in
- * the command until it sets them itself.
- */
-import { unreachable } from "../../../worker/std/assert.ts";
-
 /** How the supervisor's last words read. `signal`: its number. */
 export type CommandEnd =
   | { readonly kind: "EXITED"; readonly code: number }
@@ -203,24 +152,7 @@ export function parseEnded(text: string): CommandEnd | undefined {
   return { kind: "SIGNALED", signal: status - 128, coreDumped: job.includes("core dumped") };
 }
 
-/** Why the command was never started, if that is so. */
-export function parseRefusal(text: string): string | undefined {
-  return /^refused (.*)$/m.exec(text)?.[1];
-}
-
-/** Whether the container looks as its command sees it, from `<id>.ended`. */
-export function parseReady(text: string): boolean {
-  return /^ready$/m.test(text);
-}
-
 /** wait(2)'s raw status: what the kernel would have told the parent. */
 export function waitStatusOf(end: CommandEnd): number {
-  switch (end.kind) {
-    case "EXITED":
-      return end.code << 8;
-    case "SIGNALED":
-      return end.signal | (end.coreDumped ? 0x80 : 0);
-    default:
-      return unreachable(end);
-  }
+  return end.kind === "EXITED" ? end.code << 8 : end.signal | (end.coreDumped ? 0x80 : 0);
 }

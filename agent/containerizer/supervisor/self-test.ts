@@ -1,30 +1,31 @@
 /** Proves on this machine what the supervisor relies on, by running it. */
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { defined } from "../../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import {
+  type ContainerId,
+  type Containerizer,
   type ContainerTermination,
-  containerId,
   describeLaunchError,
   describeTermination,
+  generatedId,
 } from "../containerizer.ts";
-import { findHostTools, type HostTools } from "./host-tools.ts";
+import { makePrivateDirectory } from "../host/files.ts";
+import { findHostTools } from "./host-tools.ts";
 import type { Isolation } from "./isolation.ts";
-import { Records } from "./records.ts";
 import { SupervisedContainerizer } from "./supervised-containerizer.ts";
 
 /** What the names of its folders begin with. */
 const FOLDER = "check-";
 
-type Check = Result<void, { readonly why: string }>;
+export type Check = Result<void, { readonly why: string }>;
 
 /**
  * Whether a supervised containerizer can work with this runtime directory. `shell` as in
  * `findHostTools`.
  */
 export async function checkSupervisor(runtimeDirectory: string, shell?: string): Promise<Check> {
-  const created = new Records(runtimeDirectory).createDirectory();
+  const created = makePrivateDirectory(runtimeDirectory);
   if (!created.ok) return err({ why: describeLaunchError(created.error) });
   const tools = await findHostTools(shell);
   if (!tools.ok) return tools;
@@ -38,13 +39,14 @@ export async function checkSupervisor(runtimeDirectory: string, shell?: string):
   } catch (cause) {
     return err({ why: `Failed to write to ${runtimeDirectory}: ${String(cause)}` });
   }
-  // Supervisors do not keep the process from ending, and at this time nothing else may yet.
-  const hold = setInterval(() => {}, 1_000);
+  const run = async (command: string): Promise<ContainerTermination> => {
+    const sandbox = mkdtempSync(join(directory, "run-"));
+    const containerizer = new SupervisedContainerizer(sandbox, unconfined, { tools: tools.value });
+    const end = await runTrial(containerizer, generatedId("check"), { command, sandbox });
+    return end.ok ? end.value : { kind: "NOT_STARTED", message: end.error.why };
+  };
   try {
-    const [exited, signaled] = await Promise.all([
-      end(directory, tools.value, "exit 143"),
-      end(directory, tools.value, "kill -TERM $$"),
-    ]);
+    const [exited, signaled] = await Promise.all([run("exit 143"), run("kill -TERM $$")]);
     if (exited.kind === "EXITED" && exited.code === 143 && signaled.kind === "SIGNALED") {
       return ok(undefined);
     }
@@ -54,28 +56,31 @@ export async function checkSupervisor(runtimeDirectory: string, shell?: string):
       why: `${sh} cannot tell exit status 143 from SIGTERM (saw: ${seen}); install dash as ${sh}`,
     });
   } finally {
-    clearInterval(hold);
     rmSync(directory, { recursive: true, force: true });
   }
 }
 
-async function end(
-  directory: string,
-  tools: HostTools,
-  value: string,
-): Promise<ContainerTermination> {
-  const runtimeDirectory = mkdtempSync(join(directory, "run-"));
-  const containerizer = new SupervisedContainerizer(runtimeDirectory, unconfined, { tools });
-  const id = containerId("check");
-  const launched = await containerizer.launch({
-    containerId: defined(id.ok ? id.value : undefined, "a constant id is well formed"),
-    command: { shell: true, value },
-    environment: {},
-    sandboxDirectory: runtimeDirectory,
-    limits: { cpusRequest: 1_000 },
-  });
-  if (!launched.ok) return { kind: "NOT_STARTED", message: describeLaunchError(launched.error) };
-  return containerizer.wait(defined(id.ok ? id.value : undefined, "a constant id is well formed"));
+/** Runs a shell command in a container and waits for its end. */
+export async function runTrial(
+  containerizer: Containerizer,
+  id: ContainerId,
+  { command, sandbox }: { readonly command: string; readonly sandbox: string },
+): Promise<Result<ContainerTermination, { readonly why: string }>> {
+  // Supervisors do not keep the event loop alive, and this early nothing else may.
+  const hold = setInterval(() => {}, 1_000);
+  try {
+    const launched = await containerizer.launch({
+      containerId: id,
+      command: { shell: true, value: command },
+      environment: {},
+      sandboxDirectory: sandbox,
+      limits: { cpusRequest: 1_000 },
+    });
+    if (!launched.ok) return err({ why: describeLaunchError(launched.error) });
+    return ok(await containerizer.wait(id));
+  } finally {
+    clearInterval(hold);
+  }
 }
 
 /** The commands of the test leave nothing behind, so nothing needs to be found. */

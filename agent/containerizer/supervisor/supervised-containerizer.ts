@@ -17,6 +17,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ResourceStatistics } from "../../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import {
+  type Account,
   type ContainerId,
   type Containerizer,
   type ContainerNotRunning,
@@ -27,6 +28,7 @@ import {
   type KillError,
   type LaunchError,
   type Launched,
+  type Limitation,
   type RecoveredContainer,
   type Recovery,
   type ResizeError,
@@ -35,19 +37,20 @@ import {
   type UpdateError,
   type UsageError,
 } from "../containerizer.ts";
-import { commandLine } from "./command-line.ts";
-import { Container, commandsAmong, killBehindGateway, Turns } from "./container.ts";
-import { EndWatch } from "./end-watch.ts";
-import { isAlive, lost, patiently, recordedEnd, unrecordedEnd, whyGone } from "./ends.ts";
+import { makePrivateDirectory } from "../host/files.ts";
+import { Turns } from "../host/waiting.ts";
+import { type CommandPlan, commandLine } from "./command-line.ts";
+import { Container, commandsAmong, killBehindGateway } from "./container.ts";
+import { EndWatch, isAlive, lost, patiently, recordedEnd, unrecordedEnd, whyGone } from "./ends.ts";
 import { findHostTools, type HostTools } from "./host-tools.ts";
 import { instructions } from "./instructions.ts";
 import { type Entry, type Isolation, signalProcess } from "./isolation.ts";
 import { NOT_ABSOLUTE } from "./output.ts";
-import { type Limitation, Records } from "./records.ts";
+import { Records } from "./records.ts";
 import type { Supervisor } from "./supervisor.ts";
 import { Supervisors } from "./supervisors.ts";
 import { setTerminalSize, terminalOf } from "./terminal.ts";
-import { type Account, accountOf, findUser } from "./users.ts";
+import { accountOf, findUser } from "./users.ts";
 
 /**
  * How long a process may resist SIGKILL (uninterruptible I/O) before the container counts as ended.
@@ -63,12 +66,6 @@ const READY_TIMEOUT_MS = 15_000;
 const GATEWAY_TIMEOUT_MS = 500;
 const RECOVER_RESERVED_TRIES = 10;
 const RECOVER_RESERVED_PAUSE_MS = 20;
-
-interface LaunchFacts {
-  readonly spec: ContainerSpec;
-  readonly tools: HostTools;
-  readonly account: Account | undefined;
-}
 
 export class SupervisedContainerizer implements Containerizer {
   readonly #records: Records;
@@ -95,17 +92,14 @@ export class SupervisedContainerizer implements Containerizer {
   }
 
   async recover(known: readonly ContainerRecord[]): Promise<Recovery> {
-    const created = this.#records.createDirectory();
+    const created = makePrivateDirectory(this.#records.directory);
     // Not an empty recovery: it would call running tasks lost.
     if (!created.ok) throw new Error(describeLaunchError(created.error));
     this.#records.clearSpares();
     const wanted = new Set(known.map((record) => record.containerId));
     const orphans = this.#records.list().filter((id) => !wanted.has(id));
     // All before any: what they share is not to go with the first one that has ended.
-    for (const id of [...wanted, ...orphans]) {
-      const [inside, groupId] = [this.#records.inside(id), this.#records.group(id)];
-      this.#isolation.recovered?.({ containerId: id, inside, groupId });
-    }
+    for (const id of [...wanted, ...orphans]) this.#isolation.recovered?.(this.#records.place(id));
     const [containers] = await Promise.all([
       Promise.all(known.map((record) => this.#recoverOne(record.containerId))),
       Promise.all(
@@ -269,8 +263,8 @@ export class SupervisedContainerizer implements Containerizer {
     this.#records.remove(id);
   }
 
-  async #start(facts: LaunchFacts): Promise<Result<Launched, LaunchError>> {
-    const { spec, tools, account } = facts;
+  async #start(facts: Omit<CommandPlan, "entry">): Promise<Result<Launched, LaunchError>> {
+    const { spec, account } = facts;
     const { containerId: id, sandboxDirectory } = spec;
     const reserved = this.#records.reserve(id);
     if (!reserved.ok) {
@@ -279,10 +273,9 @@ export class SupervisedContainerizer implements Containerizer {
     }
     const entry = await this.#prepare(spec, account);
     if (!entry.ok) return this.#undo(spec, entry.error);
-    const command = commandLine({ spec, account, entry: entry.value }, tools);
-    const provided = command.ok
-      ? await this.#supervisors.provide({ ...facts, entry: entry.value })
-      : command;
+    const plan = { ...facts, entry: entry.value };
+    const command = commandLine(plan);
+    const provided = command.ok ? await this.#supervisors.provide(plan) : command;
     for (const descriptor of entry.value.space?.descriptors ?? []) closeSync(descriptor);
     if (!command.ok) return this.#undo(spec, command.error);
     if (!provided.ok) return this.#undo(spec, provided.error);
@@ -317,7 +310,7 @@ export class SupervisedContainerizer implements Containerizer {
     const { containerId: id, inside } = spec;
     const alone = { spec, account, outer: undefined, peer: undefined };
     if (inside !== undefined) {
-      const written = this.#records.writeInside(id, inside);
+      const written = this.#records.write(id, ".inside", inside);
       if (!written.ok) return written;
       const outer = await this.#ready(inside);
       if (outer.ok && outer.value.state === "RUNNING") this.#watch.add(inside);
@@ -325,7 +318,7 @@ export class SupervisedContainerizer implements Containerizer {
     }
     const groupId = sharedGroup(spec);
     if (groupId === undefined) return this.#isolation.prepare(alone);
-    const written = this.#records.writeGroup(id, groupId);
+    const written = this.#records.write(id, ".group", groupId);
     if (!written.ok) return written;
     return this.#isolation.prepare({ ...alone, peer: await this.#peerIn(groupId) });
   }
@@ -370,12 +363,10 @@ export class SupervisedContainerizer implements Containerizer {
     const alive = supervisor !== undefined && isAlive(supervisor);
     const supervisorPid = alive ? supervisor.pid : undefined;
     const container = new Container(this.#records, {
-      containerId: id,
+      ...this.#records.place(id),
       hasGrace: this.#records.stays(id),
       vouched: alive,
       supervisorPid,
-      inside: this.#records.inside(id),
-      groupId: this.#records.group(id),
     });
     this.#containers.set(id, container);
     if (alive) {
@@ -456,8 +447,8 @@ export class SupervisedContainerizer implements Containerizer {
   }
 
   #endOf(container: Container, why: string): ContainerTermination {
-    const { containerId: id, started } = container;
-    return recordedEnd(this.#records, id) ?? unrecordedEnd(this.#records, { id, started, why });
+    const records = this.#records;
+    return recordedEnd(records, container.containerId) ?? unrecordedEnd(records, container, why);
   }
 
   /**

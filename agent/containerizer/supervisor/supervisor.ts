@@ -8,7 +8,7 @@ import { Socket } from "node:net";
 import { assert } from "../../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { LaunchError, StandardStreams } from "../containerizer.ts";
-import { errnoOf } from "./file-error.ts";
+import { errnoOf } from "../host/files.ts";
 import type { HostTools } from "./host-tools.ts";
 import { MACHINE_DESCRIPTOR } from "./instructions.ts";
 import { COMMAND_FUNCTIONS, SUPERVISOR_SCRIPT } from "./script.ts";
@@ -37,7 +37,8 @@ export interface SupervisorStart {
 }
 
 const WORD_DESCRIPTOR = 9;
-const FIRST_DESCRIPTOR = 5;
+/** The supervisor has descriptors 5 to 8 free for namespaces; later shells close them. */
+export const FIRST_DESCRIPTOR = 5;
 
 export class Supervisor {
   readonly pid: number;
@@ -113,7 +114,7 @@ export async function startSupervisor(
         // 3 and 4 are the supervisor's own.
         "ignore",
         "ignore",
-        ...descriptorsFrom(FIRST_DESCRIPTOR, start.descriptors ?? [], machine),
+        ...extraDescriptors(start.descriptors ?? [], machine),
         "pipe",
       ],
     });
@@ -141,18 +142,12 @@ function supervisorArgv({ kind, tools, record }: SupervisorStart): readonly stri
   return [...kind.enter, leader, ...script, ...become];
 }
 
-function descriptorsFrom(
-  first: number,
-  given: readonly number[],
-  machine: number | undefined,
-): readonly (number | "ignore")[] {
-  const all = Array.from(
-    { length: WORD_DESCRIPTOR - first },
-    (_, index) => given[index] ?? "ignore",
-  );
+function extraDescriptors(given: readonly number[], machine?: number): (number | "ignore")[] {
+  const length = WORD_DESCRIPTOR - FIRST_DESCRIPTOR;
+  const all = Array.from({ length }, (_, index) => given[index] ?? "ignore");
   assert(given.length <= all.length, "descriptors 5 to 8 are free");
   if (machine === undefined) return all;
-  const at = MACHINE_DESCRIPTOR - first;
+  const at = MACHINE_DESCRIPTOR - FIRST_DESCRIPTOR;
   assert(all[at] === "ignore", "what has mounts of its own joins at most three namespaces");
   return all.with(at, machine);
 }

@@ -1,16 +1,8 @@
-/**
- * Terminals for commands. Node has none to give, so script(1) makes one: it sits between the
- * streams that the container was given and the command, as one more process of the container.
- *
- * 1. The size is set before the command's first instruction, later ones from outside (`resize`). 2.
- * The terminal echoes. script(1) since util-linux 2.35 switches that off where its own input is no
- * terminal, and the option against it is unknown to older ones; stty does the same for all. 3. A
- * signal that ends the command is told as the exit status 128 + signal: script(1) has no other.
- */
-import { spawn } from "node:child_process";
-import { readFileSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { TerminalSize } from "../containerizer.ts";
+import { ignoreErrors, readIfReadable } from "../host/files.ts";
+import { succeeds } from "../host/programs.ts";
 import { type HostTools, quoted, quotedAll } from "./host-tools.ts";
 
 /** In the words of the shell that sets a terminal's first size and then becomes the command. */
@@ -58,22 +50,13 @@ export function terminalOf(pids: readonly number[]): string | undefined {
 const [TERMINAL_MAJOR, TERMINAL_MAJORS] = [136, 8];
 
 function isTerminal(path: string): boolean {
-  try {
-    const { rdev } = statSync(path);
-    const major = (rdev >> 8) & 0xfff;
-    return major >= TERMINAL_MAJOR && major < TERMINAL_MAJOR + TERMINAL_MAJORS;
-  } catch {
-    return false;
-  }
+  const major = ((ignoreErrors(() => statSync(path).rdev) ?? 0) >> 8) & 0xfff;
+  return major >= TERMINAL_MAJOR && major < TERMINAL_MAJOR + TERMINAL_MAJORS;
 }
 
+/** Also true if the process has ended, and its terminal with it. */
 function isSizing(pid: number): boolean {
-  try {
-    return readFileSync(`/proc/${pid}/cmdline`, "utf8").includes(SIZING);
-  } catch {
-    // It has ended, and its terminal with it.
-    return true;
-  }
+  return readIfReadable(`/proc/${pid}/cmdline`)?.includes(SIZING) ?? true;
 }
 
 /** False: the terminal has gone, or it was none. */
@@ -82,12 +65,6 @@ export async function setTerminalSize(
   { rows, columns }: TerminalSize,
   tools: HostTools,
 ): Promise<boolean> {
-  const { stty } = tools;
-  if (stty === undefined) return false;
-  return await new Promise((resolve) => {
-    const argv = ["-F", terminal, "rows", String(rows), "cols", String(columns)];
-    const child = spawn(stty, argv, { stdio: "ignore", env: {} });
-    child.on("error", () => resolve(false));
-    child.on("exit", (code) => resolve(code === 0));
-  });
+  const argv = ["-F", terminal, "rows", String(rows), "cols", String(columns)];
+  return tools.stty !== undefined && (await succeeds(tools.stty, argv));
 }

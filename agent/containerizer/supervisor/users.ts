@@ -3,17 +3,9 @@
  * were asked for (`findUser`).
  */
 import { execFile } from "node:child_process";
-import { readFileSync } from "node:fs";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import type { ContainerSpec, LaunchError, UserRange } from "../containerizer.ts";
-import { errnoOf, fileError } from "./file-error.ts";
-
-export interface Account {
-  readonly userId: number;
-  readonly groupId: number;
-  /** Absent: those that the machine's /etc/group says. */
-  readonly supplementaryGroupIds?: readonly number[];
-}
+import type { Account, ContainerSpec, LaunchError, UserRange } from "../containerizer.ts";
+import { errnoOf, readIfExists, tryFile } from "../host/files.ts";
 
 const PASSWD = "/etc/passwd";
 
@@ -28,13 +20,8 @@ export function parsePasswd(text: string, user: string): Account | undefined {
   return undefined;
 }
 
-interface Found {
-  readonly account: Account;
-  readonly foundMs: number;
-}
-
 /** Users of a directory service, by the names that were asked for. */
-const found = new Map<string, Found>();
+const found = new Map<string, { readonly account: Account; readonly foundMs: number }>();
 const asked = new Map<string, Promise<void>>();
 /** For so long a directory is not asked again about whom it knew. */
 const FOUND_MS = 60_000;
@@ -67,12 +54,7 @@ async function askDirectory(user: string): Promise<void> {
 }
 
 function inPasswd(user: string): Result<Account | undefined, LaunchError> {
-  try {
-    return ok(parsePasswd(readFileSync(PASSWD, "utf8"), user));
-  } catch (cause) {
-    // A machine without the file has no users to name.
-    return errnoOf(cause) === "ENOENT" ? ok(undefined) : err(fileError("read", PASSWD, cause));
-  }
+  return tryFile("read", PASSWD, () => parsePasswd(readIfExists(PASSWD) ?? "", user));
 }
 
 /** The account to change to; undefined: the agent runs as that user already. */
@@ -110,10 +92,7 @@ export function ownerOf(
 }
 
 /** The account that a container's command is to run as; undefined: the agent's own. */
-export function accountOf({
-  user,
-  root,
-}: Pick<ContainerSpec, "user" | "root">): Result<Account | undefined, LaunchError> {
+export function accountOf({ user, root }: ContainerSpec): Result<Account | undefined, LaunchError> {
   return root === undefined ? accountToBecome(user) : ok(root.account);
 }
 

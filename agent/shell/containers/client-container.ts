@@ -1,15 +1,19 @@
 /** One container that a client launched, as the agent remembers it. */
+
 import { createHash } from "node:crypto";
+import { mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import type { Socket } from "node:net";
+import { join } from "node:path";
 import { checkContainerId } from "../../../worker/protocol/identifiers.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
-import { defined } from "../../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import {
   type ContainerId,
   type ContainerTermination,
   containerId,
+  generatedId,
 } from "../../containerizer/containerizer.ts";
+import { ignoreErrors, replacePrivate } from "../../containerizer/host/files.ts";
 import type { PipedOutput } from "./output.ts";
 
 /** Its streams, while the agent holds their other ends: of a session. */
@@ -20,16 +24,8 @@ export interface SessionPipes {
   close(): void;
 }
 
-export interface ClientContainer {
-  readonly chain: ContainerChain;
+export interface ClientContainer extends ClientContainerRecord {
   readonly id: ContainerId;
-  readonly sandboxDirectory: string;
-  readonly hasTerminal: boolean;
-  /** The container whose namespaces and limits it shares; undefined: it has its own. */
-  readonly inside: ContainerId | undefined;
-  /** For containers in it. */
-  readonly environment: Readonly<Record<string, string>>;
-  readonly user: string | undefined;
   /** Undefined: it writes into its sandbox. */
   readonly pipes: SessionPipes | undefined;
   /** Resolves when it has ended and nothing of it is left. */
@@ -106,6 +102,59 @@ export function isWithin(chain: ContainerChain, outer: ContainerChain): boolean 
 export function containerizerId(chain: ContainerChain): ContainerId {
   // No value has a NUL in it.
   const hash = createHash("sha256").update(chain.join("\0")).digest("hex").slice(0, 40);
-  const id = containerId(`client-${hash}`);
-  return defined(id.ok ? id.value : undefined, "letters and digits make a container id");
+  return generatedId(`client-${hash}`);
+}
+
+// The containers that clients launched and that outlive the agent, one file each, written before
+// the container is launched: `<directory>/<the containerizer's name of it>`.
+
+export interface ClientContainerRecord {
+  readonly chain: ContainerChain;
+  /** With no link in it when it was made. */
+  readonly sandboxDirectory: string;
+  readonly hasTerminal: boolean;
+  /** The container whose namespaces and limits it shares, if any. */
+  readonly inside?: ContainerId;
+  /** Sessions inside it inherit this. */
+  readonly environment: Readonly<Record<string, string>>;
+  readonly user?: string;
+}
+
+export class ClientContainerRecords {
+  readonly #directory: string;
+
+  constructor(directory: string) {
+    this.#directory = directory;
+  }
+
+  /** Throws when the folder cannot be read: nothing would be known of what runs. */
+  readAll(): ReadonlyMap<ContainerId, ClientContainerRecord> {
+    mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
+    const records = new Map<ContainerId, ClientContainerRecord>();
+    for (const name of readdirSync(this.#directory)) {
+      const id = containerId(name);
+      const record = id.ok ? this.#read(name) : undefined;
+      if (id.ok && record !== undefined) records.set(id.value, record);
+      // A torn file was not yet followed by a container.
+      else rmSync(join(this.#directory, name), { force: true, recursive: true });
+    }
+    return records;
+  }
+
+  /** The error is a sentence. */
+  write(id: ContainerId, record: ClientContainerRecord): Result<void, string> {
+    const path = join(this.#directory, id);
+    const written = replacePrivate(path, JSON.stringify(record), ".new");
+    return written.ok ? written : err(`cannot write ${path}: ${written.error.errno}`);
+  }
+
+  remove(id: ContainerId): void {
+    rmSync(join(this.#directory, id), { force: true });
+  }
+
+  /** Our own writing, so it has the shape it was written in. */
+  #read(name: string): ClientContainerRecord | undefined {
+    if (name.endsWith(".new")) return undefined;
+    return ignoreErrors(() => JSON.parse(readFileSync(join(this.#directory, name), "utf8")));
+  }
 }

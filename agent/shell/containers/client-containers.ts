@@ -6,7 +6,6 @@
  * is remembered until it is removed; of more than `ENDED_KEPT` the oldest is forgotten.
  */
 import { realpathSync, writeSync } from "node:fs";
-import { constants } from "node:os";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { Change } from "../../../worker/std/table.ts";
 import {
@@ -19,6 +18,7 @@ import {
   type ResizeError,
   type TerminalSize,
 } from "../../containerizer/containerizer.ts";
+import { signalName } from "../../containerizer/supervisor/ends.ts";
 import { DEFAULT_PATH } from "../../core/container-spec.ts";
 import { type ExecutorRow, isLive, type RunRow } from "../../core/rows.ts";
 import type { Outward } from "../../outward/outward.ts";
@@ -26,15 +26,15 @@ import type { FetchCache } from "../fetcher/cache.ts";
 import { fetchUris } from "../fetcher/fetcher.ts";
 import {
   type ClientContainer,
+  type ClientContainerRecord,
+  type ClientContainerRecords,
   type ContainerCallError,
   type ContainerChain,
   containerizerId,
   isWithin,
 } from "./client-container.ts";
 import type { TerminalInputs } from "./input.ts";
-import { type LaunchPlan, planNested, planSession } from "./launch-plan.ts";
-import { removeNestedSandbox } from "./nested-sandbox.ts";
-import type { ClientContainerRecord, ClientContainerRecords } from "./records.ts";
+import { type LaunchPlan, planNested, planSession, removeNestedSandbox } from "./launch-plan.ts";
 import type { ContainerRequest } from "./request.ts";
 import {
   findTaskContainer,
@@ -98,8 +98,7 @@ export class ClientContainers {
   recovered(): void {
     for (const [id, record] of this.#remembered) {
       const { chain } = record;
-      const { user, inside } = record;
-      this.#watch({ ...record, id, user, inside, pipes: undefined });
+      this.#watch({ ...record, id, pipes: undefined });
       if (chain.length > 1 && this.find(chain.slice(0, -1)) === undefined) this.#destroy(id);
     }
     this.#remembered = new Map();
@@ -390,8 +389,4 @@ function launchFailed(error: LaunchError | string): ContainerCallError {
   ofClient.push("USER_UNKNOWN", "USER_SWITCH_FORBIDDEN");
   const fault = ofClient.includes(error.code) ? "CLIENT" : "AGENT";
   return { code: "LAUNCH_FAILED", why: describeLaunchError(error), fault };
-}
-
-function signalName(signal: number): string | undefined {
-  return Object.entries(constants.signals).find(([, number]) => number === signal)?.[0];
 }

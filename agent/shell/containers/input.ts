@@ -14,6 +14,7 @@ import { Socket } from "node:net";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { ContainerId, StandardStreams } from "../../containerizer/containerizer.ts";
+import { ignoreErrors } from "../../containerizer/host/files.ts";
 import { errnoOf } from "../errno.ts";
 
 const { O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_RDWR, O_WRONLY } = constants;
@@ -48,12 +49,12 @@ export class TerminalInputs {
   open(known: ReadonlySet<ContainerId>): void {
     mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
     const names: ReadonlySet<string> = known;
-    for (const name of readdirSync(this.#directory)) if (!names.has(name)) this.#remove(name);
+    for (const name of readdirSync(this.#directory)) if (!names.has(name)) this.remove(name);
   }
 
   /** The command's end; whoever asked closes it. The error is a sentence. */
   async make(id: ContainerId): Promise<Result<number, string>> {
-    this.#remove(id);
+    this.remove(id);
     const path = join(this.#directory, id);
     const made = await makeFifos([path]);
     if (!made.ok) return made;
@@ -71,26 +72,17 @@ export class TerminalInputs {
 
   /** The client's end. Undefined: it has no such input, or nobody reads it any more. */
   attach(id: ContainerId): Socket | undefined {
-    try {
-      const fd = openSync(join(this.#directory, id), O_WRONLY | O_NONBLOCK | O_NOFOLLOW);
-      try {
-        return new Socket({ fd, readable: false, writable: true });
-      } catch {
-        closeSync(fd);
-        return undefined;
-      }
-    } catch {
-      return undefined;
-    }
+    const path = join(this.#directory, id);
+    const fd = ignoreErrors(() => openSync(path, O_WRONLY | O_NONBLOCK | O_NOFOLLOW));
+    if (fd === undefined) return undefined;
+    const socket = ignoreErrors(() => new Socket({ fd, readable: false, writable: true }));
+    if (socket === undefined) closeSync(fd);
+    return socket;
   }
 
   /** Idempotent. */
-  remove(id: ContainerId): void {
-    this.#remove(id);
-  }
-
-  #remove(name: string): void {
-    rmSync(join(this.#directory, name), { force: true });
+  remove(id: string): void {
+    rmSync(join(this.#directory, id), { force: true });
   }
 }
 

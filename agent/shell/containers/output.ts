@@ -16,6 +16,8 @@ import {
 } from "node:fs";
 import type { Socket } from "node:net";
 import { join } from "node:path";
+import { ignoreErrors } from "../../containerizer/host/files.ts";
+import { deferred } from "../../containerizer/host/waiting.ts";
 
 interface OutputPiece {
   readonly stream: "STDOUT" | "STDERR";
@@ -31,19 +33,16 @@ export interface OutputReader {
 
 /** Of a container that may go on when it has closed its output: all there is when it has ended. */
 export function untilEnded(reader: OutputReader, ended: Promise<unknown>): OutputReader {
-  let tell = (): void => {};
-  const closed = new Promise<void>((resolve) => {
-    tell = resolve;
-  });
+  const closed = deferred();
   return {
     async next() {
       const piece = await reader.next();
-      if (piece === undefined) await Promise.race([ended, closed]);
+      if (piece === undefined) await Promise.race([ended, closed.promise]);
       return piece;
     },
     close() {
       reader.close();
-      tell();
+      closed.resolve();
     },
   };
 }
@@ -126,8 +125,7 @@ class QueueReader implements OutputReader {
   close(): void {
     this.#state = "CLOSED";
     for (const { taken } of this.#waiting.splice(0)) taken();
-    this.#next?.(undefined);
-    this.#next = undefined;
+    this.finish();
     this.#onClose();
   }
 }
@@ -237,12 +235,9 @@ class FollowedFile {
 function openRegular(
   path: string,
 ): { readonly descriptor: number; readonly inode: number } | undefined {
-  let descriptor: number;
-  try {
-    descriptor = openSync(path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_NOFOLLOW);
-  } catch {
-    return undefined;
-  }
+  const flags = O_RDONLY | O_NONBLOCK | O_NOCTTY | O_NOFOLLOW;
+  const descriptor = ignoreErrors(() => openSync(path, flags));
+  if (descriptor === undefined) return undefined;
   const facts = fstatSync(descriptor);
   // A folder on the way may have been exchanged for a link: what is open is what counts.
   if (facts.isFile() && readlinkSync(`/proc/self/fd/${descriptor}`) === path) {

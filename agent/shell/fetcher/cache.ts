@@ -11,8 +11,10 @@
 import { randomUUID } from "node:crypto";
 import { rmSync } from "node:fs";
 import { type FileHandle, open, rm } from "node:fs/promises";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { withFile } from "../../containerizer/host/files.ts";
+import { whenAborted } from "../../containerizer/host/waiting.ts";
 import { errnoOf } from "../errno.ts";
 import { makeDirectory } from "../make-directory.ts";
 
@@ -70,7 +72,7 @@ export class FetchCache {
     this.#entries.delete(key);
     this.#entries.set(key, entry);
     entry.users++;
-    const arrived = await Promise.race([entry.arrived, aborted(signal)]);
+    const arrived = await Promise.race([entry.arrived, whenAborted(signal)]);
     if (arrived?.ok === true) {
       return ok({ path: entry.path, release: () => this.#release(key, entry) });
     }
@@ -81,19 +83,16 @@ export class FetchCache {
   #begin(key: string, download: Download): Entry {
     const path = join(this.#directory, randomUUID());
     const abort = new AbortController();
-    const arrived = fetchInto(this.#directory, path, (file) => download(file, abort.signal));
-    const entry: Entry = {
-      ...{ path, abort, users: 0, bytes: 0 },
-      arrived: arrived.then((bytes) => {
-        if (!bytes.ok) {
-          this.#forget(key, entry);
-          return bytes;
-        }
-        entry.bytes = bytes.value;
-        this.#makeRoom();
-        return ok(undefined);
-      }),
-    };
+    const arrived = fetchInto(path, download, abort.signal).then((bytes) => {
+      if (!bytes.ok) {
+        this.#forget(key, entry);
+        return bytes;
+      }
+      entry.bytes = bytes.value;
+      this.#makeRoom();
+      return ok(undefined);
+    });
+    const entry: Entry = { path, abort, arrived, users: 0, bytes: 0 };
     return entry;
   }
 
@@ -127,27 +126,17 @@ export class FetchCache {
 
 /** How many bytes came. */
 async function fetchInto(
-  directory: string,
   path: string,
-  download: (file: FileHandle) => Promise<Result<void, string>>,
+  download: Download,
+  signal: AbortSignal,
 ): Promise<Result<number, string>> {
   try {
-    makeDirectory(directory, 0o700);
-    const file = await open(path, "wx", 0o600);
-    try {
-      const downloaded = await download(file);
+    makeDirectory(dirname(path), 0o700);
+    return await withFile(open(path, "wx", 0o600), async (file) => {
+      const downloaded = await download(file, signal);
       return downloaded.ok ? ok((await file.stat()).size) : downloaded;
-    } finally {
-      await file.close();
-    }
+    });
   } catch (cause) {
     return err(`the cache cannot take it (${errnoOf(cause)})`);
   }
-}
-
-function aborted(signal: AbortSignal): Promise<undefined> {
-  return new Promise((resolve) => {
-    if (signal.aborted) resolve(undefined);
-    signal.addEventListener("abort", () => resolve(undefined), { once: true });
-  });
 }

@@ -4,6 +4,7 @@ import { request as httpRequest, type IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
 import type { Readable } from "node:stream";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { describeTransferError } from "../../containerizer/host/files.ts";
 import type { Outward } from "../../outward/outward.ts";
 
 export interface DownloadLimits {
@@ -30,7 +31,7 @@ export async function download(
   let url = from;
   for (let redirects = 0; redirects <= limits.redirectsMax; redirects++) {
     const stall = { happened: false };
-    const answered = await ask(url, { stall, stallMs: limits.stallMs, signal, outward });
+    const answered = await ask(url, stall, { limits, signal, outward });
     if (!answered.ok) return answered;
     const response = answered.value;
     const status = response.statusCode ?? 0;
@@ -76,7 +77,7 @@ export async function writeBounded(
     }
     return ok(undefined);
   } catch (cause) {
-    return err(whyFailed(cause));
+    return err(describeTransferError(cause));
   }
 }
 
@@ -85,14 +86,9 @@ const LENIENT = { insecureHTTPParser: true, maxHeaderSize: 1024 * 1024 } as cons
 
 function ask(
   url: URL,
-  options: {
-    readonly stall: { happened: boolean };
-    readonly stallMs: number;
-    readonly signal: AbortSignal;
-    readonly outward: Outward;
-  },
+  stall: { happened: boolean },
+  { limits: { stallMs }, signal, outward }: DownloadOptions,
 ): Promise<Result<IncomingMessage, string>> {
-  const { stall, stallMs, signal, outward } = options;
   const request = url.protocol === "https:" ? httpsRequest : httpRequest;
   // The bytes as they are: what is compressed is named so, and its name says what to do with it.
   const headers = { accept: "*/*", "accept-encoding": "identity", "user-agent": "rimrock-agent" };
@@ -104,7 +100,7 @@ function ask(
       asked.destroy(new Error(stalled(stallMs)));
     });
     // After the response's head these reach its readers as well.
-    asked.on("error", (cause) => resolve(err(whyFailed(cause))));
+    asked.on("error", (cause) => resolve(err(describeTransferError(cause))));
     asked.once("response", (response) => resolve(ok(response)));
     asked.end();
   });
@@ -124,13 +120,4 @@ function redirected(from: URL, location: string): Result<URL, string> {
   }
   if (url.protocol === "http:" || url.protocol === "https:") return ok(url);
   return err(`it is redirected to '${url.protocol}', which this agent does not follow`);
-}
-
-function whyFailed(cause: unknown): string {
-  if (!(cause instanceof Error)) return String(cause);
-  const code = "code" in cause ? String(cause.code) : undefined;
-  if (code === "ECONNRESET" || code === "ERR_STREAM_PREMATURE_CLOSE") {
-    return "the connection broke before its end";
-  }
-  return code ?? cause.message;
 }

@@ -20,13 +20,13 @@ import {
 } from "node:fs";
 import { chmod, type FileHandle, mkdir, open } from "node:fs/promises";
 import { basename } from "node:path";
+import { createInterface } from "node:readline";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { withFile } from "../../containerizer/host/files.ts";
+import { type ProgramOptions, removeTree, runProgram } from "../../containerizer/host/programs.ts";
 import { errnoOf } from "../errno.ts";
-import { removeTree } from "../upkeep/remove-tree.ts";
 import { writeBounded } from "./download.ts";
-import { ArchiveLinks } from "./links.ts";
 import type { ArchiveKind } from "./plan.ts";
-import { eachLine, type ProgramOptions, runProgram } from "./program.ts";
 
 export interface Extraction {
   /** Of the archive. */
@@ -38,7 +38,7 @@ export interface Extraction {
   /** Of all that it unpacks to. */
   readonly bytesMax: number;
   /** How to make a file for what a `.gz` holds. */
-  readonly create: (name: string) => Promise<Result<FileHandle, string>>;
+  readonly create: (name: string) => Promise<FileHandle>;
 }
 
 type Extract = (from: Extraction, options: ProgramOptions) => Promise<Result<void, string>>;
@@ -67,18 +67,12 @@ export const extract: { readonly [K in ArchiveKind]: Extract } = {
       // Some archivers give folders no rights at all, not even to go in.
       finish: ["chmod", "-R", "u+X", "."],
     }),
-  GZIP: async ({ name, archive, bytesMax, create }, options) => {
-    const file = await create(basename(name, ".gz"));
-    if (!file.ok) return file;
-    try {
-      // It warns of what follows the compressed data, mostly zeros that fill a tape's block.
-      const means = { ...options, stdin: archive.fd, warning: { status: 2 } };
-      return await runProgram(["gunzip", "-c"], means, (stdout) =>
-        writeBounded(stdout, file.value, { bytesMax }),
-      );
-    } finally {
-      await file.value.close();
-    }
+  GZIP: ({ name, archive, bytesMax, create }, options) => {
+    // Status 2 warns of trailing data, usually the zeros that pad a tape block.
+    const gunzip = { ...options, stdin: archive.fd, warning: { status: 2 } };
+    return withFile(create(basename(name, ".gz")), (file) =>
+      runProgram(["gunzip", "-c"], gunzip, (stdout) => writeBounded(stdout, file, { bytesMax })),
+    );
   },
 };
 
@@ -106,12 +100,17 @@ async function unpack(
   await mkdir(stage, { mode: 0o700 });
   try {
     if (account !== undefined) {
-      const folder = await open(stage, "r");
-      await folder.chown(account.userId, account.groupId).finally(() => folder.close());
+      await withFile(open(stage, "r"), (folder) => folder.chown(account.userId, account.groupId));
     }
     const inside = { ...options, directory: stage, stdin: archive.fd };
     const look = inspector(program.parse, bytesMax);
-    const listed = await runProgram(program.list, inside, eachLine(look.objection));
+    const listed = await runProgram(program.list, inside, async (stdout) => {
+      for await (const line of createInterface({ input: stdout })) {
+        const objection = look.objection(line);
+        if (objection !== undefined) return err(objection);
+      }
+      return ok(undefined);
+    });
     if (!listed.ok) return named(listed);
     const unclear = look.unclear();
     if (unclear !== undefined) return err(unclear);
@@ -314,4 +313,65 @@ function below(folder: Path, name: Buffer): Buffer {
 /** As whoever reads it knows the place. */
 function shown(folder: number, name: Buffer): string {
   return `${readlinkSync(`/proc/self/fd/${folder}`)}/${name}`;
+}
+
+// The symbolic links of an archive, by its list, and where paths through them lead. A link may lead
+// wherever it likes; this is for what would be written or linked through one. Pure.
+
+/** As many as the kernel follows on one way. */
+const FOLLOWED_MAX = 40;
+
+export class ArchiveLinks {
+  /** By the link's place. Undefined: nobody knows where it leads. */
+  readonly #targets = new Map<string, string | undefined>();
+
+  /** `target`: undefined: the list does not say it, or not clearly. */
+  add(name: string, target: string | undefined): void {
+    const place = this.placeOf(name);
+    if (place === undefined) return;
+    const isOther = this.#targets.has(place) && this.#targets.get(place) !== target;
+    this.#targets.set(place, isOther ? undefined : target);
+  }
+
+  /** Another name for what is there, which may be a link. */
+  addAlias(name: string, existing: string): void {
+    const place = this.placeOf(existing);
+    if (place !== undefined && this.#targets.has(place)) this.add(name, this.#targets.get(place));
+  }
+
+  /**
+   * A path without links in its folders, relative to where the archive is unpacked; undefined: it
+   * leaves that place, or may. What is at the path itself is not followed.
+   */
+  placeOf(path: string): string | undefined {
+    const place: string[] = [];
+    // The next name is the last one.
+    const left = namesOf(path);
+    for (let followed = 0; left.length > 0; ) {
+      const name = left.pop() ?? "";
+      if (name === "..") {
+        if (place.pop() === undefined) return undefined;
+        continue;
+      }
+      place.push(name);
+      const at = left.length === 0 || this.#targets.size === 0 ? undefined : place.join("/");
+      if (at === undefined || !this.#targets.has(at)) continue;
+      const target = this.#targets.get(at);
+      followed++;
+      if (target === undefined || target.startsWith("/") || followed > FOLLOWED_MAX) {
+        return undefined;
+      }
+      place.pop();
+      left.push(...namesOf(target));
+    }
+    return place.join("/");
+  }
+}
+
+/** The last one first. */
+function namesOf(path: string): string[] {
+  return path
+    .split("/")
+    .filter((name) => name !== "" && name !== ".")
+    .reverse();
 }

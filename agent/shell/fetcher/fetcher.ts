@@ -10,23 +10,17 @@ import { join } from "node:path";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { unreachable } from "../../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import type { Account } from "../../containerizer/supervisor/users.ts";
+import type { Account } from "../../containerizer/containerizer.ts";
+import { withFile } from "../../containerizer/host/files.ts";
+import { runProgram, SYSTEM_PATH } from "../../containerizer/host/programs.ts";
 import type { Outward } from "../../outward/outward.ts";
 import { proxyFor } from "../../outward/proxy.ts";
 import { errnoOf } from "../errno.ts";
 import { makeFolders } from "../folders.ts";
 import type { FetchCache } from "./cache.ts";
 import { type DownloadLimits, download } from "./download.ts";
-import { type Extraction, extract } from "./extract.ts";
-import {
-  type ArchiveKind,
-  type FetchPlaces,
-  type FetchPlan,
-  planFetch,
-  shownUri,
-  type ToolSource,
-} from "./plan.ts";
-import { PATH, type ProgramOptions, runProgram } from "./program.ts";
+import { extract } from "./extract.ts";
+import { type FetchPlaces, type FetchPlan, planFetch, shownUri, type ToolSource } from "./plan.ts";
 
 export interface FetchRequest {
   readonly uris: readonly mesos.CommandInfoURI[];
@@ -64,110 +58,76 @@ export async function fetchUris(
     const plan = planFetch(info, request.places);
     const uri = shownUri(info.value);
     if (!plan.ok) return err(`Failed to fetch '${uri}': ${plan.error}`);
-    const fetched = await guarded(() => fetchOne(plan.value, request, limits));
+    const { names } = plan.value;
+    const place = { path: join(request.directory, ...names), inside: `./${names.join("/")}` };
+    const fetch = { plan: plan.value, request, limits, ...place };
+    const fetched = await fetchOne(fetch).catch((cause) => err(describeException(cause)));
     if (!fetched.ok) return err(`Failed to fetch '${uri}': ${fetched.error}`);
   }
   return ok(undefined);
-}
-
-async function fetchOne(
-  plan: FetchPlan,
-  request: FetchRequest,
-  limits: DownloadLimits,
-): Promise<Result<void, string>> {
-  const { directory, account, signal } = request;
-  makeFolders(directory, plan.names.slice(0, -1), account);
-  const path = join(directory, ...plan.names);
-  // As programs name it, which begin in the sandbox: the task's user may not be able to go there.
-  const inside = `./${plan.names.join("/")}`;
-  const got = await get(plan, { path, inside }, { request, limits });
-  if (!got.ok) return got;
-  if (plan.executable) await makeExecutable(path);
-  if (plan.archive === undefined) return ok(undefined);
-  const create = (name: string) => createFile(join(directory, name), account);
-  const extracted = await extractAs(plan.archive, path, {
-    ...{ name: inside, bytesMax: limits.bytesMax, create, stage: request.cache.newPath() },
-    options: { directory, account, signal },
-  });
-  // Mesos leaves these packed, so that a task may do without, or unpack it by itself.
-  if (plan.archive === "TAR_ZSTD" && !signal.aborted) {
-    if (!extracted.ok) request.say(`'${plan.uri}' stays packed: ${extracted.error}`);
-    return ok(undefined);
-  }
-  // As in Mesos: an archive that came from the cache does not stay.
-  if (extracted.ok && plan.cached) await rm(path, { force: true });
-  return extracted;
-}
-
-/** `inside`: the same as `path`, seen from the sandbox. */
-async function get(
-  plan: FetchPlan,
-  { path, inside }: { readonly path: string; readonly inside: string },
-  means: { readonly request: FetchRequest; readonly limits: DownloadLimits },
-): Promise<Result<void, string>> {
-  const { source } = plan;
-  switch (source.kind) {
-    case "HTTP":
-      return await getUrl(source.url, path, { plan, ...means });
-    case "FILE":
-      return await copy({ from: source.path, to: path, inside }, means);
-    case "DATA":
-      return await write(source.bytes, path, means.request.account);
-    case "TOOL":
-      await rm(path, { force: true });
-      return await fetchByTool(source, inside, { ...means.request, limits: means.limits });
-    default:
-      return unreachable(source);
-  }
-}
-
-async function write(
-  bytes: Uint8Array,
-  path: string,
-  account: Account | undefined,
-): Promise<Result<void, string>> {
-  const file = await createFile(path, account);
-  if (!file.ok) return file;
-  try {
-    await file.value.writeFile(bytes);
-    return ok(undefined);
-  } finally {
-    await file.value.close();
-  }
-}
-
-async function extractAs(
-  kind: ArchiveKind,
-  path: string,
-  { options, ...from }: Omit<Extraction, "archive"> & { readonly options: ProgramOptions },
-): Promise<Result<void, string>> {
-  const archive = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW);
-  try {
-    return await extract[kind]({ ...from, archive }, options);
-  } finally {
-    await archive.close();
-  }
 }
 
 interface Fetch {
   readonly plan: FetchPlan;
   readonly request: FetchRequest;
   readonly limits: DownloadLimits;
+  /** Absolute path of the target file. */
+  readonly path: string;
+  /** The same from the sandbox, for programs: the task's user may not reach it from the root. */
+  readonly inside: string;
 }
 
-async function getUrl(url: URL, path: string, fetch: Fetch): Promise<Result<void, string>> {
-  const { plan, request } = fetch;
-  if (plan.cached) return await getCached(url, path, fetch);
-  const file = await createFile(path, request.account);
-  if (!file.ok) return file;
-  try {
-    return await downloadInto(file.value, url, fetch, request.signal);
-  } finally {
-    await file.value.close();
+const { COPYFILE_EXCL, COPYFILE_FICLONE } = constants;
+const { O_CREAT, O_EXCL, O_NOFOLLOW, O_RDONLY, O_WRONLY } = constants;
+
+async function fetchOne(fetch: Fetch): Promise<Result<void, string>> {
+  const { plan, request, limits, path, inside } = fetch;
+  const { directory, account, signal } = request;
+  makeFolders(directory, plan.names.slice(0, -1), account);
+  const got = await get(fetch);
+  if (!got.ok) return got;
+  if (plan.executable) await makeExecutable(path);
+  if (plan.archive === undefined) return ok(undefined);
+  const unpack = extract[plan.archive];
+  const create = (name: string) => createFile(join(directory, name), account);
+  const from = { name: inside, bytesMax: limits.bytesMax, create, stage: request.cache.newPath() };
+  const extracted = await withFile(open(path, O_RDONLY | O_NOFOLLOW), (archive) =>
+    unpack({ ...from, archive }, { directory, account, signal }),
+  );
+  // Mesos does not unpack these, so a failure is not fatal: the task may unpack them itself.
+  if (plan.archive === "TAR_ZSTD" && !signal.aborted) {
+    if (!extracted.ok) request.say(`'${plan.uri}' stays packed: ${extracted.error}`);
+    return ok(undefined);
+  }
+  // As in Mesos, an archive from the cache does not stay in the sandbox.
+  if (extracted.ok && plan.cached) await rm(path, { force: true });
+  return extracted;
+}
+
+async function get(fetch: Fetch): Promise<Result<void, string>> {
+  const { plan, request, path } = fetch;
+  const { source } = plan;
+  switch (source.kind) {
+    case "HTTP":
+      if (plan.cached) return await getCached(source.url, fetch);
+      return await withFile(createFile(path, request.account), (file) =>
+        downloadInto(file, source.url, fetch, request.signal),
+      );
+    case "FILE":
+      return await copy(source.path, fetch);
+    case "DATA":
+      await withFile(createFile(path, request.account), (file) => file.writeFile(source.bytes));
+      return ok(undefined);
+    case "TOOL":
+      await rm(path, { force: true });
+      return await fetchByTool(source, fetch);
+    default:
+      return unreachable(source);
   }
 }
 
-async function getCached(url: URL, path: string, fetch: Fetch): Promise<Result<void, string>> {
+async function getCached(url: URL, fetch: Fetch): Promise<Result<void, string>> {
+  const { path } = fetch;
   const { account, cache, signal } = fetch.request;
   const taken = await cache.take(
     `${account?.userId ?? ""} ${url.href}`,
@@ -177,16 +137,12 @@ async function getCached(url: URL, path: string, fetch: Fetch): Promise<Result<v
   if (!taken.ok) return taken;
   try {
     await rm(path, { force: true });
-    const { COPYFILE_EXCL, COPYFILE_FICLONE, O_RDONLY, O_NOFOLLOW } = constants;
     // Shares the bytes on disk where the file system can, until somebody changes his.
     await copyFile(taken.value.path, path, COPYFILE_EXCL | COPYFILE_FICLONE);
-    const file = await open(path, O_RDONLY | O_NOFOLLOW);
-    try {
+    await withFile(open(path, O_RDONLY | O_NOFOLLOW), async (file) => {
       await file.chmod(0o644);
       if (account !== undefined) await file.chown(account.userId, account.groupId);
-    } finally {
-      await file.close();
-    }
+    });
     return ok(undefined);
   } finally {
     taken.value.release();
@@ -213,10 +169,8 @@ function megabytes(bytes: number): string {
   return `${(bytes / 1024 ** 2).toFixed(1)} MB`;
 }
 
-async function copy(
-  { from, to, inside }: { readonly from: string; readonly to: string; readonly inside: string },
-  { request, limits }: { readonly request: FetchRequest; readonly limits: DownloadLimits },
-): Promise<Result<void, string>> {
+async function copy(from: string, fetch: Fetch): Promise<Result<void, string>> {
+  const { request, limits, path, inside } = fetch;
   const facts = await stat(from).catch(errnoOf);
   if (facts === "ENOENT" || facts === "ENOTDIR") return err("there is no such file on this agent");
   // Whoever it runs as says what else is wrong. A device or a pipe may have no end.
@@ -224,7 +178,7 @@ async function copy(
     if (!facts.isFile()) return err("it is not a regular file");
     if (facts.size > limits.bytesMax) return err(`it has more than ${limits.bytesMax} bytes`);
   }
-  await rm(to, { force: true });
+  await rm(path, { force: true });
   const hidden = await realpath(request.workDirectory);
   return await runProgram(["sh", "-c", COPY_SCRIPT, "sh", from, inside, hidden], request);
 }
@@ -243,66 +197,37 @@ esac
 exec cp -- /proc/self/fd/0 "$2"`;
 
 /** In place of whatever is there, never through a link. */
-async function createFile(
-  path: string,
-  account: Account | undefined,
-): Promise<Result<FileHandle, string>> {
+async function createFile(path: string, account: Account | undefined): Promise<FileHandle> {
   await rm(path, { force: true });
-  const { O_WRONLY, O_CREAT, O_EXCL, O_NOFOLLOW } = constants;
   const file = await open(path, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW, 0o644);
   if (account !== undefined) await file.chown(account.userId, account.groupId);
-  return ok(file);
+  return file;
 }
 
-async function makeExecutable(path: string): Promise<void> {
-  const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW);
-  try {
-    await file.chmod(((await file.stat()).mode & 0o7777) | 0o111);
-  } finally {
-    await file.close();
-  }
+function makeExecutable(path: string): Promise<void> {
+  return withFile(open(path, O_RDONLY | O_NOFOLLOW), async (file) =>
+    file.chmod(((await file.stat()).mode & 0o7777) | 0o111),
+  );
 }
 
-async function guarded(work: () => Promise<Result<void, string>>): Promise<Result<void, string>> {
-  try {
-    return await work();
-  } catch (cause) {
-    const where = cause instanceof Error && "path" in cause ? ` (${String(cause.path)})` : "";
-    return err(`${errnoOf(cause)}${where}`);
-  }
+function describeException(cause: unknown): string {
+  const where = cause instanceof Error && "path" in cause ? ` (${String(cause.path)})` : "";
+  return `${errnoOf(cause)}${where}`;
 }
 
-/** Fetches by programs of the machine what the agent itself cannot (http-semantics 17.5). */
-interface ToolOptions extends ProgramOptions {
-  readonly limits: DownloadLimits;
-  readonly places?: FetchPlaces;
-}
-
-/** `to`: where in the sandbox; nothing is there. The error is a clause. */
-async function fetchByTool(
+/** Uses a program of the host for a scheme that the agent does not speak (http-semantics 17.5). */
+function fetchByTool(
   { tool, program, uri }: ToolSource,
-  to: string,
-  { limits, places, ...options }: ToolOptions,
+  { request, limits, inside }: Fetch,
 ): Promise<Result<void, string>> {
-  const { directory, account, signal } = options;
-  const means = { directory, account, signal };
-  switch (tool) {
-    case "curl":
-      return await runProgram([program, ...curlArguments(uri, to, limits)], {
-        ...means,
-        environment: { ...agentEnvironment(), ...curlProxy(uri) },
-      });
-    case "hadoop":
-      return await runProgram([program, "fs", "-copyToLocal", uri, to], {
-        ...means,
-        environment: {
-          ...agentEnvironment(),
-          ...(places?.hadoopHome !== undefined && { HADOOP_HOME: places.hadoopHome }),
-        },
-      });
-    default:
-      return unreachable(tool);
-  }
+  const { directory, account, signal, places } = request;
+  const run = (argv: readonly string[], variables: NodeJS.ProcessEnv) => {
+    const environment = { ...agentEnvironment(), ...variables };
+    return runProgram([program, ...argv], { directory, account, signal, environment });
+  };
+  if (tool === "curl") return run(curlArguments(uri, inside, limits), curlProxy(uri));
+  const home = places?.hadoopHome;
+  return run(["fs", "-copyToLocal", uri, inside], home === undefined ? {} : { HADOOP_HOME: home });
 }
 
 function curlArguments(uri: string, to: string, { stallMs, bytesMax }: DownloadLimits): string[] {
@@ -321,8 +246,8 @@ function curlArguments(uri: string, to: string, { stallMs, bytesMax }: DownloadL
  * and the like are told. Not the agent's own options.
  */
 function agentEnvironment(): NodeJS.ProcessEnv {
-  const told = Object.entries(process.env).filter(([name]) => !name.startsWith("RIMROCK_"));
-  return { PATH, ...Object.fromEntries(told) };
+  const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("RIMROCK_"));
+  return { PATH: SYSTEM_PATH, ...Object.fromEntries(inherited) };
 }
 
 /** What this agent makes of the variables about proxies, in words that every curl understands. */

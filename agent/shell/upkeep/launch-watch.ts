@@ -1,14 +1,5 @@
-/**
- * Notices when nothing can be started on this machine, and when it can again: a task that it takes
- * meanwhile would fail.
- *
- * 1. The disk is looked at every few seconds, which is one statfs(2). Whether a process can be
- * started is tried only after a launch has failed, and then until one starts. 2. What was missing
- * is there again when there is twice as much as has to be: an agent at the edge is not offered and
- * withdrawn in turn. 3. A disk that is full is cleared at once, not when its time comes.
- */
-import { spawn } from "node:child_process";
 import { statfs } from "node:fs/promises";
+import { captureProgram } from "../../containerizer/host/programs.ts";
 import { errnoOf } from "../errno.ts";
 import type { Log } from "../log.ts";
 
@@ -119,18 +110,10 @@ export class LaunchWatch {
 }
 
 /** Undefined: one can be started, and ends as it should. */
-function tryProcess(): Promise<string | undefined> {
-  return new Promise((resolve) => {
-    try {
-      const child = spawn("/bin/sh", ["-c", ":"], { stdio: "ignore" });
-      child.once("error", (cause) => resolve(errnoOf(cause)));
-      child.once("exit", (code, signal) =>
-        resolve(code === 0 ? undefined : String(signal ?? code)),
-      );
-    } catch (cause) {
-      resolve(errnoOf(cause));
-    }
-  });
+async function tryProcess(): Promise<string | undefined> {
+  const { code, signal, error } = await captureProgram("/bin/sh", ["-c", ":"], { stdio: "ignore" });
+  if (error !== undefined) return errnoOf(error);
+  return code === 0 ? undefined : String(signal ?? code);
 }
 
 /**

@@ -18,6 +18,7 @@ import { randomUUID } from "node:crypto";
 import { constants, fstatSync, ftruncateSync, lstatSync, readSync, writeSync } from "node:fs";
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { ignoreErrors, withFile } from "../../containerizer/host/files.ts";
 import { errnoOf } from "../errno.ts";
 import type { Log } from "../log.ts";
 import { releaseBeginning } from "../reserve-space.ts";
@@ -66,12 +67,8 @@ async function eachTooLarge(
 
 /** At once: for thousands of tasks a promise for each would cost many times as much. */
 function sizeOf(path: string): number {
-  try {
-    const facts = lstatSync(path, { throwIfNoEntry: false });
-    return facts?.isFile() ? facts.size : 0;
-  } catch {
-    return 0;
-  }
+  const facts = ignoreErrors(() => lstatSync(path, { throwIfNoEntry: false }));
+  return facts?.isFile() ? facts.size : 0;
 }
 
 interface OpenLog {
@@ -85,8 +82,7 @@ interface OpenLog {
 }
 
 async function withLog(path: string, work: (log: OpenLog) => Promise<void>): Promise<void> {
-  const file = await open(path, O_RDWR | O_NOFOLLOW | O_NONBLOCK);
-  try {
+  await withFile(open(path, O_RDWR | O_NOFOLLOW | O_NONBLOCK), async (file) => {
     const facts = await file.stat();
     // A second name would be somebody else's file.
     if (!facts.isFile() || facts.nlink !== 1) return;
@@ -102,9 +98,7 @@ async function withLog(path: string, work: (log: OpenLog) => Promise<void>): Pro
     } finally {
       await copy.close();
     }
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 async function rotate(log: OpenLog, { bytesMax, filesMax }: LogRotationOptions): Promise<void> {
@@ -185,14 +179,8 @@ function copyRestAndCut(file: number, copy: number, from: number): void {
 /** What is `.1` becomes `.2`, and so on; the oldest goes. */
 async function makeRoomForOlder(path: string, filesMax: number): Promise<void> {
   for (let number = filesMax - 1; number >= 1; number--) {
-    await renameIfThere(`${path}.${number}`, `${path}.${number + 1}`);
-  }
-}
-
-async function renameIfThere(from: string, to: string): Promise<void> {
-  try {
-    await rename(from, to);
-  } catch (cause) {
-    if (errnoOf(cause) !== "ENOENT") throw cause;
+    await rename(`${path}.${number}`, `${path}.${number + 1}`).catch((cause) => {
+      if (errnoOf(cause) !== "ENOENT") throw cause;
+    });
   }
 }

@@ -13,7 +13,9 @@ import { lstat, readdir, readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Change } from "../../../worker/std/table.ts";
 import type { ContainerId } from "../../containerizer/containerizer.ts";
-import type { Pruned } from "../../containerizer/images/imaged-containerizer.ts";
+import { unescapePath } from "../../containerizer/host/files.ts";
+import { removeTree } from "../../containerizer/host/programs.ts";
+import type { Pruned } from "../../containerizer/images/store.ts";
 import { type CompletedRunRow, executorContainer } from "../../core/rows.ts";
 import type { AgentState } from "../../core/state.ts";
 import { errnoOf } from "../errno.ts";
@@ -22,7 +24,6 @@ import { makeDirectory } from "../make-directory.ts";
 import { keepStartReserve, releaseStartReserve } from "../reserve-space.ts";
 import { sandboxPath } from "../sandbox.ts";
 import { roomOn } from "./launch-watch.ts";
-import { removeTree } from "./remove-tree.ts";
 
 export interface SandboxCollectorOptions {
   readonly workDirectory: string;
@@ -83,12 +84,13 @@ export class SandboxCollector {
     for (const path of folders) {
       // The folder's name is the container's id: the agent gave it.
       const containerId = path.slice(path.lastIndexOf("/") + 1) as ContainerId;
-      const endedMs = endings.get(containerId) ?? (await changedMs(path));
+      const endedMs = endings.get(containerId) ?? (await lstat(path).catch(() => {}))?.mtimeMs;
       if (endedMs !== undefined && !this.#ended.has(containerId)) {
         this.#ended.set(containerId, { path, endedMs });
       }
     }
-    for (const name of await namesIn(this.#trash)) await this.#empty(join(this.#trash, name));
+    const left = await readdir(this.#trash).catch(() => []);
+    for (const name of left) await removeTree(join(this.#trash, name));
   }
 
   /** Told of all Changes, once they are committed. */
@@ -149,9 +151,9 @@ export class SandboxCollector {
       return errnoOf(cause) === "ENOENT" ? undefined : errnoOf(cause);
     }
     prune(path, this.#options.workDirectory);
-    const left = await this.#empty(moved);
+    const removed = await removeTree(moved);
     if (!hasReserve) keepStartReserve(this.#options.metaDirectory);
-    return left;
+    return removed.ok ? undefined : removed.error;
   }
 
   /** False: it took the room that is kept for the next start. */
@@ -164,11 +166,6 @@ export class SandboxCollector {
       makeDirectory(this.#trash, 0o700);
       return false;
     }
-  }
-
-  async #empty(path: string): Promise<string | undefined> {
-    const removed = await removeTree(path);
-    return removed.ok ? undefined : removed.error;
   }
 
   #isLive(containerId: ContainerId): boolean {
@@ -209,34 +206,12 @@ function prune(sandbox: string, workDirectory: string): void {
 }
 
 async function foldersIn(path: string): Promise<readonly string[]> {
-  try {
-    const entries = await readdir(path, { withFileTypes: true });
-    return entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
-  } catch {
-    return [];
-  }
-}
-
-async function namesIn(path: string): Promise<readonly string[]> {
-  return await readdir(path).catch(() => []);
-}
-
-async function changedMs(path: string): Promise<number | undefined> {
-  return await lstat(path).then(
-    ({ mtimeMs }) => mtimeMs,
-    () => undefined,
-  );
+  const entries = await readdir(path, { withFileTypes: true }).catch(() => []);
+  return entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
 }
 
 function parseMountPoints(mountinfo: string): readonly string[] {
-  return mountinfo.split("\n").map((line) => unescaped(line.split(" ")[4] ?? ""));
-}
-
-/** Blanks in a path are written `\040`. */
-function unescaped(path: string): string {
-  return path.replace(/\\([0-7]{3})/g, (_match, octal: string) =>
-    String.fromCharCode(Number.parseInt(octal, 8)),
-  );
+  return mountinfo.split("\n").map((line) => unescapePath(line.split(" ")[4] ?? ""));
 }
 
 /**

@@ -15,18 +15,14 @@ import { LaunchWatch, roomOn } from "./launch-watch.ts";
 import { cutEndedLogs, type LogRotationOptions, rotateLogs } from "./log-rotation.ts";
 import type { ImageCollector, SandboxCollector } from "./sandbox-collector.ts";
 
-export interface UpkeepOptions {
-  readonly workDirectory: string;
-  /** Only read here. */
-  readonly state: AgentState;
+export interface UpkeepOptions extends Omit<LogWatchOptions, "rotation"> {
   readonly collector: SandboxCollector;
   /** Undefined: images stay. */
   readonly images?: ImageCollector | undefined;
   /** How often the disk is looked at, ms. */
   readonly diskWatchMs: number;
   /** Undefined: logs grow as they like. */
-  readonly rotation: Omit<LogRotationOptions, "log"> | undefined;
-  readonly log: Log;
+  readonly rotation: LogWatchOptions["rotation"] | undefined;
 }
 
 export class Upkeep {
@@ -60,7 +56,9 @@ export class Upkeep {
       this.#every(GROWTH_WATCH_MS, () => logs.lookAtGrowth());
     }
     this.#launches = new LaunchWatch({
-      ...{ directory: workDirectory, tell: tellObstacle, log },
+      directory: workDirectory,
+      tell: tellObstacle,
+      log,
       makeRoom: () => this.#makeRoom(),
     });
     this.#launches.start();

@@ -3,7 +3,7 @@ import { seccompCheck } from "../../../agent/check/isolation.ts";
 import { linkCheck, optionsCheck, workDirectoryCheck } from "../../../agent/check/machine.ts";
 import { checks, runChecks } from "../../../agent/check/run-checks.ts";
 import { readCommandLine } from "../../../agent/config.ts";
-import { whyNoFilters } from "../../../agent/containerizer/cgroups/seccomp/machine.ts";
+import { whyNoFilters } from "../../../agent/containerizer/cgroups/seccomp/filters.ts";
 import { assert } from "../../../worker/std/assert.ts";
 import { err } from "../../../worker/std/result.ts";
 

@@ -25,17 +25,16 @@ import {
   controllers,
 } from "../../../agent/containerizer/cgroups/controllers/index.ts";
 import {
+  OutOfMemoryWatch,
+  outOfMemory,
+} from "../../../agent/containerizer/cgroups/controllers/memory.ts";
+import {
   detectHierarchy,
   directoriesOf,
   entrancesOf,
   parseMounts,
 } from "../../../agent/containerizer/cgroups/hierarchy.ts";
-import { outOfMemoryScore } from "../../../agent/containerizer/cgroups/limits.ts";
-import {
-  OutOfMemoryWatch,
-  outOfMemory,
-} from "../../../agent/containerizer/cgroups/out-of-memory.ts";
-import { createCgroup } from "../../../agent/containerizer/cgroups/tree.ts";
+import { createCgroup, outOfMemoryScore } from "../../../agent/containerizer/cgroups/tree.ts";
 import { defined } from "../../../worker/std/assert.ts";
 import { newContainerId } from "./harness.ts";
 

@@ -18,8 +18,9 @@ import type { ContainerSpec } from "../../../agent/containerizer/containerizer.t
 import { findHostTools } from "../../../agent/containerizer/supervisor/host-tools.ts";
 import { instructions } from "../../../agent/containerizer/supervisor/instructions.ts";
 import type { Isolation } from "../../../agent/containerizer/supervisor/isolation.ts";
-import { pageBytes, parsePageBytes } from "../../../agent/containerizer/supervisor/page-bytes.ts";
 import {
+  pageBytes,
+  parsePageBytes,
   parseStat,
   readMark,
   readProcess,

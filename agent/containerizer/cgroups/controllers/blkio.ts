@@ -5,8 +5,7 @@ import type {
 } from "../../../../worker/protocol/v1/mesos.ts";
 import { ok, type Result } from "../../../../worker/std/result.ts";
 import type { FileError } from "../../containerizer.ts";
-import { readCgroupFile } from "../cgroup-file.ts";
-import type { Controller, ControllerVersion } from "./controller.ts";
+import { type Controller, type ControllerVersion, readCgroupFile } from "../cgroup-file.ts";
 
 type Throttling = CgroupInfoBlkioThrottlingStatistics;
 type Amounts = Map<string, { readonly op: CgroupInfoBlkioOperation; readonly value: bigint }[]>;

@@ -1,8 +1,13 @@
 /** Processor time: a share under contention, and a hard cap by the kernel's bandwidth control. */
 import { ok } from "../../../../worker/std/result.ts";
 import { TICKS_PER_SECOND } from "../../supervisor/process-table.ts";
-import { readAmount, readCgroupFile, readCounters, writeCgroupFiles } from "../cgroup-file.ts";
-import type { Controller } from "./controller.ts";
+import {
+  type Controller,
+  readAmount,
+  readCgroupFile,
+  readCounters,
+  writeCgroupFiles,
+} from "../cgroup-file.ts";
 
 const PERIOD_US = 100_000;
 /** The kernel refuses less: 1 ms in a period, a hundredth of a processor. */

@@ -5,8 +5,7 @@
  */
 import { ok, type Result } from "../../../../worker/std/result.ts";
 import type { FileError } from "../../containerizer.ts";
-import { writeCgroupFile, writeCgroupLines } from "../cgroup-file.ts";
-import type { Controller } from "./controller.ts";
+import { type Controller, writeCgroupFile } from "../cgroup-file.ts";
 
 export const devices: Controller = {
   1: { apply: () => ok(undefined), usage: () => ok({}) },
@@ -29,5 +28,5 @@ export function allowDevices(
   const denied = writeCgroupFile(cgroup, "devices.deny", "a");
   if (!denied.ok) return denied;
   const further = more.map(([major, minor]) => `c ${major}:${minor} rwm`);
-  return writeCgroupLines(cgroup, "devices.allow", [...ALWAYS, ...further]);
+  return writeCgroupFile(cgroup, "devices.allow", ...ALWAYS, ...further);
 }

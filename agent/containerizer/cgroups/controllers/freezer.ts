@@ -1,11 +1,14 @@
 /** Membership and the end of everything in a cgroup. In v1 that is the freezer's hierarchy. */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { ok, type Result } from "../../../../worker/std/result.ts";
-import type { FileError } from "../../containerizer.ts";
+import { ok } from "../../../../worker/std/result.ts";
 import { signalProcess } from "../../supervisor/isolation.ts";
-import { readCgroupFile, writeCgroupFile } from "../cgroup-file.ts";
-import type { CgroupVersion, Controller } from "./controller.ts";
+import {
+  type CgroupVersion,
+  type Controller,
+  readCgroupFile,
+  writeCgroupFile,
+} from "../cgroup-file.ts";
 
 export const freezer: Controller = {
   1: { apply: () => ok(undefined), usage: () => ok({}) },
@@ -52,14 +55,10 @@ export function killAllIn(version: CgroupVersion, cgroup: string): boolean {
   // Since Linux 5.14, and it leaves no gap for a fork.
   if (version === 2 && writeCgroupFile(cgroup, "cgroup.kill", 1).ok) return false;
   const { file, frozen, thawed } = FREEZE[version];
-  setState(cgroup, file, frozen);
+  // Freezing only narrows the window for forks, so it may fail: the caller's retries close it.
+  writeCgroupFile(cgroup, file, frozen);
   for (const pid of processesIn(cgroup)) signalProcess(pid, "SIGKILL");
   // A v1 process dies of the signal only once it is thawed.
-  setState(cgroup, file, thawed);
+  writeCgroupFile(cgroup, file, thawed);
   return false;
-}
-
-/** Freezing only narrows the gap for forks; the caller's repetition is what closes it. */
-function setState(cgroup: string, file: string, state: string): Result<void, FileError> {
-  return writeCgroupFile(cgroup, file, state);
 }

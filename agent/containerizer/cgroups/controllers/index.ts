@@ -1,30 +1,15 @@
 /** The controllers, in the order in which limits are set. Adding one: a file and a line here. */
+
+import type { CgroupVersion } from "../cgroup-file.ts";
 import { blkio } from "./blkio.ts";
-import type { CgroupVersion, Controller } from "./controller.ts";
 import { cpu, cpuacct } from "./cpu.ts";
 import { devices } from "./devices.ts";
 import { freezer } from "./freezer.ts";
 import { memory } from "./memory.ts";
 import { pids } from "./pids.ts";
 
-export type ControllerName =
-  | "cpu"
-  | "cpuacct"
-  | "memory"
-  | "pids"
-  | "freezer"
-  | "blkio"
-  | "devices";
-
-export const controllers: { readonly [K in ControllerName]: Controller } = {
-  cpu,
-  cpuacct,
-  memory,
-  pids,
-  freezer,
-  blkio,
-  devices,
-};
+export const controllers = { cpu, cpuacct, memory, pids, freezer, blkio, devices } as const;
+export type ControllerName = keyof typeof controllers;
 
 /** Machines are used without them, too. */
 export const optionalControllers: readonly ControllerName[] = ["blkio", "devices"];

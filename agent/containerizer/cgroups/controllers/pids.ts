@@ -1,7 +1,11 @@
 /** The number of processes and threads. */
 import { ok } from "../../../../worker/std/result.ts";
-import { readAmount, writeCgroupFile } from "../cgroup-file.ts";
-import type { Controller, ControllerVersion } from "./controller.ts";
+import {
+  type Controller,
+  type ControllerVersion,
+  readAmount,
+  writeCgroupFile,
+} from "../cgroup-file.ts";
 
 // The files are the same in both versions.
 const version: ControllerVersion = {

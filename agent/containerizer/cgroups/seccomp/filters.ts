@@ -3,68 +3,51 @@
  * `<id>.seccomp` of the runtime directory. What runs inside a container gets that one's, also after
  * a restart of the agent. Source: Mesos' docs/isolators/linux-seccomp.md.
  */
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
 import { release } from "node:os";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type {
   CapabilityName,
   ContainerId,
+  ContainerizerOptions,
   ContainerSpec,
   LaunchError,
-  SeccompOptions,
 } from "../../containerizer.ts";
-import { errnoOf, fileError } from "../../supervisor/file-error.ts";
+import { errnoOf, readIfReadable, tryFile } from "../../host/files.ts";
+import { findProgram } from "../../supervisor/host-tools.ts";
 import { compileProfile, type Filter } from "./compile.ts";
 import { encode } from "./instructions.ts";
 import { parseProfile } from "./profile.ts";
 import type { Architecture } from "./system-calls.ts";
 
-export class SeccompFilters {
-  readonly #runtimeDirectory: string;
-  /** Undefined: no container has one. */
-  readonly #options: SeccompOptions | undefined;
-
-  constructor(runtimeDirectory: string, options: SeccompOptions | undefined) {
-    this.#runtimeDirectory = runtimeDirectory;
-    this.#options = options;
+/** Compiles a new container's filter. Returns its path, or undefined if no profile applies. */
+export function writeFilter(
+  {
+    runtimeDirectory,
+    seccomp: options,
+  }: Pick<ContainerizerOptions, "runtimeDirectory" | "seccomp">,
+  { containerId, seccomp }: ContainerSpec,
+  capabilities: readonly CapabilityName[],
+): Result<string | undefined, LaunchError> {
+  const asked = seccomp?.kind === "PROFILE" ? seccomp.name : undefined;
+  const name = seccomp === undefined ? options?.defaultProfile : asked;
+  if (options === undefined || name === undefined) return ok(undefined);
+  const filter = readFilter(options.configDirectory, name, capabilities);
+  if (!filter.ok) {
+    return err({ code: "NOT_SUPPORTED", what: `the seccomp profile '${name}'`, why: filter.error });
   }
+  const path = filterPath(runtimeDirectory, containerId);
+  return tryFile("write", path, () => {
+    // The container's user must be able to read it; only that container has it mounted.
+    writeFileSync(path, encode(filter.value.instructions), { mode: 0o644 });
+    return path;
+  });
+}
 
-  /** The file with the filter of a new container; undefined: it gets none. */
-  make(
-    { containerId, seccomp }: ContainerSpec,
-    capabilities: readonly CapabilityName[],
-  ): Result<string | undefined, LaunchError> {
-    const asked = seccomp?.kind === "PROFILE" ? seccomp.name : undefined;
-    const name = seccomp === undefined ? this.#options?.defaultProfile : asked;
-    if (this.#options === undefined || name === undefined) return ok(undefined);
-    const filter = readFilter(this.#options.configDirectory, name, capabilities);
-    if (!filter.ok) {
-      return err({
-        code: "NOT_SUPPORTED",
-        what: `the seccomp profile '${name}'`,
-        why: filter.error,
-      });
-    }
-    const path = this.#pathOf(containerId);
-    try {
-      // The container's own user reads it, in a container where nothing else leads to it.
-      writeFileSync(path, encode(filter.value.instructions), { mode: 0o644 });
-      return ok(path);
-    } catch (cause) {
-      return err(fileError("write", path, cause));
-    }
-  }
-
-  /** That of a container which has one. */
-  fileOf(id: ContainerId): string | undefined {
-    const path = this.#pathOf(id);
-    return existsSync(path) ? path : undefined;
-  }
-
-  #pathOf(id: ContainerId): string {
-    return join(this.#runtimeDirectory, `${id}.seccomp`);
-  }
+export function filterPath(runtimeDirectory: string, id: ContainerId): string {
+  return join(runtimeDirectory, `${id}.seccomp`);
 }
 
 /** The error is a sentence without its full stop. */
@@ -89,11 +72,8 @@ export function readFilter(
   }
   const profile = parseProfile(text);
   if (!profile.ok) return err(`${path} cannot be used: ${profile.error}`);
-  const filter = compileProfile(profile.value, {
-    architecture,
-    capabilities,
-    kernel: kernelVersion(release()),
-  });
+  const kernel = kernelVersion(release());
+  const filter = compileProfile(profile.value, { architecture, capabilities, kernel });
   return filter.ok ? filter : err(`${path} cannot be used: ${filter.error}`);
 }
 
@@ -106,4 +86,22 @@ export function architectureHere(): Architecture | undefined {
 function kernelVersion(text: string): readonly [number, number] {
   const [major = 0, minor = 0] = text.split(/[.-]/).map(Number);
   return [major, minor];
+}
+
+// Whether this machine can load filters of system calls.
+
+const ACTIONS = "/proc/sys/kernel/seccomp/actions_avail";
+
+/** A sentence without its full stop, with what to do; undefined: it can. */
+export function whyNoFilters(): string | undefined {
+  if (architectureHere() === undefined) return `there are no filters for ${process.arch}`;
+  if (!readIfReadable(ACTIONS)?.includes("errno")) return "the kernel has no seccomp filters";
+  const setpriv = findProgram("setpriv");
+  if (setpriv === undefined) return "the program setpriv is missing; install util-linux";
+  const { stdout } = spawnSync(setpriv, ["--help"], { encoding: "utf8", env: {} });
+  if (stdout.includes("--seccomp-filter")) return undefined;
+  return (
+    `${setpriv} cannot load a filter; ` +
+    "install util-linux 2.40 or later (as Debian 13 and Ubuntu 24.10 have)"
+  );
 }

@@ -18,7 +18,7 @@ export interface Action {
 export interface ArgumentTest {
   /** 0 to 5. */
   readonly index: number;
-  readonly operator: "NE" | "LT" | "LE" | "EQ" | "GE" | "GT" | "MASKED_EQ";
+  readonly operator: (typeof OPERATORS)[number];
   readonly value: bigint;
   readonly valueTwo: bigint;
 }
@@ -61,15 +61,8 @@ const KINDS: { readonly [word: string]: Action["kind"] } = {
   SCMP_ACT_ALLOW: "ALLOW",
 };
 
-const OPERATORS: { readonly [word: string]: ArgumentTest["operator"] } = {
-  SCMP_CMP_NE: "NE",
-  SCMP_CMP_LT: "LT",
-  SCMP_CMP_LE: "LE",
-  SCMP_CMP_EQ: "EQ",
-  SCMP_CMP_GE: "GE",
-  SCMP_CMP_GT: "GT",
-  SCMP_CMP_MASKED_EQ: "MASKED_EQ",
-};
+/** Profiles write them with the prefix SCMP_CMP_. */
+const OPERATORS = ["NE", "LT", "LE", "EQ", "GE", "GT", "MASKED_EQ"] as const;
 
 /** The error is a clause that says where in the profile the mistake is. */
 export function parseProfile(json: string): Result<Profile, string> {
@@ -159,9 +152,10 @@ function readTest(test: Parsed, where: string): ArgumentTest {
     throw new Error(`${where}.index is ${index}; a system call has the arguments 0 to 5`);
   }
   const word = text(test.op, `${where}.op`);
-  const operator = Object.hasOwn(OPERATORS, word) ? OPERATORS[word] : undefined;
+  const words = OPERATORS.map((name) => `SCMP_CMP_${name}`);
+  const operator = OPERATORS[words.indexOf(word)];
   if (operator === undefined) {
-    throw new Error(`${where}.op '${word}' is none of ${Object.keys(OPERATORS).join(", ")}`);
+    throw new Error(`${where}.op '${word}' is none of ${words.join(", ")}`);
   }
   const value = wideNumber(test.value ?? 0, `${where}.value`);
   return { index, operator, value, valueTwo: wideNumber(test.valueTwo ?? 0, `${where}.valueTwo`) };

@@ -12,8 +12,8 @@ import {
   openSync,
 } from "node:fs";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
-import { errnoOf } from "../../supervisor/file-error.ts";
-import type { Account } from "../../supervisor/users.ts";
+import type { Account } from "../../containerizer.ts";
+import { errnoOf } from "../../host/files.ts";
 
 const { O_RDONLY, O_NOFOLLOW, O_DIRECTORY, O_NONBLOCK, O_CREAT, O_EXCL } = constants;
 

@@ -5,9 +5,9 @@
  */
 import { existsSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { err, ok, type Result } from "../../../../worker/std/result.ts";
+import { ok, type Result } from "../../../../worker/std/result.ts";
 import type { FileError } from "../../containerizer.ts";
-import { fileError } from "../../supervisor/file-error.ts";
+import { tryFile } from "../../host/files.ts";
 import type { Bind } from "./mount-table.ts";
 
 /** What every container has, as Mesos gives; terminals come with /dev/pts. */
@@ -51,7 +51,7 @@ export function deviceFolder(
   }));
   if (existsSync(path)) return ok({ path, devices });
   const fresh = `${path}.${process.pid}`;
-  try {
+  return tryFile("make", path, () => {
     rmSync(fresh, { recursive: true, force: true });
     mkdirSync(fresh, { recursive: true, mode: 0o755 });
     for (const folder of ["pts", "shm"]) mkdirSync(join(fresh, folder));
@@ -59,8 +59,6 @@ export function deviceFolder(
     for (const [name, target] of Object.entries(LINKS)) symlinkSync(target, join(fresh, name));
     // Whole or not at all: an agent may end in between.
     renameSync(fresh, path);
-    return ok({ path, devices });
-  } catch (cause) {
-    return err(fileError("make", path, cause));
-  }
+    return { path, devices };
+  });
 }

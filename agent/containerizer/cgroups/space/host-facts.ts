@@ -1,13 +1,14 @@
 /** What of this machine decides how containers are set up; looked at once. */
+
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import type { ContainerizerOptions } from "../../containerizer.ts";
+import { ignoreErrors, unescapePath } from "../../host/files.ts";
 import { type Isolator, isolatorNames, NEEDS_MOUNTS } from "../../isolators.ts";
 import { findProgram } from "../../supervisor/host-tools.ts";
-
-import type { CgroupVersion } from "../controllers/controller.ts";
-import { unescapePath } from "../hierarchy.ts";
-import { whyNoFilters } from "../seccomp/machine.ts";
+import type { CgroupVersion } from "../cgroup-file.ts";
+import { detectHierarchy } from "../hierarchy.ts";
+import { whyNoFilters } from "../seccomp/filters.ts";
 import type { HostMount } from "./mount-table.ts";
 
 export interface HostFacts {
@@ -54,11 +55,8 @@ function isWanted(name: Isolator, options: ContainerizerOptions): boolean {
 }
 
 export function readHostFacts(options: ContainerizerOptions, version: CgroupVersion): HostFacts {
-  const lacking = new Map<Isolator, string>();
   const asked = isolatorNames.filter((name) => isWanted(name, options));
-  for (const [name, why] of [...missingPrograms(), ...forbiddenNamespaces(asked)]) {
-    lacking.set(name, why);
-  }
+  const lacking = new Map([...missingPrograms(), ...forbiddenNamespaces(asked)]);
   if ((options.gpus ?? []).length === 0) lacking.set("gpu/nvidia", "nvidia-smi lists no GPU");
   if (version === 2) {
     const why =
@@ -159,13 +157,32 @@ export function systemMounts(mountinfo: string): readonly HostMount[] {
 function ownPrograms(): readonly string[] {
   const helpers = HELPERS.map((name) => findProgram(name)).filter((path) => path !== undefined);
   const own = [process.execPath, ...process.argv.slice(1, 2)];
-  const real = [...own, ...helpers].flatMap((path) => {
-    try {
-      const file = realpathSync(path);
-      return statSync(file).isFile() ? [file] : [];
-    } catch {
-      return [];
-    }
-  });
-  return [...new Set(real)];
+  const real = [...own, ...helpers].flatMap((path) => ignoreErrors(() => realpathSync(path)) ?? []);
+  return [...new Set(real)].filter((path) => ignoreErrors(() => statSync(path).isFile()));
+}
+
+// What containers are isolated by on this machine, and what of that is not to be had.
+
+export interface IsolationReport {
+  readonly works: readonly Isolator[];
+  /** With the reason, a sentence without its full stop. */
+  readonly lacking: readonly { readonly isolator: Isolator; readonly why: string }[];
+}
+
+/** Undefined: there are no cgroups to begin with. Tries programs, so it takes milliseconds. */
+export function reportIsolation(options: ContainerizerOptions): IsolationReport | undefined {
+  const hierarchy = detectHierarchy();
+  if (!hierarchy.ok) return undefined;
+  const { isolators, lacking } = readHostFacts(options, hierarchy.value.version);
+  return {
+    works: [...isolators],
+    lacking: [...lacking].map(([isolator, why]) => ({ isolator, why })),
+  };
+}
+
+/** One line for the agent's log. */
+export function describeReport({ works, lacking }: IsolationReport): string {
+  const without = lacking.map(({ isolator, why }) => `${isolator} (${why})`).join("; ");
+  const end = without === "" ? "" : `; not by ${without}`;
+  return `containers are isolated by ${works.join(", ")}${end}`;
 }

@@ -51,11 +51,6 @@ export interface MountPlan {
   readonly guarded: readonly string[];
 }
 
-/** All of it at once. */
-export function mountTable(plan: Omit<MountPlan, "isOrdinary">): string {
-  return mountTables({ ...plan, isOrdinary: false }).own;
-}
-
 /** To be mounted in this order. */
 export interface MountTables {
   /** The same for all ordinary containers; empty for others. */

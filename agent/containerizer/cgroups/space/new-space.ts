@@ -6,27 +6,30 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type {
+  Account,
   CapabilityName,
   ContainerId,
   ContainerSpec,
   LaunchError,
   RootFileSystem,
+  SeccompOptions,
   UserRange,
 } from "../../containerizer.ts";
 import type { Isolator } from "../../isolators.ts";
 import { findProgram } from "../../supervisor/host-tools.ts";
-import type { Confined, NewSpace, Setup } from "../../supervisor/isolation.ts";
+import type { Confined, NewSpace, Preparation, Setup } from "../../supervisor/isolation.ts";
 import type { ProcessIdentity } from "../../supervisor/records.ts";
-import { type Account, ownerIn } from "../../supervisor/users.ts";
-import { FIRST_DESCRIPTOR, openNamespaces } from "../joined-space.ts";
-import type { SeccompFilters } from "../seccomp/filters.ts";
+import { FIRST_DESCRIPTOR } from "../../supervisor/supervisor.ts";
+import { ownerIn } from "../../supervisor/users.ts";
+import { openNamespaces } from "../joined-space.ts";
+import { writeFilter } from "../seccomp/filters.ts";
 import { USERS_PATH } from "../user-namespaces.ts";
 import { lookBeneath } from "./beneath.ts";
 import { type DeviceFile, deviceFolder } from "./device-folder.ts";
 import { type HostFacts, NAMESPACE_OPTIONS } from "./host-facts.ts";
 import { type Bind, mountTables } from "./mount-table.ts";
 import { capabilityNames, capabilityOptions, possibleCapabilities } from "./privileges.ts";
-import { makeRootSetup } from "./root-space.ts";
+import { makeRootSetup, type RootSpace } from "./root-space.ts";
 import { isWithin, realPath, resolveVolumes } from "./volumes.ts";
 
 export interface SpaceContext {
@@ -35,16 +38,12 @@ export interface SpaceContext {
   /** Real path of the agent's own folder. */
   readonly hidden: string;
   readonly allowedCapabilities: readonly CapabilityName[];
-  readonly seccomp: SeccompFilters;
+  readonly seccomp: SeccompOptions | undefined;
 }
 
-export interface NewContainer {
-  readonly spec: ContainerSpec;
-  readonly account: Account | undefined;
+export interface NewContainer extends Preparation {
   /** Besides those that every container has. */
   readonly devices: readonly DeviceFile[];
-  /** A running container of its group. */
-  readonly peer: Confined | undefined;
   /** The first process of the process id namespace that it has with its group. */
   readonly groupProcess?: ProcessIdentity | undefined;
   /** Users of its own. */
@@ -252,19 +251,18 @@ function setupInRoot(
   if (!devices.ok) return devices;
   const sharedMemory = sharedMemoryOf(facts, spec);
   return makeRootSetup({
-    ...{ facts, hidden, spec, account, root, sharedMemory },
+    facts,
+    hidden,
+    spec,
+    account,
+    root,
+    sharedMemory,
     devices: devices.value,
   });
 }
 
 /** What is behind /dev/shm: a file system of its own, or a folder of the machine's. */
-function sharedMemoryOf(
-  { isolators }: HostFacts,
-  spec: ContainerSpec,
-): {
-  readonly own?: { readonly bytes: number | undefined };
-  readonly folder?: string;
-} {
+function sharedMemoryOf({ isolators }: HostFacts, spec: ContainerSpec): RootSpace["sharedMemory"] {
   const { group, sharedMemory } = spec;
   if (sharedMemory?.mode === "PRIVATE") return { own: { bytes: sharedMemory.bytes } };
   if (!isolators.has("namespaces/ipc") || isMachines(spec)) {
@@ -321,13 +319,14 @@ export const FILTER_PATH = `/dev/${FILTER_FILE.name}`;
 
 /** The file with its filter of system calls; undefined: it has none. */
 export function filterOf(
-  { facts, seccomp, allowedCapabilities: allowed }: SpaceContext,
+  { facts, runtimeDirectory, seccomp, allowedCapabilities: allowed }: SpaceContext,
   { spec, account }: Owned,
 ): Result<string | undefined, LaunchError> {
   if (!facts.isolators.has("linux/seccomp")) return ok(undefined);
   const isBound = facts.isolators.has("linux/capabilities");
   const rights = { allowed, asked: spec.capabilities, isRoot: isRoot(account) };
-  return seccomp.make(spec, isBound ? possibleCapabilities(rights) : capabilityNames);
+  const capabilities = isBound ? possibleCapabilities(rights) : capabilityNames;
+  return writeFilter({ runtimeDirectory, seccomp }, spec, capabilities);
 }
 
 type Owned = Pick<NewContainer, "spec" | "account">;

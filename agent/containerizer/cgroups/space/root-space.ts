@@ -10,18 +10,15 @@
 import { existsSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
-import type { ContainerSpec, LaunchError, RootFileSystem } from "../../containerizer.ts";
+import type { Account, ContainerSpec, LaunchError, RootFileSystem } from "../../containerizer.ts";
 import { DOCKER_SANDBOX } from "../../docker/spec.ts";
-import { LayeredTree } from "../../images/layered-tree.ts";
-import { makeMountPoint } from "../../images/mount-points.ts";
-import { systemFolders } from "../../images/toolbox.ts";
-import { fileError } from "../../supervisor/file-error.ts";
+import { fileError } from "../../host/files.ts";
+import { LayeredTree, makeMountPoint } from "../../images/layered-tree.ts";
 import type { Setup } from "../../supervisor/isolation.ts";
-import { BOX_FOLDERS, boxOf, rootOf } from "../../supervisor/root-change.ts";
-import type { Account } from "../../supervisor/users.ts";
+import { BOX_FOLDERS, boxOf, rootOf, systemFolders } from "../../supervisor/root-change.ts";
 import type { DeviceFolder } from "./device-folder.ts";
 import type { HostFacts } from "./host-facts.ts";
-import { type Bind, bind, line, mountTable } from "./mount-table.ts";
+import { type Bind, bind, line, mountTables } from "./mount-table.ts";
 import { isWithin, resolveVolumes } from "./volumes.ts";
 
 export interface RootSpace {
@@ -88,19 +85,23 @@ function outerTable({ facts, hidden, devices, sharedMemory, spec }: RootSpace): 
   const target = join(devices.path, "shm");
   const { folder, own } = sharedMemory;
   const shm = folder === undefined ? [] : [{ source: folder, target, readOnly: false }];
-  return mountTable({
+  return mountTables({
+    isOrdinary: false,
     systemMounts: facts.systemMounts,
     readOnlyFiles: facts.readOnlyFiles.filter((path) => !isWithin(path, hidden)),
     devices: [...devices.devices, ...shm],
     deviceFolder: devices.path,
     sharedMemory: own,
-    ...{ volumes: [], temporaryFolder: undefined, volumesInTemporaryFolder: [] },
-    ...{ hidden: undefined, exposed: [] },
+    volumes: [],
+    temporaryFolder: undefined,
+    volumesInTemporaryFolder: [],
+    hidden: undefined,
+    exposed: [],
     ownProcesses:
       facts.isolators.has("namespaces/pid") &&
       (spec.sharesProcesses !== true || spec.group !== undefined),
     guarded: facts.guarded,
-  });
+  }).own;
 }
 
 interface RootMounts {
@@ -128,58 +129,39 @@ function mountsInRoot(space: RootSpace): Result<RootMounts, LaunchError> {
     const made = makeMountPoint(place, path, { kind, ...(mode !== undefined && { mode }) });
     return made.ok ? ok(join(at, made.value)) : made;
   };
-  const binds: Bind[] = [];
-  const mount = (source: string, path: string, how: { kind: "FOLDER" | "FILE"; ro: boolean }) => {
-    const target = make(path, how.kind);
-    if (target.ok) binds.push({ source, target: target.value, readOnly: how.ro });
-    return target.ok ? undefined : refused(path, target.error);
-  };
   for (const path of ["/proc", "/dev", "/sys", "/tmp"]) {
     const made = make(path, "FOLDER", path === "/tmp" ? 0o1777 : 0o755);
     if (!made.ok) return err(refused(path, made.error));
   }
   const files = hostFiles(spec, root.folder);
   if (!files.ok) return files;
-  for (const [path, source] of files.value) {
-    const failed = mount(source, path, { kind: "FILE", ro: true });
-    if (failed !== undefined) return err(failed);
+  const wanted: (readonly [Bind, "FOLDER" | "FILE"])[] = [];
+  for (const [target, source] of files.value) {
+    wanted.push([{ source, target, readOnly: true }, "FILE"]);
   }
-  const own = mount(spec.sandboxDirectory, DOCKER_SANDBOX, { kind: "FOLDER", ro: false });
-  if (own !== undefined) return err(own);
+  const sandbox = { source: spec.sandboxDirectory, target: DOCKER_SANDBOX, readOnly: false };
+  wanted.push([sandbox, "FOLDER"]);
   for (const { path, readOnly } of spec.agentFolders ?? []) {
-    const failed = mount(path, path, { kind: "FOLDER", ro: readOnly });
-    if (failed !== undefined) return err(failed);
+    wanted.push([{ source: path, target: path, readOnly }, "FOLDER"]);
+  }
+  const binds: Bind[] = [];
+  for (const [mount, kind] of wanted) {
+    const made = make(mount.target, kind);
+    if (!made.ok) return err(refused(mount.target, made.error));
+    binds.push({ ...mount, target: made.value });
   }
   const volumes = resolveVolumes({
-    ...{ spec, account, hidden },
+    spec,
+    account,
+    hidden,
     targets: {
       sandbox: join(at, DOCKER_SANDBOX),
-      make: (path, isFolder) =>
-        targetOf(path, (where) => make(where, isFolder ? "FOLDER" : "FILE")),
-      sandboxInContainer: DOCKER_SANDBOX,
+      make: (path, isFolder) => make(path, isFolder ? "FOLDER" : "FILE"),
     },
   });
   if (!volumes.ok) return volumes;
-  const expected = volumes.value.map(({ bind: { target }, identity }) => ({
-    ...{ path: target, identity },
-  }));
+  const expected = volumes.value.map(({ bind, identity }) => ({ path: bind.target, identity }));
   return ok({ binds: [...binds, ...volumes.value.map((volume) => volume.bind)], expected });
-}
-
-const RESERVED = ["/proc", "/sys", "/dev"];
-
-function targetOf(
-  path: string,
-  make: (path: string) => Result<string, string>,
-): Result<string, string> {
-  if (path.split("/").includes("..") || path.includes("\0")) {
-    return err("the container path has '..' in it; write where it leads");
-  }
-  const clean = `/${path.split("/").filter(Boolean).join("/")}`;
-  if (clean === "/" || RESERVED.some((folder) => isWithin(clean, folder))) {
-    return err("the container's /, /proc, /sys and /dev are its system's; choose another path");
-  }
-  return make(clean);
 }
 
 function refused(containerPath: string, why: string): LaunchError {

@@ -8,14 +8,15 @@ import { lstatSync, readlinkSync, realpathSync, type Stats, statSync } from "nod
 import { dirname, join, resolve } from "node:path";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type {
+  Account,
   AgentFolder,
   ContainerSpec,
   LaunchError,
   UserRange,
   VolumeMount,
 } from "../../containerizer.ts";
-import { errnoOf } from "../../supervisor/file-error.ts";
-import type { Account } from "../../supervisor/users.ts";
+import { DOCKER_SANDBOX } from "../../docker/spec.ts";
+import { errnoOf } from "../../host/files.ts";
 import { type Found, lookBeneath, namesOf } from "./beneath.ts";
 import type { Bind } from "./mount-table.ts";
 
@@ -35,7 +36,6 @@ export interface VolumeContext {
   readonly targets?: {
     /** Where its sandbox is mounted, and what it calls that itself. */
     readonly sandbox: string;
-    readonly sandboxInContainer: string;
     /** Makes an absolute path of the container's, and says where that is on the machine. */
     readonly make: (path: string, isFolder: boolean) => Result<string, Refusal>;
   };
@@ -180,10 +180,14 @@ function findTarget(
   containerPath: string,
   source: Found,
 ): Result<string, Refusal> {
-  const inSandbox = pathInSandbox(containerPath, targets?.sandboxInContainer);
+  const inSandbox = pathInSandbox(containerPath, targets && DOCKER_SANDBOX);
   if (inSandbox === undefined) {
+    if (containerPath.split("/").includes("..") || containerPath.includes("\0")) {
+      return err("the container path has '..' in it; write where it leads");
+    }
     if (targets === undefined) return hostTarget(containerPath, hidden, source);
-    return targets.make(containerPath, source.isFolder);
+    const clean = `/${containerPath.split("/").filter(Boolean).join("/")}`;
+    return isReserved(clean) ? err(IS_RESERVED) : targets.make(clean, source.isFolder);
   }
   const names = namesOf(inSandbox);
   if (names === undefined || names.length === 0) {
@@ -205,11 +209,13 @@ function pathInSandbox(path: string, sandbox: string | undefined): string | unde
 }
 
 const MISMATCH = "one of host path and container path is a folder and the other is not";
+const IS_RESERVED = "the container's /, /proc, /sys and /dev are its system's; choose another path";
+
+function isReserved(path: string): boolean {
+  return path === "/" || RESERVED.some((folder) => isWithin(path, folder));
+}
 
 function hostTarget(path: string, hidden: string, source: Found): Result<string, Refusal> {
-  if (path.split("/").includes("..") || path.includes("\0")) {
-    return err("the container path has '..' in it; write where it leads");
-  }
   const target = resolve(path);
   // Made there, because /tmp begins empty.
   if (isWithin(target, "/tmp") && target !== "/tmp") {
@@ -218,9 +224,7 @@ function hostTarget(path: string, hidden: string, source: Found): Result<string,
   }
   try {
     const real = realpathSync(target);
-    if (real === "/" || RESERVED.some((folder) => isWithin(real, folder))) {
-      return err("the container's /, /proc, /sys and /dev are its system's; choose another path");
-    }
+    if (isReserved(real)) return err(IS_RESERVED);
     if (isWithin(real, hidden) || isWithin(hidden, real)) {
       return err(`the container path covers what is the agent's own (${hidden})`);
     }

@@ -16,7 +16,7 @@ import type { ContainerSpec } from "../../../../agent/containerizer/containerize
 import { containerizers } from "../../../../agent/containerizer/index.ts";
 import { signalProcess } from "../../../../agent/containerizer/supervisor/isolation.ts";
 import { readProcess } from "../../../../agent/containerizer/supervisor/process-table.ts";
-import { SPARE_SUPERVISORS } from "../../../../agent/containerizer/supervisor/spares.ts";
+import { SPARE_SUPERVISORS } from "../../../../agent/containerizer/supervisor/supervisors.ts";
 import {
   inLab,
   type Lab,

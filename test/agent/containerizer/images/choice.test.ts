@@ -7,8 +7,7 @@ import {
   type Platform,
   platformsOf,
 } from "../../../../agent/containerizer/images/platforms.ts";
-import { parseChallenge } from "../../../../agent/containerizer/images/registry.ts";
-import { placeOf } from "../../../../agent/containerizer/images/registry-place.ts";
+import { parseChallenge, placeOf } from "../../../../agent/containerizer/images/registry.ts";
 import { defined } from "../../../../worker/std/assert.ts";
 
 describe("a challenge", () => {

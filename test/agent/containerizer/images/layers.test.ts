@@ -13,8 +13,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { LayeredTree } from "../../../../agent/containerizer/images/layered-tree.ts";
-import { makeMountPoint } from "../../../../agent/containerizer/images/mount-points.ts";
+import {
+  LayeredTree,
+  makeMountPoint,
+} from "../../../../agent/containerizer/images/layered-tree.ts";
 import { ImageStore } from "../../../../agent/containerizer/images/store.ts";
 import { unpackLayer } from "../../../../agent/containerizer/images/unpack.ts";
 import type { Result } from "../../../../worker/std/result.ts";

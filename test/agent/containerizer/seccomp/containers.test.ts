@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, describe, test } from "vitest";
-import { whyNoFilters } from "../../../../agent/containerizer/cgroups/seccomp/machine.ts";
+import { whyNoFilters } from "../../../../agent/containerizer/cgroups/seccomp/filters.ts";
 import { describeLaunchError } from "../../../../agent/containerizer/containerizer.ts";
 import { containerizers } from "../../../../agent/containerizer/index.ts";
 import { requirement } from "../../../support/require.ts";

@@ -1,6 +1,10 @@
 import { expect, test } from "vitest";
-import { memberObjection, tarMember, zipMember } from "../../../../agent/shell/fetcher/extract.ts";
-import { ArchiveLinks } from "../../../../agent/shell/fetcher/links.ts";
+import {
+  ArchiveLinks,
+  memberObjection,
+  tarMember,
+  zipMember,
+} from "../../../../agent/shell/fetcher/extract.ts";
 
 /** What is said of the last member of an archive with these. */
 const tar = (...lines: string[]) => {

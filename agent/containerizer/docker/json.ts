@@ -1,0 +1,31 @@
+/** Lenient readers for JSON from the Engine, registries and Docker's files. Pure. */
+import { ignoreErrors } from "../host/files.ts";
+
+export type Json = Readonly<Record<string, unknown>>;
+
+/** Undefined if malformed. The parser's message is dropped: it could quote a password. */
+export function parseJson(content: string): Json | undefined {
+  return ignoreErrors(() => objectOf(JSON.parse(content)));
+}
+
+export function strings(value: unknown): readonly string[] {
+  return Array.isArray(value) ? value.filter((each) => typeof each === "string") : [];
+}
+
+export function text(value: unknown): string | undefined {
+  return typeof value === "string" ? value : undefined;
+}
+
+export function number(value: unknown): number | undefined {
+  return typeof value === "number" ? value : undefined;
+}
+
+/** The object at `value`; an empty one when it is none. */
+export function objectOf(value: unknown): Json {
+  // Any object can be asked for any member.
+  return typeof value === "object" && value !== null ? (value as Json) : {};
+}
+
+export function listOf(value: unknown): readonly unknown[] {
+  return Array.isArray(value) ? value : Object.values(objectOf(value));
+}

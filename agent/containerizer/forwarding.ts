@@ -1,0 +1,38 @@
+/** Base of containerizers that wrap others: passes each call on to the container's own. */
+import type { ContainerId, Containerizer, ResourceLimits, TerminalSize } from "./containerizer.ts";
+
+export abstract class ForwardingContainerizer {
+  protected abstract delegate(id: ContainerId): Containerizer;
+
+  update(id: ContainerId, limits: ResourceLimits) {
+    return this.delegate(id).update(id, limits);
+  }
+
+  usage(id: ContainerId) {
+    return this.delegate(id).usage(id);
+  }
+
+  wait(id: ContainerId) {
+    return this.delegate(id).wait(id);
+  }
+
+  kill(id: ContainerId, signal: string) {
+    return this.delegate(id).kill(id, signal);
+  }
+
+  terminate(id: ContainerId) {
+    return this.delegate(id).terminate(id);
+  }
+
+  hasEnded(id: ContainerId) {
+    return this.delegate(id).hasEnded(id);
+  }
+
+  resize(id: ContainerId, size: TerminalSize) {
+    return this.delegate(id).resize(id, size);
+  }
+
+  destroy(id: ContainerId) {
+    return this.delegate(id).destroy(id);
+  }
+}
