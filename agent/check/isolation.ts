@@ -1,4 +1,4 @@
-/** What containers would be isolated by, with the options as they are. */
+/** Checks of the isolation that containers would get with the current options. */
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -17,10 +17,10 @@ import { discoverGpus } from "../discovery/gpus.ts";
 import { errnoOf } from "../shell/errno.ts";
 import type { Check, Finding } from "./machine.ts";
 
-/** No loss where the machine has no such thing, or another means does the work. */
+/** Not worth a warning: the host has no GPU, or a private /dev does the job. */
 const HARMLESS: readonly string[] = ["gpu/nvidia", "cgroups/devices"];
 
-/** How tasks come to be isolated where they are not. */
+/** How to enable isolation, by the reason that it is off. */
 const ADVICE: { readonly [R in ContainerizerReason]: string } = {
   NAMED: "leave --containerizer process out, and run the agent as root",
   ISOLATION: "leave --isolation out, and run the agent as root",
@@ -59,7 +59,7 @@ export const cgroupsCheck: Check = {
     const mounts = parseMounts(readFileSync("/proc/self/mountinfo", "utf8"));
     const unified = mounts.find(({ type }) => type === "cgroup2");
     const listed = unified && controllersOf(unified.directory);
-    // A hybrid machine has a v2 tree beside v1, with what few controllers v1 does not use.
+    // On a hybrid host, the v2 tree has only the controllers that v1 does not use.
     if (unified !== undefined && listed?.includes("memory") === true) {
       return { state: "OK", detail: `v2 at ${unified.directory}: ${listed.join(", ")}` };
     }
@@ -161,7 +161,7 @@ function profilesFinding(
   return { state: remarks.length === 0 ? "OK" : "LACKING", detail };
 }
 
-/** One check a containerizer; the configured one has to work, the others would be nice. */
+/** One check per containerizer. Only the configured ones must work. */
 export const containerizerChecks: readonly Check[] = Object.entries(containerizers).map(
   ([name, module]) => ({
     title: `containerizer ${name}`,
@@ -210,7 +210,7 @@ export const imagesCheck: Check = {
   },
 };
 
-/** Its file system counts, not whether it is there yet. */
+/** The nearest existing ancestor: only the file system matters. */
 function existing(path: string): string {
   if (existsSync(path)) return path;
   const parent = dirname(path);

@@ -1,3 +1,4 @@
+/** Checks of the host: account, work directory, programs, and the link to the control plane. */
 import { existsSync, mkdtempSync, rmdirSync, statfsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Config } from "../config.ts";
@@ -37,7 +38,7 @@ export const workDirectoryCheck: Check = {
     let folder = path;
     while (!existsSync(folder)) folder = dirname(folder);
     try {
-      // Root is allowed everything by permissions, but not by every file system.
+      // Try it: a file system may refuse even root.
       rmdirSync(mkdtempSync(join(folder, ".rimrock-check-")));
     } catch (cause) {
       const detail = `${path}: nothing can be made in ${folder} (${errnoOf(cause)})`;
@@ -91,10 +92,10 @@ const helperPrograms = [
 ];
 
 const TIMEOUT_MS = 10_000;
-/** Certificates, tokens and logs begin to suffer beyond this. */
+/** More skew than this affects certificates, tokens and logs. */
 const CLOCK_SKEW_MS = 60_000;
 
-/** Whether the control plane can be reached from here, through whatever stands between. */
+/** Whether the control plane is reachable, through the proxy if there is one. */
 export const linkCheck: Check = {
   title: "control plane",
   run: async ({ config }): Promise<Finding> => {
@@ -130,7 +131,7 @@ function skewOf(answer: Response): string {
 
 function codeOf(cause: unknown): string {
   if (!(cause instanceof Error)) return String(cause);
-  // `fetch` tells the reason as the cause of a TypeError.
+  // `fetch` wraps the real error in a TypeError.
   const inner = cause.cause instanceof Error ? cause.cause : cause;
   return "code" in inner ? String(inner.code) : inner.name;
 }
@@ -154,28 +155,25 @@ function adviceFor(cause: unknown): string {
   return "check that it is up and that a firewall lets this machine out; behind a proxy set HTTPS_PROXY";
 }
 
-/**
- * One thing that the agent can use on a machine, and how to find out whether it is there. A check
- * changes nothing that stays, and says what is lost without the thing and what to do about it.
- */
+/** A check leaves nothing behind. If a feature is missing, it names the effect and the fix. */
 export interface CheckContext {
   readonly config: Config;
-  /** What is wrong with the options. */
+  /** Errors in the options. */
   readonly mistakes: readonly string[];
 }
 
-/** FAILED: the agent cannot run as it is configured. LACKING: it runs, without something. */
+/** FAILED: the agent cannot run as configured. LACKING: it runs without some feature. */
 export type Finding =
   | { readonly state: "OK"; readonly detail: string }
   | {
       readonly state: "LACKING" | "FAILED";
       readonly detail: string;
-      /** What to do, in one sentence without its full stop. */
+      /** A clause. */
       readonly advice?: string;
     };
 
 export interface Check {
   readonly title: string;
-  /** Takes some seconds at most. */
+  /** Takes a few seconds at most. */
   run(context: CheckContext): Finding | Promise<Finding>;
 }

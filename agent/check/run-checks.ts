@@ -1,4 +1,4 @@
-/** `rimrock-agent check`: all checks of the table, a line each, and what to do about the rest. */
+/** `rimrock-agent check`: runs every check and prints one line for each. */
 import {
   cgroupsCheck,
   containerizerChecks,
@@ -20,7 +20,7 @@ import {
   workDirectoryCheck,
 } from "./machine.ts";
 
-/** Adding one: a line here. */
+/** To add a check, add a line here. */
 export const checks: readonly Check[] = [
   optionsCheck,
   nodeCheck,
@@ -63,7 +63,7 @@ function sentence(finding: Finding): string {
   return `${finding.detail}; ${finding.advice}`;
 }
 
-/** A check that cannot be made says so, and the others go on. */
+/** Reports an exception as a finding, so that the other checks still run. */
 async function guarded(run: Check["run"], context: CheckContext): Promise<Finding> {
   try {
     return await run(context);

@@ -1,3 +1,7 @@
+/**
+ * Combines containerizers by Mesos' rule: "docker" runs containers of type DOCKER, and "mesos"
+ * (chosen by `--containerizer`) runs all others. A nested container goes where its parent went.
+ */
 import { defined } from "../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import {
@@ -22,26 +26,26 @@ import type { ImageOptions, ImageRequest } from "./images/options.ts";
 import type { Pruned } from "./images/store.ts";
 import { type ContainerizerKind, containerizers, type MesosContainerizerKind } from "./index.ts";
 
-/** As the contract has it: thousandths. */
+/** Thousandths of a CPU. */
 const CPUS_LIMIT_MIN = 10;
 
-/** In Mesos' words, as `--containerizers` takes them. */
+/** The values of `--containerizers`, as in Mesos. */
 export type ContainerizerName = "mesos" | "docker";
 
-/** What to do where one cannot work; the process one works wherever anything does. */
-const WAYS_OUT: { readonly [K in ContainerizerKind]: string } = {
+/** Advice for when a containerizer fails its check. `process` works wherever any does. */
+const ADVICE: { readonly [K in ContainerizerKind]: string } = {
   process: "",
   cgroups: "; or start the agent with --containerizer process, which isolates nothing",
   docker: "",
 };
 
-/** Checks and makes those that are enabled, as one. The error says which cannot work, and why. */
+/** Checks and creates the enabled containerizers. The error says which cannot work, and why. */
 export async function composeContainerizers(
   choice: {
     readonly containerizers: readonly ContainerizerName[];
-    /** Which one "mesos" is. */
+    /** The implementation behind "mesos". */
     readonly containerizer: MesosContainerizerKind;
-    /** Whether a container is held to the processors that it asks for; absent: it is not. */
+    /** Caps each container at the CPUs that it requests. */
     readonly capsCpus?: boolean;
   },
   given: ContainerizerOptions,
@@ -55,7 +59,7 @@ export async function composeContainerizers(
     const checked = await containerizers[kind].check(options);
     if (!checked.ok) {
       const { why } = checked.error;
-      return err(`the ${kind} containerizer cannot work here: ${why}${WAYS_OUT[kind]}`);
+      return err(`the ${kind} containerizer cannot work here: ${why}${ADVICE[kind]}`);
     }
     made[name] = containerizers[kind].create(options);
   }
@@ -72,7 +76,7 @@ export async function composeContainerizers(
   return ok(new ComposingContainerizer({ ...made, capsCpus, isDocker, images: imaged?.value }));
 }
 
-/** What images cannot do here they are refused for; only a store is needed to begin with. */
+/** Only the store must work at startup. Other obstacles refuse the launch that meets them. */
 function withImages(
   mesos: Containerizer,
   images: ImageOptions,
@@ -86,19 +90,19 @@ function withImages(
 }
 
 export interface Composed {
-  /** Absent: not enabled. */
+  /** Absent if not enabled. */
   readonly mesos?: Containerizer;
   readonly docker?: Containerizer;
-  /** `mesos`, as far as images are its own. */
+  /** The image functions of `mesos`. */
   readonly images?: Pick<ImagedContainerizer, "prune" | "fetchImage">;
   readonly capsCpus?: boolean;
-  /** Whether an agent process made a Docker container for it, or was about to. */
+  /** Whether the container has a Docker record on disk. */
   readonly isDocker: (id: ContainerId) => boolean;
 }
 
 export class ComposingContainerizer extends ForwardingContainerizer implements Containerizer {
   readonly #composed: Composed;
-  /** Whose each container is that lives, or has not been removed. */
+  /** The containerizer of each container, until it is removed. */
   readonly #names = new Map<ContainerId, ContainerizerName>();
 
   constructor(composed: Composed) {
@@ -117,7 +121,7 @@ export class ComposingContainerizer extends ForwardingContainerizer implements C
       const records = known.filter(({ containerId }) => this.#names.get(containerId) === name);
       const containerizer = this.#composed[name];
       if (containerizer === undefined) {
-        // Calling them lost would be a lie: they may be running.
+        // Do not report them lost: they may be running.
         if (records.length > 0) throw new Error(whyNeeded(name, records.length));
         continue;
       }
@@ -156,7 +160,7 @@ export class ComposingContainerizer extends ForwardingContainerizer implements C
     this.#composed.docker?.close?.();
   }
 
-  /** With a cap at what is asked for, where the operator wants that and nobody says otherwise. */
+  /** Caps CPUs at the request if the operator wants that and the task sets no limit itself. */
   #capped(limits: ResourceLimits): ResourceLimits {
     const { cpusRequest, cpusLimit, isCpusUncapped } = limits;
     const isOpen = cpusLimit === undefined && isCpusUncapped !== true;
@@ -164,17 +168,17 @@ export class ComposingContainerizer extends ForwardingContainerizer implements C
     return { ...limits, cpusLimit: Math.max(cpusRequest, CPUS_LIMIT_MIN) };
   }
 
-  /** What cannot have images is refused when it is launched. */
+  /** Without image support this succeeds, and the launch is refused later. */
   async fetchImage(request: ImageRequest): Promise<Result<void, LaunchError>> {
     return (await this.#composed.images?.fetchImage(request)) ?? ok(undefined);
   }
 
-  /** Deletes images that no container uses but those of these names; Docker's are Docker's. */
+  /** Deletes unused images, except those named. Docker's images are left alone. */
   async pruneImages(excluded: readonly string[]): Promise<Pruned> {
     return (await this.#composed.images?.prune(excluded)) ?? { images: [], bytes: 0 };
   }
 
-  /** A container that nobody knows is as unknown to one as to the other. */
+  /** Either containerizer can answer for an unknown container. */
   protected delegate(id: ContainerId): Containerizer {
     const { mesos, docker } = this.#composed;
     const named = this.#names.get(id) === "docker" ? docker : mesos;

@@ -1,17 +1,14 @@
 /**
- * The contract of a containerizer: it starts, watches and ends containers, and knows nothing of
- * offers, frameworks or the master. Types and sentences only: no Node type, so that the agent's
- * pure core may import it. The entries are listed in `index.ts`; every entry runs
- * `test/agent/containerizer`.
- *
- * Life of a container:
+ * The containerizer contract. A containerizer starts, watches and ends containers; it knows nothing
+ * of offers, frameworks or the master. This file has no Node types, so the agent's pure core can
+ * import it. `index.ts` lists the implementations; each runs `test/agent/containerizer`.
  *
  *   launch ──▶ running ──(its command ends, or destroy)──▶ ended ──remove──▶ forgotten
  *
  * 1. A container outlives the agent process. `recover` re-attaches it; its end is never lost.
- * 2. How it ended stays on disk until `remove`. Call `remove` once that is safe in your own books.
- * 3. `wait` resolves when the command has ended *and* everything that it left behind is killed;
- * what was asked to end (`terminate`) has time for it.
+ * 2. Its termination stays on disk until `remove`. Call that once you have checkpointed it.
+ * 3. `wait` resolves when the command has ended *and* its leftover processes are killed. After
+ *    `terminate` they get time to exit.
  */
 import type {
   CapabilityInfoCapability,
@@ -24,7 +21,7 @@ import { type DockerError, describeDockerError } from "./docker/errors.ts";
 import type { DockerSpec } from "./docker/spec.ts";
 import type { Isolator } from "./isolators.ts";
 
-/** Names one run of a container: also a file name and a cgroup's name, so made by `containerId`. */
+/** Names one run of a container, its files and its cgroup. `containerId` validates it. */
 export type ContainerId = Brand<string, "ContainerId">;
 
 const CONTAINER_ID = /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}$/;
@@ -33,7 +30,6 @@ const CONTAINER_ID = /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}$/;
 export function containerId(
   text: string,
 ): Result<ContainerId, { code: "CONTAINER_ID_MALFORMED"; text: string }> {
-  // The one place that makes the brand.
   return CONTAINER_ID.test(text)
     ? ok(text as ContainerId)
     : err({ code: "CONTAINER_ID_MALFORMED", text });
@@ -47,47 +43,39 @@ export function generatedId(text: string): ContainerId {
 }
 
 /**
- * What to run. `shell: true`: `/bin/sh -c value`. `shell: false`: the file `value`, found through
- * the container's own PATH, with `arguments` as its whole argv, the name at [0] included.
+ * With `shell`, runs `/bin/sh -c value`. Without, runs the file `value`, found through the
+ * container's PATH, with `arguments` as its whole argv, including argv[0].
  */
 export type ContainerCommand =
   | { readonly shell: true; readonly value: string }
   | { readonly shell: false; readonly value: string; readonly arguments: readonly string[] };
 
-/** Bounds of one container. An absent bound is no bound. Containerizers enforce what they can:
- * `process` enforces none of them, `cgroups` all. */
+/** An absent limit means unlimited. `process` enforces none of them, `cgroups` all. */
 export interface ResourceLimits {
-  /** Share when processors are contended: thousandths of a processor, ≥ 1. */
+  /** Share under contention: thousandths of a CPU, ≥ 1. */
   readonly cpusRequest: number;
-  /** Hard cap on processor time: thousandths of a processor, ≥ 10. */
+  /** Hard cap: thousandths of a CPU, ≥ 10. */
   readonly cpusLimit?: number;
-  /** It asked for none, also where the operator caps what says nothing. */
+  /** The task asked for no cap, which overrides the operator's default. */
   readonly isCpusUncapped?: true;
   /** Hard cap on memory, swap included: bytes. Above it the container ends as LIMITED. */
   readonly memoryLimitBytes?: number;
   /**
-   * Memory that it is to keep when the machine runs short of it: bytes. Where the limit is higher
-   * (or absent), the container is among the first to be ended for lack of memory.
+   * Memory protected from reclaim when the host runs short. If the limit is higher or absent, the
+   * OOM killer prefers this container.
    */
   readonly memoryRequestBytes?: number;
-  /** Most processes and threads at one time; beyond it fork fails inside the container. */
+  /** Maximum number of processes and threads; beyond it, fork fails. */
   readonly pidsLimit?: number;
-  /**
-   * Disk space of its sandbox: bytes. Where the operator wants it enforced, the container ends as
-   * LIMITED above it.
-   */
+  /** Sandbox size. If the operator enforces it, a larger container ends as LIMITED. */
   readonly diskLimitBytes?: number;
 }
 
 export type CapabilityName = Exclude<CapabilityInfoCapability, "UNKNOWN">;
 
-/**
- * Rights of root (capabilities(7)). Absent: what the operator allows; for others than root, none.
- */
+/** See capabilities(7). Default: those the operator allows for root, none for other users. */
 export interface CapabilitySets {
-  /** What its processes begin with. */
   readonly effective?: readonly CapabilityName[];
-  /** What they can ever have. */
   readonly bounding?: readonly CapabilityName[];
 }
 
@@ -98,14 +86,14 @@ export interface ProcessLimit {
   readonly amounts?: { readonly soft: bigint; readonly hard: bigint };
 }
 
-/** A folder or file that appears in the container. */
+/** A directory or file mounted into the container. */
 export interface VolumeMount {
-  /** Absolute and existing on the machine, or relative: beneath the sandbox, and made there. */
+  /** Absolute and existing on the host, or relative to the sandbox and created there. */
   readonly containerPath: string;
   readonly readOnly: boolean;
   /**
-   * HOST, AGENT: an absolute path; AGENT is in the agent's own folder (a persistent volume).
-   * SANDBOX, GROUP: a path beneath the container's sandbox or its group's, made as a folder.
+   * HOST, AGENT: an absolute path; AGENT is a persistent volume in the work directory.
+   * SANDBOX, GROUP: a directory created in the sandbox of the container or of its group.
    */
   readonly source: { readonly kind: "HOST" | "AGENT" | "SANDBOX" | "GROUP"; readonly path: string };
 }
@@ -114,7 +102,7 @@ export interface VolumeMount {
 export interface AgentFolder {
   readonly path: string;
   readonly readOnly: boolean;
-  /** It becomes that user's as whom the container runs, with the sandbox. */
+  /** The container's user becomes its owner, as with the sandbox. */
   readonly isHandedOver?: true;
 }
 
@@ -125,40 +113,40 @@ export interface ContainerGroup {
   readonly sandboxDirectory: string;
 }
 
-/** Open file descriptors that the command gets as its own; whoever opened them closes them. */
+/** Descriptors that the command inherits. The caller closes them. */
 export interface StandardStreams {
   readonly stdin: number;
   readonly stdout: number;
   readonly stderr: number;
 }
 
-/** Of a terminal, in characters. */
+/** In characters. */
 export interface TerminalSize {
   readonly rows: number;
   readonly columns: number;
 }
 
-/** An image of the OCI's or Docker's format. */
+/** An OCI or Docker image. */
 export interface ImageSpec {
   /** `[registry/]path[:tag][@digest]`, as Docker reads it. */
   readonly name: string;
-  /** False: what is stored is only used when its registry says that it is still the same. */
+  /** If false, a stored copy is used only after the registry confirms that it is current. */
   readonly cached: boolean;
-  /** Registry credentials that the task brought: JSON as `docker login` writes it. */
+  /** The task's registry credentials: JSON as `docker login` writes it. */
   readonly credentials?: string;
 }
 
-/** A file system that takes the machine's place in a container. */
+/** A file system that replaces the host's in a container. */
 export interface RootFileSystem {
-  /** Absolute, the container's own: where all of it is mounted, and what it changes. */
+  /** Absolute. Holds this container's mount points and writable layer. */
   readonly folder: string;
-  /** Absolute: folders and links as the machine has them where its programs are, all empty. */
+  /** Absolute. An empty skeleton of the host's program directories: see `root-change.ts`. */
   readonly toolbox: string;
-  /** The uppermost first. Empty: of the container that this one is inside of. */
+  /** Top layer first. Empty for a nested container, which uses its parent's. */
   readonly layers: readonly ImageLayer[];
   /** Absolute, as the container sees it. */
   readonly workingDirectory: string;
-  /** As whom the command runs; absent: as the agent. */
+  /** Default: the agent's. */
   readonly account?: Required<Account>;
 }
 
@@ -170,23 +158,23 @@ export interface Account {
 }
 
 export interface ImageLayer {
-  /** Absolute: the layer's files, as overlayfs wants them; nobody changes them. */
+  /** Absolute. The layer's files in overlayfs format; immutable. */
   readonly path: string;
-  /** Its folders, from its top, that hide what is below them. */
+  /** Directories, relative to `path`, that hide the lower layers. */
   readonly opaque: readonly string[];
-  /** Its folders that have no owner and mode of their own, but those of the layers below. */
+  /** Directories that take their owner and mode from the lower layers. */
   readonly implied: readonly string[];
 }
 
 export interface ContainerSpec {
   readonly containerId: ContainerId;
   /**
-   * A running container in whose namespaces and limits this one lives; its own `limits` bound
-   * nothing then. It ends at the latest with that one.
+   * The running parent whose namespaces and limits this container shares; `limits` is then ignored.
+   * A nested container never outlives its parent.
    */
   readonly inside?: ContainerId;
   readonly command: ContainerCommand;
-  /** The whole environment: nothing of the agent's own is added but `RIMROCK_CONTAINER_ID`. */
+  /** The whole environment; only `RIMROCK_CONTAINER_ID` is added. */
   readonly environment: Readonly<Record<string, string>>;
   /** Account to run as; absent: the agent's. Needs an agent that runs as root. */
   readonly user?: string;
@@ -194,62 +182,55 @@ export interface ContainerSpec {
   readonly sandboxDirectory: string;
   readonly limits: ResourceLimits;
   readonly group?: ContainerGroup;
-  /** Of its own; absent: the machine's. */
+  /** Default: the host's. */
   readonly hostname?: string;
   readonly volumes?: readonly VolumeMount[];
-  /** Folders beneath the agent's own that it sees at their own paths: its persistent volumes. */
+  /** Its persistent volumes, which it sees at their paths in the work directory. */
   readonly agentFolders?: readonly AgentFolder[];
   readonly capabilities?: CapabilitySets;
   readonly processLimits?: readonly ProcessLimit[];
-  /** Which system calls it may make; absent: what the operator's own profile says. */
+  /** Default: the operator's default profile. */
   readonly seccomp?:
     | { readonly kind: "PROFILE"; readonly name: string }
     | { readonly kind: "UNCONFINED" };
-  /** It sees the processes of the machine, or in a group those of the others that say so. */
+  /** Shares the host's PID namespace or, in a group, that of the other members that set this. */
   readonly sharesProcesses?: boolean;
-  /**
-   * SHARED: shared memory and message queues are the machine's, or its group's. Absent: PRIVATE, in
-   * a group SHARED.
-   */
+  /** SHARED: uses the IPC namespace of the host or its group. Default: SHARED only in a group. */
   readonly sharedMemory?:
     | { readonly mode: "PRIVATE"; readonly bytes?: number }
     | { readonly mode: "SHARED" };
-  /** Whole NVIDIA GPUs for it alone. */
+  /** Whole NVIDIA GPUs, for its exclusive use. */
   readonly gpus?: number;
-  /** Its file system is this image's, not the machine's. */
   readonly image?: ImageSpec;
-  /** Made of `image` by `images/`, which sets it; nobody else does. */
+  /** Built from `image`. Only `images/` sets it. */
   readonly root?: RootFileSystem;
-  /** Instead of no input, and of output into the sandbox's files. */
+  /** Default: no input, and output to the sandbox's files. */
   readonly streams?: StandardStreams;
-  /** The command gets a terminal of this size; all of its output is on stdout then. */
+  /** Gives the command a terminal of this size; all output then goes to stdout. */
   readonly terminal?: TerminalSize;
   /**
-   * A Docker container, whose sandbox is in it and is not the working directory. Of a command
-   * without shell, value (unless it is empty) and arguments go to the image's entrypoint. The image
-   * says as whom the command runs; the sandbox is that user's, or `user`'s where that is root.
+   * Makes it a Docker container: the sandbox is mounted in it but is not the working directory.
+   * Without a shell, value (unless empty) and arguments go to the entrypoint. The image's user runs
+   * the command and owns the sandbox; if that is root, `user` owns it.
    */
   readonly docker?: DockerSpec;
 }
 
-/** What the agent's own books say of a container that should be running. */
+/** A container that the agent's checkpoint expects to be running. */
 export interface ContainerRecord {
   readonly containerId: ContainerId;
 }
 
 export interface Launched {
-  /**
-   * Of the process that leads the container's process tree and outlives its command; of a Docker
-   * container the command's own, 0 if it has ended by now.
-   */
+  /** The supervisor. For Docker, the command itself, or 0 if it has already ended. */
   readonly pid: number;
-  /** Its own addresses; absent or empty: it has those of the machine. */
+  /** Absent or empty if it uses the host's network. */
   readonly ipAddresses?: readonly string[];
-  /** What the framework is told besides, as `data`: of a Docker container its `docker inspect`. */
+  /** Sent to the framework as `data`. For Docker, the output of `docker inspect`. */
   readonly data?: Uint8Array;
 }
 
-/** RUNNING: re-attached. ENDED: `wait` has the answer, at once. */
+/** RUNNING: re-attached. ENDED: `wait` resolves at once. */
 export type RecoveredContainer =
   | ({ readonly containerId: ContainerId; readonly state: "RUNNING" } & Launched)
   | {
@@ -261,11 +242,10 @@ export type RecoveredContainer =
 export interface Recovery {
   /** One entry per known record, in the same order. */
   readonly containers: readonly RecoveredContainer[];
-  /** Containers of an earlier agent that nobody asked for: destroyed and removed. */
+  /** Containers that were found but not asked for. They are destroyed and removed. */
   readonly orphans: readonly ContainerId[];
 }
 
-/** What it used more of than it may. */
 export type LimitReason = "MEMORY" | "DISK";
 
 export interface Limitation {
@@ -275,21 +255,18 @@ export interface Limitation {
 
 /** How a container ended. `waitStatus` is wait(2)'s raw number: `code << 8`, or the signal. */
 export type ContainerTermination =
-  /**
-   * The command ended by itself. 127: it was not found, 126: it could not be executed; stderr has
-   * more.
-   */
+  /** 127 means that the command was not found, 126 that it could not be executed. */
   | { readonly kind: "EXITED"; readonly code: number; readonly waitStatus: number }
-  /** A signal ended it. `signal` like "SIGTERM". */
+  /** `signal`: like "SIGTERM". */
   | { readonly kind: "SIGNALED"; readonly signal: string; readonly waitStatus: number }
-  /** It was ended for going beyond a limit. No `waitStatus`: the command's own end was not seen. */
+  /** Killed for exceeding a limit. `waitStatus` is absent if the command's end was not seen. */
   | ({ readonly kind: "LIMITED"; readonly waitStatus?: number } & Limitation)
-  /** The command never ran: it could not be confined, or its supervisor died before. */
+  /** The command never ran: isolation failed, or its supervisor died first. */
   | { readonly kind: "NOT_STARTED"; readonly message: string }
-  /** Nobody knows how; what was left of it is killed. `isUntraced`: no record of its start. */
+  /** The outcome is unknown; leftovers are killed. `isUntraced`: no record of its start. */
   | { readonly kind: "LOST"; readonly message: string; readonly isUntraced?: true };
 
-/** A file operation that failed; `value` is what was to be written. */
+/** A failed file operation. `value`: the text that was being written. */
 export interface FileError {
   readonly code: "FILE_FAILED";
   readonly operation: string;
@@ -331,83 +308,76 @@ export type ResizeError =
 export interface Containerizer {
   /**
    * Runs once, before any launch: finds the containers that outlived the last agent process.
-   * Rejects when its records cannot be read: nothing is known then, and no task may be called lost
-   * for it. */
+   * Rejects if the records are unreadable, so that no task is wrongly reported lost.
+   */
   recover(known: readonly ContainerRecord[]): Promise<Recovery>;
-  /** Resolves when the container's process exists. After an error nothing of it is left. */
+  /** Resolves when the container's process exists. A failed launch leaves nothing behind. */
   launch(spec: ContainerSpec): Promise<Result<Launched, LaunchError>>;
-  /** Sets all limits anew, while it runs. */
+  /** Replaces all limits of a running container. */
   update(id: ContainerId, limits: ResourceLimits): Promise<Result<void, UpdateError>>;
   usage(id: ContainerId): Promise<Result<ResourceStatistics, UsageError>>;
-  /** Resolves exactly once, however the container ended; any number of callers, also after the end.
-   * An unknown or removed container is LOST. */
+  /** Any number of callers may wait, even after the end. An unknown container is LOST. */
   wait(id: ContainerId): Promise<ContainerTermination>;
-  /**
-   * Sends `signal` (like "SIGTERM") to every process of the container, and to none of those that
-   * are inside it.
-   */
+  /** Sends `signal` (like "SIGTERM") to all its processes, but not to nested containers. */
   kill(id: ContainerId, signal: string): Promise<Result<void, KillError>>;
   /** SIGTERM; the container then lasts until no process is left, or `destroy`. */
   terminate(id: ContainerId): Promise<Result<void, KillError>>;
-  /** Whether its command has ended: known before `wait` resolves. True of an unknown container. */
+  /** Whether the command has ended, known before `wait` resolves. True for an unknown id. */
   hasEnded(id: ContainerId): Promise<boolean>;
-  /** Tells the programs at the container's terminal its new size. */
   resize(id: ContainerId, size: TerminalSize): Promise<Result<void, ResizeError>>;
   /** SIGKILLs every process of the container and waits until it has ended. Idempotent. */
   destroy(id: ContainerId): Promise<void>;
-  /** Destroys it if need be, and deletes what is remembered of it. Idempotent. */
+  /** Destroys the container if necessary and deletes its records. Idempotent. */
   remove(id: ContainerId): Promise<void>;
-  /** Ends what waits to become a container. Containers go on. Absent: there is nothing to end. */
+  /** Ends the spare supervisors, if any. Containers keep running. */
   close?(): void;
 }
 
 export interface DockerOptions {
   readonly socketPath: string;
-  /** Registry credentials: a path, or its JSON itself; absent: those of Docker's own files. */
+  /** Registry credentials, as a path or as JSON. Default: Docker's own files. */
   readonly config?: string;
-  /** Whether tasks may take the isolation of their container away. */
+  /** Whether tasks may weaken their container's isolation. */
   readonly allowPrivileged: boolean;
-  /** Whether versions are used out of which a container can escape. */
+  /** Whether to accept versions with known container escapes. */
   readonly allowVulnerable: boolean;
-  /** Longest time in which nothing arrives of an image that is pulled. */
+  /** A pull fails after this long without progress. */
   readonly pullStallMs: number;
 }
 
 export interface GpuDevice {
   /** The number in its device file's name. */
   readonly minor: number;
-  /** Like "GPU-5c2a…"; absent: the driver does not tell. */
+  /** Like "GPU-5c2a…", if the driver reports one. */
   readonly uuid?: string;
-  /** Device files that its programs open, by their names in /dev. */
+  /** The device files needed to use it; `name` is relative to /dev. */
   readonly files: readonly { readonly name: string; readonly path: string }[];
 }
 
-/** Who has which GPU; each is one container's at a time. */
+/** Assigns each GPU to one container at a time. */
 export interface GpuOwners {
   take(id: ContainerId, count: number): Result<readonly GpuDevice[], LaunchError>;
-  /** What an earlier agent process gave it. */
+  /** Restores what an earlier agent process assigned. */
   recover(id: ContainerId): void;
   release(id: ContainerId): void;
 }
 
-/** How disk space is watched that sandboxes use. */
 export interface DiskOptions {
   readonly everyMs: number;
-  /** A container that uses more than its limit is ended. */
+  /** Kill containers that exceed their limit. */
   readonly isEnforced: boolean;
 }
 
-/** Ids of this machine that stand for a container's own, from 0 on. */
+/** The host ids that a container's ids 0 to `count - 1` map to. */
 export interface UserRange {
   readonly from: number;
   readonly count: number;
 }
 
-/** Profiles of system calls, each a file of the folder. */
 export interface SeccompOptions {
-  /** Absolute. */
+  /** Absolute. Holds one file per profile. */
   readonly configDirectory: string;
-  /** Of containers that say nothing; absent: all calls. */
+  /** For containers that name none. Default: no filter. */
   readonly defaultProfile?: string;
 }
 
@@ -415,40 +385,34 @@ export interface SeccompOptions {
 export type ImagePuller = "DOCKER" | "MESOS";
 
 export interface ContainerizerOptions {
-  /** Absolute; made if missing. Holds how containers started and ended; must survive the agent. */
+  /** Absolute; created if missing. Holds the container records, so it must survive the agent. */
   readonly runtimeDirectory: string;
-  /**
-   * Name of the cgroup above all containers, like "rimrock". Agents on one machine may share it.
-   */
+  /** The parent cgroup of all containers, like "rimrock". Agents on one host may share it. */
   readonly cgroupRoot: string;
-  /** The agent's own folder, absolute: containers see nothing of it but what is theirs. */
+  /** The work directory, absolute. A container sees only its own part of it. */
   readonly hiddenDirectory?: string;
-  /** Absent: everything that this machine can do. */
+  /** Default: everything that this host supports. */
   readonly isolation?: ReadonlySet<Isolator>;
-  /** Rights of root that containers may have; absent: what is harmless to the machine. */
+  /** Default: capabilities that cannot harm the host. */
   readonly allowedCapabilities?: readonly CapabilityName[];
-  /** Of containers' users, where `isolation` names namespaces/user. */
+  /** Used if `isolation` includes namespaces/user. */
   readonly users?: UserRange;
-  /** Absent: there are no profiles. */
   readonly seccomp?: SeccompOptions;
-  /** Absent: every 15 seconds where `isolation` names disk/du, and not enforced. */
+  /** Default: measured every 15 seconds if `isolation` includes disk/du, and not enforced. */
   readonly disk?: DiskOptions;
-  /** For containers that ask for some; absent: none. */
   readonly gpus?: readonly GpuDevice[];
-  /** Who has which of them, where several containerizers share them; absent: each has them all. */
+  /** Lets containerizers share `gpus`. Default: each has a pool of its own. */
   readonly gpuPool?: GpuOwners;
   readonly docker?: DockerOptions;
-  /** Told of every image that was pulled, and by whom; absent: nobody counts. */
   readonly imagePulled?: (by: ImagePuller, tookMs: number) => void;
-  /** Takes a line for the agent's log; absent: nobody listens. */
   readonly log?: (line: string) => void;
 }
 
-/** One entry of the table. */
+/** An entry of the table in `index.ts`. */
 export interface ContainerizerModule {
   /** One line for `--help`. */
   readonly summary: string;
-  /** Whether it can work on this machine; `why` is one sentence that says what is missing. */
+  /** Whether it works on this host. `why` says what is missing, in one sentence. */
   check(options: ContainerizerOptions): Promise<Result<void, { readonly why: string }>>;
   create(options: ContainerizerOptions): Containerizer;
 }

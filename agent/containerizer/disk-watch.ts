@@ -1,3 +1,7 @@
+/**
+ * Measures containers' disk usage periodically, one at a time, with du(1). That misses mounts in a
+ * sandbox (they are in the container's namespace), symlinked volumes and deleted open files.
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ResourceStatistics } from "../../worker/protocol/v1/mesos.ts";
@@ -13,16 +17,15 @@ import { ignoreErrors, writePrivate } from "./host/files.ts";
 import { captureProgram } from "./host/programs.ts";
 import { findProgram } from "./supervisor/host-tools.ts";
 
-/** Where nobody says; ms. */
 export const DISK_WATCH_MS = 15_000;
-/** A sandbox that takes longer is left out, so that it holds up no other one. */
+/** A sandbox that takes longer is skipped, so that it does not delay the others. */
 const MEASURE_TIMEOUT_MS = 30_000;
 const KILOBYTE = 1_024;
 const MEGABYTE = 1_048_576;
 
 interface Watched {
   readonly sandboxDirectory: string;
-  /** What it has changed of its image. */
+  /** The writable layer, if the container has an image. */
   readonly changesDirectory?: string;
   limitBytes: number;
   usedBytes?: number;
@@ -120,7 +123,7 @@ export function megabytes(bytes: number | undefined): string {
   return bytes === undefined ? "unknown" : `${Number((bytes / MEGABYTE).toFixed(1))} MB`;
 }
 
-/** Bytes on disk; undefined: it could not be measured. Files that vanish meanwhile do no harm. */
+/** Bytes on disk, or undefined on failure. Tolerates files that vanish during the scan. */
 export async function measureFolder(folder: string): Promise<number | undefined> {
   const argv = ["-s", "-x", "-k", "--", folder];
   const { stdout } = await captureProgram(findProgram("du") ?? "du", argv, {

@@ -1,3 +1,4 @@
+/** Assigns NVIDIA GPUs to containers, and records that in `<id>.gpus` for recovery. */
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { ContainerId, GpuDevice, GpuOwners, LaunchError } from "./containerizer.ts";
 import { readIfReadable, writePrivate } from "./host/files.ts";

@@ -1,12 +1,12 @@
 /**
- * Gives a container's sandbox and volumes to the user that its image runs as. Nobody knows him
- * before the image is here: by then the agent has made the sandbox, and fetched into it.
+ * Changes the owner of a sandbox and its volumes to the image's user. That user is known only after
+ * the pull, when the agent has already created the sandbox and fetched into it.
  *
- * 1. Each thing is opened beneath the one before, never by its path, and no link is followed: who
- * owned the sandbox until now may exchange folders meanwhile.
- * 2. A file that has a name outside of the sandbox as well is not the container's, and stays.
- * 3. Of a persistent volume the folder alone changes hands, not what is in it: as in Mesos
- * (`isolators/filesystem/linux.cpp`).
+ * 1. Entries are opened through their parent's descriptor and symlinks are not followed, because
+ *    the previous owner may swap directories meanwhile.
+ * 2. A file with a hard link outside the sandbox keeps its owner.
+ * 3. Only the top directory of a persistent volume changes owner, as in Mesos
+ *    (`isolators/filesystem/linux.cpp`).
  */
 import {
   closeSync,
@@ -22,10 +22,10 @@ import type { Account, ContainerSpec } from "./containerizer.ts";
 import { errnoOf } from "./host/files.ts";
 
 const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants;
-/** After so many the agent does something else for a moment. */
+/** Yield to the event loop after this many entries. */
 const ENTRIES_AT_ONCE = 500;
 
-/** Throws what the file system says. */
+/** Throws file system errors. */
 export async function handOver(
   spec: Pick<ContainerSpec, "sandboxDirectory" | "agentFolders" | "streams">,
   account: Account,
@@ -47,7 +47,7 @@ export async function handOver(
     closeSync(sandbox);
   }
   for (const { path, isHandedOver } of agentFolders) {
-    // Root can do with it what it likes, and the next one may be who owned it before.
+    // Root needs no ownership, and the next task may run as the previous owner.
     if (isHandedOver === true && account.userId !== 0) giveFolder(path, account);
   }
   for (const file of streams === undefined ? [] : [streams.stdout, streams.stderr]) {
@@ -68,7 +68,7 @@ function giveFolder(path: string, account: Account): void {
   }
 }
 
-/** Everything in a folder but links and sockets, a folder after what is in it. */
+/** Walks a directory, children first. Skips symlinks and sockets. */
 async function* contentOf(folder: number): AsyncGenerator<{ file: number; stat: Stats }> {
   // Bytes: not every name is UTF-8.
   const names = readdirSync(`/proc/self/fd/${folder}`, { encoding: "buffer" });
@@ -86,11 +86,11 @@ async function* contentOf(folder: number): AsyncGenerator<{ file: number; stat: 
   }
 }
 
-/** Undefined: it is a link or a socket, or has gone. */
+/** Undefined for a symlink, a socket, or an entry that has vanished. */
 function openIn(folder: number, name: Buffer): number | undefined {
   const path = Buffer.concat([Buffer.from(`/proc/self/fd/${folder}/`), name]);
   try {
-    // Not to wait for the writer of a pipe.
+    // O_NONBLOCK: opening a FIFO would wait for a writer.
     return openSync(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK);
   } catch (cause) {
     if (["ELOOP", "ENXIO", "ENOENT"].includes(errnoOf(cause))) return undefined;

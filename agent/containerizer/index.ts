@@ -1,7 +1,4 @@
-/**
- * The containerizers, by name. Adding one: a folder and a line here. Which of them serves a task is
- * `composing.ts`'s.
- */
+/** The containerizers by name. To add one, add a folder and a line here. */
 import { cgroupsContainerizer } from "./cgroups/cgroups.ts";
 import type { ContainerizerModule } from "./containerizer.ts";
 import { dockerContainerizer } from "./docker/docker.ts";

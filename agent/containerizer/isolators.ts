@@ -1,6 +1,4 @@
-/**
- * What a container can be isolated by, in Mesos' names, as `--isolation` takes them. Pure.
- */
+/** The isolators that `--isolation` accepts, under Mesos' names. Pure. */
 import { err, ok, type Result } from "../../worker/std/result.ts";
 
 export const isolators = {
@@ -27,7 +25,7 @@ export const isolators = {
 
 export type Isolator = keyof typeof isolators;
 
-/** Mesos' names for what is the same here, or always the case. */
+/** Mesos' names for isolators that have an equivalent here, or are always on. */
 const SYNONYMS: { readonly [name: string]: readonly Isolator[] } = {
   "cgroups/all": ["cgroups/cpu", "cgroups/mem", "cgroups/pids", "cgroups/blkio", "cgroups/devices"],
   "posix/disk": ["disk/du"],
@@ -35,20 +33,19 @@ const SYNONYMS: { readonly [name: string]: readonly Isolator[] } = {
   "posix/mem": [],
   "filesystem/posix": [],
   environment_secret: [],
-  // What keeps a container with an image away from the machine.
+  // These keep a container with an image away from the host.
   "docker/runtime": ["filesystem/linux", "namespaces/pid", "linux/capabilities"],
 };
 
 export const isolatorNames = Object.keys(isolators) as readonly Isolator[];
 
-/** Of no use without filesystem/linux. */
+/** Isolators that require filesystem/linux. */
 export const NEEDS_MOUNTS: readonly Isolator[] = [
   ...(["volume/host_path", "volume/sandbox_path", "namespaces/pid"] as const),
   ...(["namespaces/user", "linux/seccomp"] as const),
 ];
 
-/** `text`: names with commas between them. The error is a sentence that goes behind the option's
- * name. */
+/** Parses comma-separated names. The error reads on from the option's name. */
 export function parseIsolation(text: string): Result<ReadonlySet<Isolator>, string> {
   const chosen = new Set<Isolator>();
   for (const name of text.split(",").map((word) => word.trim())) {

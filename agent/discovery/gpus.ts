@@ -1,29 +1,25 @@
-/**
- * The NVIDIA GPUs of this machine, as nvidia-smi(1) knows them, and the device files that programs
- * need to use one. No nvidia-smi: no GPUs.
- */
+/** Finds NVIDIA GPUs and their device files with nvidia-smi(1). Without it there are none. */
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { GpuDevice } from "../containerizer/containerizer.ts";
 
-/** A driver in trouble lets nvidia-smi hang. */
+/** nvidia-smi can hang if the driver is broken. */
 const TIMEOUT_MS = 20_000;
 
-/** What the GPUs of a machine have in common; not every driver has all of them. */
+/** Device files that all GPUs share. Not every driver has all of them. */
 const SHARED_FILES = ["nvidiactl", "nvidia-uvm", "nvidia-uvm-tools", "nvidia-modeset"];
 
 export interface GpuQuestion {
-  /** A name that is looked for in PATH, or a path. */
+  /** A path, or a name to look up in PATH. */
   readonly program: string;
-  /** Where device files are. */
   readonly deviceDirectory: string;
   /** Minor numbers to use; undefined: all. */
   readonly chosen: readonly number[] | undefined;
 }
 
-/** The error is a sentence without its full stop. */
+/** The error is a clause. */
 export async function discoverGpus(
   question: GpuQuestion,
 ): Promise<Result<readonly GpuDevice[], string>> {
@@ -51,12 +47,12 @@ export async function discoverGpus(
   );
 }
 
-/** Of `nvidia-smi -q`, which has a line `Minor Number : 0` in the part of each GPU. */
+/** `nvidia-smi -q` prints a line like `Minor Number : 0` for each GPU. */
 export function parseMinorNumbers(text: string): readonly number[] {
   return [...text.matchAll(/^\s*Minor Number\s*:\s*(\d+)\s*$/gm)].map(([, minor]) => Number(minor));
 }
 
-/** By minor number: in the part of a GPU its line `GPU UUID : GPU-…` is above that one. */
+/** UUIDs by minor number. Each GPU's `GPU UUID` line precedes its `Minor Number` line. */
 function parseUuids(text: string): ReadonlyMap<number, string> {
   const uuids = new Map<number, string>();
   let uuid: string | undefined;
@@ -76,7 +72,7 @@ function ask(program: string): Promise<Result<string, string>> {
     const options = { timeout: TIMEOUT_MS, killSignal: "SIGKILL", encoding: "utf8" } as const;
     execFile(program, ["-q"], options, (failure, stdout, stderr) => {
       if (failure === null) return resolve(ok(stdout));
-      // EACCES: of some folder of the PATH nobody can say what is in it.
+      // EACCES: a directory in PATH is not searchable.
       if (failure.code === "ENOENT" || failure.code === "EACCES") return resolve(ok(""));
       const why = failure.killed ? `no answer in ${TIMEOUT_MS / 1_000} s` : stderr || stdout;
       return resolve(err(`nvidia-smi fails (${why.trim().split("\n")[0]}); look after the driver`));

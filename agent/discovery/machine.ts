@@ -1,4 +1,4 @@
-/** What this machine has, as far as nobody said otherwise. */
+/** Detects the host's resources, for those that the operator does not specify. */
 import { statfsSync } from "node:fs";
 import { availableParallelism, networkInterfaces, totalmem } from "node:os";
 import { dirname } from "node:path";
@@ -11,9 +11,9 @@ const GIGABYTE = 1024 * MEGABYTE;
 export interface Machine {
   readonly cpus: number;
   readonly memBytes: number;
-  /** Of the file system that holds the work directory. */
+  /** Size of the work directory's file system. */
   readonly diskBytes: number;
-  /** NVIDIA's, as far as tasks can have them. */
+  /** NVIDIA GPUs available to tasks. */
   readonly gpus: number;
 }
 
@@ -28,9 +28,9 @@ export function readMachine(workDirectory: string, gpus: number): Machine {
 }
 
 /**
- * The kinds of resource that `given` does not name, in Mesos' amounts: all processors and GPUs;
- * memory and disk less 1 GB and 5 GB for the system, or half where there is less than twice that;
- * ports 31000 to 32000. They are of the role `defaultRole`; "*": of nobody.
+ * Adds Mesos' defaults for resources that `given` lacks: all CPUs and GPUs; memory less 1 GB and
+ * disk less 5 GB, but at least half; ports 31000 to 32000. They are reserved for `defaultRole`,
+ * unless that is "*".
  */
 export function withDiscovered(given: Resources, machine: Machine, defaultRole: string): Resources {
   const reservations: Resource["reservations"] =
@@ -40,7 +40,7 @@ export function withDiscovered(given: Resources, machine: Machine, defaultRole: 
     scalar("cpus", machine.cpus),
     scalar("mem", leave(machine.memBytes, GIGABYTE)),
     scalar("disk", leave(machine.diskBytes, 5 * GIGABYTE)),
-    // Frameworks that do not ask for GPUs are offered nothing of an agent that names some.
+    // Omit zero GPUs: an agent that lists GPUs is offered only to frameworks that ask for them.
     ...(machine.gpus > 0 ? [scalar("gpus", machine.gpus)] : []),
     { name: "ports", reservations: [], kind: "RANGES", ranges: [[31_000, 32_000]] },
   ];
@@ -48,7 +48,7 @@ export function withDiscovered(given: Resources, machine: Machine, defaultRole: 
   return normalize([...given, ...added.map((one) => ({ ...one, reservations }))]);
 }
 
-/** The address that others reach this machine at: the first outward IPv4 one, else loopback. */
+/** The address to advertise: the first external IPv4 address, or loopback. */
 export function outwardAddress(): string {
   for (const addresses of Object.values(networkInterfaces())) {
     for (const address of addresses ?? []) {
@@ -58,7 +58,7 @@ export function outwardAddress(): string {
   return "127.0.0.1";
 }
 
-/** Megabytes of `bytes` that tasks may have. */
+/** The megabytes left for tasks. */
 function leave(bytes: number, forSystem: number): number {
   const left = bytes >= 2 * forSystem ? bytes - forSystem : bytes / 2;
   return Math.floor(left / MEGABYTE);
@@ -74,7 +74,7 @@ function diskBytes(path: string): number {
       const { blocks, bsize } = statfsSync(at);
       return blocks * bsize;
     } catch {
-      // Not made yet: its parent is on the same file system.
+      // It does not exist yet, and will be on its parent's file system.
       if (at === dirname(at)) return 0;
     }
   }

@@ -1,10 +1,9 @@
 /**
- * How connections leave this machine: through the proxy that the environment names, trusting whom
- * the machine and the operator trust. `node:http` ignores all of that by itself.
+ * HTTP agents that use the environment's proxy and trust the host's and the operator's
+ * certificates, all of which `node:http` ignores.
  *
- * 1. HTTPS goes through a proxy by CONNECT, so that it never sees more than the host's name; plain
- * HTTP is handed to it whole. 2. What goes wrong with a proxy is the error of the request that was
- * to go through it.
+ * 1. HTTPS is tunnelled with CONNECT, so the proxy sees only the host name. HTTP is forwarded.
+ * 2. A proxy failure becomes the error of the request.
  */
 
 import { readFileSync } from "node:fs";
@@ -17,9 +16,8 @@ import { HttpProxyAgent } from "http-proxy-agent";
 import { proxyFor, proxyShown } from "./proxy.ts";
 
 export interface OutwardOptions {
-  /** PEM; trusted besides the public ones and the machine's. */
+  /** PEM. Trusted in addition to the public authorities and the host's. */
   readonly certificates?: string | undefined;
-  /** Connections are kept for the next request. */
   readonly keepAlive: boolean;
 }
 
@@ -35,7 +33,7 @@ export class Outward {
     this.#certificates = certificates;
   }
 
-  /** For `request` of node:http or node:https, as the URL's protocol is. */
+  /** An agent for node:http or node:https, matching the URL's protocol. */
   agentFor(url: URL): HttpAgent {
     const proxy = proxyFor(url);
     const key = `${url.protocol} ${proxy ?? ""}`;
@@ -46,7 +44,7 @@ export class Outward {
     return agent;
   }
 
-  /** Ends the connections that are kept. */
+  /** Closes the pooled connections. */
   close(): void {
     for (const agent of this.#agents.values()) agent.destroy();
     this.#agents.clear();
@@ -61,14 +59,14 @@ export class Outward {
     if (proxy === undefined) return secure ? new HttpsAgent(options) : new HttpAgent(this.#options);
     if (url === undefined) {
       const why = `the proxy '${proxyShown(proxy)}' is not one like http://HOST:PORT`;
-      return noWay(secure ? new HttpsAgent() : new HttpAgent(), why);
+      return failingAgent(secure ? new HttpsAgent() : new HttpAgent(), why);
     }
-    // The proxy itself is to prove who it is as well, should it be reached by https.
+    // An HTTPS proxy's own certificate is verified too.
     return secure ? new TunnelAgent(url, options) : new HttpProxyAgent(url.href, options);
   }
 }
 
-/** Undefined: it is no URL, or of a kind that is not spoken here. */
+/** Undefined unless the text is an HTTP or HTTPS URL. */
 function proxyUrl(text: string): URL | undefined {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url === undefined || !/^https?:$/.test(url.protocol)) return undefined;
@@ -77,7 +75,7 @@ function proxyUrl(text: string): URL | undefined {
   return url;
 }
 
-/** People write passwords as they are, with a bare '%' in them. */
+/** People often leave a '%' in a password unescaped. */
 function decodable(text: string): string {
   try {
     decodeURIComponent(text);
@@ -87,10 +85,10 @@ function decodable(text: string): string {
   }
 }
 
-/** Every request by this agent fails, and says why. */
-function noWay<T extends HttpAgent>(agent: T, why: string): T {
+/** Makes every request through the agent fail with `why`. */
+function failingAgent<T extends HttpAgent>(agent: T, why: string): T {
   agent.createConnection = (_options, callback) => {
-    // The types want a stream beside an error; Node does not look at it.
+    // The types require a stream along with the error, but Node ignores it.
     const fail = callback as ((cause: Error) => void) | undefined;
     fail?.(new Error(why));
     return undefined;
@@ -98,7 +96,7 @@ function noWay<T extends HttpAgent>(agent: T, why: string): T {
   return agent;
 }
 
-/** Where distributions have them: Debian, Fedora, openSUSE, the BSDs' way. */
+/** The CA bundles of Debian, Fedora, openSUSE and the BSDs. */
 const MACHINE_FILES = [
   "/etc/ssl/certs/ca-certificates.crt",
   "/etc/pki/tls/certs/ca-bundle.crt",
@@ -106,29 +104,24 @@ const MACHINE_FILES = [
   "/etc/ssl/cert.pem",
 ];
 
-/**
- * Whom connections of this machine trust: the public authorities, those that its administrator has
- * added for all programs, and the operator's own. Node by itself knows the first ones only.
- *
- * To be kept: making one takes some 30 ms. `own`: PEM.
- */
+/** Trusts Node's public authorities, the host's, and `own` (PEM). Takes about 30 ms: cache it. */
 function trustedAuthorities(own: string | undefined): SecureContext {
-  // Given ones replace what Node trusts by itself, so all of that has to be named again.
+  // `ca` replaces Node's defaults, so list them again.
   const known = [...rootCertificates, ...texts([process.env.NODE_EXTRA_CA_CERTS])];
   const ca = own === undefined ? known : [...known, own];
-  // As to curl, the variable stands for the machine's file.
+  // As in curl, the variable overrides the host's bundle.
   const [machine = ""] = texts(
     process.env.SSL_CERT_FILE ? [process.env.SSL_CERT_FILE] : MACHINE_FILES,
   );
   try {
     return createSecureContext({ ca: [...ca, machine] });
   } catch {
-    // A machine's file that is damaged vouches for nobody; the others are not to suffer for it.
+    // A corrupt host bundle must not disable the other authorities.
     return createSecureContext({ ca });
   }
 }
 
-/** Of the files that can be read. */
+/** The contents of the readable files. */
 function texts(paths: readonly (string | undefined)[]): readonly string[] {
   return paths.flatMap((path) => {
     try {
@@ -139,10 +132,10 @@ function texts(paths: readonly (string | undefined)[]): readonly string[] {
   });
 }
 
-// Node's agent for https whose connections begin with a CONNECT to a proxy. Whatever goes wrong
-// there, before its handshake or after, is the error of the request that wanted the connection.
+// `TunnelAgent` opens HTTPS connections through a proxy's CONNECT. Any failure, before or after the
+// handshake, becomes the request's error.
 
-/** For the proxy to answer; how long the far side then takes is the request's affair. */
+/** Timeout for the proxy's answer. The request has its own for the target. */
 const ANSWER_MS = 30_000;
 
 export class TunnelAgent extends HttpsAgent {
@@ -157,7 +150,7 @@ export class TunnelAgent extends HttpsAgent {
     options: RequestOptions,
     callback: (cause: Error | null, stream: Duplex) => void,
   ): undefined {
-    // The types want a stream beside an error; Node does not look at it.
+    // The types require a stream along with the error, but Node ignores it.
     const fail = callback as (cause: Error) => void;
     const { protocol, hostname, port } = this.#proxy;
     const host = options.host ?? "";

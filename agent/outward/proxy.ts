@@ -1,19 +1,19 @@
 /**
- * Which proxy the environment names for a URL, by the variables that curl and most programs of a
- * machine read: `http_proxy`, `https_proxy`, `all_proxy` and `no_proxy`, in lower case first.
+ * Chooses a URL's proxy as curl does, from `http_proxy`, `https_proxy`, `all_proxy` and `no_proxy`.
+ * Lowercase names take precedence.
  */
 import { setDefaultResultOrder } from "node:dns";
 import { BlockList, isIP, setDefaultAutoSelectFamilyAttemptTimeout } from "node:net";
 
-/** The proxy for this URL as a URL, its password included; undefined: none. */
+/** The proxy's URL, including its password; undefined for a direct connection. */
 export function proxyFor(url: URL): string | undefined {
   if (isThisMachine(url.hostname) || isExcepted(url)) return undefined;
   const named = variable(`${url.protocol.slice(0, -1)}_proxy`) ?? variable("all_proxy");
-  // Whatever is reached through it: most proxies are asked in the clear.
+  // Most proxies speak plain HTTP, whatever the target's scheme.
   return named === undefined || named.includes("://") ? named : `http://${named}`;
 }
 
-/** A proxy as it may be shown: without its password. */
+/** Hides the password. */
 export function proxyShown(proxy: string): string {
   if (!URL.canParse(proxy)) return proxy.replace(/\/\/.*@/, "//***@");
   const url = new URL(proxy);
@@ -21,15 +21,12 @@ export function proxyShown(proxy: string): string {
   return url.href.replace(/\/$/, "");
 }
 
-/**
- * No proxy could reach what is on this machine, and whoever sets one for the world does not mean
- * 127.0.0.1.
- */
+/** Loopback always bypasses the proxy, which could not reach it. */
 export function isThisMachine(hostname: string): boolean {
   return /^(localhost|.*\.localhost|127(\.\d+){3}|\[::1\])$/.test(hostname);
 }
 
-/** An empty one counts as none. */
+/** An empty variable counts as unset. */
 function variable(name: string): string | undefined {
   return process.env[name]?.trim() || process.env[name.toUpperCase()]?.trim() || undefined;
 }
@@ -41,7 +38,7 @@ const PORTS: Readonly<Record<string, string>> = {
   "ftps:": "990",
 };
 
-/** Whether `no_proxy` has it: hosts with all below them, addresses, networks; each with a port. */
+/** Matches `no_proxy`: domains and subdomains, addresses, networks, each with an optional port. */
 function isExcepted(url: URL): boolean {
   const port = url.port || PORTS[url.protocol];
   const host = plainHost(url.hostname);
@@ -81,15 +78,12 @@ function plainHost(host: string): string {
     .replace(/\.$/, "");
 }
 
-/** More than any way around the earth takes, also when the first packet is lost. */
+/** Longer than any round trip, even if the first packet is lost. */
 const ADDRESS_MS = 5_000;
 
 /**
- * Hosts that are far away, of whose addresses only some can be reached from here.
- *
- * Node gives each address of a host 250 ms to answer when there are others, and all of them have
- * failed then. It tries one after the other, so those of IPv4 come first: where IPv6 is broken,
- * nobody answers, and that would be waited for.
+ * Node tries a host's addresses in turn and gives each only 250 ms, too little for a distant host.
+ * With a longer timeout IPv4 must come first, or broken IPv6 would delay every connection.
  */
 export function waitForFarHosts(): void {
   setDefaultAutoSelectFamilyAttemptTimeout(ADDRESS_MS);

@@ -1,7 +1,4 @@
-/**
- * The SDK's transport over `fetch`, and over node:http where `fetch` would go past the proxy or not
- * know the certificates: Node's follows neither.
- */
+/** The SDK's transport. Uses node:http where `fetch` would ignore our proxy or certificates. */
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
 import { Readable } from "node:stream";
@@ -36,7 +33,7 @@ function sendByNode(request: Request, signal: AbortSignal, outward: Outward): Pr
       sent.end();
       return;
     }
-    // The same streams; Node's types and the platform's name them differently.
+    // The same stream; only Node's and the platform's type declarations differ.
     const body = Readable.fromWeb(request.body as NodeReadableStream);
     body.once("error", (cause) => sent.destroy(cause));
     body.pipe(sent);

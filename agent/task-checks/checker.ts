@@ -1,7 +1,6 @@
 /**
- * Makes checks: each once, within its time, until it is cancelled. When the next one is made, and
- * what follows from its outcome, is the core's. Of a task whose command has ended there is nothing
- * to check: what came to nothing may have done so because of that.
+ * Runs single checks, with timeout and cancellation; the core schedules them and acts on the
+ * results. A result is dropped if the task has ended, since that may be why the check failed.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
@@ -20,28 +19,28 @@ import { checkNetwork } from "./network.ts";
 
 export interface CheckerOptions {
   readonly containerizer: Containerizer;
-  /** A container inside the task's own, with its environment, for one command. */
+  /** The spec for a command nested in the task's container, with the task's environment. */
   readonly specInside: (containerId: ContainerId, command: mesos.CommandInfo) => ContainerSpec;
 }
 
-/** `pid`: a process of the task's. */
+/** `pid`: any process of the task. */
 export type CheckRequest = Omit<Effect & { readonly type: "CHECK" }, "type">;
 
 export class Checker {
   readonly #options: CheckerOptions;
-  readonly #underWay = new Map<string, AbortController>();
+  readonly #running = new Map<string, AbortController>();
 
   constructor(options: CheckerOptions) {
     this.#options = options;
   }
 
-  /** Undefined: it was cancelled, or its task has ended. */
+  /** Undefined if the check was cancelled or the task has ended. */
   async make(request: CheckRequest): Promise<CheckResult | undefined> {
     const key = keyOf(request.containerId, request.kind);
     const check = checkOf(request.task, request.kind);
     if (check === undefined) return { kind: "NONE", why: "the task has no such check" };
     const cancelled = new AbortController();
-    this.#underWay.set(key, cancelled);
+    this.#running.set(key, cancelled);
     const timeout = new AbortController();
     const timer =
       check.timeoutMs === undefined
@@ -51,11 +50,11 @@ export class Checker {
     const result = await this.#make(request, check, signal);
     clearTimeout(timer);
     const isOver = await this.#isOver(request.containerId, { result, signal: cancelled.signal });
-    if (this.#underWay.get(key) === cancelled) this.#underWay.delete(key);
+    if (this.#running.get(key) === cancelled) this.#running.delete(key);
     return isOver ? undefined : result;
   }
 
-  /** A connection breaks, and a child of the command's ends, a moment before the command does. */
+  /** Waits briefly after a failure: connections and children die just before the task does. */
   async #isOver(
     containerId: ContainerId,
     { result, signal }: { readonly result: CheckResult; readonly signal: AbortSignal },
@@ -68,12 +67,12 @@ export class Checker {
   }
 
   cancel(containerId: ContainerId, kind: CheckKind): void {
-    this.#underWay.get(keyOf(containerId, kind))?.abort();
+    this.#running.get(keyOf(containerId, kind))?.abort();
   }
 
-  /** Commands that are under way end with the next process, which finds them without an owner. */
+  /** The next agent process removes any remaining check commands as orphans. */
   close(): void {
-    for (const check of this.#underWay.values()) check.abort();
+    for (const check of this.#running.values()) check.abort();
   }
 
   async #make(
@@ -89,14 +88,14 @@ export class Checker {
       }
       case "HTTP":
       case "TCP":
-        return await checkNetwork(definition, { pid: request.pid, program: OURS }, signal);
+        return await checkNetwork(definition, { pid: request.pid, program: OWN_PROGRAM }, signal);
       default:
         return unreachable(definition);
     }
   }
 }
 
-/** So long a task that failed a check may take to show that it was about to end. */
+/** How long to wait after a failed check, in case the task is exiting. */
 const ENDING_MS = 100;
 
 function isFailure(result: CheckResult): boolean {
@@ -114,8 +113,8 @@ function isFailure(result: CheckResult): boolean {
   }
 }
 
-/** How this very program was started. */
-const OURS = [process.execPath, process.argv[1] ?? ""];
+/** The argv that starts this program. */
+const OWN_PROGRAM = [process.execPath, process.argv[1] ?? ""];
 
 /** `setTimeout` takes 31 bits. */
 const TIMER_MAX_MS = 2 ** 31 - 1;
@@ -124,11 +123,7 @@ function keyOf(containerId: ContainerId, kind: CheckKind): string {
   return `${kind} ${containerId}`;
 }
 
-/**
- * A command check: run in the task's own container, with its environment.
- *
- * `spec`: of a container inside the task's. Nothing of it is left when this resolves.
- */
+/** Runs a command check in a nested container, and removes that before resolving. */
 async function checkCommand(
   containerizer: Containerizer,
   spec: ContainerSpec,

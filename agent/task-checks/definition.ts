@@ -1,4 +1,4 @@
-/** What is to be tried, in one form for checks and health checks. */
+/** A common form for checks and health checks. */
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { unreachable } from "../../worker/std/assert.ts";
 import { type CheckKind, checkPlan, healthPlan } from "../core/check-plan.ts";
@@ -24,11 +24,11 @@ export type CheckDefinition =
 
 export interface Check {
   readonly definition: CheckDefinition;
-  /** Undefined: as long as it takes. */
+  /** Undefined for no timeout. */
   readonly timeoutMs: number | undefined;
 }
 
-/** Undefined: the task has no such check, or one that no master lets through. */
+/** Undefined if the task has no such check, or one that the master would have rejected. */
 export function checkOf(task: mesos.TaskInfo, kind: CheckKind): Check | undefined {
   switch (kind) {
     case "CHECK": {
@@ -84,7 +84,7 @@ function ofHealthCheck(check: mesos.HealthCheck): CheckDefinition | undefined {
   }
 }
 
-/** The task itself, as it sees itself. */
+/** The task's loopback address. */
 function hostOf(protocol: mesos.NetworkInfoProtocol | undefined): string {
   return protocol === "IPv6" ? "::1" : "127.0.0.1";
 }

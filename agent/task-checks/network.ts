@@ -1,7 +1,6 @@
 /**
- * Checks over the network are made where the task is. Where it has a network of its own, a process
- * of ours is sent there, since Node cannot go there itself: this very program, started by
- * nsenter(1) with one argument and the check on its standard input.
+ * HTTP and TCP checks run in the task's network namespace. Node cannot enter one, so if the task
+ * has its own, nsenter(1) starts this program there with the check on stdin.
  */
 
 import { constants } from "node:crypto";
@@ -16,13 +15,13 @@ import type { HttpCheck, TcpCheck } from "./definition.ts";
 
 export type NetworkCheck = HttpCheck | TcpCheck;
 
-/** The argument by which the program knows that it is such a process. */
+/** Makes the program run `makeOneCheck`. */
 export const CHECK_ARGUMENT = "--make-one-check";
 
 export interface Place {
-  /** A process of the task's; undefined: it has the network of the machine. */
+  /** Any process of the task; undefined if it uses the host's network. */
   readonly pid: number | undefined;
-  /** This program: what starts it. */
+  /** The argv that starts this program. */
   readonly program: readonly string[];
 }
 
@@ -41,9 +40,9 @@ export async function checkNetwork(
   return { kind: "NONE", why: signal.aborted ? "no answer in time" : why };
 }
 
-/** What the process that was sent somewhere does: a check in, its result out. */
+/** The child's entry point: reads a check from stdin and prints its result. */
 export async function makeOneCheck(): Promise<void> {
-  // From `checkThere`, of this same program.
+  // Written by `checkNetwork`.
   const check: NetworkCheck = JSON.parse(await readText(process.stdin));
   const result = await checkHere(check, new AbortController().signal);
   process.stdout.write(JSON.stringify(result));
@@ -53,7 +52,7 @@ async function checkHere(check: NetworkCheck, signal: AbortSignal): Promise<Chec
   return await (check.type === "HTTP" ? checkHttp(check, signal) : checkTcp(check, signal));
 }
 
-/** A process that is gone is not looked for: the check will find nobody. */
+/** False if the process is gone; the check then finds nothing listening. */
 function hasOtherNetwork(pid: number): boolean {
   try {
     return readlinkSync(`/proc/${pid}/ns/net`) !== readlinkSync("/proc/self/ns/net");
@@ -62,10 +61,10 @@ function hasOtherNetwork(pid: number): boolean {
   }
 }
 
-/** As many as curl follows, with which Mesos asks. */
+/** The limit of curl, which Mesos uses. */
 const REDIRECTS_MAX = 50;
 
-/** An HTTP check: a GET, redirects followed; whoever answers need not prove who it is. */
+/** Sends a GET and follows redirects. Certificates are not verified. */
 export async function checkHttp(
   { scheme, host, port, path }: HttpCheck,
   signal: AbortSignal,
@@ -75,7 +74,7 @@ export async function checkHttp(
   for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
     const answer = await askStatus(url, signal);
     if ("cause" in answer) {
-      return { kind: "NONE", why: `${wordsOf(answer.cause, signal)} at ${url.origin}` };
+      return { kind: "NONE", why: `${describeFailure(answer.cause, signal)} at ${url.origin}` };
     }
     const { status, location } = answer;
     if (location === undefined || !URL.canParse(location, url.href))
@@ -86,13 +85,13 @@ export async function checkHttp(
   return { kind: "NONE", why: `more than ${REDIRECTS_MAX} redirects, the last one to ${url.href}` };
 }
 
-/** `cause`: of a connection that failed, or that `signal` ended. */
-function wordsOf(cause: NodeJS.ErrnoException, signal: AbortSignal): string {
+/** Describes a failed or aborted connection. */
+function describeFailure(cause: NodeJS.ErrnoException, signal: AbortSignal): string {
   if (signal.aborted) return "no answer in time";
   return cause.code === "ECONNREFUSED" ? "connection refused" : (cause.code ?? cause.message);
 }
 
-/** A TCP check: a connection that comes about, and is closed at once. */
+/** Connects and closes at once. */
 function checkTcp({ host, port }: TcpCheck, signal: AbortSignal): Promise<CheckResult> {
   return new Promise((resolve) => {
     const socket = connect({ host, port, signal });
@@ -101,8 +100,8 @@ function checkTcp({ host, port }: TcpCheck, signal: AbortSignal): Promise<CheckR
       resolve({ kind: "CONNECTION", succeeded: true });
     });
     socket.once("error", (cause: NodeJS.ErrnoException) => {
-      const why = `${wordsOf(cause, signal)} at ${host}:${port}`;
-      // That nobody listens is an outcome; that nothing is known is none.
+      const why = `${describeFailure(cause, signal)} at ${host}:${port}`;
+      // A refused connection is a result; a timeout is not.
       if (signal.aborted) resolve({ kind: "NONE", why });
       else resolve({ kind: "CONNECTION", succeeded: false, why });
     });
@@ -110,20 +109,17 @@ function checkTcp({ host, port }: TcpCheck, signal: AbortSignal): Promise<CheckR
 }
 
 /**
- * Asks a server for the status of one page, and reads no more of the answer than that: its first
- * line, and of a redirect where to. Servers that browsers and curl get along with often break the
- * rules in the rest (headers of any length, folded, with two lengths, lines without a carriage
- * return), for which `node:http` refuses the whole answer.
+ * We parse only the status line and a redirect's location. `node:http` rejects responses that
+ * browsers and curl accept: huge or folded headers, two lengths, bare line feeds.
  */
 type Answer =
-  /** `location`: of a redirect, as the server wrote it. */
+  /** `location`: a redirect's target, verbatim. */
   | { readonly status: number; readonly location: string | undefined }
   | { readonly cause: NodeJS.ErrnoException };
 
-/** Of an answer in which no status, or no end of a redirect's head, was found so far. */
+/** Stop looking for the status, or the end of a redirect's headers, after this much. */
 const HEAD_BYTES_MAX = 1024 * 1024;
 
-/** `url`: http or https. Whoever answers need not prove who it is. */
 function askStatus(url: URL, signal: AbortSignal): Promise<Answer> {
   return new Promise((resolve) => {
     const socket = connectTo(url);
@@ -153,7 +149,7 @@ function connectTo(url: URL): Socket {
     host,
     port: Number(url.port || 443),
     ...(isIP(host) === 0 && { servername: host }),
-    // Nothing secret is sent, and nothing that comes back is trusted: old servers are welcome.
+    // Nothing secret is sent and the response is not trusted, so accept legacy TLS.
     rejectUnauthorized: false,
     minVersion: "TLSv1",
     ciphers: "DEFAULT:@SECLEVEL=0",
@@ -168,15 +164,15 @@ function requestFor({ pathname, search, host }: URL): string {
   );
 }
 
-/** The head of an answer, as far as it has come. */
+/** An incremental parser for a response's head. */
 class Head {
   /** Since the last line feed. */
   #line = "";
-  /** Undefined: its line has not come yet. */
+  /** Undefined until the status line arrives. */
   #status: number | undefined;
   #location: string | undefined;
 
-  /** Undefined: more has to come. */
+  /** Undefined if more input is needed. */
   read(text: string): Answer | undefined {
     const [rest = "", ...begun] = text.split("\n");
     this.#line += rest;
@@ -188,7 +184,7 @@ class Head {
     return undefined;
   }
 
-  /** When no more comes. */
+  /** Call this at EOF. */
   end(): Answer {
     const last = this.#take(this.#line.replace(/\r$/, ""));
     if (last !== undefined) return last;
@@ -203,7 +199,7 @@ class Head {
       const status = /^HTTP(?:\/[\d.]+)?[ \t]+(\d{3})(?!\d)/i.exec(line)?.[1];
       if (status === undefined) return { cause: new Error("an answer that is not HTTP") };
       this.#status = Number(status);
-      // What comes before the answer itself (100, 103), and a redirect, are read to their end.
+      // Read all headers of interim responses (100, 103) and redirects.
       const isBefore = this.#status < 200 && this.#status !== 101;
       const isRedirect = this.#status >= 300 && this.#status < 400;
       return isBefore || isRedirect ? undefined : { status: this.#status, location: undefined };

@@ -1,6 +1,4 @@
-/**
- * The files of a cgroup. They live in memory and answer in microseconds, so they are read in place.
- */
+/** Reads and writes cgroup files. They answer in microseconds, so access is synchronous. */
 
 import { closeSync, constants, openSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
@@ -48,7 +46,7 @@ export function writeCgroupFiles(
   return ok(undefined);
 }
 
-/** Files of lines `name number`, like cpu.stat and memory.events. */
+/** For files of `name number` lines, like cpu.stat and memory.events. */
 export function readCounters(
   cgroup: string,
   name: string,
@@ -86,7 +84,7 @@ export function parseAmount(text: string): number | undefined {
   return amount >= NO_LIMIT || amount < 0 ? undefined : amount;
 }
 
-// What a cgroup controller is to us: it takes limits and tells usage, one way per version.
+// A controller applies limits and reports usage, with one implementation per cgroup version.
 
 export type CgroupVersion = 1 | 2;
 
@@ -96,5 +94,5 @@ export interface ControllerVersion {
   usage(cgroup: string): Result<Partial<ResourceStatistics>, FileError>;
 }
 
-/** Undefined: that version has no such controller; another one, or the core, does its work. */
+/** Undefined if a version lacks the controller; another one, or the cgroup core, does its job. */
 export type Controller = { readonly [V in CgroupVersion]: ControllerVersion | undefined };

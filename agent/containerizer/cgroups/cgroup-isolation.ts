@@ -1,8 +1,7 @@
 /**
- * How a container is confined here: a cgroup of its own, `<root>/<container id>`, in v2's tree or
- * in each of v1's, and namespaces of its own. Its limits are there, its processes one level below
- * (`LEAF`). What lives inside another container has a cgroup
- * within that one's, without limits, and no namespaces.
+ * Confines a container in its own namespaces and in the cgroup `<root>/<container id>`, in the v2
+ * tree or in every v1 tree. That cgroup holds the limits, and its child `LEAF` the processes. A
+ * nested container gets a cgroup without limits under its parent's, and no new namespaces.
  */
 import { chmodSync, existsSync, mkdirSync, rmSync, statSync } from "node:fs";
 import { totalmem } from "node:os";
@@ -33,8 +32,8 @@ import { killAllIn, processesIn } from "./controllers/freezer.ts";
 import { controllers } from "./controllers/index.ts";
 import { OutOfMemoryWatch, outOfMemory, raisedLimit } from "./controllers/memory.ts";
 import { GroupProcesses } from "./group-processes.ts";
-import { controllersOf, directoryOf, entrancesOf, type Hierarchy } from "./hierarchy.ts";
-import { joinSpace } from "./joined-space.ts";
+import { controllersOf, directoryOf, type Hierarchy, joinFilesOf } from "./hierarchy.ts";
+import { joinedNamespaces } from "./joined-space.ts";
 import { filterPath } from "./seccomp/filters.ts";
 import type { DeviceFile } from "./space/device-folder.ts";
 import { readHostFacts } from "./space/host-facts.ts";
@@ -45,7 +44,7 @@ import {
   firstRefusal,
   groupShm,
   type NewContainer,
-  newSpace,
+  newNamespaces,
   privilegesOf,
   type SpaceContext,
 } from "./space/new-space.ts";
@@ -68,11 +67,11 @@ type Confinement = Pick<NewContainer, "devices" | "groupProcess" | "users"> & { 
 
 export class CgroupIsolation implements Isolation {
   readonly #hierarchy: Hierarchy;
-  /** Like "rimrock", or a path of several names. */
+  /** Like "rimrock"; may have several components. */
   readonly #root: string;
   readonly #space: SpaceContext;
   readonly #disk: DiskWatch;
-  /** Undefined: the kernel ends whole containers by itself. */
+  /** Undefined in v2, where the kernel kills the whole container. */
   readonly #memory: OutOfMemoryWatch | undefined;
   readonly #gpus: GpuOwners;
   readonly #groups = new GroupMemory();
@@ -95,7 +94,7 @@ export class CgroupIsolation implements Isolation {
     this.#users = this.#has("namespaces/user") ? options.users : undefined;
     this.#groupProcesses = new GroupProcesses(runtimeDirectory);
     this.#gpus = options.gpuPool ?? new GpuPool(runtimeDirectory, options.gpus ?? []);
-    const look = (containerId: ContainerId): void => this.#lookForKills({ containerId });
+    const look = (containerId: ContainerId): void => this.#checkForKills({ containerId });
     this.#memory = hierarchy.version === 1 ? new OutOfMemoryWatch(look) : undefined;
     this.#disk = new DiskWatch(options, {
       measure: (_id, sandboxDirectory) => measureFolder(sandboxDirectory),
@@ -103,7 +102,7 @@ export class CgroupIsolation implements Isolation {
     });
   }
 
-  tellLimits(exceeded: Exceeded): void {
+  onLimitExceeded(exceeded: Exceeded): void {
     this.#exceeded = exceeded;
   }
 
@@ -130,11 +129,12 @@ export class CgroupIsolation implements Isolation {
     const privileges = privilegesOf(this.#space, container);
     if (!privileges.ok) return privileges;
     // Comes last because it opens descriptors, which the receiver of the entry closes.
-    const space = outer === undefined ? newSpace(this.#space, container) : joinSpace(outer);
+    const space =
+      outer === undefined ? newNamespaces(this.#space, container) : joinedNamespaces(outer);
     if (!space.ok) return space;
     const score = outOfMemoryScore(spec.limits, totalmem());
     return ok({
-      joinFiles: entrancesOf(this.#hierarchy, this.#name(spec), { hasLimits: outer === undefined }),
+      joinFiles: joinFilesOf(this.#hierarchy, this.#name(spec), { hasLimits: outer === undefined }),
       privileges: privileges.value,
       space: space.value,
       resourceLimits: processLimits(spec),
@@ -199,7 +199,7 @@ export class CgroupIsolation implements Isolation {
     for (const name of controllersOf(this.#hierarchy)) {
       const version = controllers[name][this.#hierarchy.version];
       const usage = version?.usage(directoryOf(this.#hierarchy, name, this.#name(place)));
-      // In v2 a cgroup within a container's has no controllers, and files of the processor only.
+      // In v2 a nested cgroup has no controllers, only CPU accounting.
       if (usage?.ok === false && place.inside !== undefined) continue;
       if (usage?.ok === false) return usage;
       statistics = { ...statistics, ...usage?.value };
@@ -229,7 +229,7 @@ export class CgroupIsolation implements Isolation {
     return { reason: "MEMORY", message: `Memory limit exceeded: ${used}` };
   }
 
-  #lookForKills(place: Place): void {
+  #checkForKills(place: Place): void {
     const limitation = this.limitation(place);
     if (limitation !== undefined) this.#exceeded?.(place.containerId, limitation);
   }
@@ -246,7 +246,7 @@ export class CgroupIsolation implements Isolation {
     if (this.#present.size === 0) removeEmptyParents(this.#hierarchy, this.#root);
   }
 
-  /** The cgroup of a container of its own, with its limits. Its value: what it has of devices. */
+  /** Creates a top-level container's cgroup and limits. Returns its extra device files. */
   #confine(spec: ContainerSpec): Result<readonly DeviceFile[], LaunchError> {
     const created = createCgroup(this.#hierarchy, this.#name(spec));
     if (!created.ok) return created;
@@ -264,7 +264,7 @@ export class CgroupIsolation implements Isolation {
     return watched.ok ? ok([...files.values()]) : watched;
   }
 
-  /** The first process of its group's namespace, where it wants to be in that. */
+  /** The init of the group's PID namespace, if the container asks to share it. */
   #joinProcesses(spec: ContainerSpec): Result<ProcessIdentity | undefined, LaunchError> {
     const { group, sharesProcesses, containerId } = spec;
     const isShared = sharesProcesses === true && this.#has("namespaces/pid");
@@ -296,7 +296,7 @@ export class CgroupIsolation implements Isolation {
   }
 }
 
-/** As Linux packs them: 12 bits and the rest of the major number around those of the minor one. */
+/** Splits a dev_t, in which Linux interleaves the bits of the two numbers. */
 function numbersOf(device: number): readonly [major: number, minor: number] {
   const bits = BigInt(device);
   const major = ((bits >> 8n) & 0xfffn) | ((bits >> 32n) & ~0xfffn);
@@ -304,10 +304,7 @@ function numbersOf(device: number): readonly [major: number, minor: number] {
   return [Number(major), Number(minor)];
 }
 
-/**
- * The folders behind /dev/shm of groups, in the machine's own: made for a group's first container,
- * removed with its last.
- */
+/** Each group's directory in the host's /dev/shm, from its first container to its last. */
 export class GroupMemory {
   readonly #members = new Map<ContainerId, Set<ContainerId>>();
 

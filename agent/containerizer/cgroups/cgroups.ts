@@ -1,8 +1,7 @@
 /**
- * The `cgroups` containerizer: every container in cgroups and namespaces of its own. The command
- * enters before its first instruction; its supervisor stays outside of the cgroups. (A service
- * manager that kills an agent's whole cgroup would still take the supervisors, which are in the
- * agent's: tell it to kill the main process only.)
+ * The `cgroups` containerizer: each container has its own cgroups and namespaces, entered before
+ * the command starts. Supervisors stay in the agent's cgroup, so a service manager must be set to
+ * kill only the agent's main process.
  */
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -31,7 +30,7 @@ const EVERYTHING: ReadonlySet<Isolator> = new Set(isolatorNames);
 
 const ROOT_NAME = /^[A-Za-z0-9_][A-Za-z0-9_.@-]*(?:\/[A-Za-z0-9_][A-Za-z0-9_.@-]*)*$/;
 
-/** Makes and removes a cgroup with every limit set: nothing less shows that it can be done. */
+/** Creates and removes a cgroup with every limit set, the only reliable test. */
 export async function checkCgroups(cgroupRoot: string, mountinfo?: string): Promise<Check> {
   if (!ROOT_NAME.test(cgroupRoot)) {
     return err({ why: `'${cgroupRoot}' is no name for a cgroup; use one like rimrock` });
@@ -57,16 +56,16 @@ function whyRefused(error: FileError): string {
   return describeLaunchError(error);
 }
 
-/** What was asked for by name and is not to be had. */
+/** An isolator that `--isolation` names but this host cannot provide. */
 function lackingOf(options: ContainerizerOptions): IsolationReport["lacking"][number] | undefined {
   if (options.isolation === undefined) return undefined;
   const report = reportIsolation(options);
-  // Mesos' cgroups/all names devices, too; where a container has its own /dev it has no others.
+  // Mesos' cgroups/all includes devices. A private /dev is an acceptable substitute.
   const isCovered = report?.works.includes("filesystem/linux") === true;
   return report?.lacking.find(({ isolator }) => isolator !== "cgroups/devices" || !isCovered);
 }
 
-/** What is meant for every container must not be missing in any. */
+/** The agent must not start if it cannot apply the default profile. */
 function checkDefaultProfile({ seccomp }: ContainerizerOptions): Check {
   if (seccomp?.defaultProfile === undefined) return ok(undefined);
   const { configDirectory, defaultProfile: name } = seccomp;
@@ -103,7 +102,7 @@ export const cgroupsContainerizer: ContainerizerModule = {
   },
   create: (options) => {
     const hierarchy = detectHierarchy();
-    // `check` has said so in one sentence before anybody comes here.
+    // `check` runs first and reports this.
     if (!hierarchy.ok) throw new Error(hierarchy.error.why);
     const report = reportIsolation(options);
     if (report !== undefined) options.log?.(describeReport(report));
@@ -114,11 +113,7 @@ export const cgroupsContainerizer: ContainerizerModule = {
   },
 };
 
-/**
- * Proves on this machine that a container can be set up as it is to be, by running one.
- *
- * `why`: one sentence, what failed. The runtime directory exists.
- */
+/** Runs a trial container with these options. The runtime directory must exist. */
 async function tryContainer(hierarchy: Hierarchy, options: ContainerizerOptions): Promise<Check> {
   const directory = mkdtempSync(join(options.runtimeDirectory, "check-"));
   const [runtimeDirectory, sandbox] = [join(directory, "run"), join(directory, "box")];

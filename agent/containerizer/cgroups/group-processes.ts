@@ -1,11 +1,10 @@
 /**
- * Namespaces of process ids that containers of a group share. Such a namespace lives as long as its
- * first process, so that can be no container's: it is a small shell of its own, outside of all
- * cgroups, which takes up orphans and does nothing else.
+ * PID namespaces shared by a group. A namespace dies with its init, so init cannot belong to a
+ * container. It is a separate shell, outside their cgroups, that only reaps orphans.
  *
  *   <id>.processes     the group whose namespace the container is in
- *   <group>.holder     the first process; the shell ends within a minute after this file has gone,
- *                      so that nothing stays when the agent does not come back
+ *   <group>.holder     identifies init, which exits within a minute of this file's removal,
+ *                      so that it ends even if the agent never returns
  */
 import { spawnSync } from "node:child_process";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -19,7 +18,7 @@ import { signalProcess } from "../supervisor/isolation.ts";
 import { bootId, readProcess } from "../supervisor/process-table.ts";
 import type { ProcessIdentity } from "../supervisor/records.ts";
 
-/** Its child is the first process; what it prints is that one's process id. Argument: the file. */
+/** Forks init and prints its PID. Argument: the holder file. */
 const HOLD = `set -f
 cd /
 setsid sh -c 'while sleep 60; [ -e "$1" ]; do :; done' rimrock-group "$1" \
@@ -34,7 +33,7 @@ export class GroupProcesses {
     this.#runtimeDirectory = runtimeDirectory;
   }
 
-  /** The first process of the group's namespace; made for the group's first container. */
+  /** Returns the namespace's init, starting it for the group's first container. */
   join(groupId: ContainerId, id: ContainerId): Result<ProcessIdentity, LaunchError> {
     const path = this.#pathOf(id, "processes");
     try {
@@ -47,7 +46,6 @@ export class GroupProcesses {
     }
   }
 
-  /** Takes up what an earlier agent process joined. */
   recover(id: ContainerId): void {
     const groupId = containerId(readIfReadable(this.#pathOf(id, "processes")) ?? "");
     if (groupId.ok) this.#add(groupId.value, id);
@@ -88,7 +86,7 @@ export class GroupProcesses {
     return written;
   }
 
-  /** Undefined: there is none, or it has ended, and all of its namespace with it. */
+  /** Undefined if there is no init, or it has died and taken the namespace with it. */
   #holder(groupId: ContainerId): ProcessIdentity | undefined {
     const path = this.#pathOf(groupId, "holder");
     return ignoreErrors(() => {

@@ -1,6 +1,6 @@
 /**
- * Where this machine keeps its cgroups: one v2 tree that has our controllers, or a v1 tree per
- * controller. Hybrid machines mount both; what counts is who has the controllers.
+ * Locates the host's cgroups: one v2 tree, or a v1 tree per controller. A hybrid host mounts both,
+ * and the version that has our controllers wins.
  */
 import { constants, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -17,11 +17,10 @@ import {
 } from "./controllers/index.ts";
 
 /**
- * `roots`: per controller the directory above all cgroups; in v2 the same one for all. Optional
- * controllers may be missing. `others`: the v1 trees that nothing of ours is in. A container has a
- * cgroup in each of them, too: whoever makes a user and a cgroup namespace of his own may mount any
- * v1 tree, from his own cgroup down, and from the top of one the whole machine is told what to do
- * (`release_agent`).
+ * `roots`: each controller's mount point; optional controllers may be missing. `others`: v1 trees
+ * without any of our controllers. A container gets a cgroup in those too. A task that creates user
+ * and cgroup namespaces can mount any v1 tree from its own cgroup down, and the top of a tree
+ * controls the host (`release_agent`).
  */
 export type Hierarchy =
   | {
@@ -38,7 +37,7 @@ export type Hierarchy =
 export interface CgroupMount {
   readonly type: "cgroup" | "cgroup2";
   readonly directory: string;
-  /** Of v1: its controllers, among other options. */
+  /** In v1, these include the controllers. */
   readonly options: readonly string[];
 }
 
@@ -65,7 +64,7 @@ function isNeeded(name: ControllerName): boolean {
   return !optionalControllers.includes(name);
 }
 
-/** `why`: one sentence, what is missing. */
+/** `why` says what is missing, in one sentence. */
 export function detectHierarchy(
   mountinfo = readFileSync("/proc/self/mountinfo", "utf8"),
 ): Result<Hierarchy, { readonly why: string }> {
@@ -104,19 +103,18 @@ function otherTrees(
   return trees.filter((tree) => !known.has(tree) && canAccess(tree, constants.W_OK));
 }
 
-/** Those that this machine has. */
 export function controllersOf(hierarchy: Hierarchy): readonly ControllerName[] {
   return hierarchy.version === 2 ? hierarchy.controllers : [...hierarchy.roots.keys()];
 }
 
-/** The directories of one cgroup, in every hierarchy once (v1 may mount controllers together). */
+/** A cgroup's directories, one per tree (v1 may mount controllers together). */
 export function directoriesOf(hierarchy: Hierarchy, name: string): readonly string[] {
   if (hierarchy.version === 2) return [join(hierarchy.root, name)];
   const roots = new Set([...hierarchy.roots.values(), ...hierarchy.others]);
   return [...roots].map((root) => join(root, name));
 }
 
-/** Where a controller's files of one cgroup are. The machine has the controller. */
+/** A cgroup's directory for one controller, which the host must have. */
 export function directoryOf(
   hierarchy: Hierarchy,
   controller: ControllerName,
@@ -127,30 +125,29 @@ export function directoryOf(
 }
 
 /**
- * What a process without threads writes 0 to in order to enter a cgroup. In v1 that moves a thread,
- * for which the kernel does not first wait for all processors (`cgroup_procs_write_start`, since
- * Linux 5.6: 10 ms saved); v2 has no such file for it.
+ * A single-threaded process enters a cgroup by writing 0 to this file. v1's `tasks` moves a thread,
+ * which skips a wait for all CPUs and saves 10 ms (`cgroup_procs_write_start`, since Linux 5.6). v2
+ * has no equivalent.
  */
-const ENTRANCE = { 1: "tasks", 2: "cgroup.procs" } as const;
+const JOIN_FILE = { 1: "tasks", 2: "cgroup.procs" } as const;
 
 /**
- * The cgroup in a container's own that its processes are in, where that one has limits. Whoever
- * makes a user and a cgroup namespace of his own may mount the tree from his own cgroup down, and
- * change what he finds there as far as the files are his: the limits are one level above. No
- * container's id begins with a point.
+ * The child cgroup that holds the processes. A task that creates user and cgroup namespaces can
+ * mount its own cgroup and change the files it owns there, so the limits are one level up. The name
+ * cannot clash: no container id starts with a dot.
  */
 export const LEAF = ".tasks";
 const LIMITED: readonly ControllerName[] = ["cpu", "memory", "pids"];
 
-/** Where a container's own processes are, in every hierarchy that has limits. */
+/** A container's `LEAF` in each tree that has limits. */
 export function leavesOf(hierarchy: Hierarchy, name: string): readonly string[] {
   if (hierarchy.version === 2) return [join(hierarchy.root, name, LEAF)];
   const limited = LIMITED.flatMap((controller) => hierarchy.roots.get(controller) ?? []);
   return [...new Set(limited)].map((root) => join(root, name, LEAF));
 }
 
-/** For all of a container's cgroups; last the one from which on it has its share of processors. */
-export function entrancesOf(
+/** The files that enter a container's cgroups. CPU is last, because it throttles the rest. */
+export function joinFilesOf(
   hierarchy: Hierarchy,
   name: string,
   { hasLimits }: { readonly hasLimits: boolean },
@@ -162,5 +159,5 @@ export function entrancesOf(
   };
   const last = directoryOf(hierarchy, "cpu", name);
   const others = directoriesOf(hierarchy, name).filter((directory) => directory !== last);
-  return [...others, last].map((directory) => join(own(directory), ENTRANCE[hierarchy.version]));
+  return [...others, last].map((directory) => join(own(directory), JOIN_FILE[hierarchy.version]));
 }

@@ -1,21 +1,17 @@
 /**
- * The namespaces of a running container, for a command that is to live in them. They are held open
- * from before it is checked that they are that container's: no process id that has gone to somebody
- * else leads into a wrong one.
+ * Opens a running container's namespaces for a nested command. The process's identity is verified
+ * after they are open, so a reused PID cannot lead into the wrong ones.
  */
 import { closeSync, openSync, readlinkSync } from "node:fs";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { LaunchError } from "../containerizer.ts";
 import { isAlive } from "../supervisor/ends.ts";
 import { findProgram } from "../supervisor/host-tools.ts";
-import type { Confined, JoinedSpace } from "../supervisor/isolation.ts";
+import type { Confined, JoinedNamespaces } from "../supervisor/isolation.ts";
 import type { ProcessIdentity } from "../supervisor/records.ts";
 import { FIRST_DESCRIPTOR } from "../supervisor/supervisor.ts";
 
-/**
- * nsenter's options, by the supervisor's files: it lives in all of its container's namespaces but
- * that of process ids, which its children are in.
- */
+/** nsenter's option for each file. A supervisor is in the PID namespace only by its children. */
 const OPTIONS = {
   mnt: "--mount",
   pid_for_children: "--pid",
@@ -26,8 +22,10 @@ const OPTIONS = {
 type NamespaceFile = keyof typeof OPTIONS;
 const ALL: readonly NamespaceFile[] = ["mnt", "pid_for_children", "ipc", "uts"];
 
-/** All namespaces of its own; undefined: it has none. */
-export function joinSpace(outer: Confined): Result<JoinedSpace | undefined, LaunchError> {
+/** Undefined if the outer container has no namespaces of its own. */
+export function joinedNamespaces(
+  outer: Confined,
+): Result<JoinedNamespaces | undefined, LaunchError> {
   const { containerId } = outer;
   const opened = openNamespaces(outer.started?.supervisor, ALL);
   if (opened === undefined) return err({ code: "CONTAINER_NOT_RUNNING", containerId });
@@ -42,12 +40,12 @@ export function joinSpace(outer: Confined): Result<JoinedSpace | undefined, Laun
 }
 
 export interface OpenNamespaces {
-  /** Of nsenter(1). */
+  /** For nsenter(1). */
   readonly options: readonly string[];
   readonly descriptors: readonly number[];
 }
 
-/** Those of `files` that are not the agent's. Undefined: the process has ended. */
+/** Opens the namespaces that differ from the agent's. Undefined if the process has ended. */
 export function openNamespaces(
   process: ProcessIdentity | undefined,
   files: readonly NamespaceFile[],
@@ -66,7 +64,7 @@ export function openNamespaces(
     }
     isThere = isAlive(process);
   } catch {
-    // It has ended meanwhile.
+    // The process has just ended.
   }
   if (isThere) return { options, descriptors };
   for (const descriptor of descriptors) closeSync(descriptor);

@@ -1,4 +1,4 @@
-/** Makes and removes the directories of cgroups, with the parents that they need. */
+/** Creates cgroups with their parents, sets their limits, and removes them. */
 import { mkdirSync, readFileSync, rmdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -19,7 +19,7 @@ import {
 
 /** Another agent may remove an empty parent between our mkdir and the child's. */
 const CREATE_TRIES = 3;
-/** rmdir says EBUSY until the kernel has let go of the last process. */
+/** rmdir fails with EBUSY until the kernel has released the last process. */
 const REMOVE_TRIES = 100;
 const REMOVE_PAUSE_MS = 5;
 
@@ -46,11 +46,11 @@ function tryCreate(hierarchy: Hierarchy, name: string): FileError | undefined {
       if (errnoOf(cause) !== "EEXIST") return fileError("create the cgroup", directory, cause);
     }
   }
-  const shared = shareProcessors(hierarchy, name);
+  const shared = inheritCpuset(hierarchy, name);
   return shared.ok ? undefined : shared.error;
 }
 
-/** The parents are there already but for the first container's. */
+/** Only the first container has to create the parents. */
 function makeWithParents(directory: string): void {
   try {
     mkdirSync(directory);
@@ -61,23 +61,20 @@ function makeWithParents(directory: string): void {
   }
 }
 
-/**
- * Nothing may enter a cgroup of v1's cpuset before it has processors and memory nodes. The ones
- * above a container's are told to hand them on to what is made in them.
- */
-function shareProcessors(hierarchy: Hierarchy, name: string): Result<void, FileError> {
+/** A v1 cpuset accepts no process until it has CPUs and memory nodes, so inherit the parent's. */
+function inheritCpuset(hierarchy: Hierarchy, name: string): Result<void, FileError> {
   const others = hierarchy.version === 1 ? hierarchy.others : [];
   for (const root of others) {
     const present = readCgroupFile(join(root, name), "cpuset.cpus");
-    // Another tree than cpuset's has no such file.
+    // Only the cpuset tree has this file.
     if (!present.ok || present.value.trim() !== "") continue;
-    const shared = shareDownTo(root, name);
+    const shared = inheritDownTo(root, name);
     if (!shared.ok) return shared;
   }
   return ok(undefined);
 }
 
-function shareDownTo(root: string, name: string): Result<void, FileError> {
+function inheritDownTo(root: string, name: string): Result<void, FileError> {
   let parent = root;
   for (const part of name.split("/")) {
     const directory = join(parent, part);
@@ -96,12 +93,9 @@ function shareDownTo(root: string, name: string): Result<void, FileError> {
   return ok(undefined);
 }
 
-/**
- * What the container's processes are in. Made when its limits are set: v1's devices take none any
- * more once there is something below.
- */
+/** Call this after setting limits: v1's devices controller rejects changes once it has children. */
 export function createLeaf(hierarchy: Hierarchy, name: string): Result<void, FileError> {
-  const counted = hierarchy.version === 1 ? countBelow(hierarchy, name) : ok(undefined);
+  const counted = hierarchy.version === 1 ? useHierarchy(hierarchy, name) : ok(undefined);
   return counted.ok ? makeDirectories(leavesOf(hierarchy, name)) : counted;
 }
 
@@ -113,26 +107,26 @@ function makeDirectories(directories: readonly string[]): Result<void, FileError
   return ok(undefined);
 }
 
-/** Before Linux 5.11 v1 counts the memory of what is below only where that is said. */
-function countBelow(hierarchy: Hierarchy, name: string): Result<void, FileError> {
+/** Before Linux 5.11, v1 counts the memory of child cgroups only on request. */
+function useHierarchy(hierarchy: Hierarchy, name: string): Result<void, FileError> {
   const directory = directoryOf(hierarchy, "memory", name);
-  const counts = readCgroupFile(directory, COUNT_BELOW);
+  const counts = readCgroupFile(directory, USE_HIERARCHY);
   if (!counts.ok || counts.value.trim() === "1") return ok(undefined);
-  return writeCgroupFile(directory, COUNT_BELOW, 1);
+  return writeCgroupFile(directory, USE_HIERARCHY, 1);
 }
 
-const COUNT_BELOW = "memory.use_hierarchy";
+const USE_HIERARCHY = "memory.use_hierarchy";
 
 /**
- * A cgroup in that of a running container. It gets no controllers (v2 has none for it where the one
- * above has processes): it bounds nothing by itself, and tells who belongs to it.
+ * A nested container's cgroup only tracks membership. It gets no controllers, which v2 would not
+ * allow under a cgroup that has processes.
  */
 export function createInnerCgroup(hierarchy: Hierarchy, name: string): Result<void, FileError> {
   const made = makeDirectories(directoriesOf(hierarchy, name));
-  return made.ok ? shareProcessors(hierarchy, name) : made;
+  return made.ok ? inheritCpuset(hierarchy, name) : made;
 }
 
-/** In v2 every level above must hand the controllers down: "+cpu +memory +pids". */
+/** In v2 every ancestor must delegate the controllers: "+cpu +memory +pids". */
 function delegate(
   hierarchy: Hierarchy & { readonly version: 2 },
   name: string,
@@ -154,7 +148,7 @@ function delegate(
   return ok(undefined);
 }
 
-/** Succeeds when it is gone already. What cannot be removed for half a second is left, empty. */
+/** Idempotent. Gives up on a busy directory after half a second, and leaves it empty. */
 export async function removeCgroup(hierarchy: Hierarchy, name: string): Promise<void> {
   for (const directory of directoriesOf(hierarchy, name)) {
     for (let tries = 0; tries < REMOVE_TRIES && !cgroupsIn(directory).every(removed); tries++) {
@@ -163,7 +157,7 @@ export async function removeCgroup(hierarchy: Hierarchy, name: string): Promise<
   }
 }
 
-/** Removes the parents of containers' cgroups, as far as they are empty. `name`: like "rimrock". */
+/** Removes the containers' parent cgroups if they are empty. `name`: like "rimrock". */
 export function removeEmptyParents(hierarchy: Hierarchy, name: string): void {
   for (const directory of directoriesOf(hierarchy, name)) {
     let parent = directory;
@@ -183,9 +177,8 @@ function removed(directory: string): boolean {
   }
 }
 
-// Limits of a container in its cgroups, as far as the operator wants them held.
+// Limits, applied only for the isolators that the operator has enabled.
 
-/** Controllers that hold limits, by the isolator that wants it. */
 const ISOLATORS: { readonly [K in ControllerName]?: Isolator } = {
   cpu: "cgroups/cpu",
   memory: "cgroups/mem",
@@ -209,7 +202,7 @@ export function applyLimits(
   return ok(undefined);
 }
 
-/** What systemd gives a service that names no bound: no container alone uses the machine's up. */
+/** systemd's default for a service, so that no single container exhausts the host's PIDs. */
 const PIDS_SHARE = 0.15;
 let cachedPidsShare: number | undefined;
 
@@ -223,9 +216,8 @@ const BURST_SCORE_MIN = 3;
 const BURST_SCORE_MAX = 999;
 
 /**
- * For the kernel's choice when the machine has no memory left: a container that may use more than
- * it asked for goes before others, and the less it asked for, the sooner. 0 for all others, so that
- * they stand as the machine's own programs do. (Mesos' `calculateOOMScoreAdj`.)
+ * When the host runs out of memory, containers that may exceed their request are killed first, the
+ * smallest request earliest. Others get 0, like host programs. (Mesos' `calculateOOMScoreAdj`.)
  */
 export function outOfMemoryScore(limits: ResourceLimits, machineBytes: number): number {
   const { memoryRequestBytes } = limits;

@@ -1,10 +1,14 @@
+/**
+ * The host ids that a container's user namespace maps to. `<id>.users` keeps the range for nested
+ * commands, in case the agent restarts with another one.
+ */
 import { join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { ContainerId, LaunchError, UserRange } from "../containerizer.ts";
 import { readIfReadable, writePrivate } from "../host/files.ts";
 import type { Preparation } from "../supervisor/isolation.ts";
 
-/** Where a container sees the namespace that its users are in, once it is mounted there. */
+/** The mount point of the user namespace, in the container's /dev. */
 export const USERS_FILE = { name: ".users", path: "/dev/null" } as const;
 export const USERS_PATH = `/dev/${USERS_FILE.name}`;
 
@@ -27,11 +31,11 @@ export function assignedUsers(runtimeDirectory: string, id: ContainerId): UserRa
   return parsed.ok ? parsed.value : undefined;
 }
 
-/** Below it are the accounts of machines, nobody's 65534 among them. */
+/** Lower ids are the host's accounts, including `nobody` (65534). */
 const FROM_MIN = 65_536;
 const ID_MAX = 2 ** 32 - 2;
 
-/** `text`: FROM:COUNT. The error goes behind the option's name. */
+/** Parses FROM:COUNT. The error reads on from the option's name. */
 export function parseUserRange(text: string): Result<UserRange, string> {
   const [, from, count] = /^(\d{1,10}):(\d{1,10})$/.exec(text.trim()) ?? [];
   if (from === undefined || count === undefined) {

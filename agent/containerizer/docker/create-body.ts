@@ -1,4 +1,4 @@
-/** What the Engine is asked to create: a container's spec in the words of its API. */
+/** Translates a container spec into the Engine's create and update requests. */
 import { join } from "node:path";
 import type {
   ContainerCommand,
@@ -9,25 +9,24 @@ import type {
 import { type Json, objectOf } from "./json.ts";
 import { DOCKER_SANDBOX, type DockerNetwork, type DockerSpec, type DockerVolume } from "./spec.ts";
 
-/** Names a container to people, and keeps two of one id from being. As in Mesos. */
+/** As in Mesos. The name helps people, and prevents two containers with one id. */
 export const NAME_PREFIX = "mesos-";
-/** Which container of the agent's books this is. */
+/** Holds our container id. */
 export const CONTAINER_LABEL = "org.rimrock.container";
-/** Whose it is: the identity of one work directory. */
+/** Identifies the work directory that owns the container. */
 export const OWNER_LABEL = "org.rimrock.agent";
 
-/** Below these the Engine refuses. */
+/** The Engine's minimums. */
 const CPU_SHARES_MIN = 2;
 const CPU_PERIOD_US = 100_000;
 const CPU_QUOTA_MIN_US = 1_000;
 const MEMORY_BYTES_MIN = 6 * 1_048_576;
 /**
- * What the Engine keeps of a container's output until it is in the sandbox: an agent that is away
- * for longer than that loses the oldest. The driver keeps bytes as they are, which JSON does not.
+ * The Engine buffers this much output; if the agent is down for longer, the oldest is lost. Unlike
+ * the JSON driver, "local" preserves arbitrary bytes.
  */
 const LOG_CONFIG = { Type: "local", Config: { "max-size": "64m", "max-file": "5" } };
 
-/** `gpus`: those that it was given. */
 export function createBody(
   spec: ContainerSpec,
   docker: DockerSpec,
@@ -48,7 +47,7 @@ export function createBody(
       [CONTAINER_LABEL]: spec.containerId,
       [OWNER_LABEL]: owner,
     },
-    // Nobody has to be at the other end of a pipe for the container to run.
+    // The container must run without an attached client.
     AttachStdin: false,
     OpenStdin: false,
     Tty: false,
@@ -59,10 +58,10 @@ export function createBody(
   };
 }
 
-/** A whole number that JSON has exactly. */
+/** An integer that JSON represents exactly. */
 const OUT_OF_REACH = 2 ** 53;
 
-/** What an update says; one cannot take a bound of memory away, only put it out of reach. */
+/** An update cannot remove a memory limit, so it sets an unreachable one instead. */
 export function updateBody(limits: ResourceLimits): Json {
   const unbound = { CpuPeriod: CPU_PERIOD_US, CpuQuota: -1, PidsLimit: -1, MemoryReservation: 0 };
   const bounds = { ...unbound, ...boundsOf(limits) };
@@ -71,7 +70,7 @@ export function updateBody(limits: ResourceLimits): Json {
     : { ...bounds, Memory: OUT_OF_REACH, MemorySwap: OUT_OF_REACH };
 }
 
-/** The members of HostConfig that bound a container; an absent one is no bound. */
+/** The limit fields of HostConfig. An absent field means unlimited. */
 function boundsOf(limits: ResourceLimits): Json {
   const { cpusRequest, cpusLimit, memoryLimitBytes, memoryRequestBytes, pidsLimit } = limits;
   const memory = memoryLimitBytes && Math.max(memoryLimitBytes, MEMORY_BYTES_MIN);
@@ -80,7 +79,7 @@ function boundsOf(limits: ResourceLimits): Json {
   return {
     CpuShares: Math.max(Math.round((cpusRequest * 1_024) / 1_000), CPU_SHARES_MIN),
     ...(quota && { CpuPeriod: CPU_PERIOD_US, CpuQuota: Math.max(quota, CPU_QUOTA_MIN_US) }),
-    // The sum with swap is the same: none is used.
+    // MemorySwap is memory plus swap, so this disables swap.
     ...(memory && { Memory: memory, MemorySwap: memory }),
     ...(reservation && { MemoryReservation: reservation }),
     ...(pidsLimit && { PidsLimit: pidsLimit }),
@@ -102,10 +101,10 @@ function hostConfigOf(spec: ContainerSpec, docker: DockerSpec, overrides: Json):
       ...named,
       ...ownMounts(spec),
     ],
-    // A task's own driver has its own options.
+    // Our log options do not apply to a driver that the task chose.
     LogConfig: log.Type === undefined ? mergedLog(log) : { Config: {}, ...log },
     Privileged: docker.privileged,
-    // Its end is the framework's to judge, and its remains are needed until that is told.
+    // Restarts are up to the framework, and we need the container until its end is reported.
     RestartPolicy: { Name: "no" },
     AutoRemove: false,
   };
@@ -118,7 +117,7 @@ function mergedLog(log: Json): Json {
 function argvOf(command: ContainerCommand): Json {
   if (command.shell) return { Entrypoint: ["/bin/sh"], Cmd: ["-c", command.value] };
   const argv = [...(command.value === "" ? [] : [command.value]), ...command.arguments];
-  // Without any the image's own are meant.
+  // Without Cmd, the image's default applies.
   return argv.length === 0 ? {} : { Cmd: argv };
 }
 
@@ -151,7 +150,7 @@ function bindings({ portMappings }: DockerSpec): Json {
   return ports;
 }
 
-/** Persistent volumes: links in the sandbox lead to their own paths, or they are where they say. */
+/** Persistent volumes: at their host paths, for the sandbox's symlinks, or at a requested path. */
 function ownMounts({ agentFolders = [], volumes = [] }: ContainerSpec): readonly Json[] {
   const mount = (source: string, target: string, readOnly: boolean): Json => ({
     Type: "bind",
@@ -167,14 +166,14 @@ function ownMounts({ agentFolders = [], volumes = [] }: ContainerSpec): readonly
   ];
 }
 
-/** By name: a mere number of them would be the same ones for every container. */
+/** Names the GPUs: a count would give every container the same ones. */
 function gpuRequest(gpus: readonly GpuDevice[]): Json {
   if (gpus.length === 0) return {};
   const ids = gpus.map(({ minor, uuid }) => uuid ?? String(minor));
   return { DeviceRequests: [{ Driver: "nvidia", DeviceIDs: ids, Capabilities: [["gpu"]] }] };
 }
 
-/** As `docker run --volume` has it: what is missing of a host's path is made. */
+/** Like `docker run --volume`, this creates a missing host path. */
 function bindOf(volume: DockerVolume, sandbox: string): string | undefined {
   const { source, containerPath, readOnly } = volume;
   if (source.type === "NAMED") return undefined;

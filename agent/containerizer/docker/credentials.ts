@@ -1,10 +1,9 @@
 /**
- * Who this agent is to a registry. Read anew for each pull, so that a rotated password needs no
- * restart. The formats are Docker's: `auths`, `credHelpers` and `credsStore` of `config.json`, and
- * the older `.dockercfg`.
+ * Finds registry credentials in Docker's formats: `auths`, `credHelpers` and `credsStore` in
+ * `config.json`, and the older `.dockercfg`. Each pull rereads them, so rotation needs no restart.
  *
- * A task may bring a file of its own into its sandbox, as Mesos has it; that one is data: it is
- * read without following links, and names no program of this machine to run.
+ * As in Mesos, a task may fetch such a file into its sandbox. That file is untrusted: it is read
+ * without following symlinks, and cannot name a helper program.
  */
 import { execFile } from "node:child_process";
 import { closeSync, constants, fstatSync, openSync, readFileSync } from "node:fs";
@@ -32,7 +31,7 @@ export interface CredentialSource {
   readonly sandboxDirectory: string;
 }
 
-/** What Docker Hub is called in these files. */
+/** Docker Hub's key in these files. */
 const HUB = "https://index.docker.io/v1/";
 const FILE_BYTES_MAX = 1_048_576;
 const HELPER_TIMEOUT_MS = 30_000;
@@ -65,7 +64,7 @@ export async function findLogin(
   return ok(inFile(file, registry));
 }
 
-/** The names under which a registry may be in a file. */
+/** The keys under which a file may list a registry. */
 function namesOf(registry: string): readonly string[] {
   const hub = registry === "docker.io" || registry === "index.docker.io";
   const hosts = hub ? ["docker.io", "index.docker.io", "registry-1.docker.io"] : [registry];
@@ -95,13 +94,13 @@ function inFile(file: Json, registry: string): RegistryLogin | undefined {
   return { username, password, serveraddress: name };
 }
 
-/** With padding, without which Docker takes it for nobody's. */
+/** URL-safe base64 with padding. Without the padding, Docker pulls anonymously. */
 function encode(auth: RegistryLogin): string {
   const encoded = Buffer.from(JSON.stringify(auth)).toString("base64");
   return encoded.replaceAll("+", "-").replaceAll("/", "_");
 }
 
-/** The operator's file. Absent where nobody named one: there are no credentials then. */
+/** Reads the operator's file. Only the default file may be missing. */
 function readConfig(
   config: string | undefined,
 ): Result<{ file: Json; from: string } | undefined, DockerError> {
@@ -121,13 +120,13 @@ function readConfig(
   }
 }
 
-/** A file of the sandbox, which may be the work of whoever wrote the task. */
+/** Reads a file in the sandbox, which the task's author controls. */
 function readOwn(sandbox: string, names: readonly string[]): Result<Json | undefined, DockerError> {
   const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants;
   const from = join(sandbox, ...names);
   const opened: number[] = [];
   try {
-    // Component by component: none of them may be a link out of the sandbox.
+    // Open one component at a time, so that no symlink leads out of the sandbox.
     let at = openSync(sandbox, O_RDONLY | O_DIRECTORY);
     opened.push(at);
     for (const [index, name] of names.entries()) {
@@ -163,7 +162,7 @@ function helperFor(file: Json, registry: string): string | undefined {
 }
 
 /**
- * A program beside Docker: the registry on stdin, JSON on stdout.
+ * Runs a credential helper: the registry on stdin, JSON on stdout.
  * Protocol: https://github.com/docker/docker-credential-helpers
  */
 async function askHelper(
@@ -183,12 +182,12 @@ async function askHelper(
         failed === null ? ok(stdout) : err(/not found/i.test(stdout) ? "" : whyOf(failed, stdout)),
       ),
     );
-    // A helper that cannot be started, or reads nothing, says so by its exit.
+    // The callback reports a helper that fails to start or reads nothing.
     child.stdin?.on("error", () => {});
     child.stdin?.end(`${server}\n`);
   });
   if (!printed.ok) {
-    // It knows nobody for this registry: the pull is made as nobody.
+    // The helper has no login for this registry, so pull anonymously.
     if (printed.error === "") return ok(undefined);
     return err({ code: "CREDENTIALS_UNUSABLE", from, why: `${program}: ${printed.error}` });
   }

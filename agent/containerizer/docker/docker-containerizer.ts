@@ -1,11 +1,11 @@
 /**
- * The containerizer that leaves containers to a Docker daemon. What is true is what Docker says; a
- * record on disk says which containers are ours and how far each one got.
+ * Runs containers through a Docker daemon. Docker is the source of truth; records on disk say which
+ * containers are ours and how far each launch got.
  *
- * 1. A record exists before Docker is asked for anything, and until `remove`. 2. `wait` resolves
- * once, after all of the output is in the sandbox. 3. Only containers with this work directory's
- * label are ever touched. 4. A daemon that is away makes nothing ended or lost: it is asked again
- * when it is back.
+ * 1. A record exists before any request to Docker, and until `remove`.
+ * 2. `wait` resolves once, after all output is in the sandbox.
+ * 3. Only containers with this work directory's label are touched.
+ * 4. An unreachable daemon makes no container ended or lost; we ask again when it is back.
  */
 import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -70,7 +70,7 @@ export class DockerContainerizer implements Containerizer {
   readonly #containers = new Map<ContainerId, DockerContainer>();
   #watch: EventWatch | undefined;
   #owner: string | undefined;
-  /** Before that nobody knows which containers are in nobody's books. */
+  /** Orphans cannot be identified before recovery. */
   #isRecovered = false;
 
   constructor(given: ContainerizerOptions, options: DockerOptions) {
@@ -106,7 +106,7 @@ export class DockerContainerizer implements Containerizer {
 
   async recover(known: readonly ContainerRecord[]): Promise<Recovery> {
     const created = makePrivateDirectory(this.#records.directory);
-    // Not an empty recovery: it would call running tasks lost.
+    // An empty recovery would report running tasks lost.
     if (!created.ok) throw new Error(describeLaunchError(created.error));
     const recovery = { ...this.#tools, execs: this.#execs, adopt: this.#adopt.bind(this) };
     const listed = await this.#calls.list(this.#ownerId());
@@ -169,7 +169,7 @@ export class DockerContainerizer implements Containerizer {
     const { dockerId } = container.value;
     const found = await this.#calls.inspect(dockerId);
     if (!found.ok) return found;
-    // As with cgroups: a hard limit below what is in use would have the kernel kill.
+    // Only raise the limit, as with cgroups: one below current usage causes an OOM kill.
     const { memoryLimitBytes: present = 0 } = found.value ?? {};
     const { memoryLimitBytes: wanted } = limits;
     const isLimited = wanted !== undefined && present > 0;
@@ -194,10 +194,7 @@ export class DockerContainerizer implements Containerizer {
     return ended ?? Promise.resolve(lost(`Container ${id} is not known to this agent`));
   }
 
-  /**
-   * To the container's first process, as `docker kill` does. What asks a container to end is its
-   * image's to say, as with `docker stop`.
-   */
+  /** Signals the container's init. SIGTERM becomes the image's stop signal, as in `docker stop`. */
   async kill(id: ContainerId, signal: string): Promise<Result<void, KillError>> {
     if (!(signal in constants.signals)) return err({ code: "SIGNAL_UNKNOWN", signal });
     if (this.#execs.has(id)) return this.#execs.kill(id, signal);
@@ -211,12 +208,12 @@ export class DockerContainerizer implements Containerizer {
     return ok(undefined);
   }
 
-  /** Docker ends what is left with the first process. */
+  /** Docker kills the remaining processes when init exits. */
   terminate(id: ContainerId): Promise<Result<void, KillError>> {
     return this.kill(id, "SIGTERM");
   }
 
-  /** A daemon that is away says nothing: then it goes on. */
+  /** False while the daemon is unreachable. */
   async hasEnded(id: ContainerId): Promise<boolean> {
     const container = this.#running(id);
     if (!container.ok) return !this.#execs.isRunning(id);
@@ -242,7 +239,7 @@ export class DockerContainerizer implements Containerizer {
     let pauseMs = KILL_RETRY_MIN_MS;
     while (container.state === "RUNNING") {
       const sent = await this.#calls.kill(container.dockerId, "SIGKILL");
-      if (!sent.ok || !sent.value) await this.#look(container);
+      if (!sent.ok || !sent.value) await this.#check(container);
       await Promise.race([container.ended, sleep(pauseMs, undefined, { ref: false })]);
       pauseMs = Math.min(2 * pauseMs, KILL_RETRY_MAX_MS);
     }
@@ -257,7 +254,7 @@ export class DockerContainerizer implements Containerizer {
     this.#containers.delete(id);
     if (container.dockerId !== "") await this.#removeFromDocker(container.dockerId);
     this.#records.remove(id);
-    this.#restAtIdle();
+    this.#stopWatchIfIdle();
   }
 
   async #undo(container: DockerContainer): Promise<void> {
@@ -266,16 +263,16 @@ export class DockerContainerizer implements Containerizer {
     if (dockerId !== "") await this.#removeFromDocker(dockerId);
     this.#tools.gpus.release(id);
     this.#records.remove(id);
-    this.#restAtIdle();
+    this.#stopWatchIfIdle();
   }
 
-  /** One that stays is taken away when the daemon is back, or by the next agent process. */
+  /** On failure, `#sweep` removes it after a reconnect or an agent restart. */
   async #removeFromDocker(dockerId: string): Promise<void> {
     const removed = await this.#calls.remove(dockerId, { force: true });
     if (!removed.ok) this.#log(describeLaunchError(removed.error));
   }
 
-  /** One that the last agent process started. */
+  /** Takes over a container that an earlier agent process started. */
   #adopt(id: ContainerId, sandboxDirectory: string, found: Inspected): DockerContainer {
     const container = new DockerContainer(id, sandboxDirectory);
     container.dockerId = found.dockerId;
@@ -300,10 +297,10 @@ export class DockerContainerizer implements Containerizer {
       containerId: id,
       dockerId,
       sandboxDirectory,
-      streamEnded: () => void this.#look(container),
+      streamEnded: () => void this.#check(container),
     });
-    // It may have ended before anybody listened.
-    if (found.status !== "RUNNING") void this.#conclude(container, found);
+    // It may have ended before we subscribed to events.
+    if (found.status !== "RUNNING") void this.#finish(container, found);
   }
 
   #running(id: ContainerId): Result<DockerContainer, ContainerNotRunning> {
@@ -313,15 +310,15 @@ export class DockerContainerizer implements Containerizer {
   }
 
   /**
-   * Asks Docker whether it has ended. A daemon that is away says nothing: it is asked later.
-   * `told`: by an event, which older Engines do not remember.
+   * Asks Docker whether the container has ended; a reconnect retries this. `event` carries an OOM
+   * kill, which older Engines report only as an event.
    */
-  async #look(container: DockerContainer, told = { isOutOfMemory: false }): Promise<void> {
+  async #check(container: DockerContainer, event = { isOutOfMemory: false }): Promise<void> {
     if (container.state !== "RUNNING") return;
     const found = await this.#calls.inspect(container.dockerId);
     if (!found.ok) return;
-    if (found.value?.status !== "RUNNING") return this.#conclude(container, found.value);
-    if (told.isOutOfMemory || found.value.isOutOfMemory) {
+    if (found.value?.status !== "RUNNING") return this.#finish(container, found.value);
+    if (event.isOutOfMemory || found.value.isOutOfMemory) {
       const limitation = memoryLimitation(found.value);
       if (limitation !== undefined) return this.#exceeded(container.containerId, limitation);
     }
@@ -331,7 +328,7 @@ export class DockerContainerizer implements Containerizer {
     await this.kill(container.containerId, signal);
   }
 
-  async #conclude(container: DockerContainer, found: Inspected | undefined): Promise<void> {
+  async #finish(container: DockerContainer, found: Inspected | undefined): Promise<void> {
     if (container.state !== "RUNNING") return;
     container.state = "ENDING";
     const { containerId: id, dockerId, sandboxDirectory, isDestroyed } = container;
@@ -343,7 +340,7 @@ export class DockerContainerizer implements Containerizer {
         : terminationOf(found, { destroyed: isDestroyed, limitation: container.limitation });
     const stage = { state: "ENDED", dockerId, termination } as const;
     const written = this.#records.write(id, { stage, sandboxDirectory });
-    // Docker tells it again as long as it has the container.
+    // Not fatal: Docker reports the termination again while it has the container.
     if (!written.ok) this.#log(describeLaunchError(written.error));
     this.#tools.gpus.release(id);
     this.#disk?.delete(id);
@@ -370,7 +367,7 @@ export class DockerContainerizer implements Containerizer {
     return sandbox + own.value;
   }
 
-  /** Why is written first: an agent that dies now leaves it to the next. */
+  /** Records the reason before killing, so that it survives an agent crash. */
   #exceeded(id: ContainerId, limitation: Limitation): void {
     const container = this.#running(id);
     if (!container.ok) return;
@@ -389,14 +386,14 @@ export class DockerContainerizer implements Containerizer {
       label: `${OWNER_LABEL}=${this.#ownerId()}`,
       onEvent: (dockerId, event) => {
         for (const each of this.#containers.values()) {
-          if (each.dockerId === dockerId) void this.#look(each, event);
+          if (each.dockerId === dockerId) void this.#check(each, event);
         }
       },
       connected: () => {
-        for (const each of this.#containers.values()) void this.#look(each);
+        for (const each of this.#containers.values()) void this.#check(each);
         void this.#sweep();
       },
-      said: (why) =>
+      onOutage: (why) =>
         this.#log(
           why === undefined
             ? `the Docker daemon at ${socketPath} is back`
@@ -405,14 +402,14 @@ export class DockerContainerizer implements Containerizer {
     });
   }
 
-  /** Nothing is asked while there is no container. */
-  #restAtIdle(): void {
+  /** Closes the event stream when no container is left. */
+  #stopWatchIfIdle(): void {
     if (this.#containers.size > 0) return;
     this.#watch?.close();
     this.#watch = undefined;
   }
 
-  /** Takes away what carries our label and is in nobody's books. */
+  /** Removes containers that have our label but are unknown to us. */
   async #sweep(): Promise<void> {
     if (!this.#isRecovered) return;
     const listed = await this.#calls.list(this.#ownerId());
@@ -425,7 +422,7 @@ export class DockerContainerizer implements Containerizer {
   #ownerId(): string {
     if (this.#owner !== undefined) return this.#owner;
     const owner = this.#records.owner();
-    // Without a name of its own an agent could not tell its containers from those of others.
+    // Without an owner id, the agent cannot distinguish its containers from others.
     if (!owner.ok) throw new Error(describeLaunchError(owner.error));
     this.#owner = owner.value;
     return owner.value;

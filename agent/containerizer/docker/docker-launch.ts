@@ -1,6 +1,6 @@
 /**
- * From a spec to a running Docker container, in steps that each leave a trace: what an agent finds
- * that comes after one that died between any two of them tells it how far the launch got.
+ * Launches and recovers one Docker container. Each step of a launch is recorded first, so that
+ * after a crash the next agent process knows how far it got.
  */
 
 import { closeSync, lstatSync } from "node:fs";
@@ -8,7 +8,7 @@ import type { IncomingMessage } from "node:http";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { lookBeneath, namesOf } from "../cgroups/space/beneath.ts";
+import { findBeneath, namesOf } from "../cgroups/space/beneath.ts";
 import {
   type Account,
   type ContainerId,
@@ -47,12 +47,12 @@ export interface LaunchTools {
   readonly images: Images;
   readonly records: DockerRecords;
   readonly gpus: GpuOwners;
-  /** Where the operator keeps registry credentials. */
+  /** The operator's registry credentials. */
   readonly config: string | undefined;
   readonly allowPrivileged: boolean;
 }
 
-/** Looks at everything that can be known before Docker is asked. */
+/** Makes every check that needs no request to Docker. */
 export function launchRefusal(
   spec: ContainerSpec,
   docker: DockerSpec,
@@ -73,12 +73,11 @@ export function launchRefusal(
   return undefined;
 }
 
-/** An empty command is the image's own, but a shell needs one. */
+/** An empty command selects the image's default, but a shell needs a command. */
 function invalid(spec: ContainerSpec): string | undefined {
   return spec.command.shell && spec.command.value === "" ? EMPTY_COMMAND : invalidText(spec);
 }
 
-/** Makes and starts it, with its record written before each step. */
 export async function makeAndStart(
   container: DockerContainer,
   { spec, docker, owner }: { spec: ContainerSpec; docker: DockerSpec; owner: string },
@@ -99,7 +98,7 @@ export async function makeAndStart(
   const stage = { state: "STARTING", dockerId } as const;
   const written = records.write(containerId, { stage, sandboxDirectory });
   if (!written.ok) return written;
-  // Where its output begins: all that is found after that in the sandbox's files is its own.
+  // Everything past these offsets in the sandbox's files is the container's output.
   const sizes = { stdout: sizeOf(spec, "stdout"), stderr: sizeOf(spec, "stderr") };
   const beginning = { time: "", stream: "stdout", nth: 0, sizes } as const;
   const positioned = records.writePosition(containerId, beginning);
@@ -112,14 +111,14 @@ export async function makeAndStart(
     const message = "somebody removed it as soon as it was there";
     return err({ code: "DOCKER_REFUSED", operation: "start the container", status: 404, message });
   }
-  // Without it the next agent takes it for one that nobody saw start, and looks.
+  // A failed write is harmless: recovery then finds STARTING and asks Docker.
   records.write(containerId, { stage: { state: "STARTED", dockerId }, sandboxDirectory });
   return ok(found.value);
 }
 
 const FOLDER = { kind: "FOLDER", account: undefined, mode: 0o755 } as const;
 
-/** The sandbox and the volumes, where its image runs as another one than root. */
+/** Hands over the sandbox and volumes if the image does not run as root. */
 async function giveToUser(
   { spec, docker }: { readonly spec: ContainerSpec; readonly docker: DockerSpec },
   dockerId: string,
@@ -132,8 +131,8 @@ async function giveToUser(
   try {
     for (const { source } of docker.volumes) {
       const names = source.type === "SANDBOX" ? namesOf(source.path) : undefined;
-      // Docker would make it, as root's; what is wrong with it Docker says.
-      if (names !== undefined) lookBeneath(spec.sandboxDirectory, names, FOLDER);
+      // Docker would create it owned by root. Docker also reports any problem with the path.
+      if (names !== undefined) findBeneath(spec.sandboxDirectory, names, FOLDER);
     }
     await handOver(spec, account);
     return ok(undefined);
@@ -151,7 +150,7 @@ export function launchedAs(found: Inspected): Launched {
   return { pid: pid ?? 0, ipAddresses, data: Buffer.from(document) };
 }
 
-/** Most images are there: the one that is not is found missing by its use. */
+/** Tries to create before pulling, because the image is usually present. */
 async function create(
   container: DockerContainer,
   body: ReturnType<typeof createBody>,
@@ -174,10 +173,8 @@ const FILES = ["/etc/passwd", "/etc/group"] as const;
 const LINKS_MAX = 8;
 
 /**
- * As whom a Docker container runs that is made and not started: its image says so, or a parameter
- * of the task's, by names that only the container's own files know.
- *
- * Undefined: root, or somebody whom the Engine will not find either. `user`: as it has it.
+ * Resolves a created container's `user` against its own passwd and group files. Undefined for root,
+ * or for a user that the Engine will not find either.
  */
 async function containerAccount(
   calls: EngineCalls,
@@ -186,7 +183,7 @@ async function containerAccount(
 ): Promise<Account | undefined> {
   if (/^(?:|0|root)(?::|$)/.test(user)) return undefined;
   const texts = new Map<string, string>();
-  // Two numbers need no names.
+  // A numeric uid:gid needs no lookup.
   for (const path of /^\d+:\d+$/.test(user) ? [] : FILES) {
     texts.set(path, (await readFile(calls, dockerId, path)) ?? "");
   }
@@ -195,7 +192,7 @@ async function containerAccount(
   return account.ok && account.value.userId !== 0 ? account.value : undefined;
 }
 
-/** Undefined: there is no such file, or nobody can tell. */
+/** Undefined if the file is missing or unreadable. */
 async function readFile(
   calls: EngineCalls,
   dockerId: string,
@@ -225,7 +222,7 @@ async function firstMember(
       if (header.size > FILE_BYTES_MAX) return undefined;
       const content = await reader.take(padded(header.size));
       if (content === undefined) return undefined;
-      // Before it there may be what its header has no room for.
+      // Extended headers may precede the file.
       if (header.type === "0") return { content: content.toString("utf8", 0, header.size) };
     }
   } catch {
@@ -235,16 +232,15 @@ async function firstMember(
   }
 }
 
-// What became of the containers of an agent process that died: Docker knows of those that it was
-// told to start, and the record says whether it was.
+// Recovery: the record says whether Docker was asked to start a container; Docker knows the rest.
 
-/** A start that the dead agent asked for may still be on its way. */
+/** A start request from the previous agent process may still be in flight. */
 const START_TRIES = 10;
 const START_PAUSE_MS = 50;
 
 interface RecoveryTools extends LaunchTools {
   readonly execs: Execs;
-  /** Takes a container over that has run, or does. */
+  /** Takes over a container that is running or has run. */
   readonly adopt: (id: ContainerId, sandbox: string, found: Inspected) => DockerContainer;
 }
 
@@ -281,8 +277,8 @@ export async function recoverContainer(
 }
 
 /**
- * As it is once nothing is on its way any more. One that was not started in this time is taken
- * away, which Docker refuses if it runs after all.
+ * Inspects a container once no start is pending. If it does not start in time it is removed, which
+ * Docker refuses if it has started after all.
  */
 async function settled(calls: EngineCalls, dockerId: string): Promise<Inspected | undefined> {
   for (let tries = 0; ; tries++) {
@@ -298,25 +294,23 @@ async function settled(calls: EngineCalls, dockerId: string): Promise<Inspected 
   }
 }
 
-// One Docker container as this agent process knows it. Its end is told once, to everybody who asks.
-//
-//   LAUNCHING ──▶ RUNNING ──▶ ENDING (output is brought in) ──▶ ENDED
+// The in-memory state of a Docker container. In ENDING, its remaining output is being copied.
 
 export class DockerContainer {
   readonly containerId: ContainerId;
   readonly sandboxDirectory: string;
   state: "LAUNCHING" | "RUNNING" | "ENDING" | "ENDED" = "LAUNCHING";
-  /** Empty before Docker has made it. */
+  /** Empty until Docker has created it. */
   dockerId = "";
   pump: LogPump | undefined;
-  /** The agent is ending it: how it ends is no fault of its own. */
+  /** The agent is killing it. */
   isDestroyed = false;
-  /** What it is being ended for, if for going beyond a limit. */
+  /** Set if it is being killed for exceeding a limit. */
   limitation: Limitation | undefined;
-  /** Waits for the daemon to come back. */
+  /** To send when the daemon is back. */
   pendingSignal: string | undefined;
   stopSignal = "SIGTERM";
-  /** Ends a launch that goes on. */
+  /** Cancels a launch in progress. */
   readonly cancel = new AbortController();
   readonly #end = deferred<ContainerTermination>();
   readonly ended = this.#end.promise;

@@ -9,7 +9,6 @@ import {
 import { DockerContainerizer } from "./docker-containerizer.ts";
 import { Engine, type EngineVersion, isBefore } from "./engine.ts";
 
-/** What holds where nobody says. */
 export const DOCKER_DEFAULTS: DockerOptions = {
   socketPath: "/var/run/docker.sock",
   allowPrivileged: false,
@@ -17,7 +16,7 @@ export const DOCKER_DEFAULTS: DockerOptions = {
   pullStallMs: 120_000,
 };
 
-/** Whether there is a daemon that speaks with us, and out of which no container escapes. */
+/** Checks that a compatible daemon answers, and that it has no known container escape. */
 export async function checkDocker(
   options: DockerOptions,
   log: (line: string) => void = () => {},
@@ -45,15 +44,15 @@ interface Escape {
   readonly component: "Docker" | "runc";
   readonly isVulnerable: (version: Version) => boolean;
   readonly fixed: string;
-  /** Packages of distributions that have the fix in an older version: how their versions begin. */
+  /** Version prefixes of distribution packages with a backported fix. */
   readonly patched: readonly RegExp[];
-  /** Packages of distributions that have no fix for theirs. */
+  /** Version prefixes of distribution packages that have no fix. */
   readonly unfixed?: readonly RegExp[];
 }
 
 interface Version {
   readonly numbers: readonly [number, number, number];
-  /** Like 6 of "1.0.0-rc6"; infinite for what is no candidate. */
+  /** The 6 in "1.0.0-rc6"; infinite for a final release. */
   readonly candidate: number;
 }
 
@@ -101,19 +100,19 @@ const escapes: readonly Escape[] = [
     fixed: "1.2.8, 1.3.3 or later",
     // Ubuntu and others have 1.3.3 itself (USN-7851-1).
     patched: [],
-    // Debian 11, 12 and 13, whose packages cannot be built of the fixed versions.
+    // Debian 11, 12 and 13 cannot build packages of the fixed versions.
     unfixed: [/^1\.(?:0\.0|1\.\d+)[^-]*\+ds\d+-/],
   },
 ];
 
-/** What lets a container escape and can be upgraded, as a sentence; undefined: nothing known. */
+/** Describes an escape that an upgrade would fix, if there is one. */
 export function knownEscape(versions: EngineVersion): string | undefined {
   const found = escapesOf(versions).find(({ isFixable }) => isFixable);
   if (found === undefined) return undefined;
   return `${found.what} lets containers escape (${found.id}); upgrade it to ${found.fixed}`;
 }
 
-/** The same of what its distribution has no fix for. */
+/** Describes an escape that the distribution has no fix for, if there is one. */
 export function openEscape(versions: EngineVersion): string | undefined {
   const found = escapesOf(versions).find(({ isFixable }) => !isFixable);
   if (found === undefined) return undefined;
@@ -135,7 +134,7 @@ function escapesOf(versions: EngineVersion) {
   });
 }
 
-/** Undefined: it is no number, as of a build from a branch. */
+/** Undefined if the version is not numeric, as in a branch build. */
 function parse(text: string): Version | undefined {
   const found = /^v?(\d+)\.(\d+)(?:\.(\d+))?(?:[~-]rc\.?(\d+))?/.exec(text);
   if (found === null) return undefined;

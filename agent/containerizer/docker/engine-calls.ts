@@ -1,4 +1,4 @@
-/** The calls about containers that this agent makes, each with what it asks and what it gets. */
+/** The Engine's container calls and its event stream. */
 
 import type { IncomingMessage } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -11,12 +11,12 @@ import { type Inspected, inspected } from "./inspected.ts";
 import { type Json, listOf, number, objectOf, text } from "./json.ts";
 
 const ARCHIVE_IDLE_MS = 30_000;
-/** That are remembered as said. */
+/** How many warnings to remember as already logged. */
 const WARNINGS_MAX = 1_000;
 
 export interface Listed {
   readonly dockerId: string;
-  /** As its label has it. */
+  /** From its label. */
   readonly containerId: string;
 }
 
@@ -25,14 +25,14 @@ export class EngineCalls {
   readonly #log: (line: string) => void;
   readonly #warnings = new Set<string>();
 
-  /** `log`: told what the Engine does otherwise than it was asked. */
+  /** `log` receives the Engine's warnings. */
   constructor(engine: Engine, log: (line: string) => void) {
     this.#engine = engine;
     this.#log = log;
   }
 
-  /** Each once: most say what this machine's kernel lacks, of every container. */
-  #pass(answer: Json): void {
+  /** Logs each warning once: most name a missing kernel feature and repeat for every container. */
+  #logWarnings(answer: Json): void {
     for (const warning of listOf(answer.Warnings).flatMap((each) => text(each) ?? [])) {
       if (this.#warnings.has(warning)) continue;
       if (this.#warnings.size < WARNINGS_MAX) this.#warnings.add(warning);
@@ -40,7 +40,7 @@ export class EngineCalls {
     }
   }
 
-  /** Docker's id for it. */
+  /** Returns Docker's id. */
   async create(
     id: ContainerId,
     body: Json,
@@ -53,11 +53,11 @@ export class EngineCalls {
       operation: "create the container",
     });
     if (!created.ok) return created;
-    this.#pass(created.value);
+    this.#logWarnings(created.value);
     return ok(text(created.value.Id) ?? "");
   }
 
-  /** A file or folder of the container's, as tar; a link as such. */
+  /** Streams a path in the container as tar, without following a symlink. */
   archive(dockerId: string, path: string): Promise<Result<IncomingMessage, DockerError>> {
     const operation = "read a file of the container";
     const at = `/containers/${dockerId}/archive${query({ path })}`;
@@ -90,11 +90,11 @@ export class EngineCalls {
     const operation = "change the container's limits";
     const body = updateBody(limits);
     const updated = await this.#engine.json({ method: "POST", path, body, operation });
-    if (updated.ok) this.#pass(updated.value);
+    if (updated.ok) this.#logWarnings(updated.value);
     return updated;
   }
 
-  /** Bytes of its own files, beside its image's; undefined: Docker cannot tell. */
+  /** The size of its writable layer, if Docker reports it. */
   async ownBytes(dockerId: string): Promise<Result<number | undefined, DockerError>> {
     const path = `/containers/${dockerId}/json${query({ size: "1" })}`;
     const found = await this.#engine.json({ method: "GET", path, operation: "measure its files" });
@@ -106,10 +106,7 @@ export class EngineCalls {
     return this.#engine.json({ method: "GET", path, operation: "measure the container" });
   }
 
-  /**
-   * With its anonymous volumes; it is killed if need be and `force` says so. Succeeds when it is
-   * gone already, or on its way.
-   */
+  /** Also removes its anonymous volumes; `force` kills it first. Succeeds if already removed. */
   async remove(
     dockerId: string,
     { force }: { readonly force: boolean },
@@ -121,7 +118,7 @@ export class EngineCalls {
     return removed.ok || isGone ? ok(undefined) : removed;
   }
 
-  /** Those of this owner, running or not. */
+  /** This owner's containers, running or not. */
   async list(owner: string): Promise<Result<readonly Listed[], DockerError>> {
     const filters = JSON.stringify({ label: [`${OWNER_LABEL}=${owner}`] });
     const answer = await this.#engine.json({
@@ -146,10 +143,7 @@ export function isStatus(result: Result<unknown, DockerError>, status: number): 
   return !result.ok && result.error.code === "DOCKER_REFUSED" && result.error.status === status;
 }
 
-/**
- * The Engine has another word for each thing that a create call may lack. "was found but" begins
- * what it says of an image that is here for another platform than the one asked for.
- */
+/** A 404 from create has several causes. "was found but" means an image of another platform. */
 const LACKS_IMAGE = /no such image|image .*not found|image with reference .* was found but/i;
 
 export function lacksImage(result: Result<unknown, DockerError>): boolean {
@@ -157,23 +151,22 @@ export function lacksImage(result: Result<unknown, DockerError>): boolean {
   return result.error.status === 404 && LACKS_IMAGE.test(result.error.message);
 }
 
-// One connection that tells of every end among this agent's containers, and of every process in
-// them that was killed for want of memory. Whenever it is made anew,
-// `connected` is called: what happened meanwhile has to be looked up.
+// `EventWatch` follows the exits and OOM kills of this agent's containers on one connection. It
+// calls `connected` after each connect, so that the caller can catch up on missed events.
 
 const RETRY_MIN_MS = 100;
 const RETRY_MAX_MS = 5_000;
-/** The Engine answers before it listens; events of this long ago are told again. */
+/** The Engine responds before it subscribes, so replay this much history. */
 const OVERLAP_SECONDS = 2;
 
 export interface EventWatchOptions {
   readonly engine: Engine;
-  /** `name=value` that the containers have. */
+  /** The containers' label, as `name=value`. */
   readonly label: string;
   readonly onEvent: (dockerId: string, event: { readonly isOutOfMemory: boolean }) => void;
   readonly connected: () => void;
-  /** The daemon went away (`why`), and came back (undefined). */
-  readonly said: (why: string | undefined) => void;
+  /** Called with a reason when the daemon goes away, and with undefined when it returns. */
+  readonly onOutage: (why: string | undefined) => void;
 }
 
 export class EventWatch {
@@ -190,14 +183,14 @@ export class EventWatch {
   }
 
   async #run(): Promise<void> {
-    const { connected, said } = this.#options;
+    const { connected, onOutage } = this.#options;
     let retryMs = RETRY_MIN_MS;
     let wasAway = false;
     while (!this.#stop.signal.aborted) {
-      // A daemon that was restarted may be another version.
+      // A restarted daemon may have another version.
       const answer = wasAway ? await this.#afterNegotiation() : await this.#subscribe();
       if (answer.ok) {
-        if (wasAway) said(undefined);
+        if (wasAway) onOutage(undefined);
         wasAway = false;
         retryMs = RETRY_MIN_MS;
         answer.value.socket.unref();
@@ -205,7 +198,9 @@ export class EventWatch {
         await this.#follow(jsonLines(answer.value));
       } else if (!wasAway && !this.#stop.signal.aborted) {
         wasAway = true;
-        said(answer.error.code === "DOCKER_UNREACHABLE" ? answer.error.errno : answer.error.code);
+        onOutage(
+          answer.error.code === "DOCKER_UNREACHABLE" ? answer.error.errno : answer.error.code,
+        );
       }
       const signal = this.#stop.signal;
       await sleep(retryMs, undefined, { ref: false, signal }).catch(() => {});

@@ -13,36 +13,36 @@ import { type Json, listOf, objectOf, parseJson, text } from "./json.ts";
 
 export interface EngineRequest {
   readonly method: "GET" | "POST" | "DELETE" | "HEAD";
-  /** With its query: `query` makes one. */
+  /** Including the query string: see `query`. */
   readonly path: string;
   readonly body?: Json;
   readonly headers?: Readonly<Record<string, string>>;
-  /** What was to be done, like "start the container". */
+  /** For error messages, like "start the container". */
   readonly operation: string;
   readonly signal?: AbortSignal;
-  /** Longest time without a byte; absent: none, as for a stream that may be quiet. */
+  /** Idle timeout. Default: none, since a stream may be quiet. */
   readonly idleMs?: number;
 }
 
-/** An Engine that takes this long for a plain answer is hung: starting a container is slowest. */
+/** An Engine that takes this long is hung. The slowest call is starting a container. */
 const IDLE_MS = 120_000;
-/** An error's text; anything longer is cut. */
+/** Longer error bodies are truncated. */
 const ERROR_BYTES_MAX = 65_536;
-/** The newest API that this client was written against, and the oldest that it can do with. */
+/** The range of API versions that this client supports. */
 const API_NEWEST = [1, 47] as const;
 const API_OLDEST = [1, 24] as const;
 
 export interface EngineVersion {
-  /** Of the Engine, like "20.10.24". */
+  /** Like "20.10.24". */
   readonly engine: string;
-  /** Of what starts the containers, as distributions patch it: like "1.1.5+ds1-1+deb12u1". */
+  /** Includes the distribution's patch level, like "1.1.5+ds1-1+deb12u1". */
   readonly runc: string | undefined;
 }
 
 export class Engine {
   readonly socketPath: string;
-  // A connection each: one that is kept may be closed by the daemon just when it is used again,
-  // and a request like "start" cannot be repeated blindly. To this machine they cost little.
+  // One connection per request: the daemon may close a kept one just as we reuse it, and a request
+  // like "start" is not safe to retry. Local connections are cheap.
   readonly #agent = new Agent({ keepAlive: false });
   #prefix: string | undefined;
 
@@ -70,19 +70,19 @@ export class Engine {
     return ok({ engine: text(asked.value.Version) ?? "unknown", runc: runcOf(asked.value) });
   }
 
-  /** The answer as JSON; an empty one is `{}`. */
+  /** An empty body is returned as `{}`. */
   async json(request: EngineRequest): Promise<Result<Json, DockerError>> {
     const ready = await this.#ready();
     return ready.ok ? this.#json(request) : ready;
   }
 
-  /** The answer as it comes. Who takes it reads it to its end, or destroys it. */
+  /** The caller must read the response to its end, or destroy it. */
   async stream(request: EngineRequest): Promise<Result<IncomingMessage, DockerError>> {
     const ready = await this.#ready();
     return ready.ok ? this.#stream(request) : ready;
   }
 
-  /** A stream both ways, as for a command's input and output. */
+  /** Upgrades to a two-way stream, for a command's input and output. */
   async hijack(asked: EngineRequest): Promise<Result<Duplex, DockerError>> {
     const ready = await this.#ready();
     if (!ready.ok) return ready;
@@ -150,7 +150,7 @@ export class Engine {
     });
   }
 
-  /** It speaks most of the same API: not how limits change, nor that memory ran out. */
+  /** Podman implements most of the API, but not limit updates or OOM reports. */
   #notDocker(podman: string): string {
     return (
       `The daemon at ${this.socketPath} is Podman ${podman}, which does not do all that this ` +
@@ -165,7 +165,7 @@ export class Engine {
   }
 }
 
-/** `?a=1&b=…`; members that are undefined are left out. */
+/** Builds `?a=1&b=…`, omitting undefined values. */
 export function query(members: Readonly<Record<string, string | undefined>>): string {
   const given = Object.entries(members).flatMap(([name, value]) =>
     value === undefined ? [] : [`${name}=${encodeURIComponent(value)}`],
@@ -173,7 +173,7 @@ export function query(members: Readonly<Record<string, string | undefined>>): st
   return given.length === 0 ? "" : `?${given.join("&")}`;
 }
 
-/** The JSON objects of an answer that is one per line. */
+/** Parses a response with one JSON object per line. */
 export async function* jsonLines(answer: IncomingMessage): AsyncGenerator<Json> {
   let rest = "";
   answer.setEncoding("utf8");
@@ -212,14 +212,14 @@ export function isBefore(one: readonly number[], other: readonly number[]): bool
   return at >= 0 && (one[at] ?? 0) < (other[at] ?? 0);
 }
 
-/** Its version; undefined: it is another one. */
+/** Podman's version, if the daemon is Podman. */
 function podmanOf(version: Json): string | undefined {
   const names = listOf(version.Components).map((each) => text(objectOf(each).Name) ?? "");
   const isPodman = names.some((name) => /^podman\b/i.test(name));
   return isPodman ? (text(version.Version) ?? "") : undefined;
 }
 
-/** The commit has a distribution's own patch number where the version has not. */
+/** Prefers the commit field, where distributions put their patch level. */
 function runcOf(version: Json): string | undefined {
   const runc = listOf(version.Components)
     .map(objectOf)

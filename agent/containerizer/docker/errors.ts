@@ -1,7 +1,4 @@
-/**
- * What can go wrong with Docker, and the sentence for each: what happened, to what, and what to do.
- * The Engine's own words are kept; those that are known to puzzle people get advice after them.
- */
+/** Docker errors and their messages. The Engine's text is kept, with advice where it confuses. */
 import { unreachable } from "../../../worker/std/assert.ts";
 
 export type DockerError =
@@ -71,7 +68,7 @@ function whatToDo(errno: string): string {
   return "start it, or name its socket with --docker-socket";
 }
 
-/** What the Engine or a registry says, and what to do about it. The first match counts. */
+/** Advice for messages from the Engine or a registry. The first match wins. */
 const advice: readonly (readonly [RegExp, string])[] = [
   [/no space left on device/i, "free some space where Docker keeps its data"],
   [

@@ -1,7 +1,4 @@
-/**
- * Between the stream of an exec and the descriptors that its command should have. The descriptors
- * belong to somebody who closes them soon: each is opened a second time.
- */
+/** Connects an exec's stream to the caller's descriptors, reopened as the caller closes them. */
 import { closeSync, constants, createWriteStream, fstatSync, openSync } from "node:fs";
 import { Socket } from "node:net";
 import type { Duplex, Readable, Writable } from "node:stream";
@@ -76,14 +73,14 @@ export async function passThrough(
       await finished(output).catch(() => {});
     }
   } catch {
-    // The connection is lost; what became of the command is asked elsewhere.
+    // The connection is lost; `Execs` polls for the command's outcome.
   }
   close();
 }
 
 function write(output: Writable, data: Buffer): Promise<void> {
   return new Promise((resolve, reject) => {
-    // `data` is a part of a buffer that nobody changes.
+    // No copy is needed: the buffer behind `data` never changes.
     output.write(data, (failed) => (failed ? reject(failed) : resolve()));
   });
 }
@@ -98,27 +95,24 @@ function writer(file: number): Writable {
 }
 
 /**
- * The Engine's multiplexed streams: frames of `[stream, 0, 0, 0, length]` and bytes. With times
- * each frame is one entry of the log, its time in front: RFC 3339 with nine digits and a blank.
+ * The Engine multiplexes streams as frames: `[stream, 0, 0, 0, length]`, then the bytes. With
+ * timestamps, each frame is a log entry that starts with an RFC 3339 time (ns) and a space.
  * Source: https://github.com/moby/moby/blob/master/api/pkg/stdcopy/stdcopy.go
  */
 export interface Frame {
-  /** "engine": what the Engine itself says, like "Error grabbing logs: …", without a time. */
+  /** "engine": the Engine's own message, like "Error grabbing logs: …". It has no timestamp. */
   readonly stream: "stdout" | "stderr" | "engine";
   readonly data: Buffer;
 }
 
-/** By their numbers. What goes to stdin comes back as output, if at all. */
+/** Indexed by stream number. Echoed stdin counts as stdout. */
 const STREAMS = ["stdout", "stdout", "stderr", "engine"] as const;
 
 const HEADER_BYTES = 8;
-/** Bounds what a broken stream makes us hold; entries of a log are at most 16 KiB. */
+/** Limits the memory that a corrupt stream can take. Log entries are at most 16 KiB. */
 const FRAME_BYTES_MAX = 16 * 1_048_576;
 
-/**
- * The frames that each chunk completes. Throws when the bytes are no frames, or end within one,
- * after the frames that came before.
- */
+/** Yields the frames that each chunk completes, then throws if the rest is corrupt or cut off. */
 export async function* framesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<readonly Frame[]> {
   let rest: Buffer = Buffer.alloc(0);
   for await (const chunk of chunks) {
@@ -144,11 +138,11 @@ export async function* framesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<r
 
 export interface Entry extends Frame {
   readonly stream: "stdout" | "stderr";
-  /** As the Engine wrote it: compares as text, all of one length. */
+  /** The Engine's timestamp. Its fixed length makes it comparable as text. */
   readonly time: string;
 }
 
-/** Undefined: it is none, or there is no time in front. */
+/** Undefined for an Engine message, or a frame without a timestamp. */
 export function entryOf({ stream, data }: Frame): Entry | undefined {
   if (stream === "engine") return undefined;
   const blank = data.indexOf(0x20);

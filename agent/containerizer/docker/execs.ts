@@ -1,7 +1,6 @@
 /**
- * Commands inside a running Docker container, by the Engine's exec: they have the container's
- * namespaces, limits, user and loss of privileges. They live with this agent process; what an
- * earlier one started is ended by the next, since nobody can follow its output any more.
+ * Runs nested commands through Docker's exec, with the container's namespaces, limits, user and
+ * privileges. Their output cannot be re-attached, so recovery kills those that are left over.
  */
 import { closeSync } from "node:fs";
 import { constants } from "node:os";
@@ -38,16 +37,16 @@ interface Exec {
 
 const POLL_MIN_MS = 25;
 const POLL_MAX_MS = 1_000;
-/** How long the command may take to appear. */
+/** How many times to poll for the command to appear. */
 const APPEAR_TRIES = 40;
-/** The same of its terminal, which a size is only for: a busy machine takes seconds. */
+/** The same for its terminal, which can take seconds on a busy host. */
 const RESIZE_TRIES = 400;
-/** How long a stream may go on after its command, for what is still in it. */
+/** How long to keep reading buffered output after the command has ended. */
 const DRAIN_MS = 200;
 const KILL_PAUSE_MS = 20;
 const OUTER_END_TRIES = 8;
 
-/** What the Engine gives all commands of a container alike. */
+/** Refuses settings that the Engine cannot apply to a single exec. */
 function refusalOf({ capabilities, processLimits }: ContainerSpec): LaunchError | undefined {
   const why = "a command in a Docker container has those of that container";
   if (capabilities !== undefined) return { code: "NOT_SUPPORTED", what: "capabilities", why };
@@ -169,18 +168,17 @@ export class Execs {
     this.#records.remove(id);
   }
 
-  /** Ends what an agent process that is gone ran inside a container. */
+  /** Kills an exec left by an earlier agent process. */
   async endStray(id: ContainerId): Promise<void> {
     for (const pid of await this.#processes(id)) signalProcess(pid, "SIGKILL");
   }
 
-  /** What lives in a container ends at the latest with it. */
   async destroyInside(outer: ContainerId): Promise<void> {
     const inner = [...this.#execs].filter(([, exec]) => exec.inside === outer);
     await Promise.all(inner.map(([id]) => this.destroy(id)));
   }
 
-  /** Every process with the mark, and what descends from one. */
+  /** The marked processes and their descendants. */
   async #processes(id: ContainerId): Promise<readonly number[]> {
     const all = await this.#table.snapshot();
     const family = new Set(all.flatMap(({ pid }) => (readMark(pid) === id ? [pid] : [])));
@@ -196,7 +194,7 @@ export class Execs {
     execId: string,
     { stream, passed }: { readonly stream: Duplex; readonly passed: Promise<void> },
   ): Promise<ContainerTermination> {
-    // What a command leaves behind may hold its streams open: both are watched.
+    // Leftover processes may hold the streams open, so poll the exec as well.
     const wake = passed.then(() => undefined);
     let termination: ContainerTermination | undefined;
     for (let pauseMs = POLL_MIN_MS; termination === undefined; ) {
@@ -213,7 +211,7 @@ export class Execs {
     return termination;
   }
 
-  /** Undefined: it runs, or Docker is away. */
+  /** Undefined while it runs, or while Docker is unreachable. */
   async #ended(id: ContainerId, execId: string): Promise<ContainerTermination | undefined> {
     const found = await this.#json("GET", `/exec/${execId}/json`);
     if (!found.ok && found.error.code === "DOCKER_REFUSED") {
@@ -227,11 +225,11 @@ export class Execs {
     return { kind: "EXITED", code, waitStatus: (code & 0xff) << 8 };
   }
 
-  /** By the agent, or with its container. Docker tells it as an exit with that status. */
+  /** Whether the agent or the container's end killed it. Docker only reports exit status 137. */
   async #wasKilled(id: ContainerId): Promise<boolean> {
     const exec = this.#execs.get(id);
     if (exec === undefined || exec.isDestroyed) return true;
-    // The container's own end is noticed a moment after those of what was in it.
+    // Docker notices the container's end shortly after the end of its execs.
     for (let tries = 0; tries < OUTER_END_TRIES; tries++) {
       const outer = this.#dockerIdOf(exec.inside);
       if (outer === undefined) return true;
@@ -242,7 +240,7 @@ export class Execs {
     return false;
   }
 
-  /** 0: it has ended by now. */
+  /** 0 if it has already ended. */
   async #pidOf(exec: Exec): Promise<number> {
     for (let tries = 0; tries < APPEAR_TRIES; tries++) {
       const found = await this.#json("GET", `/exec/${exec.execId}/json`);
@@ -255,7 +253,7 @@ export class Execs {
     return 0;
   }
 
-  /** A command that Docker is just starting has no terminal yet, one that has ended none more. */
+  /** Retries while the command is starting and has no terminal yet. False once it has ended. */
   async #resize(execId: string, { rows, columns }: TerminalSize): Promise<boolean> {
     const size = query({ h: String(rows), w: String(columns) });
     for (let tries = 0; tries < RESIZE_TRIES; tries++) {
@@ -285,7 +283,7 @@ function execBody(spec: ContainerSpec): Json {
     AttachStdout: true,
     AttachStderr: true,
     Tty: terminal !== undefined,
-    // Engines that do not know it are told by a resize.
+    // Older Engines ignore this, so a resize follows.
     ...(terminal !== undefined && { ConsoleSize: [terminal.rows, terminal.columns] }),
   };
 }

@@ -29,7 +29,7 @@ export function imageName(text: string): Result<ImageName, DockerError> {
   const [tagged = "", digest, more] = text.split("@");
   if (more !== undefined || (digest !== undefined && !DIGEST.test(digest))) return malformed;
   const colon = tagged.lastIndexOf(":");
-  // A colon before the last slash is a port's.
+  // A colon before the last slash introduces a port.
   const isTagged = colon > tagged.lastIndexOf("/");
   const repository = isTagged ? tagged.slice(0, colon) : tagged;
   const tag = isTagged ? tagged.slice(colon + 1) : undefined;

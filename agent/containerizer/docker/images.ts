@@ -1,6 +1,6 @@
 /**
- * Images: pulled once however many tasks wait for one, with progress in the agent's log. A pull
- * ends when the last task that waits for it is cancelled.
+ * Pulls images through the Engine and logs the progress. Tasks that want the same image share a
+ * pull, which is aborted when the last of them is cancelled.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
@@ -14,7 +14,7 @@ import { type Json, number, objectOf, text } from "./json.ts";
 export interface PullOptions {
   readonly engine: Engine;
   readonly log: (line: string) => void;
-  /** Longest time in which nothing of an image arrives. */
+  /** A pull fails after this long without progress. */
   readonly stallMs: number;
   readonly pulled: (tookMs: number) => void;
 }
@@ -26,28 +26,24 @@ export interface PullRequest {
   readonly signal: AbortSignal;
 }
 
-/** How it is pulled, and by what it ends early. */
 interface PullHow {
   readonly platform: string | undefined;
   readonly auth: string | undefined;
   readonly abort: AbortController;
 }
 
-/** PULL_BROKEN: the daemon went away in the middle of it. */
+/** PULL_BROKEN: the daemon went away during the pull. */
 type Attempt = Result<void, DockerError | { readonly code: "PULL_BROKEN" }>;
 const BROKEN: Attempt = err({ code: "PULL_BROKEN" });
 const LOST = "ECONNRESET";
-/** A daemon that is ended in order says it of the pulls that it drops. */
+/** A daemon that shuts down cleanly fails its pulls with these messages. */
 const DROPPED = /context canceled|daemon is shutting down/i;
 
-/** How often a daemon is asked again that went away in the middle of a pull. */
 const RETRY_EVERY_MS = 500;
-/** How often a pull that goes on says so. */
 const PROGRESS_EVERY_MS = 10_000;
 
 export class Images {
   readonly #options: PullOptions;
-  /** By what is pulled, for whom. */
   readonly #pulls = new SharedJobs<Result<void, DockerError>>();
 
   constructor(options: PullOptions) {
@@ -60,7 +56,7 @@ export class Images {
     if (!name.ok) return name;
     const auth = await credentialsFor(name.value.registry, asked.credentials);
     if (!auth.ok) return auth;
-    // Who has other credentials may be refused what the first one gets.
+    // Share a pull only between equal credentials: others might be denied the image.
     const key = JSON.stringify([image, platform, auth.value]);
     const pulled = await this.#pulls.join(key, { signal }, (abort) =>
       this.#pull(name.value, { platform, auth: auth.value, abort }),
@@ -78,7 +74,7 @@ export class Images {
       isStalled = true;
       how.abort.abort();
     }, stallMs);
-    const attempt = await this.#persist(name, how, watch);
+    const attempt = await this.#pullWithRetries(name, how, watch);
     clearTimeout(watch);
     const seconds = Math.round(stallMs / 1_000);
     const outcome = isStalled
@@ -92,8 +88,8 @@ export class Images {
     return outcome;
   }
 
-  /** Until it is there, is refused, or nobody wants it any more. */
-  async #persist(name: ImageName, how: PullHow, watch: NodeJS.Timeout): Promise<Attempt> {
+  /** Retries across daemon restarts until the pull succeeds, is refused or is aborted. */
+  async #pullWithRetries(name: ImageName, how: PullHow, watch: NodeJS.Timeout): Promise<Attempt> {
     const first = await this.#attempt(name, how, watch);
     let attempt = isLost(first) ? BROKEN : first;
     if (isBroken(attempt) && !how.abort.signal.aborted) {
@@ -130,20 +126,20 @@ export class Images {
     watch: NodeJS.Timeout,
   ): Promise<Attempt> {
     const layers = new Map<string, Json>();
-    let saidMs = performance.now();
+    let reportedMs = performance.now();
     try {
       for await (const line of lines) {
         watch.refresh();
         const error = text(objectOf(line.errorDetail).message) ?? text(line.error);
         if (error !== undefined) return DROPPED.test(error) ? BROKEN : failed(image, error);
         if (text(line.id) !== undefined) layers.set(text(line.id) ?? "", line);
-        if (performance.now() - saidMs < PROGRESS_EVERY_MS) continue;
-        saidMs = performance.now();
+        if (performance.now() - reportedMs < PROGRESS_EVERY_MS) continue;
+        reportedMs = performance.now();
         this.#options.log(`pulling the image '${image}': ${progressOf([...layers.values()])}`);
       }
       return ok(undefined);
     } catch (cause) {
-      // What the connection itself says has a code; an answer that cannot be read has none.
+      // Connection errors have a code; parse errors do not.
       if (cause instanceof Error && "code" in cause) return BROKEN;
       return failed(image, cause instanceof Error ? cause.message : String(cause));
     }
@@ -154,7 +150,7 @@ function isBroken(attempt: Attempt): boolean {
   return !attempt.ok && attempt.error.code === "PULL_BROKEN";
 }
 
-/** It was there when it was asked. */
+/** The daemon accepted the connection and then dropped it. */
 function isLost(attempt: Attempt): boolean {
   return isAway(attempt) && !attempt.ok && "errno" in attempt.error && attempt.error.errno === LOST;
 }
@@ -163,7 +159,7 @@ function isAway(attempt: Attempt): boolean {
   return !attempt.ok && attempt.error.code === "DOCKER_UNREACHABLE";
 }
 
-/** What is left of it once nothing is tried any more. */
+/** The final result, after the last retry. */
 function settled(image: string, attempt: Attempt): Result<void, DockerError> {
   if (attempt.ok) return attempt;
   const { error } = attempt;

@@ -1,4 +1,4 @@
-/** What the Engine says of one container, as far as an agent needs to know. */
+/** Parses the Engine's inspect and stats responses. */
 import type { ResourceStatistics } from "../../../worker/protocol/v1/mesos.ts";
 import type { ContainerTermination, Limitation } from "../containerizer.ts";
 import { megabytes } from "../disk-watch.ts";
@@ -7,18 +7,17 @@ import { type Json, listOf, number, objectOf, text } from "./json.ts";
 export interface Inspected {
   readonly dockerId: string;
   readonly status: "CREATED" | "RUNNING" | "ENDED";
-  /** Of its first process, on this machine; undefined: it has none. */
+  /** The host PID of its init, if it is running. */
   readonly pid: number | undefined;
   readonly exitCode: number;
   readonly isOutOfMemory: boolean;
-  /** Why it could not be started; empty: it could. */
+  /** Why it failed to start, or empty. */
   readonly error: string;
-  /** What asks it to end. */
   readonly stopSignal: string;
-  /** As whom it runs: `user[:group]`, names or numbers; empty: root. */
+  /** `user[:group]`, as names or numbers; empty for root. */
   readonly user: string;
   readonly memoryLimitBytes: number;
-  /** Of the networks it is on; none: it has the machine's own. */
+  /** Empty on the host's network. */
   readonly ipAddresses: readonly string[];
   /** As `docker inspect` prints it. */
   readonly document: string;
@@ -61,8 +60,8 @@ function addressesOf(settings: Json): readonly string[] {
 const SIGKILL = 9;
 
 /**
- * `destroyed`: by the agent; `limitation`: for that. The Engine tells a signal as 128 and its
- * number, so that only one that the agent sent itself can be told from an exit with that status.
+ * `destroyed`: the agent killed it, perhaps for a `limitation`. The Engine reports a signal as
+ * status 128 + signal, so only a signal that the agent sent can be distinguished from an exit.
  */
 export function terminationOf(
   found: Inspected,
@@ -84,20 +83,15 @@ export function terminationOf(
   return { kind: "EXITED", code: exitCode, waitStatus };
 }
 
-/**
- * For the first process that was killed for it, whichever that was. Without a limit it was the
- * machine that had no more.
- */
+/** The limitation for an OOM kill of any process. Without a limit, the host ran out of memory. */
 export function memoryLimitation({ memoryLimitBytes }: Inspected): Limitation | undefined {
   if (memoryLimitBytes <= 0) return undefined;
   const message = `Memory limit exceeded: limit ${megabytes(memoryLimitBytes)}`;
   return { reason: "MEMORY", message };
 }
 
-// The Engine's figures of a container as Mesos' ResourceStatistics.
-
 const NANOSECONDS = 1e9;
-/** Where v1 and v2 write "no limit", and the Engine the machine's memory. */
+/** Limits this large mean "unlimited". */
 const NO_LIMIT = 2 ** 60;
 
 export function statisticsOf(stats: Json, facts: { readonly nowMs: number }): ResourceStatistics {
@@ -119,7 +113,7 @@ export function statisticsOf(stats: Json, facts: { readonly nowMs: number }): Re
   };
 }
 
-/** v1's division into user and system is in ticks: coarser than the total. */
+/** Scales the total, because v1 splits user and system time only in coarse ticks. */
 function secondsOf(usage: Json): Partial<ResourceStatistics> {
   const total = number(usage.total_usage) ?? 0;
   const user = number(usage.usage_in_usermode) ?? 0;
@@ -151,7 +145,7 @@ function memoryOf(memory: Json): Partial<ResourceStatistics> {
   });
 }
 
-/** Summed over interfaces; none with the machine's own network. */
+/** Summed over interfaces; empty on the host's network. */
 function networkOf(interfaces: readonly Json[]): Partial<ResourceStatistics> {
   if (interfaces.length === 0) return {};
   const sum = (name: string): bigint =>
@@ -168,10 +162,10 @@ function networkOf(interfaces: readonly Json[]): Partial<ResourceStatistics> {
   };
 }
 
-/** Without the members that are undefined: unset is absent. */
+/** Drops undefined fields. */
 function defined<T extends object>(members: T): { [K in keyof T]?: Exclude<T[K], undefined> } {
   return Object.fromEntries(
     Object.entries(members).filter(([, value]) => value !== undefined),
-    // `fromEntries` forgets the keys; these are the members of T that are there.
+    // `fromEntries` loses the key types.
   ) as { [K in keyof T]?: Exclude<T[K], undefined> };
 }

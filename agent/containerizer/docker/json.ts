@@ -20,9 +20,9 @@ export function number(value: unknown): number | undefined {
   return typeof value === "number" ? value : undefined;
 }
 
-/** The object at `value`; an empty one when it is none. */
+/** `{}` if `value` is not an object. */
 export function objectOf(value: unknown): Json {
-  // Any object can be asked for any member.
+  // Safe: every field is read as `unknown`.
   return typeof value === "object" && value !== null ? (value as Json) : {};
 }
 

@@ -1,10 +1,10 @@
 /**
- * Brings a container's output from the Engine's log into its sandbox, each entry once, across lost
- * connections, restarts of the daemon and deaths of the agent.
+ * Copies a container's output from the Engine's log to its sandbox, exactly once, across lost
+ * connections and restarts of the daemon or the agent.
  *
- * 1. What is in the files is a prefix of the log. 2. The position on disk is at or before their
- * end; how far the files go beyond it is seen by their sizes, and that much is skipped. 3. The next
- * entry is found by the one before it, not by its time: clocks jump.
+ * 1. The files hold a prefix of the log.
+ * 2. The saved position is never past their end. Their sizes show how much to skip after it.
+ * 3. Reading resumes after the last known entry, not at a time, because clocks jump.
  */
 import { closeSync, constants, fstatSync, openSync, writeSync } from "node:fs";
 import { join } from "node:path";
@@ -17,18 +17,18 @@ import type { DockerRecords, LogPosition } from "./records.ts";
 
 /** Entries of the two streams may be this far out of order. */
 const DISORDER_SECONDS = 2;
-/** How long after the last entry the position is written; sizes cover what is lost of it. */
+/** Delay before saving the position. The file sizes make up for a missed save. */
 const POSITION_DELAY_MS = 250;
 const RETRY_MS = 1_000;
 const REFUSED_PAUSE_MS = 60_000;
-/** How long a container that has ended waits for room on a full disk. */
-const ENDED_PATIENCE_MS = 5_000;
-/** How often the last look is tried, when the Engine goes away just then. */
+/** How long an ended container waits for space on a full disk. */
+const ENDED_TIMEOUT_MS = 5_000;
+/** Attempts at the final read, in case the Engine is unreachable just then. */
 const LAST_READ_TRIES = 10;
 /** How long the Engine may take to end the stream of a container that has ended. */
 const STREAM_END_MS = 1_000;
 
-/** A log with so much that is later than its place, and not the place, has lost that. */
+/** After this many newer bytes without the position, assume that it was rotated away. */
 const HELD_BYTES_MAX = 1_048_576;
 
 const STREAMS = ["stdout", "stderr"] as const;
@@ -41,7 +41,7 @@ export interface LogPumpOptions {
   readonly dockerId: string;
   readonly sandboxDirectory: string;
   readonly log: (line: string) => void;
-  /** Called whenever the Engine's stream has ended: the container may have. */
+  /** Called when the Engine's stream ends, which may mean that the container has. */
   readonly streamEnded: () => void;
 }
 
@@ -51,11 +51,11 @@ export class LogPump {
   #position: LogPosition;
   /** Bytes that are in the files already, after the position. */
   readonly #surplus: { [S in Stream]: number };
-  /** The time of each stream's latest entry, and how many it has of that time. */
+  /** Each stream's latest timestamp, and the number of its entries with that timestamp. */
   readonly #latest: { [S in Stream]: { readonly time: string; readonly count: number } };
   readonly #stop = new AbortController();
-  /** What the Engine said last of its own trouble with the log. */
-  #said = "";
+  /** The Engine's last error message about the log. */
+  #lastError = "";
   /** Ends the stream that is being followed. */
   #following = new AbortController();
   #hasEnded = false;
@@ -84,14 +84,14 @@ export class LogPump {
     if (!this.#hasEnded) {
       this.#hasEnded = true;
       this.#endedMs = performance.now();
-      // A stream that outlives its container by this much is stuck; the last look reads the rest.
+      // A stream that outlives its container this long is stuck; the final read gets the rest.
       const following = this.#following;
       setTimeout(() => following.abort(), STREAM_END_MS).unref();
     }
     await this.#done;
   }
 
-  /** Stops where it is; a later pump goes on from there. */
+  /** Stops copying. A later pump resumes from the saved position. */
   close(): void {
     this.#stop.abort();
     this.#following.abort();
@@ -101,14 +101,13 @@ export class LogPump {
     try {
       while (!this.#hasEnded && !this.#stop.signal.aborted) {
         this.#following = new AbortController();
-        // A log that is followed never says where its past ends, which a place that it has lost is
-        // only known by.
+        // Catch up without following first: only the end of that read reveals a lost position.
         const isThere = this.#position.time === "" || (await this.#read({ follow: false }));
         const isWhole = isThere && (await this.#read({ follow: true }));
         this.#options.streamEnded();
         if (!this.#hasEnded) await this.#pause(isWhole ? 50 : RETRY_MS);
       }
-      // What the stream did not tell of the end.
+      // Read anything that the followed stream missed.
       this.#following = new AbortController();
       for (let tries = 0; tries < LAST_READ_TRIES && !this.#stop.signal.aborted; tries++) {
         if (await this.#read({ follow: false })) break;
@@ -116,7 +115,7 @@ export class LogPump {
       }
     } finally {
       clearTimeout(this.#timer);
-      this.#keepPosition();
+      this.#savePosition();
       for (const stream of STREAMS) {
         const file = this.#files[stream];
         if (file !== undefined) closeSync(file);
@@ -129,7 +128,7 @@ export class LogPump {
     await sleep(ms, undefined, { ref: false, signal }).catch(() => {});
   }
 
-  /** From the position on. Whether it came to its end. */
+  /** Reads from the position. Returns whether it reached the end. */
   async #read({ follow }: { readonly follow: boolean }): Promise<boolean> {
     const { engine, dockerId, containerId, log } = this.#options;
     const { time } = this.#position;
@@ -151,7 +150,7 @@ export class LogPump {
       if (answer.error.code !== "DOCKER_REFUSED") return false;
       if (follow) {
         log(`container ${containerId}: no output: ${answer.error.message}`);
-        // A driver that cannot be read from will not learn it: only the end is waited for.
+        // The log driver does not support reading, so just wait for the end.
         await this.#pause(REFUSED_PAUSE_MS);
       }
       return true;
@@ -163,31 +162,32 @@ export class LogPump {
       for await (const frames of framesOf(answer.value)) {
         const entries = frames.flatMap((frame) => entryOf(frame) ?? []);
         await this.#write(entries.flatMap((entry) => seek.pass(entry)));
-        if (this.#isTrouble(frames)) isWhole = false;
+        if (this.#hasEngineError(frames)) isWhole = false;
       }
       await this.#write(seek.rest());
-      // More than the Engine can read there is not to be had of a log that has ended.
+      // Retrying cannot get more from a finished log than the Engine is able to read.
       return isWhole || !follow;
     } catch {
-      // The connection is lost, or was ended: the next look goes on from the position.
+      // The connection was lost or aborted. The next read resumes from the position.
       return false;
     }
   }
 
-  /** Then the Engine's `since` would leave out what was written after the clock was set back. */
+  /** If the clock was set back, `since` would omit the entries written after that. */
   #isClockBehind(): boolean {
     const { time } = this.#position;
     return time !== "" && secondsOf(time) > Date.now() / 1_000 + DISORDER_SECONDS;
   }
 
-  /** Whether the Engine tells of an error of its own, which goes to the agent's log: once. */
-  #isTrouble(frames: readonly Frame[]): boolean {
+  /** Whether the frames contain an Engine error. Logs it unless it repeats the last one. */
+  #hasEngineError(frames: readonly Frame[]): boolean {
     const { containerId, log } = this.#options;
     const own = frames.filter(({ stream }) => stream === "engine");
     for (const { data } of own) {
       const text = data.toString("utf8").trim();
-      if (text !== this.#said) log(`container ${containerId}: Docker says of its output: ${text}`);
-      this.#said = text;
+      if (text !== this.#lastError)
+        log(`container ${containerId}: Docker says of its output: ${text}`);
+      this.#lastError = text;
     }
     return own.length > 0;
   }
@@ -209,14 +209,14 @@ export class LogPump {
     }
     const { stream, time } = last;
     const nth = this.#latest[stream].count;
-    // As they are, not as they have grown: logs are cut when they are too long.
+    // Measure the sizes instead of adding up, because log rotation truncates the files.
     const size = (of: Stream): number => sizeOf(this.#files[of]) - this.#surplus[of];
     const sizes = { stdout: size("stdout"), stderr: size("stderr") };
     this.#position = { time, stream, nth, sizes };
-    this.#timer ??= setTimeout(() => this.#keepPosition(), POSITION_DELAY_MS).unref();
+    this.#timer ??= setTimeout(() => this.#savePosition(), POSITION_DELAY_MS).unref();
   }
 
-  /** Waits for room on a full disk: the Engine keeps what is not read. */
+  /** Waits for space on a full disk; the Engine keeps the unread output. */
   async #append(stream: Stream, data: Buffer): Promise<void> {
     const file = this.#files[stream];
     if (file === undefined) return;
@@ -224,7 +224,7 @@ export class LogPump {
       try {
         at += writeSync(file, data, at);
       } catch (cause) {
-        const isLate = performance.now() - this.#endedMs > ENDED_PATIENCE_MS;
+        const isLate = performance.now() - this.#endedMs > ENDED_TIMEOUT_MS;
         if (this.#stop.signal.aborted || (this.#hasEnded && isLate)) {
           const { containerId, log } = this.#options;
           log(
@@ -237,14 +237,14 @@ export class LogPump {
     }
   }
 
-  #keepPosition(): void {
+  #savePosition(): void {
     this.#timer = undefined;
     const { records, containerId } = this.#options;
-    // On a full disk it cannot be written: the files' sizes say how far they go.
+    // May fail on a full disk. The file sizes then show how far the copy got.
     records.writePosition(containerId, this.#position);
   }
 
-  /** Not what a task may have put in its place: a link, or a pipe that blocks who opens it. */
+  /** Opens only a regular file: the task may have put a symlink or a blocking FIFO there. */
   #open(stream: Stream): number | undefined {
     const { sandboxDirectory, containerId, log } = this.#options;
     const { O_APPEND, O_CREAT, O_NOFOLLOW, O_NONBLOCK, O_WRONLY } = constants;
@@ -262,12 +262,12 @@ export class LogPump {
   }
 }
 
-/** Finds where to go on in a log that is read again from somewhat before the position. */
+/** Finds the position in a log that is reread from slightly before it. */
 class Seek {
   readonly #position: LogPosition;
   #isFound: boolean;
   #seen = 0;
-  /** Later than the position: passed on if the log does not have the position any more. */
+  /** Entries newer than the position, released if the log no longer contains it. */
   #held: Entry[] = [];
   #heldBytes = 0;
 
@@ -276,7 +276,7 @@ class Seek {
     this.#isFound = position.time === "";
   }
 
-  /** What of the log may be passed on now that `entry` is seen. */
+  /** Returns the entries that can be written now that `entry` has been seen. */
   pass(entry: Entry): readonly Entry[] {
     if (this.#isFound) return [entry];
     const { time, stream, nth } = this.#position;
@@ -293,7 +293,7 @@ class Seek {
     return this.#heldBytes > HELD_BYTES_MAX ? this.rest() : [];
   }
 
-  /** The log has ended without the position, or holds too much that may come before it. */
+  /** Gives up on finding the position, and releases the held entries. */
   rest(): readonly Entry[] {
     this.#isFound = true;
     return this.#held.splice(0);

@@ -1,9 +1,9 @@
 /**
- * What is on disk about the Docker containers of this agent, in the runtime directory:
- *   docker-owner      who this agent is to Docker; made once
+ * The Docker containerizer's files in the runtime directory, each replaced atomically:
+ *
+ *   docker-owner      this agent's id in Docker labels; created once
  *   <id>.docker       how far the container got, and how it ended
  *   <id>.docker-log   how much of its output is in its sandbox
- * Each is replaced by a rename: a reader finds it whole or not at all.
  */
 import { randomUUID } from "node:crypto";
 import { existsSync, linkSync, rmSync, writeFileSync } from "node:fs";
@@ -13,8 +13,8 @@ import type { ContainerId, ContainerTermination, FileError, Limitation } from ".
 import { listRecords, readIfExists, replacePrivate, tryFile } from "../host/files.ts";
 
 /**
- * CREATING: Docker has not been asked to start it. STARTING: it has; nobody saw the answer. INSIDE:
- * a command in another container, which is nobody's when its agent process is gone.
+ * CREATING: start was not requested. STARTING: it was, but the response has not been seen. INSIDE:
+ * an exec, which is orphaned when its agent process dies.
  */
 export type DockerStage =
   | { readonly state: "CREATING" }
@@ -29,7 +29,7 @@ export type DockerStage =
 export interface DockerRecord {
   readonly stage: DockerStage;
   readonly sandboxDirectory: string;
-  /** Of one that runs: what it is being ended for. */
+  /** Set while a running container is being killed for exceeding a limit. */
   readonly limitation?: Limitation;
 }
 
@@ -54,7 +54,7 @@ export class DockerRecords {
     this.directory = directory;
   }
 
-  /** Two agents may have the same path, in containers of their own; not the same file. */
+  /** A random id. A path would not do: agents in separate containers may have the same one. */
   owner(): Result<string, FileError> {
     const path = join(this.directory, OWNER_FILE);
     const found = tryFile("write", path, () => readIfExists(path)?.trim() ?? "");
@@ -72,7 +72,7 @@ export class DockerRecords {
     return listRecords(this.directory, RECORD);
   }
 
-  /** Takes the id, before anything else of the container exists. */
+  /** Claims the id before anything else is created. */
   reserve(
     id: ContainerId,
     sandboxDirectory: string,
@@ -106,7 +106,7 @@ export class DockerRecords {
   }
 
   remove(id: ContainerId): void {
-    // Files of the same kind: which GPUs it has (`gpu-pool.ts`), how much disk (`disk-watch.ts`).
+    // `gpu-pool.ts` and `disk-watch.ts` write the middle two.
     for (const suffix of [POSITION, ".gpus", ".disk", RECORD])
       rmSync(join(this.directory, id + suffix), { force: true });
   }

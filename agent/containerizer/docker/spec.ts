@@ -1,11 +1,8 @@
-/**
- * What a Docker container is made of beyond what every container has. Types only: the agent's pure
- * core makes such a spec from a task.
- */
+/** The Docker part of a container spec. Has no imports, because the pure core builds it. */
 
 export type DockerNetwork =
   | { readonly mode: "host" | "bridge" | "none" }
-  /** One that `docker network create` made. */
+  /** A network from `docker network create`. */
   | { readonly mode: "user"; readonly name: string };
 
 export interface DockerPortMapping {
@@ -32,11 +29,11 @@ export interface DockerVolume {
   readonly readOnly: boolean;
 }
 
-/** Members of the Engine's create call, as the flags of `docker run` set them. */
+/** Fields of the Engine's create request, as the flags of `docker run` set them. */
 export interface DockerOverrides {
   readonly config: Readonly<Record<string, unknown>>;
   readonly hostConfig: Readonly<Record<string, unknown>>;
-  /** Of its one network. */
+  /** For the container's only network. */
   readonly endpoint: Readonly<Record<string, unknown>>;
   /** Like "linux/arm64". */
   readonly platform?: string;
@@ -54,7 +51,7 @@ export interface DockerSpec {
   /** Whole GPUs. */
   readonly gpus: number;
   readonly privileged: boolean;
-  /** What in it takes isolation away, each like "the parameter 'cap-add'". */
+  /** The settings that weaken isolation, each like "the parameter 'cap-add'". */
   readonly privileges: readonly string[];
   readonly labels: Readonly<Record<string, string>>;
   readonly overrides: DockerOverrides;

@@ -56,12 +56,12 @@ export class SharedJobs<T> {
   }
 }
 
-/** Things that are done one after the other, per key. */
-export class Turns<K> {
+/** Runs actions one at a time per key. */
+export class KeyedQueue<K> {
   readonly #last = new Map<K, Promise<unknown>>();
 
-  /** Does it when all that took a turn before has been done, however that ended. */
-  async take<T>(key: K, act: () => Promise<T>): Promise<T> {
+  /** Runs `act` after all earlier actions for the key have settled. */
+  async run<T>(key: K, act: () => Promise<T>): Promise<T> {
     const before = this.#last.get(key) ?? Promise.resolve();
     const turn = before.then(act, act);
     this.#last.set(key, turn);

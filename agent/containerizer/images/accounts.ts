@@ -1,10 +1,8 @@
 /**
- * As whom a command runs in an image. Names are those of the image's own /etc/passwd; what it does
- * not know is looked for on the machine.
+ * Chooses a command's account in an image, from the image's /etc/passwd and then the host's.
  *
- * 1. A user that the task or its framework names is never another one by the image's word: no
- * image makes root of somebody.
- * 2. What the image says of itself (`USER`) counts where the command would be root's otherwise.
+ * 1. An image cannot override the user that the task or framework names, or map it to root.
+ * 2. The image's `USER` applies only if the command would otherwise run as root.
  */
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { Account } from "../containerizer.ts";
@@ -17,16 +15,16 @@ export const FILE_BYTES_MAX = 1_048_576;
 const ROOT: ImageAccount = { userId: 0, groupId: 0, supplementaryGroupIds: [] };
 const ID_MAX = 2 ** 32 - 2;
 
-/** Where an image's /etc/passwd and /etc/group are; `LayeredTree` is one. */
+/** Provides an image's /etc/passwd and /etc/group, as `LayeredTree` does. */
 export interface AccountFiles {
-  /** Text of a file of at most so many bytes; undefined: there is none. */
+  /** Undefined if the file is missing or too large. */
   read(path: string, bytesMax: number): string | undefined;
 }
 
 export interface AccountSource {
-  /** That the task or its framework names; undefined: the agent's own. */
+  /** Named by the task or its framework. Default: the agent's. */
   readonly user: string | undefined;
-  /** Of the image's configuration: `user[:group]`; empty: root. */
+  /** From the image's configuration: `user[:group]`, or empty for root. */
   readonly imageUser: string;
   readonly tree: AccountFiles;
 }
@@ -49,7 +47,7 @@ export function accountIn({ user, imageUser, tree }: AccountSource): Result<Imag
   return ok(withGroups(tree, found, user));
 }
 
-/** By what the image says of itself: names or numbers. The error is a clause. */
+/** Resolves the image's `USER`, given as names or numbers. The error is a clause. */
 export function imageAccount(tree: AccountFiles, text: string): Result<ImageAccount, string> {
   const [user = "", group] = text.split(":");
   const number = idOf(user);

@@ -1,3 +1,9 @@
+/**
+ * Imports images from a directory of `docker save` or OCI layout archives. Like Mesos' local
+ * puller, it looks for `<folder>/<name>.tar`, with and without the tag. Sources:
+ * https://github.com/moby/moby/blob/master/image/spec/spec.md (manifest.json),
+ * https://github.com/opencontainers/image-spec/blob/main/image-layout.md
+ */
 import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
@@ -66,7 +72,7 @@ export async function importArchive(
 
 interface Contents {
   readonly config: ImageConfig;
-  /** Their files, from the archive's top. */
+  /** Paths within the archive. */
   readonly layers: readonly string[];
   readonly digest: string;
 }
@@ -116,7 +122,7 @@ function readInside(folder: string, name: string): string | undefined {
   return path === undefined ? undefined : readFileSync(path, "utf8");
 }
 
-/** Archives have links inside of them; none leads out. */
+/** Resolves symlinks in the archive; undefined if one leads out of it. */
 function insideOf(folder: string, name: string): string | undefined {
   const path = name === "" ? undefined : realFile(join(folder, name));
   return path?.startsWith(`${realpathSync(folder)}/`) === true ? path : undefined;

@@ -1,9 +1,9 @@
 /**
- * A container's part of the store, `<store>/containers/<id>/`:
+ * A container's directory in the store, `<store>/containers/<id>/`:
  *
- *   upper, work   what the container changes of its image, as overlayfs wants it
+ *   upper, work   overlayfs' writable layer and work directory
  *   box, run      see `root-change.ts`
- *   root.json     what the container stands on, and how commands run in it; written first
+ *   root.json     the layers in use and the image's settings for commands; written first
  */
 import { chmodSync, existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -26,7 +26,7 @@ import { LayeredTree, makeImplied, makeMountPoint } from "./layered-tree.ts";
 import type { ImageConfig } from "./manifest.ts";
 import type { ImageStore, StoredImage } from "./store.ts";
 
-/** What is remembered of a container while its folder is there. */
+/** The content of root.json. */
 interface RootRecord {
   readonly image: string;
   readonly diffIds: readonly string[];
@@ -44,7 +44,7 @@ export class ContainerFolders {
     this.#store = store;
   }
 
-  /** The container as it is to be launched, in a file system of its own. */
+  /** Creates the container's root, and returns the spec to launch it with. */
   async make(spec: ContainerSpec, image: StoredImage): Promise<Result<ContainerSpec, LaunchError>> {
     const { config } = image;
     const layers = this.#store.layersOf(image);
@@ -58,7 +58,7 @@ export class ContainerFolders {
     if (!account.ok) return unusable(account.error);
     const { containerId } = spec;
     const folder = this.#store.containerFolder(containerId);
-    // Somebody stands on it: what an earlier process left has gone by now.
+    // It must be in use, because recovery has removed any leftovers.
     if (existsSync(folder)) return err({ code: "CONTAINER_EXISTS", containerId });
     const workingDirectory = config.workingDirectory || DOCKER_SANDBOX;
     const { diffIds, user, env } = config;
@@ -85,7 +85,7 @@ export class ContainerFolders {
     return ok({ ...spec, command: command.value, environment, root });
   }
 
-  /** `spec` in the root that the container `outer` has; as it is, if that has the machine's. */
+  /** Adapts a nested container's spec to its parent's root, if the parent has an image. */
   inside(outer: ContainerId, spec: ContainerSpec): Result<ContainerSpec, LaunchError> {
     const folder = this.#store.containerFolder(outer);
     const record = readRecord(folder);
@@ -94,7 +94,7 @@ export class ContainerFolders {
     const account = accountIn({ user: spec.user, imageUser: record.user, tree });
     if (!account.ok) return err({ code: "IMAGE_FAILED", image: record.image, why: account.error });
     const own = inContainer(record.sandboxDirectory, spec.sandboxDirectory);
-    // A session begins where the container's command did; what has a sandbox of its own, there.
+    // A session starts in the parent's working directory, other containers in their sandbox.
     const workingDirectory = own === DOCKER_SANDBOX ? record.workingDirectory : own;
     const environment = environmentOf(spec.environment, record);
     const mapped = Object.entries(environment).map(([name, value]) => {
@@ -107,7 +107,7 @@ export class ContainerFolders {
   }
 
   /** Removes the folder when the container has ended. */
-  leaveWith(id: ContainerId, ended: Promise<ContainerTermination>): void {
+  removeAfter(id: ContainerId, ended: Promise<ContainerTermination>): void {
     void ended.then(() => this.remove(id)).catch(() => {});
   }
 
@@ -115,7 +115,7 @@ export class ContainerFolders {
     await this.#store.discard(this.#store.containerFolder(id));
   }
 
-  /** What containers stand on. */
+  /** The images and layers that containers use. */
   used(): { readonly images: ReadonlySet<string>; readonly layers: ReadonlySet<string> } {
     const records = this.#store
       .containers()
@@ -132,7 +132,7 @@ export class ContainerFolders {
     writeFileSync(`${path}.new`, JSON.stringify(record), { mode: 0o600 });
     renameSync(`${path}.new`, path);
     for (const name of ["upper", "work", "box", BOX_FOLDERS.run]) mkdirSync(join(folder, name));
-    // The container's root has its mode and owner; against the agent's umask.
+    // `upper` sets the mode of the container's root, so override the agent's umask.
     chmodSync(join(folder, "upper"), 0o755);
     chmodSync(join(folder, BOX_FOLDERS.run), 0o700);
   }
@@ -145,7 +145,7 @@ function inContainer(sandbox: string, path: string): string {
     : DOCKER_SANDBOX;
 }
 
-/** Undefined: the container has no image. Throws what cannot be told. */
+/** Undefined if the container has no image. Throws if the record is unreadable. */
 function readRecord(folder: string): RootRecord | undefined {
   const content = readIfExists(join(folder, "root.json"));
   if (content === undefined) return undefined;
@@ -161,18 +161,15 @@ function readRecord(folder: string): RootRecord | undefined {
 }
 
 /**
- * What an image says of the command, and what the task says. Pure. Source: Mesos'
- * docs/container-image.md, "Docker Runtime Isolator": its table of shell, value and arguments
- * against entrypoint and cmd.
- *
- * The error is a clause.
+ * Combines the task's command with the image's entrypoint and cmd. The error is a clause. Source:
+ * the table in Mesos' docs/container-image.md, "Docker Runtime Isolator".
  */
 function commandOf(
   asked: ContainerCommand,
   { entrypoint, cmd }: Pick<ImageConfig, "entrypoint" | "cmd">,
 ): Result<ContainerCommand, string> {
   if (asked.shell || asked.value !== "") return ok(asked);
-  // Arguments are the task's own word on what comes behind the entrypoint: cmd gives way.
+  // The task's arguments replace cmd.
   const given = asked.arguments;
   const [first, ...rest] = entrypoint.length > 0 ? entrypoint : cmd.slice(0, 1);
   if (first === undefined) return err("it names no command, and neither does the task");
@@ -181,7 +178,7 @@ function commandOf(
   return ok({ shell: false, value: first, arguments: [first, ...words] });
 }
 
-/** The task's variables go before the image's. */
+/** The task's variables override the image's. */
 function environmentOf(
   asked: Readonly<Record<string, string>>,
   { env }: Pick<ImageConfig, "env">,

@@ -1,3 +1,11 @@
+/**
+ * Adds images to another containerizer: pulls the image, builds a root file system, and passes on a
+ * spec with `root` set.
+ *
+ * 1. A container's directory exists from before its launch to its end, and protects its layers.
+ * 2. Nested containers find their parent's root through that directory.
+ * 3. A download is aborted when its last waiter is cancelled.
+ */
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import {
   type ContainerId,
@@ -31,11 +39,11 @@ export class ImagedContainerizer extends ForwardingContainerizer implements Cont
   readonly #store: ImageStore;
   readonly #pulls: Pulls;
   readonly #folders: ContainerFolders;
-  /** This machine has shown that it can. */
-  #isTried = false;
+  /** The host has passed `whyNoImages`. */
+  #isHostChecked = false;
   readonly #launching = new Map<ContainerId, Launching>();
 
-  /** Throws what keeps the store's folder from being used. */
+  /** Throws if the store's directory is unusable. */
   constructor(inner: Containerizer, options: ImageOptions) {
     super();
     this.#inner = inner;
@@ -51,7 +59,8 @@ export class ImagedContainerizer extends ForwardingContainerizer implements Cont
     const wanted = new Set<string>(known.map((record) => record.containerId));
     for (const name of this.#store.containers()) {
       const id = containerId(name);
-      if (id.ok && wanted.has(name)) this.#folders.leaveWith(id.value, this.#inner.wait(id.value));
+      if (id.ok && wanted.has(name))
+        this.#folders.removeAfter(id.value, this.#inner.wait(id.value));
       else await this.#folders.remove(name);
     }
     return recovery;
@@ -103,7 +112,7 @@ export class ImagedContainerizer extends ForwardingContainerizer implements Cont
     this.#inner.close?.();
   }
 
-  /** Deletes images that no container uses but those of these names, and what only they used. */
+  /** Deletes unused images, except those named, and the layers that only they used. */
   async prune(excluded: readonly string[]): Promise<Pruned> {
     const used = this.#folders.used();
     return await this.#store.prune({
@@ -118,18 +127,18 @@ export class ImagedContainerizer extends ForwardingContainerizer implements Cont
     return pulled.ok ? ok(undefined) : pulled;
   }
 
-  /** Its layers are pinned. */
+  /** On success the layers are pinned, and the caller must unpin them. */
   async #pull(request: ImageRequest): Promise<Result<StoredImage, LaunchError>> {
     const { image, sandboxDirectory, signal } = request;
     const report = (line: string): void => tellTask(sandboxDirectory, line);
     const name = imageName(image.name);
     if (!name.ok) return name;
-    const why = this.#isTried ? undefined : await whyNoImages(this.#store.temporaryDirectory);
+    const why = this.#isHostChecked ? undefined : await whyNoImages(this.#store.temporaryDirectory);
     if (why !== undefined) {
       return err({ code: "NOT_SUPPORTED", what: `the image '${image.name}'`, why });
     }
-    this.#isTried = true;
-    const wanted = { name: name.value, spec: image, sandboxDirectory, signal, say: report };
+    this.#isHostChecked = true;
+    const wanted = { name: name.value, spec: image, sandboxDirectory, signal, report };
     const pulled = await this.#pulls.get(wanted);
     if (!signal.aborted) return pulled.ok ? pulled : failed(request, pulled.error);
     if (pulled.ok) this.#store.unpin(pulled.value.config.diffIds);
@@ -144,7 +153,7 @@ export class ImagedContainerizer extends ForwardingContainerizer implements Cont
     const request = { image, sandboxDirectory: spec.sandboxDirectory, signal };
     const pulled = await this.#pull(request);
     if (!pulled.ok) return pulled;
-    // Its folder holds them from here on.
+    // After this, the container's directory protects the layers.
     const launched = await this.#launchMade(spec, pulled.value, signal);
     this.#store.unpin(pulled.value.config.diffIds);
     if (launched.ok || launched.error.code !== "IMAGE_FAILED") return launched;
@@ -162,8 +171,8 @@ export class ImagedContainerizer extends ForwardingContainerizer implements Cont
       ? err({ code: "LAUNCH_CANCELLED" })
       : made;
     if (made.ok && !signal.aborted) launched = await this.#inner.launch(made.value);
-    if (launched.ok) this.#folders.leaveWith(id, this.#inner.wait(id));
-    // The other container of this id stands on that folder.
+    if (launched.ok) this.#folders.removeAfter(id, this.#inner.wait(id));
+    // On CONTAINER_EXISTS the directory belongs to the other container.
     else if (launched.error.code !== "CONTAINER_EXISTS") await this.#folders.remove(id);
     return launched;
   }

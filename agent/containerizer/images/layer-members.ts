@@ -1,11 +1,9 @@
 /**
- * From an image's layer, as OCI and Docker write it, to the archive that tar(1) makes an overlayfs
- * layer of. What is deleted below is a character device 0:0 there, and a folder that hides what is
- * below it has a mark; OCI names files `.wh.<name>` and `.wh..wh..opq` for the two.
+ * Rewrites an OCI or Docker layer into an archive that tar(1) unpacks as an overlayfs layer:
+ * `.wh.<name>` becomes a character device 0:0, and `.wh..wh..opq` the opaque attribute.
  *
- * 1. A member that would not be inside of the layer ends it all, as does one that this reading and
- * tar's could differ about.
- * 2. Devices are left out: a container gets its own from the agent.
+ * 1. The layer is refused if a member would escape it, or if tar might parse one differently.
+ * 2. Devices are dropped; the agent provides the container's.
  *
  * Sources: OCI image-spec layer.md; POSIX pax(1); the kernel's overlayfs.rst, "whiteouts and opaque
  * directories".
@@ -22,13 +20,13 @@ import {
   writeMember,
 } from "./tar-blocks.ts";
 
-/** What of a layer is known when its last member has come. */
+/** Complete once the last member has been read. */
 export interface LayerFacts {
-  /** Of its files. */
+  /** Total size of its files. */
   bytes: number;
-  /** Folders, from its top, that hide what is below them. */
+  /** See `ImageLayer`. */
   readonly opaque: string[];
-  /** Folders without a member of their own: their owner and mode are those of the layers below. */
+  /** Directories that have no member of their own. */
   readonly implied: string[];
 }
 
@@ -39,7 +37,7 @@ const WHITEOUT = ".wh.";
 const OPAQUE = ".wh..wh..opq";
 const AUFS_OWN = ".wh..wh.";
 const OVERLAY_OPAQUE = "SCHILY.xattr.trusted.overlay.opaque";
-/** Of names and the like. */
+/** Limit for an extended header or a long name. */
 const EXTENSION_BYTES_MAX = 1_048_576;
 const MEMBERS_MAX = 2_000_000;
 
@@ -55,7 +53,7 @@ class Seen {
   readonly opaque = new Set<string>();
 }
 
-/** What comes before a member's own header. */
+/** The extensions that precede a member's header. */
 interface Prefix {
   blocks: Buffer[];
   pax: ReadonlyMap<string, string>;
@@ -63,7 +61,7 @@ interface Prefix {
   longLink: string | undefined;
 }
 
-/** Yields an archive. Throws LayerError. `bytesMax`: of all files together. */
+/** Yields an archive. Throws LayerError. `bytesMax` limits the total size of the files. */
 export async function* overlayMembers(
   layer: AsyncIterable<Buffer>,
   facts: LayerFacts,
@@ -123,7 +121,7 @@ async function readExtension(
   if (header.size > EXTENSION_BYTES_MAX) throw new LayerError("a member's name is too long");
   const content = await reader.take(padded(header.size));
   if (content === undefined) throw new LayerError("it breaks off");
-  // What is for all members after it could rename them.
+  // Drop global headers, which could rename every later member.
   if (header.type === "g") return;
   prefix.blocks.push(block, content);
   const bytes = content.subarray(0, header.size);
@@ -143,7 +141,7 @@ function sparse(): LayerError {
   return new LayerError("it has sparse files, which this agent does not unpack");
 }
 
-/** The member as tar reads it: an extended header goes before GNU's, and that before its own. */
+/** Applies tar's precedence: the pax header, then GNU's extensions, then the plain header. */
 function combined(header: Header, { pax, longName, longLink }: Prefix): Header {
   const number = (key: string, otherwise: number): number => {
     const text = pax.get(key);
@@ -156,14 +154,14 @@ function combined(header: Header, { pax, longName, longLink }: Prefix): Header {
     ...header,
     name: pax.get("path") ?? longName ?? header.name,
     link: pax.get("linkpath") ?? longLink ?? header.link,
-    // A hard link has no content, whatever it says.
+    // A hard link has no content, whatever its size field says.
     size: header.type === "1" ? 0 : size,
     userId: number("uid", header.userId),
     groupId: number("gid", header.groupId),
   };
 }
 
-/** From the layer's top, without `.` and slashes at its ends; empty: the top itself. */
+/** The normalized name, relative to the layer's root; empty for the root itself. */
 function checkedName(member: Header, seen: Seen): string {
   const name = insideName(member.name, "member", member.name);
   if (member.type === "1") insideName(member.link, "hard link", member.name);
@@ -195,7 +193,7 @@ function insideName(path: string, kind: string, member: string): string {
   return parts.join("/");
 }
 
-/** Whether tar is to get the member as it is; what it means instead is remembered. */
+/** Records the member in `seen`, and returns whether to pass it to tar unchanged. */
 function isPassed(name: string, member: Header, seen: Seen): boolean {
   const slash = name.lastIndexOf("/");
   const [folder, base] = [name.slice(0, Math.max(slash, 0)), name.slice(slash + 1)];
@@ -203,7 +201,7 @@ function isPassed(name: string, member: Header, seen: Seen): boolean {
     seen.opaque.add(folder);
     return false;
   }
-  // What aufs kept for itself.
+  // aufs metadata.
   if (base.startsWith(AUFS_OWN)) return false;
   if (base.startsWith(WHITEOUT)) {
     const gone = base.slice(WHITEOUT.length);
@@ -225,20 +223,20 @@ function isPassed(name: string, member: Header, seen: Seen): boolean {
   return member.type !== "3" && member.type !== "4";
 }
 
-/** What the names said, in overlayfs' terms. */
+/** Emits the whiteouts and the opaque and implied directories in overlayfs format. */
 function* lastMembers(seen: Seen, facts: LayerFacts): Generator<Buffer> {
   const implied = new Set([...seen.parents, ...seen.opaque]);
   for (const name of [...seen.folders.keys(), ""]) implied.delete(name);
   for (const name of seen.whiteouts) {
-    // What is deleted and made anew hides what was there by itself, a folder by being opaque: also
-    // one that is only there for what is in it.
+    // A deleted and recreated file hides the old one by itself. A directory, even an implied one,
+    // has to become opaque.
     if (seen.folders.has(name) || seen.parents.has(name)) seen.opaque.add(name);
     implied.delete(name);
     if (seen.names.has(name)) continue;
     yield* writeMember({ name, type: "3", mode: 0, userId: 0, groupId: 0, modifiedS: 0 }, {});
   }
   for (const name of implied) {
-    // Otherwise its mode would be what the agent's umask leaves.
+    // Otherwise the agent's umask would determine its mode.
     if (!seen.opaque.has(name)) yield* writeMember(folderMember(name, undefined), {});
     facts.implied.push(utf8(name));
   }

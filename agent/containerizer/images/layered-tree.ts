@@ -1,7 +1,6 @@
 /**
- * What a container made of layers would find at a path, read without mounting anything. Links lead
- * where they would lead inside the image, never out of it. The layers are nobody's to change, so
- * what was found stays true.
+ * Resolves paths in an image's merged layers without mounting them. Symlinks resolve inside the
+ * image, never out of it. Layers are immutable, so the results stay valid.
  */
 import {
   chmodSync,
@@ -20,22 +19,21 @@ import { errnoOf } from "../host/files.ts";
 
 export interface FoundInImage {
   readonly kind: "FOLDER" | "FILE" | "OTHER";
-  /** Of the uppermost layer that has it, on the machine. */
+  /** The host path in the topmost layer that has it. */
   readonly path: string;
   readonly stat: Stats;
 }
 
 export interface ResolvedPath {
-  /** Without links; of what is missing as it was asked for. */
+  /** The components, with symlinks resolved. Missing ones are kept as given. */
   readonly names: readonly string[];
-  /** Undefined: there is no such thing. */
   readonly found: FoundInImage | undefined;
 }
 
-/** A folder as one layer has it. */
+/** A directory in one layer. */
 interface Part {
   readonly layer: ImageLayer;
-  /** From the layer's top. */
+  /** Relative to the layer's root. */
   readonly names: readonly string[];
 }
 
@@ -49,12 +47,12 @@ const LINKS_MAX = 40;
 export class LayeredTree {
   readonly #layers: readonly ImageLayer[];
 
-  /** The uppermost first. */
+  /** Top layer first. */
   constructor(layers: readonly ImageLayer[]) {
     this.#layers = layers;
   }
 
-  /** `path`: begins at the image's root, whether with a slash or not. The error is a clause. */
+  /** `path` starts at the image's root, with or without a slash. `why` is a clause. */
   resolve(path: string): ResolvedPath | { readonly why: string } {
     const rest = path.split("/").filter(Boolean);
     const way: { readonly name: string; readonly entry: Entry | undefined }[] = [];
@@ -83,7 +81,7 @@ export class LayeredTree {
     return { names: way.map(({ name }) => name), found };
   }
 
-  /** Text of a file of at most so many bytes; undefined: there is none. */
+  /** Undefined if the file is missing or too large. */
   read(path: string, bytesMax: number): string | undefined {
     const resolved = this.resolve(path);
     if ("why" in resolved || resolved.found?.kind !== "FILE") return undefined;
@@ -111,7 +109,7 @@ function partsOf(entry: Entry | undefined): readonly Part[] | undefined {
   return entry?.kind === "FOLDER" ? entry.parts : undefined;
 }
 
-/** As overlayfs merges them: the uppermost counts, and folders add up until one hides the rest. */
+/** Merges like overlayfs: the top entry wins, and directories combine down to an opaque one. */
 function entryIn(folder: readonly Part[], name: string): Entry | undefined {
   const parts: Part[] = [];
   let uppermost: FoundInImage | undefined;
@@ -123,12 +121,12 @@ function entryIn(folder: readonly Part[], name: string): Entry | undefined {
     const stat = lstatIfThere(path);
     if (stat === undefined) continue;
     if (!stat.isDirectory()) {
-      // What is below a folder and is none is hidden by it, with all that is further below.
+      // A directory hides a non-directory in a lower layer, and every layer below that.
       return parts.length === 0 ? fileEntry(path, stat) : folderEntry(parts, uppermost);
     }
     const ownName = inLayer.join("/");
     if (!isHidden) parts.push({ layer, names: inLayer });
-    // Owner and mode are the uppermost layer's that says something of them.
+    // Owner and mode come from the topmost layer in which the directory is not implied.
     if (uppermost === undefined || isImplied) uppermost = { kind: "FOLDER", path, stat };
     isImplied = layer.implied.includes(ownName);
     isHidden ||= layer.opaque.includes(ownName);
@@ -143,7 +141,7 @@ function folderEntry(parts: readonly Part[], found: FoundInImage | undefined): E
 
 function fileEntry(path: string, stat: Stats): Entry | undefined {
   if (stat.isSymbolicLink()) return { kind: "LINK", target: readlinkSync(path) };
-  // A device 0:0 says that there is nothing.
+  // A whiteout.
   if (stat.isCharacterDevice() && stat.rdev === 0) return undefined;
   const kind = stat.isFile() ? "FILE" : "OTHER";
   return { kind, found: { kind, path, stat } };
@@ -159,14 +157,12 @@ function lstatIfThere(path: string): Stats | undefined {
   }
 }
 
-// Where something can be mounted in a container's file system. Every folder on the way to it is
-// made in the container's own layer, the uppermost one, before anything is mounted: there it is a
-// folder for sure, and no link of the image's leads mount(8) anywhere else.
+// Mount points are created with all their parents in the container's top layer, before anything is
+// mounted. They are real directories there, so no symlink in the image can redirect mount(8).
 
 /**
- * Makes what is missing at `path`, or hides what is there until something is mounted. `mode`: of a
- * folder that the image does not have. The value is the path without links, absolute; the error a
- * clause.
+ * Creates `path` in the top layer, and returns it absolute and with symlinks resolved. `mode` is
+ * for a directory that the image lacks. The error is a clause.
  */
 export function makeMountPoint(
   { tree, upper }: { readonly tree: LayeredTree; readonly upper: string },
@@ -193,7 +189,7 @@ export function makeMountPoint(
       mkdirSync(at);
       const same = tree.resolve(way.join("/"));
       const stat = "why" in same ? undefined : same.found?.stat;
-      // A folder of the upper layer hides the mode and owner of those below.
+      // Copy owner and mode, since the top layer's hide those below.
       if (stat !== undefined) chownSync(at, stat.uid, stat.gid);
       chmodSync(at, stat === undefined ? (isLast ? mode : 0o755) : stat.mode & 0o7777);
     }
@@ -203,17 +199,14 @@ export function makeMountPoint(
   }
 }
 
-/**
- * Folders that a layer has for what is in them have the owner and mode of those below, where
- * overlayfs would show the layer's own. The error is a clause.
- */
+/** Gives implied directories the lower layers' owner and mode, which overlayfs would hide. */
 export function makeImplied(
   place: { readonly tree: LayeredTree; readonly upper: string },
   layers: readonly ImageLayer[],
 ): Result<void, string> {
   for (const name of new Set(layers.flatMap(({ implied }) => implied))) {
     const resolved = place.tree.resolve(name);
-    // A layer further up may have a link there, or nothing.
+    // A higher layer may have deleted it or replaced it with a symlink.
     if ("why" in resolved || resolved.names.join("/") !== name) continue;
     const { found } = resolved;
     const shown = layers

@@ -1,4 +1,4 @@
-/** What this machine can do with images: which it runs, and whether it can mount their layers. */
+/** Which images this host can run, and whether it can mount their layers. */
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { endianness } from "node:os";
 import { join } from "node:path";
@@ -13,7 +13,7 @@ const NEWER = "images need util-linux 2.33 or newer";
 /** Arguments: mount(8), umount(8) and a folder. */
 const UMOUNT_TRIAL = `"$1" -n -t tmpfs none "$3" && exec "$2" -n -l -N /proc/self/ns/mnt "$3"`;
 
-/** Arguments: a folder with what follows, mount(8) and pivot_root(8). */
+/** Arguments: a directory with lower, upper, work and root; mount(8); pivot_root(8). */
 const TRIAL = `cd "$1" &&
 "$2" -t overlay -o lowerdir=lower,upperdir=upper,workdir=work overlay root &&
 cd root && exec "$3" . .`;
@@ -27,10 +27,7 @@ export function machineFacts(): MachineFacts {
   };
 }
 
-/**
- * By making one. `directory`: where the layers would be; `umount`: another than the machine's own.
- * A sentence without its full stop; undefined: it can.
- */
+/** Mounts a trial overlay in `directory`, and returns why that failed as a clause, if it did. */
 export async function whyNoImages(
   directory: string,
   umount = findProgram("umount"),

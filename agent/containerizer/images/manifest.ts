@@ -1,6 +1,6 @@
 /**
- * What registries say of an image: manifests, lists of them by platform, and the image's
- * configuration; Docker's schema 2 and OCI's, which differ in names only. Pure. Sources:
+ * Parses manifests, indexes and image configurations. Docker's schema 2 and OCI differ only in
+ * names. Sources:
  * https://github.com/opencontainers/image-spec (manifest.md, image-index.md, config.md),
  * https://distribution.github.io/distribution/spec/manifest-v2-2/
  */
@@ -18,16 +18,16 @@ export interface Descriptor {
 
 export type Manifest =
   | { readonly kind: "IMAGE"; readonly config: Descriptor; readonly layers: readonly Descriptor[] }
-  /** Of several images those that may run here, the best first; at least one. */
+  /** The entries that may run here, best first; never empty. */
   | { readonly kind: "INDEX"; readonly candidates: readonly Candidate[] };
 
-/** An image, or another list. */
+/** An image, or a nested index. */
 export interface Candidate extends Descriptor {
-  /** Its list says what it is made for; of the others only their configuration does. */
+  /** The index names its platform. Otherwise only its configuration does. */
   readonly isSure: boolean;
 }
 
-/** What an image says of the containers that are made of it. */
+/** An image's settings for its containers. */
 export interface ImageConfig {
   /** NAME=value. */
   readonly env: readonly string[];
@@ -36,7 +36,7 @@ export interface ImageConfig {
   readonly workingDirectory: string;
   /** `user[:group]`, names or numbers; empty: root. */
   readonly user: string;
-  /** Digests of the layers before they were compressed, the lowest first. */
+  /** Digests of the uncompressed layers, bottom layer first. */
   readonly diffIds: readonly string[];
 }
 
@@ -48,7 +48,7 @@ export const MANIFEST_TYPES = [
 ] as const;
 
 const DIGEST = /^sha256:[0-9a-f]{64}$/;
-/** More than any builder makes: Docker's own bound is 127. */
+/** Far above Docker's own limit of 127. */
 const LAYERS_MAX = 500;
 
 /** The error is a clause. */
@@ -71,7 +71,7 @@ export function parseManifest(
   return ok({ kind: "IMAGE", config, layers: known });
 }
 
-/** Entries of what is no image (signatures, build records) say so, or have no platform. */
+/** Entries that are not images (signatures, attestations) are marked so, or lack a platform. */
 function chooseFrom(
   entries: readonly unknown[],
   platforms: readonly Platform[],
@@ -90,14 +90,14 @@ function chooseFrom(
   }
   const [first] = found;
   if (first === undefined) return err(notMadeFor(platforms, seen));
-  // Of equals the first one counts.
+  // The sort is stable, so the first of equal entries wins.
   const candidates = found.toSorted((one, other) => one.rank - other.rank);
   return ok({ kind: "INDEX", candidates });
 }
 
 export function notMadeFor(platforms: readonly Platform[], made: readonly string[]): string {
   const [best] = platforms;
-  // Levels of a processor are none that anybody has to build for.
+  // Omit the variant: no image has to be built for a CPU level.
   const wanted = best === undefined ? "this machine" : `${best.os}/${best.architecture}`;
   return `it is not made for ${wanted}, only for ${made.join(", ") || "nothing"}`;
 }
@@ -114,7 +114,7 @@ function nameOf({ os, architecture, variant }: Platform): string {
   return [os, architecture, variant].filter((part) => part !== "").join("/");
 }
 
-/** Why an image does not run on any of `platforms`, by its configuration; a clause. */
+/** Why an image's configuration matches none of `platforms`, as a clause. */
 export function configObjection(
   content: string,
   platforms: readonly Platform[],
@@ -126,7 +126,7 @@ export function configObjection(
   return runs ? undefined : notMadeFor(platforms, [nameOf(platform)]);
 }
 
-/** `layers`: how many its manifest has. The error is a clause. */
+/** `layers`: the number in its manifest. The error is a clause. */
 export function parseConfig(content: string, layers: number): Result<ImageConfig, string> {
   const read = parseJson(content);
   if (read === undefined) return err("its configuration is not JSON");
@@ -158,12 +158,11 @@ export function digestOf(content: string | Buffer): string {
   return `sha256:${createHash("sha256").update(content).digest("hex")}`;
 }
 
-// From a name's manifest to the one image that is meant by it: through lists of images by platform,
-// which may have further lists in them, and entries that do not say what they are made for.
-// Source: image-spec, image-index.md; containerd's order (`images.Manifest`).
+// Choosing an image: follows indexes, which may be nested or omit an entry's platform. Source:
+// image-spec's image-index.md; the order is containerd's (`images.Manifest`).
 
 export interface ChosenImage {
-  /** Of its manifest. */
+  /** The manifest's digest. */
   readonly digest: string;
   readonly config: Descriptor;
   readonly layers: readonly Descriptor[];

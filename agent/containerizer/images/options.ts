@@ -1,26 +1,26 @@
-/** What the operator says of images for containers that are not Docker's. */
+/** The operator's options for images in MESOS containers. */
 import type { Agent } from "node:http";
 import type { Result } from "../../../worker/std/result.ts";
 import type { ImageSpec, LaunchError } from "../containerizer.ts";
 
-/** Of names that begin with no registry. */
+/** For image names without a registry. */
 export const DEFAULT_REGISTRY = "https://registry-1.docker.io";
 
 export type ImageSource =
-  /** Undefined: Docker's own, for names that begin with no registry. */
+  /** The registry for names without one. Default: Docker Hub. */
   | { readonly kind: "REGISTRY"; readonly url: URL | undefined }
-  /** Of archives that `docker save` made, in files named like their images. */
+  /** A directory of `docker save` archives, named after their images. */
   | { readonly kind: "FOLDER"; readonly path: string };
 
-/** Brings images here before containers are made of them. */
+/** Pulls images ahead of a launch. */
 export interface ImageFetcher {
-  /** Resolves when the image is here; `signal` ends the wait. */
+  /** Resolves when the image is stored. `signal` cancels the wait. */
   fetchImage(request: ImageRequest): Promise<Result<void, LaunchError>>;
 }
 
 export interface ImageRequest {
   readonly image: ImageSpec;
-  /** Where its task is told how far it is, and may have credentials. */
+  /** Receives progress lines, and may contain credentials. */
   readonly sandboxDirectory: string;
   readonly signal: AbortSignal;
 }
@@ -28,19 +28,19 @@ export interface ImageRequest {
 export interface ImageOptions {
   /** Absolute; made if missing. */
   readonly storeDirectory: string;
-  /** The agent's own folder: no other agent may have the store. */
+  /** The work directory. Only one agent may use a store. */
   readonly owner: string;
   readonly source: ImageSource;
-  /** Registry credentials: a path, or JSON; undefined: those of Docker's own files. */
+  /** Registry credentials, as a path or as JSON. Default: Docker's own files. */
   readonly dockerConfig: string | undefined;
   readonly outward: ImageOutward;
-  /** Longest time in which nothing of an image arrives. */
+  /** A pull fails after this long without a byte. */
   readonly stallMs: number;
-  /** Told how long each download took. */
+  /** Called after each download. */
   readonly pulled?: (tookMs: number) => void;
 }
 
-/** `agent/outward` is one: proxies and certificates as the operator has set them. */
+/** Implemented by `agent/outward`, which applies the operator's proxies and certificates. */
 export interface ImageOutward {
   agentFor(url: URL): Agent;
 }

@@ -1,37 +1,35 @@
 /**
- * Which images run on a machine, and which of them runs best. Sources: image-spec, image-index.md
- * ("platform"); containerd's `platforms` (`Normalize`, `Only`), whose rules these are. Pure.
+ * Ranks the image platforms that a host can run. Pure. Sources: image-spec's image-index.md
+ * ("platform"); the rules are those of containerd's `platforms` (`Normalize`, `Only`).
  */
 
-/** In the words of images: os "linux", architecture "amd64", variant "v3" or empty. */
+/** In OCI terms: os "linux", architecture "amd64", variant "v3" or empty. */
 export interface Platform {
   readonly os: string;
   readonly architecture: string;
   readonly variant: string;
 }
 
-/** What is asked of the machine. */
 export interface MachineFacts {
   /** Node's `process.arch`. */
   readonly architecture: string;
-  /** Of `os.endianness()`. */
   readonly endianness: "BE" | "LE";
-  /** What the kernel says that the processor can do (/proc/cpuinfo); of x86-64 alone. */
+  /** From /proc/cpuinfo; used only on x86-64. */
   readonly processorFlags: ReadonlySet<string>;
 }
 
-/** Go's names where Node has others. */
+/** Go's names, where they differ from Node's. */
 const GO_NAMES: Readonly<Record<string, string>> = { x64: "amd64", ia32: "386" };
 const LITTLE_ENDIAN: Readonly<Record<string, string>> = { ppc64: "ppc64le", mipsel: "mipsle" };
 
-/** What each level of x86-64 has beyond the one before: the psABI's table, in Linux' words. */
+/** The flags that each x86-64 level adds: the psABI's table, under Linux's names. */
 const AMD64_LEVELS: readonly (readonly [string, readonly string[]])[] = [
   ["v2", ["cx16", "lahf_lm", "popcnt", "sse4_1", "sse4_2", "ssse3"]],
   ["v3", ["avx", "avx2", "bmi1", "bmi2", "f16c", "fma", "abm", "movbe", "xsave"]],
   ["v4", ["avx512f", "avx512bw", "avx512cd", "avx512dq", "avx512vl"]],
 ];
 
-/** All whose programs run on the machine, the best first. */
+/** The platforms that the host can run, best first. */
 export function platformsOf(machine: MachineFacts): readonly Platform[] {
   const { endianness, architecture: given } = machine;
   const named = (endianness === "LE" ? LITTLE_ENDIAN[given] : undefined) ?? GO_NAMES[given];
@@ -54,7 +52,7 @@ function amd64Variants({ processorFlags }: MachineFacts): readonly string[] {
   return levels.map(([level]) => level).toReversed();
 }
 
-/** Where it is among `platforms`, the best first; undefined: none of them. */
+/** The platform's index in `platforms`, if it is there. */
 export function rankOf(platform: Platform, platforms: readonly Platform[]): number | undefined {
   const { os, architecture, variant } = normalized(platform);
   const rank = platforms.findIndex(
@@ -71,7 +69,7 @@ const SYNONYMS: Readonly<Record<string, readonly [architecture: string, variant?
   armhf: ["arm", "v7"],
   armel: ["arm", "v6"],
 };
-/** What a variant is without being named. */
+/** The default variants. */
 const PLAIN: Readonly<Record<string, string>> = { amd64: "v1", arm64: "v8" };
 
 function normalized(platform: Platform): Platform {

@@ -1,6 +1,6 @@
 /**
- * Images, brought into the store: from a registry, or from a folder of archives. What many
- * containers want at once is fetched once; it ends early only when none of them waits any more.
+ * Brings images into the store, from a registry or a directory of archives. Concurrent requests
+ * share a pull, which is aborted only when all of them are cancelled.
  */
 import { randomUUID } from "node:crypto";
 import { open, rm } from "node:fs/promises";
@@ -26,23 +26,22 @@ export interface PullRequest {
   readonly name: ImageName;
   readonly spec: ImageSpec;
   readonly sandboxDirectory: string;
-  /** Ends this wait. */
+  /** Cancels this request. */
   readonly signal: AbortSignal;
-  /** A line for whoever looks at the task. */
-  readonly say: (line: string) => void;
+  /** Writes a progress line to the task's stderr. */
+  readonly report: (line: string) => void;
 }
 
 type Pulled = Result<StoredImage, string>;
 
-/** Layers of one image that are fetched at one time. */
+/** Concurrent downloads per image. */
 const LAYERS_AT_ONCE = 3;
 
 export class Pulls {
   readonly #store: ImageStore;
   readonly #options: ImageOptions;
-  /** By image and who asks. */
   readonly #pulls = new SharedJobs<Pulled>();
-  /** By digest: several images may share what is under way. */
+  /** Downloads in progress by digest, since images share layers. */
   readonly #layers = new Map<string, Promise<Result<void, string>>>();
 
   constructor(store: ImageStore, options: ImageOptions) {
@@ -50,7 +49,7 @@ export class Pulls {
     this.#options = options;
   }
 
-  /** The layers stay until they are unpinned (`ImageStore.unpin`). The error is a clause. */
+  /** Pins the image's layers until `ImageStore.unpin`. The error is a clause. */
   async get(request: PullRequest): Promise<Pulled> {
     const { name, spec } = request;
     const stored = spec.cached ? this.#stored(spec.name) : undefined;
@@ -61,21 +60,20 @@ export class Pulls {
     const { source, dockerConfig } = this.#options;
     const login = await loginFor(this.#placeOf(name), request, dockerConfig);
     if (!login.ok) return login;
-    // Who has other credentials may be refused what the first one gets.
+    // Share a pull only between equal credentials: others might be denied the image.
     const key = JSON.stringify([spec.name, login.value]);
-    const waiter = { signal: request.signal, report: request.say };
-    const pulled = await this.#pulls.join(key, waiter, ({ signal }, say) => {
+    const pulled = await this.#pulls.join(key, request, ({ signal }, report) => {
       const pulling =
         source.kind === "FOLDER"
           ? importArchive(name, source.path, { store: this.#store, signal })
-          : this.#pull(name, login.value, { signal, say });
+          : this.#pull(name, login.value, { signal, report });
       return pulling.catch((cause) => err(errnoOf(cause)));
     });
     if (pulled?.ok === true) this.#store.pin(pulled.value.config.diffIds);
     return pulled ?? err("it was cancelled");
   }
 
-  /** One whose layers are all there. */
+  /** The stored image, if all its layers are present. */
   #stored(name: string): StoredImage | undefined {
     const image = this.#store.image(name);
     return image !== undefined && this.#store.layersOf(image) !== undefined ? image : undefined;
@@ -84,7 +82,7 @@ export class Pulls {
   async #pull(
     name: ImageName,
     login: RegistryLogin | undefined,
-    { signal, say }: { readonly signal: AbortSignal; readonly say: (line: string) => void },
+    { signal, report }: { readonly signal: AbortSignal; readonly report: (line: string) => void },
   ): Promise<Pulled> {
     const startMs = performance.now();
     const registry = new Registry({ ...this.#options, ...this.#placeOf(name), login, signal });
@@ -99,18 +97,18 @@ export class Pulls {
     const config = parseConfig(content.value, layers.length);
     if (!config.ok) return config;
     const { diffIds } = config.value;
-    // Those that are there must not be pruned while the others come.
+    // Keep the stored layers from being pruned while the rest download.
     this.#store.pin(diffIds);
     try {
       const wanted = diffIds.flatMap((diffId, index): WantedLayer[] => {
         const from = layers[index];
-        // An image may have the same one several times.
+        // An image may list a layer more than once.
         const isFirst = diffIds.indexOf(diffId) === index;
         const isThere = from === undefined || this.#store.layer(diffId) !== undefined;
         return isThere || !isFirst ? [] : [{ diffId, from }];
       });
       const sizes = wanted.map(({ from }) => from.size);
-      const progress = new Progress(name.text, sizes, say);
+      const progress = new Progress(name.text, sizes, report);
       const fetched = await this.#fetchAll(wanted, { registry, progress, signal });
       if (!fetched.ok) return fetched;
       const image = { name: name.text, digest, config: config.value };
@@ -146,7 +144,7 @@ export class Pulls {
     return failed ?? ok(undefined);
   }
 
-  /** An image that wants the same layer at the same time waits for it, and tries if it failed. */
+  /** Waits for another image's download of the same layer, and takes over if that fails. */
   async #fetchOnce(layer: WantedLayer, fetch: LayerFetch): Promise<Result<void, string>> {
     for (;;) {
       const other = this.#layers.get(layer.diffId);
@@ -212,37 +210,37 @@ async function loginFor(
   return ok(undefined);
 }
 
-/** How long nothing is said, and then again; ms. */
+/** Interval between progress lines. */
 const EVERY_MS = 5_000;
 const MEGABYTE = 1_000_000;
 
-/** Tells now and then how far the download of an image is, in lines for its tasks. */
+/** Reports a download's progress to the waiting tasks. */
 class Progress {
   readonly #image: string;
   readonly #total: number;
   readonly #layers: number;
-  readonly #say: (line: string) => void;
+  readonly #report: (line: string) => void;
   readonly #startMs = performance.now();
-  #saidMs = performance.now();
+  #reportedMs = performance.now();
   #bytes = 0;
   #done = 0;
 
-  /** `sizes`: of the layers that have to come. */
-  constructor(image: string, sizes: readonly number[], say: (line: string) => void) {
+  /** `sizes`: bytes of each layer to download. */
+  constructor(image: string, sizes: readonly number[], report: (line: string) => void) {
     this.#image = image;
     this.#total = sizes.reduce((sum, size) => sum + size, 0);
     this.#layers = sizes.length;
-    this.#say = say;
+    this.#report = report;
     if (sizes.length > 0) {
-      say(`Fetching the image '${image}': ${sizes.length} layers, ${megabytes(this.#total)}`);
+      report(`Fetching the image '${image}': ${sizes.length} layers, ${megabytes(this.#total)}`);
     }
   }
 
   add(bytes: number): void {
     this.#bytes += bytes;
-    if (performance.now() - this.#saidMs < EVERY_MS) return;
-    this.#saidMs = performance.now();
-    this.#say(
+    if (performance.now() - this.#reportedMs < EVERY_MS) return;
+    this.#reportedMs = performance.now();
+    this.#report(
       `Fetching the image '${this.#image}': ${megabytes(this.#bytes)} of ` +
         `${megabytes(this.#total)}, ${this.#done} of ${this.#layers} layers done`,
     );
@@ -255,7 +253,7 @@ class Progress {
   end(): void {
     if (this.#layers === 0) return;
     const seconds = (performance.now() - this.#startMs) / 1_000;
-    this.#say(`Fetched the image '${this.#image}' in ${seconds.toFixed(1)} s`);
+    this.#report(`Fetched the image '${this.#image}' in ${seconds.toFixed(1)} s`);
   }
 }
 

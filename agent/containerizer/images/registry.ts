@@ -1,10 +1,9 @@
 /**
- * A registry of images, by the distribution protocol. Whoever it is asked as, a token is fetched
- * for when it wants one. Nothing is believed before its digest is right.
+ * A client for the OCI distribution protocol. It fetches tokens on demand and verifies digests.
  *
- * 1. A registry's password goes to nobody but the registry and whom it names for tokens, and never
- * over a plain connection where the registry itself has a safe one.
- * 2. What breaks off is asked for again from where it broke off, a bounded number of times.
+ * 1. A password goes only to the registry and its token service, and never over plain HTTP if the
+ *    registry uses HTTPS.
+ * 2. An interrupted download resumes where it stopped, a limited number of times.
  *
  * Sources: https://github.com/opencontainers/distribution-spec/blob/main/spec.md,
  * https://distribution.github.io/distribution/spec/auth/token/
@@ -49,7 +48,7 @@ const USER_AGENT = "rimrock-agent";
 /** The errors are clauses. */
 export class Registry {
   readonly #options: RegistryOptions;
-  /** Of the header `authorization`. */
+  /** The value of the `authorization` header. */
   #authorization: string | undefined;
 
   constructor(options: RegistryOptions) {
@@ -67,7 +66,7 @@ export class Registry {
     return ok({ content: read.value.toString("utf8"), digest });
   }
 
-  /** A small one. */
+  /** Reads a small blob into memory. */
   async config({ digest }: Descriptor): Promise<Result<string, string>> {
     const read = await this.#text(`blobs/${digest}`, "*/*");
     if (!read.ok) return read;
@@ -75,7 +74,7 @@ export class Registry {
     return found === digest ? ok(read.value.toString("utf8")) : err(wrongDigest(digest, found));
   }
 
-  /** Into an empty file. */
+  /** Downloads into an empty file. */
   async blob(
     { digest, size }: Descriptor,
     file: FileHandle,
@@ -84,14 +83,14 @@ export class Registry {
     const hash = createHash("sha256");
     let bytes = 0;
     for (let failures = 0; ; failures++) {
-      const answer = await this.#ask(`blobs/${digest}`, {
+      const answer = await this.#request(`blobs/${digest}`, {
         accept: "*/*",
         ...(bytes > 0 && { range: `bytes=${bytes}-` }),
       });
       if (!answer.ok) return answer;
       const { body, status } = answer.value;
       if (status !== 200 && status !== 206) return await this.#refused(answer.value);
-      // Who does not know of ranges begins anew; what has come by now is skipped.
+      // A server that ignores the range starts over, so skip the bytes that we have.
       let skipped = status === 206 ? bytes : 0;
       try {
         for await (const chunk of body) {
@@ -120,17 +119,17 @@ export class Registry {
   }
 
   async #text(path: string, accept: string): Promise<Result<Buffer, string>> {
-    const answer = await this.#ask(path, { accept });
+    const answer = await this.#request(path, { accept });
     if (!answer.ok) return answer;
     if (answer.value.status !== 200) return await this.#refused(answer.value);
     return await readAll(answer.value.body);
   }
 
-  /** With a token where one is wanted, and patience where it is asked for. */
-  async #ask(path: string, headers: OutgoingHttpHeaders): Promise<Result<Answer, string>> {
+  /** Authenticates after a 401, and retries after network errors, 429 and 5xx. */
+  async #request(path: string, headers: OutgoingHttpHeaders): Promise<Result<Answer, string>> {
     const { url, repository } = this.#options;
     const target = new URL(`/v2/${repository}/${path}`, url);
-    let isKnown = false;
+    let hasAuthenticated = false;
     for (let tries = 1; ; tries++) {
       const answer = await this.#follow(target, headers);
       const isLast = tries >= TRIES || this.#options.signal.aborted;
@@ -140,11 +139,11 @@ export class Registry {
         continue;
       }
       const { status } = answer.value;
-      if (status === 401 && !isKnown) {
-        isKnown = true;
-        const said = await this.#introduce(answer.value);
-        if (!said.ok) return said;
-        if (said.value) continue;
+      if (status === 401 && !hasAuthenticated) {
+        hasAuthenticated = true;
+        const retry = await this.#authenticate(answer.value);
+        if (!retry.ok) return retry;
+        if (retry.value) continue;
         return answer;
       }
       if (isLast || (status < 500 && status !== 429)) return answer;
@@ -156,7 +155,7 @@ export class Registry {
   async #follow(from: URL, headers: OutgoingHttpHeaders): Promise<Result<Answer, string>> {
     let url = from;
     for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
-      // A store that it is redirected to has its own way of knowing, in the URL.
+      // Send no credentials to another origin; blob stores use signed URLs.
       const isOwn = url.host === from.host && url.protocol === from.protocol;
       const authorization = isOwn ? this.#authorization : undefined;
       const sent = { ...headers, ...(authorization !== undefined && { authorization }) };
@@ -195,7 +194,7 @@ export class Registry {
       asked.on("error", (cause) => resolve(err(`${url.host}: ${whyFailed(cause)}`)));
       asked.once("response", (body) => {
         const { statusCode: status = 0, headers: got } = body;
-        // Whoever reads it is told; nobody may do so.
+        // A reader gets the error anyway, but there may be no reader.
         body.on("error", () => {});
         resolve(ok({ status, headers: got, body, url }));
       });
@@ -203,15 +202,15 @@ export class Registry {
     });
   }
 
-  /** True: another try may be let in. */
-  async #introduce(answer: Answer): Promise<Result<boolean, string>> {
+  /** Answers an authentication challenge. True if the request is worth retrying. */
+  async #authenticate(answer: Answer): Promise<Result<boolean, string>> {
     const challenge = parseChallenge(answer.headers["www-authenticate"]);
     const { login } = this.#options;
     if (challenge === undefined) return ok(false);
     answer.body.destroy();
     if (challenge.scheme === "basic") {
       const basic = basicOf(login);
-      if (basic === undefined) return err(this.#unknown());
+      if (basic === undefined) return err(this.#accessDenied());
       this.#authorization = basic;
       return ok(true);
     }
@@ -249,7 +248,7 @@ export class Registry {
     if (!answer.ok) return answer;
     if (answer.value.status === 401 || answer.value.status === 403) {
       answer.value.body.destroy();
-      return err(this.#unknown());
+      return err(this.#accessDenied());
     }
     const read = await readAll(answer.value.body);
     if (!read.ok) return read;
@@ -268,7 +267,7 @@ export class Registry {
     const first = objectOf(listOf(json?.errors)[0]);
     const message = text(first.message) ?? "";
     const words = message === "" ? "" : ` (${message.slice(0, 200)})`;
-    if (status === 401 || status === 403) return err(`${this.#unknown()}${words}`);
+    if (status === 401 || status === 403) return err(`${this.#accessDenied()}${words}`);
     if (status === 404 && text(first.code) === "NAME_UNKNOWN") {
       return err(`${this.#where()} has no repository '${this.#options.repository}'; see its name`);
     }
@@ -279,7 +278,7 @@ export class Registry {
     return err(`${url.host} answers with HTTP ${status}${words}`);
   }
 
-  #unknown(): string {
+  #accessDenied(): string {
     if (this.#options.login === undefined) {
       return (
         `${this.#where()} lets nobody in without credentials, or has no such image; ` +
@@ -332,7 +331,7 @@ function whyFailed(cause: unknown): string {
   return describeTransferError(cause);
 }
 
-/** The header `www-authenticate`, as far as registries use it. Pure. Source: RFC 9110, 11.6.1. */
+/** The part of `www-authenticate` that registries use. Source: RFC 9110, 11.6.1. */
 interface Challenge {
   readonly scheme: "basic" | "bearer";
   readonly parameters: Readonly<Partial<Record<string, string>>>;
@@ -341,19 +340,16 @@ interface Challenge {
 const SEPARATOR = /[\s,]*/y;
 const PARAMETER = /([\w!#$%&'*+.^`|~-]+)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|([^\s,"]+))/y;
 const SCHEME = /([\w!#$%&'*+.^`|~-]+)/y;
-/** In place of parameters, and what tells it from the first of them: nothing comes behind it. */
+/** A token68 replaces the parameters. Unlike a parameter, it has no value after the "=". */
 const TOKEN68 = /[ \t]+[\w.~+/-]+=*[ \t]*(?=,|$)/y;
 
-/**
- * Of all that are offered the one to answer: a token before a password, which would go out with
- * every request. Undefined: nothing that this agent can answer.
- */
+/** Picks a supported challenge. Prefers bearer: basic sends the password with every request. */
 export function parseChallenge(header: string | undefined): Challenge | undefined {
   const all = challengesOf(header ?? "");
   return all.find(({ scheme }) => scheme === "bearer") ?? all[0];
 }
 
-/** Several may stand in one line, with the same commas between them as between parameters. */
+/** One header may hold several challenges, separated by the same commas as parameters. */
 function challengesOf(header: string): readonly Challenge[] {
   const found: Challenge[] = [];
   let parameters: Record<string, string> = {};
@@ -380,19 +376,17 @@ function challengesOf(header: string): readonly Challenge[] {
   }
 }
 
-// Where an image is: names without a registry are the operator's own one's, or Docker's. Pure.
-
 export interface RegistryPlace {
   readonly url: URL;
-  /** As files with credentials call it: "docker.io", or a host with its port. */
+  /** Its key in credential files: "docker.io", or a host and port. */
   readonly registry: string;
   /** As the registry calls it, like "library/debian". */
   readonly repository: string;
 }
 
-const DOCKERS_OWN = ["docker.io", "index.docker.io", "registry-1.docker.io"];
+const DOCKER_HUB_HOSTS = ["docker.io", "index.docker.io", "registry-1.docker.io"];
 
-/** `given`: the operator's, of names without one. */
+/** Locates an image. A name without a registry uses the operator's (`given`), or Docker Hub. */
 export function placeOf(
   { registry, repository }: ImageName,
   given: URL | undefined,
@@ -400,10 +394,10 @@ export function placeOf(
   const isNamed = repository.startsWith(`${registry}/`);
   const path = isNamed ? repository.slice(registry.length + 1) : repository;
   const host = isNamed ? registry : (given?.host ?? registry);
-  if (!DOCKERS_OWN.includes(host)) {
+  if (!DOCKER_HUB_HOSTS.includes(host)) {
     return { url: given?.host === host ? given : urlOf(host), registry: host, repository: path };
   }
-  // Docker's has a folder for names without one; no other registry does.
+  // Only Docker Hub puts single-component names under `library/`.
   return {
     url: !isNamed && given !== undefined ? given : new URL(DEFAULT_REGISTRY),
     registry: "docker.io",
@@ -411,7 +405,7 @@ export function placeOf(
   };
 }
 
-/** On this machine none needs TLS. */
+/** Loopback registries use plain HTTP. */
 function urlOf(registry: string): URL {
   const isHere = /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d+)?$/.test(registry);
   return new URL(`${isHere ? "http" : "https"}://${registry}`);

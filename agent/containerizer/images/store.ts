@@ -1,17 +1,17 @@
 /**
- * What the agent keeps of images, each thing whole or not at all:
+ * The image store. Every entry is either complete or absent.
  *
- *   <store>/l/<short>/             a layer's files, as overlayfs wants them; read by all containers
- *   <store>/l/<short>.json         what is known of the layer; without it there is none
+ *   <store>/l/<short>/             a layer's files in overlayfs format, shared by containers
+ *   <store>/l/<short>.json         its metadata; the layer exists only if this does
  *   <store>/images/<hash>.json     an image: name, configuration, layers
  *   <store>/containers/<id>/       a container's root file system: `root`, `upper`, `work`
- *   <store>/tmp/                   what is being made, and what is being deleted
+ *   <store>/tmp/                   entries being created or deleted
  *
- * 1. A layer is known by the digest of what it was before it was compressed, and never changed.
- * `short` is a part of it, because the paths of all layers have to fit into one page of memory.
- * 2. A description is written, synced and renamed after what it describes is on disk: a crash
- * leaves things that nothing describes, which go at the next start.
- * 3. What is in use is not deleted: by a container, an image, or a pull that is under way.
+ * 1. A layer is immutable and named by its uncompressed digest. `short` truncates that, because all
+ *    layer paths of a mount must fit in one page.
+ * 2. Metadata is written, synced and renamed after its data is on disk. A crash leaves only data
+ *    without metadata, which the next start removes.
+ * 3. Nothing is deleted while a container, an image or a running pull uses it.
  */
 import { createHash, randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -25,26 +25,26 @@ import type { ImageConfig } from "./manifest.ts";
 export interface StoredImage {
   /** As tasks name it. */
   readonly name: string;
-  /** Of its manifest. */
+  /** The manifest's digest. */
   readonly digest: string;
   readonly config: ImageConfig;
 }
 
 export interface StoredLayer extends ImageLayer {
   readonly diffId: string;
-  /** Of its files. */
+  /** Total size of its files. */
   readonly bytes: number;
 }
 
-/** 96 bits: nobody finds another layer with the same ones. */
+/** 96 bits: finding another layer with the same prefix is infeasible. */
 const SHORT_BYTES = 12;
 
 export class ImageStore {
   readonly directory: string;
-  /** Layers of pulls that are under way, with how many want each. */
+  /** Reference counts of the layers that pulls are using. */
   readonly #pinned = new Map<string, number>();
 
-  /** `directory`: absolute, the agent's own; made. Throws what the file system says. */
+  /** Creates `directory`, which must be absolute. Throws file system errors. */
   constructor(directory: string) {
     this.directory = directory;
     for (const name of ["l", "images", "containers", "tmp"]) {
@@ -52,10 +52,7 @@ export class ImageStore {
     }
   }
 
-  /**
-   * Throws where another agent has it: what that one's containers stand on would be nobody's here,
-   * and be deleted. `owner`: the agent's own folder.
-   */
+  /** Throws if another work directory owns the store: we would delete that agent's layers. */
   claim(owner: string): void {
     const path = join(this.directory, "owner");
     const other = existsSync(path) ? readFileSync(path, "utf8") : "";
@@ -69,7 +66,6 @@ export class ImageStore {
     return join(this.directory, "tmp");
   }
 
-  /** Undefined: it is not there. */
   image(name: string): StoredImage | undefined {
     return this.#readImage(join(this.directory, "images", imageFile(name)));
   }
@@ -85,15 +81,14 @@ export class ImageStore {
   }
 
   /**
-   * The uppermost first. One that an image has several times is there once, where it is highest:
-   * what is below changes nothing then, and overlayfs takes none twice. Undefined: not all of them
-   * are there.
+   * Top layer first; undefined if any is missing. A repeated layer appears only at its highest
+   * position: lower copies change nothing, and overlayfs rejects duplicates.
    */
   layersOf({ config }: { config: Pick<ImageConfig, "diffIds"> }): StoredLayer[] | undefined {
     const layers = [...new Set(config.diffIds.toReversed())].map((diffId) => this.layer(diffId));
     const found = layers.flatMap((layer) => (layer === undefined ? [] : [layer]));
     if (found.length < layers.length) return undefined;
-    // Overlayfs knows no root that hides those below.
+    // overlayfs ignores an opaque root, so drop the layers below one.
     const lowest = found.findIndex(({ opaque }) => opaque.includes(""));
     return lowest < 0 ? found : found.slice(0, lowest + 1);
   }
@@ -104,28 +99,27 @@ export class ImageStore {
     if (stored?.diffId !== diffId || typeof stored.bytes !== "number") return undefined;
     const { bytes, opaque, implied } = stored;
     if (!Array.isArray(opaque)) return undefined;
-    // Agents before this one did not write down which are implied.
+    // Earlier releases did not record `implied`.
     return { path, diffId, bytes, opaque: strings(opaque), implied: strings(implied) };
   }
 
-  /** `from`: its files, on this file system, synced. */
+  /** `from`: a synced directory on the store's file system. */
   async addLayer(from: string, layer: Omit<StoredLayer, "path">): Promise<void> {
     const path = this.#layerPath(layer.diffId);
     if (this.layer(layer.diffId) !== undefined) return;
-    // What an earlier process left there has no description.
+    // Remove any leftover from a crash.
     await this.discard(path);
     await rename(from, path);
     await this.#writeWhole(`${path}.json`, JSON.stringify(layer));
   }
 
-  /** A new empty folder for what is being made. */
   async temporaryFolder(): Promise<string> {
     const path = join(this.directory, "tmp", randomUUID());
     await mkdir(path, { mode: 0o700 });
     return path;
   }
 
-  /** Deletes: out of the way at once, the rest of the work afterwards. */
+  /** Moves the path aside at once, and deletes it in the background. */
   async discard(path: string): Promise<void> {
     const gone = join(this.directory, "tmp", randomUUID());
     try {
@@ -134,7 +128,7 @@ export class ImageStore {
       if (errnoOf(cause) === "ENOENT") return;
       throw cause;
     }
-    // What stays goes at the next start.
+    // If this fails, the next start removes it.
     void rm(gone, { recursive: true, force: true }).catch(() => {});
   }
 
@@ -151,10 +145,7 @@ export class ImageStore {
     }
   }
 
-  /**
-   * Deletes images but those of `kept`, and the layers that nothing uses then. Nothing waits in it
-   * between the look and the deed. What was deleted: images by name, and bytes.
-   */
+  /** Deletes the images not kept and the layers left unused. Chooses them all before any await. */
   async prune(kept: {
     readonly images: (image: StoredImage) => boolean;
     readonly layers: ReadonlySet<string>;
@@ -167,7 +158,7 @@ export class ImageStore {
     }
     const files = gone.map(({ name }) => join(this.directory, "images", imageFile(name)));
     const unused = this.#layers().filter(({ diffId }) => !used.has(diffId));
-    // The descriptions first: without them there is nothing of what they describe.
+    // Metadata first: without it, the data counts as absent.
     await Promise.all(files.map((path) => this.discard(path)));
     await Promise.all(unused.map(({ path }) => this.discard(`${path}.json`)));
     await Promise.all(unused.map(({ path }) => this.discard(path)));
@@ -216,7 +207,7 @@ export class ImageStore {
     const json = readJson(path);
     const [name, digest] = [text(json?.name), text(json?.digest)];
     if (json === undefined || name === undefined || digest === undefined) return undefined;
-    // Nobody but `writeImage` writes there, and a torn file is no JSON.
+    // Only `writeImage` writes these files, and a torn one would not parse.
     return { name, digest, config: objectOf(json.config) as unknown as ImageConfig };
   }
 
@@ -231,7 +222,7 @@ export class ImageStore {
   }
 }
 
-/** Names have slashes, and may be longer than a file's can be. */
+/** Hashes the name, which has slashes and may be too long for a file name. */
 function imageFile(name: string): string {
   return `${createHash("sha256").update(name).digest("hex").slice(0, 32)}.json`;
 }
@@ -240,7 +231,7 @@ function readJson(path: string): Json | undefined {
   return parseJson(readIfExists(path) ?? "");
 }
 
-/** What was deleted. */
+/** The images and bytes that a prune deleted. */
 export interface Pruned {
   readonly images: readonly string[];
   readonly bytes: number;

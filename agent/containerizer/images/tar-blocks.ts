@@ -26,10 +26,10 @@ export function isZero(block: Buffer): boolean {
   return block.every((byte) => byte === 0);
 }
 
-/** Undefined: it is none. */
+/** Undefined if the block is not a valid header. */
 export function parseHeader(block: Buffer): Header | undefined {
   let sum = 0;
-  // The sum's own place counts as blanks.
+  // The checksum field itself counts as spaces.
   for (const [at, byte] of block.entries()) sum += at >= 148 && at < 156 ? 32 : byte;
   if (numberAt(block, 148, 8) !== sum) return undefined;
   const isPosix = block.toString("latin1", 257, 263) === "ustar\0";
@@ -43,7 +43,7 @@ export function parseHeader(block: Buffer): Header | undefined {
   if (size === undefined || modifiedS === undefined) return undefined;
   return {
     name: prefix === "" ? name : `${prefix}/${name}`,
-    // Old archives, and contiguous files, which are files.
+    // Normalize the pre-POSIX and "contiguous" types.
     type: type === "\0" || type === "7" ? (name.endsWith("/") ? "5" : "0") : type,
     link: textAt(block, 157, 100),
     size,
@@ -59,7 +59,7 @@ function textAt(block: Buffer, at: number, length: number): string {
   return block.toString("latin1", at, end < 0 ? at + length : Math.min(end, at + length));
 }
 
-/** Octal digits or, where the first bit says so, binary. Undefined: neither, or too large. */
+/** Octal, or binary if the high bit is set. Undefined if malformed or too large. */
 function numberAt(block: Buffer, at: number, length: number): number | undefined {
   const first = block[at] ?? 0;
   if (first === 0x80) {
@@ -74,7 +74,7 @@ function numberAt(block: Buffer, at: number, length: number): number | undefined
   return /^[0-7]+$/.test(digits) ? Number.parseInt(digits, 8) : undefined;
 }
 
-/** `<length> <key>=<value>\n`, again and again. Undefined: they are not. */
+/** Parses `<length> <key>=<value>\n` records; undefined if malformed. */
 export function parsePax(bytes: Buffer): ReadonlyMap<string, string> | undefined {
   const records = new Map<string, string>();
   for (let at = 0; at < bytes.length; ) {
@@ -93,7 +93,7 @@ export function parsePax(bytes: Buffer): ReadonlyMap<string, string> | undefined
   return records;
 }
 
-/** A member without content; `pax`: what its header has no room for. */
+/** Emits a member without content. `pax`: its extended attributes. */
 export function* writeMember(
   member: Omit<Header, "link" | "size">,
   pax: Readonly<Record<string, string>>,
@@ -107,7 +107,7 @@ export function* writeMember(
   yield header({ ...member, name: member.name.slice(-99) }, 0);
 }
 
-/** The length counts itself. */
+/** The length includes its own digits. */
 function paxRecord(key: string, value: string): string {
   const rest = ` ${key}=${value}\n`;
   let length = rest.length + 1;
@@ -120,7 +120,7 @@ function paxRecord(key: string, value: string): string {
 function header(member: Omit<Header, "link" | "size">, size: number): Buffer {
   const block = Buffer.alloc(BLOCK_BYTES);
   const octal = (value: number, at: number, length: number): void => {
-    // Larger numbers have binary digits, as GNU's do.
+    // Use GNU's binary format if octal does not fit.
     if (value >= 8 ** (length - 1)) {
       block.writeBigUInt64BE(BigInt(value), at + length - 8);
       block[at] = 0x80;
@@ -142,7 +142,7 @@ function header(member: Omit<Header, "link" | "size">, size: number): Buffer {
   return block;
 }
 
-// Takes a stream of chunks apart into pieces of asked-for length.
+// `BlockReader` splits a stream of chunks into pieces of a requested length.
 
 export class BlockReader {
   readonly #chunks: AsyncIterator<Buffer>;
@@ -152,7 +152,7 @@ export class BlockReader {
     this.#chunks = chunks[Symbol.asyncIterator]();
   }
 
-  /** Undefined: the stream has ended before. */
+  /** Undefined if the stream ends first. */
   async take(bytes: number): Promise<Buffer | undefined> {
     const parts: Buffer[] = [];
     for await (const part of this.pass(bytes)) parts.push(part);
@@ -160,7 +160,7 @@ export class BlockReader {
     return taken.length === bytes ? taken : undefined;
   }
 
-  /** The next bytes as they come; fewer where the stream ends before. */
+  /** Streams the next bytes; fewer if the stream ends first. */
   async *pass(bytes: number): AsyncGenerator<Buffer> {
     for (let left = bytes; left > 0; ) {
       if (this.#rest.length === 0 && !(await this.#more())) return;
@@ -175,12 +175,11 @@ export class BlockReader {
     for await (const _ of this.pass(bytes));
   }
 
-  /** Reads to the end: whoever counts or hashes the stream has seen all of it then. */
+  /** Reads to the end, so that an upstream hash covers the whole stream. */
   async drain(): Promise<void> {
     while (await this.#more());
   }
 
-  /** Nobody reads on. */
   async close(): Promise<void> {
     await this.#chunks.return?.();
   }

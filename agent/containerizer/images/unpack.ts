@@ -1,4 +1,4 @@
-/** From a file with one layer to a layer of the store, with the machine's tar. */
+/** Unpacks a layer file into the store with the host's tar. */
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
@@ -12,13 +12,10 @@ import { BARE_ENVIRONMENT, describeExit, exitOf, runProgram } from "../host/prog
 import { LayerError, type LayerFacts, overlayMembers } from "./layer-members.ts";
 import type { ImageStore } from "./store.ts";
 
-/** Far beyond what anybody ships; bounds what a small file may become. */
+/** Far above any real layer; stops decompression bombs. */
 const LAYER_BYTES_MAX = 64 * 1024 ** 3;
 
-/**
- * Owners are the image's numbers; of extended attributes there are file capabilities and the mark
- * that `layer-members.ts` makes. The error is a clause.
- */
+/** Keeps numeric owners, file capabilities and the opaque mark from `layer-members.ts`. */
 const TAR = [
   ...["tar", "--extract", "--file=-", "--numeric-owner", "--same-owner", "--same-permissions"],
   ...["--xattrs", "--xattrs-include=security.capability"],
@@ -49,7 +46,7 @@ export async function unpackLayer(
   }
 }
 
-/** The digest of what was read, before it was compressed. */
+/** Returns the digest of the uncompressed layer. */
 async function extract(
   path: string,
   folder: string,
@@ -67,11 +64,11 @@ async function extract(
   };
   const members = Readable.from(overlayMembers(hashed(), facts, { bytesMax: LAYER_BYTES_MAX }));
   const tar = await runImageTool(TAR, { directory: folder, signal: either, stdin: members });
-  // Nobody reads on where tar has failed.
+  // Stop the decompressor, which has lost its reader.
   if (!tar.ok) ended.abort();
   const uncompressed = await opened.done;
   const { errored } = members;
-  // What it says of its end comes before what tar makes of that.
+  // An input error is the cause of tar's error, so report it first.
   if (errored instanceof LayerError) throw errored;
   if (errored !== null && errnoOf(errored).startsWith("Z_")) {
     return err(`a layer cannot be uncompressed (${errnoOf(errored)})`);
@@ -82,11 +79,11 @@ async function extract(
 
 interface Uncompressed {
   readonly bytes: AsyncIterable<Buffer>;
-  /** How the program ended that uncompresses. */
+  /** The decompressor's outcome. */
   readonly done: Promise<Result<void, string>>;
 }
 
-/** What it is shows in its first bytes; what its manifest calls it is often wrong. */
+/** Detects the compression from the magic bytes, because the media type is often wrong. */
 async function openUncompressed(path: string, signal: AbortSignal): Promise<Uncompressed> {
   const file = await open(path, "r");
   const { buffer } = await file.read({ buffer: Buffer.alloc(4), position: 0 });
@@ -95,7 +92,7 @@ async function openUncompressed(path: string, signal: AbortSignal): Promise<Unco
   const stream = createReadStream(path);
   if (magic.startsWith("1f8b")) {
     const gunzip = createGunzip();
-    // Whoever reads the latter is told of the former's end.
+    // The reader of `gunzip` receives any error.
     pipeline(stream, gunzip).catch(() => {});
     return { bytes: gunzip, done: Promise.resolve(ok(undefined)) };
   }

@@ -1,6 +1,6 @@
 /**
- * The `process` containerizer: no isolation, any Linux machine, any user. It bounds nothing: limits
- * are accepted and not enforced. The entry to copy from when adding a containerizer.
+ * The `process` containerizer: no isolation, any Linux host, any user. It accepts limits but does
+ * not enforce them. Start from this file when adding a containerizer.
  */
 import type { ResourceStatistics } from "../../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
@@ -68,7 +68,7 @@ class ProcessIsolation implements Isolation {
   async killAll(container: Confined): Promise<boolean> {
     const members = await this.#members(container);
     for (const process of members) {
-      if (isStill(process)) signalProcess(process.pid, "SIGKILL");
+      if (isSameProcess(process)) signalProcess(process.pid, "SIGKILL");
     }
     return members.length === 0;
   }
@@ -106,22 +106,20 @@ export const processContainerizer: ContainerizerModule = {
 };
 
 /**
- * Which processes belong to a container that no kernel object marks. Three signs, each of which a
- * process keeps in a case where the others are lost:
- *   1. it descends from the supervisor (lost when a parent on the way has died),
- *   2. it is in the command's session (lost by setsid),
- *   3. its environment has the container's mark (lost when a program clears its environment).
- * A process that has lost all three (a daemon that cleared its environment, called setsid and whose
- * parents have died) is not found, nor is one whose environment another user owns when the agent is
- * not root. The `cgroups` containerizer has no such hole.
+ * The container's live processes in a snapshot, without the supervisor. A member has any of:
  *
- * The live members in `processes`, a snapshot. The supervisor is none of them.
+ * 1. the supervisor as an ancestor (lost when a parent dies),
+ * 2. the command's session (lost by setsid),
+ * 3. the container's mark in its environment (lost when it clears that).
+ *
+ * A daemon that has lost all three escapes. An agent that is not root also cannot read the marks of
+ * other users' processes. The `cgroups` containerizer has no such gap.
  */
 function membersOf(container: Confined, processes: readonly ProcessStat[]): readonly ProcessStat[] {
   const { supervisorPid, started } = container;
   const family = new Set<number>(supervisorPid === undefined ? [] : [supervisorPid]);
-  // After a restart of the agent, a session's number may have gone to somebody else.
-  const session = container.vouched ? started?.commandPid : undefined;
+  // After an agent restart, the session id may have been reused.
+  const session = container.hasCurrentPids ? started?.commandPid : undefined;
   const earliest = started?.supervisor.startTicks ?? 0;
   const members: ProcessStat[] = [];
   const rest: ProcessStat[] = [];
@@ -139,16 +137,12 @@ function membersOf(container: Confined, processes: readonly ProcessStat[]): read
   return members.filter((process) => process.state !== "Z" && process.state !== "X");
 }
 
-/**
- * The mark of a process as it was when the first container of a snapshot asked: else everybody's
- * environment would be read again for every container.
- */
+/** Cached per snapshot; otherwise each container would read every environment again. */
 function markOf(process: ProcessStat): string | undefined {
   if (!marks.has(process)) marks.set(process, readMark(process.pid));
   return marks.get(process);
 }
 
-/** Goes with the snapshot that the process is in. */
 const marks = new WeakMap<ProcessStat, string | undefined>();
 
 function descendants(family: Set<number>, candidates: readonly ProcessStat[]): ProcessStat[] {
@@ -163,7 +157,7 @@ function descendants(family: Set<number>, candidates: readonly ProcessStat[]): P
   }
 }
 
-/** Whether `pid` still is the process of the snapshot: asked right before a signal is sent. */
-function isStill(process: ProcessStat): boolean {
+/** Guards against PID reuse just before a signal is sent. */
+function isSameProcess(process: ProcessStat): boolean {
   return readProcess(process.pid)?.startTicks === process.startTicks;
 }

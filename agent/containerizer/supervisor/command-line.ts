@@ -1,13 +1,11 @@
 /**
- * From a container's command to the argv that the command-to-be becomes. Every step is an exec, so
- * the chain leaves no process behind but the command:
+ * Builds the argv that the command shell execs. Every step is an exec, so only the command remains:
  *
  *   [nsenter → sh →] [setpriv → [setpriv →] sh →] [env →] [script: see terminal.ts →] the command
  *
- * (in a file system of the container's own another way: see root-change.ts).
- * nsenter (which stays, as the parent) only inside another container, setpriv only where user or
- * privileges change. The shell that begins the chain was started through setsid: a task's `kill 0`
- * must not reach its supervisor.
+ * nsenter is used only for nested containers, and stays as the parent. setpriv is used only if the
+ * user or privileges change. The command shell starts under setsid, so that a task's `kill 0`
+ * cannot reach its supervisor. Containers with an image take another route: see `root-change.ts`.
  */
 import { basename } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
@@ -20,7 +18,7 @@ import { BECOME_SCRIPT, INSIDE_SCRIPT } from "./script.ts";
 import { atTerminal } from "./terminal.ts";
 
 export interface CommandLine {
-  /** NAME=value, what the shell exports before it becomes `argv`. */
+  /** NAME=value pairs that the shell exports before it execs `argv`. */
   readonly exported: readonly string[];
   readonly argv: readonly string[];
 }
@@ -33,16 +31,15 @@ export interface CommandPlan {
 }
 
 const SHELL_NAME = /^[A-Za-z_][A-Za-z0-9_]*$/;
-// Variables that a shell computes, guards or obeys: exported from within one they would change or
-// fail.
+// A shell computes, protects or obeys these, so exporting them would alter them or fail.
 const SHELL_OWN = new RegExp(
   "^(?:IFS|OPTIND|OPTARG|PPID|E?UID|GROUPS|RANDOM|SECONDS|LINENO|HISTCMD|SHELLOPTS|SHLVL|DIRSTACK|" +
     "FUNCNAME|PS4|EPOCH\\w*|BASH\\w*|COMP_\\w+|_|RIMROCK_ENV_\\w+)$",
 );
 
-/** What the kernel takes of one argument or variable, its end included (MAX_ARG_STRLEN). */
+/** The kernel's limit for one argument or variable, including its NUL (MAX_ARG_STRLEN). */
 const WORD_BYTES_MAX = 131_072;
-/** What it takes of all together where the stack may have 8 MB, as usual: a quarter of that. */
+/** The limit for all together: a quarter of the usual 8 MB stack. */
 const WORDS_BYTES_MAX = 2 * 1_024 * 1_024;
 const POINTER_BYTES = 8;
 
@@ -55,7 +52,7 @@ export function commandLine(plan: CommandPlan): Result<CommandLine, LaunchError>
 
   const variables = Object.entries({ ...spec.environment, [CONTAINER_MARK]: spec.containerId });
   const shells = variables.filter(([name]) => SHELL_NAME.test(name) && !SHELL_OWN.test(name));
-  // A shell cannot hand these on; as arguments of env(1) they are visible to `ps` for an instant.
+  // A shell cannot pass these on. As arguments of env(1) they are briefly visible to `ps`.
   const handed = variables.filter(([name]) => !SHELL_NAME.test(name) || SHELL_OWN.test(name));
   const argv = commandAtTerminal(plan);
   if (!argv.ok) return err({ code: "COMMAND_INVALID", why: argv.error });
@@ -63,7 +60,7 @@ export function commandLine(plan: CommandPlan): Result<CommandLine, LaunchError>
   const exported = shells.map(([name, value]) => `${name}=${value}`);
   const inner = joinNamespaces(plan);
   const wrapped = [...inner, ...changePrivileges(plan)];
-  // A session of its own there, too: nsenter has forked.
+  // nsenter forks, so the child needs a new session too.
   const session = inner.length === 0 ? [] : [tools.setsid];
   const become = [String(exported.length), ...session, ...command];
   const line =
@@ -76,7 +73,7 @@ export function commandLine(plan: CommandPlan): Result<CommandLine, LaunchError>
   return isTooLong(line) ? err({ code: "SPAWN_FAILED", path: tools.sh, errno: "E2BIG" }) : ok(line);
 }
 
-/** Where the machine's programs are out of reach in the end: the last shell does it all. */
+/** The host's programs are unreachable after the root changes, so the last shell does the rest. */
 function commandInRoot(plan: CommandPlan, root: RootFileSystem): Result<CommandLine, LaunchError> {
   const { spec, tools } = plan;
   const { command, containerId, terminal } = spec;
@@ -131,8 +128,8 @@ function commandArgv({ spec, tools }: CommandPlan): Result<readonly string[], st
   const { command } = spec;
   if (command.shell) return ok([tools.sh, "-c", command.value]);
   const [name = command.value, ...rest] = command.arguments;
-  // An exec from sh or env(1) makes argv[0] the file's path. Where the base name agrees, no program
-  // can tell but by printing it; another name (busybox as `ls`, `-sh`) needs bash.
+  // sh and env(1) set argv[0] to the file's path, which is good enough if the base names match.
+  // Another name (busybox as `ls`, `-sh`) needs bash.
   if (basename(name) === basename(command.value)) return ok([command.value, ...rest]);
   if (tools.bash !== undefined) {
     return ok([tools.bash, "-c", 'exec -a "$@"', "bash", name, command.value, ...rest]);
@@ -158,10 +155,10 @@ function throughEnv(step: {
   const shellLeaves =
     tools.shellKind === "BASH" ? ["SHLVL", "_"].filter((name) => !named.has(name)) : [];
   const options = shellLeaves.flatMap((name) => ["-u", name]);
-  // A shell says of a program that it cannot execute only that it is "not found", whatever was.
+  // Prefer env(1): a shell reports every failed exec as "not found", whatever the cause.
   const isSure = argv[0] === tools.sh;
   if (isSure && options.length === 0 && handed.length === 0) return argv;
-  // env(1) takes a command with an equals sign for one more variable.
+  // env(1) would mistake a command that contains "=" for a variable.
   const guarded = argv[0]?.includes("=") ? [tools.sh, "-c", 'exec "$@"', "sh", ...argv] : argv;
   return [tools.env, ...options, ...handed.map(([name, value]) => `${name}=${value}`), ...guarded];
 }
@@ -174,10 +171,10 @@ function joinNamespaces({ spec, entry, tools }: CommandPlan): readonly string[] 
 function changePrivileges({ account, entry, tools }: CommandPlan): readonly string[] {
   const { privileges = [], seccompFilter, userNamespace } = entry;
   const setpriv = tools.setpriv ?? "setpriv";
-  // A call of its own, because setpriv(1) loads a filter first and changes the user under it. It
-  // comes before anything of the container's environment, which could keep it from being loaded.
+  // A separate call, because setpriv(1) would load the filter before it changes the user. It runs
+  // before the container's environment is set, which could prevent the load.
   const filter = seccompFilter === undefined ? [] : [setpriv, "--seccomp-filter", seccompFilter];
-  // As root of that namespace, which the account and all rights are of from here on.
+  // Become root of the user namespace. From here on, ids and capabilities are relative to it.
   const root = ["--setuid", "0", "--setgid", "0"];
   const users =
     userNamespace === undefined ? [] : [findNsenter(), `--user=${userNamespace}`, ...root];
@@ -198,7 +195,7 @@ function groupsOption({ supplementaryGroupIds: ids }: Account): string {
   return ids.length === 0 ? "--clear-groups" : `--groups=${ids.join(",")}`;
 }
 
-/** A call of prlimit(1) without the process. */
+/** A prlimit(1) command line without `--pid`. */
 export function processLimits({ processLimits: limits }: ContainerSpec): string | undefined {
   if (limits === undefined || limits.length === 0) return undefined;
   const options = limits.map(({ name, amounts }) => {

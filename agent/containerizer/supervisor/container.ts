@@ -1,4 +1,4 @@
-/** What the containerizer remembers of one container while it has not been removed. */
+/** The in-memory state of a supervised container, until it is removed. */
 import { readlinkSync } from "node:fs";
 import { basename } from "node:path";
 import type {
@@ -12,27 +12,27 @@ import { deferred } from "../host/waiting.ts";
 import { type Confined, signalProcess } from "./isolation.ts";
 import type { Records, StartedRecord } from "./records.ts";
 
-/** RUNNING → ENDING (its command has ended, the rest of it is being killed) → ENDED. */
+/** ENDING: the command has ended, and the remaining processes are being killed. */
 export type ContainerState = "RUNNING" | "ENDING" | "ENDED";
 
 export class Container implements Confined {
   readonly containerId: ContainerId;
-  readonly vouched: boolean;
+  readonly hasCurrentPids: boolean;
   readonly inside: ContainerId | undefined;
   readonly groupId: ContainerId | undefined;
   readonly #end = deferred<ContainerTermination>();
   /** Resolves when the state becomes ENDED. */
   readonly ended = this.#end.promise;
   state: ContainerState = "RUNNING";
-  /** It was asked to end, and lasts until none of its processes is left. */
+  /** Set by `terminate`: the container lasts until its last process exits. */
   hasGrace: boolean;
-  /** Its command is to have a terminal, which is not there yet as far as anybody knows. */
+  /** The command asked for a terminal that has not been seen yet. */
   awaitsTerminal = false;
-  /** The latest that somebody asked for. */
+  /** The size most recently requested. */
   terminalSize: TerminalSize | undefined;
-  /** Its command has ended, others have not. */
+  /** The command has ended, but other processes remain. */
   isDraining = false;
-  /** Why it is being ended, when that is a limit that it went beyond. */
+  /** Set if the container is being killed for exceeding a limit. */
   limitation: Limitation | undefined;
   supervisorPid: number | undefined;
   readonly #records: Records;
@@ -42,7 +42,7 @@ export class Container implements Confined {
     this.#records = records;
     this.containerId = fields.containerId;
     this.hasGrace = fields.hasGrace;
-    this.vouched = fields.vouched;
+    this.hasCurrentPids = fields.hasCurrentPids;
     this.inside = fields.inside;
     this.groupId = fields.groupId;
     this.supervisorPid = fields.supervisorPid;
@@ -64,27 +64,24 @@ export class Container implements Confined {
   }
 }
 
-/** Undefined: the container has none, as when it lives in no other one's namespaces. */
+/**
+ * A nested container's gateway: the nsenter(1) that is its command's parent. It must outlive the
+ * command, to reap it and exit the same way. Otherwise the zombie falls to the host's init, and if
+ * that never reaps it, the outer container's PID namespace cannot end.
+ */
 function gatewayOf({ inside, started }: Confined): number | undefined {
   const leader = inside === undefined ? undefined : started?.commandPid;
   return leader !== undefined && isNsenter(leader) ? leader : undefined;
 }
 
-/**
- * The nsenter(1) that waits, in the place of a command's own parent, for a command inside another
- * container. It has to outlive the command: it takes note of the command's end and dies the same
- * way. Were it gone, a command that has ended would be left to the machine's first process to
- * bury, and one that never does keeps the outer container's process id namespace from ending.
- *
- * Whom a signal for the container is for; the gateway itself only while it is alone.
- */
+/** The processes to signal: all but the gateway, unless that is the only one. */
 export function commandsAmong(pids: readonly number[], container: Confined): readonly number[] {
   const gateway = gatewayOf(container);
   const others = pids.filter((pid) => pid !== gateway);
   return others.length === 0 ? pids : others;
 }
 
-/** SIGKILLs what is behind the gateway, which then ends by itself. False: there is no gateway. */
+/** SIGKILLs all but the gateway, which then exits by itself. False if there is no gateway. */
 export function killBehindGateway(pids: readonly number[], container: Confined): boolean {
   const gateway = gatewayOf(container);
   if (gateway === undefined) return false;

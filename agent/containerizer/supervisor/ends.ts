@@ -1,4 +1,4 @@
-/** What can be known of a container's end from its records and the process table. */
+/** Detects and interprets a container's end, from its records and the process table. */
 import { type FSWatcher, watch } from "node:fs";
 import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -9,9 +9,9 @@ import { bootId, readProcess } from "./process-table.ts";
 import type { ProcessIdentity, Records, StartedRecord } from "./records.ts";
 import { REFUSED_STATUS, waitStatusOf } from "./script.ts";
 
-const UNTOLD = "The agent ended before it had said what to run";
+const NO_INSTRUCTIONS = "The agent ended before it had said what to run";
 
-/** The end that the supervisor wrote; undefined: it has not, or not wholly. */
+/** The termination that the supervisor wrote; undefined if missing or incomplete. */
 export function recordedEnd(records: Records, id: ContainerId): ContainerTermination | undefined {
   const end = records.ended(id);
   if (end === undefined) return undefined;
@@ -22,15 +22,12 @@ export function recordedEnd(records: Records, id: ContainerId): ContainerTermina
   }
   const refusal = end.code === REFUSED_STATUS ? records.refusal(id) : undefined;
   if (refusal !== undefined) return { kind: "NOT_STARTED", message: refusal };
-  // A shell that comes to the end of what it is told ends well, also when that was nothing.
-  if (!records.isReady(id)) return { kind: "NOT_STARTED", message: UNTOLD };
+  // A shell exits with 0 at the end of its input, even if that was empty.
+  if (!records.isReady(id)) return { kind: "NOT_STARTED", message: NO_INSTRUCTIONS };
   return { kind: "EXITED", code: end.code, waitStatus };
 }
 
-/**
- * The end of a container whose supervisor is gone without writing one. `started`: what it wrote
- * before.
- */
+/** The termination of a container whose supervisor died without writing one. */
 export function unrecordedEnd(
   records: Records,
   { containerId: id, started }: Confined,
@@ -49,14 +46,14 @@ export function lost(message: string): ContainerTermination {
   return { kind: "LOST", message };
 }
 
-/** Whether the very process still runs. Throws when the agent cannot look. */
+/** Whether this exact process still runs. Throws if /proc cannot be read. */
 export function isAlive(identity: ProcessIdentity): boolean {
   const process = readProcess(identity.pid);
   const same = process?.startTicks === identity.startTicks && identity.bootId === bootId();
   return same && process.state !== "Z" && process.state !== "X";
 }
 
-/** Why no supervisor answers for a container that an earlier agent process started. */
+/** Why a recovered container has no supervisor. */
 export function whyGone(started: StartedRecord | "RESERVED" | "ABSENT", directory: string): string {
   if (started === "ABSENT") return `There is no record of it in ${directory}`;
   if (started === "RESERVED") return "The agent ended";
@@ -73,11 +70,10 @@ const EXHAUSTED = ["EMFILE", "ENFILE", "ENOMEM", "EAGAIN"];
 const EXHAUSTED_PAUSE_MS = 100;
 
 /**
- * Looks again while the agent or the machine is out of descriptors or memory, without a bound: an
- * end that cannot be seen must not be told as lost, and nothing else waits for it. Other failures
- * pass.
+ * Retries for as long as descriptors or memory are exhausted; other errors are thrown. There is no
+ * limit: an unreadable end must not be reported as lost, and waiting blocks nothing else.
  */
-export async function patiently<T>(look: () => T | Promise<T>): Promise<T> {
+export async function retryIfExhausted<T>(look: () => T | Promise<T>): Promise<T> {
   for (;;) {
     try {
       return await look();
@@ -88,17 +84,17 @@ export async function patiently<T>(look: () => T | Promise<T>): Promise<T> {
   }
 }
 
-// Notices the end of containers whose supervisor is no child of this agent process. One watch on
-// the runtime directory serves them all and tells at once; a slow poll finds supervisors that were
-// killed and so wrote nothing. Neither exists while there is nothing to watch.
+// `EndWatch` detects the end of containers whose supervisor is not our child. One watch on the
+// runtime directory reports at once; a slow poll finds supervisors that were killed before they
+// could write. Both stop when there is nothing to watch.
 
 const POLL_MS = 5_000;
-/** Without a watch (the user's inotify instances are used up) the poll is all there is. */
+/** Used when the watch fails, for example because the user has no inotify instances left. */
 const POLL_WITHOUT_WATCH_MS = 250;
 
 export class EndWatch {
   readonly #directory: string;
-  /** Called with a container that may have ended; often without cause. */
+  /** Called for a container that may have ended; false alarms are common. */
   readonly #inspect: (id: ContainerId) => void;
   readonly #watched = new Set<ContainerId>();
   #watcher: FSWatcher | undefined;

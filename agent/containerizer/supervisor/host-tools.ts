@@ -1,3 +1,4 @@
+/** Finds the host programs needed to start a container, and probes their features. */
 import { constants } from "node:fs";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { canAccess } from "../host/files.ts";
@@ -5,19 +6,14 @@ import { succeeds } from "../host/programs.ts";
 
 export interface HostTools {
   readonly sh: string;
-  /**
-   * The shell that supervises: `sh`, or bash where nothing else can undo that `sh` has commands
-   * ignore SIGINT and SIGQUIT (`script.ts`).
-   */
+  /** The supervising shell: `sh`, or bash if only that restores SIGINT and SIGQUIT. */
   readonly leader: string;
-  /** Neither can: commands begin with both ignored. */
+  /** Neither can restore them, so commands start with both ignored (see `script.ts`). */
   readonly ignoresInterrupts: boolean;
   readonly shellKind: "BASH" | "OTHER";
   readonly setsid: string;
   readonly env: string;
-  /**
-   * What makes env(1) undo the ignored SIGINT and SIGQUIT; empty where it is not needed or unable.
-   */
+  /** Options that make env(1) restore SIGINT and SIGQUIT; empty if unneeded or unsupported. */
   readonly envSignalOptions: readonly string[];
   /** Needed to change the user. */
   readonly setpriv: string | undefined;
@@ -30,7 +26,7 @@ export interface HostTools {
 
 const DIRECTORIES = ["/usr/bin", "/bin", "/usr/sbin", "/sbin", "/usr/local/bin"];
 
-/** Looks once; `why` names what to install. `shell`, `env`: others than the machine's own. */
+/** `why` names the package to install. `shell` and `env` override the host's. */
 export async function findHostTools(
   shell = "/bin/sh",
   env = findProgram("env"),
@@ -60,18 +56,17 @@ export async function findHostTools(
   });
 }
 
-/** Where a program of this name is, undefined = nowhere that tasks would look. */
+/** The program's path, if it is in a standard directory. */
 export function findProgram(name: string): string | undefined {
   const paths = DIRECTORIES.map((directory) => `${directory}/${name}`);
   return paths.find((path) => canAccess(path, constants.X_OK));
 }
 
-/** One word, whatever is in the text. A NUL byte has no place in it. */
+/** Quotes any text without NUL bytes as one shell word. */
 export function quoted(word: string): string {
   return `'${word.replaceAll("'", "'\\''")}'`;
 }
 
-/** The words of one simple command. */
 export function quotedAll(words: readonly string[]): string {
   return words.map(quoted).join(" ");
 }

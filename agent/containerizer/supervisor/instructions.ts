@@ -1,31 +1,30 @@
 /**
- * What a command-to-be is told: a shell that waits, in all that is alike for its kind of container,
- * becomes one container's command by these sentences. Everything that is this container's own is a
- * word in single quotes, and all sentences together are one compound command: a text that breaks
- * off, because the agent ended while it wrote, runs nothing of it.
+ * The script that turns a waiting command shell into one container's command. Every value from the
+ * container is single-quoted. The script is one compound command, so nothing runs if the agent dies
+ * halfway through sending it.
  *
- * 1. Whatever still runs with the agent's rights runs before the container's environment is known
- * to the shell, or gets it under names that mean nothing to a program (`BECOME_SCRIPT`).
- * 2. `ready` is written before the command can run, and after all that can be refused but limits.
+ * 1. Steps with the agent's privileges either run before the container's environment is exported,
+ *    or get it under names that no program interprets (`BECOME_SCRIPT`).
+ * 2. `ready` is written before the command runs, and after every step that can fail but rlimits.
  */
 import type { CommandLine } from "./command-line.ts";
 import { quoted, quotedAll } from "./host-tools.ts";
 import type { Entry, Setup } from "./isolation.ts";
 
-/** The descriptor of the machine's root folder, in what has mounts of its own. */
+/** Refers to the host's root directory, in a shell that has its own mount namespace. */
 export const MACHINE_DESCRIPTOR = 8;
 
 export interface Instructions {
   readonly entry: Entry;
   readonly sandboxDirectory: string;
-  /** The file with the table of what is still to be mounted; undefined: nothing is. */
+  /** An fstab file with the remaining mounts, if any. */
   readonly mountsFile: string | undefined;
   readonly command: CommandLine;
 }
 
-/** What can be done before it is known which container it is for. */
+/** The steps that a spare can take before it has a container. */
 export function preparation(mountProgram: string, mountsFile: string): string {
-  return sentences(["machine=", `mount_all ${quotedAll([mountProgram, "/", mountsFile])}`]);
+  return compound(["machine=", `mount_all ${quotedAll([mountProgram, "/", mountsFile])}`]);
 }
 
 export function instructions(launch: Instructions): string {
@@ -33,8 +32,8 @@ export function instructions(launch: Instructions): string {
   const { space, joinFiles, resourceLimits, oomScoreAdjust } = entry;
   const setup = space?.kind === "NEW" ? space.setup : undefined;
   const machine = setup === undefined ? "" : `/proc/self/fd/${MACHINE_DESCRIPTOR}`;
-  return sentences([
-    // What a shell does that is told nothing more.
+  return compound([
+    // Clear the trap that reports missing instructions.
     "trap - EXIT",
     `machine=${machine}`,
     ...(setup === undefined ? [] : setUp(setup, mountsFile)),
@@ -45,7 +44,7 @@ export function instructions(launch: Instructions): string {
       ? []
       : [`echo ${oomScoreAdjust} 2>/dev/null >/proc/self/oom_score_adj`]),
     ...(resourceLimits === undefined ? [] : [`limit ${quoted(resourceLimits)}`]),
-    // What this shell itself has put into the environment, or the one before it.
+    // Variables that this shell or its parent added.
     "unset LC_ALL PWD OLDPWD SHLVL _",
     ...(command.exported.length === 0 ? [] : [`export ${quotedAll(command.exported)}`]),
     `exec <&4 3>&- 4<&- ${closed(entry)} 9<&-`,
@@ -53,8 +52,8 @@ export function instructions(launch: Instructions): string {
   ]);
 }
 
-/** A brace is a word only where a command may begin: after a line end. */
-function sentences(lines: readonly string[]): string {
+/** The closing brace needs its own line: it is a keyword only where a command can start. */
+function compound(lines: readonly string[]): string {
   return `{\n${lines.join("\n")}\n}\n`;
 }
 

@@ -1,7 +1,6 @@
 /**
- * What sets one supervised containerizer apart from another: how a container's processes are
- * confined, found and measured. Starting, watching and ending them is the same for all
- * (`supervised-containerizer.ts`).
+ * The part in which supervised containerizers differ: how they confine, find and measure processes.
+ * `supervised-containerizer.ts` starts, watches and ends them for all.
  */
 import type { ResourceStatistics } from "../../../worker/protocol/v1/mesos.ts";
 import type { Result } from "../../../worker/std/result.ts";
@@ -20,112 +19,104 @@ import type { Place, StartedRecord } from "./records.ts";
 
 /** A container as its isolation sees it. */
 export interface Confined extends Place {
-  /** The shell that must survive whatever is done to the container; undefined: it is gone. */
+  /** Must survive whatever is done to the container. Undefined once it is gone. */
   readonly supervisorPid: number | undefined;
-  /** Undefined: the supervisor has not got that far, or never will. */
+  /** Undefined until the supervisor has written it, which may be never. */
   readonly started: StartedRecord | undefined;
-  /** True: this agent process started it or saw its supervisor alive, so that none of its ids can
-   * have gone to somebody else since. */
-  readonly vouched: boolean;
+  /** We started it or saw its supervisor alive, so its PIDs cannot have been reused. */
+  readonly hasCurrentPids: boolean;
 }
 
-/** How a container's command gets into what confines it. */
+/** How a command enters its cgroups and namespaces and drops its privileges. */
 export interface Entry {
-  /** Files to write 0 to in order to enter the cgroups. */
+  /** Writing 0 to these files enters the cgroups. */
   readonly joinFiles: readonly string[];
-  readonly space?: NewSpace | JoinedSpace;
+  readonly space?: NewNamespaces | JoinedNamespaces;
   /** Options of setpriv(1), besides those that change the user. */
   readonly privileges?: readonly string[];
-  /** Of what the container has on the machine; absent: the account that its command runs as. */
+  /** The owner of its files on the host. Default: the command's account. */
   readonly owner?: Account;
-  /** The namespace with its users, as a path that the container sees. */
+  /** A path inside the container. */
   readonly userNamespace?: string;
-  /** The filter of system calls, as a path that the container sees. */
+  /** A path inside the container. */
   readonly seccompFilter?: string;
-  /** A call of prlimit(1) without the process: words without blanks or quotes in them. */
+  /** A prlimit(1) command line without `--pid`. Its words contain no spaces or quotes. */
   readonly resourceLimits?: string;
-  /** Of the kernel's choice when memory runs out: -1000 to 1000. */
+  /** -1000 to 1000. */
   readonly oomScoreAdjust?: number;
 }
 
-/** Namespaces of its own. */
-export interface NewSpace {
+/** New namespaces. */
+export interface NewNamespaces {
   readonly kind: "NEW";
-  /**
-   * The argv that a program is run by to be in them: unshare(1), with nsenter(1) before it where
-   * one of them is its group's.
-   */
+  /** The argv prefix: unshare(1), preceded by nsenter(1) if it shares some with its group. */
   readonly enter: readonly string[];
-  /** As in JoinedSpace. */
+  /** As in JoinedNamespaces. */
   readonly descriptors: readonly number[];
-  /** A process id namespace is among them: it needs a first process. */
+  /** There is a new PID namespace, which needs an init process. */
   readonly hasInit: boolean;
-  /** Undefined: the file system and the host name stay as they are. */
+  /** Undefined if mounts and host name stay unchanged. */
   readonly setup: Setup | undefined;
 }
 
 export interface Setup {
   readonly mountProgram: string;
   readonly statProgram: string;
-  /** Lines of fstab(5) that are the same for other containers of this kind; they come first. */
+  /** fstab(5) lines shared by containers of this kind; mounted first. */
   readonly commonMounts: string;
-  /** Lines of fstab(5): this container's own. */
+  /** fstab(5) lines for this container. */
   readonly mounts: string;
-  /** Undefined: the machine's. */
+  /** Default: the host's. */
   readonly hostname: string | undefined;
-  /** Where relative paths of `mounts` begin. */
+  /** Base of the relative paths in `mounts`. */
   readonly baseDirectory: string;
-  /** The command's, as seen when all is mounted. */
+  /** The command's working directory, as seen after mounting. */
   readonly directory: string;
-  /** Its own users, and the file of its own that their namespace is found by; absent: none. */
+  /** Its user namespace, if any: the id range, and the file to bind the namespace to. */
   readonly users?: UserRange & { readonly file: string; readonly unshareProgram: string };
-  /** Mounted paths that must be what they were when they were checked. */
+  /** Mount targets, with the device and inode that their sources had when checked. */
   readonly expected: readonly { readonly path: string; readonly identity: string }[];
 }
 
 /** The namespaces of another container. */
-export interface JoinedSpace {
+export interface JoinedNamespaces {
   readonly kind: "JOINED";
-  /** The argv that a program is run by to be in them: nsenter(1), which finds them on descriptors
-   * 5, 6 and so on. */
+  /** The argv prefix: nsenter(1), which finds the namespaces on descriptors 5 and up. */
   readonly enter: readonly string[];
-  /** What the supervisor gets as these descriptors; closed when it has them. */
+  /** Passed to the supervisor as those descriptors, then closed. */
   readonly descriptors: readonly number[];
 }
 
 export interface Preparation {
   readonly spec: ContainerSpec;
-  /** The account that the command runs as; undefined: the agent's own. */
+  /** Default: the agent's. */
   readonly account: Account | undefined;
-  /** The running container that it is to live in. */
+  /** The running parent of a nested container. */
   readonly outer: Confined | undefined;
-  /** A running container of its group that has the group's shared memory. */
+  /** A running container that is in the group's IPC namespace. */
   readonly peer: Confined | undefined;
 }
 
 export interface Isolation {
-  /** Makes what confines the container. After an error `release` takes back what there is. */
+  /** Creates the container's confinement. After an error, `release` cleans up. */
   prepare(preparation: Preparation): Result<Entry, LaunchError>;
   update(place: Place, limits: ResourceLimits): Result<void, FileError>;
   usage(container: Confined): Promise<Result<ResourceStatistics, FileError>>;
   /** Its live processes without the supervisor, descendants in other sessions included. */
   processes(container: Confined): Promise<readonly number[]>;
-  /**
-   * SIGKILLs what `processes` finds; a new process may have been forked meanwhile. True: none was
-   * found.
-   */
+  /** SIGKILLs what `processes` finds; true if it found none. Repeat it to catch new forks. */
   killAll(container: Confined): Promise<boolean>;
-  /** The limit that ended it; undefined: none did. */
+  /** The limit that ended the container, if any. */
   limitation(place: Place): Limitation | undefined;
-  /** Takes up what an earlier agent process prepared, until `release`; it may have ended since. */
+  /** Adopts a container of an earlier agent process until `release`. It may have ended. */
   recovered?(place: Place): void;
-  /** Whom to tell of containers that went beyond a limit which the kernel does not hold. */
-  tellLimits?(exceeded: (id: ContainerId, limitation: Limitation) => void): void;
-  /** Takes back what `prepare` made; succeeds when it is gone already. The container is empty. */
+  /** Registers a callback for exceeded limits that the kernel does not enforce. */
+  onLimitExceeded?(exceeded: (id: ContainerId, limitation: Limitation) => void): void;
+  /** Undoes `prepare` for an empty container. Idempotent. */
   release(place: Place): Promise<void>;
 }
 
-/** Sends a signal; false when the process is gone (or not ours to signal). */
+/** False if the process is gone, or we may not signal it. */
 export function signalProcess(pid: number, signal: string): boolean {
   return ignoreErrors(() => process.kill(pid, signal)) === true;
 }

@@ -16,15 +16,12 @@ import { errnoOf, ignoreErrors } from "../host/files.ts";
 
 const { O_APPEND, O_CREAT, O_NOFOLLOW, O_WRONLY } = constants;
 
-/** In the place of a system's name, which it has none for. */
+/** Used as an errno, since the system has none for this case. */
 export const NOT_ABSOLUTE = "not an absolute path";
 
 export type SandboxOutput = Omit<StandardStreams, "stdin">;
 
-/**
- * Opens `stdout` and `stderr` for appending, and hands the sandbox to the user that the command
- * runs as.
- */
+/** Opens `stdout` and `stderr` for appending, and gives them and the sandbox to `account`. */
 export function openOutput(
   sandboxDirectory: string,
   account: Account | undefined,
@@ -36,7 +33,7 @@ export function openOutput(
     if (account !== undefined) chownSync(path, account.userId, account.groupId);
     for (const name of ["stdout", "stderr"]) {
       path = join(sandboxDirectory, name);
-      // Not through a link: an agent that runs as root would write wherever it points.
+      // O_NOFOLLOW: an agent that runs as root would write wherever a symlink points.
       const file = openSync(path, O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW, 0o644);
       opened.push(file);
       if (account !== undefined) fchownSync(file, account.userId, account.groupId);
@@ -49,10 +46,7 @@ export function openOutput(
   }
 }
 
-/**
- * Puts two empty files that are open already where `openOutput` would make them. False: there is
- * something at one of the names, or it is another file system.
- */
+/** Moves a spare's open output files into a sandbox. Fails on a taken name or another device. */
 export function placeOutput(
   sandboxDirectory: string,
   files: { readonly stdout: string; readonly stderr: string },
@@ -64,23 +58,19 @@ export function placeOutput(
       const path = join(sandboxDirectory, name);
       if (lstatSync(path, { throwIfNoEntry: false }) !== undefined) return false;
       if (account !== undefined) chownSync(files[name], account.userId, account.groupId);
-      // It follows no link, should there be one by now.
+      // rename does not follow a symlink that has appeared since the check.
       renameSync(files[name], path);
     }
     return true;
   } catch {
-    // Whoever opens them by their names says why.
+    // The caller falls back to `openOutput`, which reports the cause.
     return false;
   }
 }
 
-/**
- * A line in a task's own stderr, before its command writes there.
- *
- * `account`: the owner that the file gets; undefined: it stays whose it is.
- */
+/** Appends a line to a task's stderr before the command starts. `account`: the new owner. */
 export function tellTask(sandboxDirectory: string, line: string, account?: Account): void {
-  // A sandbox that cannot be written to has its reason told elsewhere.
+  // The launch reports an unwritable sandbox.
   const output = openOutput(sandboxDirectory, account);
   if (!output.ok) return;
   // If the disk is full, the task's status still carries the message.

@@ -1,26 +1,21 @@
-/**
- * The machine's processes as /proc shows them, read in slices so that a host with thousands of them
- * does not hold the agent up. It knows nothing of containers but the name of their mark.
- */
+/** Reads the process table from /proc, in slices so that a large one does not block the agent. */
 import { readdirSync, readFileSync } from "node:fs";
 import { endianness } from "node:os";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { errnoOf } from "../host/files.ts";
 
-/** The variable in a process' environment that says which container it belongs to. */
+/** The environment variable that names a process's container. */
 export const CONTAINER_MARK = "RIMROCK_CONTAINER_ID";
 
-/**
- * One line of /proc/<pid>/stat. Ticks are hundredths of a second on every Linux that Node runs on.
- */
+/** /proc/<pid>/stat. A tick is 1/100 s on every Linux that Node runs on. */
 export interface ProcessStat {
   readonly pid: number;
-  /** "Z": it is dead and waits for its parent to take note. */
+  /** "Z" for a zombie. */
   readonly state: string;
   readonly parentPid: number;
   readonly groupId: number;
   readonly sessionId: number;
-  /** Own time, and that of children it has waited for. */
+  /** Includes the time of reaped children. */
   readonly userTicks: number;
   readonly systemTicks: number;
   readonly threads: number;
@@ -31,12 +26,12 @@ export interface ProcessStat {
 export const TICKS_PER_SECOND = 100;
 const PROCESSES_PER_SLICE = 200;
 
-/** `7825 (a) b) R 1 7825 ...`: the name is anything in brackets, so the last one ends it. */
+/** `7825 (a) b) R 1 7825 ...`: the name may contain parentheses, so the last one ends it. */
 export function parseStat(line: string): ProcessStat | undefined {
   const close = line.lastIndexOf(")");
   const pid = Number.parseInt(line, 10);
   if (close < 0 || Number.isNaN(pid)) return undefined;
-  // proc(5) counts from 1 and `state` is field 3, so field n stands at n - 3 here.
+  // proc(5) numbers `state` as field 3, so field n has index n - 3 here.
   const fields = line.slice(close + 2).split(" ");
   const field = (number: number): number => Number(fields[number - 3]);
   const startTicks = field(22);
@@ -55,10 +50,7 @@ export function parseStat(line: string): ProcessStat | undefined {
   };
 }
 
-/**
- * Undefined: there is no such process (any more). Throws when the agent cannot look, as when it is
- * out of file descriptors: a process that cannot be seen is not a process that has ended.
- */
+/** Undefined if there is no such process. Other failures (EMFILE) throw: it may still run. */
 export function readProcess(pid: number): ProcessStat | undefined {
   try {
     return parseStat(readFileSync(`/proc/${pid}/stat`, "utf8"));
@@ -69,10 +61,7 @@ export function readProcess(pid: number): ProcessStat | undefined {
   }
 }
 
-/**
- * The container that a process is marked with; undefined also when its environment is not ours to
- * read.
- */
+/** The process's `CONTAINER_MARK`; undefined if unset or unreadable. */
 export function readMark(pid: number): string | undefined {
   try {
     const text = readFileSync(`/proc/${pid}/environ`, "latin1");
@@ -87,7 +76,7 @@ export function readMark(pid: number): string | undefined {
 }
 
 let cachedBootId: string | undefined;
-/** Changes with every start of the machine. */
+/** Changes with every boot. */
 export function bootId(): string {
   cachedBootId ??= readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
   return cachedBootId;
@@ -97,7 +86,7 @@ export function bootId(): string {
 export class ProcessTable {
   #pending: Promise<readonly ProcessStat[]> | undefined;
 
-  /** Read after the call, never before it. */
+  /** The snapshot is never older than the call. */
   snapshot(): Promise<readonly ProcessStat[]> {
     this.#pending ??= this.#read();
     return this.#pending;
@@ -105,8 +94,7 @@ export class ProcessTable {
 
   async #read(): Promise<readonly ProcessStat[]> {
     await nextTurn();
-    // From here on a new caller could miss a process that we are already past: it gets its own
-    // read.
+    // A later caller needs a new scan: this one could miss a process that it is looking for.
     this.#pending = undefined;
     const processes: ProcessStat[] = [];
     let read = 0;
@@ -121,9 +109,9 @@ export class ProcessTable {
   }
 }
 
-// How long the machine's pages of memory are: 4 KiB on most, 64 KiB on some kernels for ARM.
+// The page size is 4 KiB on most hosts, and 64 KiB on some ARM kernels.
 
-/** Of getauxval(3). */
+/** See getauxval(3). */
 const AT_PAGESZ = 6n;
 const WORD_BYTES = 8;
 const USUAL_BYTES = 4_096;
@@ -134,7 +122,7 @@ export function pageBytes(): number {
   return cached;
 }
 
-/** `auxv`: pairs of words, as the kernel gives them to every process. Node runs on 64 bits only. */
+/** `auxv`: the kernel's auxiliary vector, pairs of words. Assumes a 64-bit Node. */
 export function parsePageBytes(auxv: Buffer, order: "BE" | "LE"): number {
   const word = (at: number): bigint =>
     order === "LE" ? auxv.readBigUInt64LE(at) : auxv.readBigUInt64BE(at);

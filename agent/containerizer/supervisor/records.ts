@@ -1,17 +1,14 @@
 /**
- * What is on disk about a container, in the runtime directory; see `script.ts` for who writes it.
- * Besides the supervisor's two files:
- *   <id>.inside    the container that it lives in, if any (written by the agent before it starts)
- *   <id>.group     the group whose shared memory it has, if any
- *   <id>.mounts    the table for mount(8), if it has mounts of its own
- *   <id>.disk, <id>.gpus, <id>.seccomp   what its isolation has to know of it after a restart of
- *                  the agent
- *   <id>.limited   the limit that ended it (written by the agent before it removes the cgroup)
+ * A container's files in the runtime directory. Besides the supervisor's two (see `script.ts`):
  *
- * A supervisor that is started before it is known for whom keeps its two files in `.spares`; they
- * become a container's by rename, as a whole, while it has them open.
+ *   <id>.inside    its parent, if it is nested; written before it starts
+ *   <id>.group     the group whose IPC namespace it shares
+ *   <id>.mounts    its table for mount(8)
+ *   <id>.limited   the limit that ended it; written before its cgroup is removed
+ *   <id>.disk, .gpus, .seccomp, .processes, .users   state that its isolation recovers
  *
- * A process is named by boot id, pid and start time, never by a bare pid: pids are used again.
+ * A spare supervisor keeps its two files in `.spares`, and they are renamed while it has them open.
+ * PIDs are reused, so a process is always identified by boot id, PID and start time.
  */
 import {
   chmodSync,
@@ -44,7 +41,7 @@ export interface ProcessIdentity {
 
 export interface StartedRecord {
   readonly supervisor: ProcessIdentity;
-  /** Also its session and process group; undefined in the instant before the fork. */
+  /** Also its session and process group. Undefined until the fork. */
   readonly commandPid: number | undefined;
 }
 
@@ -63,14 +60,14 @@ const SUFFIXES = [
 ] as const;
 type Suffix = (typeof SUFFIXES)[number];
 
-/** What a file takes at least, on most file systems. */
+/** The smallest allocation on most file systems. */
 const BLOCK_BYTES = 4_096;
 
-/** Set-group-id: of a file that nobody executes it means nothing, and a shell can test for it. */
+/** The setgid bit: harmless on a file that is never executed, and a shell can test it. */
 const STAY = 0o2000;
 
 const SPARES = ".spares";
-/** In the order in which they become a container's: with the last one it is known whose. */
+/** In the order of renaming. The last rename commits the adoption. */
 const SPARE_SUFFIXES = [".ended", ".started"] as const;
 
 export class Records {
@@ -85,7 +82,7 @@ export class Records {
     return join(this.directory, id);
   }
 
-  /** The system's short name of what keeps records from being written; undefined: nothing does. */
+  /** The errno that prevents writing records, if any. */
   whyUnwritable(): string | undefined {
     const path = join(this.directory, ".trial");
     const written = writePrivate(path, "x".repeat(BLOCK_BYTES));
@@ -97,30 +94,25 @@ export class Records {
     return listRecords(this.directory, ".started");
   }
 
-  /**
-   * Takes the id, before anything else of the container exists: a crash right after leaves a trace.
-   */
+  /** Claims the id before anything else is created, so that a crash always leaves a trace. */
   reserve(id: ContainerId): Result<void, FileError> {
     const path = `${this.pathOf(id)}.started`;
     return tryFile("create", path, () => closeSync(openSync(path, "wx", 0o600)));
   }
 
-  /** The path without suffix for the records of a supervisor that is nobody's yet. */
+  /** Like `pathOf`, for a spare supervisor. */
   spare(name: string): string {
     return join(this.directory, SPARES, name);
   }
 
-  /**
-   * Removes what an earlier agent process left of them, as far as that can be: they ended with it,
-   * or are about to.
-   */
+  /** Removes the records of an earlier agent process's spares, which exit with it. */
   clearSpares(): void {
     const path = join(this.directory, SPARES);
     try {
       mkdirSync(path, { recursive: true, mode: 0o700 });
       for (const name of readdirSync(path)) rmSync(join(path, name), { force: true });
     } catch {
-      // Without the folder there are no spares; containers are started without them.
+      // Without the directory, containers start without spares.
     }
   }
 
@@ -129,25 +121,25 @@ export class Records {
       rmSync(path + suffix, { force: true });
   }
 
-  /** Makes a spare supervisor's records those of a container whose id is reserved. */
+  /** Gives a spare's records to a container whose id is reserved. */
   adopt(id: ContainerId, spare: string): boolean {
     try {
       for (const suffix of SPARE_SUFFIXES) renameSync(spare + suffix, this.pathOf(id) + suffix);
       return true;
     } catch {
-      // What a spare says of its own end is no container's.
+      // The spare's exit must not be read as the container's.
       rmSync(`${this.pathOf(id)}.ended`, { force: true });
       return false;
     }
   }
 
-  /** What the spare has written about itself; undefined while it is not complete. */
+  /** Undefined until the record is complete. */
   spareStarted(spare: string): StartedRecord | undefined {
     const started = parseStarted(readIfExists(`${spare}.started`) ?? "");
     return started?.commandPid === undefined ? undefined : started;
   }
 
-  /** RESERVED: no supervisor has written yet. ABSENT: nothing is known of the container. */
+  /** RESERVED: the supervisor has not written yet. ABSENT: there is no record. */
   started(id: ContainerId): StartedRecord | "RESERVED" | "ABSENT" {
     const text = this.#read(id, ".started");
     return text === undefined ? "ABSENT" : (parseStarted(text) ?? "RESERVED");
@@ -157,7 +149,7 @@ export class Records {
     return parseEnded(this.#read(id, ".ended") ?? "");
   }
 
-  /** Has its supervisor stay when the command has ended, until `leave`: see `script.ts`. */
+  /** Makes the supervisor outlast the command until `leave`: see `script.ts`. */
   stay(id: ContainerId): void {
     this.#mark(id, STAY | 0o600);
   }
@@ -176,12 +168,12 @@ export class Records {
     ignoreErrors(() => chmodSync(`${this.pathOf(id)}.ended`, mode));
   }
 
-  /** Why the command was never started, if that is so. */
+  /** Why the command never started, if it did not. */
   refusal(id: ContainerId): string | undefined {
     return /^refused (.*)$/m.exec(this.#read(id, ".ended") ?? "")?.[1];
   }
 
-  /** Whether what is set up beside the command is done. */
+  /** Whether the container's setup is complete. */
   isReady(id: ContainerId): boolean {
     return /^ready$/m.test(this.#read(id, ".ended") ?? "");
   }
@@ -196,7 +188,7 @@ export class Records {
     return read.ok ? read.value : undefined;
   }
 
-  /** Of a container, or of a spare supervisor. The file's path. */
+  /** `record`: from `pathOf` or `spare`. Returns the file's path. */
   writeMounts(record: string, table: string): Result<string, FileError> {
     const written = writePrivate(`${record}.mounts`, table);
     return written.ok ? ok(`${record}.mounts`) : written;
@@ -221,12 +213,12 @@ export class Records {
     return { reason: reason === "DISK" ? "DISK" : "MEMORY", message };
   }
 
-  /** A failure (the disk is full) costs only the agent processes after this one the reason. */
+  /** If this fails (a full disk), the reason is only lost on an agent restart. */
   writeLimited(id: ContainerId, { reason, message }: Limitation): void {
     this.write(id, ".limited", `${reason}\n${message}`);
   }
 
-  /** The one by which containers are found goes last: after a crash a sweep finds the rest. */
+  /** Removes `.started` last, so that recovery finds the rest after a crash. */
   remove(id: ContainerId): void {
     for (const suffix of SUFFIXES.toReversed()) rmSync(this.pathOf(id) + suffix, { force: true });
   }
@@ -240,15 +232,15 @@ export function parseStarted(text: string): StartedRecord | undefined {
   const stat = parseStat(first.slice(space + 1));
   if (space < 1 || stat === undefined) return undefined;
   const supervisor = { bootId: first.slice(0, space), pid: stat.pid, startTicks: stat.startTicks };
-  // Without the line end that follows it, the number may be half of one.
+  // Without its newline, the number may be incomplete.
   const commandPid = third === undefined ? undefined : Number(second);
   return { supervisor, commandPid };
 }
 
-/** Which container it is, and the one that it lives in. */
+/** A container's id, and its parent's if it is nested. */
 export interface Place {
   readonly containerId: ContainerId;
   readonly inside?: ContainerId | undefined;
-  /** The group whose shared memory it has. */
+  /** The group whose IPC namespace it shares. */
   readonly groupId?: ContainerId | undefined;
 }

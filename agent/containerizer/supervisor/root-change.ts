@@ -1,23 +1,20 @@
 /**
- * How a command gets a root file system of its own (`ContainerSpec.root`), in three rules:
+ * Gives a command its own root file system (`ContainerSpec.root`).
  *
- * 1. No program of the image runs before the command itself, and none with more than its rights.
- * 2. When the command runs, nothing of the machine's file system can be reached: the old root is
- *    not only out of sight, but gone from the mount namespace.
- * 3. Before that, nothing with the command's rights sees more of the machine than its programs: a
- *    process in the same container could look through its eyes, by /proc/<pid>/root.
+ * 1. No program from the image runs before the command, or with more privileges than it.
+ * 2. When the command runs, the host's root is gone from its mount namespace, not just hidden.
+ * 3. Until then, a process with the command's privileges sees only the host's programs, because
+ *    other processes in the container can follow its /proc/<pid>/root.
  *
- * The programs that set a container up are the machine's, so the change of root has to come last;
- * but by then the command-to-be has no right to make it. Hence it is made by a helper, from beside:
- * pivot_root(2) moves every process of the mount namespace whose root is the old one. The shell
- * that is about to become the command says `go`, finds itself in the new root, and executes.
+ * Setup uses the host's programs, so the root must change last, when the command shell is no longer
+ * privileged enough to do it. A helper does it instead: pivot_root(2) moves every process in the
+ * mount namespace that has the old root. The shell sends `go`, waits, and execs.
  *
  *   unshare --mount → sh ROOT_SCRIPT ─┬─▶ setpriv → env → sh GATE_SCRIPT → the command
  *    (into the toolbox)               └─▶ helper: waits for `go`, pivots, unmounts, says `done`
  *
- * The supervisor stays in the namespace outside, where the toolbox is mounted in a folder, with the
- * new root in it: a command that is to live inside the container later begins there, and goes the
- * same way into a mount namespace of its own with the same file systems in it.
+ * The supervisor stays in the outer namespace, where the toolbox and the new root are mounted in a
+ * directory. A nested command starts there and takes the same route into its own mount namespace.
  */
 import { createHash } from "node:crypto";
 import {
@@ -38,12 +35,12 @@ import { BECOME_SCRIPT, REFUSED_STATUS } from "./script.ts";
 
 type Folder = Pick<RootFileSystem, "folder">;
 
-/** Where the toolbox is mounted: read-only copies of the machine's folders with programs. */
+/** The mount point of the toolbox: read-only binds of the host's program directories. */
 export function boxOf({ folder }: Folder): string {
   return join(folder, "box");
 }
 
-/** What the toolbox has besides: the new root, the place of the old one, room for pipes. */
+/** Extra directories in the toolbox, for the new root, the old root and the FIFOs. */
 export const BOX_FOLDERS = { root: "r", old: "old", run: "run" } as const;
 
 /** Where the root file system is mounted. */
@@ -54,7 +51,7 @@ export function rootOf(root: Folder): string {
 const PROGRAMS = ["unshare", "nsenter", "pivot_root", "umount", "mkfifo", "rm"] as const;
 type RootTools = { readonly [P in (typeof PROGRAMS)[number]]: string };
 
-/** The error is a sentence without its full stop. */
+/** The error is a clause. */
 export function findRootTools(): Result<RootTools, string> {
   const missing = PROGRAMS.find((name) => findProgram(name) === undefined);
   if (missing !== undefined) {
@@ -72,9 +69,8 @@ export function findRootTools(): Result<RootTools, string> {
 }
 
 /**
- * The helper, in a copy of the mount namespace, which keeps the machine's programs in its reach.
- * Its input ends without a word when the command-to-be has died.
- * Descriptor 5: the namespace whose root is to change.
+ * The helper runs in a copy of the mount namespace, so it keeps the host's programs. It reads EOF
+ * if the command shell dies. Descriptor 5 is the namespace whose root it changes.
  */
 const HELPER_SCRIPT = `gate=$1 sh=$2 nsenter=$3 pivot=$4 umount=$5 rm=$6
 read -r word || exec "$rm" -f "$gate.go" "$gate.done"
@@ -85,8 +81,8 @@ echo $said
 exec "$rm" -f "$gate.go" "$gate.done"`;
 
 /**
- * Runs in the mount namespace that is to be the command's.
- * Arguments: the toolbox, a name for two pipes, the shell, the programs as in PROGRAMS, an argv.
+ * Runs in the command's future mount namespace.
+ * Arguments: the toolbox, a name for two FIFOs, the shell, the PROGRAMS, an argv.
  */
 const ROOT_SCRIPT = `box=$1 gate=/${BOX_FOLDERS.run}/$2 sh=$3 unshare=$4 nsenter=$5 pivot=$6 umount=$7 mkfifo=$8 rm=$9
 shift 9
@@ -108,7 +104,7 @@ exec 5</proc/self/ns/mnt || fail
 exec 5<&- 6<&- 9>&-
 exec "$@"`;
 
-/** Arguments: the working directory, and what BECOME_SCRIPT takes. */
+/** Arguments: the working directory, then those of BECOME_SCRIPT. */
 const GATE_SCRIPT = `echo go >&7
 read -r said <&8
 [ "$said" = done ] || {
@@ -120,7 +116,7 @@ cd "$1" || exit ${REFUSED_STATUS}
 shift
 ${BECOME_SCRIPT}`;
 
-/** What the argv of the command-to-be begins with while it still has root's rights. */
+/** The argv prefix that runs before privileges are dropped. */
 export function changeRoot(
   root: RootFileSystem,
   { containerId, tools }: { readonly containerId: ContainerId; readonly tools: HostTools },
@@ -132,12 +128,12 @@ export function changeRoot(
   const { unshare, nsenter, pivot_root, umount, mkfifo, rm } = programs.value;
   return ok([
     ...[unshare, "--mount", "--propagation", "slave", tools.sh, "-c", ROOT_SCRIPT, "sh"],
-    // Several commands may be on their way into one container: each has pipes of its own.
+    // The id names the FIFOs, because several commands may enter one container at once.
     ...[boxOf(root), containerId, tools.sh, unshare, nsenter, pivot_root, umount, mkfifo, rm],
   ]);
 }
 
-/** `become`: what BECOME_SCRIPT takes. `shell`: the machine's, which does it in the new root. */
+/** `become`: the arguments of BECOME_SCRIPT. `shell`: the host's shell that runs it. */
 export function throughGate(
   { workingDirectory }: RootFileSystem,
   { become, shell }: { readonly become: readonly string[]; readonly shell: string },
@@ -145,20 +141,18 @@ export function throughGate(
   return [shell, "-c", GATE_SCRIPT, "sh", workingDirectory, ...become];
 }
 
-// A folder like the machine's root as far as its programs and their libraries are concerned: the
-// same links, and empty folders onto which the machine's own are mounted, read-only.
-//
-// It stays as it is: what is mounted in the containers that run would go with its folders. A
-// machine that has other ones some day gets another one.
+// The toolbox mirrors the host's program and library directories: the same symlinks, and empty
+// mount points. It never changes, because running containers would lose their mounts. If the host's
+// layout changes, a new toolbox is created.
 
 const NAME = /^(?:usr|bin|sbin|lib\w*)$/;
 
-/** Those of the machine that are folders, absolute. */
+/** The host's program and library directories, without symlinks. */
 export function systemFolders(): readonly string[] {
   return systemEntries().flatMap(({ name, target }) => (target === undefined ? [`/${name}`] : []));
 }
 
-/** Absolute. Throws what the file system says. */
+/** Returns an absolute path. Throws file system errors. */
 export function makeToolbox(storeDirectory: string): string {
   const entries = systemEntries();
   const folders = [...Object.values(BOX_FOLDERS), "proc", "dev"];
@@ -179,7 +173,7 @@ export function makeToolbox(storeDirectory: string): string {
   return path;
 }
 
-/** `target`: of a link. */
+/** `target` is set for a symlink. */
 function systemEntries(): readonly { readonly name: string; readonly target?: string }[] {
   return readdirSync("/").flatMap((name) => {
     if (!NAME.test(name)) return [];

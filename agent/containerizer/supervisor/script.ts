@@ -1,4 +1,42 @@
-/** How the supervisor's last words read. `signal`: its number. */
+/**
+ * The supervisor: a small shell that is a container's parent and outlives the agent.
+ *
+ * It stays outside the container's cgroups, so it survives the OOM killer and a kill of the whole
+ * container. It writes two files in the runtime directory:
+ *
+ *   <id>.started   line 1: boot id and its own /proc/<pid>/stat; line 2: the command's process id
+ *   <id>.ended     `refused <why>` if the command was never started, the shell's own report of the
+ *                  job, then `<status> end`
+ *
+ * `.ended` is not renamed into place, because running `mv` costs a millisecond. Readers ignore it
+ * until it has its `end` line, and the boot id reveals a crash of the host. An empty first line
+ * reserves disk space. The file stays open on descriptor 3, because the agent may rename it
+ * (`supervisors.ts`) and mounts may hide its path. The command inherits only 0, 1 and 2.
+ *
+ * The supervisor's child, the command shell, reads a script from the agent's socket on descriptor 9
+ * and execs the command (`instructions.ts`). If the agent dies first, both shells exit. Mounts and
+ * host name are set up with the agent's privileges before the command shell enters its cgroups,
+ * which would throttle that work. The mounts make the cgroups read-only, so the shell enters them
+ * through a descriptor of the host's root.
+ *
+ * In a PID namespace, a fork of the supervisor acts as init and runs `lead`. The command cannot be
+ * init, which ignores signals from its own namespace. When init exits, the kernel kills the rest,
+ * so init must stay during a grace period; the agent asks for that with a mode bit on `.ended`. The
+ * shell reaps orphans while it waits for sleep(1).
+ *
+ * `$?` is 143 for both `exit 143` and SIGTERM, and shells reap before a script could read /proc.
+ * But `jobs` prints `Done(143)` or `Exit 143` for an exit, and otherwise the signal's name. dash
+ * and busybox list a job after `wait`, bash only in a CHLD trap; `self-test.ts` verifies this at
+ * startup. The trap interrupts bash's `wait`, so it waits twice. The second returns 127 if the
+ * command ended before the first, so the job table's exit status takes precedence.
+ *
+ * Without job control, `&` children get an empty stdin, so stdin is passed on descriptor 4. They
+ * also ignore SIGINT and SIGQUIT. bash restores those with `trap -`; dash and busybox need env(1)
+ * from coreutils 8.31. With an older env (Ubuntu 20.04), bash supervises if it is installed;
+ * otherwise the command starts with both ignored.
+ */
+
+/** The outcome that the supervisor records. */
 export type CommandEnd =
   | { readonly kind: "EXITED"; readonly code: number }
   | { readonly kind: "SIGNALED"; readonly signal: number; readonly coreDumped: boolean };
@@ -6,8 +44,7 @@ export type CommandEnd =
 /** The exit status of a command that was never started; `.ended` says why. */
 export const REFUSED_STATUS = 125;
 
-/** Turns `RIMROCK_ENV_<i>`, each holding NAME=value, into the environment, and becomes the command.
- * Arguments: the count of them, then the argv. */
+/** Exports the NAME=value in each `RIMROCK_ENV_<i>` and execs. Arguments: their count, an argv. */
 export const BECOME_SCRIPT = `unset LC_ALL PWD OLDPWD
 RIMROCK_ENV_COUNT=$1
 shift
@@ -19,8 +56,7 @@ unset RIMROCK_ENV_COUNT
 exec "$@"`;
 
 /**
- * Runs in the namespaces of another container: back to the directory that the change of mount
- * namespace lost, without the descriptors that named the namespaces.
+ * Runs after nsenter: closes the namespace descriptors and restores the working directory.
  * Arguments: the directory, then an argv.
  */
 export const INSIDE_SCRIPT = `exec 5<&- 6<&- 7<&- 8<&-
@@ -29,14 +65,13 @@ shift
 exec "$@"`;
 
 /**
- * What the command-to-be can do, each in a word; `instructions.ts` makes the sentences. What was
- * mounted is compared with what was asked for (device and inode), so that a link which somebody
- * puts into a path in between leads nowhere. A namespace of users is made by a process that is
- * there for nothing else: its map can be written once it is in it, and a mount keeps it.
- * `machine`: the way to the machine's own files, past whatever is mounted over them here.
+ * The command shell's functions, which `instructions.ts` calls.
  *
- * mount(8) since util-linux 2.39 has a way of mounting that takes no option of more than 256 bytes
- * (fsconfig(2)), which the names of an image's layers are: hence the older one.
+ * - `expect` compares device and inode after mounting, to defeat a symlink swapped into a path.
+ * - `own_users` starts a process in a new user namespace, writes its maps, and pins it by a mount.
+ * - `$machine` leads to the host's files, bypassing the container's mounts.
+ * - `mount_all` forces mount(2). From util-linux 2.39, mount(8) uses fsconfig(2), whose limit of
+ *   256 bytes per option is too short for an image's layers.
  */
 export const COMMAND_FUNCTIONS = `refuse() {
   echo "refused $1" >&3
@@ -84,7 +119,7 @@ go_to() {
 trap 'refuse "The agent ended before it had said what to run"' EXIT
 `;
 
-/** Starts the command-to-be, waits for it, and records how it ended. */
+/** Starts the command shell, waits for it, and records how it ended. */
 const LEAD = `forget() {
   exec </dev/null >/dev/null 2>&1 4<&- 5<&- 6<&- 7<&- 8<&- 9<&-
   cd /
@@ -116,8 +151,8 @@ stay() {
 }`;
 
 /**
- * Arguments: the path of the records without suffix; `init` (a first process for a process id
- * namespace is wanted) or nothing; the argv of the shell that becomes the command.
+ * Arguments: the record path without suffix; `init` if the container has a new PID namespace, else
+ * empty; the command shell's argv.
  */
 export const SUPERVISOR_SCRIPT = `record=$1 init=$2
 shift 2
@@ -138,9 +173,9 @@ status=$?
 [ "$status" -le 128 ] || echo "[1] + Killed
 $status end" >&3`;
 
-/** Reads `<id>.ended`; undefined while it is not wholly written. */
+/** Parses `<id>.ended`; undefined until it is complete. */
 export function parseEnded(text: string): CommandEnd | undefined {
-  // What follows is of a supervisor that was killed after it had said this.
+  // Take the first end line. A second one only says that init was killed afterwards.
   const last = /^(\d+) end\n/m.exec(text);
   if (last === null) return undefined;
   const status = Number(last[1]);
@@ -152,7 +187,7 @@ export function parseEnded(text: string): CommandEnd | undefined {
   return { kind: "SIGNALED", signal: status - 128, coreDumped: job.includes("core dumped") };
 }
 
-/** wait(2)'s raw status: what the kernel would have told the parent. */
+/** wait(2)'s raw status. */
 export function waitStatusOf(end: CommandEnd): number {
   return end.kind === "EXITED" ? end.code << 8 : end.signal | (end.coreDumped ? 0x80 : 0);
 }

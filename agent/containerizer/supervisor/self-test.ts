@@ -1,4 +1,4 @@
-/** Proves on this machine what the supervisor relies on, by running it. */
+/** Verifies the supervisor's assumptions about this host by running it. */
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
@@ -15,15 +15,12 @@ import { findHostTools } from "./host-tools.ts";
 import type { Isolation } from "./isolation.ts";
 import { SupervisedContainerizer } from "./supervised-containerizer.ts";
 
-/** What the names of its folders begin with. */
+/** Prefix of the temporary directories. */
 const FOLDER = "check-";
 
 export type Check = Result<void, { readonly why: string }>;
 
-/**
- * Whether a supervised containerizer can work with this runtime directory. `shell` as in
- * `findHostTools`.
- */
+/** Whether supervisors work with this runtime directory. `shell` overrides /bin/sh. */
 export async function checkSupervisor(runtimeDirectory: string, shell?: string): Promise<Check> {
   const created = makePrivateDirectory(runtimeDirectory);
   if (!created.ok) return err({ why: describeLaunchError(created.error) });
@@ -31,7 +28,7 @@ export async function checkSupervisor(runtimeDirectory: string, shell?: string):
   if (!tools.ok) return tools;
   let directory: string;
   try {
-    // A crash in the middle of it may have left one.
+    // Clean up after a check that crashed.
     for (const name of readdirSync(runtimeDirectory)) {
       if (name.startsWith(FOLDER)) rmSync(join(runtimeDirectory, name), { recursive: true });
     }
@@ -83,7 +80,7 @@ export async function runTrial(
   }
 }
 
-/** The commands of the test leave nothing behind, so nothing needs to be found. */
+/** The trial commands leave no processes behind, so there are none to find. */
 const unconfined: Isolation = {
   prepare: () => ok({ joinFiles: [] }),
   update: () => ok(undefined),

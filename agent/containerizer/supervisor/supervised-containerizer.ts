@@ -1,14 +1,11 @@
 /**
- * A containerizer whose containers are commands under a supervisor shell (`script.ts`), confined by
- * an `Isolation`. It decides who is alive, what an end means, and in which order things are undone.
+ * Runs commands under a supervisor shell (`script.ts`), confined by an `Isolation`.
  *
- * Invariants:
- * 1. A record on disk exists before anything else of a container does, and until `remove`.
- * 2. `wait` resolves once, after no process of the container is left and its cgroups are gone.
- * 3. At idle nothing runs here: no timer, and a watch only for containers whose end the exit of
- * their supervisor does not tell in time. It is no child of this agent process, or it stays for
- * processes that were asked to end, or something else entered its namespace of process ids, which
- * the kernel keeps until that is buried.
+ * 1. A container's record is created before anything else, and exists until `remove`.
+ * 2. `wait` resolves once, after the container's processes and cgroups are gone.
+ * 3. No timer runs at idle. A container is watched only if its supervisor's exit would not report
+ *    its end in time: the supervisor is not our child, stays for a grace period, or is held up by
+ *    an unreaped process that entered its PID namespace.
  */
 import { closeSync } from "node:fs";
 import { constants } from "node:os";
@@ -38,10 +35,18 @@ import {
   type UsageError,
 } from "../containerizer.ts";
 import { makePrivateDirectory } from "../host/files.ts";
-import { Turns } from "../host/waiting.ts";
+import { KeyedQueue } from "../host/waiting.ts";
 import { type CommandPlan, commandLine } from "./command-line.ts";
 import { Container, commandsAmong, killBehindGateway } from "./container.ts";
-import { EndWatch, isAlive, lost, patiently, recordedEnd, unrecordedEnd, whyGone } from "./ends.ts";
+import {
+  EndWatch,
+  isAlive,
+  lost,
+  recordedEnd,
+  retryIfExhausted,
+  unrecordedEnd,
+  whyGone,
+} from "./ends.ts";
 import { findHostTools, type HostTools } from "./host-tools.ts";
 import { instructions } from "./instructions.ts";
 import { type Entry, type Isolation, signalProcess } from "./isolation.ts";
@@ -52,17 +57,15 @@ import { Supervisors } from "./supervisors.ts";
 import { setTerminalSize, terminalOf } from "./terminal.ts";
 import { accountOf, findUser } from "./users.ts";
 
-/**
- * How long a process may resist SIGKILL (uninterruptible I/O) before the container counts as ended.
- */
+/** Stop waiting for a process that survives SIGKILL this long (uninterruptible I/O). */
 const SWEEP_TIMEOUT_MS = 5_000;
-/** How long a supervisor may go on after its command was killed. */
+/** How long a supervisor may outlast its killed command. */
 const SUPERVISOR_TIMEOUT_MS = 2_000;
-/** How long a signal waits for a command that is just being started. */
+/** How long a signal waits for a starting command to appear. */
 const APPEAR_TIMEOUT_MS = 2_000;
-/** How long what is set up for a container may take before nothing can be run inside it. */
+/** How long a nested launch waits for its parent's setup. */
 const READY_TIMEOUT_MS = 15_000;
-/** How long what is inside a container may take to end before that one is ended around it. */
+/** How long nested containers get to end before their parent is killed anyway. */
 const GATEWAY_TIMEOUT_MS = 500;
 const RECOVER_RESERVED_TRIES = 10;
 const RECOVER_RESERVED_PAUSE_MS = 20;
@@ -72,12 +75,12 @@ export class SupervisedContainerizer implements Containerizer {
   readonly #isolation: Isolation;
   readonly #containers = new Map<ContainerId, Container>();
   readonly #watch: EndWatch;
-  /** Of one group one container is launched after the other: the next one joins the first. */
-  readonly #turns = new Turns<ContainerId>();
+  /** Serializes a group's launches, so that each can join the namespaces of an earlier one. */
+  readonly #groupLaunches = new KeyedQueue<ContainerId>();
   readonly #supervisors: Supervisors;
   #tools: Promise<Result<HostTools, { readonly why: string }>> | undefined;
 
-  /** `tools`: found on this machine when left out. `spares`: supervisors that wait for use. */
+  /** `tools` defaults to the host's. `spares`: the number of spare supervisors. */
   constructor(
     runtimeDirectory: string,
     isolation: Isolation,
@@ -88,17 +91,17 @@ export class SupervisedContainerizer implements Containerizer {
     this.#isolation = isolation;
     this.#watch = new EndWatch(runtimeDirectory, (id) => this.#inspect(id));
     if (tools !== undefined) this.#tools = Promise.resolve(ok(tools));
-    isolation.tellLimits?.((id, limitation) => this.#exceeded(id, limitation));
+    isolation.onLimitExceeded?.((id, limitation) => this.#exceeded(id, limitation));
   }
 
   async recover(known: readonly ContainerRecord[]): Promise<Recovery> {
     const created = makePrivateDirectory(this.#records.directory);
-    // Not an empty recovery: it would call running tasks lost.
+    // An empty recovery would report running tasks lost.
     if (!created.ok) throw new Error(describeLaunchError(created.error));
     this.#records.clearSpares();
     const wanted = new Set(known.map((record) => record.containerId));
     const orphans = this.#records.list().filter((id) => !wanted.has(id));
-    // All before any: what they share is not to go with the first one that has ended.
+    // Register all first, so that an ended container does not release what others still share.
     for (const id of [...wanted, ...orphans]) this.#isolation.recovered?.(this.#records.place(id));
     const [containers] = await Promise.all([
       Promise.all(known.map((record) => this.#recoverOne(record.containerId))),
@@ -116,7 +119,7 @@ export class SupervisedContainerizer implements Containerizer {
     this.#tools ??= findHostTools();
     const tools = await this.#tools;
     if (!tools.ok) return err({ code: "SPAWN_FAILED", path: "/bin/sh", errno: tools.error.why });
-    // A command inside a container may have a user of its own.
+    // A nested command may run as another user than its parent.
     const finding = spec.root === undefined ? findUser(spec.user) : undefined;
     if (finding !== undefined) await finding;
     const id = spec.containerId;
@@ -129,10 +132,9 @@ export class SupervisedContainerizer implements Containerizer {
     const groupId = sharedGroup(spec);
     return groupId === undefined
       ? await this.#start(facts)
-      : await this.#turns.take(groupId, () => this.#start(facts));
+      : await this.#groupLaunches.run(groupId, () => this.#start(facts));
   }
 
-  /** Containers go on; what waits to become one ends. */
   close(): void {
     this.#supervisors.close();
   }
@@ -155,7 +157,7 @@ export class SupervisedContainerizer implements Containerizer {
 
   async hasEnded(id: ContainerId): Promise<boolean> {
     if (this.#containers.get(id)?.state !== "RUNNING") return true;
-    return (await patiently(() => this.#records.ended(id))) !== undefined;
+    return (await retryIfExhausted(() => this.#records.ended(id))) !== undefined;
   }
 
   async kill(id: ContainerId, signal: string): Promise<Result<void, KillError>> {
@@ -171,7 +173,7 @@ export class SupervisedContainerizer implements Containerizer {
     });
   }
 
-  /** `before`: done when there is somebody to hear the signal, who may end of it. */
+  /** `before` runs once there are processes to signal, just before the signal is sent. */
   async #signal(
     id: ContainerId,
     signal: string,
@@ -192,7 +194,7 @@ export class SupervisedContainerizer implements Containerizer {
     return err({ code: "CONTAINER_NOT_RUNNING", containerId: id });
   }
 
-  /** Without those of the containers inside it: a session is not told to end when its task is. */
+  /** Excludes nested containers: a task's SIGTERM is not meant for its sessions. */
   async #ownProcesses(container: Container): Promise<readonly number[]> {
     const inside = this.#inside(container.containerId).filter(({ state }) => state === "RUNNING");
     const theirs = await Promise.all(inside.map((other) => this.#isolation.processes(other)));
@@ -239,8 +241,8 @@ export class SupervisedContainerizer implements Containerizer {
     }
     for (let pauseMs = 4; container.state === "RUNNING"; pauseMs = Math.min(2 * pauseMs, 50)) {
       const isLate = performance.now() - startMs > GATEWAY_TIMEOUT_MS;
-      await patiently(() => this.#killAll(container, isLate));
-      // The supervisor has nothing to wait for by now; one that goes on is stuck.
+      await retryIfExhausted(() => this.#killAll(container, isLate));
+      // The supervisor has nothing left to wait for, so if it still runs it is stuck.
       if (performance.now() - startMs > SUPERVISOR_TIMEOUT_MS) this.#killSupervisor(container);
       await Promise.race([container.ended, sleep(pauseMs)]);
       this.#inspect(id);
@@ -248,7 +250,7 @@ export class SupervisedContainerizer implements Containerizer {
     await container.ended;
   }
 
-  /** `isLate`: a gateway had its time to end by itself. */
+  /** `isLate`: the gateway has had its chance to exit by itself. */
   async #killAll(container: Container, isLate: boolean): Promise<void> {
     if (container.inside !== undefined && !isLate) {
       const pids = await this.#isolation.processes(container);
@@ -281,8 +283,8 @@ export class SupervisedContainerizer implements Containerizer {
     if (!provided.ok) return this.#undo(spec, provided.error);
     const { supervisor, mountsFile } = provided.value;
     this.#follow(spec, supervisor);
-    const told = { entry: entry.value, sandboxDirectory, mountsFile, command: command.value };
-    supervisor.tell(instructions(told));
+    const launch = { entry: entry.value, sandboxDirectory, mountsFile, command: command.value };
+    supervisor.run(instructions(launch));
     return ok({ pid: supervisor.pid });
   }
 
@@ -290,7 +292,7 @@ export class SupervisedContainerizer implements Containerizer {
     const container = new Container(this.#records, {
       containerId: spec.containerId,
       hasGrace: false,
-      vouched: true,
+      hasCurrentPids: true,
       supervisorPid: pid,
       inside: spec.inside,
       groupId: sharedGroup(spec),
@@ -299,7 +301,7 @@ export class SupervisedContainerizer implements Containerizer {
     this.#containers.set(spec.containerId, container);
     void ended.then((how) => {
       container.supervisorPid = undefined;
-      return this.#conclude(container, `Its supervisor ended (${how}) without a word`);
+      return this.#finish(container, `Its supervisor ended (${how}) without a word`);
     });
   }
 
@@ -323,7 +325,7 @@ export class SupervisedContainerizer implements Containerizer {
     return this.#isolation.prepare({ ...alone, peer: await this.#peerIn(groupId) });
   }
 
-  /** A running container of the group, once its namespaces are its own. */
+  /** A running container of the group, once its namespaces are set up. */
   async #peerIn(groupId: ContainerId): Promise<Container | undefined> {
     for (const container of [...this.#containers.values()]) {
       if (container.groupId !== groupId || container.state !== "RUNNING") continue;
@@ -333,7 +335,7 @@ export class SupervisedContainerizer implements Containerizer {
     return undefined;
   }
 
-  /** The container once its command is where it belongs; what is being set up can be waited for. */
+  /** Waits until the container's setup is complete. */
   async #ready(id: ContainerId): Promise<Result<Container, ContainerNotRunning>> {
     const deadlineMs = performance.now() + READY_TIMEOUT_MS;
     for (let pauseMs = 1; performance.now() < deadlineMs; pauseMs = Math.min(2 * pauseMs, 50)) {
@@ -354,7 +356,7 @@ export class SupervisedContainerizer implements Containerizer {
 
   async #recoverOne(id: ContainerId): Promise<RecoveredContainer> {
     let started = this.#records.started(id);
-    // The last agent died while it started this one: the shell is about to write, or never was.
+    // The last agent died during this launch: the shell is about to write, or never started.
     for (let tries = 0; started === "RESERVED" && tries < RECOVER_RESERVED_TRIES; tries++) {
       await sleep(RECOVER_RESERVED_PAUSE_MS);
       started = this.#records.started(id);
@@ -365,18 +367,18 @@ export class SupervisedContainerizer implements Containerizer {
     const container = new Container(this.#records, {
       ...this.#records.place(id),
       hasGrace: this.#records.stays(id),
-      vouched: alive,
+      hasCurrentPids: alive,
       supervisorPid,
     });
     this.#containers.set(id, container);
     if (alive) {
-      // Watched first, asked second: an end in between is seen by one of the two.
+      // Watch before inspecting, so that an end between the two is not missed.
       this.#watch.add(id);
       this.#inspect(id);
     } else {
-      void this.#conclude(container, whyGone(started, this.#records.directory));
+      void this.#finish(container, whyGone(started, this.#records.directory));
     }
-    // Read through the map's value: `#inspect` may have moved it on.
+    // Read the state again: `#inspect` may have changed it.
     if (this.#containers.get(id)?.state === "RUNNING") {
       return { containerId: id, state: "RUNNING", pid: supervisorPid ?? 0 };
     }
@@ -389,7 +391,7 @@ export class SupervisedContainerizer implements Containerizer {
     return err({ code: "CONTAINER_NOT_RUNNING", containerId: id });
   }
 
-  /** Looks whether a container that is no child of this process has ended. */
+  /** Checks whether a watched container has ended. */
   #inspect(id: ContainerId): void {
     const container = this.#containers.get(id);
     if (container?.state !== "RUNNING") return;
@@ -398,11 +400,11 @@ export class SupervisedContainerizer implements Containerizer {
       if (supervisor === undefined) return;
       if (this.#records.ended(id) === undefined && isAlive(supervisor)) return;
     } catch {
-      // It could not be seen; the next look is never far.
+      // Unreadable for now; the next poll retries.
       return;
     }
     container.supervisorPid = undefined;
-    void this.#conclude(container, "Its supervisor was killed while the agent was not its parent");
+    void this.#finish(container, "Its supervisor was killed while the agent was not its parent");
   }
 
   #killSupervisor(container: Container): void {
@@ -410,40 +412,40 @@ export class SupervisedContainerizer implements Containerizer {
     if (supervisor !== undefined && isAlive(supervisor)) signalProcess(supervisor.pid, "SIGKILL");
   }
 
-  /** From the command's end to the container's. `unseen`: what to say when no end was recorded. */
-  async #conclude(container: Container, unseen: string): Promise<void> {
+  /** Cleans up after the command has ended. `unseen`: the message if no end was recorded. */
+  async #finish(container: Container, unseen: string): Promise<void> {
     if (container.state !== "RUNNING") return;
     if (container.hasGrace) return await this.#drain(container, unseen);
     container.state = "ENDING";
     const id = container.containerId;
     this.#watch.delete(id);
     this.#records.leave(id);
-    let termination = await patiently(() => this.#endOf(container, unseen));
+    let termination = await retryIfExhausted(() => this.#endOf(container, unseen));
     await Promise.all(this.#inside(id).map(({ containerId }) => this.destroy(containerId)));
     await this.#sweep(container);
-    const limitation = await patiently(() => this.#limitOf(container, termination));
+    const limitation = await retryIfExhausted(() => this.#limitOf(container, termination));
     if (limitation !== undefined) {
-      // Written before the cgroup, the only other witness, goes.
+      // Record it before removing the cgroup, the only other evidence.
       this.#records.writeLimited(id, limitation);
       const waitStatus = "waitStatus" in termination ? termination.waitStatus : undefined;
       termination = { kind: "LIMITED", ...limitation, waitStatus };
-      // The memory is that of the container around it.
+      // A nested container uses its parent's memory.
       if (container.inside !== undefined) this.#exceeded(container.inside, limitation);
     }
     await this.#isolation.release(container);
     container.end(termination);
   }
 
-  /** Its command has ended of what it was told: the others have their time, too. */
+  /** The command has ended during a grace period: wait for the other processes. */
   async #drain(container: Container, unseen: string): Promise<void> {
     if (container.isDraining) return;
     container.isDraining = true;
     for (let pauseMs = 2; container.hasGrace; pauseMs = Math.min(2 * pauseMs, 50)) {
-      const left = await patiently(() => this.#ownProcesses(container));
+      const left = await retryIfExhausted(() => this.#ownProcesses(container));
       if (left.length === 0) container.hasGrace = false;
       else await sleep(pauseMs);
     }
-    await this.#conclude(container, unseen);
+    await this.#finish(container, unseen);
   }
 
   #endOf(container: Container, why: string): ContainerTermination {
@@ -451,10 +453,7 @@ export class SupervisedContainerizer implements Containerizer {
     return recordedEnd(records, container.containerId) ?? unrecordedEnd(records, container, why);
   }
 
-  /**
-   * Also of a command that succeeded although a child of it was killed: as in Mesos, the first
-   * process that is killed for want of memory is the end of its container.
-   */
+  /** As in Mesos, any OOM kill makes the container LIMITED, even if the command succeeded. */
   #limitOf(container: Container, termination: ContainerTermination): Limitation | undefined {
     const recorded = container.limitation ?? this.#records.limited(container.containerId);
     if (recorded !== undefined) return recorded;
@@ -462,7 +461,7 @@ export class SupervisedContainerizer implements Containerizer {
     return this.#isolation.limitation(container);
   }
 
-  /** Ends a container that uses more than it may of what the kernel does not bound. */
+  /** Kills a container for exceeding a limit that the kernel does not enforce. */
   #exceeded(id: ContainerId, limitation: Limitation): void {
     const container = this.#running(id);
     if (!container.ok) return;
@@ -474,13 +473,13 @@ export class SupervisedContainerizer implements Containerizer {
   async #sweep(container: Container): Promise<void> {
     const deadlineMs = performance.now() + SWEEP_TIMEOUT_MS;
     for (let pauseMs = 1; performance.now() < deadlineMs; pauseMs = Math.min(2 * pauseMs, 50)) {
-      if (await patiently(() => this.#isolation.killAll(container))) return;
+      if (await retryIfExhausted(() => this.#isolation.killAll(container))) return;
       await sleep(pauseMs);
     }
   }
 }
 
-/** The group whose shared memory the container is to have. */
+/** The group whose IPC namespace the container joins. */
 function sharedGroup({ group, sharedMemory }: ContainerSpec): ContainerId | undefined {
   return sharedMemory?.mode === "PRIVATE" ? undefined : group?.id;
 }

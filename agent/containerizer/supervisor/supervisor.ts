@@ -1,7 +1,4 @@
-/**
- * Starts one supervisor and lets go of it. It stays up to the moment before the command: what is
- * alike for its kind of container is made, what is this container's own it waits to be told.
- */
+/** Starts a detached supervisor, which does the common setup and then waits for instructions. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
 import { Socket } from "node:net";
@@ -13,15 +10,15 @@ import type { HostTools } from "./host-tools.ts";
 import { MACHINE_DESCRIPTOR } from "./instructions.ts";
 import { COMMAND_FUNCTIONS, SUPERVISOR_SCRIPT } from "./script.ts";
 
-/** What has to be known before it is started; two of one kind are as good as each other. */
+/** Everything that must be known at its start. Supervisors of one kind are interchangeable. */
 export interface SupervisorKind {
-  /** The argv that it is run by: into its namespaces. */
+  /** The argv prefix that enters its namespaces. */
   readonly enter: readonly string[];
-  /** A process id namespace is among them. */
+  /** They include a new PID namespace. */
   readonly hasInit: boolean;
-  /** It gets the machine's root folder as a descriptor. */
+  /** It gets a descriptor of the host's root directory. */
   readonly seesMachine: boolean;
-  /** What mount(8) can mount before, if that is wanted. */
+  /** Mounts that a spare can make in advance. */
   readonly mounts: { readonly program: string; readonly table: string } | undefined;
 }
 
@@ -30,70 +27,67 @@ export interface SupervisorStart {
   readonly tools: HostTools;
   /** Path of its records without suffix. */
   readonly record: string;
-  /** The command's. */
   readonly streams: Omit<StandardStreams, "stdin"> & { readonly stdin?: number };
-  /** Become its descriptors 5, 6 and so on; absent: none. */
+  /** Passed as descriptors 5 and up. */
   readonly descriptors?: readonly number[];
 }
 
-const WORD_DESCRIPTOR = 9;
+const CONTROL_DESCRIPTOR = 9;
 /** The supervisor has descriptors 5 to 8 free for namespaces; later shells close them. */
 export const FIRST_DESCRIPTOR = 5;
 
 export class Supervisor {
   readonly pid: number;
-  /** Resolves with how it ended, in words. */
+  /** Resolves with its signal or exit status, as text. */
   readonly ended: Promise<string>;
-  /** Resolves when the command has begun, or never will: nobody reads any more. */
+  /** Resolves when the socket closes: the command has started, or never will. */
   readonly taken: Promise<void>;
   isGone = false;
-  readonly #word: Socket;
+  readonly #control: Socket;
 
-  constructor(child: ChildProcess, pid: number, word: Socket) {
+  constructor(child: ChildProcess, pid: number, control: Socket) {
     this.pid = pid;
-    this.#word = word;
+    this.#control = control;
     this.ended = new Promise((resolve) => {
       child.once("exit", (code, signal) => {
         this.isGone = true;
         resolve(signal ?? `status ${code}`);
       });
     });
-    this.taken = new Promise((resolve) => word.once("close", () => resolve()));
-    // It has gone: `ended` says so.
-    word.on("error", () => {});
-    word.write(COMMAND_FUNCTIONS);
-    // So that its end is seen.
-    word.resume();
-    // A container never keeps the agent from ending.
+    this.taken = new Promise((resolve) => control.once("close", () => resolve()));
+    // An error means that it has exited, which `ended` reports.
+    control.on("error", () => {});
+    control.write(COMMAND_FUNCTIONS);
+    // A paused socket would never emit "close".
+    control.resume();
+    // A container must not keep the agent process alive.
     child.unref();
-    word.unref();
+    control.unref();
   }
 
-  /** Says something that more will follow. Resolves when it is done: true, or that it never is. */
+  /** Sends setup steps. Resolves to true when they are done, or false if the shell exits. */
   prepare(text: string): Promise<boolean> {
-    // A line in answer, on the same socket.
-    this.#word.write(`${text}echo prepared >&0\n`);
-    const word = this.#word;
+    // The shell answers on the same socket.
+    this.#control.write(`${text}echo prepared >&0\n`);
+    const control = this.#control;
     return Promise.race([
-      new Promise<boolean>((resolve) => word.once("data", () => resolve(true))),
+      new Promise<boolean>((resolve) => control.once("data", () => resolve(true))),
       this.taken.then(() => false),
     ]);
   }
 
-  /** The last word; nothing before it starts the command. */
-  tell(text: string): void {
-    this.#word.end(text);
+  /** Sends the final script, which starts the command. */
+  run(text: string): void {
+    this.#control.end(text);
   }
 
-  /** Nothing is to be started. It ends by itself, as it does when the agent is killed. */
+  /** Closes the socket, so that the supervisor exits as it would if the agent died. */
   dismiss(): void {
-    this.#word.destroy();
+    this.#control.destroy();
   }
 }
 
-/**
- * The supervisor in a session of its own, with no descriptor of the agent's but those named here.
- */
+/** Starts it in a new session. It inherits only the descriptors named here. */
 export async function startSupervisor(
   start: SupervisorStart,
 ): Promise<Result<Supervisor, LaunchError>> {
@@ -128,9 +122,9 @@ export async function startSupervisor(
     const cause = await new Promise((resolve) => spawned.once("error", resolve));
     return err({ code: "SPAWN_FAILED", path: file, errno: errnoOf(cause) });
   }
-  const word = Array.from<unknown>(spawned.stdio)[WORD_DESCRIPTOR];
-  assert(word instanceof Socket, "node:child_process makes its pipes of sockets");
-  return ok(new Supervisor(spawned, spawned.pid, word));
+  const control = Array.from<unknown>(spawned.stdio)[CONTROL_DESCRIPTOR];
+  assert(control instanceof Socket, "node:child_process makes its pipes of sockets");
+  return ok(new Supervisor(spawned, spawned.pid, control));
 }
 
 function supervisorArgv({ kind, tools, record }: SupervisorStart): readonly string[] {
@@ -143,7 +137,7 @@ function supervisorArgv({ kind, tools, record }: SupervisorStart): readonly stri
 }
 
 function extraDescriptors(given: readonly number[], machine?: number): (number | "ignore")[] {
-  const length = WORD_DESCRIPTOR - FIRST_DESCRIPTOR;
+  const length = CONTROL_DESCRIPTOR - FIRST_DESCRIPTOR;
   const all = Array.from({ length }, (_, index) => given[index] ?? "ignore");
   assert(given.length <= all.length, "descriptors 5 to 8 are free");
   if (machine === undefined) return all;

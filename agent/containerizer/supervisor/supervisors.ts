@@ -1,7 +1,4 @@
-/**
- * Hands out the supervisor of a new container, with its records and its output in place: one that
- * waits, or one that is made on the spot. From there on the two are the same.
- */
+/** Provides a new container's supervisor, spare or fresh, with its records and output in place. */
 import { randomUUID } from "node:crypto";
 import { closeSync, openSync, readFileSync } from "node:fs";
 import { hostname } from "node:os";
@@ -24,49 +21,48 @@ import {
   startSupervisor,
 } from "./supervisor.ts";
 
-/** Between the beginning of a command and a new spare. */
+/** Delay between a command's start and the next spare. */
 const REFILL_AFTER_MS = 10;
 
 export interface Provided {
   readonly supervisor: Supervisor;
-  /** The file with the table of what is still to be mounted; undefined: nothing is. */
+  /** An fstab file with the remaining mounts, if any. */
   readonly mountsFile: string | undefined;
 }
 
 export class Supervisors {
   readonly #records: Records;
   readonly #spares: Spares;
-  /** How many are handed out whose command has not begun. */
-  #beginning = 0;
+  /** The number of launches whose command has not started yet. */
+  #starting = 0;
   #refill: NodeJS.Timeout | undefined;
 
-  /** `spares`: how many wait at one time. */
   constructor(records: Records, spares: number) {
     this.#records = records;
     this.#spares = new Spares(records, spares);
   }
 
-  /** For a container whose id is reserved. After an error no supervisor is left. */
+  /** The container's id must be reserved. An error leaves no supervisor behind. */
   async provide(plan: CommandPlan): Promise<Result<Provided, LaunchError>> {
-    this.#beginning++;
+    this.#starting++;
     const spare = this.#takeSpare(plan);
     const provided = await this.#provide(plan, spare);
     if (!provided.ok) {
       if (spare !== undefined) this.#spares.discard(spare);
-      this.#beginning--;
+      this.#starting--;
       return provided;
     }
-    void provided.value.supervisor.taken.then(() => this.#begun(plan.tools));
+    void provided.value.supervisor.taken.then(() => this.#commandStarted(plan.tools));
     return provided;
   }
 
-  /** More are made when nobody has to wait for it: a command that begins has to be loaded. */
-  #begun(tools: HostTools): void {
-    this.#beginning--;
+  /** Delays the refill, so that it does not compete with a command that is still loading. */
+  #commandStarted(tools: HostTools): void {
+    this.#starting--;
     this.#refill ??= setTimeout(() => {
       this.#refill = undefined;
-      // Else it is done after those that have come since.
-      if (this.#beginning === 0) this.#spares.refill(tools);
+      // Otherwise the launches in progress trigger the refill.
+      if (this.#starting === 0) this.#spares.refill(tools);
     }, REFILL_AFTER_MS).unref();
   }
 
@@ -126,20 +122,18 @@ function kindOf(entry: Entry): SupervisorKind {
   };
 }
 
-// Supervisors that are started before they are needed: starting one takes some milliseconds of the
-// agent and of the machine, telling one what to run takes none.
+// Spares are supervisors started ahead of need, which saves milliseconds per launch.
 //
-// 1. A spare that ends, is not as it should be, or was made while the machine looked different is
-// never used; whoever asks then makes a supervisor on the spot, which is the same but for the time.
-// 2. Spares are of one kind, the one that is asked for. 3. One is made at a time, and only when
-// nothing else is being started (`refill`). 4. They end with `close`, and by themselves with the
-// agent.
+// 1. A spare that has died, is broken or predates a change to the host is never used.
+// 2. All spares are of the kind that is currently in demand.
+// 3. They start one at a time, and only while no launch is in progress (`refill`).
+// 4. They exit on `close`, or when the agent dies.
 
-/** How many an agent keeps: tasks often come in pairs. */
+/** Tasks often come in pairs. */
 export const SPARE_SUPERVISORS = 2;
-/** So often in a row another kind has to be asked for before spares are made of that one. */
+/** Switch kinds after this many consecutive requests for another one. */
 const OTHERS_MIN = 3;
-/** Between a spare's unexpected end and the next one: something may be ending them all. */
+/** Delay after a spare dies unexpectedly, in case something is killing them all. */
 const REPLACE_AFTER_MS = 1_000;
 const STARTED_TRIES = 50;
 const STARTED_PAUSE_MS = 2;
@@ -148,11 +142,11 @@ export interface Spare {
   readonly supervisor: Supervisor;
   /** Path of its records without suffix. */
   readonly record: string;
-  /** Paths of the files that its output goes to. */
+  /** Paths of its output files. */
   readonly output: { readonly stdout: string; readonly stderr: string };
 }
 
-interface World {
+interface HostState {
   /** As in /proc/self/mountinfo. */
   readonly mounts: string;
   readonly hostname: string;
@@ -160,8 +154,8 @@ interface World {
 
 interface Waiting extends Spare {
   readonly key: string;
-  /** How the machine looked when it was made. */
-  readonly world: World;
+  /** The host's state when the spare started. */
+  readonly host: HostState;
   readonly started: StartedRecord;
 }
 
@@ -174,7 +168,7 @@ export class Spares {
   #isMaking = false;
   #isClosed = false;
 
-  /** `count`: how many wait at one time; 0: none, ever. */
+  /** `count`: how many to keep; 0 disables spares. */
   constructor(records: Records, count: number) {
     this.#records = records;
     this.#count = count;
@@ -189,12 +183,12 @@ export class Spares {
       const at = this.#waiting.findIndex((waiting) => waiting.key === key);
       const [spare] = at < 0 ? [] : this.#waiting.splice(at, 1);
       if (spare === undefined) return undefined;
-      if (isFit(spare, kind)) return spare;
+      if (isUsable(spare, kind)) return spare;
       this.discard(spare);
     }
   }
 
-  /** Makes what is missing. To be called when nothing else is being started. */
+  /** Tops up the spares. Call it only while no launch is in progress. */
   refill(tools: HostTools): void {
     const kind = this.#wanted;
     if (kind === undefined || this.#isMaking || this.#isClosed) return;
@@ -205,7 +199,7 @@ export class Spares {
     setImmediate(() => {
       void this.#make(kind, tools).then((isMade) => {
         this.#isMaking = false;
-        // A machine that cannot make one is not asked again before the next launch.
+        // After a failure, do not retry until the next launch.
         if (isMade) this.refill(tools);
       });
     });
@@ -218,8 +212,8 @@ export class Spares {
 
   async #make(kind: SupervisorKind, tools: HostTools): Promise<boolean> {
     const record = this.#records.spare(randomUUID());
-    const world = worldOf(kind);
-    if (world === undefined) return false;
+    const host = hostStateOf(kind);
+    if (host === undefined) return false;
     const steps = this.#stepsOf(kind, record);
     const output = { stdout: `${record}.stdout`, stderr: `${record}.stderr` };
     const made = steps.ok ? await start({ kind, tools, record, output }) : steps;
@@ -236,7 +230,7 @@ export class Spares {
       this.discard(spare);
       return false;
     }
-    const waiting = { ...spare, key: keyOf(kind), world, started };
+    const waiting = { ...spare, key: keyOf(kind), host, started };
     this.#waiting.push(waiting);
     void supervisor.ended.then(() => this.#lost(waiting, tools));
     return true;
@@ -248,10 +242,7 @@ export class Spares {
     return file.ok ? ok(preparation(mounts.program, file.value)) : file;
   }
 
-  /**
-   * Its child may be sooner in saying that it is prepared. Undefined: it says nothing, or cannot be
-   * read, as when the agent is out of descriptors.
-   */
+  /** Polls, as the child may answer first. Undefined if the record is missing or unreadable. */
   async #startedOf(record: string): Promise<StartedRecord | undefined> {
     try {
       for (let tries = 0; tries < STARTED_TRIES; tries++) {
@@ -260,7 +251,7 @@ export class Spares {
         await sleep(STARTED_PAUSE_MS);
       }
     } catch {
-      // Containers are launched without it.
+      // Launches work without spares.
     }
     return undefined;
   }
@@ -276,10 +267,9 @@ export class Spares {
     this.discard(spare);
   }
 
-  /** One that was taken and is of no use. */
   discard({ supervisor, record }: Spare): void {
     supervisor.dismiss();
-    // It writes how it ended before it does.
+    // Wait, because it writes its records as it exits.
     void supervisor.ended.then(() => this.#records.removeSpare(record));
   }
 }
@@ -305,10 +295,10 @@ function keyOf({ enter, hasInit, seesMachine, mounts }: SupervisorKind): string 
   return JSON.stringify([enter, hasInit, seesMachine, mounts?.program, mounts?.table]);
 }
 
-function isFit({ supervisor, started, world }: Waiting, kind: SupervisorKind): boolean {
-  const now = worldOf(kind);
-  if (supervisor.isGone || world.hostname !== now?.hostname) return false;
-  if (!isFollowed(world.mounts, now.mounts)) return false;
+function isUsable({ supervisor, started, host }: Waiting, kind: SupervisorKind): boolean {
+  const now = hostStateOf(kind);
+  if (supervisor.isGone || host.hostname !== now?.hostname) return false;
+  if (!isFollowed(host.mounts, now.mounts)) return false;
   try {
     const child = started.commandPid === undefined ? undefined : readProcess(started.commandPid);
     return isAlive(started.supervisor) && child?.parentPid === supervisor.pid;
@@ -317,11 +307,8 @@ function isFit({ supervisor, started, world }: Waiting, kind: SupervisorKind): b
   }
 }
 
-/**
- * What a spare with namespaces of its own has a copy of. Undefined: it cannot be read, as when the
- * agent is out of descriptors.
- */
-function worldOf({ enter }: SupervisorKind): World | undefined {
+/** The host state that a spare's namespaces copy; undefined if unreadable. */
+function hostStateOf({ enter }: SupervisorKind): HostState | undefined {
   if (enter.length === 0) return { mounts: "", hostname: "" };
   return ignoreErrors(() => ({
     mounts: readFileSync("/proc/self/mountinfo", "utf8"),
@@ -335,25 +322,24 @@ interface Mount {
 }
 
 /**
- * Whether a copy of the machine's mounts that was made before is as good as one made now. A copy
- * follows the machine (as its slave) wherever the mount above is shared; what is mounted,
- * unmounted or changed otherwise stays out of it. Pure.
+ * Whether an older copy of the host's mounts is still current. As a slave it receives mounts and
+ * unmounts under shared parents, and no other change. Pure.
  *
- * Texts of /proc/self/mountinfo, lines like
+ * The arguments are texts of /proc/self/mountinfo:
  *   `33 25 0:28 / /sys/fs/cgroup/cpu rw,relatime shared:9 - cgroup cgroup rw,cpu`
- * number, number of the mount above, device, root, path, options, how it is shared. What stands
- * behind the dash belongs to the file system and is the same in every copy.
+ * The fields are id, parent id, device, root, path, options and propagation. The part after the
+ * dash describes the file system and is the same in every copy.
  */
 export function isFollowed(before: string, now: string): boolean {
   if (before === now) return true;
-  const [then, today] = [parse(before), parse(now)];
+  const [then, current] = [parse(before), parse(now)];
   const isShared = (id: string): boolean =>
-    / shared:\d+/.test((then.get(id) ?? today.get(id))?.text ?? "");
+    / shared:\d+/.test((then.get(id) ?? current.get(id))?.text ?? "");
   for (const [id, mount] of then) {
-    const same = today.get(id);
+    const same = current.get(id);
     if (same === undefined ? !isShared(mount.above) : same.text !== mount.text) return false;
   }
-  return [...today].every(([id, { above }]) => then.has(id) || isShared(above));
+  return [...current].every(([id, { above }]) => then.has(id) || isShared(above));
 }
 
 function parse(mountinfo: string): ReadonlyMap<string, Mount> {

@@ -1,3 +1,12 @@
+/**
+ * Node cannot allocate a terminal, so script(1) does. It runs inside the container, between the
+ * container's streams and the command.
+ *
+ * 1. The first size is set before the command starts, later ones from outside (`resize`).
+ * 2. stty turns echo on. From util-linux 2.35, script(1) turns it off if its input is not a
+ *    terminal, and older versions lack the option that prevents this.
+ * 3. script(1) reports death by a signal as exit status 128 + signal.
+ */
 import { statSync } from "node:fs";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { TerminalSize } from "../containerizer.ts";
@@ -5,10 +14,10 @@ import { ignoreErrors, readIfReadable } from "../host/files.ts";
 import { succeeds } from "../host/programs.ts";
 import { type HostTools, quoted, quotedAll } from "./host-tools.ts";
 
-/** In the words of the shell that sets a terminal's first size and then becomes the command. */
+/** Marks the command line of the shell that sets the first size. */
 const SIZING = ": rimrock sizes this terminal";
 
-/** The argv that runs `argv` at a terminal. The error is a sentence without its full stop. */
+/** Wraps `argv` to run it at a terminal. The error is a clause. */
 export function atTerminal(
   argv: readonly string[],
   { rows, columns }: TerminalSize,
@@ -20,7 +29,7 @@ export function atTerminal(
     return err("a terminal needs the program script; install util-linux (on Debian: bsdutils)");
   }
   if (stty === undefined) return err("a terminal needs the program stty; install coreutils");
-  // script(1) runs its text by $SHELL, which is the container's to choose and may be anything.
+  // script(1) runs its command with $SHELL, which the container may set to anything.
   const shell = shellVariable === undefined ? "unset SHELL" : `SHELL=${quoted(shellVariable)}`;
   const size = `${quoted(stty)} echo rows ${rows} cols ${columns}`;
   const text = `${SIZING}; ${shell}; ${size}; exec ${quotedAll(argv)}`;
@@ -28,9 +37,8 @@ export function atTerminal(
 }
 
 /**
- * A file by which the terminal of these processes can be opened, whatever their mount namespace;
- * undefined: none of them has one at its input, output or errors, or it is still to get its first
- * size.
+ * A path that opens these processes' terminal from any mount namespace. Undefined if none of their
+ * standard streams is a terminal, or its first size is not set yet.
  */
 export function terminalOf(pids: readonly number[]): string | undefined {
   // The oldest first: a program in the container may open terminals of its own.
@@ -44,8 +52,8 @@ export function terminalOf(pids: readonly number[]): string | undefined {
 }
 
 /**
- * Major numbers of pseudo-terminals, from the first on (Linux' devices.txt). Where its root was
- * changed a process has its terminal from a mount that is gone, under no name.
+ * The major numbers of pseudo-terminals (Linux's devices.txt). Names cannot identify one: after a
+ * root change, its mount is gone.
  */
 const [TERMINAL_MAJOR, TERMINAL_MAJORS] = [136, 8];
 
@@ -59,7 +67,7 @@ function isSizing(pid: number): boolean {
   return readIfReadable(`/proc/${pid}/cmdline`)?.includes(SIZING) ?? true;
 }
 
-/** False: the terminal has gone, or it was none. */
+/** False if the path is not, or no longer, a terminal. */
 export async function setTerminalSize(
   terminal: string,
   { rows, columns }: TerminalSize,

@@ -1,7 +1,4 @@
-/**
- * Accounts of this machine: those of /etc/passwd at once, those of a directory service once they
- * were asked for (`findUser`).
- */
+/** The host's accounts: from /etc/passwd, or from a directory service after `findUser`. */
 import { execFile } from "node:child_process";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { Account, ContainerSpec, LaunchError, UserRange } from "../containerizer.ts";
@@ -20,18 +17,15 @@ export function parsePasswd(text: string, user: string): Account | undefined {
   return undefined;
 }
 
-/** Users of a directory service, by the names that were asked for. */
+/** Cache of directory service users, by the name looked up. */
 const found = new Map<string, { readonly account: Account; readonly foundMs: number }>();
 const asked = new Map<string, Promise<void>>();
-/** For so long a directory is not asked again about whom it knew. */
+/** Lifetime of a cache entry. */
 const FOUND_MS = 60_000;
 
-/**
- * To be awaited before a launch as this user. Undefined: there is nothing to wait for, as for all
- * users of /etc/passwd.
- */
+/** Await this before launching as `user`. Undefined if no lookup is needed. */
 export function findUser(user: string | undefined): Promise<void> | undefined {
-  // To getent a number is an id; to the system, where a name is meant, it is a name.
+  // getent would treat a numeric name as a user id.
   if (user === undefined || user === "" || /^\d+$|\0/.test(user)) return undefined;
   const known = found.get(user);
   if (known !== undefined && performance.now() - known.foundMs < FOUND_MS) return undefined;
@@ -44,9 +38,9 @@ export function findUser(user: string | undefined): Promise<void> | undefined {
 
 async function askDirectory(user: string): Promise<void> {
   const lines = await getent("passwd", [user]);
-  // While the directory is away, whom it knew is known.
+  // Keep the cached entry while the directory is unreachable.
   if (!lines.ok) return;
-  // The name that it has may be written another way, as in "Jane" and "jane@corp.example".
+  // The directory may spell the name differently: "Jane", "jane@corp.example".
   const [line = ""] = lines.value;
   const account = parsePasswd(line, line.slice(0, line.indexOf(":")));
   if (account === undefined) found.delete(user);
@@ -57,7 +51,7 @@ function inPasswd(user: string): Result<Account | undefined, LaunchError> {
   return tryFile("read", PASSWD, () => parsePasswd(readIfExists(PASSWD) ?? "", user));
 }
 
-/** The account to change to; undefined: the agent runs as that user already. */
+/** The account to switch to; undefined if the agent already runs as that user. */
 export function accountToBecome(
   user: string | undefined,
 ): Result<Account | undefined, LaunchError> {
@@ -72,7 +66,7 @@ export function accountToBecome(
   return ok(account);
 }
 
-/** Who owns on this machine what is an account's of a container with users of its own. */
+/** Maps an account in a user namespace to its ids on the host. */
 export function ownerIn(
   users: UserRange | undefined,
   account: Account | undefined,
@@ -82,7 +76,7 @@ export function ownerIn(
   return { userId: users.from + userId, groupId: users.from + groupId };
 }
 
-/** The owner of what is to be a user's; undefined: the agent. */
+/** The host account that should own a user's files; undefined for the agent's. */
 export function ownerOf(
   user: string | undefined,
   users: UserRange | undefined,
@@ -91,17 +85,16 @@ export function ownerOf(
   return account.ok ? ok(ownerIn(users, account.value)) : account;
 }
 
-/** The account that a container's command is to run as; undefined: the agent's own. */
+/** The account that runs the command; undefined for the agent's. */
 export function accountOf({ user, root }: ContainerSpec): Result<Account | undefined, LaunchError> {
   return root === undefined ? accountToBecome(user) : ok(root.account);
 }
 
-/** A directory that does not answer is as good as none. */
 const ANSWER_MS = 10_000;
-/** What getent(1) says where it does not know all of them. */
+/** getent(1)'s exit status if some keys were not found. */
 const SOME_UNKNOWN = 2;
 
-/** Lines as in /etc/passwd and /etc/group, of the keys that are known. The error is a clause. */
+/** The passwd or group lines of the keys that exist. The error is a clause. */
 export function getent(
   database: "passwd" | "group",
   keys: readonly string[],

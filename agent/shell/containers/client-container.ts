@@ -1,4 +1,4 @@
-/** One container that a client launched, as the agent remembers it. */
+/** Containers that clients launch: their state, errors, names and records. */
 
 import { createHash } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
@@ -16,53 +16,47 @@ import {
 import { ignoreErrors, replacePrivate } from "../../containerizer/host/files.ts";
 import type { PipedOutput } from "./output.ts";
 
-/** Its streams, while the agent holds their other ends: of a session. */
+/** The agent's ends of a session's streams. */
 export interface SessionPipes {
   readonly stdin: Socket;
   readonly output: PipedOutput;
-  /** Nobody will write or read any more. Idempotent. */
+  /** Idempotent. */
   close(): void;
 }
 
 export interface ClientContainer extends ClientContainerRecord {
   readonly id: ContainerId;
-  /** Undefined: it writes into its sandbox. */
+  /** Undefined if its output goes to its sandbox. */
   readonly pipes: SessionPipes | undefined;
-  /** Resolves when it has ended and nothing of it is left. */
+  /** Resolves when it has ended and is cleaned up. */
   readonly ended: Promise<ContainerTermination>;
   termination: ContainerTermination | undefined;
 }
 
 export type ContainerCallError =
-  /** No such container, or none any more. */
   | { readonly code: "CONTAINER_NOT_FOUND"; readonly chain: ContainerChain }
   | { readonly code: "PARENT_NOT_FOUND"; readonly chain: ContainerChain }
   | { readonly code: "PARENT_NOT_RUNNING"; readonly chain: ContainerChain }
   | { readonly code: "CONTAINER_NOT_RUNNING"; readonly chain: ContainerChain }
   | { readonly code: "CONTAINER_STILL_RUNS"; readonly chain: ContainerChain }
-  /** A task's or an executor's: the agent itself removes it. */
+  /** It belongs to a task or an executor, so only the agent removes it. */
   | { readonly code: "CONTAINER_OF_TASK"; readonly chain: ContainerChain }
   | { readonly code: "RESOURCES_MISSING"; readonly chain: ContainerChain }
   | { readonly code: "SIGNAL_UNKNOWN"; readonly signal: number }
   | { readonly code: "INPUT_TAKEN"; readonly chain: ContainerChain }
   | { readonly code: "NO_INPUT"; readonly chain: ContainerChain }
   | { readonly code: "NO_TERMINAL"; readonly chain: ContainerChain }
-  /** Neither a session nor at a terminal: what it writes is in its sandbox. */
+  /** It is not a session and has no terminal, so its output is in its sandbox. */
   | { readonly code: "NO_OUTPUT"; readonly chain: ContainerChain }
   | { readonly code: "INPUT_BROKEN"; readonly chain: ContainerChain; readonly errno: string }
   | { readonly code: "TOO_MANY_CONTAINERS"; readonly limit: number }
-  /** `why`: a sentence. CLIENT: it cannot be launched as it was asked for. */
+  /** `why` is a sentence. CLIENT: the request is at fault. */
   | { readonly code: "LAUNCH_FAILED"; readonly why: string; readonly fault: "CLIENT" | "AGENT" };
 
-/**
- * Mesos' names of containers: a value of the client's choice, and those of the containers around
- * it.
- *
- * The outermost first; at least one.
- */
+/** The values of a Mesos ContainerID and its parents, outermost first. Never empty. */
 export type ContainerChain = readonly string[];
 
-/** Containers inside each other: each is a folder within a folder. */
+/** Each level of nesting adds to the sandbox's path. */
 const DEPTH_MAX = 32;
 
 /** The error is the rest of a sentence that begins with the id. */
@@ -86,7 +80,6 @@ export function messageOf(chain: ContainerChain): mesos.ContainerID {
   return { value, parent: messageOf(outer.toReversed()) };
 }
 
-/** As people write it. */
 export function chainText(chain: ContainerChain): string {
   return chain.join(".");
 }
@@ -95,22 +88,18 @@ export function isWithin(chain: ContainerChain, outer: ContainerChain): boolean 
   return chain.length > outer.length && outer.every((value, at) => chain[at] === value);
 }
 
-/**
- * The containerizer's name of a container that a client named: clients choose freely, and may
- * choose the same below two parents, or the name of somebody's task.
- */
+/** Hashes the chain, because a client may reuse a name under another parent, or pick a task's. */
 export function containerizerId(chain: ContainerChain): ContainerId {
-  // No value has a NUL in it.
+  // No value contains a NUL.
   const hash = createHash("sha256").update(chain.join("\0")).digest("hex").slice(0, 40);
   return generatedId(`client-${hash}`);
 }
 
-// The containers that clients launched and that outlive the agent, one file each, written before
-// the container is launched: `<directory>/<the containerizer's name of it>`.
+// A container that outlives the agent has the record `<directory>/<id>`, written before launch.
 
 export interface ClientContainerRecord {
   readonly chain: ContainerChain;
-  /** With no link in it when it was made. */
+  /** Free of symlinks when it was created. */
   readonly sandboxDirectory: string;
   readonly hasTerminal: boolean;
   /** The container whose namespaces and limits it shares, if any. */
@@ -127,7 +116,7 @@ export class ClientContainerRecords {
     this.#directory = directory;
   }
 
-  /** Throws when the folder cannot be read: nothing would be known of what runs. */
+  /** Throws if the directory is unreadable, since running containers would go unnoticed. */
   readAll(): ReadonlyMap<ContainerId, ClientContainerRecord> {
     mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
     const records = new Map<ContainerId, ClientContainerRecord>();
@@ -135,7 +124,7 @@ export class ClientContainerRecords {
       const id = containerId(name);
       const record = id.ok ? this.#read(name) : undefined;
       if (id.ok && record !== undefined) records.set(id.value, record);
-      // A torn file was not yet followed by a container.
+      // A torn record means that its container was never launched.
       else rmSync(join(this.#directory, name), { force: true, recursive: true });
     }
     return records;
@@ -152,7 +141,7 @@ export class ClientContainerRecords {
     rmSync(join(this.#directory, id), { force: true });
   }
 
-  /** Our own writing, so it has the shape it was written in. */
+  /** Only `write` creates these files, so the shape is known. */
   #read(name: string): ClientContainerRecord | undefined {
     if (name.endsWith(".new")) return undefined;
     return ignoreErrors(() => JSON.parse(readFileSync(join(this.#directory, name), "utf8")));

@@ -1,9 +1,9 @@
 /**
- * The containers that clients launch through the agent's API, inside those of tasks or beside them.
+ * Manages the containers that clients launch through the agent API, nested or standalone.
  *
- * 1. A container ends at the latest with the one that it is in. 2. A session ends with the agent
- * process; the others outlive it, and are found again by their records. 3. The end of a container
- * is remembered until it is removed; of more than `ENDED_KEPT` the oldest is forgotten.
+ * 1. A container never outlives its parent.
+ * 2. A session ends with the agent process. Other containers survive it and are recovered.
+ * 3. A termination is kept until the container is removed, for the latest `ENDED_KEPT` at most.
  */
 import { realpathSync, writeSync } from "node:fs";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
@@ -40,10 +40,10 @@ import {
   findTaskContainer,
   isAlive,
   limitsOf,
+  type ParentContext,
+  type ParentOptions,
+  parentContextOf,
   processesOf,
-  type Surroundings,
-  type SurroundingsOptions,
-  surroundingsOf,
   type TaskContainer,
 } from "./task-containers.ts";
 
@@ -51,9 +51,9 @@ import {
 const ALIVE_MAX = 200;
 const ENDED_KEPT = 200;
 
-export interface ClientContainersOptions extends SurroundingsOptions {
+export interface ClientContainersOptions extends ParentOptions {
   readonly containerizer: Containerizer;
-  /** The agent's own: pipes are made there. */
+  /** Private to the agent; FIFOs are created here. */
   readonly metaDirectory: string;
   readonly inputs: TerminalInputs;
   readonly records: ClientContainerRecords;
@@ -61,7 +61,7 @@ export interface ClientContainersOptions extends SurroundingsOptions {
   readonly fetchCache: FetchCache;
 }
 
-/** What is being made ready for its launch. */
+/** A launch in progress. */
 interface Launching {
   readonly chain: ContainerChain;
   readonly cancel: AbortController;
@@ -71,12 +71,12 @@ export type FoundContainer =
   | TaskContainer
   | { readonly kind: "CLIENT"; readonly container: ClientContainer };
 
-/** EXISTS: one of this name, whose launch this may be the repetition of. */
+/** EXISTS: the name is taken, perhaps because this call is a retry. */
 export type LaunchOutcome = Result<"LAUNCHED" | "EXISTS", ContainerCallError>;
 
 export class ClientContainers {
   readonly #options: ClientContainersOptions;
-  /** In the order of their launches. */
+  /** In launch order. */
   readonly #containers = new Map<ContainerId, ClientContainer>();
   readonly #launching = new Map<ContainerId, Launching>();
   #remembered: ReadonlyMap<ContainerId, ClientContainerRecord> = new Map();
@@ -85,7 +85,7 @@ export class ClientContainers {
     this.#options = options;
   }
 
-  /** Those of an earlier agent process that may be alive, for the containerizer's recovery. */
+  /** The recorded containers, to pass to the containerizer's `recover`. */
   known(): readonly ContainerRecord[] {
     const { records, inputs, state } = this.#options;
     this.#remembered = records.readAll();
@@ -94,7 +94,7 @@ export class ClientContainers {
     return [...this.#remembered.keys()].map((id) => ({ containerId: id }));
   }
 
-  /** After the containerizer's recovery of those, before any launch. */
+  /** Call this after the containerizer's `recover` and before any launch. */
   recovered(): void {
     for (const [id, record] of this.#remembered) {
       const { chain } = record;
@@ -110,7 +110,7 @@ export class ClientContainers {
     return findTaskContainer(this.#options.state, chain);
   }
 
-  /** The task or executor that a container is in; undefined: it is beside all of them. */
+  /** The task or executor that contains a container; undefined for a standalone one. */
   taskAround(chain: ContainerChain): RunRow | ExecutorRow | undefined {
     for (let length = chain.length; length > 0; length--) {
       const found = findTaskContainer(this.#options.state, chain.slice(0, length));
@@ -119,17 +119,16 @@ export class ClientContainers {
     return undefined;
   }
 
-  /** Those that live. */
   alive(): readonly ClientContainer[] {
     return [...this.#containers.values()].filter(({ termination }) => termination === undefined);
   }
 
-  /** With a parent inside of it, else beside everything else, with resources of its own. */
+  /** Nested if the chain has a parent; otherwise standalone, with its own resources. */
   launch(chain: ContainerChain, request: ContainerRequest): Promise<LaunchOutcome> {
     return this.#launch(chain, request, (facts) => planNested(facts, this.#options.inputs));
   }
 
-  /** Ends when `endSession` says so, or its command. */
+  /** A session lasts until its command ends or `endSession` is called. */
   launchSession(chain: ContainerChain, request: ContainerRequest): Promise<LaunchOutcome> {
     return this.#launch(chain, request, (facts) => planSession(facts, this.#options.metaDirectory));
   }
@@ -141,7 +140,6 @@ export class ClientContainers {
     container.pipes.close();
   }
 
-  /** Resolves when it has ended, at once when it has. */
   wait(chain: ContainerChain): Result<Promise<ContainerTermination>, ContainerCallError> {
     const found = this.find(chain);
     if (found?.kind === "CLIENT") return ok(found.container.ended);
@@ -150,7 +148,7 @@ export class ClientContainers {
     return err({ code: "CONTAINER_NOT_FOUND", chain });
   }
 
-  /** `signal`: its number. To every process of the container. */
+  /** Signals every process of the container. */
   async kill(chain: ContainerChain, signal: number): Promise<Result<void, ContainerCallError>> {
     const name = signalName(signal);
     if (name === undefined) return err({ code: "SIGNAL_UNKNOWN", signal });
@@ -162,12 +160,12 @@ export class ClientContainers {
     const id = this.runningId(chain);
     if (!id.ok) return id;
     if (name === "SIGKILL" && this.#containers.has(id.value)) this.#destroy(id.value);
-    // One that has ended this moment needs no signal any more.
+    // Ignore the result: a container that has just ended needs no signal.
     else await this.#options.containerizer.kill(id.value, name);
     return ok(undefined);
   }
 
-  /** The containerizer's name of a container that runs. */
+  /** The containerizer's id for a running container. */
   runningId(chain: ContainerChain): Result<ContainerId, ContainerCallError> {
     const found = this.find(chain);
     if (found === undefined) return err({ code: "CONTAINER_NOT_FOUND", chain });
@@ -178,7 +176,7 @@ export class ClientContainers {
     return id === undefined ? err({ code: "CONTAINER_NOT_RUNNING", chain }) : ok(id);
   }
 
-  /** Whether clients may read its output as it comes: of sessions, and at a terminal. */
+  /** Clients can stream the output of sessions and of containers with a terminal. */
   isAttachable(chain: ContainerChain): boolean {
     const found = this.find(chain);
     if (found?.kind === "CLIENT") {
@@ -188,19 +186,19 @@ export class ClientContainers {
     return id !== undefined && this.#options.inputs.has(id);
   }
 
-  /** Where it writes what no client reads; undefined: there is no such container. */
+  /** Undefined for an unknown container. */
   sandboxOf(chain: ContainerChain): string | undefined {
     const found = this.find(chain);
     if (found === undefined) return undefined;
     if (found.kind === "CLIENT") return found.container.sandboxDirectory;
-    return realpathSync(surroundingsOf(found, this.#options).sandboxDirectory);
+    return realpathSync(parentContextOf(found, this.#options).sandboxDirectory);
   }
 
   resize(id: ContainerId, size: TerminalSize): Promise<Result<void, ResizeError>> {
     return this.#options.containerizer.resize(id, size);
   }
 
-  /** One that is not known is as good as removed. */
+  /** Succeeds for an unknown container. */
   async remove(chain: ContainerChain): Promise<Result<void, ContainerCallError>> {
     const found = this.find(chain);
     if (found === undefined) return ok(undefined);
@@ -212,11 +210,11 @@ export class ClientContainers {
     return ok(undefined);
   }
 
-  /** What is in containers of tasks and executors that have ended ends too. */
+  /** Destroys the containers nested in tasks and executors that have ended. */
   observe(changes: readonly Change[]): void {
     for (const { table, before, after } of changes) {
       if (before === undefined) continue;
-      // The row of a table is one of that table's rows.
+      // The table's name determines the row's type.
       if (table === "run" && !(after !== undefined && isLive(after as RunRow))) {
         const { parentId, containerId } = before as RunRow;
         this.#options.inputs.remove(containerId);
@@ -242,20 +240,20 @@ export class ClientContainers {
     if (this.alive().length + this.#launching.size >= ALIVE_MAX) {
       return err({ code: "TOO_MANY_CONTAINERS", limit: ALIVE_MAX });
     }
-    const around = this.#surroundings(chain, request);
+    const around = this.#parentContext(chain, request);
     if (!around.ok) return around;
     this.#launching.set(id, { chain, cancel: new AbortController() });
     try {
       const value = chain.at(-1) ?? "";
       const planned = await plan({ id, value, request, around: around.value });
       if (!planned.ok) return planned;
-      return await this.#carryOut(chain, planned.value, request.uris);
+      return await this.#launchPlanned(chain, planned.value, request.uris);
     } finally {
       this.#launching.delete(id);
     }
   }
 
-  async #carryOut(
+  async #launchPlanned(
     chain: ContainerChain,
     plan: LaunchPlan,
     uris: ContainerRequest["uris"],
@@ -265,23 +263,23 @@ export class ClientContainers {
     const hasTerminal = spec.terminal !== undefined;
     const record = { chain, environment, user, sandboxDirectory, hasTerminal, inside };
     const { records, containerizer } = this.#options;
-    // A session does not outlive this process: the next one is to remove it.
+    // A session gets no record, so the next agent process removes it as an orphan.
     const written = pipes === undefined ? records.write(id, record) : ok(undefined);
     const fetched = written.ok ? await this.#fetch(plan, uris) : written;
     const launched = fetched.ok ? await containerizer.launch(spec) : fetched;
-    plan.letGo();
+    plan.closeStreams();
     if (!launched.ok) {
-      await plan.giveUp();
+      await plan.rollBack();
       records.remove(id);
       return err(launchFailed(launched.error));
     }
     this.#watch({ ...record, id, pipes });
-    // What it is in may have ended while it was launched.
-    if (chain.length > 1 && !this.#livesIn(chain.slice(0, -1))) this.#destroy(id);
+    // The parent may have ended during the launch.
+    if (chain.length > 1 && !this.#isRunning(chain.slice(0, -1))) this.#destroy(id);
     return ok("LAUNCHED");
   }
 
-  /** Until somebody kills it, or the container that it is in ends. The error is a sentence. */
+  /** A kill or the parent's end cancels the fetch. The error is a sentence. */
   async #fetch(
     { spec, fetch }: LaunchPlan,
     uris: ContainerRequest["uris"],
@@ -298,10 +296,10 @@ export class ClientContainers {
     return signal.aborted ? err("it was killed while its URIs were fetched") : fetched;
   }
 
-  #surroundings(
+  #parentContext(
     chain: ContainerChain,
     request: ContainerRequest,
-  ): Result<Surroundings, ContainerCallError> {
+  ): Result<ParentContext, ContainerCallError> {
     const outer = chain.slice(0, -1);
     if (outer.length === 0) {
       if (request.resources.length === 0) return err({ code: "RESOURCES_MISSING", chain });
@@ -316,24 +314,24 @@ export class ClientContainers {
     }
     const parent = this.find(outer);
     if (parent === undefined) return err({ code: "PARENT_NOT_FOUND", chain: outer });
-    if (!this.#livesIn(outer)) return err({ code: "PARENT_NOT_RUNNING", chain: outer });
-    if (parent.kind !== "CLIENT") return ok(surroundingsOf(parent, this.#options));
+    if (!this.#isRunning(outer)) return err({ code: "PARENT_NOT_RUNNING", chain: outer });
+    if (parent.kind !== "CLIENT") return ok(parentContextOf(parent, this.#options));
     const { environment, user, sandboxDirectory } = parent.container;
     const limits = limitsOf({});
-    // One that shares a task's namespaces has none to enter.
+    // If the parent is nested too, join the container that owns the namespaces.
     const inside = parent.container.inside ?? parent.container.id;
     const users = this.#usersIn(outer);
     return ok({ inside, environment, user, users, sandboxDirectory, limits });
   }
 
-  /** Of what is in a container of a client's: those of the outermost one. */
-  #usersIn(chain: ContainerChain): Surroundings["users"] {
+  /** Nested containers use the id range of the outermost one. */
+  #usersIn(chain: ContainerChain): ParentContext["users"] {
     const outermost = this.find(chain.slice(0, 1));
     if (outermost === undefined || outermost.kind === "CLIENT") return this.#options.users;
-    return surroundingsOf(outermost, this.#options).users;
+    return parentContextOf(outermost, this.#options).users;
   }
 
-  #livesIn(chain: ContainerChain): boolean {
+  #isRunning(chain: ContainerChain): boolean {
     const found = this.find(chain);
     if (found?.kind === "CLIENT") return found.container.termination === undefined;
     return found !== undefined && isAlive(found);
@@ -359,14 +357,14 @@ export class ClientContainers {
     for (const { id, chain } of this.alive()) if (isWithin(chain, outer)) this.#destroy(id);
   }
 
-  /** What it waits for is its URIs, or in the containerizer its image. */
+  /** The launch may be fetching URIs, or pulling an image in the containerizer. */
   #cancel({ chain, cancel }: Launching): void {
     cancel.abort();
     this.#destroy(containerizerId(chain));
   }
 
   #destroy(id: ContainerId): void {
-    // `wait` tells of its end.
+    // `wait` reports the end.
     void this.#options.containerizer.destroy(id);
   }
 

@@ -1,4 +1,4 @@
-/** One client at a time types into a container. */
+/** Gives one client at a time access to a container's input. */
 import type { Socket } from "node:net";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { ContainerId, TerminalSize } from "../../containerizer/containerizer.ts";
@@ -9,10 +9,10 @@ import { type TerminalInputs, writeAll } from "./input.ts";
 export interface ContainerInput {
   /** Resolves when the container has room for more. */
   write(data: Uint8Array): Promise<Result<void, ContainerCallError>>;
-  /** The command reads the end of its input; at a terminal it does not. */
+  /** Sends EOF, except to a terminal. */
   end(): void;
   resize(size: TerminalSize): Promise<Result<void, ContainerCallError>>;
-  /** The next client may come; the container goes on. */
+  /** Frees the input for the next client. The container keeps running. */
   release(): void;
 }
 
@@ -74,6 +74,6 @@ export class ContainerInputs {
 interface InputPipe {
   readonly socket: Socket;
   readonly isTerminal: boolean;
-  /** The next client gets the same. */
+  /** The next client reuses the socket. */
   readonly isShared: boolean;
 }

@@ -1,4 +1,4 @@
-/** What a client types into a container. */
+/** The FIFOs that connect clients to containers. */
 import { execFile } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import {
@@ -19,11 +19,11 @@ import { errnoOf } from "../errno.ts";
 
 const { O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_RDWR, O_WRONLY } = constants;
 
-/** Resolves when all of it is in the pipe. The error is an errno: nobody reads any more. */
+/** Resolves when all data is in the pipe. The error is an errno: the reader is gone. */
 export function writeAll(pipe: Socket, data: Uint8Array): Promise<Result<void, string>> {
   return new Promise((resolve) => {
     if (pipe.destroyed || pipe.writableEnded) return resolve(err("EPIPE"));
-    // A pipe that is destroyed meanwhile calls nobody back.
+    // A destroyed socket never calls the write callback.
     const close = (): void => resolve(err("EPIPE"));
     pipe.once("close", close);
     pipe.write(data, (cause) => {
@@ -34,9 +34,8 @@ export function writeAll(pipe: Socket, data: Uint8Array): Promise<Result<void, s
 }
 
 /**
- * The inputs of containers with a terminal that outlive the agent: pipes with names, in a folder of
- * the agent's own. The command's end is open for writing too, so that its input never ends because
- * a client, or the agent, has gone.
+ * Input FIFOs for terminal containers that outlive the agent, kept in a private directory. The
+ * command's end is open for writing too, so it sees no EOF when a client or the agent goes away.
  */
 export class TerminalInputs {
   readonly #directory: string;
@@ -45,14 +44,14 @@ export class TerminalInputs {
     this.#directory = directory;
   }
 
-  /** Removes those of containers that are not known. */
+  /** Removes the FIFOs of unknown containers. */
   open(known: ReadonlySet<ContainerId>): void {
     mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
     const names: ReadonlySet<string> = known;
     for (const name of readdirSync(this.#directory)) if (!names.has(name)) this.remove(name);
   }
 
-  /** The command's end; whoever asked closes it. The error is a sentence. */
+  /** Returns the command's end, which the caller closes. The error is a sentence. */
   async make(id: ContainerId): Promise<Result<number, string>> {
     this.remove(id);
     const path = join(this.#directory, id);
@@ -70,7 +69,7 @@ export class TerminalInputs {
     return existsSync(join(this.#directory, id));
   }
 
-  /** The client's end. Undefined: it has no such input, or nobody reads it any more. */
+  /** The client's end; undefined if the FIFO is missing or has no reader. */
   attach(id: ContainerId): Socket | undefined {
     const path = join(this.#directory, id);
     const fd = ignoreErrors(() => openSync(path, O_WRONLY | O_NONBLOCK | O_NOFOLLOW));
@@ -87,23 +86,22 @@ export class TerminalInputs {
 }
 
 /**
- * Pipes between the agent and a command: named ones that lose their names once both ends are open,
- * because Node can make no others. (What `child_process` calls a pipe is a socket, through which a
- * command cannot open /dev/stdout again.)
+ * Pipes between the agent and a command. Node cannot create anonymous pipes, so these are FIFOs,
+ * unlinked once open. (`child_process` uses sockets, with which opening /dev/stdout fails.)
  *
- * 1. A command waits when nobody reads what it writes: a pipe takes 64 KiB and no more.
- * 2. Its input ends, and its writes fail, when the agent's ends are closed, however that happens.
+ * 1. The command blocks once 64 KiB of its output are unread.
+ * 2. When the agent's ends close for any reason, the command reads EOF and its writes fail.
  */
 export interface CommandPipes {
-  /** The command's ends; close them with `letGo` once it is launched. */
+  /** The command's ends; close them with `closeStreams` once it is launched. */
   readonly streams: StandardStreams;
   readonly stdin: Socket;
   readonly stdout: Socket;
   readonly stderr: Socket;
-  letGo(): void;
+  closeStreams(): void;
 }
 
-/** The pipes of one command. `directory`: the agent's own. The error is a sentence. */
+/** `directory` must be private to the agent. The error is a sentence. */
 export async function openPipes(directory: string): Promise<Result<CommandPipes, string>> {
   const name = join(directory, `.pipe-${randomUUID()}`);
   const paths = { stdin: `${name}-in`, stdout: `${name}-out`, stderr: `${name}-err` };
@@ -116,7 +114,7 @@ export async function openPipes(directory: string): Promise<Result<CommandPipes,
     return descriptor;
   };
   try {
-    // With both ends in one descriptor the ends of each kind open at once, in whatever order.
+    // While a read-write descriptor is open, opening either end does not block.
     const keepers = Object.values(paths).map((path) => open(path, O_RDWR));
     const streams = {
       stdin: open(paths.stdin, O_RDONLY),
@@ -134,7 +132,7 @@ export async function openPipes(directory: string): Promise<Result<CommandPipes,
       stdin: new Socket({ fd: ends.stdin, readable: false, writable: true }),
       stdout: new Socket({ fd: ends.stdout, readable: true, writable: false }),
       stderr: new Socket({ fd: ends.stderr, readable: true, writable: false }),
-      letGo: () => {
+      closeStreams: () => {
         for (const descriptor of Object.values(streams)) closeSync(descriptor);
       },
     });
@@ -146,10 +144,7 @@ export async function openPipes(directory: string): Promise<Result<CommandPipes,
   }
 }
 
-/**
- * For everybody, in a directory that only the agent may enter: a command that runs as another user
- * reaches its own pipes through /dev/stdout.
- */
+/** Mode 666 lets a command of any user reopen /dev/stdout. The directory keeps others out. */
 function makeFifos(paths: readonly string[]): Promise<Result<void, string>> {
   return new Promise((resolve) => {
     execFile("mkfifo", ["-m", "666", ...paths], (error) => {

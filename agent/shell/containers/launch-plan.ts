@@ -1,3 +1,4 @@
+/** KeyedQueue a client's request into a container spec, with the files and pipes that it needs. */
 import {
   closeSync,
   constants,
@@ -25,32 +26,32 @@ import { errnoOf } from "../errno.ts";
 import type { ContainerCallError, SessionPipes } from "./client-container.ts";
 import { openPipes, type TerminalInputs } from "./input.ts";
 import { PipedOutput } from "./output.ts";
-import { type ContainerRequest, obstacleBeside } from "./request.ts";
-import { limitsOf, type Surroundings } from "./task-containers.ts";
+import { type ContainerRequest, nestingObstacle } from "./request.ts";
+import { limitsOf, type ParentContext } from "./task-containers.ts";
 
 export interface LaunchPlan {
   readonly spec: ContainerSpec;
-  /** The agent's ends, of a session. */
+  /** Set for a session. */
   readonly pipes: SessionPipes | undefined;
-  /** What is to be there before the launch, with a place to tell of it. */
+  /** Set if there are URIs to fetch: their owner, and a descriptor for progress lines. */
   readonly fetch: { readonly account: Account | undefined; readonly stderr: number } | undefined;
-  /** Closes the command's ends: it has them, or will never have. */
-  letGo(): void;
-  /** The launch failed: the next one may have its name. */
-  giveUp(): Promise<void>;
+  /** Closes our copies of the command's descriptors after the launch, successful or not. */
+  closeStreams(): void;
+  /** Cleans up after a failed launch, so that the name can be reused. */
+  rollBack(): Promise<void>;
 }
 
 export interface LaunchFacts {
   readonly id: ContainerId;
-  /** Of the container itself, the last of its chain. */
+  /** The last value of its chain. */
   readonly value: string;
   readonly request: ContainerRequest;
-  readonly around: Surroundings;
+  readonly around: ParentContext;
 }
 
 type Plan = Result<LaunchPlan, ContainerCallError>;
 
-/** A session shares everything with the container that it is in, and talks to its client only. */
+/** A session shares everything with its parent, and its streams go to its client. */
 export async function planSession(facts: LaunchFacts, directory: string): Promise<Plan> {
   const { request, around } = facts;
   const refused = obstacle(facts);
@@ -63,8 +64,8 @@ export async function planSession(facts: LaunchFacts, directory: string): Promis
   }
   const pipes = await openPipes(directory);
   if (!pipes.ok) return agentFails(pipes.error);
-  const { streams, stdin, stdout, stderr, letGo } = pipes.value;
-  // A broken input is told to who writes into it.
+  const { streams, stdin, stdout, stderr, closeStreams } = pipes.value;
+  // `writeAll` reports a broken input.
   stdin.on("error", () => {});
   const close = (): void => {
     for (const end of [stdin, stdout, stderr]) end.destroy();
@@ -78,8 +79,8 @@ export async function planSession(facts: LaunchFacts, directory: string): Promis
     },
     pipes: { stdin, output: new PipedOutput({ stdout, stderr }), close },
     fetch: undefined,
-    letGo,
-    giveUp: async () => close(),
+    closeStreams,
+    rollBack: async () => close(),
   });
 }
 
@@ -88,7 +89,7 @@ export async function planNested(facts: LaunchFacts, inputs: TerminalInputs): Pr
   const { id, value, request, around } = facts;
   const refused = obstacle(facts);
   if (refused !== undefined) return clientFails(refused);
-  // Whom an image's user is shows with the image; what is fetched, its client's user may read.
+  // An image's user is known only after the pull, but fetching needs the client's user now.
   const isKnownLater = request.imaged !== undefined && request.uris.length === 0;
   const user = request.user ?? around.user;
   await findUser(user);
@@ -118,17 +119,17 @@ export async function planNested(facts: LaunchFacts, inputs: TerminalInputs): Pr
     },
     pipes: undefined,
     fetch: request.uris.length === 0 ? undefined : { account: account.value, stderr },
-    letGo: () => close(input.value, stdout, stderr),
-    giveUp: async () => {
+    closeStreams: () => close(input.value, stdout, stderr),
+    rollBack: async () => {
       inputs.remove(id);
       await removeNestedSandbox(path);
     },
   });
 }
 
-/** Why it cannot be had where it is to be launched. */
+/** Why the request cannot be met inside this parent, if so. */
 function obstacle({ request, around }: LaunchFacts): string | undefined {
-  if (around.inside !== undefined) return obstacleBeside(request);
+  if (around.inside !== undefined) return nestingObstacle(request);
   if (around.group === undefined || request.ownsLimits) return undefined;
   if (request.resources.length === 0 && request.limits === undefined) return undefined;
   return (
@@ -166,19 +167,17 @@ function clientFails(why: string): Result<never, ContainerCallError> {
   return err({ code: "LAUNCH_FAILED", why, fault: "CLIENT" });
 }
 
-// Sandboxes of containers that clients launch: `<parent's sandbox>/containers/<value>`, and
-// `<work directory>/containers/<value>` for those without a parent.
+// Sandboxes are `containers/<value>` in the parent's sandbox, or in the work directory.
 //
-// A parent's sandbox may belong to its task's user, who can exchange any folder in it for a link at
-// any moment. So each folder is made and opened beneath the one before, held open, never by its
-// path; and what the agent, as root, gives away or opens for writing is reached the same way.
+// A task may own the parent's sandbox and swap any directory for a symlink at any time. So the
+// agent creates, opens and chowns everything through the parent directory's descriptor.
 
 const { O_APPEND, O_CREAT, O_DIRECTORY, O_EXCL, O_NOFOLLOW, O_RDONLY, O_WRONLY } = constants;
 
 export interface NestedSandbox {
-  /** With no link in it, when it was made. */
+  /** Free of symlinks when it was created. */
   readonly path: string;
-  /** Open for appending; whoever made the sandbox closes them. */
+  /** Open for appending; the caller closes them. */
   readonly stdout: number;
   readonly stderr: number;
 }
@@ -228,15 +227,11 @@ function fileIn(folder: number, name: string, account: Account | undefined): num
   return file;
 }
 
-/**
- * Takes a sandbox away that `makeNestedSandbox` made. rm(1) follows no link, however often its
- * owner exchanges folders meanwhile; Node's own function looks first and opens by path afterwards.
- * What cannot be removed stays.
- */
+/** Best effort. Uses rm(1), which unlike Node's `rm` cannot be redirected by a symlink swap. */
 export async function removeNestedSandbox(path: string): Promise<void> {
   const folder = ignoreErrors(() => openSync(dirname(path), O_RDONLY | O_DIRECTORY | O_NOFOLLOW));
   if (folder === undefined) return;
-  // A folder further out may be another one by now.
+  // An ancestor may have been swapped.
   if (readlinkSync(`/proc/self/fd/${folder}`) === dirname(path)) {
     const argv = ["-rf", "--one-file-system", "--", `/proc/self/fd/3/${basename(path)}`];
     await captureProgram("rm", argv, { stdio: ["ignore", "ignore", "ignore", folder] });

@@ -1,9 +1,8 @@
 /**
- * What a container writes, for any number of readers.
+ * Streams a container's output to any number of readers.
  *
- * Of a container with pipes every reader gets all that is written from the moment it came, and the
- * slowest of them holds the container up; while there is none the container waits. Of one that
- * writes into its sandbox's files a reader gets what is appended, at its own pace.
+ * With pipes, each reader gets everything written after it attached. The slowest reader sets the
+ * pace, and without one the container blocks. With sandbox files, each reads at its own pace.
  */
 import {
   closeSync,
@@ -25,13 +24,13 @@ interface OutputPiece {
 }
 
 export interface OutputReader {
-  /** Undefined: that was all. One call at a time. */
+  /** Undefined at the end. Calls must not overlap. */
   next(): Promise<OutputPiece | undefined>;
-  /** Ends what `next` waits for. Idempotent. */
+  /** Also resolves a pending `next`. Idempotent. */
   close(): void;
 }
 
-/** Of a container that may go on when it has closed its output: all there is when it has ended. */
+/** Delays the end of the output until the container ends, as it may close its streams early. */
 export function untilEnded(reader: OutputReader, ended: Promise<unknown>): OutputReader {
   const closed = deferred();
   return {
@@ -68,15 +67,15 @@ export class PipedOutput {
   async #pump(stream: OutputPiece["stream"], socket: Socket): Promise<void> {
     try {
       // A socket without an encoding gives bytes.
-      for await (const data of socket) await this.#hand({ stream, data: data as Uint8Array });
+      for await (const data of socket) await this.#deliver({ stream, data: data as Uint8Array });
     } catch {
-      // A broken pipe has nothing more to read, as one that has ended.
+      // Treat a broken pipe like EOF.
     }
     this.#open--;
     if (this.#open === 0) for (const reader of this.#readers) reader.finish();
   }
 
-  async #hand(piece: OutputPiece): Promise<void> {
+  async #deliver(piece: OutputPiece): Promise<void> {
     while (this.#readers.size === 0) {
       await new Promise<void>((resolve) => this.#arrived.push(resolve));
     }
@@ -104,7 +103,7 @@ class QueueReader implements OutputReader {
     });
   }
 
-  /** Resolves when it was taken, or nobody will. */
+  /** Resolves when the piece is read or the reader is closed. */
   offer(piece: OutputPiece): Promise<void> {
     if (this.#state === "CLOSED") return Promise.resolve();
     const next = this.#next;
@@ -130,16 +129,15 @@ class QueueReader implements OutputReader {
   }
 }
 
-const LOOK_MS = 50;
+const POLL_MS = 50;
 const PIECE_BYTES = 64 * 1024;
 const { O_RDONLY, O_NONBLOCK, O_NOCTTY, O_NOFOLLOW } = constants;
 
 /**
- * What a container appends to `stdout` and `stderr` in its sandbox, from now on: looked for again
- * and again, because nothing tells of it that works on every file system.
+ * Tails `stdout` and `stderr` in a sandbox. Polls, as no notification works on every file system.
  *
- * 1. A file that is exchanged for another (rotated) is read to its end first. 2. Nothing but a
- * regular file of that directory is read: the container may put links and pipes there.
+ * 1. A replaced (rotated) file is read to its end first.
+ * 2. Only regular files are read, because the container may put symlinks or FIFOs there.
  */
 export class FollowedOutput implements OutputReader {
   readonly #files: readonly FollowedFile[];
@@ -147,9 +145,7 @@ export class FollowedOutput implements OutputReader {
   #isClosed = false;
   #wake: (() => void) | undefined;
 
-  /**
-   * `sandboxDirectory`: with no link in it. `ended`: resolves when nothing more will be written.
-   */
+  /** `sandboxDirectory` must be a real path. `ended` resolves after the last write. */
   constructor(sandboxDirectory: string, ended: Promise<unknown>) {
     this.#files = [
       new FollowedFile("STDOUT", join(sandboxDirectory, "stdout")),
@@ -164,7 +160,7 @@ export class FollowedOutput implements OutputReader {
 
   async next(): Promise<OutputPiece | undefined> {
     while (!this.#isClosed) {
-      // Looked at before reading: what was written before the end is then found.
+      // Check before reading, so that output written just before the end is not missed.
       const hadEnded = this.#hasEnded;
       for (const file of this.#files) {
         const piece = file.read();
@@ -173,7 +169,7 @@ export class FollowedOutput implements OutputReader {
       if (hadEnded) break;
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
-        setTimeout(resolve, LOOK_MS);
+        setTimeout(resolve, POLL_MS);
       });
     }
     this.close();
@@ -221,7 +217,7 @@ class FollowedFile {
   #readOn(): OutputPiece | undefined {
     if (this.#file === undefined) return undefined;
     const { descriptor } = this.#file;
-    // Cut short by the container: what it writes from now on is new.
+    // Start over if the file was truncated.
     const { size } = fstatSync(descriptor);
     if (size < this.#offset) this.#offset = 0;
     const buffer = Buffer.alloc(Math.min(PIECE_BYTES, size - this.#offset));
@@ -231,7 +227,7 @@ class FollowedFile {
   }
 }
 
-/** Undefined: there is none, or nothing that may be read. */
+/** Undefined unless the path is a readable regular file. */
 function openRegular(
   path: string,
 ): { readonly descriptor: number; readonly inode: number } | undefined {
@@ -239,7 +235,7 @@ function openRegular(
   const descriptor = ignoreErrors(() => openSync(path, flags));
   if (descriptor === undefined) return undefined;
   const facts = fstatSync(descriptor);
-  // A folder on the way may have been exchanged for a link: what is open is what counts.
+  // Verify the open file's path, in case a parent directory was swapped for a symlink.
   if (facts.isFile() && readlinkSync(`/proc/self/fd/${descriptor}`) === path) {
     return { descriptor, inode: facts.ino };
   }

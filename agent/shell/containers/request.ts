@@ -1,4 +1,4 @@
-/** What a client asks a container to be, checked: what the agent does not do is refused by name. */
+/** Validates a client's launch request. Unsupported fields are refused by name. */
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { ContainerCommand, TerminalSize } from "../../containerizer/containerizer.ts";
@@ -15,21 +15,21 @@ import { imageObstacle } from "../../core/mesos-image.ts";
 
 export interface ContainerRequest {
   readonly command: ContainerCommand;
-  /** Beside what comes from around the container. */
+  /** Added to the inherited variables. */
   readonly environment: Readonly<Record<string, string>>;
   readonly uris: readonly mesos.CommandInfoURI[];
   readonly user: string | undefined;
   readonly terminal: TerminalSize | undefined;
   readonly parts: MesosContainerParts;
-  /** What its image is found by, and its command, as the client wrote them; undefined: none. */
+  /** The client's original fields, if it asked for an image. */
   readonly imaged: DockerSource | undefined;
   readonly resources: readonly mesos.Resource[];
   readonly limits: Readonly<Record<string, mesos.ValueScalar>> | undefined;
-  /** In another one: it asks for resources beside that one's, instead of a part of them. */
+  /** A nested container asks for its own resources instead of sharing its parent's. */
   readonly ownsLimits: boolean;
 }
 
-/** The error is a sentence without its full stop. */
+/** The error is a clause. */
 export function readRequest(
   call: {
     readonly command?: mesos.CommandInfo;
@@ -87,7 +87,7 @@ function containerObstacle(
   return mesosContainerObstacle(container, place);
 }
 
-/** What one that lives beside the processes of another shares with it, as the API names it. */
+/** The API fields that a container cannot set if it joins its parent's namespaces. */
 const SHARED: { readonly [P in keyof MesosContainerParts]: string } = {
   hostname: "container.hostname",
   volumes: "container.volumes",
@@ -95,8 +95,8 @@ const SHARED: { readonly [P in keyof MesosContainerParts]: string } = {
   sharesProcesses: "container.linux_info.share_pid_namespace",
 };
 
-/** Why it cannot be launched beside the processes of another one; undefined: it can. */
-export function obstacleBeside(request: ContainerRequest): string | undefined {
+/** Why the request cannot run in its parent's namespaces, if so. */
+export function nestingObstacle(request: ContainerRequest): string | undefined {
   const shares = "it shares the limits, mounts and namespaces of the container that it is in";
   const { parts, imaged, resources, limits, ownsLimits } = request;
   if (imaged !== undefined) return `${shares}, and its files; leave 'container.mesos.image' out`;

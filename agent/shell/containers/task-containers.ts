@@ -1,4 +1,4 @@
-/** The containers of tasks and executors, as clients' containers find them: what they launch in. */
+/** The containers of tasks and executors, as parents of clients' containers. */
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import type {
   ContainerGroup,
@@ -19,17 +19,17 @@ import { sandboxPath } from "../sandbox.ts";
 import { volumeMounts } from "../volumes.ts";
 import type { ContainerChain } from "./client-container.ts";
 
-/** What a container gets from the one that it is launched in. */
-export interface Surroundings {
-  /** Undefined: the outer container has no process to live beside, and no limits of its own. */
+/** The settings that a container inherits from its parent. */
+export interface ParentContext {
+  /** Undefined if the parent has no process, and so no namespaces or limits to join. */
   readonly inside: ContainerId | undefined;
   readonly environment: Readonly<Record<string, string>>;
   readonly user: string | undefined;
-  /** Those of its containers' own that he is among; undefined: he is the machine's. */
+  /** The id range that `user` is mapped into, if there is a user namespace. */
   readonly users?: UserRange | undefined;
   readonly sandboxDirectory: string;
   readonly limits: ResourceLimits;
-  /** That it belongs to, when it has no process to live beside. */
+  /** The group to join if the parent has no process. */
   readonly group?: ContainerGroup;
   /** The persistent volumes of that group. */
   readonly agentFolders?: ContainerSpec["agentFolders"];
@@ -38,10 +38,9 @@ export interface Surroundings {
 
 export type TaskContainer =
   | { readonly kind: "TASK"; readonly run: RunRow }
-  /** Of a task group; or a custom one, which has a process. */
+  /** A task group's built-in executor, or a custom one, which has a process. */
   | { readonly kind: "EXECUTOR"; readonly row: ExecutorRow };
 
-/** Undefined: no task or executor that is remembered in the books has it. */
 export function findTaskContainer(
   state: AgentState,
   chain: ContainerChain,
@@ -69,7 +68,7 @@ export function isAlive(container: TaskContainer): boolean {
   return mayHaveContainer(container.run) && "startedMs" in stage;
 }
 
-/** Of one that lives the container that has its processes, if it has any. */
+/** The containerizer's id, if the container is alive and has processes. */
 export function processesOf(container: TaskContainer): ContainerId | undefined {
   if (!isAlive(container)) return undefined;
   if (container.kind === "TASK") return container.run.containerId;
@@ -77,19 +76,16 @@ export function processesOf(container: TaskContainer): ContainerId | undefined {
   return process?.state === "SUBSCRIBED" ? containerId : undefined;
 }
 
-export interface SurroundingsOptions {
+export interface ParentOptions {
   readonly state: AgentState;
   readonly specs: ContainerSpecs;
   readonly workDirectory: string;
   readonly taskDefaults: TaskDefaults;
-  /** Of containers that are not Docker's; undefined: the machine's. */
+  /** The id range for user namespaces, if enabled. Docker containers do not use it. */
   readonly users: UserRange | undefined;
 }
 
-export function surroundingsOf(
-  container: TaskContainer,
-  options: SurroundingsOptions,
-): Surroundings {
+export function parentContextOf(container: TaskContainer, options: ParentOptions): ParentContext {
   if (container.kind === "TASK") return insideOf(container.run, options);
   const { row } = container;
   const custom = customExecutor(options.state, row.containerId);
@@ -110,14 +106,14 @@ export function surroundingsOf(
   };
 }
 
-function insideOf(owner: ContainerOwner, { specs, users }: SurroundingsOptions): Surroundings {
+function insideOf(owner: ContainerOwner, { specs, users }: ParentOptions): ParentContext {
   const { environment, user, sandboxDirectory, limits, docker } = specs.of(owner);
   const around = { environment, user, sandboxDirectory, limits };
   return { inside: owner.containerId, users: docker === undefined ? users : undefined, ...around };
 }
 
-/** Of resources that are nobody's task. */
+/** The limits for resources that do not belong to a task. */
 export function limitsOf(bounds: Pick<mesos.TaskInfo, "resources" | "limits">): ResourceLimits {
-  const nobody = { value: "" };
-  return resourceLimits({ name: "", task_id: nobody, agent_id: nobody, ...bounds });
+  const noId = { value: "" };
+  return resourceLimits({ name: "", task_id: noId, agent_id: noId, ...bounds });
 }

@@ -1,12 +1,11 @@
 /**
- * Files that tasks asked to be cached, so that many tasks cause one download: per account and URI,
- * as in Mesos (http-semantics 17.5). A cached file is not asked for again: give new content a new
- * URI.
+ * Caches downloads per account and URI, as Mesos does (http-semantics 17.5). Entries are never
+ * revalidated, so new content needs a new URI.
  *
- * 1. Whoever wants a file that is being downloaded waits for that download, which ends early only
- * when nobody waits any more. 2. A failed download is told to all who wait, and not remembered.
- * 3. Beyond the bound the files go that nobody uses, least recently used first; while a file is in
- * use it stays, so for that long the bound may be exceeded. 4. Nothing of it outlives the process.
+ * 1. Concurrent requests share a download, which is aborted only when all are cancelled.
+ * 2. A failure goes to all waiters and is not cached.
+ * 3. Unused files are evicted least recently used first. Files in use may exceed the size limit.
+ * 4. The cache does not survive the process.
  */
 import { randomUUID } from "node:crypto";
 import { rmSync } from "node:fs";
@@ -23,7 +22,7 @@ type Download = (file: FileHandle, signal: AbortSignal) => Promise<Result<void, 
 
 export interface CachedFile {
   readonly path: string;
-  /** Once it was copied. */
+  /** Call this after copying the file. */
   release(): void;
 }
 
@@ -32,7 +31,7 @@ interface Entry {
   readonly abort: AbortController;
   readonly arrived: Promise<Result<void, string>>;
   users: number;
-  /** 0 until it has arrived. */
+  /** 0 until the download completes. */
   bytes: number;
 }
 
@@ -42,14 +41,14 @@ export class FetchCache {
   /** The least recently used first. */
   readonly #entries = new Map<string, Entry>();
 
-  /** `directory`: its own, out of every task's reach; emptied. */
+  /** Empties `directory`, which no task may be able to reach. */
   constructor(directory: string, bytesMax: number) {
     this.#directory = directory;
     this.bytesMax = bytesMax;
     rmSync(directory, { recursive: true, force: true });
   }
 
-  /** Beside the files, and of nothing yet. What is left there goes with the next process. */
+  /** An unused path in the cache directory. The next start removes any leftovers. */
   newPath(): string {
     makeDirectory(this.#directory, 0o700);
     return join(this.#directory, randomUUID());
@@ -61,14 +60,14 @@ export class FetchCache {
     return bytes;
   }
 
-  /** The error is a clause. `signal` ends this wait, and the download when nobody else waits. */
+  /** `signal` cancels this wait, and the download if it was the last. The error is a clause. */
   async take(
     key: string,
     download: Download,
     signal: AbortSignal,
   ): Promise<Result<CachedFile, string>> {
     const entry = this.#entries.get(key) ?? this.#begin(key, download);
-    // The most recently used is the last one.
+    // Move it to the end of the LRU order.
     this.#entries.delete(key);
     this.#entries.set(key, entry);
     entry.users++;
@@ -100,7 +99,7 @@ export class FetchCache {
     entry.users--;
     if (entry.users > 0) return;
     if (entry.bytes === 0) {
-      // Nobody waits for it any more. (An empty file is fetched again as quickly.)
+      // The last waiter has left. This also drops empty files, which are cheap to refetch.
       entry.abort.abort();
       this.#forget(key, entry);
     }
@@ -119,12 +118,12 @@ export class FetchCache {
 
   #forget(key: string, entry: Entry): void {
     if (this.#entries.get(key) === entry) this.#entries.delete(key);
-    // Whoever has it open reads on; a file that cannot be removed goes with the next process.
+    // Open descriptors stay valid. If this fails, the next start removes the file.
     rm(entry.path, { force: true }).catch(() => {});
   }
 }
 
-/** How many bytes came. */
+/** Returns the file's size. */
 async function fetchInto(
   path: string,
   download: Download,

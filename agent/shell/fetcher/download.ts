@@ -1,4 +1,4 @@
-/** One file by HTTP or HTTPS. */
+/** Downloads one file over HTTP or HTTPS. */
 import type { FileHandle } from "node:fs/promises";
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
@@ -8,7 +8,7 @@ import { describeTransferError } from "../../containerizer/host/files.ts";
 import type { Outward } from "../../outward/outward.ts";
 
 export interface DownloadLimits {
-  /** Without a byte for this long it has stalled. */
+  /** A download fails after this long without a byte. */
   readonly stallMs: number;
   readonly bytesMax: number;
   readonly redirectsMax: number;
@@ -18,7 +18,7 @@ export interface DownloadOptions {
   readonly limits: DownloadLimits;
   readonly signal: AbortSignal;
   readonly outward: Outward;
-  /** Told of every piece: bytes so far, and of how many as far as the server says. */
+  /** Called for each chunk with the bytes so far, and the total if the server sent it. */
   readonly progress?: (bytes: number, total: number | undefined) => void;
 }
 
@@ -50,7 +50,7 @@ export async function download(
         bytesMax: limits.bytesMax,
         progress: (bytes) => progress?.(bytes, total),
       });
-      // Its readers are told only that the connection broke.
+      // To the body's reader, a stall looks like a broken connection.
       return stall.happened ? err(stalled(limits.stallMs)) : written;
     }
     response.destroy();
@@ -71,7 +71,7 @@ export async function writeBounded(
     for await (const chunk of from) {
       bytes += chunk.length;
       if (bytes > bytesMax) return err(`it has more than ${bytesMax} bytes`);
-      // All of it, behind what is there.
+      // Unlike `write`, this always writes the whole chunk.
       await file.appendFile(chunk);
       progress?.(bytes);
     }
@@ -81,7 +81,7 @@ export async function writeBounded(
   }
 }
 
-/** What curl takes of a head: lines without a carriage return, folded, long, with two lengths. */
+/** Accept the headers that curl accepts: bare line feeds, folded or long lines, two lengths. */
 const LENIENT = { insecureHTTPParser: true, maxHeaderSize: 1024 * 1024 } as const;
 
 function ask(
@@ -90,7 +90,7 @@ function ask(
   { limits: { stallMs }, signal, outward }: DownloadOptions,
 ): Promise<Result<IncomingMessage, string>> {
   const request = url.protocol === "https:" ? httpsRequest : httpRequest;
-  // The bytes as they are: what is compressed is named so, and its name says what to do with it.
+  // Ask for the raw bytes: the file's name determines how it is unpacked.
   const headers = { accept: "*/*", "accept-encoding": "identity", "user-agent": "rimrock-agent" };
   return new Promise((resolve) => {
     const agent = outward.agentFor(url);
@@ -99,7 +99,7 @@ function ask(
       stall.happened = true;
       asked.destroy(new Error(stalled(stallMs)));
     });
-    // After the response's head these reach its readers as well.
+    // Once the response has started, its reader gets these errors too.
     asked.on("error", (cause) => resolve(err(describeTransferError(cause))));
     asked.once("response", (response) => resolve(ok(response)));
     asked.end();
@@ -113,7 +113,7 @@ function stalled(ms: number): string {
 function redirected(from: URL, location: string): Result<URL, string> {
   if (!URL.canParse(location, from.href)) return err(`it is redirected to '${location}', no URL`);
   const url = new URL(location, from);
-  // Whom the URI names is known to the same server only.
+  // Keep the URI's credentials only within the same origin.
   if (url.origin === from.origin && url.username === "") {
     url.username = from.username;
     url.password = from.password;

@@ -1,11 +1,10 @@
 /**
- * Unpacks an archive into the sandbox with the machine's tar, unzip or gunzip, as the task's user.
+ * Unpacks an archive into the sandbox with the host's tar, unzip or gunzip, as the task's user.
  *
- * 1. An archive with a member that would leave the sandbox, by its name or through a link, with
- * one that the list does not tell what it is, or with more than the bound, is refused before
- * anything of it is unpacked. Its links themselves stay as they are, wherever they lead: they reach
- * nothing that the task could not link to itself. 2. tar and unzip work in a new folder that no
- * task can reach, so that links which other archives left in the sandbox lead nothing astray.
+ * 1. The archive is refused before unpacking if it is too large, a member's type is unclear, or a
+ *    member would escape by its name or through a link. Symlinks may point anywhere, since the task
+ *    could create them itself.
+ * 2. tar and unzip run in a fresh private directory, where earlier symlinks cannot redirect them.
  */
 import {
   chmodSync,
@@ -29,29 +28,29 @@ import { writeBounded } from "./download.ts";
 import type { ArchiveKind } from "./plan.ts";
 
 export interface Extraction {
-  /** Of the archive. */
+  /** The archive's name. */
   readonly name: string;
   /** Open for reading. */
   readonly archive: FileHandle;
-  /** Does not exist yet, and no task can reach it; on the sandbox's file system. */
+  /** An unused path on the sandbox's file system that no task can reach. */
   readonly stage: string;
-  /** Of all that it unpacks to. */
+  /** Limit on the unpacked size. */
   readonly bytesMax: number;
-  /** How to make a file for what a `.gz` holds. */
+  /** Creates the output file for a `.gz`. */
   readonly create: (name: string) => Promise<FileHandle>;
 }
 
 type Extract = (from: Extraction, options: ProgramOptions) => Promise<Result<void, string>>;
 
-/** How the programs name the archive, which is their stdin: it can be sought in. */
+/** The programs get the archive as stdin. Opened by this path, it is seekable. */
 const ARCHIVE = "/proc/self/fd/0";
 
 const untar: Extract = (from, options) =>
   unpack(from, options, {
-    // Names of owners may have blanks in them.
+    // Owner names may contain spaces.
     list: ["tar", "--numeric-owner", "-tvf", ARCHIVE],
     parse: tarMember,
-    // What root unpacks would belong to whom the archive says.
+    // As root, tar would otherwise restore the archive's owners.
     unpack: ["tar", "--no-same-owner", "-xf", ARCHIVE],
   });
 
@@ -64,7 +63,7 @@ export const extract: { readonly [K in ArchiveKind]: Extract } = {
       list: ["unzip", "-Zs", ARCHIVE],
       parse: zipMember,
       unpack: ["unzip", "-o", "-q", ARCHIVE],
-      // Some archivers give folders no rights at all, not even to go in.
+      // Some archivers store directories without any permissions.
       finish: ["chmod", "-R", "u+X", "."],
     }),
   GZIP: ({ name, archive, bytesMax, create }, options) => {
@@ -76,7 +75,7 @@ export const extract: { readonly [K in ArchiveKind]: Extract } = {
   },
 };
 
-/** It warns of backslashes in names, and of what stands before the archive; both it gets right. */
+/** unzip warns of backslashes in names and of leading bytes, but handles both correctly. */
 const zipWarns = (options: ProgramOptions): ProgramOptions => ({
   ...options,
   warning: { status: 1, unless: /^ *skipping:/m },
@@ -118,7 +117,7 @@ async function unpack(
     if (!unpacked.ok) return named(unpacked);
     const finished = program.finish && (await runProgram(program.finish, inside));
     if (finished?.ok === false) return finished;
-    // An archive may have its own folder in it (`./`), with rights that are not the sandbox's.
+    // A `./` member may have changed the staging directory's mode.
     await chmod(stage, 0o700);
     return moveTree(stage, sandbox);
   } finally {
@@ -126,42 +125,40 @@ async function unpack(
   }
 }
 
-/** Looks at one line of the list after the other, and adds up. */
+/** Checks a listing line by line, and sums the sizes. */
 function inspector(parse: (line: string) => ListLine, bytesMax: number) {
   const links = new ArchiveLinks();
   let bytes = 0;
-  /** A program that fails says why in such lines. */
+  /** Reported last: an unparsable line may be a failing program's message. */
   let unclear: string | undefined;
   const objection = (line: string): string | undefined => {
-    const said = parse(line);
-    if (said.kind === "REST") return undefined;
-    if (said.kind === "UNCLEAR") {
+    const parsed = parse(line);
+    if (parsed.kind === "REST") return undefined;
+    if (parsed.kind === "UNCLEAR") {
       unclear ??= `the list of what is in it has a line that says no member's kind: '${line}'`;
       return undefined;
     }
-    bytes += said.bytes;
+    bytes += parsed.bytes;
     if (bytes > bytesMax) return `it unpacks to more than ${bytesMax} bytes`;
-    return memberObjection(said, links);
+    return memberObjection(parsed, links);
   };
   return { objection, unclear: () => unclear };
 }
 
-/**
- * What an archive holds, as the machine's programs list it, and why it may not be unpacked. Pure.
- */
+/** An archive member, as tar or unzip lists it. */
 interface Member {
   readonly kind: "FILE" | "FOLDER" | "LINK" | "HARD_LINK" | "OTHER";
-  /** Of a link: with an arrow in a name a line can be read in several ways, and all are here. */
+  /** Every way to parse a link's line, which is ambiguous if a name contains the arrow. */
   readonly readings?: readonly { readonly name: string; readonly target: string }[];
-  /** Of a link the first reading's. */
+  /** For a link, the name in the first reading. */
   readonly name: string;
   readonly bytes: number;
 }
 
-/** REST: what is said before and behind the members. UNCLEAR: perhaps a member of an odd kind. */
+/** REST: a header or trailer line. UNCLEAR: possibly a member of an unknown type. */
 type ListLine = Member | { readonly kind: "REST" } | { readonly kind: "UNCLEAR" };
 
-/** Type and rights, owner, size (of a device: its numbers), date, time, name. */
+/** Type and mode, owner, size (or device numbers), date, time, name. */
 const TAR_LINE =
   /^([-dlhbcpsC])\S*\s+\S+\s+(\d+)(?:,\d+)?\s+\d{4}-\d\d-\d\d\s\d\d:\d\d(?::\d\d)?\s(.*)$/;
 
@@ -177,14 +174,14 @@ export function tarMember(line: string): ListLine {
   return { kind: type === "-" || type === "C" ? "FILE" : "OTHER", bytes, name: rest };
 }
 
-/** Rights, version, system, size, two words, date, time, name. */
+/** Mode, version, system, size, two more fields, date, time, name. */
 const ZIP_LINE =
   /^([-dlbcps?])\S*\s+\S+\s+\S+\s+(\d+)\s+\S+\s+\S+\s+\d\d-\w{3}-\d\d\s\d\d:\d\d\s(.*)$/;
 
 const ZIP_REST =
   /^(?:Archive: |Zip file size: |Empty zipfile|\d+ files?, |warning \[| {2}\(attempting to process)/;
 
-/** A line of `unzip -Zs`. Where a link points is in the link's content. */
+/** A line of `unzip -Zs`, which does not show symlink targets. */
 export function zipMember(line: string): ListLine {
   const [, type = "", size, name = ""] = ZIP_LINE.exec(line) ?? [];
   if (size === undefined) {
@@ -196,8 +193,8 @@ export function zipMember(line: string): ListLine {
 }
 
 /**
- * The clause for a member that may not be unpacked into a sandbox. `links`: those of the members
- * before it; this one is added. A link may lead anywhere, but nothing gets outside by one.
+ * Why a member must not be unpacked, as a clause. Adds it to `links` if it is a link. A symlink may
+ * point anywhere, but no member may be written outside through one.
  */
 export function memberObjection(member: Member, links: ArchiveLinks): string | undefined {
   const { kind, name, readings = [] } = member;
@@ -222,7 +219,7 @@ export function memberObjection(member: Member, links: ArchiveLinks): string | u
 function addLink({ name, readings = [] }: Member, links: ArchiveLinks): void {
   const [only, ...others] = readings;
   if (only !== undefined && others.length === 0) links.add(name, only.target);
-  // Which name is the link's, and where it leads, is anybody's guess.
+  // The line is ambiguous, so treat each possible name as a link to an unknown target.
   else for (const each of [name, ...readings.map((link) => link.name)]) links.add(each, undefined);
 }
 
@@ -243,12 +240,10 @@ const { O_DIRECTORY, O_NOFOLLOW, O_RDONLY } = constants;
 type Path = string | Buffer;
 
 /**
- * Moves what is in a folder into another one of the same file system: folders that are in both
- * become one, a file takes the place of a file or a link. On the side that tasks may change,
- * everything is reached through the descriptor of the folder before; no link is followed. Names
- * are bytes: in archives from elsewhere they are not always UTF-8.
- *
- * `from`: nobody else changes it meanwhile. The error is a clause; part may have been moved.
+ * Moves the content of the private directory `from` into `to`, on the same file system. Directories
+ * merge; a file replaces a file or symlink. A task may change `to`, so it is walked by descriptor
+ * without following symlinks. Names are bytes, since they may not be UTF-8. The error is a clause,
+ * and the move may then be partial.
  */
 function moveTree(from: Path, to: Path): Result<void, string> {
   let into: number;
@@ -288,7 +283,7 @@ function moveEntry(
   return err(`${shown(into, name)} is there already and is no folder`);
 }
 
-/** Only root may move a folder that nobody may write to. */
+/** Only root can move a read-only directory, so other users make it writable first. */
 function rename(source: Buffer, target: Buffer, isFolder: boolean): void {
   const { mode } = lstatSync(source);
   const isLocked = isFolder && (mode & 0o700) !== 0o700 && process.geteuid?.() !== 0;
@@ -310,22 +305,21 @@ function below(folder: Path, name: Buffer): Buffer {
   return Buffer.concat([Buffer.from(folder), Buffer.from("/"), name]);
 }
 
-/** As whoever reads it knows the place. */
+/** The real path, for messages. */
 function shown(folder: number, name: Buffer): string {
   return `${readlinkSync(`/proc/self/fd/${folder}`)}/${name}`;
 }
 
-// The symbolic links of an archive, by its list, and where paths through them lead. A link may lead
-// wherever it likes; this is for what would be written or linked through one. Pure.
+// `ArchiveLinks` tracks an archive's symlinks, to find where a path through them would lead.
 
-/** As many as the kernel follows on one way. */
+/** The kernel's limit for one path. */
 const FOLLOWED_MAX = 40;
 
 export class ArchiveLinks {
-  /** By the link's place. Undefined: nobody knows where it leads. */
+  /** Targets by the link's resolved path; undefined if unknown. */
   readonly #targets = new Map<string, string | undefined>();
 
-  /** `target`: undefined: the list does not say it, or not clearly. */
+  /** `target` is undefined if the listing omits it or is ambiguous. */
   add(name: string, target: string | undefined): void {
     const place = this.placeOf(name);
     if (place === undefined) return;
@@ -333,19 +327,16 @@ export class ArchiveLinks {
     this.#targets.set(place, isOther ? undefined : target);
   }
 
-  /** Another name for what is there, which may be a link. */
+  /** Records a hard link, whose target may itself be a symlink. */
   addAlias(name: string, existing: string): void {
     const place = this.placeOf(existing);
     if (place !== undefined && this.#targets.has(place)) this.add(name, this.#targets.get(place));
   }
 
-  /**
-   * A path without links in its folders, relative to where the archive is unpacked; undefined: it
-   * leaves that place, or may. What is at the path itself is not followed.
-   */
+  /** Resolves all but the last component. Undefined if the path might leave the archive's root. */
   placeOf(path: string): string | undefined {
     const place: string[] = [];
-    // The next name is the last one.
+    // A stack: the next component is last.
     const left = namesOf(path);
     for (let followed = 0; left.length > 0; ) {
       const name = left.pop() ?? "";
@@ -368,7 +359,7 @@ export class ArchiveLinks {
   }
 }
 
-/** The last one first. */
+/** The components in reverse order. */
 function namesOf(path: string): string[] {
   return path
     .split("/")

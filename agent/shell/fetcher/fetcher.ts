@@ -1,8 +1,7 @@
 /**
- * Fetches a task's URIs into its sandbox before it starts (http-semantics 17.5): one after the
- * other, beside whatever else the agent does. Files are read and unpacked as the task's user, so
- * that nobody gets by a URI what he could not read himself. What was cached is copied: a task may
- * do with its file what it likes.
+ * Fetches a task's URIs into its sandbox, one at a time, before it starts (http-semantics 17.5).
+ * Local files are read and archives unpacked as the task's user, so a URI grants no extra access.
+ * Cached files are copied, so the task may modify them.
  */
 import { constants } from "node:fs";
 import { copyFile, type FileHandle, open, realpath, rm, stat } from "node:fs/promises";
@@ -24,32 +23,31 @@ import { type FetchPlaces, type FetchPlan, planFetch, shownUri, type ToolSource 
 
 export interface FetchRequest {
   readonly uris: readonly mesos.CommandInfoURI[];
-  /** The sandbox: made, and its user's. */
+  /** The sandbox. It exists and belongs to `account`. */
   readonly directory: string;
-  /** The agent's own folder: nothing in it is fetched by its path. */
+  /** Files in here cannot be fetched by path. */
   readonly workDirectory: string;
-  /** Undefined: the agent's own. */
+  /** Default: the agent's. */
   readonly account: Account | undefined;
   readonly signal: AbortSignal;
   readonly outward: Outward;
   readonly cache: FetchCache;
-  /** Absent: there are no such places. */
   readonly places?: FetchPlaces;
-  /** A line for whoever looks at the task, now and then while it takes long. */
+  /** Writes a progress line to the task's stderr. */
   readonly say: (line: string) => void;
 }
 
-/** How long nothing is said of a download, and then again; ms. */
+/** Interval between progress lines. */
 const PROGRESS_MS = 5_000;
 
-/** `bytesMax`: far beyond what tasks are shipped; bounds what a mistaken URI does to a disk. */
+/** `bytesMax` is far above any real download; it stops a wrong URI from filling the disk. */
 export const FETCH_LIMITS: DownloadLimits = {
   stallMs: 60_000,
   bytesMax: 16 * 1024 ** 3,
   redirectsMax: 10,
 };
 
-/** The error names the URI and why, as a sentence without its full stop. */
+/** The error is a sentence that names the URI, without a full stop. */
 export async function fetchUris(
   request: FetchRequest,
   limits: DownloadLimits = FETCH_LIMITS,
@@ -137,7 +135,7 @@ async function getCached(url: URL, fetch: Fetch): Promise<Result<void, string>> 
   if (!taken.ok) return taken;
   try {
     await rm(path, { force: true });
-    // Shares the bytes on disk where the file system can, until somebody changes his.
+    // Uses copy-on-write if the file system supports it.
     await copyFile(taken.value.path, path, COPYFILE_EXCL | COPYFILE_FICLONE);
     await withFile(open(path, O_RDONLY | O_NOFOLLOW), async (file) => {
       await file.chmod(0o644);
@@ -155,10 +153,10 @@ function downloadInto(
   { plan, request, limits }: Fetch,
   signal: AbortSignal,
 ): Promise<Result<void, string>> {
-  let saidMs = performance.now();
+  let reportedMs = performance.now();
   const progress = (bytes: number, total: number | undefined): void => {
-    if (performance.now() - saidMs < PROGRESS_MS) return;
-    saidMs = performance.now();
+    if (performance.now() - reportedMs < PROGRESS_MS) return;
+    reportedMs = performance.now();
     const all = total === undefined ? "" : ` of ${megabytes(total)}`;
     request.say(`Fetching '${plan.uri}': ${megabytes(bytes)}${all}`);
   };
@@ -173,7 +171,7 @@ async function copy(from: string, fetch: Fetch): Promise<Result<void, string>> {
   const { request, limits, path, inside } = fetch;
   const facts = await stat(from).catch(errnoOf);
   if (facts === "ENOENT" || facts === "ENOTDIR") return err("there is no such file on this agent");
-  // Whoever it runs as says what else is wrong. A device or a pipe may have no end.
+  // A device or FIFO may never end. The script reports other errors, as the task's user.
   if (typeof facts !== "string") {
     if (!facts.isFile()) return err("it is not a regular file");
     if (facts.size > limits.bytesMax) return err(`it has more than ${limits.bytesMax} bytes`);
@@ -184,9 +182,8 @@ async function copy(from: string, fetch: Fetch): Promise<Result<void, string>> {
 }
 
 /**
- * What is open is what counts: the way there may lead through links, which somebody may exchange.
- * What only the agent may read would otherwise be had by a task of the same user. Arguments: which
- * file, to where, and the agent's own folder.
+ * Checks the open file, not the path, whose symlinks could be swapped. Otherwise a task with the
+ * agent's user could fetch the agent's private files. Arguments: source, target, work directory.
  */
 const COPY_SCRIPT = `exec <"$1"
 at=$(readlink /proc/self/fd/0) || exit 1
@@ -196,7 +193,7 @@ case $at in
 esac
 exec cp -- /proc/self/fd/0 "$2"`;
 
-/** In place of whatever is there, never through a link. */
+/** Replaces whatever is at the path, without following a symlink. */
 async function createFile(path: string, account: Account | undefined): Promise<FileHandle> {
   await rm(path, { force: true });
   const file = await open(path, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW, 0o644);
@@ -233,7 +230,7 @@ function fetchByTool(
 function curlArguments(uri: string, to: string, { stallMs, bytesMax }: DownloadLimits): string[] {
   const seconds = String(Math.ceil(stallMs / 1_000));
   return [
-    // First, or the user's own file of options would be read.
+    // Must come first, or curl reads the user's .curlrc.
     "-q",
     ...["--silent", "--show-error", "--fail", "--globoff", "--proto", "=ftp,ftps"],
     ...["--connect-timeout", seconds, "--speed-limit", "1", "--speed-time", seconds],
@@ -241,16 +238,13 @@ function curlArguments(uri: string, to: string, { stallMs, bytesMax }: DownloadL
   ];
 }
 
-/**
- * As in Mesos: what the agent was started with, which is where Java, Kerberos' tickets, keys of AWS
- * and the like are told. Not the agent's own options.
- */
+/** As in Mesos, tools inherit the environment (Java, Kerberos, AWS keys), minus our options. */
 function agentEnvironment(): NodeJS.ProcessEnv {
   const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("RIMROCK_"));
   return { PATH: SYSTEM_PATH, ...Object.fromEntries(inherited) };
 }
 
-/** What this agent makes of the variables about proxies, in words that every curl understands. */
+/** Expresses the agent's choice of proxy in variables that every curl understands. */
 function curlProxy(uri: string): NodeJS.ProcessEnv {
   const proxy = URL.canParse(uri) ? proxyFor(new URL(uri)) : undefined;
   const named = { ftp_proxy: proxy, ftps_proxy: proxy, all_proxy: proxy };

@@ -1,14 +1,11 @@
-/**
- * What fetching one URI means: from where, to which name in the sandbox, and what then. Pure.
- * Source: http-semantics 17.5.
- */
+/** Plans the fetch of one URI: source, file name, unpacking (http-semantics 17.5). Pure. */
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { folderNames, isFolderName } from "../folders.ts";
 
 export type ArchiveKind = "TAR" | "TAR_ZSTD" | "ZIP" | "GZIP";
 
-/** What a program of the machine fetches: curl(1), or Hadoop's client. */
+/** A URI that curl(1) or the Hadoop client fetches. */
 export interface ToolSource {
   readonly kind: "TOOL";
   readonly tool: "curl" | "hadoop";
@@ -17,32 +14,32 @@ export interface ToolSource {
   readonly uri: string;
 }
 
-/** What the operator says about where things are. */
+/** Directories that the operator configures. */
 export interface FetchPlaces {
-  /** Absolute: where relative paths begin. */
+  /** Absolute. The base of relative paths. */
   readonly frameworksHome: string | undefined;
   /** Absolute. */
   readonly hadoopHome: string | undefined;
 }
 
 export interface FetchPlan {
-  /** As messages name it. */
+  /** Redacted, for messages. */
   readonly uri: string;
   readonly source:
     | { readonly kind: "HTTP"; readonly url: URL }
     | { readonly kind: "FILE"; readonly path: string }
-    /** The file came with the URI. */
+    /** A data: URI. */
     | { readonly kind: "DATA"; readonly bytes: Uint8Array }
     | ToolSource;
-  /** Of the file in the sandbox, folders first. */
+  /** The components of the file's path in the sandbox. */
   readonly names: readonly string[];
   readonly executable: boolean;
   readonly cached: boolean;
-  /** Of an archive that is to be extracted. */
+  /** Set if the file is to be unpacked. */
   readonly archive: ArchiveKind | undefined;
 }
 
-/** By the name that the file gets. A longer suffix comes before one that it ends in. */
+/** Matched against the target's name in order, so ".tar.gz" precedes ".gz". */
 const ARCHIVES: readonly (readonly [suffix: string, kind: ArchiveKind])[] = [
   [".tar.gz", "TAR"],
   [".tar.bz2", "TAR"],
@@ -57,13 +54,13 @@ const ARCHIVES: readonly (readonly [suffix: string, kind: ArchiveKind])[] = [
   [".gz", "GZIP"],
 ];
 
-/** The error is why this agent cannot fetch it, as a clause. */
+/** The error is a clause. */
 export function planFetch(
   info: mesos.CommandInfoURI,
   places: FetchPlaces = NOWHERE,
 ): Result<FetchPlan, string> {
   const { output_file } = info;
-  // As in Mesos: people leave a blank in front.
+  // Like Mesos, tolerate leading spaces.
   const value = info.value.trimStart();
   if (value.includes("\0")) return err("it has a NUL byte");
   const source = sourceOf(value, places);
@@ -78,12 +75,12 @@ export function planFetch(
   const extracts = !executable && info.extract !== false;
   const archive = extracts ? archiveKind(names.at(-1) ?? "") : undefined;
   const uri = shownUri(value);
-  // A file of this machine is copied as quickly as one of the cache.
+  // Caching a local file would save nothing.
   const cached = info.cache === true && source.value.kind === "HTTP";
   return ok({ uri, source: source.value, names, executable, cached, archive });
 }
 
-/** Without a password, and without what is data. */
+/** Hides the password and truncates inline data. */
 export function shownUri(uri: string): string {
   if (isDataUri(uri)) return shownDataUri(uri);
   return uri.replace(/^([^:/]+:\/\/[^:/@]*):[^/@]*@/, "$1:...@");
@@ -122,14 +119,14 @@ function sourceOf(
     case "ftps":
       return ok({ kind: "TOOL", tool: "curl", program: "curl", uri: value });
     default: {
-      // As in Mesos: hdfs, hftp, s3, and whatever else that client has been taught.
+      // As in Mesos: hdfs, hftp, s3, and any other scheme that the client supports.
       const program = hadoopHome === undefined ? "hadoop" : `${hadoopHome}/bin/hadoop`;
       return ok({ kind: "TOOL", tool: "hadoop", program, uri: value });
     }
   }
 }
 
-/** What follows the last '/' (of a URL's path and query, as in Mesos). Data has no name. */
+/** The text after the last '/', including a query as in Mesos. A data: URI has no name. */
 function baseName({ kind }: FetchPlan["source"], value: string): readonly string[] | undefined {
   if (kind === "DATA") return undefined;
   const path = value.replace(/^[A-Za-z][A-Za-z0-9+.-]*:\/\/[^/]*/, "");
@@ -141,30 +138,27 @@ function archiveKind(name: string): ArchiveKind | undefined {
   return ARCHIVES.find(([suffix]) => name.endsWith(suffix) && name.length > suffix.length)?.[1];
 }
 
-/**
- * URIs that hold their file themselves (RFC 2397): "data:;base64,aGk=", "data:text/plain,hi%0A".
- * So a task brings small files along without a server of anybody's.
- */
+/** RFC 2397, like "data:;base64,aGk=". Lets a task bring small files without a server. */
 function isDataUri(uri: string): boolean {
   return /^data:/i.test(uri);
 }
 
-/** Undefined: there is no comma, or what follows it is not what the URI says. */
+/** Undefined if the comma is missing or the base64 is invalid. */
 function dataOf(uri: string): Buffer | undefined {
   const comma = uri.indexOf(",");
   if (comma < 0) return undefined;
-  // One character a byte, as what stands for a byte ("%FF") need not be part of any text.
+  // latin1 has one character per byte, and an escape like "%FF" need not be valid UTF-8.
   const bytes = Buffer.from(uri.slice(comma + 1), "utf8")
     .toString("latin1")
     .replaceAll(/%([0-9a-f]{2})/gi, (_, hex: string) =>
       String.fromCharCode(Number.parseInt(hex, 16)),
     );
   if (!/;base64$/i.test(uri.slice(0, comma))) return Buffer.from(bytes, "latin1");
-  // Node would skip what is not base64.
+  // Node would silently skip invalid characters.
   return /^[A-Za-z0-9+/]*={0,2}$/.test(bytes) ? Buffer.from(bytes, "base64") : undefined;
 }
 
-/** Characters: the type, and little of what follows. */
+/** Enough characters for the media type and a little data. */
 const SHOWN = 40;
 
 function shownDataUri(uri: string): string {

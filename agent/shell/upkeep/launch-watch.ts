@@ -1,45 +1,50 @@
+/**
+ * Detects when this host cannot launch tasks, and when it can again.
+ *
+ * 1. One statfs(2) checks the disk every few seconds. A trial process is spawned only after a
+ *    failed launch, and then until one succeeds.
+ * 2. Recovery needs twice the minimum space, so that an agent near the limit does not flap.
+ * 3. A full disk triggers garbage collection at once.
+ */
 import { statfs } from "node:fs/promises";
 import { captureProgram } from "../../containerizer/host/programs.ts";
 import { errnoOf } from "../errno.ts";
 import type { Log } from "../log.ts";
 
 export interface LaunchWatchOptions {
-  /** Any on the disk in question. */
+  /** Any directory on the disk to watch. */
   readonly directory: string;
-  /**
-   * Why nothing can be started, as a clause; undefined: it can. Called when that changes, for the
-   * first time when something is in the way.
-   */
-  readonly tell: (obstacle: string | undefined) => void;
-  /** Removes what may go. */
+  /** Called when the obstacle changes: a clause, or undefined once launches work again. */
+  readonly report: (obstacle: string | undefined) => void;
+  /** Collects garbage. */
   readonly makeRoom: () => Promise<void>;
   readonly log: Log;
-  /** Absent: as the machine says. The error is the system's short name of it. */
+  /** Replaces the real trial. Resolves to an errno on failure. */
   readonly tryProcess?: () => Promise<string | undefined>;
 }
 
-/** What a task needs before its command begins, some times over. */
+/** Several times what a launch needs. */
 const LEAST: Omit<DiskRoom, "share"> = { bytes: 1024 * 1024, inodes: 64 };
-const LOOK_EVERY_MS = 5_000;
+const CHECK_EVERY_MS = 5_000;
 
 export class LaunchWatch {
   readonly #options: LaunchWatchOptions;
   #obstacle: string | undefined;
-  /** A launch has failed, or the last process that was tried. */
-  #isInDoubt = false;
-  /** When that was. */
+  /** A launch or the last trial process has failed. */
+  #needsTrial = false;
+  /** The time of the last trial. */
   #triedMs = -Infinity;
-  #looking: Promise<void> | undefined;
+  #checking: Promise<void> | undefined;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(options: LaunchWatchOptions) {
     this.#options = options;
   }
 
-  /** Never keeps the process. */
+  /** The timer does not keep the process alive. */
   start(): void {
-    this.#timer ??= setInterval(() => void this.look(), LOOK_EVERY_MS).unref();
-    void this.look();
+    this.#timer ??= setInterval(() => void this.check(), CHECK_EVERY_MS).unref();
+    void this.check();
   }
 
   stop(): void {
@@ -47,30 +52,29 @@ export class LaunchWatch {
     this.#timer = undefined;
   }
 
-  /** Of a task that could not be started, for whatever reason. */
   launchFailed(): void {
-    this.#isInDoubt = true;
-    // However many fail: the next look is never far.
-    if (performance.now() - this.#triedMs >= LOOK_EVERY_MS) void this.look();
+    this.#needsTrial = true;
+    // Rate-limited; the timer checks again soon.
+    if (performance.now() - this.#triedMs >= CHECK_EVERY_MS) void this.check();
   }
 
-  /** One look at a time; others wait for that one. */
-  async look(): Promise<void> {
-    this.#looking ??= this.#look().finally(() => {
-      this.#looking = undefined;
+  /** Concurrent calls share one check. */
+  async check(): Promise<void> {
+    this.#checking ??= this.#check().finally(() => {
+      this.#checking = undefined;
     });
-    await this.#looking;
+    await this.#checking;
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     let obstacle = await this.#diskObstacle();
     if (obstacle !== undefined) {
-      this.#tell(obstacle);
+      this.#report(obstacle);
       await this.#options.makeRoom().catch(() => {});
       obstacle = await this.#diskObstacle();
     }
     obstacle ??= await this.#processObstacle();
-    this.#tell(obstacle);
+    this.#report(obstacle);
   }
 
   async #diskObstacle(): Promise<string | undefined> {
@@ -89,46 +93,43 @@ export class LaunchWatch {
   }
 
   async #processObstacle(): Promise<string | undefined> {
-    if (!this.#isInDoubt) return undefined;
+    if (!this.#needsTrial) return undefined;
     this.#triedMs = performance.now();
     const errno = await (this.#options.tryProcess ?? tryProcess)();
-    this.#isInDoubt = errno !== undefined;
+    this.#needsTrial = errno !== undefined;
     return errno === undefined ? undefined : `no process can be started (${errno})`;
   }
 
-  #tell(obstacle: string | undefined): void {
+  #report(obstacle: string | undefined): void {
     if (obstacle === this.#obstacle) return;
     this.#obstacle = obstacle;
-    const { log, tell } = this.#options;
+    const { log, report } = this.#options;
     log(
       obstacle === undefined
         ? "tasks can be started again"
         : `no task can be started: ${obstacle}; nothing of this agent is offered until then`,
     );
-    tell(obstacle);
+    report(obstacle);
   }
 }
 
-/** Undefined: one can be started, and ends as it should. */
+/** Undefined if a process starts and exits normally. */
 async function tryProcess(): Promise<string | undefined> {
   const { code, signal, error } = await captureProgram("/bin/sh", ["-c", ":"], { stdio: "ignore" });
   if (error !== undefined) return errnoOf(error);
   return code === 0 ? undefined : String(signal ?? code);
 }
 
-/**
- * What is left of a file system. It has two ends: of bytes, and of inodes, of which every file and
- * folder takes one however small it is. Many small files use up those first.
- */
+/** Free space on a file system. Many small files exhaust inodes before bytes. */
 interface DiskRoom {
   readonly bytes: number;
   /** Infinity where the file system does not count them. */
   readonly inodes: number;
-  /** Share that is free, 0 to 1, of what is scarcer. */
+  /** The free fraction of bytes or inodes, whichever is lower. */
   readonly share: number;
 }
 
-/** `directory`: any on that file system. Throws what the system says. */
+/** Throws file system errors. */
 export async function roomOn(directory: string): Promise<DiskRoom> {
   const { bsize, blocks, bavail, files, ffree } = await statfs(directory);
   const ofBytes = blocks === 0 ? 1 : bavail / blocks;

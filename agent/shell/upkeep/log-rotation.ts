@@ -1,18 +1,12 @@
 /**
- * Keeps the `stdout` and `stderr` of tasks within a bound: one that has grown beyond it becomes
- * `stdout.1` (what that was `stdout.2`, and so on), and starts anew. Of one that is more than
- * twice as large by the time that somebody looks, the end is kept.
+ * Rotates a task's `stdout` and `stderr`: an oversized log becomes `stdout.1`, that one `stdout.2`,
+ * and so on. If it has more than twice the limit, only its tail is kept.
  *
- * The task keeps its open file, so its content is copied away and the file cut to nothing; as the
- * file is open for appending, the task goes on at its new end. What it writes in the microseconds
- * between the last look and the cut is lost, as with every rotation by copying; the alternative is
- * a process beside every task that its output goes through. Of a task that writes faster than we
- * copy more is lost: its log is cut all the same.
+ * The task holds the file open for appending, so we copy and truncate it. That loses output written
+ * in the microseconds before the truncation, and more if the task outpaces the copy. Avoiding this
+ * would take a logger process per task. Once the task has ended, `stdout` keeps the tail.
  *
- * Once the task has ended nobody writes: then `stdout` keeps the end of it, for who looks there.
- *
- * A sandbox is its task's own: a link, a pipe or a file with a second name in place of a log is
- * left alone.
+ * The task controls its sandbox, so symlinks, FIFOs and hard-linked files are left alone.
  */
 import { randomUUID } from "node:crypto";
 import { constants, fstatSync, ftruncateSync, lstatSync, readSync, writeSync } from "node:fs";
@@ -24,27 +18,27 @@ import type { Log } from "../log.ts";
 import { releaseBeginning } from "../reserve-space.ts";
 
 export interface LogRotationOptions {
-  /** A log is rotated when it is larger, bytes. */
+  /** A larger log is rotated. */
   readonly bytesMax: number;
-  /** How many older files stay beside it, at least 1. */
+  /** How many rotated files to keep; at least 1. */
   readonly filesMax: number;
   readonly log: Log;
 }
 
 const NAMES = ["stdout", "stderr"] as const;
 const CHUNK_BYTES = 1024 * 1024;
-/** What the last copy, during which nothing else is done here, may have left to it; bytes. */
+/** The most to leave for the final copy, which blocks the event loop. */
 const REST_BYTES = 4 * CHUNK_BYTES;
-/** A task that writes faster than we copy is not waited for. */
+/** Give up catching up with a fast writer after this many rounds. */
 const ROUNDS_MAX = 10;
 const { O_CREAT, O_EXCL, O_NOFOLLOW, O_NONBLOCK, O_RDWR, O_WRONLY } = constants;
 
-/** Rotates the logs in a sandbox that are too large. What cannot be done is logged. */
+/** Rotates a sandbox's oversized logs. Failures are logged. */
 export async function rotateLogs(sandbox: string, options: LogRotationOptions): Promise<void> {
   await eachTooLarge(sandbox, options, rotate);
 }
 
-/** Likewise, when nobody writes to them any more: none of them is longer than allowed then. */
+/** The same after the task has ended; no log then exceeds the limit. */
 export async function cutEndedLogs(sandbox: string, options: LogRotationOptions): Promise<void> {
   await eachTooLarge(sandbox, options, cutEnded);
 }
@@ -65,7 +59,7 @@ async function eachTooLarge(
   }
 }
 
-/** At once: for thousands of tasks a promise for each would cost many times as much. */
+/** Synchronous: with thousands of tasks, a promise for each costs many times more. */
 function sizeOf(path: string): number {
   const facts = ignoreErrors(() => lstatSync(path, { throwIfNoEntry: false }));
   return facts?.isFile() ? facts.size : 0;
@@ -74,9 +68,9 @@ function sizeOf(path: string): number {
 interface OpenLog {
   readonly path: string;
   readonly file: FileHandle;
-  /** When it was opened. */
+  /** At the time of opening. */
   readonly size: number;
-  /** Empty, beside it, with the same owner; its maker removes it when `work` fails. */
+  /** An empty sibling with the same owner. `withLog` removes it if `work` fails. */
   readonly copy: FileHandle;
   readonly copyPath: string;
 }
@@ -84,7 +78,7 @@ interface OpenLog {
 async function withLog(path: string, work: (log: OpenLog) => Promise<void>): Promise<void> {
   await withFile(open(path, O_RDWR | O_NOFOLLOW | O_NONBLOCK), async (file) => {
     const facts = await file.stat();
-    // A second name would be somebody else's file.
+    // A hard link could lead to another user's file.
     if (!facts.isFile() || facts.nlink !== 1) return;
     const copyPath = `${path}.${randomUUID()}`;
     const flags = O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW;
@@ -104,7 +98,7 @@ async function withLog(path: string, work: (log: OpenLog) => Promise<void>): Pro
 async function rotate(log: OpenLog, { bytesMax, filesMax }: LogRotationOptions): Promise<void> {
   const { path, file, size, copy, copyPath } = log;
   const from = size > 2 * bytesMax ? size - bytesMax : 0;
-  // On a full disk there is no other room for the copy.
+  // On a full disk, this frees the space for the copy.
   if (from > 0) await releaseBeginning(file.fd, from);
   const copied = await copyMost(log, { from, bytesMax: 2 * bytesMax });
   await makeRoomForOlder(path, filesMax);
@@ -126,7 +120,7 @@ async function cutEnded(log: OpenLog, { bytesMax, filesMax }: LogRotationOptions
   await rename(copyPath, path);
 }
 
-/** Copies from byte `from` on until little is left, or it is enough; up to which byte. */
+/** Copies until little is left or `bytesMax` is reached. Returns the offset reached. */
 async function copyMost(
   log: OpenLog,
   { from, bytesMax }: { readonly from: number; readonly bytesMax: number },
@@ -140,7 +134,7 @@ async function copyMost(
   return at;
 }
 
-/** Where it ended: before `to` when the file was cut meanwhile. */
+/** Returns the offset reached, which is before `to` if the file was truncated. */
 async function copyRange({ file, copy }: OpenLog, from: number, to: number): Promise<number> {
   const chunk = Buffer.allocUnsafe(CHUNK_BYTES);
   let at = from;
@@ -153,10 +147,10 @@ async function copyRange({ file, copy }: OpenLog, from: number, to: number): Pro
   return at;
 }
 
-/** In one go: the task has as little time as can be between the last look and the cut. */
+/** Synchronous, to minimize the gap between the last read and the truncation. */
 function copyRestAndCut(file: number, copy: number, from: number): void {
   const chunk = Buffer.allocUnsafe(CHUNK_BYTES);
-  // Of what came faster than it could be copied, the end.
+  // If the task outpaced the copy, keep only the tail.
   let at = Math.max(from, fstatSync(file).size - REST_BYTES);
   let end = fstatSync(copy).size;
   const enough = at + 2 * REST_BYTES;
@@ -171,12 +165,12 @@ function copyRestAndCut(file: number, copy: number, from: number): void {
       if (length < CHUNK_BYTES) break;
     }
   } finally {
-    // Also on a full disk, which this is what makes room on.
+    // Truncate even if the disk is full: that is what frees space.
     ftruncateSync(file, 0);
   }
 }
 
-/** What is `.1` becomes `.2`, and so on; the oldest goes. */
+/** Renames `.1` to `.2`, and so on, overwriting the oldest. */
 async function makeRoomForOlder(path: string, filesMax: number): Promise<void> {
   for (let number = filesMax - 1; number >= 1; number--) {
     await rename(`${path}.${number}`, `${path}.${number + 1}`).catch((cause) => {

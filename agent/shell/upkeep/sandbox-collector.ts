@@ -1,11 +1,10 @@
 /**
- * Removes sandboxes: those whose executor ended longer ago than an age that shrinks as the disk
- * fills (http-semantics 17.4), with bytes or with inodes, the oldest first.
+ * Removes the sandboxes of ended executors, oldest first. The maximum age shrinks as the disk runs
+ * out of bytes or inodes (http-semantics 17.4).
  *
- * 1. A sandbox in which anything lives, or that has something mounted in it, stays. 2. It is moved
- * out of every task's reach before anything of it is removed, and `rm` never follows a link: a
- * task that plays with its old folders leads nowhere. 3. Nothing here is written down: what an
- * earlier process left is found by looking (`scan`), and half a removal is finished by the next.
+ * 1. A sandbox with a live container or a mount in it is kept.
+ * 2. It is first moved out of reach of tasks, and `rm` follows no symlinks.
+ * 3. Nothing is persisted: `scan` finds earlier sandboxes and finishes interrupted removals.
  */
 import { randomUUID } from "node:crypto";
 import { readlinkSync, renameSync, rmdirSync, unlinkSync } from "node:fs";
@@ -27,17 +26,17 @@ import { roomOn } from "./launch-watch.ts";
 
 export interface SandboxCollectorOptions {
   readonly workDirectory: string;
-  /** The agent's own folder, which no task can reach. */
+  /** Private to the agent. */
   readonly metaDirectory: string;
-  /** Only read here. */
+  /** Read-only. */
   readonly state: AgentState;
-  /** How long a sandbox stays at most after its end, ms. */
+  /** The maximum age of an ended sandbox. */
   readonly delayMs: number;
-  /** Share of the disk, 0 to 1, that is to stay free: at that point nothing that ended stays. */
+  /** The fraction of the disk to keep free. At that level all ended sandboxes are removed. */
   readonly headroom: number;
   readonly log: Log;
   readonly nowMs: () => number;
-  /** Share of the disk that is used, 0 to 1; absent: as the file system says. */
+  /** Overrides the measured fraction of the disk in use. */
   readonly diskUsage?: () => Promise<number>;
 }
 
@@ -53,7 +52,7 @@ export class SandboxCollector {
   #running: Promise<void> | undefined;
   succeeded = 0;
   failed = 0;
-  /** How old a sandbox may become, as of the last look at the disk: ms. */
+  /** The maximum age as of the last disk check. */
   ageAllowedMs: number;
 
   constructor(options: SandboxCollectorOptions) {
@@ -62,7 +61,7 @@ export class SandboxCollector {
     this.#trash = join(options.metaDirectory, "trash");
   }
 
-  /** Sandboxes that wait for their time. */
+  /** The number of sandboxes awaiting removal. */
   get pending(): number {
     return this.#ended.size;
   }
@@ -82,7 +81,7 @@ export class SandboxCollector {
       folders = deeper.flat();
     }
     for (const path of folders) {
-      // The folder's name is the container's id: the agent gave it.
+      // The agent named the directory after the container's id.
       const containerId = path.slice(path.lastIndexOf("/") + 1) as ContainerId;
       const endedMs = endings.get(containerId) ?? (await lstat(path).catch(() => {}))?.mtimeMs;
       if (endedMs !== undefined && !this.#ended.has(containerId)) {
@@ -93,11 +92,11 @@ export class SandboxCollector {
     for (const name of left) await removeTree(join(this.#trash, name));
   }
 
-  /** Told of all Changes, once they are committed. */
+  /** Receives every committed Change. */
   follow(changes: readonly Change[]): void {
     for (const { table, after } of changes) {
       if (table !== "completedRun" || after === undefined) continue;
-      // The row of a table is one of that table's rows.
+      // The table's name determines the row's type.
       const row = after as CompletedRunRow;
       const [containerId, endedMs] = endingOf(row);
       const { agentId, frameworkId, executorId } = row;
@@ -107,7 +106,7 @@ export class SandboxCollector {
     }
   }
 
-  /** Removes what is old enough by now. One call at a time does it; others wait for that one. */
+  /** Removes expired sandboxes. Concurrent calls share one run. */
   async collect(): Promise<void> {
     this.#running ??= this.#collect().finally(() => {
       this.#running = undefined;
@@ -115,13 +114,13 @@ export class SandboxCollector {
     await this.#running;
   }
 
-  async #lookAtDisk(): Promise<void> {
+  async #updateMaxAge(): Promise<void> {
     const { delayMs, headroom } = this.#options;
     this.ageAllowedMs = delayMs * Math.max(0, 1 - headroom - (await this.#usage()));
   }
 
   async #collect(): Promise<void> {
-    await this.#lookAtDisk();
+    await this.#updateMaxAge();
     const oldestFirst = [...this.#ended].sort(([, a], [, b]) => a.endedMs - b.endedMs);
     for (const [containerId, { path, endedMs }] of oldestFirst) {
       if (this.#options.nowMs() - endedMs < this.ageAllowedMs) return;
@@ -133,12 +132,12 @@ export class SandboxCollector {
         this.failed++;
         this.#options.log(`cannot remove the sandbox ${path}: ${removed}`);
       }
-      // Every removal makes room, so the next one may stay.
-      await this.#lookAtDisk();
+      // Each removal frees space, which may spare the next sandbox.
+      await this.#updateMaxAge();
     }
   }
 
-  /** The error is a clause; undefined = it is gone. */
+  /** Returns an error clause, or undefined on success. */
   async #remove(path: string): Promise<string | undefined> {
     const mounts = parseMountPoints(await readFile("/proc/self/mountinfo", "utf8"));
     const inside = mounts.find((mount) => mount === path || mount.startsWith(`${path}/`));
@@ -156,7 +155,7 @@ export class SandboxCollector {
     return removed.ok ? undefined : removed.error;
   }
 
-  /** False: it took the room that is kept for the next start. */
+  /** False if it had to use the space reserved for the next start. */
   #makeTrash(): boolean {
     try {
       makeDirectory(this.#trash, 0o700);
@@ -185,21 +184,21 @@ function endingOf(row: CompletedRunRow): [ContainerId, number] {
   return [executorContainer(row), row.endedMs];
 }
 
-/** Takes away the folders above that are empty by now; at once, so that nobody fills one then. */
+/** Removes empty parent directories. Synchronous, so that it cannot race with a launch. */
 function prune(sandbox: string, workDirectory: string): void {
   const runs = dirname(sandbox);
   const latest = join(runs, "latest");
   try {
     if (sandbox.endsWith(`/${readlinkSync(latest)}`)) unlinkSync(latest);
   } catch {
-    // There is no such link: another run's removal was here.
+    // The link went with another run's sandbox.
   }
   const top = join(workDirectory, "slaves");
   for (let folder = runs; folder !== top && folder.startsWith(top); folder = dirname(folder)) {
     try {
       rmdirSync(folder);
     } catch {
-      // Something else is in it, so it stays, and what is above it.
+      // Not empty, so its parents are not either.
       return;
     }
   }
@@ -214,25 +213,22 @@ function parseMountPoints(mountinfo: string): readonly string[] {
   return mountinfo.split("\n").map((line) => unescapePath(line.split(" ")[4] ?? ""));
 }
 
-/**
- * Removes images that no container uses when their disk fills, as Mesos' `--image_gc_config` has
- * it. An image that is wanted again is fetched again.
- */
+/** Mesos' `--image_gc_config`: removes unused images when the disk fills. */
 export interface ImageGcConfig {
-  /** Share of the disk that is to stay free, 0 to 1. */
+  /** The fraction of the disk to keep free. */
   readonly headroom: number;
   readonly everyMs: number;
-  /** Names of images that stay. */
+  /** Names of images to keep. */
   readonly excluded: readonly string[];
 }
 
 interface ImageCollectorOptions {
   readonly config: ImageGcConfig;
-  /** Of the disk in question. */
+  /** Any directory on the disk to watch. */
   readonly directory: string;
   readonly prune: (excluded: readonly string[]) => Promise<Pruned>;
   readonly log: Log;
-  /** Share of a disk that is free, 0 to 1; absent: as the file system says. */
+  /** Overrides the measured free fraction of the disk. */
   readonly freeShare?: (directory: string) => Promise<number>;
 }
 
@@ -249,7 +245,6 @@ export class ImageCollector {
     return this.#options.config.everyMs;
   }
 
-  /** Looks at the disk, and removes what nobody uses if there is too little room. */
   async collect(): Promise<void> {
     const { config, directory, prune, log, freeShare = shareOn } = this.#options;
     const free = await freeShare(directory);

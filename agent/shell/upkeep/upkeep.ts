@@ -1,7 +1,6 @@
 /**
- * What an agent does now and then beside its tasks: removes old sandboxes and images, keeps logs
- * within their bounds, notices when nothing can be started. A failure is logged and the next time
- * comes.
+ * The agent's periodic work: collects sandboxes and images, rotates logs, and detects when tasks
+ * cannot launch. A failure is logged and retried at the next interval.
  */
 import { setImmediate } from "node:timers/promises";
 import type { Change } from "../../../worker/std/table.ts";
@@ -17,11 +16,11 @@ import type { ImageCollector, SandboxCollector } from "./sandbox-collector.ts";
 
 export interface UpkeepOptions extends Omit<LogWatchOptions, "rotation"> {
   readonly collector: SandboxCollector;
-  /** Undefined: images stay. */
+  /** Undefined disables image collection. */
   readonly images?: ImageCollector | undefined;
-  /** How often the disk is looked at, ms. */
+  /** Interval between disk checks. */
   readonly diskWatchMs: number;
-  /** Undefined: logs grow as they like. */
+  /** Undefined disables log rotation. */
   readonly rotation: LogWatchOptions["rotation"] | undefined;
 }
 
@@ -39,11 +38,8 @@ export class Upkeep {
     this.#logs = rotation && new LogWatch({ ...options, rotation });
   }
 
-  /**
-   * Never keeps the process. `tellObstacle`: why nothing can be started on this machine, as a
-   * clause; undefined: it can again.
-   */
-  start(tellObstacle: (obstacle: string | undefined) => void): void {
+  /** The timers do not keep the process alive. For the callback, see `LaunchWatchOptions`. */
+  start(reportObstacle: (obstacle: string | undefined) => void): void {
     const { diskWatchMs, images, workDirectory, log } = this.#options;
     const { collector } = this;
     const logs = this.#logs;
@@ -53,11 +49,11 @@ export class Upkeep {
     if (logs !== undefined) {
       logs.cutEnded();
       this.#every(LOG_WATCH_MS, () => logs.rotateAll());
-      this.#every(GROWTH_WATCH_MS, () => logs.lookAtGrowth());
+      this.#every(GROWTH_WATCH_MS, () => logs.checkGrowth());
     }
     this.#launches = new LaunchWatch({
       directory: workDirectory,
-      tell: tellObstacle,
+      report: reportObstacle,
       log,
       makeRoom: () => this.#makeRoom(),
     });
@@ -69,7 +65,7 @@ export class Upkeep {
     this.#launches?.stop();
   }
 
-  /** Told of all Changes, once they are committed. */
+  /** Receives every committed Change. */
   follow(changes: readonly Change[]): void {
     this.collector.follow(changes);
     this.#logs?.follow(changes);
@@ -81,7 +77,7 @@ export class Upkeep {
     await this.#guarded(async () => this.#options.images?.collect());
   }
 
-  /** The next time begins after this one has ended. */
+  /** Skips a tick while the previous run is still busy. */
   #every(ms: number, work: () => Promise<void>): void {
     let busy = false;
     const timer = setInterval(() => {
@@ -105,44 +101,43 @@ export class Upkeep {
 
 function isFailedLaunch({ table, after }: Change): boolean {
   if (table !== "run" || after === undefined) return false;
-  // The row of a table is one of that table's rows.
+  // The table's name determines the row's type.
   const { stage, status } = after as RunRow;
   if (stage.state !== "ENDED" || status === undefined) return false;
   return decodeStored("mesos.v1.TaskStatus", status).reason === "REASON_CONTAINER_LAUNCH_FAILED";
 }
 
 /**
- * Decides when the logs of tasks are looked at; what is too large is rotated.
+ * `LogWatch` checks the sizes of logs:
  *
- * 1. All of those that live, every 10 s. 2. Sooner when the disk has lost as much room as one log
- * may take: that is asked every second with one statfs(2), however many tasks there are. 3. Those
- * of a container that has ended, once more: a task that lives for a second is in no list.
+ * 1. every 10 s, for all live tasks;
+ * 2. sooner if the disk has lost one log's worth of space, polled by one statfs(2) per second;
+ * 3. when a container ends, since a short task misses the periodic check.
  */
 interface LogWatchOptions {
   readonly workDirectory: string;
-  /** Only read here. */
+  /** Read-only. */
   readonly state: AgentState;
   readonly rotation: Omit<LogRotationOptions, "log">;
   readonly log: Log;
 }
 
-/** Looked at in one go: a millisecond or two. */
+/** Sandboxes checked before yielding: a millisecond or two of work. */
 const SLICE_SANDBOXES = 200;
 const LOG_WATCH_MS = 10_000;
 const GROWTH_WATCH_MS = 1_000;
 
 export class LogWatch {
   readonly #options: LogWatchOptions;
-  /** One sandbox is worked on at a time: a log that is being rotated may end. */
+  /** Serializes the work, because a task may end while its log is being rotated. */
   #last: Promise<void> = Promise.resolve();
-  /** Free on the disk, bytes: the most since the logs were looked at. */
+  /** The most free space seen since the last check of the logs. */
   #roomBytes = 0;
 
   constructor(options: LogWatchOptions) {
     this.#options = options;
   }
 
-  /** Looks at the logs of every task that lives. */
   async rotateAll(): Promise<void> {
     const { state, workDirectory, rotation, log } = this.#options;
     const sandboxes = new Set<string>();
@@ -151,14 +146,14 @@ export class LogWatch {
       if (hasOutput(row)) sandboxes.add(sandboxPath(workDirectory, row));
     }
     for (const [at, sandbox] of [...sandboxes].entries()) {
-      await this.#inTurn(() => rotateLogs(sandbox, { ...rotation, log }));
+      await this.#enqueue(() => rotateLogs(sandbox, { ...rotation, log }));
       if (at % SLICE_SANDBOXES === SLICE_SANDBOXES - 1) await setImmediate();
     }
     this.#roomBytes = (await roomOn(workDirectory)).bytes;
   }
 
-  /** Looks at the logs if something has taken much of the disk since the last time. */
-  async lookAtGrowth(): Promise<void> {
+  /** Checks the logs if free space has dropped sharply. */
+  async checkGrowth(): Promise<void> {
     const { state, workDirectory, rotation } = this.#options;
     if (state.run.size + state.executor.size === 0) return;
     const { bytes } = await roomOn(workDirectory);
@@ -166,11 +161,11 @@ export class LogWatch {
     else this.#roomBytes = Math.max(this.#roomBytes, bytes);
   }
 
-  /** Told of all Changes, once they are committed. */
+  /** Receives every committed Change. */
   follow(changes: readonly Change[]): void {
     for (const { table, before, after } of changes) {
       if (before === undefined) continue;
-      // Each row is one of the table that it stands beside.
+      // The table's name determines the row's type.
       if (table === "run") {
         const [was, is] = [before as RunRow, after as RunRow | undefined];
         const hasEnded = isLive(was) && (is === undefined || !isLive(is));
@@ -183,30 +178,30 @@ export class LogWatch {
     }
   }
 
-  /** What ended just before the last agent process did. */
+  /** Catches up on runs that ended just before the last agent process did. */
   cutEnded(): void {
     for (const run of this.#options.state.run.values()) {
       if (!isLive(run) && run.entrustedBy === undefined) this.#cut(this.#sandboxOf(run));
     }
   }
 
-  /** Resolves when what was begun by now is done. */
+  /** Resolves when the work queued so far is done. */
   async idle(): Promise<void> {
     await this.#last;
   }
 
   #cut(sandbox: string): void {
     const { rotation, log } = this.#options;
-    void this.#inTurn(() => cutEndedLogs(sandbox, { ...rotation, log }));
+    void this.#enqueue(() => cutEndedLogs(sandbox, { ...rotation, log }));
   }
 
-  /** `work` never fails. */
-  #inTurn(work: () => Promise<void>): Promise<void> {
+  /** `work` must not reject. */
+  #enqueue(work: () => Promise<void>): Promise<void> {
     this.#last = this.#last.then(work);
     return this.#last;
   }
 
-  /** Where the run's own output goes; of an entrusted one, that of its executor. */
+  /** The directory with the run's output; under a custom executor, the executor's sandbox. */
   #sandboxOf(run: RunRow): string {
     const { agentId, frameworkId, executorId, containerId, parentId, entrustedBy } = run;
     const place = { agentId, frameworkId, executorId, containerId: executorContainer(run) };
@@ -220,7 +215,7 @@ function isLive({ stage }: RunRow): boolean {
   return stage.state !== "ENDED";
 }
 
-/** The built-in executor is no process, and writes nothing. */
+/** The built-in executor has no process, so it writes nothing. */
 function hasOutput({ process, stage }: ExecutorRow): boolean {
   return process !== undefined && stage === "RUNNING";
 }

@@ -31,7 +31,7 @@ import {
 import {
   detectHierarchy,
   directoriesOf,
-  entrancesOf,
+  joinFilesOf,
   parseMounts,
 } from "../../../agent/containerizer/cgroups/hierarchy.ts";
 import { createCgroup, outOfMemoryScore } from "../../../agent/containerizer/cgroups/tree.ts";
@@ -288,21 +288,21 @@ describe("hierarchies", () => {
     give({ "cgroup.controllers": "\n" });
     const hierarchy = detectHierarchy([...V1, UNIFIED(cgroup)].join("\n"));
     assert.ok(hierarchy.ok);
-    assert.deepEqual(entrancesOf(hierarchy.value, "rimrock/a", { hasLimits: true }), [
+    assert.deepEqual(joinFilesOf(hierarchy.value, "rimrock/a", { hasLimits: true }), [
       "/sys/fs/cgroup/memory/rimrock/a/.tasks/tasks",
       "/sys/fs/cgroup/pids/rimrock/a/.tasks/tasks",
       "/sys/fs/cgroup/freezer/rimrock/a/tasks",
       "/sys/fs/cgroup/devices/rimrock/a/tasks",
       "/sys/fs/cgroup/cpu,cpuacct/rimrock/a/.tasks/tasks",
     ]);
-    const inner = entrancesOf(hierarchy.value, "rimrock/a/b", { hasLimits: false });
+    const inner = joinFilesOf(hierarchy.value, "rimrock/a/b", { hasLimits: false });
     assert.equal(inner[0], "/sys/fs/cgroup/memory/rimrock/a/b/tasks");
   });
 
   test("a process enters v2's only tree as a whole", () => {
     const controllers: readonly ControllerName[] = ["cpu", "memory", "pids"];
     const hierarchy = { version: 2, root: cgroup, controllers } as const;
-    assert.deepEqual(entrancesOf(hierarchy, "rimrock/a", { hasLimits: true }), [
+    assert.deepEqual(joinFilesOf(hierarchy, "rimrock/a", { hasLimits: true }), [
       `${cgroup}/rimrock/a/.tasks/cgroup.procs`,
     ]);
   });

@@ -160,7 +160,7 @@ for (const program of shells) {
           streams,
         });
         assert.ok(started.ok);
-        started.value.tell(text.slice(0, length));
+        started.value.run(text.slice(0, length));
         await within(10_000, started.value.ended);
         return readFileSync(`${record}.ended`, "utf8");
       });
@@ -174,7 +174,7 @@ for (const program of shells) {
       const record = join(folder, "whole");
       const started = await startSupervisor({ kind: PLAIN, tools: tools.value, record, streams });
       assert.ok(started.ok);
-      started.value.tell(text.slice(0, whole));
+      started.value.run(text.slice(0, whole));
       await within(10_000, started.value.ended);
       assert.ok(existsSync(mark), "a text that is whole runs");
       closeSync(said);

@@ -1,4 +1,4 @@
-/** Disk traffic by device. v2 calls the controller `io`. */
+/** Disk I/O by device. v2 calls the controller `io`. */
 import type {
   CgroupInfoBlkioOperation,
   CgroupInfoBlkioThrottlingStatistics,

@@ -1,4 +1,4 @@
-/** Processor time: a share under contention, and a hard cap by the kernel's bandwidth control. */
+/** CPU time: a share under contention, and a hard cap through CFS bandwidth control. */
 import { ok } from "../../../../worker/std/result.ts";
 import { TICKS_PER_SECOND } from "../../supervisor/process-table.ts";
 import {
@@ -10,10 +10,10 @@ import {
 } from "../cgroup-file.ts";
 
 const PERIOD_US = 100_000;
-/** The kernel refuses less: 1 ms in a period, a hundredth of a processor. */
+/** The kernel's minimum: 1 ms per period, or 0.01 CPUs. */
 const QUOTA_US_MIN = 1_000;
 
-/** 1024 shares for one processor, as Mesos gives; the kernel's least is 2. */
+/** 1024 shares per CPU, as in Mesos. The kernel's minimum is 2. */
 export function sharesOf(cpus: number): number {
   return Math.min(262_144, Math.max(2, Math.round((cpus * 1_024) / 1_000)));
 }

@@ -1,7 +1,6 @@
 /**
- * Which devices may be opened: v1's whitelist. In v2 that takes a program for the kernel, which
- * nothing on a machine without a compiler can make; there a /dev of the container's own, and no
- * right to make device files, are what keeps devices away.
+ * The v1 device allowlist. v2 needs a compiled BPF program for this, so there a private /dev and
+ * the lack of CAP_MKNOD keep devices out of reach.
  */
 import { ok, type Result } from "../../../../worker/std/result.ts";
 import type { FileError } from "../../containerizer.ts";
@@ -12,11 +11,11 @@ export const devices: Controller = {
   2: undefined,
 };
 
-/** Like Mesos: any may be made, these may be used. (See the kernel's devices.txt for numbers.) */
+/** As in Mesos: mknod for any device, access to these. Numbers: the kernel's devices.txt. */
 const ALWAYS = [
   ...["c *:* m", "b *:* m"],
   ...["c 1:3 rwm", "c 1:5 rwm", "c 1:7 rwm", "c 1:8 rwm", "c 1:9 rwm"],
-  // The terminal of a process, and those that script(1) makes.
+  // The controlling terminal, and the pseudo-terminals of script(1).
   ...["c 5:0 rwm", "c 5:2 rwm", "c 136:* rwm"],
 ];
 

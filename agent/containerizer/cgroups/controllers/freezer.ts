@@ -1,4 +1,4 @@
-/** Membership and the end of everything in a cgroup. In v1 that is the freezer's hierarchy. */
+/** Lists and kills a cgroup's processes. In v1 this uses the freezer hierarchy. */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { ok } from "../../../../worker/std/result.ts";
@@ -15,14 +15,12 @@ export const freezer: Controller = {
   2: undefined,
 };
 
-/** Every process in the cgroup and in those that its processes made below it; none when it is gone.
- * Zombies count until they are reaped. */
+/** The processes in a cgroup and its descendants, zombies included. Empty if it is gone. */
 export function processesIn(cgroup: string): readonly number[] {
   return cgroupsIn(cgroup).flatMap((directory) => {
     const text = readCgroupFile(directory, "cgroup.procs");
     if (!text.ok) return [];
-    // A 0 is a process of another pid namespace: not ours to signal, and kill(0) would be
-    // ourselves.
+    // 0 stands for a process in another PID namespace, and kill(0) would signal the agent.
     return text.value
       .split("\n")
       .map(Number)
@@ -47,18 +45,16 @@ const FREEZE = {
   2: { file: "cgroup.freeze", frozen: "1", thawed: "0" },
 } as const;
 
-/**
- * SIGKILLs every process. True: there was none. Call it again: what was forked meanwhile is left.
- */
+/** SIGKILLs every process; true if there was none. Repeat it to catch new forks. */
 export function killAllIn(version: CgroupVersion, cgroup: string): boolean {
   if (processesIn(cgroup).length === 0) return true;
-  // Since Linux 5.14, and it leaves no gap for a fork.
+  // cgroup.kill (Linux 5.14) cannot race with a fork.
   if (version === 2 && writeCgroupFile(cgroup, "cgroup.kill", 1).ok) return false;
   const { file, frozen, thawed } = FREEZE[version];
   // Freezing only narrows the window for forks, so it may fail: the caller's retries close it.
   writeCgroupFile(cgroup, file, frozen);
   for (const pid of processesIn(cgroup)) signalProcess(pid, "SIGKILL");
-  // A v1 process dies of the signal only once it is thawed.
+  // In v1 a frozen process dies only after it is thawed.
   writeCgroupFile(cgroup, file, thawed);
   return false;
 }

@@ -1,4 +1,4 @@
-/** The controllers, in the order in which limits are set. Adding one: a file and a line here. */
+/** The controllers, in the order that limits are set. To add one, add a file and list it here. */
 
 import type { CgroupVersion } from "../cgroup-file.ts";
 import { blkio } from "./blkio.ts";
@@ -11,13 +11,12 @@ import { pids } from "./pids.ts";
 export const controllers = { cpu, cpuacct, memory, pids, freezer, blkio, devices } as const;
 export type ControllerName = keyof typeof controllers;
 
-/** Machines are used without them, too. */
+/** The containerizer works on hosts without these. */
 export const optionalControllers: readonly ControllerName[] = ["blkio", "devices"];
 
-/** As the kernel calls it. */
 export function kernelName(name: ControllerName, version: CgroupVersion): string {
   return name === "blkio" && version === 2 ? "io" : name;
 }
 
-// `Object.keys` forgets that the keys are the table's own.
+// `Object.keys` loses the key type.
 export const controllerNames = Object.keys(controllers) as readonly ControllerName[];

@@ -1,4 +1,4 @@
-/** Memory with swap: one hard limit. What follows from it, `out-of-memory.ts` knows. */
+/** One hard limit for memory and swap together, and detection of OOM kills. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { ok, type Result } from "../../../../worker/std/result.ts";
@@ -18,12 +18,12 @@ import { cgroupsIn } from "./freezer.ts";
 const V1_LIMIT = "memory.limit_in_bytes";
 /** The file with the hard limit. */
 export const MEMORY_LIMIT = { 1: V1_LIMIT, 2: "memory.max" } as const;
-/** Memory and swap together; there only when the kernel accounts for swap. */
+/** Memory plus swap. Exists only if the kernel accounts for swap. */
 const V1_SWAP_LIMIT = "memory.memsw.limit_in_bytes";
 
-/** Above it a container's memory is the first to be taken back. */
+/** Memory above this is reclaimed first. */
 const V1_SOFT_LIMIT = "memory.soft_limit_in_bytes";
-/** Below it a container's memory is the last to be taken back. */
+/** Memory below this is reclaimed last. */
 const V2_SOFT_LIMIT = "memory.low";
 
 export const memory: Controller = {
@@ -33,7 +33,7 @@ export const memory: Controller = {
       const files = existsSync(join(cgroup, V1_SWAP_LIMIT))
         ? [V1_LIMIT, V1_SWAP_LIMIT]
         : [V1_LIMIT];
-      // The sum may never be below the part: raised first, lowered last.
+      // The memsw limit must never be below the memory limit: raise it first, lower it last.
       const before = readAmount(cgroup, V1_LIMIT);
       if (!before.ok) return before;
       const request = applyRequest(cgroup, V1_SOFT_LIMIT, memoryRequestBytes ?? -1);
@@ -58,7 +58,7 @@ export const memory: Controller = {
         mem_kmem_tcp_usage_bytes: amountIn(cgroup, "memory.kmem.tcp.usage_in_bytes"),
         mem_limit_bytes: toBigInt(limitOf(stat.value.get("hierarchical_memory_limit"))),
         ...softLimit(cgroup, V1_SOFT_LIMIT),
-        // Each is shown by its old name, too.
+        // Also report each under its old name.
         mem_anon_bytes: bytes("rss"),
         mem_rss_bytes: bytes("rss"),
         mem_file_bytes: bytes("cache"),
@@ -73,7 +73,7 @@ export const memory: Controller = {
     apply: (cgroup, { memoryLimitBytes, memoryRequestBytes }) => {
       const writes: [string, string | number][] = [
         ["memory.max", memoryLimitBytes ?? "max"],
-        // All of the container or nothing: a task that lost one process at random is of no use.
+        // Kill the whole container: a task that has lost a random process is useless.
         ["memory.oom.group", memoryLimitBytes === undefined ? 0 : 1],
       ];
       if (existsSync(join(cgroup, "memory.swap.max"))) {
@@ -108,7 +108,7 @@ export const memory: Controller = {
   },
 };
 
-/** Undefined: this kernel accounts for no such thing. */
+/** Undefined if this kernel lacks the counter. */
 function amountIn(cgroup: string, file: string): bigint | undefined {
   return toBigInt(optionalAmount(cgroup, file));
 }
@@ -118,15 +118,15 @@ function softLimit(cgroup: string, file: string): { readonly mem_soft_limit_byte
   return bytes === undefined || bytes === 0n ? {} : { mem_soft_limit_bytes: bytes };
 }
 
-/** Kernels are built without it, too; then all of a container's memory is alike to them. */
+/** Some kernels are built without soft limits. */
 function applyRequest(cgroup: string, file: string, bytes: number): Result<void, FileError> {
   if (!existsSync(join(cgroup, file))) return ok(undefined);
   return writeCgroupFiles(cgroup, [[file, bytes]]);
 }
 
 /**
- * The hard limit that a running container is to have: it is only ever raised, as in Mesos. A limit
- * below what is in use has the kernel take memory back at once, and in v2 kill for it.
+ * A running container's hard limit only ever rises, as in Mesos. A limit below current usage forces
+ * immediate reclaim, and in v2 an OOM kill.
  */
 export function raisedLimit(
   version: CgroupVersion,
@@ -147,13 +147,12 @@ function toBigInt(bytes: number | undefined): bigint | undefined {
   return bytes === undefined ? undefined : BigInt(bytes);
 }
 
-// What the kernel's killing for want of memory means for a container: whether it was for its own
-// limit, and, with cgroups v1, that it happened at all while the container runs on. (In v2 the
-// kernel ends the whole container: `memory.oom.group`.)
+// OOM kills: whether the container's own limit caused one and, in v1, whether one has hit a
+// container that still runs. In v2 the kernel kills the whole container (`memory.oom.group`).
 
 export interface OutOfMemory {
   readonly killedProcesses: number;
-  /** The container was at its own limit; else the machine, or what the agent is in, had no more. */
+  /** False if the host, or the agent's own cgroup, ran out of memory instead. */
   readonly wasAtLimit: boolean;
   readonly limitBytes: number | undefined;
   /** Unknown in v2 before Linux 5.19. */
@@ -161,8 +160,8 @@ export interface OutOfMemory {
 }
 
 /**
- * `cgroup`: whose processes count, with those of the cgroups below it; `limited`: the one with the
- * limit, the same or above. The kernel counts its kills whatever the reason was (`oom_kill`).
+ * Counts kills in `cgroup` and below, whatever their cause (`oom_kill`). `limited` is the cgroup
+ * with the limit: the same one or an ancestor.
  */
 export function outOfMemory(
   version: CgroupVersion,
@@ -172,10 +171,10 @@ export function outOfMemory(
   return version === 1 ? version1(cgroup, limited, limitBytes) : version2(cgroup, limitBytes);
 }
 
-/** A charge that fails may be of several pages, and those have up to 64 KiB. */
+/** A failed charge may span several pages of up to 64 KiB each. */
 const PEAK_SLACK_BYTES = 1_048_576;
 
-/** It counts only where the process was, and says nothing of the limit: the peak does. */
+/** v1 counts a kill only in the victim's cgroup, and only the peak shows if the limit was hit. */
 function version1(
   cgroup: string,
   limited: string,
@@ -188,7 +187,7 @@ function version1(
     killedProcesses += events.ok ? (events.value.get("oom_kill") ?? 0) : 0;
   }
   const peakBytes = optionalAmount(limited, "memory.max_usage_in_bytes");
-  // With swap, which has the same limit and may be what was used up.
+  // Memory plus swap has the same limit, and may be what ran out.
   const peaks = [peakBytes, optionalAmount(limited, "memory.memsw.max_usage_in_bytes")];
   const wasAtLimit =
     limitBytes !== undefined &&
@@ -196,11 +195,11 @@ function version1(
   return ok({ killedProcesses, wasAtLimit, limitBytes, peakBytes });
 }
 
-/** It counts upwards. `oom`: how often there was nothing left below this very limit. */
+/** v2 counts hierarchically. `oom` is the number of times that this limit was hit. */
 function version2(cgroup: string, limitBytes: number | undefined): Result<OutOfMemory, FileError> {
   const events = readCounters(cgroup, "memory.events");
   if (!events.ok) return events;
-  // Without what happened at limits further down; since Linux 5.2.
+  // Excludes events at descendants' limits; since Linux 5.2.
   const local = readCounters(cgroup, "memory.events.local");
   return ok({
     killedProcesses: events.value.get("oom_kill") ?? 0,
@@ -213,11 +212,11 @@ function version2(cgroup: string, limitBytes: number | undefined): Result<OutOfM
 const WATCH_MS = 250;
 
 /**
- * Looks at containers when the machine's own count of such kills has changed: one small file for
- * all of them, and no timer while there are none. (v1 would tell by eventfd(2), which Node lacks.)
+ * Polls the host's OOM kill counter and inspects the containers when it changes. No timer runs
+ * without containers. (v1 can notify through eventfd(2), which Node lacks.)
  */
 export class OutOfMemoryWatch {
-  readonly #look: (id: ContainerId) => void;
+  readonly #check: (id: ContainerId) => void;
   readonly #count: () => number | undefined;
   readonly #watched = new Set<ContainerId>();
   #timer: NodeJS.Timeout | undefined;
@@ -225,7 +224,7 @@ export class OutOfMemoryWatch {
   #isNew = false;
 
   constructor(look: (id: ContainerId) => void, count: () => number | undefined = machineCount) {
-    this.#look = look;
+    this.#check = look;
     this.#count = count;
   }
 
@@ -233,7 +232,7 @@ export class OutOfMemoryWatch {
     this.#watched.add(id);
     if (this.#timer !== undefined) return;
     this.#last = this.#count();
-    // What an earlier agent process watched may have had its kill by now.
+    // A recovered container may have been hit already.
     this.#isNew = true;
     this.#timer = setInterval(() => this.#compare(), WATCH_MS).unref();
   }
@@ -248,13 +247,13 @@ export class OutOfMemoryWatch {
     const count = this.#count();
     const isChanged = count === undefined || count !== this.#last;
     this.#last = count;
-    // Once more after a change: the machine counts a moment before the cgroup does.
-    if (isChanged || this.#isNew) for (const id of [...this.#watched]) this.#look(id);
+    // Check once more after a change: the host's counter rises just before the cgroup's.
+    if (isChanged || this.#isNew) for (const id of [...this.#watched]) this.#check(id);
     this.#isNew = isChanged;
   }
 }
 
-/** Since Linux 4.13. Undefined: it cannot be told, and everybody has to be looked at. */
+/** Since Linux 4.13. If it is unavailable, every poll inspects every container. */
 function machineCount(): number | undefined {
   return parseCounters(readIfReadable("/proc/vmstat") ?? "").get("oom_kill");
 }

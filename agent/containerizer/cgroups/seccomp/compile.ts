@@ -1,15 +1,11 @@
 /**
- * From a profile to the program that the kernel runs at every system call.
+ * Compiles a profile into the BPF program that the kernel runs for each system call. Pure.
  *
- * 1. Of the rules that match a call, the first in the file decides; without one the default action
- * does.
- * 2. A call of another processor's kind (32-bit programs, x32) ends the process: its numbers mean
- * other things, so that no rule speaks of it.
- * 3. Tests of one rule hold together, but two of the same argument are alternatives, as in Docker.
- * 4. A name that no Linux knows is left out where its rule would allow more than the default, and
- * an error where it would allow less: nothing counts as forbidden that is not.
- *
- * Pure.
+ * 1. The first matching rule in the file decides; if none matches, the default action does.
+ * 2. A call from another ABI (32-bit, x32) kills the process, because its numbers differ.
+ * 3. All tests of a rule must hold, but two on the same argument are alternatives, as in Docker.
+ * 4. An unknown call name is skipped, unless its rule is stricter than the default. Then it is an
+ *    error, so that a typo cannot leave a call allowed.
  */
 import { assert, defined, unreachable } from "../../../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
@@ -18,38 +14,38 @@ import {
   and,
   branch,
   CODES,
-  giveBack,
   INSTRUCTIONS_MAX,
   type Instruction,
   load,
+  returnValue,
 } from "./instructions.ts";
-import type { Action, ArgumentTest, Circumstances, Profile, SystemCallRule } from "./profile.ts";
+import type { Action, ArgumentTest, Conditions, Profile, SystemCallRule } from "./profile.ts";
 import { type Architecture, isSystemCall, systemCalls } from "./system-calls.ts";
 
 export interface FilterFacts {
   readonly architecture: Architecture;
-  /** What the container's processes can ever have. */
+  /** All that the container's processes can ever acquire. */
   readonly capabilities: readonly CapabilityName[];
   readonly kernel: readonly [major: number, minor: number];
 }
 
 export interface Filter {
   readonly instructions: readonly Instruction[];
-  /** Names in its rules that no Linux has, left out. */
+  /** Names that were skipped because Linux has no such call. */
   readonly unknownNames: readonly string[];
 }
 
 /** AUDIT_ARCH_… of linux/audit.h. */
 const AUDIT_ARCHITECTURE = { x64: 0xc000003e, arm64: 0xc00000b7 } as const;
 const DOCKER_ARCHITECTURE = { x64: "amd64", arm64: "arm64" } as const;
-/** Where the numbers of x32 begin, and the one that stands for no call at all. */
+/** The first x32 call number, and the number that means "no call". */
 const X32 = 0x40000000;
 const NO_CALL = 0xffffffff;
 /** Offsets in `struct seccomp_data`. */
 const NUMBER_AT = 0;
 const ARCHITECTURE_AT = 4;
 
-/** SECCOMP_RET_…; the order of the keys is the kernel's, from the strictest. */
+/** SECCOMP_RET_…, in the kernel's order of precedence: strictest first. */
 const VERDICTS: { readonly [K in Action["kind"]]: number } = {
   KILL_PROCESS: 0x80000000,
   KILL_THREAD: 0,
@@ -60,7 +56,7 @@ const VERDICTS: { readonly [K in Action["kind"]]: number } = {
   ALLOW: 0x7fff0000,
 };
 const STRICTEST_FIRST = Object.keys(VERDICTS);
-const KILL = giveBack(VERDICTS.KILL_PROCESS);
+const KILL = returnValue(VERDICTS.KILL_PROCESS);
 
 /** The error is a clause that says what to change in the profile. */
 export function compileProfile(profile: Profile, facts: FilterFacts): Result<Filter, string> {
@@ -89,7 +85,7 @@ export function compileProfile(profile: Profile, facts: FilterFacts): Result<Fil
 /** As in Docker: all included capabilities, one included architecture, nothing excluded. */
 function applies({ includes, excludes }: SystemCallRule, facts: FilterFacts): boolean {
   const { capabilities, architecture } = facts;
-  const isHere = ({ architectures }: Circumstances): boolean =>
+  const isHere = ({ architectures }: Conditions): boolean =>
     architectures.includes(DOCKER_ARCHITECTURE[architecture]);
   if (!includes.capabilities.every((name) => capabilities.includes(name))) return false;
   if (excludes.capabilities.some((name) => capabilities.includes(name))) return false;
@@ -135,13 +131,13 @@ function isStricter(action: Action, than: Action): boolean {
   return STRICTEST_FIRST.indexOf(action.kind) < STRICTEST_FIRST.indexOf(than.kind);
 }
 
-/** Numbers from `from` on, up to the next run's. */
+/** Covers the call numbers from `from` up to the next run. */
 interface Run {
   readonly from: number;
   readonly leaf: readonly Instruction[];
 }
 
-/** In order, from 0 on; neighbours with the same single answer are one. */
+/** Sorted, starting at 0. Adjacent runs with the same unconditional verdict are merged. */
 function runsOf(rules: Rules, otherwise: Instruction): Run[] {
   const runs: Run[] = [];
   const add = (run: Run): void => {
@@ -162,7 +158,7 @@ function runsOf(rules: Rules, otherwise: Instruction): Run[] {
   return runs;
 }
 
-/** One after the other; what is behind a rule that always matches is never reached. */
+/** Chains the rules in order, dropping those after an unconditional one. */
 function decide(
   [rule, ...later]: readonly SystemCallRule[],
   otherwise: Instruction,
@@ -177,7 +173,7 @@ function decide(
   return [...alternatives.flatMap((tests) => testArguments(tests, answer)), ...rest];
 }
 
-/** The accumulator holds the number. */
+/** Binary search on the call number, which is in the accumulator. */
 function search(runs: readonly Run[]): readonly Instruction[] {
   const middle = runs.length >> 1;
   const { from, leaf } = defined(runs[middle], "there are runs from 0 on");
@@ -189,19 +185,15 @@ function search(runs: readonly Run[]): readonly Instruction[] {
 }
 
 function verdict({ kind, data }: Action): Instruction {
-  // Bits beyond 31 make a negative number of what `|` gives.
-  return giveBack((VERDICTS[kind] | data) >>> 0);
+  // `|` returns a signed 32-bit number.
+  return returnValue((VERDICTS[kind] | data) >>> 0);
 }
 
 const ARGUMENTS_AT = 16;
 const ARGUMENT_BYTES = 8;
 const HALF_MASK = 0xffffffffn;
 
-/**
- * Tests of a system call's arguments, 64 bits each, on a machine that compares 32. Pure.
- *
- * Runs `then` where all of them hold; otherwise goes on behind it.
- */
+/** Runs `then` if all tests hold, or skips it. BPF compares the 64-bit arguments in halves. */
 function testArguments(
   tests: readonly ArgumentTest[],
   then: readonly Instruction[],
@@ -213,7 +205,7 @@ function testArguments(
   return program;
 }
 
-/** Where a step leads: on to the next one, to what the test guards, or past that. */
+/** A jump target: the next step, the guarded code, or past that code. */
 type Way = "NEXT" | "HOLDS" | "FAILS";
 
 interface Step {
@@ -223,7 +215,7 @@ interface Step {
   readonly whenFalse: Way;
 }
 
-/** Falls through where it holds; otherwise skips `behind` instructions more. */
+/** Falls through if the test holds; otherwise skips `behind` more instructions. */
 function testArgument(test: ArgumentTest, behind: number): readonly Instruction[] {
   const { index, value, valueTwo, operator } = test;
   const at = ARGUMENTS_AT + index * ARGUMENT_BYTES;
@@ -253,7 +245,7 @@ function isStep(step: Step | Instruction): step is Step {
 
 type Steps = readonly Omit<Step, "value">[];
 
-/** What is asked of the upper half, then of the lower one where the upper did not decide. */
+/** The comparisons for the upper half, and for the lower half if the upper does not decide. */
 function stepsOf(operator: ArgumentTest["operator"]): {
   readonly high: Steps;
   readonly low: Steps;

@@ -1,7 +1,6 @@
 /**
- * The filters of containers: which profile each one gets, and the program that becomes of it, in
- * `<id>.seccomp` of the runtime directory. What runs inside a container gets that one's, also after
- * a restart of the agent. Source: Mesos' docs/isolators/linux-seccomp.md.
+ * Chooses a container's seccomp profile and compiles it to `<id>.seccomp`. Nested containers use
+ * their parent's file, even after an agent restart. Source: Mesos' docs/isolators/linux-seccomp.md.
  */
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -50,7 +49,7 @@ export function filterPath(runtimeDirectory: string, id: ContainerId): string {
   return join(runtimeDirectory, `${id}.seccomp`);
 }
 
-/** The error is a sentence without its full stop. */
+/** The error is a clause. */
 export function readFilter(
   configDirectory: string,
   name: string,
@@ -77,7 +76,7 @@ export function readFilter(
   return filter.ok ? filter : err(`${path} cannot be used: ${filter.error}`);
 }
 
-/** Undefined: no processor that there are numbers of system calls for. */
+/** Undefined if we have no system call table for this CPU. */
 export function architectureHere(): Architecture | undefined {
   return process.arch === "x64" || process.arch === "arm64" ? process.arch : undefined;
 }
@@ -88,11 +87,9 @@ function kernelVersion(text: string): readonly [number, number] {
   return [major, minor];
 }
 
-// Whether this machine can load filters of system calls.
-
 const ACTIONS = "/proc/sys/kernel/seccomp/actions_avail";
 
-/** A sentence without its full stop, with what to do; undefined: it can. */
+/** Why this host cannot load filters, as a clause with advice; undefined if it can. */
 export function whyNoFilters(): string | undefined {
   if (architectureHere() === undefined) return `there are no filters for ${process.arch}`;
   if (!readIfReadable(ACTIONS)?.includes("errno")) return "the kernel has no seccomp filters";

@@ -7,15 +7,15 @@ import { assert } from "../../../../worker/std/assert.ts";
 
 export interface Instruction {
   readonly code: number;
-  /** How many instructions to skip where the test holds, and where it does not. */
+  /** Instructions to skip if the test holds, and if it fails. */
   readonly whenTrue: number;
   readonly whenFalse: number;
-  /** Of 32 bits, without a sign. */
+  /** Unsigned, 32 bits. */
   readonly value: number;
 }
 
 export const CODES = {
-  /** A = the 32 bits at the offset `value` of what describes the call. */
+  /** Loads the 32 bits at offset `value` of `struct seccomp_data`. */
   LOAD: 0x20,
   AND: 0x54,
   JUMP: 0x05,
@@ -25,7 +25,7 @@ export const CODES = {
   RETURN: 0x06,
 } as const;
 
-/** What the kernel takes at most: BPF_MAXINSNS. */
+/** The kernel's BPF_MAXINSNS. */
 export const INSTRUCTIONS_MAX = 4_096;
 const REACH = 255;
 const BYTES = 8;
@@ -38,11 +38,11 @@ export function and(value: number): Instruction {
   return { code: CODES.AND, whenTrue: 0, whenFalse: 0, value };
 }
 
-export function giveBack(value: number): Instruction {
+export function returnValue(value: number): Instruction {
   return { code: CODES.RETURN, whenTrue: 0, whenFalse: 0, value };
 }
 
-/** A test with its two ways, which are behind it: the one where it does not hold comes first. */
+/** Emits a test, then the `fails` branch, then the `holds` branch. */
 export function branch(
   test: { readonly code: number; readonly value: number },
   ways: { readonly holds: readonly Instruction[]; readonly fails: readonly Instruction[] },
@@ -56,7 +56,7 @@ export function branch(
   return [{ ...test, whenTrue: 0, whenFalse: 1 }, jump, ...fails, ...holds];
 }
 
-/** As an array of `struct sock_filter`; the order of bytes is that of x86_64 and aarch64. */
+/** An array of `struct sock_filter`, little-endian as on x86_64 and aarch64. */
 export function encode(instructions: readonly Instruction[]): Uint8Array {
   const bytes = new Uint8Array(instructions.length * BYTES);
   const view = new DataView(bytes.buffer);

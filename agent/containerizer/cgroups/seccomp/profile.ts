@@ -1,20 +1,19 @@
 /**
- * Seccomp profiles in Docker's JSON format: which system calls a container's processes may make.
- * What a profile says and this reader does not know is a mistake, not a remark: a misspelled
- * `excludes` would let through what its author forbade. Sources: the profile documentation of
- * Docker (engine/security/seccomp), runtime-spec's config-linux.md, libseccomp's seccomp.h. Pure.
+ * Parses seccomp profiles in Docker's JSON format. Unknown keys are errors, because a misspelled
+ * `excludes` would allow what the author meant to forbid. Pure. Sources: Docker's documentation
+ * (engine/security/seccomp), runtime-spec's config-linux.md, libseccomp's seccomp.h.
  */
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type { CapabilityName } from "../../containerizer.ts";
 import { capabilityNames } from "../space/privileges.ts";
 
-/** `data`: the errno of ERRNO, a tracer's message of TRACE; 0 of all others. */
+/** `data`: the errno for ERRNO, the tracer's message for TRACE, otherwise 0. */
 export interface Action {
   readonly kind: "KILL_PROCESS" | "KILL_THREAD" | "TRAP" | "ERRNO" | "TRACE" | "LOG" | "ALLOW";
   readonly data: number;
 }
 
-/** MASKED_EQ: (argument & value) = (valueTwo & value). All are of 64 bits, without a sign. */
+/** MASKED_EQ: (argument & value) = (valueTwo & value). All values are unsigned, 64 bits. */
 export interface ArgumentTest {
   /** 0 to 5. */
   readonly index: number;
@@ -23,12 +22,12 @@ export interface ArgumentTest {
   readonly valueTwo: bigint;
 }
 
-/** Of a rule: where it holds. */
-export interface Circumstances {
+/** Conditions that include or exclude a rule. */
+export interface Conditions {
   readonly capabilities: readonly CapabilityName[];
   /** As Docker names them, like "amd64". */
   readonly architectures: readonly string[];
-  /** The kernel's version, or a later one. */
+  /** The minimum version. */
   readonly kernel: readonly [major: number, minor: number] | undefined;
 }
 
@@ -36,8 +35,8 @@ export interface SystemCallRule {
   readonly names: readonly string[];
   readonly action: Action;
   readonly tests: readonly ArgumentTest[];
-  readonly includes: Circumstances;
-  readonly excludes: Circumstances;
+  readonly includes: Conditions;
+  readonly excludes: Conditions;
 }
 
 export interface Profile {
@@ -46,7 +45,7 @@ export interface Profile {
 }
 
 const EPERM = 1;
-/** The kernel's MAX_ERRNO: what is beyond would be no error to the program. */
+/** The kernel's MAX_ERRNO. A program would not read a larger value as an error. */
 const ERRNO_MAX = 4_095;
 const DATA_MAX = 0xffff;
 
@@ -69,7 +68,7 @@ export function parseProfile(json: string): Result<Profile, string> {
   try {
     return ok(readProfile(object(document(json), "it", PROFILE_KEYS)));
   } catch (cause) {
-    // Thrown by the readers of `profile-json.ts`, and by those below, at the place of the mistake.
+    // The readers below throw at the first mistake.
     return err(cause instanceof Error ? cause.message : String(cause));
   }
 }
@@ -83,7 +82,7 @@ function readProfile(profile: Parsed): Profile {
   if (profile.archMap !== undefined && profile.architectures !== undefined) {
     throw new Error("it has both `archMap` and `architectures`; leave one out");
   }
-  // They run one after the other in one thread here, so that nothing is left to be told by it.
+  // TSYNC changes nothing here: the filter is loaded while there is only one thread.
   const flag = list(profile.flags, "`flags`").find((one) => one !== "SECCOMP_FILTER_FLAG_TSYNC");
   if (flag !== undefined) throw new Error(`setpriv(1) cannot set the flag ${String(flag)}`);
   const defaultAction = readAction("`defaultAction`", {
@@ -116,8 +115,8 @@ function readRule(rule: Parsed, where: string): SystemCallRule {
     tests: list(rule.args, `${where}.args`).map((test, index) =>
       readTest(object(test, `${where}.args[${index}]`, TEST_KEYS), `${where}.args[${index}]`),
     ),
-    includes: readCircumstances(rule.includes, `${where}.includes`),
-    excludes: readCircumstances(rule.excludes, `${where}.excludes`),
+    includes: readConditions(rule.includes, `${where}.includes`),
+    excludes: readConditions(rule.excludes, `${where}.excludes`),
   };
 }
 
@@ -161,7 +160,7 @@ function readTest(test: Parsed, where: string): ArgumentTest {
   return { index, operator, value, valueTwo: wideNumber(test.valueTwo ?? 0, `${where}.valueTwo`) };
 }
 
-function readCircumstances(given: unknown, where: string): Circumstances {
+function readConditions(given: unknown, where: string): Conditions {
   const { caps, arches, minKernel } = object(given ?? {}, where, ["caps", "arches", "minKernel"]);
   return {
     capabilities: list(caps, `${where}.caps`).map((cap) => readCapability(cap, `${where}.caps`)),
@@ -185,12 +184,12 @@ function readVersion(given: unknown, where: string): readonly [number, number] {
   return [Number(major), Number(minor)];
 }
 
-/** JSON from a file, taken apart: each reader returns what it promises, or throws the mistake. */
+/** Each reader below returns a checked value or throws. */
 type Parsed = Readonly<Record<string, unknown>>;
 
 const WIDE_MAX = 2n ** 64n - 1n;
 
-/** Other keys than `keys` are a mistake. */
+/** Rejects any key that is not in `keys`. */
 function object(value: unknown, where: string, keys: readonly string[]): Parsed {
   if (typeof value !== "object" || value === null || Array.isArray(value)) {
     throw new Error(`${where} is no object`);
@@ -201,14 +200,11 @@ function object(value: unknown, where: string, keys: readonly string[]): Parsed 
       `${where} has '${stray}', which means nothing here; choose from ${keys.join(", ")}`,
     );
   }
-  // An object that is no array: its values are looked at one by one.
+  // Callers check each value.
   return value as Parsed;
 }
 
-/**
- * Numbers that a double cannot hold become texts, for `wideNumber`: arguments have 64 bits, and
- * JSON.parse would round them without a word.
- */
+/** Quotes long numbers for `wideNumber`: JSON.parse would silently round 64-bit arguments. */
 function document(json: string): unknown {
   const kept = json.replaceAll(/"(?:[^"\\]|\\.)*"|\d{16,}/g, (piece) =>
     piece.startsWith('"') ? piece : `"${piece}"`,
@@ -216,12 +212,12 @@ function document(json: string): unknown {
   try {
     return JSON.parse(kept);
   } catch {
-    throw new Error(`it is no JSON: ${whyNoJson(json)}`);
+    throw new Error(`it is no JSON: ${syntaxErrorOf(json)}`);
   }
 }
 
-/** The place of the mistake in what the author wrote. */
-function whyNoJson(json: string): string {
+/** Parses the original text, so that the error's position matches the file. */
+function syntaxErrorOf(json: string): string {
   try {
     JSON.parse(json);
     return "a number of 16 digits or more with a fraction or a sign";
@@ -230,7 +226,6 @@ function whyNoJson(json: string): string {
   }
 }
 
-/** Absent: empty. */
 function list(given: unknown, where: string): readonly unknown[] {
   if (given === undefined || given === null) return [];
   if (!Array.isArray(given)) throw new Error(`${where} is no list`);
@@ -242,7 +237,6 @@ function text(given: unknown, where: string): string {
   return given;
 }
 
-/** Whole, 0 or above. */
 function number(given: unknown, where: string): number {
   if (typeof given !== "number" || !Number.isSafeInteger(given) || given < 0) {
     throw new Error(`${where} is no whole number of 0 or above`);
@@ -250,7 +244,7 @@ function number(given: unknown, where: string): number {
   return given;
 }
 
-/** Of 64 bits without a sign. */
+/** Unsigned, 64 bits. */
 function wideNumber(given: unknown, where: string): bigint {
   const isDigits = typeof given === "string" && /^\d{1,20}$/.test(given);
   const value = BigInt(isDigits ? given : number(given, where));

@@ -1,11 +1,12 @@
 /**
- * System calls by name and number. A number stands before the names that count up from it.
- * Sources: the kernel's user space headers (linux-libc-dev 6.12: asm/unistd_64.h of x86 and arm64;
- * for the other architectures' names all of asm/unistd*.h), and from 463 on scripts/syscall.tbl of
- * Linux 6.17; 336 is of arch/x86/entry/syscalls/syscall_64.tbl there. Pure.
+ * System calls by name and number. In the tables, names count up from the preceding number. Pure.
+ *
+ * Sources: linux-libc-dev 6.12 (asm/unistd_64.h for x86 and arm64, all asm/unistd*.h for the other
+ * architectures' names); Linux 6.17's scripts/syscall.tbl from 463 on, and its
+ * arch/x86/entry/syscalls/syscall_64.tbl for 336.
  */
 
-/** As `process.arch` says it. */
+/** Values of `process.arch`. */
 export type Architecture = "x64" | "arm64";
 
 const X64 = `
@@ -95,7 +96,7 @@ const ARM64 = `
   file_getattr file_setattr
 `;
 
-/** Of 32-bit and other processors only; profiles name them together with the others. */
+/** Calls that exist only on other architectures. Profiles list them along with ours. */
 const ELSEWHERE = `
   _llseek _newselect arm_fadvise64_64 arm_sync_file_range bdflush break breakpoint cachectl
   cacheflush chown32 clock_adjtime64 clock_getres_time64 clock_gettime64 clock_nanosleep_time64
@@ -127,7 +128,7 @@ const known: ReadonlySet<string> = new Set([
   ...ELSEWHERE.trim().split(/\s+/),
 ]);
 
-/** Whether any processor that Linux runs on has a system call of this name. */
+/** Whether Linux has this system call on any architecture. */
 export function isSystemCall(name: string): boolean {
   return known.has(name);
 }

@@ -1,6 +1,6 @@
 /**
- * Paths beneath a folder that somebody else may change at any time: opened component by component,
- * through the descriptor of the folder before, following no link.
+ * Opens paths under a directory that a task may change at any time: one component at a time,
+ * through the parent's descriptor, never following a symlink.
  */
 import {
   closeSync,
@@ -23,15 +23,14 @@ export interface Found {
   readonly isFolder: boolean;
 }
 
-export interface Making {
+export interface Creation {
   readonly kind: "FOLDER" | "FILE";
-  /** Owner of what is made; undefined: the agent's own. */
+  /** The owner. Default: the agent. */
   readonly account: Account | undefined;
-  /** Of what is made. */
   readonly mode: number;
 }
 
-/** The names on the way, in order; undefined: it leads out of the folder, or nowhere. */
+/** A relative path's components; undefined if it is invalid or could escape. */
 export function namesOf(path: string): readonly string[] | undefined {
   const names = path.split("/").filter((name) => name !== "" && name !== ".");
   if (path.startsWith("/") || names.includes("..") || path.includes("\0")) return undefined;
@@ -39,20 +38,20 @@ export function namesOf(path: string): readonly string[] | undefined {
 }
 
 /**
- * What is at `names` beneath `folder`. `making`: makes what is missing, folders on the way
- * included. The error is a system's name like "ELOOP" (a link) or "ENOENT".
+ * Looks up `names` under `folder`. With `creation`, creates what is missing, including parents. The
+ * error is an errno, like "ELOOP" for a symlink.
  */
-export function lookBeneath(
+export function findBeneath(
   folder: string,
   names: readonly string[],
-  making?: Making,
+  creation?: Creation,
 ): Result<Found, string> {
   let at: number | undefined;
   try {
     at = openSync(folder, O_RDONLY | O_DIRECTORY | O_NOFOLLOW);
     for (const [index, name] of names.entries()) {
       const isLast = index === names.length - 1;
-      const next = openIn(at, name, { isLast, making });
+      const next = openIn(at, name, { isLast, creation });
       closeSync(at);
       at = next;
     }
@@ -68,24 +67,24 @@ export function lookBeneath(
 function openIn(
   folder: number,
   name: string,
-  step: { readonly isLast: boolean; readonly making: Making | undefined },
+  step: { readonly isLast: boolean; readonly creation: Creation | undefined },
 ): number {
-  const { isLast, making } = step;
+  const { isLast, creation } = step;
   const path = `/proc/self/fd/${folder}/${name}`;
-  // Not to wait for the writer of a pipe.
+  // O_NONBLOCK: opening a FIFO would wait for a writer.
   const flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | (isLast ? 0 : O_DIRECTORY);
   try {
     return openSync(path, flags);
   } catch (cause) {
-    if (making === undefined || errnoOf(cause) !== "ENOENT") throw cause;
+    if (creation === undefined || errnoOf(cause) !== "ENOENT") throw cause;
   }
-  const isFile = isLast && making.kind === "FILE";
+  const isFile = isLast && creation.kind === "FILE";
   if (!isFile) mkdirSync(path, { mode: 0o755 });
   const made = openSync(path, isFile ? flags | O_CREAT | O_EXCL : flags | O_DIRECTORY, 0o644);
-  if (making.account !== undefined) {
-    fchownSync(made, making.account.userId, making.account.groupId);
+  if (creation.account !== undefined) {
+    fchownSync(made, creation.account.userId, creation.account.groupId);
   }
-  // Against the agent's umask.
-  if (isLast) fchmodSync(made, making.mode);
+  // Override the agent's umask.
+  if (isLast) fchmodSync(made, creation.mode);
   return made;
 }

@@ -1,7 +1,6 @@
 /**
- * The folder that becomes a container's /dev. It is made once for each set of devices, with links
- * and empty files; the devices themselves are mounted onto the files, in each container's own mount
- * namespace.
+ * The directory that becomes a container's /dev: symlinks and empty files, created once per set of
+ * devices. Each container mounts the devices onto the files in its own namespace.
  */
 import { existsSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,7 +9,7 @@ import type { FileError } from "../../containerizer.ts";
 import { tryFile } from "../../host/files.ts";
 import type { Bind } from "./mount-table.ts";
 
-/** What every container has, as Mesos gives; terminals come with /dev/pts. */
+/** Every container has these, as in Mesos. Terminals come from /dev/pts. */
 const BASE = ["null", "zero", "full", "random", "urandom", "tty"] as const;
 
 const LINKS = {
@@ -29,13 +28,12 @@ export interface DeviceFolder {
 export interface DeviceFile {
   /** In the container's /dev. */
   readonly name: string;
-  /** On the machine. */
+  /** On the host. */
   readonly path: string;
-  /** Absent: what its permissions say. */
   readonly isReadOnly?: true;
 }
 
-/** `more`: besides those that every container has. */
+/** `more`: devices in addition to `BASE`. */
 export function deviceFolder(
   runtimeDirectory: string,
   more: readonly DeviceFile[],
@@ -57,7 +55,7 @@ export function deviceFolder(
     for (const folder of ["pts", "shm"]) mkdirSync(join(fresh, folder));
     for (const { name } of files) writeFileSync(join(fresh, name), "");
     for (const [name, target] of Object.entries(LINKS)) symlinkSync(target, join(fresh, name));
-    // Whole or not at all: an agent may end in between.
+    // Publish it atomically, in case the agent dies halfway.
     renameSync(fresh, path);
     return { path, devices };
   });

@@ -1,4 +1,4 @@
-/** What of this machine decides how containers are set up; looked at once. */
+/** Facts about the host that determine how containers are set up. Read once. */
 
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
@@ -12,9 +12,9 @@ import { whyNoFilters } from "../seccomp/filters.ts";
 import type { HostMount } from "./mount-table.ts";
 
 export interface HostFacts {
-  /** Of those that were wanted, what works. */
+  /** The requested isolators that work. */
   readonly isolators: ReadonlySet<Isolator>;
-  /** Why the others do not, in a sentence without its full stop. */
+  /** Why the others do not, as clauses. */
   readonly lacking: ReadonlyMap<Isolator, string>;
   readonly unshare: string;
   readonly mount: string;
@@ -25,7 +25,7 @@ export interface HostFacts {
   readonly lastCapability: number;
 }
 
-/** Options of unshare(1), by what needs them. */
+/** The unshare(1) option for each isolator. */
 export const NAMESPACE_OPTIONS = {
   "filesystem/linux": "--mount",
   "namespaces/pid": "--pid",
@@ -34,20 +34,17 @@ export const NAMESPACE_OPTIONS = {
   "namespaces/user": "--user",
 } as const;
 
-/** By these root changes the machine as a whole. */
+/** Entries of /proc through which root could change the whole host. */
 const GUARDED = ["sys", "sysrq-trigger", "irq", "bus", "fs"];
 const HELPERS = [
   ...["sh", "bash", "env", "setsid", "setpriv", "prlimit", "script", "stty", "stat"],
   ...["unshare", "nsenter", "mount"],
 ];
 
-/**
- * Disk space is measured only where it is asked for: looking through every sandbox over and over
- * costs more than most machines have to gain by it.
- */
+/** disk/du is opt-in: on most hosts, scanning every sandbox repeatedly is not worth its cost. */
 function isWanted(name: Isolator, options: ContainerizerOptions): boolean {
   const { isolation, disk, seccomp } = options;
-  // What tasks find of the machine's files would be another's.
+  // Opt-in, because tasks would no longer own their files on the host.
   if (name === "namespaces/user") return isolation?.has(name) === true;
   if (name === "linux/seccomp" && isolation === undefined) return seccomp !== undefined;
   if (name === "disk/du" && isolation === undefined) return disk?.isEnforced === true;
@@ -113,7 +110,7 @@ function whyNoSeccomp({ seccomp }: ContainerizerOptions): string | undefined {
   return whyNoFilters();
 }
 
-/** The setting by which root, too, is kept from making one; undefined: it is not that. */
+/** The setting that stops even root from creating user namespaces, if any. */
 export function whyNoUserNamespaces(): string | undefined {
   const path = "/proc/sys/user/max_user_namespaces";
   if (!existsSync(path)) return "the kernel has no user namespaces";
@@ -124,7 +121,7 @@ export function whyNoUserNamespaces(): string | undefined {
 /** Tries them, all at once and, if that fails, one by one. */
 function forbiddenNamespaces(asked: readonly Isolator[]): [Isolator, string][] {
   const unshare = findProgram("unshare");
-  // The keys are the table's own.
+  // `Object.keys` loses the key type.
   const names = (Object.keys(NAMESPACE_OPTIONS) as (keyof typeof NAMESPACE_OPTIONS)[]).filter(
     (name) => asked.includes(name),
   );
@@ -144,7 +141,7 @@ function forbiddenNamespaces(asked: readonly Isolator[]): [Isolator, string][] {
   });
 }
 
-/** Lines as in `parseMounts`: the mounts at and beneath /sys. */
+/** The mounts at and under /sys. For the format, see `parseMounts`. */
 export function systemMounts(mountinfo: string): readonly HostMount[] {
   return mountinfo.split("\n").flatMap((line) => {
     const [, , , , path = "", options = ""] = line.split(" ");
@@ -153,7 +150,7 @@ export function systemMounts(mountinfo: string): readonly HostMount[] {
   });
 }
 
-/** What runs with the agent's rights: itself, and what starts containers. */
+/** The programs that run with the agent's privileges: the agent itself and its helpers. */
 function ownPrograms(): readonly string[] {
   const helpers = HELPERS.map((name) => findProgram(name)).filter((path) => path !== undefined);
   const own = [process.execPath, ...process.argv.slice(1, 2)];
@@ -161,15 +158,15 @@ function ownPrograms(): readonly string[] {
   return [...new Set(real)].filter((path) => ignoreErrors(() => statSync(path).isFile()));
 }
 
-// What containers are isolated by on this machine, and what of that is not to be had.
+// The same facts as a report, for the agent's log and `rimrock-agent check`.
 
 export interface IsolationReport {
   readonly works: readonly Isolator[];
-  /** With the reason, a sentence without its full stop. */
+  /** `why` is a clause. */
   readonly lacking: readonly { readonly isolator: Isolator; readonly why: string }[];
 }
 
-/** Undefined: there are no cgroups to begin with. Tries programs, so it takes milliseconds. */
+/** Undefined without cgroups. Runs probe programs, so it takes milliseconds. */
 export function reportIsolation(options: ContainerizerOptions): IsolationReport | undefined {
   const hierarchy = detectHierarchy();
   if (!hierarchy.ok) return undefined;

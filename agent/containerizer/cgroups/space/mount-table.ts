@@ -1,15 +1,13 @@
 /**
- * The file systems that a container sees, as lines of fstab(5) for mount(8). It begins with a copy
- * of the machine's mounts; each line changes that copy, in order. What is the same for all ordinary
- * containers comes first, so that it can be mounted before it is known for which. Pure.
+ * Builds a container's mounts as fstab(5) lines, applied in order to a copy of the host's mounts.
+ * Lines common to ordinary containers come first, so that a spare can mount them early. Pure.
  *
- * 1. What lines mount is named by paths as they are *before* the first line, except beneath the
- * base folder: those are relative to it, which leads past whatever is mounted over it meanwhile.
- * 2. Nothing that a later line needs is covered by an earlier one.
- * 3. No line is left out: its target is written as no mount of the machine is.
+ * 1. Sources are paths as they were *before* the first line. Those under the base directory are
+ *    relative to it, which bypasses anything mounted over it.
+ * 2. No line covers a source that a later line needs.
+ * 3. Targets are spelled unlike any host mount, so that mount(8) skips no line.
  */
 
-/** One mount of the machine. */
 export interface HostMount {
   readonly path: string;
   /** Like ["rw", "nosuid", "nodev"]. */
@@ -25,33 +23,33 @@ export interface Bind {
 }
 
 export interface MountPlan {
-  /** The machine's mounts at and beneath /sys. */
+  /** The host's mounts at and under /sys. */
   readonly systemMounts: readonly HostMount[];
   /** Files that its processes must not change: the agent's program and helpers. */
   readonly readOnlyFiles: readonly string[];
-  /** Mounts by which device files appear in the folder that becomes /dev. */
+  /** Binds device files into `deviceFolder`, which becomes /dev. */
   readonly devices: readonly Bind[];
   readonly deviceFolder: string;
-  /** Of a /dev/shm of its own: bytes, or half of the machine's memory; undefined: the machine's. */
+  /** A private /dev/shm, by default half the host's memory in size. Undefined: the host's. */
   readonly sharedMemory: { readonly bytes: number | undefined } | undefined;
   /** Volumes outside /tmp. */
   readonly volumes: readonly Bind[];
   /** Becomes /tmp, unless a volume does. */
   readonly temporaryFolder: string | undefined;
   readonly volumesInTemporaryFolder: readonly Bind[];
-  /** The agent's own folder, which becomes empty but for `exposed`; undefined: none. */
+  /** The work directory, which appears empty except for `exposed`. */
   readonly hidden: string | undefined;
-  /** Each at its own path again. */
+  /** Mounted back at their original paths. */
   readonly exposed: readonly Bind[];
-  /** Everything but its volumes and the folders of its own is as in other containers. */
+  /** Only its volumes and its own directories differ from other containers. */
   readonly isOrdinary: boolean;
-  /** Its processes have a process id namespace: a /proc of their own. */
+  /** It has a PID namespace, and so needs its own /proc. */
   readonly ownProcesses: boolean;
-  /** Paths beneath /proc by which root changes the machine, as far as they exist here. */
+  /** The existing paths under /proc through which root could change the host. */
   readonly guarded: readonly string[];
 }
 
-/** To be mounted in this order. */
+/** Mounted in this order. */
 export interface MountTables {
   /** The same for all ordinary containers; empty for others. */
   readonly common: string;
@@ -60,7 +58,7 @@ export interface MountTables {
 
 export function mountTables(plan: MountPlan): MountTables {
   const volumes = [...plan.volumes, ...plan.volumesInTemporaryFolder];
-  // They mean the machine's, which is there only until the container's own is.
+  // Such a source refers to the host's /proc, so it must be bound before that is covered.
   const needsProc = volumes.some(({ source }) => `${source}/`.startsWith("/proc/"));
   const [system, own, processes] = [systemLines(plan), ownLines(plan), processLines(plan)];
   if (!plan.isOrdinary || needsProc) return { common: "", own: system + own + processes };
@@ -76,7 +74,7 @@ function systemLines(plan: MountPlan): string {
     bind({ source: plan.deviceFolder, target: "/dev", readOnly: false }),
     line("rimrock-pts", "/dev/pts", "devpts", "newinstance,ptmxmode=0666,mode=620,nosuid,noexec"),
     sharedMemory === undefined ? "" : sharedMemoryLine(sharedMemory.bytes),
-    // The folder behind it is every container's; what is mounted below it stays as it is.
+    // All containers share the underlying directory. Mounts below it keep their own mode.
     line("rimrock", "/dev", "none", "remount,bind,ro,nosuid,noexec"),
   ];
   return lines.join("");
@@ -105,10 +103,10 @@ function readOnly(path: string): string {
   return bind({ source: path, target: path, readOnly: true });
 }
 
-/** A page of content and some folders: enough for the way to what is exposed, and nothing else. */
+/** One page and a few inodes: just enough for the mount points of `exposed`. */
 const HIDING = "size=4k,nr_inodes=256,mode=755,nosuid,nodev,X-mount.mkdir";
 
-/** Mounts below a folder come along, but not where it is read-only: they would stay writable. */
+/** Includes submounts, except in a read-only bind, where they would stay writable. */
 export function bind({ source, target, readOnly }: Bind, option?: string): string {
   const options = [readOnly ? "bind,ro" : "rbind", ...(option === undefined ? [] : [option])];
   const path = source.startsWith("/") ? source : `./${source}`;
@@ -116,9 +114,8 @@ export function bind({ source, target, readOnly }: Bind, option?: string): strin
 }
 
 /**
- * A mount with others below it becomes read-only where it is, so that they stay; its other options
- * have to be repeated. One without gets a read-only copy over it: a cgroup's files may be open for
- * writing at this moment, which would be in the way of the former.
+ * A mount with submounts is remounted in place to keep them, which means repeating its options.
+ * Others get a read-only bind on top, because a cgroup file open for writing would block a remount.
  */
 function systemReadOnly({ path, options }: HostMount, all: readonly HostMount[]): string {
   const kept = options.filter((option) => option !== "rw" && option !== "ro");
@@ -133,19 +130,19 @@ function sharedMemoryLine(bytes: number | undefined): string {
 }
 
 export function line(source: string, target: string, type: string, options: string): string {
-  return `${escaped(source)} ${escaped(unheardOf(target))} ${type} ${options} 0 0\n`;
+  return `${escaped(source)} ${escaped(respelled(target))} ${type} ${options} 0 0\n`;
 }
 
 /**
- * The same path as no mount is known by: mount(8) leaves a line out when it finds the same thing
- * mounted there already, and so would leave writable what is to become read-only.
+ * Spells a path unlike any existing mount. mount(8) skips a line that it finds already mounted,
+ * which would leave a read-only target writable.
  */
-function unheardOf(path: string): string {
+function respelled(path: string): string {
   const slash = path.lastIndexOf("/");
   return `${path.slice(0, slash)}/.${path.slice(slash)}`;
 }
 
-/** fstab(5): blanks are `\040`; a leading `#` would make a comment of the line. */
+/** fstab(5) writes a space as `\040`, and a leading `#` would start a comment. */
 function escaped(path: string): string {
   return path.replace(
     /[\s\\#]/g,

@@ -1,6 +1,6 @@
 /**
- * The namespaces of a new container and what it sees in them; its privileges; its process limits.
- * What was asked for and cannot be given is refused, never left out.
+ * Plans a new container's namespaces, mounts and privileges. A request that cannot be met is
+ * refused, never ignored.
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -17,50 +17,50 @@ import type {
 } from "../../containerizer.ts";
 import type { Isolator } from "../../isolators.ts";
 import { findProgram } from "../../supervisor/host-tools.ts";
-import type { Confined, NewSpace, Preparation, Setup } from "../../supervisor/isolation.ts";
+import type { Confined, NewNamespaces, Preparation, Setup } from "../../supervisor/isolation.ts";
 import type { ProcessIdentity } from "../../supervisor/records.ts";
 import { FIRST_DESCRIPTOR } from "../../supervisor/supervisor.ts";
 import { ownerIn } from "../../supervisor/users.ts";
 import { openNamespaces } from "../joined-space.ts";
 import { writeFilter } from "../seccomp/filters.ts";
 import { USERS_PATH } from "../user-namespaces.ts";
-import { lookBeneath } from "./beneath.ts";
+import { findBeneath } from "./beneath.ts";
 import { type DeviceFile, deviceFolder } from "./device-folder.ts";
 import { type HostFacts, NAMESPACE_OPTIONS } from "./host-facts.ts";
 import { type Bind, mountTables } from "./mount-table.ts";
 import { capabilityNames, capabilityOptions, possibleCapabilities } from "./privileges.ts";
-import { makeRootSetup, type RootSpace } from "./root-space.ts";
+import { makeRootSetup, type RootPlan } from "./root-space.ts";
 import { isWithin, realPath, resolveVolumes } from "./volumes.ts";
 
 export interface SpaceContext {
   readonly facts: HostFacts;
   readonly runtimeDirectory: string;
-  /** Real path of the agent's own folder. */
+  /** Real path of the work directory. */
   readonly hidden: string;
   readonly allowedCapabilities: readonly CapabilityName[];
   readonly seccomp: SeccompOptions | undefined;
 }
 
 export interface NewContainer extends Preparation {
-  /** Besides those that every container has. */
+  /** In addition to the standard devices. */
   readonly devices: readonly DeviceFile[];
-  /** The first process of the process id namespace that it has with its group. */
+  /** The init of the PID namespace that it shares with its group. */
   readonly groupProcess?: ProcessIdentity | undefined;
-  /** Users of its own. */
+  /** The id range of its user namespace. */
   readonly users?: UserRange | undefined;
 }
 
-/** Undefined: all of it is the machine's. */
-export function newSpace(
+/** Undefined if the container shares every namespace with the host. */
+export function newNamespaces(
   context: SpaceContext,
   container: NewContainer,
-): Result<NewSpace | undefined, LaunchError> {
+): Result<NewNamespaces | undefined, LaunchError> {
   const { spec, peer } = container;
   const { isolators, unshare } = context.facts;
   const setup = isolators.has("filesystem/linux") ? makeSetup(context, container) : ok(undefined);
   if (!setup.ok) return setup;
-  const ownsIpc = isolators.has("namespaces/ipc") && !isMachines(spec);
-  // Opened last: from here on nothing is refused, so that it is closed by whoever gets it.
+  const ownsIpc = isolators.has("namespaces/ipc") && !usesHostIpc(spec);
+  // Opens descriptors, so nothing may fail after this: the caller closes them.
   const group = joinGroup(container, ownsIpc ? peer : undefined);
   if (!group.ok) return group;
   const joined = group.value;
@@ -72,7 +72,7 @@ export function newSpace(
     ...(isolators.has("namespaces/uts") ? [NAMESPACE_OPTIONS["namespaces/uts"]] : []),
   ];
   if (options.length === 0 && joined.enter.length === 0) return ok(undefined);
-  // Slaves see what the machine mounts and unmounts later; nothing goes the other way.
+  // A slave receives the host's later mounts and unmounts, and sends none back.
   const propagation = isolators.has("filesystem/linux") ? ["--propagation", "slave"] : [];
   const enter = [...joined.enter, unshare, ...options, ...propagation];
   const { descriptors } = joined;
@@ -80,13 +80,13 @@ export function newSpace(
 }
 
 interface GroupNamespaces {
-  /** nsenter(1), if there are any. */
+  /** The nsenter(1) prefix; empty if nothing is shared. */
   readonly enter: readonly string[];
   readonly descriptors: readonly number[];
   readonly hasIpc: boolean;
 }
 
-/** Those that it has with its group. `peer`: whose shared memory it is to have. */
+/** Opens the namespaces shared with the group. `peer` provides the IPC namespace. */
 function joinGroup(
   { groupProcess }: NewContainer,
   peer: Confined | undefined,
@@ -104,13 +104,13 @@ function joinGroup(
   const options = [...processes.options, ...(memory?.options ?? [])];
   const descriptors = [...processes.descriptors, ...(memory?.descriptors ?? [])];
   const nsenter = findProgram("nsenter") ?? "nsenter";
-  // The supervisor stays outside of the namespace of process ids, which its children will be in.
+  // --no-fork keeps the supervisor outside the PID namespace; its children enter it.
   const enter = options.length === 0 ? [] : [nsenter, "--no-fork", ...options];
   return ok({ enter, descriptors, hasIpc: memory !== undefined });
 }
 
-/** Its shared memory is neither its own nor its group's. */
-function isMachines({ sharedMemory, group }: ContainerSpec): boolean {
+/** Whether it uses the host's IPC namespace. */
+function usesHostIpc({ sharedMemory, group }: ContainerSpec): boolean {
   return sharedMemory?.mode === "SHARED" && group === undefined;
 }
 
@@ -121,14 +121,14 @@ const VOLUME_ISOLATOR = {
   GROUP: "volume/sandbox_path",
 } as const;
 
-/** What a part of the spec needs, and what it is called to whom it is refused. */
+/** The isolators that a spec needs, each with the feature's name for a refusal. */
 function needsOf(spec: ContainerSpec): readonly (readonly [Isolator, string])[] {
   const needs: (readonly [Isolator, string])[] = [];
   for (const { source, containerPath } of spec.volumes ?? []) {
     needs.push([VOLUME_ISOLATOR[source.kind], `the volume at '${containerPath}'`]);
   }
   if (spec.hostname !== undefined) {
-    // It is set where the mounts are made.
+    // The host name is set as part of the mount setup.
     for (const isolator of ["namespaces/uts", "filesystem/linux"] as const) {
       needs.push([isolator, "a host name of its own"]);
     }
@@ -145,7 +145,7 @@ function needsOf(spec: ContainerSpec): readonly (readonly [Isolator, string])[] 
     }
   }
   if (spec.image !== undefined) {
-    // By its processes or root's rights it could reach the machine's files after all.
+    // Host processes or root's capabilities would give it a way to the host's files.
     for (const isolator of ["filesystem/linux", "namespaces/pid", "linux/capabilities"] as const) {
       needs.push([isolator, `the image '${spec.image.name}'`]);
     }
@@ -154,7 +154,7 @@ function needsOf(spec: ContainerSpec): readonly (readonly [Isolator, string])[] 
   return needs;
 }
 
-/** What is asked for and not to be had here. */
+/** The first requested feature that this host cannot provide. */
 export function firstRefusal(
   { isolators, lacking }: HostFacts,
   spec: ContainerSpec,
@@ -261,11 +261,11 @@ function setupInRoot(
   });
 }
 
-/** What is behind /dev/shm: a file system of its own, or a folder of the machine's. */
-function sharedMemoryOf({ isolators }: HostFacts, spec: ContainerSpec): RootSpace["sharedMemory"] {
+/** /dev/shm is either a private tmpfs or a directory of the host. */
+function sharedMemoryOf({ isolators }: HostFacts, spec: ContainerSpec): RootPlan["sharedMemory"] {
   const { group, sharedMemory } = spec;
   if (sharedMemory?.mode === "PRIVATE") return { own: { bytes: sharedMemory.bytes } };
-  if (!isolators.has("namespaces/ipc") || isMachines(spec)) {
+  if (!isolators.has("namespaces/ipc") || usesHostIpc(spec)) {
     return existsSync(MACHINE_SHM) ? { folder: MACHINE_SHM } : {};
   }
   return group === undefined ? { own: { bytes: undefined } } : { folder: groupShm(group.id) };
@@ -273,28 +273,28 @@ function sharedMemoryOf({ isolators }: HostFacts, spec: ContainerSpec): RootSpac
 
 const MACHINE_SHM = "/dev/shm";
 
-/** The shared memory of a group; made for its first container, gone with its last. */
+/** The directory behind a group's /dev/shm. */
 export function groupShm(groupId: ContainerId): string {
   return join(MACHINE_SHM, `rimrock-${groupId}`);
 }
 
-/** Its sandbox, or that of its group with its own in it; its persistent volumes. */
+/** Its sandbox (or the group's, which contains it) and its persistent volumes. */
 function exposedOf(spec: ContainerSpec): readonly Bind[] {
   const sandbox = spec.group?.sandboxDirectory ?? spec.sandboxDirectory;
   const folders = [{ path: sandbox, readOnly: false }, ...(spec.agentFolders ?? [])];
   return folders.map(({ path, readOnly }) => ({ source: path, target: path, readOnly }));
 }
 
-/** A folder of the sandbox, so that it counts and goes with it. A group shares one. */
+/** /tmp lives in the sandbox, so it is measured and removed with it. A group shares one. */
 function temporaryFolder(spec: ContainerSpec): Result<string, LaunchError> {
   const sandbox = spec.group?.sandboxDirectory ?? spec.sandboxDirectory;
-  const made = lookBeneath(sandbox, [".tmp"], { kind: "FOLDER", account: undefined, mode: 0o1777 });
+  const made = findBeneath(sandbox, [".tmp"], { kind: "FOLDER", account: undefined, mode: 0o1777 });
   const path = join(sandbox, ".tmp");
   if (!made.ok) return err({ code: "SANDBOX_UNUSABLE", path, errno: made.error });
   return ok(path);
 }
 
-/** `late`: to be mounted in the container's own /tmp, which covers the machine's by then. */
+/** `late`: volumes mounted under the container's /tmp, which by then covers the host's. */
 function unreachableSource(late: readonly Bind[]): LaunchError | undefined {
   const clash = late.find(({ source }) => isWithin(source, "/tmp"));
   if (clash === undefined) return undefined;
@@ -302,7 +302,7 @@ function unreachableSource(late: readonly Bind[]): LaunchError | undefined {
   return { code: "VOLUME_REFUSED", containerPath: clash.target, why };
 }
 
-/** A folder that leads to the sandbox past what is mounted over the way to it. */
+/** A directory from which the sandbox stays reachable after mounts cover its path. */
 function baseOf(spec: ContainerSpec, hidden: string): string {
   const sandbox = realPath(spec.group?.sandboxDirectory ?? spec.sandboxDirectory);
   return isWithin(sandbox, hidden) ? hidden : sandbox;
@@ -317,7 +317,7 @@ function relativeTo(base: string, path: string): string {
 export const FILTER_FILE: Omit<DeviceFile, "path"> = { name: ".seccomp", isReadOnly: true };
 export const FILTER_PATH = `/dev/${FILTER_FILE.name}`;
 
-/** The file with its filter of system calls; undefined: it has none. */
+/** Writes the container's seccomp filter, if it gets one, and returns its path. */
 export function filterOf(
   { facts, runtimeDirectory, seccomp, allowedCapabilities: allowed }: SpaceContext,
   { spec, account }: Owned,
@@ -335,7 +335,7 @@ function isRoot(account: Account | undefined): boolean {
   return account === undefined || account.userId === 0;
 }
 
-/** As options of setpriv(1). */
+/** Options for setpriv(1). */
 export function privilegesOf(
   { facts, allowedCapabilities }: SpaceContext,
   { spec, account }: Owned,

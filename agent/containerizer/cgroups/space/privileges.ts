@@ -1,6 +1,6 @@
 /**
- * Which of root's rights (capabilities(7)) a container's processes can have, as options of
- * setpriv(1). Names are Mesos'; setpriv gets the kernel's numbers, because old ones lack names.
+ * KeyedQueue a container's capabilities(7) into setpriv(1) options. The names are Mesos'; setpriv
+ * gets numbers, because old versions lack some names.
  */
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type { CapabilityName, CapabilitySets } from "../../containerizer.ts";
@@ -18,10 +18,8 @@ export const capabilityNames: readonly CapabilityName[] = [
 ];
 
 /**
- * What a container may have where the operator says nothing: enough for programs that begin as
- * root and change their user, nothing by which they could mount, trace others or make devices; nor
- * hear what others say, for the network is the machine's: agents and executors prove themselves to
- * each other there.
+ * Enough for programs that start as root and switch user. Not enough to mount, trace, create
+ * devices or sniff: the network is the host's, and agents and executors authenticate over it.
  */
 export const DEFAULT_CAPABILITIES: readonly CapabilityName[] = [
   ...(["CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "SETGID", "SETUID"] as const),
@@ -29,27 +27,27 @@ export const DEFAULT_CAPABILITIES: readonly CapabilityName[] = [
 ];
 
 export interface PrivilegeFacts {
-  /** What the operator allows. */
+  /** Allowed by the operator. */
   readonly allowed: readonly CapabilityName[];
   readonly asked: CapabilitySets | undefined;
   /** The command runs as root. */
   readonly isRoot: boolean;
-  /** The kernel's last number, from /proc/sys/kernel/cap_last_cap. */
+  /** From /proc/sys/kernel/cap_last_cap. */
   readonly lastNumber: number;
 }
 
-/** What its processes can ever have, where `capabilityOptions` accepts the same facts. */
+/** All that its processes can ever acquire, provided `capabilityOptions` accepts the facts. */
 export function possibleCapabilities({
   allowed,
   asked,
   isRoot,
 }: Omit<PrivilegeFacts, "lastNumber">): readonly CapabilityName[] {
   const bounding = asked?.bounding ?? allowed;
-  // Root gets what its bounding set leaves; others only what is handed to them.
+  // Root gets its whole bounding set; other users get only their ambient set.
   return isRoot ? (asked?.effective ?? bounding) : bounding;
 }
 
-/** The error is a sentence without its full stop. */
+/** The error is a clause. */
 export function capabilityOptions(facts: PrivilegeFacts): Result<readonly string[], string> {
   const { allowed, asked, isRoot, lastNumber } = facts;
   const bounding = asked?.bounding ?? allowed;
@@ -83,8 +81,7 @@ function notAllowed(name: CapabilityName): string {
   return `the operator does not allow ${name}; leave it out, or start the agent with it in --allowed-capabilities`;
 }
 
-/** `text`: names with commas between them, Mesos' JSON, or ALL. The error goes behind the option's
- * name. */
+/** Parses comma-separated names, Mesos' JSON, or ALL. The error reads on from the option's name. */
 export function parseCapabilities(text: string): Result<readonly CapabilityName[], string> {
   if (text.trim() === "ALL") return ok(capabilityNames);
   const json = /^\s*\{\s*"capabilities"\s*:\s*\[(.*)\]\s*\}\s*$/s.exec(text)?.[1];

@@ -1,11 +1,10 @@
 /**
- * What a container with a file system of its own sees, as lines of fstab(5): layers under what it
- * changes, and in them what Mesos gives such containers besides: its sandbox at a path of Mesos',
- * /proc, /sys and /dev, the machine's names of hosts, its volumes. It is put together inside the
- * toolbox that `root-change.ts` tells of. Source: Mesos' `filesystem/linux` and `network/cni`.
+ * The fstab(5) lines for a container with an image: an overlay of its layers and, as in Mesos, its
+ * sandbox, /proc, /sys, /dev, the host's name resolution files and its volumes. They are assembled
+ * inside the toolbox (`root-change.ts`). Source: Mesos' `filesystem/linux` and `network/cni`.
  *
- * Every target is a path that was made in the container's uppermost layer, where no link is
- * (`mount-points.ts`); a volume within another volume is as sure as that one's content.
+ * Every target is created in the container's top layer, which has no symlinks (`makeMountPoint`). A
+ * volume inside another volume is only as safe as the outer one's content.
  */
 import { existsSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -21,24 +20,24 @@ import type { HostFacts } from "./host-facts.ts";
 import { type Bind, bind, line, mountTables } from "./mount-table.ts";
 import { isWithin, resolveVolumes } from "./volumes.ts";
 
-export interface RootSpace {
+export interface RootPlan {
   readonly facts: HostFacts;
   readonly hidden: string;
   readonly spec: ContainerSpec;
   readonly account: Account | undefined;
   readonly root: RootFileSystem;
   readonly devices: DeviceFolder;
-  /** A folder that becomes /dev/shm, or a file system of so many bytes. */
+  /** /dev/shm: a tmpfs of this size, or a directory of the host. */
   readonly sharedMemory: {
     readonly own?: { readonly bytes: number | undefined };
     readonly folder?: string;
   };
 }
 
-/** What mount(8) can hand over at once: a page, less what it adds itself. */
+/** The limit on mount options: one page, less what mount(8) adds. */
 const OPTIONS_BYTES_MAX = 4_000;
 
-export function makeRootSetup(space: RootSpace): Result<Setup, LaunchError> {
+export function makeRootSetup(space: RootPlan): Result<Setup, LaunchError> {
   const { facts, spec, root } = space;
   if (spec.sharesProcesses === true && spec.group === undefined) {
     const why = "by the machine's processes it would see the machine's files; leave it out";
@@ -80,8 +79,8 @@ function both(source: string, target: string): string {
   return bind({ source, target, readOnly: false });
 }
 
-/** What is around the root: with a /proc, a /dev and a read-only /sys to take along. */
-function outerTable({ facts, hidden, devices, sharedMemory, spec }: RootSpace): string {
+/** The mounts outside the new root: /proc, /dev and a read-only /sys, to be bound into it. */
+function outerTable({ facts, hidden, devices, sharedMemory, spec }: RootPlan): string {
   const target = join(devices.path, "shm");
   const { folder, own } = sharedMemory;
   const shm = folder === undefined ? [] : [{ source: folder, target, readOnly: false }];
@@ -110,7 +109,7 @@ interface RootMounts {
   readonly expected: Setup["expected"];
 }
 
-/** Of the folder with all images, so that the options stay short. */
+/** Uses paths relative to the image store, to keep the options short. */
 function layersOf({ folder, layers }: RootFileSystem): { base: string; options: string } {
   const base = join(folder, "..", "..");
   const short = (path: string): string =>
@@ -120,11 +119,11 @@ function layersOf({ folder, layers }: RootFileSystem): { base: string; options: 
   return { base, options: `nodev,lowerdir=${lower},${upper}` };
 }
 
-function mountsInRoot(space: RootSpace): Result<RootMounts, LaunchError> {
+function mountsInRoot(space: RootPlan): Result<RootMounts, LaunchError> {
   const { spec, root, account, hidden } = space;
   const place = { tree: new LayeredTree(root.layers), upper: join(root.folder, "upper") };
   const at = rootOf(root);
-  /** Where it is on the machine. */
+  /** Creates a mount point and returns its path on the host. */
   const make = (path: string, kind: "FOLDER" | "FILE", mode?: number): Result<string, string> => {
     const made = makeMountPoint(place, path, { kind, ...(mode !== undefined && { mode }) });
     return made.ok ? ok(join(at, made.value)) : made;
@@ -168,7 +167,7 @@ function refused(containerPath: string, why: string): LaunchError {
   return { code: "VOLUME_REFUSED", containerPath, why };
 }
 
-/** What a container on the machine's network has to know of it, by path. */
+/** The name resolution files for the host's network, as pairs of target and source. */
 function hostFiles(
   { hostname }: ContainerSpec,
   folder: string,

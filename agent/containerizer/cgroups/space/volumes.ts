@@ -1,8 +1,7 @@
 /**
- * From the volumes that a container asks for to mounts, or to the reason against one. Paths in
- * sandboxes are walked without following links (`beneath.ts`); on the way to a folder of the
- * machine only root's links are followed. What was found is compared with what was mounted
- * (`script.ts`), so that nobody exchanges it in between.
+ * Resolves a container's volumes to mounts, or refuses them. Sandbox paths follow no symlinks
+ * (`beneath.ts`); host paths follow only root's and the agent's. `script.ts` compares each mount
+ * with what was found here, which defeats a swap in between.
  */
 import { lstatSync, readlinkSync, realpathSync, type Stats, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
@@ -17,7 +16,7 @@ import type {
 } from "../../containerizer.ts";
 import { DOCKER_SANDBOX } from "../../docker/spec.ts";
 import { errnoOf } from "../../host/files.ts";
-import { type Found, lookBeneath, namesOf } from "./beneath.ts";
+import { type Found, findBeneath, namesOf } from "./beneath.ts";
 import type { Bind } from "./mount-table.ts";
 
 export interface ResolvedVolume {
@@ -28,22 +27,22 @@ export interface ResolvedVolume {
 export interface VolumeContext {
   readonly spec: ContainerSpec;
   readonly account: Account | undefined;
-  /** Users of its own, if it has some. */
+  /** The id range of its user namespace, if any. */
   readonly users?: UserRange | undefined;
-  /** The agent's own folder: no volume leads there. */
+  /** The work directory, which no volume may expose. */
   readonly hidden: string;
-  /** Of a container with a file system of its own; absent: it has the machine's. */
+  /** Set if the container has an image. */
   readonly targets?: {
-    /** Where its sandbox is mounted, and what it calls that itself. */
+    /** The host path at which its sandbox is mounted. */
     readonly sandbox: string;
-    /** Makes an absolute path of the container's, and says where that is on the machine. */
+    /** Creates an absolute path in the container, and returns its path on the host. */
     readonly make: (path: string, isFolder: boolean) => Result<string, Refusal>;
   };
 }
 
 type Refusal = string;
 
-/** Where a container's own system mounts are. */
+/** The container's system mounts. */
 const RESERVED = ["/proc", "/sys", "/dev"];
 const LINKS_MAX = 40;
 
@@ -75,7 +74,7 @@ function resolveVolume(
 
 interface Source extends Found {
   readonly path: string;
-  /** Whatever the volume says that is made of it. */
+  /** Overrides the volume's mode. */
   readonly isReadOnly?: boolean;
 }
 
@@ -93,15 +92,15 @@ function findSource(context: VolumeContext, volume: VolumeMount): Result<Source,
   const persistent = persistentVolume(spec, folder, names);
   const [from, rest] =
     persistent === undefined ? [folder, names] : [persistent.path, persistent.rest];
-  const found = lookBeneath(from, rest, { kind: "FOLDER", account, mode: 0o755 });
+  const found = findBeneath(from, rest, { kind: "FOLDER", account, mode: 0o755 });
   if (!found.ok) return err(walkError(source.path, whose, found.error));
   const isReadOnly = persistent?.readOnly === true;
   return ok({ ...found.value, path: join(from, ...rest), isReadOnly });
 }
 
 /**
- * A persistent volume is a link in the sandbox, which is how the tasks of a group name the one that
- * their executor has. Whoever made the link: it leads to nothing but what the container has anyway.
+ * A group's tasks name their executor's persistent volume by its symlink in the sandbox. A forged
+ * link is harmless: it counts only if it points to a volume that the container already has.
  */
 function persistentVolume(
   { agentFolders = [] }: ContainerSpec,
@@ -131,7 +130,7 @@ function hostSource(
       return err(`the host path '${given}' holds what is the agent's own (${hidden})`);
     }
     const stat = statSync(path);
-    const isForeign = users !== undefined && kind === "HOST" && isOthers(stat, users);
+    const isForeign = users !== undefined && kind === "HOST" && isUnwritable(stat, users);
     if (isForeign && !readOnly) return err(foreign(given, stat.uid, users));
     return ok({ path, identity: `${stat.dev}:${stat.ino}`, isFolder: stat.isDirectory() });
   } catch (cause) {
@@ -141,8 +140,8 @@ function hostSource(
   }
 }
 
-/** Nobody in the container could write to it. */
-function isOthers({ uid, mode }: Stats, { from, count }: UserRange): boolean {
+/** Whether no user of the container could write to it. */
+function isUnwritable({ uid, mode }: Stats, { from, count }: UserRange): boolean {
   return (uid < from || uid >= from + count) && (mode & 0o002) === 0;
 }
 
@@ -154,7 +153,7 @@ function foreign(path: string, userId: number, { from }: UserRange): string {
   );
 }
 
-/** The real path; throws ELOOP at a link that is neither root's nor the agent's own. */
+/** The real path. Throws at a symlink that neither root nor the agent owns. */
 function throughTrustedLinks(path: string): string {
   let at = "/";
   let rest = resolve(path).split("/").filter(Boolean);
@@ -174,7 +173,7 @@ function throughTrustedLinks(path: string): string {
   return at;
 }
 
-/** The path that the container sees; made where it is in the sandbox. */
+/** The mount target. Creates it if it is in the sandbox. */
 function findTarget(
   { spec, account, hidden, targets }: VolumeContext,
   containerPath: string,
@@ -194,13 +193,13 @@ function findTarget(
     return err("the container path leads out of the sandbox; choose one inside it");
   }
   const kind = source.isFolder ? "FOLDER" : "FILE";
-  const found = lookBeneath(spec.sandboxDirectory, names, { kind, account, mode: 0o755 });
+  const found = findBeneath(spec.sandboxDirectory, names, { kind, account, mode: 0o755 });
   if (!found.ok) return err(walkError(containerPath, "the sandbox", found.error));
   if (found.value.isFolder !== source.isFolder) return err(MISMATCH);
   return ok(join(targets?.sandbox ?? spec.sandboxDirectory, ...names));
 }
 
-/** Relative; undefined: it is elsewhere. `sandbox`: what the container calls its own. */
+/** The path relative to the sandbox, if it is in there. `sandbox`: as the container sees it. */
 function pathInSandbox(path: string, sandbox: string | undefined): string | undefined {
   if (!path.startsWith("/")) return path;
   return sandbox !== undefined && path.startsWith(`${sandbox}/`)
@@ -217,7 +216,7 @@ function isReserved(path: string): boolean {
 
 function hostTarget(path: string, hidden: string, source: Found): Result<string, Refusal> {
   const target = resolve(path);
-  // Made there, because /tmp begins empty.
+  // /tmp starts empty, so mount(8) creates the target.
   if (isWithin(target, "/tmp") && target !== "/tmp") {
     if (source.isFolder) return ok(target);
     return err("in /tmp only folders can be mounted");
@@ -250,7 +249,7 @@ export function isWithin(path: string, folder: string): boolean {
   return path === folder || path.startsWith(folder === "/" ? "/" : `${folder}/`);
 }
 
-/** Real paths of what exists; of the rest, its deepest existing folder's. */
+/** Resolves symlinks in the part of the path that exists. */
 export function realPath(path: string): string {
   try {
     return realpathSync(path);

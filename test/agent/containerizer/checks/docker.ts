@@ -341,9 +341,9 @@ const dockerChecks: Checks = {
       const { containerId: inside } = await start(lab, "sleep 60");
       const pipes = await openPipes(lab.directory);
       assert.ok(pipes.ok, pipes.ok ? "" : pipes.error);
-      const { streams, stdin, stdout, stderr, letGo } = pipes.value;
+      const { streams, stdin, stdout, stderr, closeStreams } = pipes.value;
       const spec = await start(lab, "cat; echo told >&2; exit 3", { inside, streams });
-      letGo();
+      closeStreams();
       const sent = Buffer.alloc(300_000, "\0\xff\n line", "latin1");
       stdin.end(sent);
       const [out, errors] = await within(10_000, Promise.all([buffer(stdout), text(stderr)]));
@@ -358,9 +358,9 @@ const dockerChecks: Checks = {
       const { containerId: inside } = await start(lab, `sleep ${seconds}`);
       const pipes = await openPipes(lab.directory);
       assert.ok(pipes.ok, pipes.ok ? "" : pipes.error);
-      const { streams, stdin, stdout, stderr, letGo } = pipes.value;
+      const { streams, stdin, stdout, stderr, closeStreams } = pipes.value;
       const spec = await start(lab, "exec cat /dev/zero", { inside, streams });
-      letGo();
+      closeStreams();
       await new Promise((resolve) => setTimeout(resolve, 300));
       for (const end of [stdin, stdout, stderr]) end.destroy();
       const termination = await within(10_000, lab.containerizer.wait(spec.containerId));

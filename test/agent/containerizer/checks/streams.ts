@@ -19,7 +19,7 @@ async function piped(
   assert.ok(pipes.ok, pipes.ok ? "" : pipes.error);
   const { streams } = pipes.value;
   const spec = await start(lab, command, { streams, ...over });
-  pipes.value.letGo();
+  pipes.value.closeStreams();
   return { spec, pipes: pipes.value };
 }
 

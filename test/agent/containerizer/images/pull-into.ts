@@ -21,7 +21,7 @@ export async function pullInto(
     stallMs: 10_000,
   });
   const pulled = await pulls.get({
-    ...{ name: named(text), spec: { name: text, cached: false }, say: () => {} },
+    ...{ name: named(text), spec: { name: text, cached: false }, report: () => {} },
     ...{ signal: new AbortController().signal, sandboxDirectory: storeDirectory },
   });
   if (!pulled.ok) throw new Error(`${text}: ${pulled.error}`);

@@ -68,7 +68,7 @@ async function pull(
   const { pulls = pullsOf(), signal = new AbortController().signal, spec = {} } = options;
   return await pulls.get({
     ...{ name: name.value, spec: { name: text, cached: true, ...spec }, signal },
-    ...{ sandboxDirectory: directory, say: (line) => sayings.push(line) },
+    ...{ sandboxDirectory: directory, report: (line) => sayings.push(line) },
   });
 }
 

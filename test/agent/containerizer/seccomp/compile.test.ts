@@ -8,7 +8,7 @@ import { encode } from "../../../../agent/containerizer/cgroups/seccomp/instruct
 import {
   type Action,
   type ArgumentTest,
-  type Circumstances,
+  type Conditions,
   type Profile,
   parseProfile,
   type SystemCallRule,
@@ -246,7 +246,7 @@ function plainly(profile: Profile, facts: FilterFacts, call: Call): Action | "KI
 }
 
 function isFor({ includes, excludes }: SystemCallRule, { capabilities }: FilterFacts): boolean {
-  const has = (name: Circumstances["capabilities"][number]): boolean => capabilities.includes(name);
+  const has = (name: Conditions["capabilities"][number]): boolean => capabilities.includes(name);
   return includes.capabilities.every(has) && !excludes.capabilities.some(has);
 }
 
@@ -294,7 +294,7 @@ const argumentTest: fc.Arbitrary<ArgumentTest> = fc.record({
   value: wide,
   valueTwo: wide,
 });
-const circumstances: fc.Arbitrary<Circumstances> = fc.record({
+const circumstances: fc.Arbitrary<Conditions> = fc.record({
   capabilities: fc.subarray(["SYS_ADMIN", "SYS_PTRACE"] as const),
   architectures: fc.constant([]),
   kernel: fc.constant(undefined),

@@ -29,7 +29,7 @@ function lab(directory: string, makeRoom: () => void = () => {}) {
   const processes = { errno: undefined as string | undefined, tried: 0 };
   const watch = new LaunchWatch({
     directory,
-    tell: (obstacle) => void told.push(obstacle),
+    report: (obstacle) => void told.push(obstacle),
     makeRoom: async () => makeRoom(),
     log: () => {},
     tryProcess: async () => {
@@ -48,14 +48,14 @@ describe.skipIf(root.missing)(root.title("a small disk"), () => {
   ])("without $what is said to be in the way, once, until there are some", async (each) => {
     const disk = smallDisk(temporaryDirectory(), { megabytes: 8, inodes: 500 });
     const { watch, told } = lab(disk);
-    await watch.look();
+    await watch.check();
     expect(told).toEqual([]);
     each.use(disk);
-    await watch.look();
-    await watch.look();
+    await watch.check();
+    await watch.check();
     expect(told).toEqual([expect.stringMatching(each.obstacle)]);
     empty(disk);
-    await watch.look();
+    await watch.check();
     expect(told.slice(1)).toEqual([undefined]);
   });
 
@@ -63,7 +63,7 @@ describe.skipIf(root.missing)(root.title("a small disk"), () => {
     const disk = smallDisk(temporaryDirectory(), { megabytes: 8 });
     const { watch, told } = lab(disk, () => empty(disk));
     fill(disk);
-    await watch.look();
+    await watch.check();
     expect(told).toEqual([expect.any(String), undefined]);
   });
 
@@ -72,31 +72,31 @@ describe.skipIf(root.missing)(root.title("a small disk"), () => {
     const half = smallDisk(temporaryDirectory(), { megabytes: 3 });
     const { watch, told } = lab(half);
     writeFileSync(join(half, "a"), Buffer.alloc(1_500_000));
-    await watch.look();
+    await watch.check();
     expect(told).toEqual([]);
     fill(half);
-    await watch.look();
+    await watch.check();
     empty(half);
-    await watch.look();
+    await watch.check();
     expect(told).toHaveLength(1);
     rmSync(join(half, "a"));
-    await watch.look();
+    await watch.check();
     expect(told.at(-1)).toBe(undefined);
   });
 });
 
 test("a process is tried after a failed launch, not for every one, and until one starts", async () => {
   const { watch, told, processes } = lab(temporaryDirectory());
-  await watch.look();
+  await watch.check();
   expect(processes.tried).toBe(0);
   processes.errno = "ENOMEM";
   for (let at = 0; at < 100; at++) watch.launchFailed();
-  await watch.look();
+  await watch.check();
   expect(told).toEqual(["no process can be started (ENOMEM)"]);
   expect(processes.tried).toBe(1);
   processes.errno = undefined;
-  await watch.look();
-  await watch.look();
+  await watch.check();
+  await watch.check();
   expect(told.slice(1)).toEqual([undefined]);
   expect(processes.tried).toBe(2);
 });
@@ -104,9 +104,9 @@ test("a process is tried after a failed launch, not for every one, and until one
 test("a launch that failed for its own reasons is in nobody's way", async () => {
   const folder = temporaryDirectory();
   const told: unknown[] = [];
-  const more = { tell: (what: unknown) => void told.push(what), makeRoom: async () => {} };
+  const more = { report: (what: unknown) => void told.push(what), makeRoom: async () => {} };
   const watch = new LaunchWatch({ directory: folder, log: () => {}, ...more });
   watch.launchFailed();
-  await watch.look();
+  await watch.check();
   expect(told).toEqual([]);
 });

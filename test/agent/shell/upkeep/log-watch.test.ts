@@ -86,12 +86,12 @@ describe.skipIf(root.missing)(root.title("between two looks"), () => {
     run.set("r", rowOf<RunRow>("r", running));
     await watch.rotateAll();
     write("r", 900_000);
-    await watch.lookAtGrowth();
+    await watch.checkGrowth();
     write("r", 50_000);
-    await watch.lookAtGrowth();
+    await watch.checkGrowth();
     expect(sizeOf("r")).toBe(950_000);
     write("r", 1_000_000);
-    await watch.lookAtGrowth();
+    await watch.checkGrowth();
     expect(sizeOf("r")).toBe(0);
   });
 });
