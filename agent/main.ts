@@ -14,10 +14,10 @@ import { buildFacts } from "./build.ts";
 import { runChecks } from "./check/run-checks.ts";
 import { type Config, readCommandLine } from "./config.ts";
 import { newState } from "./core/state.ts";
-import { helpText } from "./options.ts";
+import { readTextFile } from "./options/sources.ts";
+import { helpText } from "./options/table.ts";
 import { Outward } from "./outward/outward.ts";
 import { waitForFarHosts } from "./outward/proxy.ts";
-import { readTextFile } from "./read-text-file.ts";
 import {
   agentFacts,
   describeAgent,

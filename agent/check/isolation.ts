@@ -12,8 +12,8 @@ import { captureProgram } from "../containerizer/host/programs.ts";
 import { whyNoImages } from "../containerizer/images/machine.ts";
 import { DEFAULT_REGISTRY } from "../containerizer/images/options.ts";
 import { containerizers } from "../containerizer/index.ts";
-import type { ContainerizerReason } from "../containerizer-options.ts";
 import { discoverGpus } from "../discovery/gpus.ts";
+import type { ContainerizerReason } from "../options/containers.ts";
 import { errnoOf } from "../shell/errno.ts";
 import type { Check, Finding } from "./machine.ts";
 

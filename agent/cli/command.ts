@@ -7,71 +7,28 @@
  * exit code: 0 done, 1 failed (one line on stderr says what to do), 2 wrong usage.
  */
 import type { Transport } from "../../worker/sdk/transport.ts";
+import type { OptionSpec } from "../options/arguments.ts";
 
-/** One `--flag`. `fallback` is the value without the flag; the help shows it. */
+/** One `--flag`. `fallback` is its default, which the help shows. */
 export type Flag =
-  | SwitchFlag
-  | TextFlag
-  /** May be given several times; the values keep their order. */
-  | {
-      readonly kind: "texts";
-      readonly placeholder: string;
-      readonly help: string;
-      /** One letter: `-e A=1`. */
-      readonly short?: string;
-    }
-  | NumberFlag
-  | DurationFlag
-  | SizeFlag;
+  | (OptionSpec & { readonly kind: "switch"; readonly placeholder?: never })
+  /** May be repeated; the values keep their order. */
+  | ValueFlag<"texts">
+  | (ValueFlag<"text"> & { readonly choices?: readonly string[]; readonly fallback?: string })
+  | NumberFlag<"number" | "integer">
+  /** "90s", "1h30m" or Mesos' forms, in ms. A bare number is refused unless `bareUnit` is set. */
+  | (NumberFlag<"duration"> & { readonly bareUnit?: "secs" })
+  /** "512M", "1.5GB" or a bare number, in MB. */
+  | Omit<NumberFlag<"size">, "maximum">;
 
-interface SwitchFlag {
-  readonly kind: "switch";
-  readonly help: string;
-  /** One letter: `-i`, and `-it` for two of them. */
-  readonly short?: string;
+interface ValueFlag<Kind> extends OptionSpec {
+  readonly kind: Kind;
+  readonly placeholder: string;
 }
 
-interface TextFlag {
-  readonly kind: "text";
-  readonly placeholder: string;
-  readonly help: string;
-  /** One letter: `-u web`. */
-  readonly short?: string;
-  /** The only values that are taken. */
-  readonly choices?: readonly string[];
-  readonly fallback?: string;
-}
-
-interface NumberFlag {
-  /** An integer refuses fractions; both refuse what is not finite or below `minimum`. */
-  readonly kind: "number" | "integer";
-  readonly placeholder: string;
-  readonly help: string;
+interface NumberFlag<Kind> extends ValueFlag<Kind> {
   readonly minimum: number;
   readonly maximum?: number;
-  readonly fallback?: number;
-}
-
-/** "90s", "1h30m", and all that Mesos writes; the value is in ms. */
-interface DurationFlag {
-  readonly kind: "duration";
-  readonly placeholder: string;
-  readonly help: string;
-  /** ms */
-  readonly minimum: number;
-  readonly maximum?: number;
-  readonly fallback?: number;
-  /** What a number without a unit counts; absent: it is refused. */
-  readonly bareUnit?: "secs";
-}
-
-/** "512M", "1.5GB"; the value is in MB, which a number without a unit counts too. */
-interface SizeFlag {
-  readonly kind: "size";
-  readonly placeholder: string;
-  readonly help: string;
-  /** MB */
-  readonly minimum: number;
   readonly fallback?: number;
 }
 

@@ -70,20 +70,11 @@ export function helpOf(command: Command): string {
 }
 
 function flagLines(flags: Flags): string[] {
-  return alignColumns(
-    Object.entries(flags).map(([name, flag]) => [
-      `  ${shortOf(flag)}--${name}${valueHint(flag)}`,
-      helpText(flag),
-    ]),
-  );
-}
-
-function shortOf(flag: Flag): string {
-  return "short" in flag && flag.short !== undefined ? `-${flag.short}, ` : "";
-}
-
-function valueHint(flag: Flag): string {
-  return flag.kind === "switch" ? "" : ` ${flag.placeholder}`;
+  const rows = Object.entries(flags).map(([name, flag]) => {
+    const short = flag.short === undefined ? "" : `-${flag.short}, `;
+    return [`  ${short}--${name} ${flag.placeholder ?? ""}`.trimEnd(), helpText(flag)];
+  });
+  return alignColumns(rows);
 }
 
 function helpText(flag: Flag): string {

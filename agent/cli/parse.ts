@@ -10,6 +10,7 @@ import { BYTES_FORM, parseBytes } from "../../worker/std/bytes.ts";
 import { DURATION_FORM, formatDuration, parseDurationMs } from "../../worker/std/duration.ts";
 import { nearest } from "../../worker/std/nearest.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
+import { type ArgumentError, type Arguments, splitArguments } from "../options/arguments.ts";
 import type {
   AnyFlagValues,
   Command,
@@ -34,7 +35,7 @@ export const GLOBAL_FLAGS = {
     help: "PEM certificates to trust besides the public ones (or set RIMROCK_CA)",
   },
   json: { kind: "switch", help: "print JSON instead of text for people" },
-  help: { kind: "switch", help: "show help, also for one command" },
+  help: { kind: "switch", short: "h", help: "show help, also for one command" },
 } as const satisfies Flags;
 
 /** Instead of a command; behind one, `-v` may be a flag of its own. */
@@ -77,8 +78,8 @@ export function parseCommandLine(
     return ok({ kind: "VERSION" });
   }
   const flags: Flags = { ...command?.flags, ...GLOBAL_FLAGS };
-  const split = splitFlags(rest, flags);
-  if (!split.ok) return err({ message: split.error, command });
+  const split = splitArguments(rest, flags, /^--/);
+  if (!split.ok) return err({ message: describeArgumentError(split.error, flags), command });
   const { given, words } = split.value;
   if (given.has("help") || command === undefined)
     return ok({ kind: "HELP", shown: command ?? commands });
@@ -148,56 +149,17 @@ function unknownCommand(typed: readonly string[], commands: readonly Command[]):
   return `there is no command "${first}": ${hint}`;
 }
 
-interface Split {
-  /** Flag → its values as text, in order; a switch has "". */
-  readonly given: ReadonlyMap<string, readonly string[]>;
-  readonly words: readonly string[];
-}
-
-function splitFlags(line: readonly string[], flags: Flags): Result<Split, string> {
-  const given = new Map<string, string[]>();
-  const words: string[] = [];
-  for (let at = 0; at < line.length; at++) {
-    const word = line[at] ?? "";
-    if (!word.startsWith("-") || word === "-") {
-      words.push(word);
-      continue;
-    }
-    const switches = shortSwitches(word, flags);
-    if (switches !== undefined) {
-      for (const name of switches) given.set(name, [...(given.get(name) ?? []), ""]);
-      continue;
-    }
-    const equals = word.indexOf("=");
-    const typed = equals < 0 ? word : word.slice(0, equals);
-    const name = typed === "-h" ? "help" : (longName(typed, flags) ?? typed.replace(/^--/, ""));
-    const flag = Object.hasOwn(flags, name) ? flags[name] : undefined;
-    if (flag === undefined) return err(unknownFlag(typed, flags));
-    let value = equals < 0 ? undefined : word.slice(equals + 1);
-    if (flag.kind === "switch") {
-      if (value !== undefined) return err(`--${name} takes no value`);
-    } else if (value === undefined) {
-      value = line[++at];
-      if (value === undefined || value.startsWith("--")) {
-        return err(`--${name} needs a value: --${name} ${flag.placeholder}`);
-      }
-    }
-    const before = given.get(name);
-    if (before !== undefined && flag.kind !== "texts" && flag.kind !== "switch") {
-      return err(`--${name} is given twice`);
-    }
-    given.set(name, [...(before ?? []), value ?? ""]);
+function describeArgumentError(error: ArgumentError, flags: Flags): string {
+  if (error.code === "UNKNOWN") {
+    const hint = error.near === undefined ? "see --help" : `did you mean --${error.near}?`;
+    return `there is no flag ${error.typed}: ${hint}`;
   }
-  return ok({ given, words });
+  const { code, name } = error;
+  if (code === "SWITCH_WITH_VALUE") return `--${name} takes no value`;
+  return `--${name} needs a value: --${name} ${flags[name]?.placeholder}`;
 }
 
-function unknownFlag(typed: string, flags: Flags): string {
-  const near = nearest(typed.replace(/^-+/, ""), Object.keys(flags));
-  const hint = near === undefined ? "see --help" : `did you mean --${near}?`;
-  return `there is no flag ${typed}: ${hint}`;
-}
-
-function valuesOf(flags: Flags, given: Split["given"]): Result<AnyFlagValues, string> {
+function valuesOf(flags: Flags, given: Arguments["given"]): Result<AnyFlagValues, string> {
   const values: Record<string, FlagValue> = {};
   for (const [name, flag] of Object.entries(flags)) {
     const value = flagValue(name, flag, given.get(name));
@@ -205,25 +167,6 @@ function valuesOf(flags: Flags, given: Split["given"]): Result<AnyFlagValues, st
     values[name] = value.value;
   }
   return ok(values);
-}
-
-/** Of `-e`, which takes a value; undefined: it is none. */
-function longName(typed: string, flags: Flags): string | undefined {
-  const entries = Object.entries(flags);
-  return entries.find(([, flag]) => "short" in flag && typed === `-${flag.short}`)?.[0];
-}
-
-/** The switches that `-i`, or `-it`, stands for; undefined: it stands for none. */
-function shortSwitches(word: string, flags: Flags): readonly string[] | undefined {
-  if (!/^-[A-Za-z]+$/.test(word)) return undefined;
-  const names = [...word.slice(1)].map(
-    (letter) =>
-      Object.entries(flags).find(
-        ([, flag]) => flag.kind === "switch" && flag.short === letter,
-      )?.[0],
-  );
-  const known = names.flatMap((name) => name ?? []);
-  return known.length === names.length ? known : undefined;
 }
 
 /** What a program is to be run with, or the words that the command takes. */
@@ -302,7 +245,8 @@ function flagValue(
 ): Result<FlagValue, string> {
   if (flag.kind === "switch") return ok(texts !== undefined);
   if (flag.kind === "texts") return ok(texts ?? []);
-  const text = texts?.[0];
+  const [text, second] = texts ?? [];
+  if (second !== undefined) return err(`--${name} is given twice`);
   if (text === undefined) return ok(flag.fallback);
   switch (flag.kind) {
     case "text":

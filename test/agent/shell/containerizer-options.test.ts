@@ -5,8 +5,8 @@ import {
   readContainerizer,
   readIsolationOptions,
   unboundedOption,
-} from "../../../agent/containerizer-options.ts";
-import { type GivenOptions, readOptions } from "../../../agent/read-options.ts";
+} from "../../../agent/options/containers.ts";
+import { type GivenOptions, readOptions } from "../../../agent/options/sources.ts";
 import { assert } from "../../../worker/std/assert.ts";
 import { err, type Result } from "../../../worker/std/result.ts";
 import { requirement } from "../../support/require.ts";
@@ -26,9 +26,7 @@ function givenOf(...args: string[]): GivenOptions {
 
 function choice(isRoot: boolean, ...args: string[]): Result<ContainerizerChoice, string> {
   const given = givenOf(...args);
-  const isolation = readIsolationOptions(given, (read, otherwise) =>
-    read.ok ? read.value : otherwise,
-  );
+  const isolation = readIsolationOptions(given);
   return readContainerizer(given, isolation, { isRoot });
 }
 

@@ -3,23 +3,18 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { whyNoImages } from "../../../agent/containerizer/images/machine.ts";
-import { type ImageChoice, readImageOptions } from "../../../agent/containerizer-options.ts";
-import { readOptions } from "../../../agent/read-options.ts";
+import { readImageOptions } from "../../../agent/options/containers.ts";
+import { readOptions } from "../../../agent/options/sources.ts";
 import { assert } from "../../../worker/std/assert.ts";
 import { err } from "../../../worker/std/result.ts";
 import { requirement } from "../../support/require.ts";
 
 const cgroups = requirement("cgroups");
 
-function read(...args: string[]): { choice: ImageChoice; mistakes: readonly string[] } {
+function read(...args: string[]) {
   const given = readOptions({ args, env: {}, readFile: () => err("no") });
   assert(given.ok, "the line is in order");
-  const mistakes: string[] = [];
-  const choice = readImageOptions(given.value, (result, otherwise) => {
-    if (!result.ok) mistakes.push(result.error);
-    return result.ok ? result.value : otherwise;
-  });
-  return { choice, mistakes };
+  return { choice: readImageOptions(given.value), mistakes: given.value.mistakes };
 }
 
 test("images come from a registry or a folder, and are Docker's or none", () => {

@@ -104,3 +104,8 @@ export const INTEGER_RANGES = {
   int64: [-(2n ** 63n), 2n ** 63n - 1n],
   uint64: [0n, 2n ** 64n - 1n],
 } as const;
+
+/** Whether `value` is a message or a map, as opposed to a list, a primitive or null. */
+export function isObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}

@@ -1,0 +1,62 @@
+/** Splits a command line into options and plain words, for both `rimrock` and `rimrock-agent`. */
+import { nearest } from "../../worker/std/nearest.ts";
+import { err, ok, type Result } from "../../worker/std/result.ts";
+
+export interface OptionSpec {
+  readonly help: string;
+  /** Names the value in the help. An option without a placeholder is a switch. */
+  readonly placeholder?: string;
+  /** One-letter alias. Switches can be combined: `-it`. */
+  readonly short?: string;
+}
+
+export interface Arguments {
+  /** Each option's values in the order given; "true" for a switch. */
+  readonly given: ReadonlyMap<string, readonly string[]>;
+  readonly words: readonly string[];
+  /** Everything after `--`, untouched; undefined without a `--`. */
+  readonly argv: readonly string[] | undefined;
+}
+
+export type ArgumentError =
+  | { readonly code: "UNKNOWN"; readonly typed: string; readonly near: string | undefined }
+  | { readonly code: "NO_VALUE" | "VALUE_IS_OPTION" | "SWITCH_WITH_VALUE"; readonly name: string };
+
+/** A value follows "=", or is the next word unless that word matches `notAValue`. */
+export function splitArguments(
+  args: readonly string[],
+  specs: Readonly<Record<string, OptionSpec>>,
+  notAValue: RegExp,
+): Result<Arguments, ArgumentError> {
+  const names = Object.keys(specs);
+  const isSwitch = (name: string) => specs[name]?.placeholder === undefined;
+  const byLetter = (letter: string) => names.find((name) => specs[name]?.short === letter);
+  const given = new Map<string, string[]>();
+  const add = (name: string, value: string) => given.set(name, [...(given.get(name) ?? []), value]);
+  const words: string[] = [];
+  const rest = [...args];
+  for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
+    if (word === "--") return ok({ given, words, argv: rest });
+    if (!word.startsWith("-") || word === "-") {
+      words.push(word);
+      continue;
+    }
+    const combined = [...word.slice(1)].flatMap((letter) => byLetter(letter) ?? []);
+    if (combined.length === word.length - 1 && combined.every(isSwitch)) {
+      for (const name of combined) add(name, "true");
+      continue;
+    }
+    const [typed = "", inline] = word.split(/=(.*)/s);
+    const name = byLetter(typed.slice(1)) ?? names.find((name) => typed === `--${name}`);
+    if (name === undefined) {
+      return err({ code: "UNKNOWN", typed, near: nearest(typed.replace(/^-+/, ""), names) });
+    }
+    if (isSwitch(name) && inline !== undefined) return err({ code: "SWITCH_WITH_VALUE", name });
+    const value = isSwitch(name) ? "true" : (inline ?? rest.shift());
+    if (value === undefined) return err({ code: "NO_VALUE", name });
+    if (inline === undefined && notAValue.test(value))
+      return err({ code: "VALUE_IS_OPTION", name });
+    add(name, value);
+  }
+  return ok({ given, words, argv: undefined });
+}

@@ -1,0 +1,147 @@
+/** The agent's options for containers, and the rules for combining them. */
+
+import { err, ok, type Result } from "../../worker/std/result.ts";
+import type { ContainerizerName } from "../containerizer/composing.ts";
+import type { SeccompOptions, UserRange } from "../containerizer/containerizer.ts";
+import type { ImageSource } from "../containerizer/images/options.ts";
+import { type MesosContainerizerKind, mesosContainerizerKinds } from "../containerizer/index.ts";
+import type { Isolator } from "../containerizer/isolators.ts";
+import type { GivenOptions } from "./sources.ts";
+import { commaList } from "./values.ts";
+
+/** Why it is that one: somebody named it, or its isolation; or by the agent's rights. */
+export type ContainerizerReason = "NAMED" | "ISOLATION" | "ROOT" | "NOT_ROOT";
+
+export interface ContainerizerChoice {
+  /** What runs containers that are not Docker's. */
+  readonly kind: MesosContainerizerKind;
+  readonly reason: ContainerizerReason;
+}
+
+/**
+ * Who names none gets the one that isolates, if the agent has the rights for it; whether it works
+ * is seen at the start, and it gives way to no other by itself. `--isolation` says as much as a
+ * name: Mesos' lists of nothing but posix/… ask for no isolation.
+ */
+export function readContainerizer(
+  given: GivenOptions,
+  { isolation }: IsolationOptions,
+  { isRoot }: { readonly isRoot: boolean },
+): Result<ContainerizerChoice, string> {
+  const text = given.text("containerizer");
+  if (text === undefined) return ok(choiceWithoutName(isolation, isRoot));
+  const kind = mesosContainerizerKinds.find((name) => name === text);
+  const label = given.label("containerizer");
+  if (kind === undefined) {
+    return err(`${label} '${text}' is unknown; choose ${mesosContainerizerKinds.join(" or ")}`);
+  }
+  const [asked] = isolation ?? [];
+  if (kind === "process" && asked !== undefined) {
+    return err(
+      `${given.label("isolation")} asks for ${asked}, and ${label} process isolates nothing; ` +
+        "leave one of them out",
+    );
+  }
+  return ok({ kind, reason: "NAMED" });
+}
+
+/** Options that the process containerizer would leave without effect. */
+const NEEDS_BOUNDS = ["enforce-container-disk-quota", "cgroups-enable-cfs"] as const;
+
+/** Why a bound that is asked for would bound nothing; undefined: it holds. */
+export function unboundedOption(
+  given: GivenOptions,
+  kind: MesosContainerizerKind,
+  names: readonly ContainerizerName[],
+): string | undefined {
+  const asked = NEEDS_BOUNDS.find((name) => given.has(name));
+  if (asked === undefined || kind !== "process" || names.includes("docker")) return undefined;
+  return (
+    `${given.label(asked)} needs containers whose limits hold: start the agent as root with ` +
+    "--containerizer cgroups, or leave it out"
+  );
+}
+
+function choiceWithoutName(
+  isolation: IsolationOptions["isolation"],
+  isRoot: boolean,
+): ContainerizerChoice {
+  if (isolation !== undefined) {
+    return { kind: isolation.size === 0 ? "process" : "cgroups", reason: "ISOLATION" };
+  }
+  return isRoot ? { kind: "cgroups", reason: "ROOT" } : { kind: "process", reason: "NOT_ROOT" };
+}
+
+/** Like "cgroups, as the agent runs as root". */
+export function describeChoice({ kind, reason }: ContainerizerChoice): string {
+  return {
+    NAMED: kind,
+    ISOLATION: `${kind}, as --isolation asks`,
+    ROOT: `${kind}, as the agent runs as root`,
+    NOT_ROOT: `${kind} (no isolation), as the agent does not run as root`,
+  }[reason];
+}
+
+/** Options for the images of the cgroups containerizer. */
+export function readImageOptions(given: GivenOptions) {
+  const defaultSource: ImageSource = { kind: "REGISTRY", url: undefined };
+  return {
+    isEnabled: given.value("image-providers") && given.value("image-provisioner-backend"),
+    source: given.value("docker-registry") ?? defaultSource,
+    storeDirectory: given.value("docker-store-dir"),
+    collection: given.value("image-gc-config"),
+  };
+}
+
+type IsolationOptions = ReturnType<typeof readIsolationOptions>;
+
+/** An undefined field means the default that the option's help describes. */
+export function readIsolationOptions(given: GivenOptions) {
+  return {
+    isolation: readIsolation(given),
+    allowedCapabilities: given.value("allowed-capabilities"),
+    users: readUsers(given),
+    seccomp: readSeccomp(given),
+    disk: {
+      everyMs: given.value("container-disk-watch-interval"),
+      isEnforced: given.has("enforce-container-disk-quota"),
+    },
+    capsCpus: given.has("cgroups-enable-cfs"),
+    gpuDevices: given.value("nvidia-gpu-devices"),
+  };
+}
+
+function readIsolation(given: GivenOptions): ReadonlySet<Isolator> | undefined {
+  const isolators = given.value("isolation");
+  const refuse = (problem: string) => given.refuse("isolation", problem);
+  if (isolators?.has("disk/du") === false && given.has("enforce-container-disk-quota")) {
+    return refuse("has no disk/du, which --enforce-container-disk-quota needs; add it");
+  }
+  if (isolators?.has("linux/seccomp") && given.text("seccomp-config-dir") === undefined) {
+    return refuse("has linux/seccomp, which needs --seccomp-config-dir; say where profiles are");
+  }
+  return isolators;
+}
+
+function readUsers(given: GivenOptions): UserRange | undefined {
+  const ids = "user-namespace-ids";
+  const isWanted = commaList(given.text("isolation") ?? "").includes("namespaces/user");
+  const hasIds = given.text(ids) !== undefined;
+  if (isWanted === hasIds) return given.value(ids);
+  return isWanted
+    ? given.refuse("isolation", `has namespaces/user, which needs --${ids} FROM:COUNT`)
+    : given.refuse(ids, "is for namespaces/user, which is not in --isolation; add it");
+}
+
+function readSeccomp(given: GivenOptions): SeccompOptions | undefined {
+  const configDirectory = given.value("seccomp-config-dir");
+  const name = given.text("seccomp-profile-name");
+  if (name === undefined) return configDirectory === undefined ? undefined : { configDirectory };
+  const needs = (what: string) => given.refuse("seccomp-profile-name", `'${name}' needs ${what}`);
+  if (configDirectory === undefined) return needs("--seccomp-config-dir, the folder that it is in");
+  const isolation = given.text("isolation");
+  if (isolation !== undefined && !commaList(isolation).includes("linux/seccomp")) {
+    return needs("linux/seccomp in --isolation; add it");
+  }
+  return { configDirectory, defaultProfile: name };
+}

@@ -1,0 +1,251 @@
+/**
+ * Collects the options that somebody gave: on the command line, in the environment, in a file. Each
+ * value remembers where it came from, so that a mistake in it can be told by the name that its
+ * author knows.
+ */
+import { readFileSync } from "node:fs";
+import { REQUEST_JSON } from "../../worker/protocol/limits.ts";
+import { type DecodeError, describeDecodeError } from "../../worker/protocol/wire/decode-error.ts";
+import { isObject } from "../../worker/protocol/wire/descriptor.ts";
+import { parseJson } from "../../worker/protocol/wire/json-text.ts";
+import { defined } from "../../worker/std/assert.ts";
+import { err, ok, type Result } from "../../worker/std/result.ts";
+import { errnoOf } from "../shell/errno.ts";
+import { type ArgumentError, splitArguments } from "./arguments.ts";
+import {
+  type AgentOption,
+  agentOptions,
+  COMMAND_LINE_ONLY,
+  type OptionName,
+  type OptionValue,
+  variableOf,
+} from "./table.ts";
+import type { ReadFile } from "./values.ts";
+
+export interface OptionSources {
+  /** Without node and the script. */
+  readonly args: readonly string[];
+  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly readFile: ReadFile;
+}
+
+/** An option's text, and how the user named it: "--port", "RIMROCK_AGENT_PORT", "port in FILE". */
+interface Setting {
+  readonly value: string;
+  readonly label: string;
+}
+type Given = ReadonlyMap<string, Setting>;
+type Read = Result<Given, readonly string[]>;
+
+const specs: Readonly<Record<string, AgentOption>> = agentOptions;
+
+/** Parses options on demand and collects their errors, so that all are reported together. */
+export class GivenOptions {
+  readonly mistakes: string[] = [];
+  /** The subcommand, such as "check". */
+  readonly command: string | undefined;
+  readonly #given: Given;
+  readonly #readFile: ReadFile;
+
+  constructor(command: string | undefined, given: Given, readFile: ReadFile) {
+    this.command = command;
+    this.#given = given;
+    this.#readFile = readFile;
+  }
+
+  text(name: OptionName): string | undefined {
+    return this.#given.get(name)?.value;
+  }
+
+  has(name: OptionName): boolean {
+    return this.text(name) === "true";
+  }
+
+  label(name: OptionName): string {
+    return this.#given.get(name)?.label ?? `--${name}`;
+  }
+
+  /** Parses the option. An invalid value is recorded as a mistake and replaced by the default. */
+  value<N extends OptionName>(name: N, text = this.text(name)) {
+    const { parse, fallback }: AgentOption = agentOptions[name];
+    const read = (text: string | undefined): unknown => {
+      if (text === undefined) return undefined;
+      const parsed = defined(parse, `${name} has a parser`)(text, this.#readFile);
+      return parsed.ok ? parsed.value : this.refuse(name, parsed.error);
+    };
+    // The type is derived from the same table entry as the parser.
+    return (read(text) ?? read(fallback)) as OptionValue<(typeof agentOptions)[N]>;
+  }
+
+  /** Records a mistake. `problem` completes a sentence that starts with the option's name. */
+  refuse(name: OptionName, problem: string): undefined {
+    this.mistakes.push(`${this.label(name)}${problem.startsWith(":") ? "" : " "}${problem}`);
+  }
+}
+
+/** The errors are sentences, one per mistake. */
+export function readOptions(sources: OptionSources): Result<GivenOptions, readonly string[]> {
+  const line = readLine(sources.args);
+  if (!line.ok) return err([`${line.error}; see --help`]);
+  const { command, given } = line.value;
+  const environment = readEnvironment(sources.env);
+  const path = given.get("config")?.value ?? environment.get("config")?.value;
+  const file: Read = path ? readConfigFile(path, sources) : ok(new Map());
+  if (!file.ok) return file;
+  const written = [...new Map([...file.value, ...environment, ...given])];
+  const errors = written
+    .filter(([name, { value }]) => isSwitch(name) && value !== "true" && value !== "false")
+    .map(([, { value, label }]) => `${label} '${value}' is a switch; write true or false`);
+  const all = new Map<string, Setting>();
+  for (const [name, { value, label }] of written) {
+    const content = contentOf(name, value, sources.readFile);
+    if (content.ok) all.set(name, { value: content.value, label });
+    else errors.push(`${label} ${value}: ${content.error}`);
+  }
+  return errors.length > 0 ? err(errors) : ok(new GivenOptions(command, all, sources.readFile));
+}
+
+/** As everywhere in Mesos, `file://` and a path stand for what is in that file. */
+function contentOf(name: string, value: string, readFile: ReadFile): Result<string, string> {
+  const path = /^file:\/\/(\/.*)$/s.exec(value)?.[1];
+  if (path === undefined) return ok(value);
+  if (specs[name]?.isPath) return ok(path);
+  const content = readFile(path);
+  if (!content.ok) return content;
+  const unreadable = unreadableLine(content.value);
+  return unreadable === undefined ? ok(content.value.trim()) : err(unreadable);
+}
+
+function readLine(args: readonly string[]): Result<{ command?: string; given: Given }, string> {
+  const plain = args.filter((word) => mesosSwitch(word) === undefined).map(withDashes);
+  const split = splitArguments(plain, specs, /^-./s);
+  if (!split.ok) return err(describeArgumentError(split.error));
+  const [command, stray] = [...split.value.words, ...(split.value.argv ?? [])];
+  if (stray !== undefined) return err(`'${stray}' is one word too many`);
+  const given = new Map<string, Setting>();
+  for (const [name, values] of split.value.given) {
+    given.set(name, { value: values.at(-1) ?? "", label: `--${name}` });
+  }
+  for (const found of args.flatMap((word) => mesosSwitch(word) ?? [])) given.set(found.name, found);
+  return ok({ command, given });
+}
+
+function describeArgumentError(error: ArgumentError): string {
+  if (error.code === "UNKNOWN") {
+    const hint = error.near === undefined ? "" : `; did you mean --${error.near}?`;
+    return `there is no option '${error.typed}'${hint}`;
+  }
+  const option = `--${error.name}`;
+  return {
+    NO_VALUE: `${option} needs a value behind it`,
+    VALUE_IS_OPTION: `what follows ${option} begins with a dash; write ${option}=VALUE`,
+    SWITCH_WITH_VALUE: `${option} is a switch: it takes no value but true and false`,
+  }[error.code];
+}
+
+/**
+ * A switch as Mesos takes it besides its bare name: `--json=false`, `--no-json`; of one whose name
+ * begins with "no" also without that. Undefined: it is something else.
+ */
+function mesosSwitch(word: string): (Setting & { readonly name: string }) | undefined {
+  const [, label, written, value] = /^(--([a-z_-]+))(?:=(true|false))?$/.exec(word) ?? [];
+  if (label === undefined || written === undefined) return undefined;
+  const name = written.replaceAll("_", "-");
+  if (isSwitch(name)) return value === undefined ? undefined : { name, value, label };
+  const opposite = name.startsWith("no-") ? name.slice("no-".length) : `no-${name}`;
+  if (!isSwitch(opposite)) return undefined;
+  return { name: opposite, value: value === "false" ? "true" : "false", label };
+}
+
+function isSwitch(name: string): boolean {
+  return Object.hasOwn(specs, name) && specs[name]?.placeholder === undefined;
+}
+
+/** Mesos writes `--work_dir=DIR`. What is not a name stays as it is, like the word after one. */
+function withDashes(word: string): string {
+  const [, name, value = ""] = /^--([a-z_-]+)(=.*)?$/s.exec(word) ?? [];
+  const dashed = name?.replaceAll("_", "-");
+  if (dashed === undefined || !Object.hasOwn(agentOptions, dashed)) return word;
+  return `--${dashed}${value}`;
+}
+
+/** An empty variable counts as none. */
+function readEnvironment(env: OptionSources["env"]): Given {
+  const given = new Map<string, Setting>();
+  for (const name of Object.keys(agentOptions)) {
+    const label = variableOf(name);
+    // Files of variables that were written on Windows leave a carriage return in them.
+    const value = env[label]?.trim();
+    if (COMMAND_LINE_ONLY.has(name) || value === undefined || value === "") continue;
+    given.set(name, { value, label });
+  }
+  return given;
+}
+
+function readConfigFile(path: string, { readFile }: OptionSources): Read {
+  const text = readFile(path);
+  if (!text.ok) return err([`--config ${path}: ${text.error}`]);
+  const parsed = parseObject(text.value);
+  if (!parsed.ok) return err([`--config ${path}: ${parsed.error}`]);
+  const given = new Map<string, Setting>();
+  const errors: string[] = [];
+  for (const [written, value] of Object.entries(parsed.value)) {
+    const dashed = written.replaceAll("_", "-");
+    const name = Object.hasOwn(agentOptions, dashed) ? dashed : written;
+    if (!Object.hasOwn(agentOptions, name) || COMMAND_LINE_ONLY.has(name) || name === "config") {
+      errors.push(`${path}: there is no option '${name}'; see --help`);
+    } else if (value === null) {
+      // As if it were not there.
+    } else if (typeof value === "object") {
+      // Resources and others have a JSON form of their own.
+      given.set(name, { value: JSON.stringify(value), label: `${name} in ${path}` });
+    } else if (typeof value === "boolean" && !isSwitch(name)) {
+      errors.push(`${name} in ${path} is ${value}, where a text is meant; write it in quotes`);
+    } else {
+      given.set(name, { value: String(value).trim(), label: `${name} in ${path}` });
+    }
+  }
+  return errors.length > 0 ? err(errors) : ok(given);
+}
+
+function parseObject(text: string): Result<Readonly<Record<string, unknown>>, string> {
+  const unreadable = unreadableLine(text);
+  if (unreadable !== undefined) return err(unreadable);
+  const parsed = parseJson(text, REQUEST_JSON);
+  if (!parsed.ok) return err(jsonMistake(text, parsed.error));
+  if (isObject(parsed.value)) return ok(parsed.value);
+  return err('it is not an object; write one like {"master": "https://HOST"}');
+}
+
+function jsonMistake(text: string, error: DecodeError): string {
+  if (error.code !== "JSON_MALFORMED") return describeDecodeError(error);
+  const line = text.slice(0, error.offset).split("\n").length;
+  return `it is not JSON: in line ${line} there should be ${error.expected}`;
+}
+
+/** The error is a clause. What is no text in its encoding becomes U+FFFD: see `unreadableLine`. */
+export function readTextFile(path: string): Result<string, string> {
+  try {
+    return ok(decodeText(readFileSync(path)));
+  } catch (cause) {
+    return err(`it cannot be read (${errnoOf(cause)})`);
+  }
+}
+
+/** UTF-8, or UTF-16 as Windows saves it; without the mark that says which. */
+function decodeText(bytes: Uint8Array): string {
+  const [first, second] = bytes;
+  // Without a mark the zeros beside what is ASCII say it: no text has any.
+  const isLittle = (first === 0xff && second === 0xfe) || (first !== 0 && second === 0);
+  const isBig = (first === 0xfe && second === 0xff) || (first === 0 && second !== 0);
+  const encoding = isLittle ? "utf-16le" : isBig ? "utf-16be" : "utf-8";
+  return new TextDecoder(encoding).decode(bytes);
+}
+
+/** The clause for a text with something in it that could not be decoded. */
+function unreadableLine(text: string): string | undefined {
+  const lines = text.split("\n");
+  const at = lines.findIndex((line) => line.includes("\ufffd"));
+  if (at < 0) return undefined;
+  return `line ${at + 1}, '${lines[at]?.trim()}', is not in UTF-8; save the file in that encoding`;
+}

@@ -1,0 +1,235 @@
+/** Parsers for the values of the agent's options. Each sees one value and no other option. */
+import { isAbsolute, resolve } from "node:path";
+import { parseDomainText } from "../../worker/protocol/domain-text.ts";
+import type * as mesos from "../../worker/protocol/v1/mesos.ts";
+import { isObject } from "../../worker/protocol/wire/descriptor.ts";
+import {
+  describeTextError,
+  parseAttributesText,
+  parseResourcesText,
+} from "../../worker/resources/text.ts";
+import { BYTES_FORM, parseBytes } from "../../worker/std/bytes.ts";
+import { DURATION_FORM, formatDuration, parseDurationMs } from "../../worker/std/duration.ts";
+import { err, ok, type Result } from "../../worker/std/result.ts";
+import type { ContainerizerName } from "../containerizer/composing.ts";
+import type { ImageSource } from "../containerizer/images/options.ts";
+import { type ReconfigurationPolicy, reconfigurationPolicies } from "../shell/reconfiguration.ts";
+import type { ImageGcConfig } from "../shell/upkeep/sandbox-collector.ts";
+
+/** The error completes a sentence that starts with the option's name. */
+export type Parsed<T> = Result<T, string>;
+
+/** Returns a file's text, or a clause that says why it cannot be read. */
+export type ReadFile = (path: string) => Result<string, string>;
+
+export function commaList(text: string): string[] {
+  return text.split(",").map((word) => word.trim());
+}
+
+function httpUrl(text: string): URL | undefined {
+  const url = URL.canParse(text) ? new URL(text) : undefined;
+  return url?.protocol === "http:" || url?.protocol === "https:" ? url : undefined;
+}
+
+export function masterUrl(text: string): Parsed<URL> {
+  const url = httpUrl(text);
+  if (!url) return err(`'${text}' is not a URL; write http://HOST:PORT or https://HOST`);
+  const hasMore = url.search || url.hash || url.username || url.password;
+  return hasMore ? err(`'${text}' has more than a host and a path; leave the rest out`) : ok(url);
+}
+
+export function hostname(text: string): Parsed<string> {
+  if (/^[A-Za-z0-9]([A-Za-z0-9.-]{0,252}[A-Za-z0-9])?$/.test(text)) return ok(text);
+  return err(`'${text}' is not a host name; use letters, digits, '-' and '.'`);
+}
+
+export function ipv4(text: string): Parsed<string> {
+  const octets = text.split(".");
+  const isOctet = (octet: string) => /^\d{1,3}$/.test(octet) && Number(octet) < 256;
+  if (octets.length === 4 && octets.every(isOctet)) return ok(text);
+  return err(`'${text}' is not an IPv4 address; write one like 10.0.0.7`);
+}
+
+export function port(text: string): Parsed<number> {
+  const number = /^\d{1,5}$/.test(text) ? Number(text) : 0;
+  if (number >= 1 && number <= 65_535) return ok(number);
+  return err(`'${text}' is not a port; write a number from 1 to 65535`);
+}
+
+export function fileCount(text: string): Parsed<number> {
+  const count = /^\d{1,3}$/.test(text) ? Number(text) : 0;
+  return count >= 1 ? ok(count) : err(`'${text}' is not a number from 1 to 999`);
+}
+
+export function share(text: string): Parsed<number> {
+  if (/^\d+(\.\d+)?$/.test(text) && Number(text) <= 1) return ok(Number(text));
+  return err(`'${text}' is not a share; write a number from 0 to 1, like 0.1`);
+}
+
+export function durationMs(maxMs = Number.POSITIVE_INFINITY): (text: string) => Parsed<number> {
+  return (text) => {
+    const parsed = parseDurationMs(text);
+    if (parsed.ok && parsed.value > 0 && parsed.value <= maxMs) return parsed;
+    const limit = Number.isFinite(maxMs) ? ` and at most ${formatDuration(maxMs)}` : "";
+    return err(`'${text}' is not a time above 0${limit}; write ${DURATION_FORM}`);
+  };
+}
+
+export function bytes(text: string): Parsed<number> {
+  const parsed = parseBytes(text);
+  return parsed.ok ? parsed : err(`'${text}' is not a size; write ${BYTES_FORM}`);
+}
+
+export function attributes(text: string): Parsed<readonly mesos.Attribute[]> {
+  if (/^\s*[[{"]/.test(text)) return err("is JSON; write text like rack:r1;level:10");
+  const parsed = parseAttributesText(text);
+  return parsed.ok ? parsed : err(`: ${describeTextError(parsed.error)}`);
+}
+
+export function role(text: string): Parsed<string> {
+  const parsed = parseResourcesText("cpus:1", { defaultRole: text });
+  return parsed.ok ? ok(text) : err(`'${text}': ${describeTextError(parsed.error)}`);
+}
+
+export function domain(text: string): Parsed<mesos.DomainInfo> {
+  const parsed = parseDomainText(text);
+  return parsed.ok ? parsed : err(`'${text}' ${parsed.error}`);
+}
+
+export function reconfigurationPolicy(text: string): Parsed<ReconfigurationPolicy> {
+  const policy = reconfigurationPolicies.find((name) => name === text);
+  if (policy !== undefined) return ok(policy);
+  return err(`'${text}' is unknown; choose ${reconfigurationPolicies.join(", ")}`);
+}
+
+export function path(text: string): Parsed<string> {
+  return ok(resolve(text));
+}
+
+export function absolutePath(text: string): Parsed<string | undefined> {
+  if (text === "") return ok(undefined);
+  return isAbsolute(text) ? path(text) : err(`'${text}' is a relative path; make it absolute`);
+}
+
+export function certificates(file: string, readFile: ReadFile): Parsed<string> {
+  const read = readFile(file);
+  if (!read.ok) return err(`${file}: ${read.error}`);
+  if (read.value.includes("-----BEGIN CERTIFICATE-----")) return read;
+  return err(`${file} holds no certificate in PEM form`);
+}
+
+/** Undefined if malformed. The parser's message is dropped because it may quote a password. */
+function secretJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns inline JSON as it is, or the absolute path of the file that holds it. */
+export function dockerConfig(text: string, readFile: ReadFile): Parsed<string> {
+  const isInline = text.trimStart().startsWith("{");
+  const content = isInline ? ok(text) : readFile(resolve(text));
+  if (!content.ok) return err(`${text}: ${content.error}`);
+  if (secretJson(content.value) !== undefined) return isInline ? content : path(text);
+  return err(`${isInline ? "" : `${text} `}is not JSON; see what docker login writes`);
+}
+
+/** Takes a JSON object, inline or in a file. Errors never quote a value. */
+export function environment(text: string, readFile: ReadFile): Parsed<Record<string, string>> {
+  const file = text.replace(/^file:\/\//, "");
+  const content = text.trimStart().startsWith("{") ? ok(text) : readFile(resolve(file));
+  if (!content.ok) return err(`${file}: ${content.error}`);
+  const parsed = secretJson(content.value);
+  const example = '{"JAVA_HOME": "/opt/java"}';
+  if (parsed === undefined) return err(`is not JSON; write an object like ${example}`);
+  if (!isObject(parsed)) return err(`is no object; write one like ${example}`);
+  const variables: Record<string, string> = {};
+  for (const [name, value] of Object.entries(parsed)) {
+    if (!/^[^=\0]+$/.test(name)) return err(`has the name '${name}', which no variable can have`);
+    if (typeof value !== "string" || value.includes("\0")) {
+      return err(`has something else than a text for ${name}; put it in quotes`);
+    }
+    variables[name] = value;
+  }
+  return ok(variables);
+}
+
+export function containerizerNames(text: string): Parsed<readonly ContainerizerName[]> {
+  const names = commaList(text);
+  const known = names.filter((name) => name === "mesos" || name === "docker");
+  if (new Set(known).size === names.length) return ok(known);
+  return err(`'${text}' is none of mesos, docker and mesos,docker`);
+}
+
+export function gpuDevices(text: string): Parsed<readonly number[]> {
+  const words = commaList(text);
+  const valid = new Set(words.filter((word) => /^\d{1,4}$/.test(word)));
+  if (valid.size === words.length) return ok(words.map(Number));
+  return err(`'${text}' is no list of GPUs; write minor numbers, each once, like 0,1`);
+}
+
+/** Returns whether images are enabled. */
+export function imageProviders(text: string): Parsed<boolean> {
+  const names = commaList(text.toUpperCase());
+  if (names.length === 1 && names[0] === "NONE") return ok(false);
+  const other = names.find((name) => name !== "DOCKER");
+  if (other === undefined) return ok(true);
+  return err(`names '${other}'; this agent has images of DOCKER, or NONE`);
+}
+
+export function imageBackend(text: string): Parsed<true> {
+  if (text === "overlay") return ok(true);
+  return err(`'${text}' is not to be had; this agent puts layers together by overlay`);
+}
+
+export function imageSource(text: string): Parsed<ImageSource> {
+  if (text.startsWith("/")) return ok({ kind: "FOLDER", path: resolve(text) });
+  const url = httpUrl(text);
+  if (url === undefined) {
+    const folder = "the absolute path of a folder with archives of images";
+    return err(`'${text}' is neither a URL like https://registry.example.com nor ${folder}`);
+  }
+  if (url.pathname === "/" && !url.search && !url.username) return ok({ kind: "REGISTRY", url });
+  return err(`'${text}' has more than a host; leave the rest out`);
+}
+
+export function imageStore(text: string): Parsed<string> {
+  // The path ends up in mount options, which mount(8) splits at these characters.
+  if (!/[,:\\\s"]/.test(resolve(text))) return path(text);
+  return err(`'${resolve(text)}' has a comma, colon, quote, backslash or blank; choose another`);
+}
+
+const HEADROOM = 0.1;
+const EVERY_MS = 3_600_000;
+const NANOSECONDS_PER_MS = 1_000_000;
+
+/** Mesos' ImageGcConfig. */
+export function imageGcConfig(text: string): Parsed<ImageGcConfig> {
+  const example = '{"image_disk_headroom": 0.1, "excluded_images": ["team/image:1"]}';
+  let members: Record<string, unknown>;
+  try {
+    members = { ...JSON.parse(text) };
+  } catch {
+    return err(`is not JSON; write it like ${example}`);
+  }
+  const { image_disk_headroom: headroom = HEADROOM, image_disk_watch_interval: interval } = members;
+  const { excluded_images: excluded = [], ...more } = members;
+  const other = Object.keys(more).find((name) => !name.startsWith("image_disk_"));
+  if (other !== undefined) return err(`has an unknown member '${other}'; see ${example}`);
+  if (typeof headroom !== "number" || headroom < 0 || headroom > 1) {
+    return err(": 'image_disk_headroom' is no share of the disk, from 0 to 1");
+  }
+  const nanoseconds = isObject(interval) ? Number(interval.nanoseconds) : Number.NaN;
+  const everyMs = interval === undefined ? EVERY_MS : nanoseconds / NANOSECONDS_PER_MS;
+  if (!(everyMs >= 1)) {
+    const like = '{"nanoseconds": 60000000000}';
+    return err(`: 'image_disk_watch_interval' is no time; write one like ${like}`);
+  }
+  const names = Array.isArray(excluded) ? excluded.filter((name) => typeof name === "string") : [];
+  if (!Array.isArray(excluded) || names.length < excluded.length) {
+    return err(`: 'excluded_images' is no list of names; see ${example}`);
+  }
+  return ok({ headroom, everyMs, excluded: names });
+}
