@@ -1,8 +1,7 @@
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
-import { Operator } from "../../worker/sdk/operator.ts";
-import { changeEach, failed, operatorOf, wrongUsage, yesFlag } from "./change.ts";
-import { defineCommand } from "./command.ts";
+import { changeEach, yesFlag } from "./change.ts";
+import { defineCommand, oneOperand } from "./command.ts";
 import { agentIdOf, findAgent, type KnownAgent, knownAgents } from "./known-agents.ts";
 import { shortId } from "./names.ts";
 import {
@@ -14,67 +13,46 @@ import {
   resourcesText,
   scalarIn,
   span,
+  warn,
 } from "./print.ts";
 import { allTasks, longName } from "./task-place.ts";
 
-export const agentList = defineCommand({
+const agentList = defineCommand({
   name: "agent list",
   summary: "List the agents, what they have and how much of it is used",
   description: `Agents that are away are listed, too, with how long they have been: their tasks may still run, and
 are known again when they come back.`,
-  flags: {},
-  operands: { kind: "none" },
   examples: ["rimrock agent list", "rimrock agent list --json"],
   run: async (_values, context) => {
-    const operator = new Operator({ master: context.master.url, transport: context.transport });
     const { url } = context.master;
-    const agents = await knownAgents(operator, (sentence) =>
-      context.terminal.err(`rimrock: ${sentence}\n`),
-    );
-    printListing(
-      {
-        items: agents.map(plainAgent),
-        columns: {
-          ID: ({ id }) => id,
-          HOSTNAME: ({ hostname }) => hostname,
-          STATE: ({ state }) => state,
-          "CPUS (USED)": (agent) => usage(agent, "cpus"),
-          "MEM MB (USED)": (agent) => usage(agent, "mem"),
-          ATTRIBUTES: ({ attributes }) =>
-            Object.entries(attributes)
-              .map(([name, value]) => `${name}=${value}`)
-              .join(" "),
-          // Only when there is something to say: else the columns are those of healthy agents.
-          ...(agents.some(({ since }) => since !== undefined) && { SINCE: sinceText }),
-        },
-        empty: `no agent has joined ${url}: start one with: rimrock-agent --master ${url}`,
+    const agents = await knownAgents(context.operator, (sentence) => warn(context, sentence));
+    return printListing(context, {
+      items: agents.map(plainAgent),
+      columns: {
+        ID: ({ id }) => id,
+        HOSTNAME: ({ hostname }) => hostname,
+        STATE: ({ state }) => state,
+        "CPUS (USED)": (agent) => usage(agent, "cpus"),
+        "MEM MB (USED)": (agent) => usage(agent, "mem"),
+        ATTRIBUTES: attributesText,
+        // Only when there is something to say: else the columns are those of healthy agents.
+        ...(agents.some(({ since }) => since !== undefined) && { SINCE: sinceText }),
       },
-      context,
-    );
-    return 0;
+      empty: `no agent has joined ${url}: start one with: rimrock-agent --master ${url}`,
+    });
   },
 });
 
 type PlainAgent = ReturnType<typeof plainAgent>;
 
-/** `since` and `why` only of a state that an agent came to by itself. */
-function plainAgent(agent: KnownAgent) {
-  const { id, hostname, ip, state, since, why, version, registeredAt } = agent;
-  const { resources, allocated, offered, attributes } = agent;
-  return {
-    id,
-    hostname,
-    ...(ip !== undefined && { ip }),
-    state,
-    ...(since !== undefined && { since }),
-    ...(why !== undefined && { why }),
-    version,
-    resources,
-    allocated,
-    offered,
-    attributes,
-    registered_at: registeredAt,
-  };
+function attributesText({ attributes }: Pick<KnownAgent, "attributes">): string {
+  const pairs = Object.entries(attributes).map(([name, value]) => `${name}=${value}`);
+  return pairs.join(" ");
+}
+
+/** An agent as `agent list --json` prints it. */
+function plainAgent({ service: _service, ...agent }: KnownAgent) {
+  return agent;
 }
 
 function sinceText({ since, why }: PlainAgent): string {
@@ -87,30 +65,24 @@ function usage({ resources, allocated }: PlainAgent, name: string): string {
   return `${scalarIn(resources, name)} (${scalarIn(allocated, name)})`;
 }
 
-export const agentShow = defineCommand({
+const agentShow = defineCommand({
   name: "agent show",
   summary: "Show one agent: how it is, what it has, and what runs on it",
   description: `AGENT is an id, how it ends (S1) or begins, or a host name.`,
-  flags: {},
   operands: { kind: "words", placeholder: "AGENT" },
   examples: ["rimrock agent show S1", "rimrock agent show node-7.example --json"],
   run: async (_values, context) => {
-    const { terminal, operands } = context;
-    const [word, extra] = operands.words;
-    if (word === undefined || extra !== undefined) return wrongUsage("name one agent", terminal);
-    const operator = operatorOf(context);
-    const agent = await findAgent(operator, word);
-    if (!agent.ok) return failed(agent.error, terminal);
+    const { operator } = context;
+    const agent = await findAgent(operator, oneOperand(context, "name one agent"));
     const tasks = (await allTasks(operator)).filter(
-      ({ agent_id, state }) => agent_id.value === agent.value.id && !isTerminal(state),
+      ({ agent_id, state }) => agent_id.value === agent.id && !isTerminal(state),
     );
-    return printPage(pageOf(agent.value, tasks), context);
+    return printPage(pageOf(agent, tasks), context);
   },
 });
 
 function pageOf(agent: KnownAgent, tasks: readonly mesos.Task[]): Page {
-  const { id, hostname, ip, state, since, why, version, registeredAt } = agent;
-  const { resources, allocated, offered, attributes } = agent;
+  const { id, hostname, ip, state, since, why, version, resources, allocated, offered } = agent;
   const ago = since && ` for ${span((Date.now() - Date.parse(since)) / 1_000)}`;
   return {
     title: `${shortId(id)} on ${hostname}`,
@@ -122,11 +94,9 @@ function pageOf(agent: KnownAgent, tasks: readonly mesos.Task[]): Page {
       has: resourcesText(resources),
       used: resourcesText(allocated),
       offered: resourcesText(offered),
-      attributes: Object.entries(attributes)
-        .map(([name, value]) => `${name}=${value}`)
-        .join(" "),
+      attributes: attributesText(agent),
       version,
-      registered: registeredAt ?? undefined,
+      registered: agent.registered_at ?? undefined,
     },
     tables: [
       {
@@ -136,19 +106,7 @@ function pageOf(agent: KnownAgent, tasks: readonly mesos.Task[]): Page {
     ],
     next: nextOf(agent),
     json: {
-      id,
-      hostname,
-      ip,
-      state,
-      since,
-      why,
-      service: agent.service,
-      version,
-      resources,
-      allocated,
-      offered,
-      attributes,
-      registered_at: registeredAt,
+      ...agent,
       tasks: tasks.map(({ task_id, framework_id, name, state: taskState }) => {
         return { id: task_id.value, framework_id: framework_id.value, name, state: taskState };
       }),
@@ -168,25 +126,21 @@ function nextOf({ id, state, service }: KnownAgent): readonly Next[] {
   return service === "ACTIVE" ? [why, drain] : [why, reactivate];
 }
 
-export const agentDeactivate = defineCommand({
+const agentDeactivate = defineCommand({
   name: "agent deactivate",
   summary: "Offer nothing more of agents; their tasks stay",
-  flags: {},
   operands: { kind: "words", placeholder: "AGENT..." },
   examples: ["rimrock agent deactivate S1"],
   run: (_values, context) =>
-    changeEach(
-      {
-        names: "agent",
-        idOf: agentIdOf,
-        done: "is deactivated",
-        call: (value) => ({ type: "DEACTIVATE_AGENT", deactivate_agent: { agent_id: { value } } }),
-      },
-      context,
-    ),
+    changeEach(context, {
+      noun: "agent",
+      idOf: agentIdOf,
+      done: "is deactivated",
+      call: (value) => ({ type: "DEACTIVATE_AGENT", deactivate_agent: { agent_id: { value } } }),
+    }),
 });
 
-export const agentDrain = defineCommand({
+const agentDrain = defineCommand({
   name: "agent drain",
   summary: "Kill the tasks of agents and offer nothing more of them",
   description: `An agent is DRAINED when its last task has ended and its framework knows: see
@@ -205,54 +159,47 @@ export const agentDrain = defineCommand({
   examples: ["rimrock agent drain S1", "rimrock agent drain S1 S2 --max-grace 30s"],
   run: (values, context) => {
     const graceMs = values["max-grace"];
-    const nanoseconds = graceMs === undefined ? undefined : BigInt(Math.round(graceMs * 1e6));
-    return changeEach(
-      {
-        names: "agent",
-        idOf: agentIdOf,
-        done: "is being drained",
-        ...(values["mark-gone"] && {
-          question: (ids) => `Drain ${ids.join(", ")}, which can never come back after that?`,
-        }),
-        call: (value) => ({
-          type: "DRAIN_AGENT",
-          drain_agent: {
-            agent_id: { value },
-            max_grace_period: nanoseconds === undefined ? undefined : durationMessage(nanoseconds),
-            mark_gone: values["mark-gone"],
-          },
-        }),
-      },
-      context,
-      values,
-    );
+    return changeEach(context, {
+      noun: "agent",
+      idOf: agentIdOf,
+      done: "is being drained",
+      ...(values["mark-gone"] && {
+        question: (ids) => `Drain ${ids.join(", ")}, which can never come back after that?`,
+      }),
+      call: (value) => ({
+        type: "DRAIN_AGENT",
+        drain_agent: {
+          agent_id: { value },
+          max_grace_period: graceMs === undefined ? undefined : durationMessage(graceMs),
+          mark_gone: values["mark-gone"],
+        },
+      }),
+      yes: values.yes,
+    });
   },
 });
 
-function durationMessage(nanoseconds: bigint): { seconds: bigint; nanos: number } {
+function durationMessage(ms: number): { seconds: bigint; nanos: number } {
+  const nanoseconds = BigInt(Math.round(ms * 1e6));
   const second = 1_000_000_000n;
   return { seconds: nanoseconds / second, nanos: Number(nanoseconds % second) };
 }
 
-export const agentReactivate = defineCommand({
+const agentReactivate = defineCommand({
   name: "agent reactivate",
   summary: "Offer agents again that were deactivated or drained",
-  flags: {},
   operands: { kind: "words", placeholder: "AGENT..." },
   examples: ["rimrock agent reactivate S1"],
   run: (_values, context) =>
-    changeEach(
-      {
-        names: "agent",
-        idOf: agentIdOf,
-        done: "is active again",
-        call: (value) => ({ type: "REACTIVATE_AGENT", reactivate_agent: { agent_id: { value } } }),
-      },
-      context,
-    ),
+    changeEach(context, {
+      noun: "agent",
+      idOf: agentIdOf,
+      done: "is active again",
+      call: (value) => ({ type: "REACTIVATE_AGENT", reactivate_agent: { agent_id: { value } } }),
+    }),
 });
 
-export const agentGone = defineCommand({
+const agentGone = defineCommand({
   name: "agent gone",
   summary: "Declare that agents will never come back; this cannot be undone",
   description: `Their tasks count as gone. An agent that is there is told to end; one that comes back later
@@ -261,15 +208,21 @@ is refused.`,
   operands: { kind: "words", placeholder: "AGENT..." },
   examples: ["rimrock agent gone S1"],
   run: ({ yes }, context) =>
-    changeEach(
-      {
-        names: "agent",
-        idOf: agentIdOf,
-        done: "is gone",
-        question: (ids) => `Declare ${ids.join(", ")} gone for good, with all tasks there?`,
-        call: (value) => ({ type: "MARK_AGENT_GONE", mark_agent_gone: { agent_id: { value } } }),
-      },
-      context,
-      { yes },
-    ),
+    changeEach(context, {
+      noun: "agent",
+      idOf: agentIdOf,
+      done: "is gone",
+      question: (ids) => `Declare ${ids.join(", ")} gone for good, with all tasks there?`,
+      call: (value) => ({ type: "MARK_AGENT_GONE", mark_agent_gone: { agent_id: { value } } }),
+      yes,
+    }),
 });
+
+export const agentCommands = [
+  agentList,
+  agentShow,
+  agentDeactivate,
+  agentDrain,
+  agentReactivate,
+  agentGone,
+];

@@ -2,13 +2,17 @@
  * From a command line to an exit code: parse, help or run. Everything of the process comes in as
  * `host`. What goes wrong is one line: what happened, where, and what to do next.
  */
+
 import { version } from "../../package.json";
 import { SchedulerError, type SchedulerErrorCode } from "../../worker/sdk/error.ts";
+import { Operator } from "../../worker/sdk/operator.ts";
 import type { Transport } from "../../worker/sdk/transport.ts";
+import { expandAliases, suggestCommand } from "./aliases.ts";
 import type { Command, CommandContext, Terminal } from "./command.ts";
-import { commandMeant, meantLine } from "./habits.ts";
+import { CommandExit, EXIT_FAILED, EXIT_USAGE } from "./command.ts";
 import { helpOf, helpOfAll } from "./help.ts";
 import { parseCommandLine } from "./parse.ts";
+import { printable, warn } from "./print.ts";
 
 export interface CliHost {
   readonly terminal: Terminal;
@@ -20,9 +24,6 @@ export interface CliHost {
   onReaderGone: CommandContext["onReaderGone"];
 }
 
-const EXIT_FAILED = 1;
-const EXIT_USAGE = 2;
-
 export async function runCli(
   argv: readonly string[],
   commands: readonly Command[],
@@ -30,10 +31,10 @@ export async function runCli(
 ): Promise<number> {
   const { terminal, environment } = host;
   const names = commands.map(({ name }) => name);
-  const line = parseCommandLine(meantLine(argv, names), commands, environment);
+  const line = parseCommandLine(expandAliases(argv, names), commands, environment);
   if (!line.ok) {
     const { command } = line.error;
-    const ending = command === undefined ? commandMeant(argv, names) : undefined;
+    const ending = command === undefined ? suggestCommand(argv, names) : undefined;
     const message = ending === undefined ? line.error.message : `did you mean "${ending}"?`;
     const more = command === undefined ? "rimrock help" : `rimrock ${command.name} --help`;
     terminal.err(`rimrock: ${message}\n(more: ${more})\n`);
@@ -51,8 +52,15 @@ export async function runCli(
   const { command, values, operands, json, master, ca } = line.value;
   try {
     const transport = host.transport(ca);
-    return await command.run(values, { ...host, transport, commands, operands, json, master });
+    const operator = new Operator({ master: master.url, transport });
+    const context = { ...host, transport, operator, commands, operands, json, master };
+    return await command.run(values, context);
   } catch (error) {
+    if (error instanceof CommandExit) {
+      // A failure may quote names that tasks chose.
+      warn(host, error.exitCode === EXIT_FAILED ? printable(error.message) : error.message);
+      return error.exitCode;
+    }
     terminal.err(`${errorLine(error)}\n`);
     // A bug of ours, unlike a failure that somebody wrote a sentence for, is told with its place.
     const isBug =

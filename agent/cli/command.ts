@@ -6,7 +6,9 @@
  * through its context only, so that a test can run it without a process, and it answers with an
  * exit code: 0 done, 1 failed (one line on stderr says what to do), 2 wrong usage.
  */
+import type { Operator } from "../../worker/sdk/operator.ts";
 import type { Transport } from "../../worker/sdk/transport.ts";
+import type { Result } from "../../worker/std/result.ts";
 import type { OptionSpec } from "../options/arguments.ts";
 
 /** One `--flag`. `fallback` is its default, which the help shows. */
@@ -106,6 +108,7 @@ export interface CommandContext {
   readonly json: boolean;
   readonly operands: OperandValues;
   readonly transport: Transport;
+  readonly operator: Operator;
   readonly keyboard: Keyboard;
   /** Every command there is, for those that speak about the others. */
   readonly commands: readonly Command[];
@@ -125,8 +128,8 @@ export interface CommandDefinition<F extends Flags> {
   readonly summary: string;
   /** More of the command's own help; plain paragraphs of at most 90 columns. */
   readonly description?: string;
-  readonly flags: F;
-  readonly operands: Operands;
+  readonly flags?: F;
+  readonly operands?: Operands;
   readonly examples: readonly string[];
   /** Answers with the exit code. What it throws is shown as one line and gives 1. */
   run(values: FlagValues<F>, context: CommandContext): Promise<number>;
@@ -134,13 +137,54 @@ export interface CommandDefinition<F extends Flags> {
 
 /** A command whose flags' types are behind it: what the table holds. */
 export interface Command extends Omit<CommandDefinition<Flags>, "run"> {
+  readonly flags: Flags;
+  readonly operands: Operands;
   run(values: AnyFlagValues, context: CommandContext): Promise<number>;
 }
 
 export function defineCommand<const F extends Flags>(definition: CommandDefinition<F>): Command {
   return {
+    flags: {},
+    operands: { kind: "none" },
     ...definition,
     // The parser builds `values` from this very `flags` table, so that they have the types it says.
     run: (values, context) => definition.run(values as FlagValues<F>, context),
   };
+}
+
+export const EXIT_FAILED = 1;
+export const EXIT_USAGE = 2;
+
+/** Ends a command early. `runCli` prints the message and exits with the code. */
+export class CommandExit extends Error {
+  readonly exitCode: number;
+
+  constructor(message: string, exitCode: number) {
+    super(message);
+    this.exitCode = exitCode;
+  }
+}
+
+export function fail(message: string): never {
+  throw new CommandExit(message, EXIT_FAILED);
+}
+
+export function failUsage(message: string): never {
+  throw new CommandExit(message, EXIT_USAGE);
+}
+
+/** Unwraps a result, or ends the command with its error. */
+export function orFail<T>(result: Result<T, string>, exit = fail): T {
+  return result.ok ? result.value : exit(result.error);
+}
+
+/** Returns the only operand, or ends the command with `usage`. */
+export function oneOperand({ operands }: CommandContext, usage: string): string {
+  const [word, extra] = operands.words;
+  return word === undefined || extra !== undefined ? failUsage(usage) : word;
+}
+
+/** Returns the operands, or ends the command if there are none. */
+export function someOperands({ operands }: CommandContext, noun: string): readonly string[] {
+  return operands.words.length > 0 ? operands.words : failUsage(`name at least one ${noun}`);
 }

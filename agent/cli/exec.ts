@@ -3,12 +3,21 @@ import { constants } from "node:os";
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as agent from "../../worker/protocol/v1/agent.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
+import { pause } from "../../worker/sdk/back-off.ts";
 import { SchedulerError } from "../../worker/sdk/error.ts";
-import { Operator } from "../../worker/sdk/operator.ts";
-import { err, ok, type Result } from "../../worker/std/result.ts";
-import { type CommandContext, defineCommand, type Keyboard, type WindowSize } from "./command.ts";
+import { Inbox } from "../../worker/sdk/inbox.ts";
+import {
+  type CommandContext,
+  defineCommand,
+  fail,
+  type Keyboard,
+  orFail,
+  type WindowSize,
+} from "./command.ts";
 import { EXIT_INTERRUPTED, EXIT_NO_STATUS } from "./exit-code.ts";
-import { containerOf, findTask, tellPeople } from "./task-place.ts";
+import { warn } from "./print.ts";
+import { pairs } from "./run-command.ts";
+import { containerOf, findTask } from "./task-place.ts";
 
 export const exec = defineCommand({
   name: "exec",
@@ -34,22 +43,17 @@ and with the task at the latest. TASK is a task's id, its name, or how its id be
     "rimrock exec -i web -- tar x < config.tar",
   ],
   run: async ({ interactive, tty, env, user }, context) => {
-    const { operands, terminal, keyboard } = context;
-    const operator = new Operator({ master: context.master.url, transport: context.transport });
-    const fail = (sentence: string): number => {
-      terminal.err(`rimrock: ${sentence}\n`);
-      return 1;
-    };
+    const { operands, keyboard } = context;
     if (interactive && tty && !keyboard.isTerminal) {
-      return fail("-it needs a terminal to type at; leave -t out to pass on a file or a pipe");
+      fail("-it needs a terminal to type at; leave -t out to pass on a file or a pipe");
     }
-    const place = await placeOf(operator, operands.words[0] ?? "", tellPeople(context));
-    if (!place.ok) return fail(place.error);
-    const variables = variablesOf(env, tty ? context.environment.TERM : undefined);
-    if (!variables.ok) return fail(variables.error);
+    const place = placeOf(await findTask(context, operands.words[0] ?? ""));
+    const { TERM } = context.environment;
+    const texts = tty && TERM !== undefined ? [`TERM=${TERM}`, ...env] : env;
+    const variables = orFail(pairs("env", texts)).map(([name, value]) => ({ name, value }));
     const argv = operands.argv ?? [];
-    return await new ExecSession(context, operator, {
-      ...place.value,
+    return await new ExecSession(context, {
+      ...place,
       isInteractive: interactive,
       size: tty ? (keyboard.size() ?? { rows: 24, columns: 80 }) : undefined,
       command: {
@@ -57,7 +61,7 @@ and with the task at the latest. TASK is a task's id, its name, or how its id be
         value: argv[0] ?? "",
         arguments: [...argv],
         ...(user !== undefined && { user }),
-        ...(variables.value.length > 0 && { environment: { variables: variables.value } }),
+        ...(variables.length > 0 && { environment: { variables } }),
       },
     }).run();
   },
@@ -69,37 +73,17 @@ interface Place {
   readonly container: mesos.ContainerID;
 }
 
-async function placeOf(
-  operator: Operator,
-  word: string,
-  tell: (sentence: string) => void,
-): Promise<Result<Place, string>> {
-  const task = await findTask(operator, word, tell);
-  if (!task.ok) return task;
-  const { task_id, state, agent_id } = task.value;
+function placeOf(task: mesos.Task): Place {
+  const { task_id, state, agent_id } = task;
   const id = task_id.value;
   if (isTerminal(state)) {
-    return err(`the task ${id} is over (${state}); what it left: rimrock files ls ${id}`);
+    fail(`the task ${id} is over (${state}); what it left: rimrock files ls ${id}`);
   }
-  const container = containerOf(task.value);
+  const container = containerOf(task);
   if (container === undefined) {
-    return err(`the task ${id} does not run yet (${state}); try again when it does`);
+    fail(`the task ${id} does not run yet (${state}); try again when it does`);
   }
-  return ok({ agentId: agent_id.value, container });
-}
-
-function variablesOf(
-  texts: readonly string[],
-  term: string | undefined,
-): Result<readonly mesos.EnvironmentVariable[], string> {
-  const variables: mesos.EnvironmentVariable[] = [];
-  if (term !== undefined) variables.push({ name: "TERM", value: term });
-  for (const text of texts) {
-    const equals = text.indexOf("=");
-    if (equals <= 0) return err(`--env "${text}" is no pair: write --env NAME=VALUE`);
-    variables.push({ name: text.slice(0, equals), value: text.slice(equals + 1) });
-  }
-  return ok(variables);
+  return { agentId: agent_id.value, container };
 }
 
 interface ExecRequest extends Place {
@@ -112,21 +96,8 @@ interface ExecRequest extends Place {
 /** How long the end of the output may take after its command took no more input, ms. */
 const OUTPUT_ENDS_MS = 3_000;
 
-/** Whether it aborts by then. */
-function aborts(signal: AbortSignal, withinMs: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const timer = setTimeout(() => resolve(signal.aborted), withinMs);
-    signal.addEventListener("abort", () => {
-      clearTimeout(timer);
-      resolve(true);
-    });
-    if (signal.aborted) resolve(true);
-  });
-}
-
 class ExecSession {
   readonly #context: CommandContext;
-  readonly #operator: Operator;
   readonly #request: ExecRequest;
   readonly #id: mesos.ContainerID;
   readonly #leave = new AbortController();
@@ -136,9 +107,8 @@ class ExecSession {
   /** Why what is typed does not arrive. */
   #inputError: unknown;
 
-  constructor(context: CommandContext, operator: Operator, request: ExecRequest) {
+  constructor(context: CommandContext, request: ExecRequest) {
     this.#context = context;
-    this.#operator = operator;
     this.#request = request;
     this.#id = { value: randomUUID(), parent: request.container };
   }
@@ -179,7 +149,7 @@ class ExecSession {
         ...(size !== undefined && { container }),
       },
     };
-    return this.#operator.openAgentStream(agentId, call, this.#leave.signal);
+    return this.#context.operator.openAgentStream(agentId, call, this.#leave.signal);
   }
 
   /** Resolves when the output has ended: input that cannot be passed on ends nothing. */
@@ -193,7 +163,7 @@ class ExecSession {
       signal,
     });
     try {
-      await this.#operator.sendAgentInput(agentId, input, signal);
+      await this.#context.operator.sendAgentInput(agentId, input, signal);
     } catch (error) {
       if (signal.aborted) return;
       // A command that has closed its input, or is just ending, takes no more of it.
@@ -201,7 +171,8 @@ class ExecSession {
       if (isClosed) return;
       // Who closes a connection on which input still comes may cut off his own answer: whether the
       // command has ended, its output tells.
-      if (await aborts(signal, OUTPUT_ENDS_MS)) return;
+      await pause(OUTPUT_ENDS_MS, signal);
+      if (signal.aborted) return;
       this.#inputError = error;
       this.#leave.abort(error);
     }
@@ -224,7 +195,7 @@ class ExecSession {
     const signal = constants.signals.SIGINT;
     const kill_container = { container_id: this.#id, signal };
     const call: agent.Call = { type: "KILL_CONTAINER", kill_container };
-    this.#operator.askAgent(this.#request.agentId, call).catch(() => {
+    this.#context.operator.askAgent(this.#request.agentId, call).catch(() => {
       // It does not run yet, or not any more.
     });
   }
@@ -233,7 +204,7 @@ class ExecSession {
     const wait_container = { container_id: this.#id };
     const call: agent.Call = { type: "WAIT_CONTAINER", wait_container };
     const { agentId } = this.#request;
-    const { wait_container: ended } = await this.#operator
+    const { wait_container: ended } = await this.#context.operator
       .askAgent(agentId, call)
       .catch((error: unknown): agent.Response => {
         if (!SchedulerError.is(error) || error.code !== "NOT_FOUND") throw error;
@@ -245,7 +216,7 @@ class ExecSession {
       return signal === 0 ? ended.exit_status >> 8 : 128 + signal;
     }
     const why = ended?.message ?? "nobody knows how";
-    this.#context.terminal.err(`rimrock: the command ended without an exit status: ${why}\n`);
+    warn(this.#context, `the command ended without an exit status: ${why}`);
     return EXIT_NO_STATUS;
   }
 }
@@ -273,13 +244,16 @@ async function* typedInput(
   { container, isInteractive, hasTerminal, signal }: TypedInputOptions,
 ): AsyncGenerator<Part, void> {
   yield { type: "CONTAINER_ID", container_id: container };
-  const parts = new Parts();
-  const offResize = hasTerminal ? keyboard.onResize(() => parts.put(sizeOf(keyboard))) : () => {};
+  const parts = new Inbox<Part>(1);
+  const offResize = hasTerminal ? keyboard.onResize(() => putSize(keyboard, parts)) : () => {};
   const heartbeat = setInterval(() => parts.put(HEARTBEAT), HEARTBEAT_MS);
   const end = (): void => parts.end();
   signal.addEventListener("abort", end, { once: true });
   if (isInteractive) void readKeys(keyboard, parts, { staysOpen: hasTerminal });
-  else if (!hasTerminal) void parts.put(END_OF_INPUT).then(end);
+  else if (!hasTerminal) {
+    parts.put(END_OF_INPUT);
+    end();
+  }
   try {
     while (!signal.aborted) {
       const part = await parts.take();
@@ -305,19 +279,20 @@ const PIECE_BYTES = 64 * 1024;
 /** `staysOpen`: at a terminal the size of the window still matters after the last key. */
 async function readKeys(
   keyboard: Keyboard,
-  parts: Parts,
+  parts: Inbox<Part>,
   { staysOpen }: { readonly staysOpen: boolean },
 ): Promise<void> {
   try {
     for await (const bytes of keyboard.bytes()) {
       for (let at = 0; at < bytes.length; at += PIECE_BYTES) {
-        await parts.put(dataPart(bytes.subarray(at, at + PIECE_BYTES)));
+        parts.put(dataPart(bytes.subarray(at, at + PIECE_BYTES)));
+        await parts.room();
       }
     }
   } catch {
     // An input that cannot be read (any more) has ended.
   }
-  await parts.put(END_OF_INPUT);
+  parts.put(END_OF_INPUT);
   if (!staysOpen) parts.end();
 }
 
@@ -325,41 +300,9 @@ function dataPart(data: Uint8Array): Part {
   return { type: "PROCESS_IO", process_io: { type: "DATA", data: { type: "STDIN", data } } };
 }
 
-function sizeOf(keyboard: Keyboard): Part | undefined {
+function putSize(keyboard: Keyboard, parts: Inbox<Part>): void {
   const window_size = keyboard.size();
-  if (window_size === undefined) return undefined;
+  if (window_size === undefined) return;
   const control = { type: "TTY_INFO", tty_info: { window_size } } as const;
-  return { type: "PROCESS_IO", process_io: { type: "CONTROL", control } };
-}
-
-/** What waits to be sent; who puts a part waits until it is taken. */
-class Parts {
-  #waiting: { readonly part: Part; readonly taken: () => void }[] = [];
-  #hasEnded = false;
-  #wake: (() => void) | undefined;
-
-  put(part: Part | undefined): Promise<void> {
-    if (part === undefined || this.#hasEnded) return Promise.resolve();
-    return new Promise((taken) => {
-      this.#waiting.push({ part, taken });
-      this.#wake?.();
-    });
-  }
-
-  /** After what was put before. */
-  end(): void {
-    this.#hasEnded = true;
-    this.#wake?.();
-  }
-
-  async take(): Promise<Part | undefined> {
-    for (;;) {
-      const next = this.#waiting.shift();
-      next?.taken();
-      if (next !== undefined || this.#hasEnded) return next?.part;
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-      });
-    }
-  }
+  parts.put({ type: "PROCESS_IO", process_io: { type: "CONTROL", control } });
 }

@@ -1,55 +1,40 @@
 import { posix } from "node:path";
 import { kindOf, modeText } from "../../worker/protocol/file-mode.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
-import { listFolder } from "../../worker/sdk/agent-files.ts";
+import { type AgentPlace, listFolder } from "../../worker/sdk/agent-files.ts";
 import { SchedulerError } from "../../worker/sdk/error.ts";
-import { Operator } from "../../worker/sdk/operator.ts";
+import type { Operator } from "../../worker/sdk/operator.ts";
 import { nearest } from "../../worker/std/nearest.ts";
-import { err, ok, type Result } from "../../worker/std/result.ts";
-import { type CommandContext, defineCommand } from "./command.ts";
+import { err } from "../../worker/std/result.ts";
+import { type CommandContext, defineCommand, fail, orFail } from "./command.ts";
+import { fetchFile, makeFolder, pathIn } from "./download.ts";
 import { agentIdOf } from "./known-agents.ts";
-import { makeFolder, pathIn } from "./local-folder.ts";
-import { plainTime, printable, printListing } from "./print.ts";
-import { type Fetched, fetchFile, readPieces } from "./read-pieces.ts";
-import { findTask, sandboxOf, tellPeople } from "./task-place.ts";
+import { counted, plainTime, printable, printJson, printListing, warn } from "./print.ts";
+import { readPieces } from "./read-pieces.ts";
+import { findTask, sandboxOf } from "./task-place.ts";
 
-export const filesLs = defineCommand({
+const filesLs = defineCommand({
   name: "files ls",
   summary: "List what is in a task's sandbox",
   description: `TASK is a task's id, its name, or how its id begins; also of one that is over. A
 path on an agent begins with a slash: /frameworks/F/executors/E/runs/latest.`,
-  flags: {},
   operands: { kind: "words", placeholder: "TASK [PATH] | AGENT /PATH" },
   examples: ["rimrock files ls web", "rimrock files ls web logs --json"],
   run: async (_values, context) => {
-    const { terminal, operands } = context;
-    const operator = new Operator({ master: context.master.url, transport: context.transport });
-    const place = await findFile(operator, operands.words, {
-      command: "rimrock files ls",
-      tell: tellPeople(context),
-    });
-    if (!place.ok) {
-      terminal.err(`rimrock: ${place.error}\n`);
-      return 1;
-    }
-    const files = await listFolder(operator, place.value).catch(async (error: unknown) => {
-      throw await explained(operator, place.value, error);
-    });
-    printListing(
-      {
-        items: files.map(plainFile),
-        columns: {
-          MODE: ({ mode }) => mode,
-          OWNER: ({ owner, group }) => `${owner}:${group}`,
-          BYTES: ({ bytes }) => String(bytes),
-          CHANGED: ({ changed }) => changed ?? "",
-          NAME: ({ name }) => name,
-        },
-        empty: "nothing is there",
+    const { operator } = context;
+    const place = await findFile(context, "ls");
+    const files = await listFolder(operator, place).catch(explainMissing(operator, place));
+    return printListing(context, {
+      items: files.map(plainFile),
+      columns: {
+        MODE: ({ mode }) => mode,
+        OWNER: ({ owner, group }) => `${owner}:${group}`,
+        BYTES: ({ bytes }) => String(bytes),
+        CHANGED: ({ changed }) => changed ?? "",
+        NAME: ({ name }) => name,
       },
-      context,
-    );
-    return 0;
+      empty: "nothing is there",
+    });
   },
 });
 
@@ -65,37 +50,25 @@ function plainFile({ path, mode, uid, gid, size, mtime }: mesos.FileInfo) {
   };
 }
 
-export const filesCat = defineCommand({
+const filesCat = defineCommand({
   name: "files cat",
   summary: "Write a file of a task's sandbox to stdout, as it is",
   description: `TASK is a task's id, its name, or how its id begins; also of one that is over. A
 path on an agent begins with a slash: /frameworks/F/executors/E/runs/latest/stdout.`,
-  flags: {},
   operands: { kind: "words", placeholder: "TASK PATH | AGENT /PATH" },
   examples: ["rimrock files cat web result.json | jq ."],
   run: async (_values, context) => {
-    const { terminal, operands, master, transport } = context;
-    const operator = new Operator({ master: master.url, transport });
-    const place = await findFile(operator, operands.words, {
-      command: "rimrock files cat",
-      tell: tellPeople(context),
-    });
-    if (!place.ok) {
-      terminal.err(`rimrock: ${place.error}\n`);
-      return 1;
-    }
-    try {
-      for await (const { data } of readPieces(operator, place.value, { from: 0 })) {
-        terminal.out(data);
-      }
-      return 0;
-    } catch (error) {
-      throw await explained(operator, place.value, error);
-    }
+    const { terminal, operator } = context;
+    const place = await findFile(context, "cat");
+    const copy = async () => {
+      for await (const { data } of readPieces(operator, place, { from: 0 })) terminal.out(data);
+    };
+    await copy().catch(explainMissing(operator, place));
+    return 0;
   },
 });
 
-export const filesGet = defineCommand({
+const filesGet = defineCommand({
   name: "files get",
   summary: "Fetch a file, or a folder with all that is in it, from a task's sandbox",
   description: `Without a TARGET it gets the name that it has there, in this folder. What was
@@ -108,34 +81,17 @@ is written outside of TARGET. TASK is a task's id, its name, or how its id begin
   operands: { kind: "words", placeholder: "TASK PATH [TARGET] | AGENT /PATH [TARGET]" },
   examples: ["rimrock files get web result.json", "rimrock files get web logs ./web-logs"],
   run: async ({ force }, context) => {
-    const { terminal, operands, json } = context;
-    const [task, path, target, extra] = operands.words;
-    const operator = new Operator({ master: context.master.url, transport: context.transport });
-    const fail = (sentence: string): number => {
-      terminal.err(`rimrock: ${sentence}\n`);
-      return 1;
-    };
-    if (path === undefined) return fail("which file? rimrock files get TASK PATH [TARGET]");
-    if (extra !== undefined) return fail(`"${extra}" is one word too many`);
-    const words = task === undefined ? [] : [task, path];
-    const place = await findFile(operator, words, {
-      command: "rimrock files get",
-      tell: tellPeople(context),
-    });
-    if (!place.ok) return fail(place.error);
-    const name = posix.basename(place.value.path);
-    const to =
-      target === undefined || target === ""
-        ? pathIn(".", name)
-        : ({ ok: true, value: target } as const);
-    if (!to.ok) return fail(to.error);
-    const getting = new Getting(context, operator, { agentId: place.value.agentId, force });
-    await getting.get(place.value, to.value).catch(async (error: unknown) => {
-      throw await explained(operator, place.value, error);
-    });
-    getting.done();
-    if (json) terminal.out(`${JSON.stringify(getting.summary, null, 2)}\n`);
-    return getting.summary.problems.length === 0 ? 0 : 1;
+    const { operator, operands, json } = context;
+    const [task = "", path, target, extra] = operands.words;
+    if (path === undefined) fail("which file? rimrock files get TASK PATH [TARGET]");
+    if (extra !== undefined) fail(`"${extra}" is one word too many`);
+    const place = await findFile(context, "get", [task, path]);
+    const to = target || orFail(pathIn(".", posix.basename(place.path)));
+    const download = new Download(context, { agentId: place.agentId, force });
+    await download.get(place, to).catch(explainMissing(operator, place));
+    download.done();
+    if (json) printJson(context, download.summary);
+    return download.summary.problems.length === 0 ? 0 : 1;
   },
 });
 
@@ -152,38 +108,30 @@ interface Summary {
   readonly problems: string[];
 }
 
-class Getting {
+class Download {
   readonly summary: Summary = { files: 0, bytes: 0, same: 0, skipped: [], problems: [] };
   readonly #context: CommandContext;
-  readonly #operator: Operator;
   readonly #options: { readonly agentId: string; readonly force: boolean };
   #shownMs = 0;
   #hasProgress = false;
 
   constructor(
     context: CommandContext,
-    operator: Operator,
     options: { readonly agentId: string; readonly force: boolean },
   ) {
     this.#context = context;
-    this.#operator = operator;
     this.#options = options;
   }
 
-  async get({ path }: FilePlace, to: string): Promise<void> {
+  async get({ path }: AgentPlace, to: string): Promise<void> {
     const listed = await this.#list(path);
-    if (listed !== undefined) {
-      await this.#getFolder(listed, to, 0);
-      return;
-    }
+    if (listed !== undefined) return this.#getFolder(listed, to, 0);
     const folder = posix.dirname(path);
     const siblings = (await this.#list(folder).catch(() => undefined)) ?? [];
     const found = siblings.find((file) => file.path === path);
     // What a link tells of itself is not what it leads to.
-    await this.#getFile(
-      found !== undefined && kindOf(found.mode ?? 0) === "-" ? found : { path },
-      to,
-    );
+    const isRegular = found !== undefined && kindOf(found.mode ?? 0) === "-";
+    await this.#getFile(isRegular ? found : { path }, to);
   }
 
   /** The last word of all, for people. */
@@ -191,16 +139,16 @@ class Getting {
     const { files, bytes, same, skipped } = this.summary;
     this.#clearProgress();
     if (this.#context.json) return;
-    const parts = [`${files} ${files === 1 ? "file" : "files"}, ${bytes} bytes`];
+    const parts = [`${counted(files, "file")}, ${bytes} bytes`];
     if (same > 0) parts.push(`${same} were here already`);
     if (skipped.length > 0) parts.push(`${skipped.length} that are no files were left out`);
-    this.#context.terminal.err(`rimrock: ${parts.join("; ")}\n`);
+    warn(this.#context, parts.join("; "));
   }
 
   /** Undefined: it is no folder. */
   async #list(path: string): Promise<readonly mesos.FileInfo[] | undefined> {
     try {
-      return await listFolder(this.#operator, { agentId: this.#options.agentId, path });
+      return await listFolder(this.#context.operator, { agentId: this.#options.agentId, path });
     } catch (error) {
       if (SchedulerError.is(error) && error.code === "INVALID_CALL") return undefined;
       throw error;
@@ -208,7 +156,8 @@ class Getting {
   }
 
   async #getFolder(files: readonly mesos.FileInfo[], to: string, depth: number): Promise<void> {
-    const made = depth > DEPTH_MAX ? tooDeep(to) : makeFolder(to);
+    const tooDeep = err(`${to} is ${DEPTH_MAX} folders deep; fetch it by itself`);
+    const made = depth > DEPTH_MAX ? tooDeep : makeFolder(to);
     if (!made.ok) return this.#problem(made.error);
     for (const file of files) {
       const local = pathIn(to, posix.basename(file.path));
@@ -229,22 +178,16 @@ class Getting {
   }
 
   async #getFile(file: mesos.FileInfo, to: string): Promise<void> {
-    const { agentId, force } = this.#options;
+    const request = { ...this.#options, file, to };
+    const onProgress = (bytes: number, size: number) => this.#progress(file.path, bytes, size);
     try {
-      const fetched = await fetchFile(this.#operator, { agentId, file, to, force }, (bytes, size) =>
-        this.#progress(file.path, bytes, size),
-      );
-      if (fetched.ok) this.#count(fetched.value);
-      else this.#problem(fetched.error);
+      const fetched = await fetchFile(this.#context.operator, request, onProgress);
+      if (!fetched.ok) return this.#problem(fetched.error);
+      this.summary[fetched.value.wasHere ? "same" : "files"]++;
+      this.summary.bytes += fetched.value.bytes;
     } catch (error) {
       this.#failed(error);
     }
-  }
-
-  #count({ bytes, wasHere }: Fetched): void {
-    if (wasHere) this.summary.same++;
-    else this.summary.files++;
-    this.summary.bytes += bytes;
   }
 
   /** Of one file of several: the others are fetched all the same. */
@@ -258,7 +201,7 @@ class Getting {
   #problem(sentence: string): void {
     this.#clearProgress();
     this.summary.problems.push(sentence);
-    this.#context.terminal.err(`rimrock: ${printable(sentence)}\n`);
+    warn(this.#context, printable(sentence));
   }
 
   /** On one line that is written over and over, for somebody who looks. */
@@ -268,11 +211,8 @@ class Getting {
     if (!terminal.colour || width === undefined || Date.now() - this.#shownMs < PROGRESS_MS) return;
     this.#shownMs = Date.now();
     const share = size === 0 ? 100 : Math.floor((100 * bytes) / size);
-    const text = `${printable(posix.basename(path))} ${share} % of ${size} bytes`.slice(
-      0,
-      width - 1,
-    );
-    terminal.err(`\r\u001b[K${text}`);
+    const text = `${printable(posix.basename(path))} ${share} % of ${size} bytes`;
+    terminal.err(`\r\u001b[K${text.slice(0, width - 1)}`);
     this.#hasProgress = true;
   }
 
@@ -282,66 +222,43 @@ class Getting {
   }
 }
 
-function tooDeep(path: string) {
-  return { ok: false, error: `${path} is ${DEPTH_MAX} folders deep; fetch it by itself` } as const;
-}
-
-interface FilePlace {
-  readonly agentId: string;
-  /** As the agent knows it. */
-  readonly path: string;
-  /** What stands before what the user named; empty when that is the whole. */
-  readonly root: string;
-}
-
 /** The path of an agent begins with a slash, and is what its API shows. The error is a sentence. */
 async function findFile(
-  operator: Operator,
-  words: readonly string[],
-  { command, tell }: { readonly command: string; readonly tell: (sentence: string) => void },
-): Promise<Result<FilePlace, string>> {
-  const [word, path = "", extra] = words;
-  if (word === undefined) return err(`of which task? ${command} TASK PATH`);
-  if (extra !== undefined) return err(`"${extra}" is one word too many: ${command} TASK PATH`);
+  context: CommandContext,
+  verb: string,
+  [word, path = "", extra] = context.operands.words,
+): Promise<AgentPlace> {
+  const usage = `rimrock files ${verb} TASK PATH`;
+  if (word === undefined) fail(`of which task? ${usage}`);
+  if (extra !== undefined) fail(`"${extra}" is one word too many: ${usage}`);
   if (path.startsWith("/")) {
-    const agentId = await agentIdOf(operator, word);
-    return agentId.ok ? ok({ agentId: agentId.value, path: trimmed(path), root: "" }) : agentId;
+    return { agentId: await agentIdOf(context.operator, word), path: trimmed(path) };
   }
-  const task = await findTask(operator, word, tell);
-  if (!task.ok) return task;
-  const inside = posix.normalize(path === "" ? "." : path);
+  const task = await findTask(context, word);
+  const inside = posix.normalize(path);
   if (inside === ".." || inside.startsWith("../")) {
-    return err(`"${path}" leads out of the task's sandbox; name something in it`);
+    fail(`"${path}" leads out of the task's sandbox; name something in it`);
   }
-  const root = sandboxOf(task.value);
-  return ok({
-    agentId: task.value.agent_id.value,
-    path: inside === "." ? root : trimmed(`${root}/${inside}`),
-    root: `${root}/`,
-  });
+  const suffix = inside === "." ? "" : `/${inside}`;
+  return { agentId: task.agent_id.value, path: trimmed(sandboxOf(task) + suffix) };
 }
 
 /** A missing file as a sentence that says what is there instead; any other error as it is. */
-async function explained(
-  operator: Operator,
-  { agentId, path }: FilePlace,
-  error: unknown,
-): Promise<unknown> {
-  if (!SchedulerError.is(error) || error.code !== "NOT_FOUND") return error;
-  const [folder, name] = [posix.dirname(path), posix.basename(path)];
-  const files = await listFolder(operator, { agentId, path: folder }).catch(() => undefined);
-  if (files === undefined) {
-    return new Error(`there is no folder ${printable(folder)} on agent ${agentId}`);
-  }
-  const near = nearest(
-    name,
-    files.map((file) => posix.basename(file.path)).filter((other) => other !== name),
-  );
-  const hint = near === undefined ? "rimrock files ls shows what is" : `did you mean "${near}"?`;
-  const missing = `"${name}" is not in ${folder} on agent ${agentId}, or leads out of it`;
-  return new Error(printable(`${missing}: ${hint}`));
+function explainMissing(operator: Operator, { agentId, path }: AgentPlace) {
+  return async (error: unknown): Promise<never> => {
+    if (!SchedulerError.is(error, "NOT_FOUND")) throw error;
+    const [folder, name] = [posix.dirname(path), posix.basename(path)];
+    const files = await listFolder(operator, { agentId, path: folder }).catch(() => undefined);
+    if (files === undefined) fail(`there is no folder ${folder} on agent ${agentId}`);
+    const others = files.map((file) => posix.basename(file.path)).filter((other) => other !== name);
+    const near = nearest(name, others);
+    const hint = near === undefined ? "rimrock files ls shows what is" : `did you mean "${near}"?`;
+    fail(`"${name}" is not in ${folder} on agent ${agentId}, or leads out of it: ${hint}`);
+  };
 }
 
 function trimmed(path: string): string {
   return path.length > 1 ? path.replace(/\/+$/, "") : path;
 }
+
+export const filesCommands = [filesLs, filesCat, filesGet];

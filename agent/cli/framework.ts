@@ -1,11 +1,10 @@
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as master from "../../worker/protocol/v1/master.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
-import { Operator } from "../../worker/sdk/operator.ts";
-import { ok, type Result } from "../../worker/std/result.ts";
-import { failed, isConfirmed, operatorOf, wrongUsage, yesFlag } from "./change.ts";
-import { defineCommand } from "./command.ts";
-import { meantBy, type Noun, onlyOne, shortId } from "./names.ts";
+import type { Operator } from "../../worker/sdk/operator.ts";
+import { confirmOrFail, printDone, yesFlag } from "./change.ts";
+import { defineCommand, fail, oneOperand, orFail } from "./command.ts";
+import { matching, type Noun, onlyOne, shortId } from "./names.ts";
 import {
   firstRows,
   type Next,
@@ -20,39 +19,27 @@ import {
 } from "./print.ts";
 import { allTasks, longName } from "./task-place.ts";
 
-export const frameworkList = defineCommand({
+const frameworkList = defineCommand({
   name: "framework list",
   summary: "List the frameworks and what they use",
   flags: { all: { kind: "switch", short: "a", help: "also completed frameworks" } },
-  operands: { kind: "none" },
   examples: ["rimrock framework list", "rimrock framework list --all --json"],
   run: async ({ all }, context) => {
-    const operator = new Operator({ master: context.master.url, transport: context.transport });
-    const { get_frameworks: answer = {} } = await operator.ask({ type: "GET_FRAMEWORKS" });
-    const plain = (known: KnownFramework) => plainFramework(known.framework, stateOf(known));
-    const { frameworks = [], completed_frameworks = [] } = answer;
-    const alive = frameworks.map((framework) => plain({ framework, isCompleted: false }));
-    const completed = completed_frameworks.map((framework) =>
-      plain({ framework, isCompleted: true }),
-    );
-    printListing(
-      {
-        items: all ? [...alive, ...completed] : alive,
-        columns: {
-          ID: ({ id }) => id,
-          NAME: ({ name }) => name,
-          STATE: ({ state }) => state,
-          ROLES: ({ roles }) => roles.join(","),
-          CPUS: ({ allocated }) => String(scalarIn(allocated, "cpus")),
-          "MEM MB": ({ allocated }) => String(scalarIn(allocated, "mem")),
-        },
-        empty: all
-          ? "no framework has subscribed: run a task with: rimrock run -- echo hello"
-          : "no framework is subscribed (completed ones: --all)",
+    const known = await knownFrameworks(context.operator);
+    return printListing(context, {
+      items: known.filter(({ isCompleted }) => all || !isCompleted).map(plainFramework),
+      columns: {
+        ID: ({ id }) => id,
+        NAME: ({ name }) => name,
+        STATE: ({ state }) => state,
+        ROLES: ({ roles }) => roles.join(","),
+        CPUS: ({ allocated }) => String(scalarIn(allocated, "cpus")),
+        "MEM MB": ({ allocated }) => String(scalarIn(allocated, "mem")),
       },
-      context,
-    );
-    return 0;
+      empty: all
+        ? "no framework has subscribed: run a task with: rimrock run -- echo hello"
+        : "no framework is subscribed (completed ones: --all)",
+    });
   },
 });
 
@@ -63,12 +50,13 @@ function stateOf({ framework, isCompleted }: KnownFramework): string {
   return framework.active ? "ACTIVE" : "INACTIVE";
 }
 
-function plainFramework(framework: master.ResponseGetFrameworksFramework, state: string) {
+function plainFramework(known: KnownFramework) {
+  const { framework } = known;
   const { framework_info: info } = framework;
   return {
     id: info.id?.value ?? "",
     name: info.name,
-    state,
+    state: stateOf(known),
     roles: info.roles ?? [info.role ?? "*"],
     user: info.user,
     principal: info.principal ?? null,
@@ -79,7 +67,7 @@ function plainFramework(framework: master.ResponseGetFrameworksFramework, state:
   };
 }
 
-export const frameworkTeardown = defineCommand({
+const frameworkTeardown = defineCommand({
   name: "framework teardown",
   summary: "End a framework and all its tasks; this cannot be undone",
   description: `Its tasks are killed, its executors too, and its id is refused from now on: its scheduler has to
@@ -88,30 +76,20 @@ subscribe as a new framework. FRAMEWORK is an id, how it ends (0003) or begins, 
   operands: { kind: "words", placeholder: "FRAMEWORK" },
   examples: ["rimrock framework teardown marathon", "rimrock framework teardown 0003 --yes"],
   run: async ({ yes }, context) => {
-    const { terminal, operands, json } = context;
-    const [word, extra] = operands.words;
-    if (word === undefined || extra !== undefined) {
-      return wrongUsage("name one framework: its id or its name", terminal);
-    }
-    const operator = operatorOf(context);
+    const word = oneOperand(context, "name one framework: its id or its name");
+    const { operator } = context;
     const found = await findFramework(operator, word);
-    if (!found.ok) return failed(found.error, terminal);
-    const value = frameworkId(found.value);
-    const { name } = found.value.framework.framework_info;
-    if (found.value.isCompleted) {
-      return failed(`the framework ${value} (${name}) is completed already`, terminal);
-    }
+    const value = frameworkId(found);
+    const { name } = found.framework.framework_info;
+    if (found.isCompleted) fail(`the framework ${value} (${name}) is completed already`);
     const tasks = (await allTasks(operator)).filter(
       ({ framework_id, state }) => framework_id.value === value && !isTerminal(state),
     );
     const killed = tasks.length === 1 ? "its task" : `its ${tasks.length} tasks`;
     const question = `Tear down the framework ${name} (${value}) and kill ${killed}?`;
-    if (!(await isConfirmed(question, { yes }, context))) return 1;
+    if (!yes) await confirmOrFail(context, question);
     await operator.change({ type: "TEARDOWN", teardown: { framework_id: { value } } });
-    terminal.out(
-      json ? `${JSON.stringify([value])}\n` : `${value} (${printable(name)}) is torn down\n`,
-    );
-    return 0;
+    return printDone(context, `${value} (${printable(name)}) is torn down`, [value]);
   },
 });
 
@@ -133,66 +111,45 @@ function frameworkId({ framework }: KnownFramework): string {
 }
 
 /** By id or by name; one that is completed only when no other is meant. Errors are sentences. */
-async function findFramework(
-  operator: Operator,
-  word: string,
-): Promise<Result<KnownFramework, string>> {
+async function findFramework(operator: Operator, word: string): Promise<KnownFramework> {
+  const found = orFail(matching(word, await knownFrameworks(operator), frameworks));
+  const alive = found.filter(({ isCompleted }) => !isCompleted);
+  return orFail(onlyOne(word, alive.length > 0 ? alive : found, frameworks));
+}
+
+async function knownFrameworks(operator: Operator): Promise<readonly KnownFramework[]> {
   const { get_frameworks: answer = {} } = await operator.ask({ type: "GET_FRAMEWORKS" });
-  const known = [
+  return [
     ...(answer.frameworks ?? []).map((framework) => ({ framework, isCompleted: false })),
     ...(answer.completed_frameworks ?? []).map((framework) => ({ framework, isCompleted: true })),
   ];
-  return pickFramework(known, word);
 }
 
 /** A whole id is one, also when nobody knows it any more. */
-export async function frameworkIdOf(
-  operator: Operator,
-  word: string,
-): Promise<Result<string, string>> {
-  if (/.-\d{4,}$/.test(word)) return ok(word);
-  const found = await findFramework(operator, word);
-  return found.ok ? ok(frameworkId(found.value)) : found;
+export async function frameworkIdOf(operator: Operator, word: string): Promise<string> {
+  return /.-\d{4,}$/.test(word) ? word : frameworkId(await findFramework(operator, word));
 }
 
-function pickFramework(
-  known: readonly KnownFramework[],
-  word: string,
-): Result<KnownFramework, string> {
-  const found = meantBy(word, known, frameworks);
-  if (!found.ok) return found;
-  const alive = found.value.filter(({ isCompleted }) => !isCompleted);
-  return onlyOne(word, alive.length > 0 ? alive : found.value, frameworks);
-}
-
-export const frameworkShow = defineCommand({
+const frameworkShow = defineCommand({
   name: "framework show",
   summary: "Show one framework: whether it is there, what it has, and its tasks",
   description: `FRAMEWORK is an id, how it ends (0003) or begins, or a name.`,
-  flags: {},
   operands: { kind: "words", placeholder: "FRAMEWORK" },
   examples: ["rimrock framework show marathon", "rimrock framework show 0003 --json"],
   run: async (_values, context) => {
-    const { terminal, operands } = context;
-    const [word, extra] = operands.words;
-    if (word === undefined || extra !== undefined) {
-      return wrongUsage("name one framework: its id or its name", terminal);
-    }
-    const operator = operatorOf(context);
+    const word = oneOperand(context, "name one framework: its id or its name");
+    const { operator } = context;
     const found = await findFramework(operator, word);
-    if (!found.ok) return failed(found.error, terminal);
-    const id = found.value.framework.framework_info.id?.value;
-    const tasks = (await allTasks(operator)).filter(
-      ({ framework_id }) => framework_id.value === id,
-    );
-    return printPage(pageOf(found.value, tasks), context);
+    const id = frameworkId(found);
+    const tasks = (await allTasks(operator)).filter((task) => task.framework_id.value === id);
+    return printPage(pageOf(found, tasks), context);
   },
 });
 
 function pageOf(known: KnownFramework, tasks: readonly mesos.Task[]): Page {
   const { framework } = known;
   const { framework_info: info, reregistered_time, unregistered_time } = framework;
-  const plain = plainFramework(framework, stateOf(known));
+  const plain = plainFramework(known);
   const alive = tasks.filter(({ state }) => !isTerminal(state));
   const ended = tasks.length - alive.length;
   const capabilities = (info.capabilities ?? []).map(({ type }) => type);
@@ -253,3 +210,5 @@ function nextOf({ isCompleted }: KnownFramework, id: string): readonly Next[] {
     [`framework teardown ${shortId(id)}`, "end it, with all its tasks"],
   ];
 }
+
+export const frameworkCommands = [frameworkList, frameworkShow, frameworkTeardown];

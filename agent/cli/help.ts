@@ -1,21 +1,20 @@
 import { formatBytes } from "../../worker/std/bytes.ts";
 import { formatDuration } from "../../worker/std/duration.ts";
 import { nearest } from "../../worker/std/nearest.ts";
-import { type Command, defineCommand, type Flag, type Flags } from "./command.ts";
-import { meantLine } from "./habits.ts";
+import { expandAliases } from "./aliases.ts";
+import { type Command, defineCommand, type Flag, type Flags, failUsage } from "./command.ts";
 import { GLOBAL_FLAGS } from "./parse.ts";
 import { alignColumns } from "./print.ts";
 
 export const help = defineCommand({
   name: "help",
   summary: "Show help, of all commands, of several or of one",
-  flags: {},
   operands: { kind: "words", placeholder: "[command]" },
   examples: ["rimrock help", "rimrock help agent", "rimrock help agent list"],
   run: async (_values, { terminal, commands, operands: { words } }) => {
     const names = commands.map(({ name }) => name);
     const isGroup = commands.some(({ name }) => name.startsWith(`${words.join(" ")} `));
-    const asked = (isGroup ? words : meantLine(words, names)).join(" ");
+    const asked = (isGroup ? words : expandAliases(words, names)).join(" ");
     const command = commands.find(({ name }) => name === asked);
     const several = commands.filter(({ name }) => asked === "" || name.startsWith(`${asked} `));
     if (command !== undefined || several.length > 0) {
@@ -24,8 +23,7 @@ export const help = defineCommand({
     }
     const near = nearest(asked, names);
     const hint = near === undefined ? "see: rimrock help" : `did you mean "${near}"?`;
-    terminal.err(`rimrock: there is no command "${asked}": ${hint}\n`);
-    return 2;
+    failUsage(`there is no command "${asked}": ${hint}`);
   },
 });
 

@@ -6,8 +6,8 @@ import type * as master from "../../worker/protocol/v1/master.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { SchedulerError } from "../../worker/sdk/error.ts";
 import type { Operator } from "../../worker/sdk/operator.ts";
-import { err, ok, type Result } from "../../worker/std/result.ts";
-import { meantBy, type Noun, nearTo, onlyOne, shortId } from "./names.ts";
+import { fail, orFail } from "./command.ts";
+import { matching, type Noun, nearestName, onlyOne, shortId } from "./names.ts";
 import { attributeText, type PlainResources, plainResources, plainTime } from "./print.ts";
 
 export interface KnownAgent {
@@ -26,13 +26,13 @@ export interface KnownAgent {
   readonly allocated: PlainResources;
   readonly offered: PlainResources;
   readonly attributes: Readonly<Record<string, string>>;
-  readonly registeredAt: string | null;
+  readonly registered_at: string | null;
 }
 
 /** Those that are away come last. `tell` hears of those that the master only counts. */
 export async function knownAgents(
   operator: Operator,
-  tell: (sentence: string) => void = () => {},
+  report: (sentence: string) => void = () => {},
 ): Promise<readonly KnownAgent[]> {
   const problems: string[] = [];
   const [{ get_agents }, { agents: unavailable = [], left_out: more = 0 }] = await Promise.all([
@@ -40,16 +40,16 @@ export async function knownAgents(
     unavailableAgents(operator, (problem) => problems.push(problem)),
   ]);
   // A master that does not answer at all is the only thing to be said then.
-  problems.forEach(tell);
-  if (more > 0) tell(`${more} more agents are away, for longer than those in the list`);
-  const matters = new Map(unavailable.map((agent) => [agent.id, agent]));
+  problems.forEach(report);
+  if (more > 0) report(`${more} more agents are away, for longer than those in the list`);
+  const outages = new Map(unavailable.map((agent) => [agent.id, agent]));
   const listed = (get_agents?.agents ?? []).map((agent) => {
     const id = agent.agent_info.id?.value ?? "";
-    const matter = matters.get(id);
-    matters.delete(id);
-    return { ...listedAgent(agent), ...(matter !== undefined && matterOf(matter)) };
+    const outage = outages.get(id);
+    outages.delete(id);
+    return { ...listedAgent(agent), ...(outage !== undefined && outageOf(outage)) };
   });
-  return [...listed, ...[...matters.values()].map(awayAgent)];
+  return [...listed, ...[...outages.values()].map(awayAgent)];
 }
 
 /** Statuses of a master that is asked too much: the others say that it does not know the call. */
@@ -58,14 +58,14 @@ const BUSY: ReadonlySet<number> = new Set([429, 503]);
 /** None of a master of Mesos' or an older one of ours; for the minutes of a deploy it is one. */
 export async function unavailableAgents(
   operator: Operator,
-  tell: (sentence: string) => void,
+  report: (sentence: string) => void,
 ): Promise<own.UnavailableAgents> {
   const answer = "rimrock.operator.UnavailableAgents";
   try {
     return await operator.get({ path: "/unavailable-agents", answer });
   } catch (error) {
     if (!SchedulerError.is(error) || error.status === undefined) throw error;
-    if (BUSY.has(error.status)) tell(`agents that are away are not known now: ${error.message}`);
+    if (BUSY.has(error.status)) report(`agents that are away are not known now: ${error.message}`);
     return {};
   }
 }
@@ -78,15 +78,15 @@ function listedAgent(agent: master.ResponseGetAgentsAgent): KnownAgent {
     hostname: info.hostname,
     ip: /@(.+):\d+$/.exec(pid ?? "")?.[1],
     state: service === "ACTIVE" && !active ? "INACTIVE" : service,
-    service,
     since: undefined,
     why: undefined,
+    service,
     version,
     resources: plainResources(agent.total_resources ?? info.resources),
     allocated: plainResources(agent.allocated_resources),
     offered: plainResources(agent.offered_resources),
     attributes: plainAttributes(info.attributes),
-    registeredAt: plainTime(agent.registered_time),
+    registered_at: plainTime(agent.registered_time),
   };
 }
 
@@ -95,18 +95,18 @@ function awayAgent(agent: own.UnavailableAgent): KnownAgent {
     id: agent.id,
     hostname: agent.hostname,
     ip: agent.ip,
-    version: agent.version,
+    ...outageOf(agent),
     service: agent.service,
+    version: agent.version,
     resources: plainResources(agent.resources),
     allocated: {},
     offered: {},
     attributes: plainAttributes(agent.attributes),
-    registeredAt: new Date(agent.registered * 1_000).toISOString(),
-    ...matterOf(agent),
+    registered_at: new Date(agent.registered * 1_000).toISOString(),
   };
 }
 
-function matterOf({ state, since, why }: own.UnavailableAgent) {
+function outageOf({ state, since, why }: own.UnavailableAgent) {
   return { state, since: new Date(since * 1_000).toISOString(), why };
 }
 
@@ -122,30 +122,24 @@ const agentNoun: Noun<KnownAgent> = {
   textOf: ({ id, hostname, state }) => `${id} (${hostname}, ${state})`,
 };
 
-/** The error is a sentence. */
-export async function findAgent(
-  operator: Operator,
-  word: string,
-): Promise<Result<KnownAgent, string>> {
-  const found = meantBy(word, await knownAgents(operator), agentNoun);
-  return found.ok ? onlyOne(word, found.value, agentNoun) : found;
+/** Ends the command unless exactly one agent matches. */
+export async function findAgent(operator: Operator, word: string): Promise<KnownAgent> {
+  const found = orFail(matching(word, await knownAgents(operator), agentNoun));
+  return orFail(onlyOne(word, found, agentNoun));
 }
 
 /**
  * The id of the agent that is meant. A word that names nobody, and nobody nearly, stays as it is:
  * the master may still know it as one that is gone, and says so. The error is a sentence.
  */
-export async function agentIdOf(operator: Operator, word: string): Promise<Result<string, string>> {
-  if (/.-S\d+$/.test(word)) return ok(word);
+export async function agentIdOf(operator: Operator, word: string): Promise<string> {
+  if (/.-S\d+$/.test(word)) return word;
   const known = await knownAgents(operator);
-  const found = meantBy(word, known, agentNoun);
-  if (found.ok) {
-    const one = onlyOne(word, found.value, agentNoun);
-    return one.ok ? ok(one.value.id) : one;
-  }
+  const found = matching(word, known, agentNoun);
+  if (found.ok) return orFail(onlyOne(word, found.value, agentNoun)).id;
   if (!/^S\d+$/.test(word))
-    return nearTo(word, known, agentNoun) === undefined ? ok(word) : err(found.error);
+    return nearestName(word, known, agentNoun) === undefined ? word : fail(found.error);
   const { get_master } = await operator.ask({ type: "GET_MASTER" });
   const cluster = get_master?.master_info?.id;
-  return ok(cluster === undefined ? word : `${cluster}-${word}`);
+  return cluster === undefined ? word : `${cluster}-${word}`;
 }

@@ -1,22 +1,21 @@
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
+import type { AgentPlace } from "../../worker/sdk/agent-files.ts";
 import { pause } from "../../worker/sdk/back-off.ts";
 import { SchedulerError } from "../../worker/sdk/error.ts";
-import { Operator } from "../../worker/sdk/operator.ts";
-import { followFile } from "../../worker/sdk/sandbox.ts";
-import { type CommandContext, defineCommand } from "./command.ts";
+import type { Operator } from "../../worker/sdk/operator.ts";
+import { type FollowOptions, followFile } from "../../worker/sdk/sandbox.ts";
+import { type CommandContext, defineCommand, failUsage } from "./command.ts";
 import { EXIT_INTERRUPTED } from "./exit-code.ts";
+import { warn } from "./print.ts";
 import { readPieces } from "./read-pieces.ts";
 import {
   allTasks,
-  eventSink,
   findTask,
   isSame,
-  type OutputSink,
   type OutputStream,
+  outputSink,
   sandboxOf,
-  tellPeople,
-  textSink,
 } from "./task-place.ts";
 
 const POLL_MS = { initial: 100, max: 1_000 };
@@ -48,23 +47,14 @@ id begins. The exit code is 0 when all of it was shown, 1 when not, 130 after Ct
     const [word, extra] = context.operands.words;
     if (word === undefined || extra !== undefined) {
       const problem = word === undefined ? "of which task?" : `"${extra}" is one task too many`;
-      context.terminal.err(`rimrock: ${problem}\n(more: rimrock logs --help)\n`);
-      return 2;
+      failUsage(`${problem}\n(more: rimrock logs --help)`);
     }
-    if (values.stderr && values.all) {
-      context.terminal.err("rimrock: --all shows stderr too; leave --stderr out\n");
-      return 2;
-    }
-    const operator = new Operator({ master: context.master.url, transport: context.transport });
-    const task = await findTask(operator, word, tellPeople(context));
-    if (!task.ok) {
-      context.terminal.err(`rimrock: ${task.error}\n`);
-      return 1;
-    }
+    if (values.stderr && values.all) failUsage("--all shows stderr too; leave --stderr out");
+    const task = await findTask(context, word);
     const streams = values.all
       ? (["stdout", "stderr"] as const)
       : ([values.stderr ? "stderr" : "stdout"] as const);
-    return await show(operator, context, { task: task.value, streams, ...values });
+    return await show(context, { task, streams, ...values });
   },
 });
 
@@ -75,17 +65,17 @@ interface Wanted {
   readonly tail: number | undefined;
 }
 
-async function show(operator: Operator, context: CommandContext, wanted: Wanted): Promise<number> {
+async function show(context: CommandContext, wanted: Wanted): Promise<number> {
   const leave = new AbortController();
   const over = new AbortController();
   const offInterrupt = context.onInterrupt(() => leave.abort());
-  const ended = wanted.follow ? endOf(operator, wanted.task, over.signal) : Promise.resolve();
+  const ended = wanted.follow ? endOf(context, wanted.task, over.signal) : Promise.resolve();
   try {
     const shown = wanted.streams.map((stream) =>
-      showStream(operator, context, { wanted, stream, ended, signal: leave.signal }),
+      showStream(context, wanted, stream, { ended, signal: leave.signal }),
     );
     const problems = (await Promise.all(shown)).flatMap((problem) => problem ?? []);
-    for (const problem of problems) context.terminal.err(`rimrock: ${problem}\n`);
+    for (const problem of problems) warn(context, problem);
     if (leave.signal.aborted) return EXIT_INTERRUPTED;
     return problems.length === 0 ? 0 : 1;
   } finally {
@@ -96,27 +86,23 @@ async function show(operator: Operator, context: CommandContext, wanted: Wanted)
 
 /** Undefined: all of it was shown. */
 async function showStream(
-  operator: Operator,
   context: CommandContext,
-  options: {
-    readonly wanted: Wanted;
-    readonly stream: OutputStream;
-    readonly ended: Promise<void>;
-    readonly signal: AbortSignal;
-  },
+  wanted: Wanted,
+  stream: OutputStream,
+  { ended, signal }: Pick<FollowOptions, "ended" | "signal">,
 ): Promise<string | undefined> {
-  const { wanted, stream, ended, signal } = options;
+  const { operator } = context;
   const { task, tail } = wanted;
   const agentId = task.agent_id.value;
   const path = `${sandboxOf(task)}/${stream}`;
-  const sink = sinkOf(context, task, stream);
+  const sink = outputSink(context, task.task_id.value, stream);
   try {
     const { offset, size } =
       tail === undefined
         ? { offset: 0, size: undefined }
         : await findTail(operator, { agentId, path }, tail);
     if (!wanted.follow) {
-      const range = { from: offset, ...(size === undefined ? {} : { to: size }) };
+      const range = { from: offset, to: size };
       for await (const { data } of readPieces(operator, { agentId, path }, range)) {
         if (signal.aborted) break;
         sink.write(data);
@@ -133,36 +119,21 @@ async function showStream(
     for await (const bytes of followFile(operator, follow)) sink.write(bytes);
     return undefined;
   } catch (error) {
-    if (SchedulerError.is(error)) return sentence(task, stream, error);
-    throw error;
+    if (!SchedulerError.is(error)) throw error;
+    const what = `the ${stream} of ${task.task_id.value} on agent ${agentId}`;
+    if (error.code !== "NOT_FOUND") return `${what} cannot be shown: ${error.message}`;
+    return `${what} is not there (any more): the agent removes old sandboxes, or it never ran`;
   } finally {
     sink.end();
   }
 }
 
-function sentence(
-  { task_id, agent_id }: mesos.Task,
-  stream: string,
-  error: SchedulerError,
-): string {
-  const what = `the ${stream} of ${task_id.value} on agent ${agent_id.value}`;
-  if (error.code === "NOT_FOUND") {
-    return `${what} is not there (any more): the agent removes old sandboxes, or it never ran`;
-  }
-  return `${what} cannot be shown: ${error.message}`;
-}
-
-function sinkOf(context: CommandContext, task: mesos.Task, stream: OutputStream): OutputSink {
-  const { terminal, json } = context;
-  if (!json) return textSink(terminal, stream, undefined);
-  return eventSink((text) => {
-    const line = { event: "OUTPUT", task: task.task_id.value, stream, text };
-    terminal.out(`${JSON.stringify(line)}\n`);
-  });
-}
-
 /** Resolves when the task is over, or nobody knows it any more. */
-async function endOf(operator: Operator, task: mesos.Task, signal: AbortSignal): Promise<void> {
+async function endOf(
+  { operator }: CommandContext,
+  task: mesos.Task,
+  signal: AbortSignal,
+): Promise<void> {
   if (isTerminal(task.state)) return;
   while (!signal.aborted) {
     await pause(STATE_POLL_MS, signal);
@@ -187,7 +158,7 @@ interface Tail {
 /** The last `lines` lines. A last line without its end counts as one. */
 export async function findTail(
   operator: Operator,
-  { agentId, path }: { readonly agentId: string; readonly path: string },
+  { agentId, path }: AgentPlace,
   lines: number,
 ): Promise<Tail> {
   const { size } = await operator.readFile(agentId, { path, offset: 0, length: 0 });

@@ -1,11 +1,10 @@
 /** The process of the `rimrock` command. */
-import { readFileSync } from "node:fs";
+import { readFileSync, writeSync } from "node:fs";
 import { waitForFarHosts } from "../outward/proxy.ts";
 import { outwardTransport } from "../outward/transport.ts";
 import { runCli } from "./cli.ts";
-import type { Keyboard } from "./command.ts";
+import type { Keyboard, Terminal } from "./command.ts";
 import { commands } from "./index.ts";
-import { processTerminal } from "./print.ts";
 
 waitForFarHosts();
 
@@ -62,4 +61,40 @@ function processKeyboard(): Keyboard {
       return () => stdin.setRawMode(false);
     },
   };
+}
+
+/** Coloured only for somebody who looks: both streams are a terminal, and NO_COLOR is not set. */
+function processTerminal(onReaderGone: () => void): Terminal {
+  const isSeen = process.stdout.isTTY === true && process.stderr.isTTY === true;
+  const colour = isSeen && !process.env.NO_COLOR && process.env.TERM !== "dumb";
+  return {
+    colour,
+    out: (text) => writeAll(1, text, onReaderGone),
+    err: (text) => writeAll(2, text, onReaderGone),
+  };
+}
+
+/**
+ * Synchronous, so that what was written is out when the process exits. A full pipe answers EAGAIN:
+ * its reader is slow, and waiting for it is right. What a reader that is gone (EPIPE) would have
+ * got is dropped.
+ */
+function writeAll(descriptor: 1 | 2, text: string | Uint8Array, onReaderGone: () => void): void {
+  const bytes = typeof text === "string" ? Buffer.from(text) : text;
+  for (let at = 0; at < bytes.length; ) {
+    try {
+      at += writeSync(descriptor, bytes, at);
+    } catch (error) {
+      const code = error instanceof Error && "code" in error ? error.code : undefined;
+      if (code === "EPIPE") {
+        onReaderGone();
+        return;
+      }
+      if (code !== "EAGAIN") {
+        const name = descriptor === 1 ? "standard output" : "standard error";
+        throw new Error(`cannot write to ${name} (${code ?? error})`, { cause: error });
+      }
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
+    }
+  }
 }

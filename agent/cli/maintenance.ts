@@ -6,42 +6,36 @@ import type * as maintenance from "../../worker/protocol/v1/maintenance.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { Operator } from "../../worker/sdk/operator.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { changeOnce, operatorOf, wrongUsage } from "./change.ts";
-import { defineCommand } from "./command.ts";
+import { printDone } from "./change.ts";
+import { type CommandContext, defineCommand, failUsage, orFail, someOperands } from "./command.ts";
 import { type KnownAgent, knownAgents } from "./known-agents.ts";
-import { meantBy, type Noun, onlyOne, shortId } from "./names.ts";
-import { plainTime, printListing } from "./print.ts";
+import { matching, type Noun, onlyOne, shortId } from "./names.ts";
+import { plainTime, printListing, warn } from "./print.ts";
 
 /** What MACHINE is, for the help. */
 const MACHINE_HELP = `MACHINE is a host name, an agent on it (S1), or HOSTNAME/IP as "rimrock agent show" has it.`;
 
-export const maintenanceStatus = defineCommand({
+const maintenanceStatus = defineCommand({
   name: "maintenance status",
   summary: "List the machines whose maintenance is scheduled, and what frameworks say to it",
-  flags: {},
-  operands: { kind: "none" },
   examples: ["rimrock maintenance status", "rimrock maintenance status --json"],
   run: async (_values, context) => {
-    const operator = operatorOf(context);
+    const { operator } = context;
     const windows = await readSchedule(operator);
     const { get_maintenance_status } = await operator.ask({ type: "GET_MAINTENANCE_STATUS" });
     const status = get_maintenance_status?.status ?? {};
-    printListing(
-      {
-        items: windows.flatMap((window) => plainMachines(window, status)),
-        columns: {
-          MACHINE: ({ machine }) => machine,
-          STATE: ({ state }) => state,
-          FROM: ({ from }) => from ?? "",
-          FOR: ({ seconds }) => (seconds === null ? "ever" : `${seconds}secs`),
-          ACCEPTED: ({ accepted }) => accepted.join(" "),
-          DECLINED: ({ declined }) => declined.join(" "),
-        },
-        empty: "no maintenance is scheduled; see: rimrock maintenance schedule --help",
+    return printListing(context, {
+      items: windows.flatMap((window) => plainMachines(window, status)),
+      columns: {
+        MACHINE: ({ machine }) => machine,
+        STATE: ({ state }) => state,
+        FROM: ({ from }) => from ?? "",
+        FOR: ({ seconds }) => (seconds === null ? "ever" : `${seconds}secs`),
+        ACCEPTED: ({ accepted }) => accepted.join(" "),
+        DECLINED: ({ declined }) => declined.join(" "),
       },
-      context,
-    );
-    return 0;
+      empty: "no maintenance is scheduled; see: rimrock maintenance schedule --help",
+    });
   },
 });
 
@@ -64,7 +58,7 @@ function plainMachines(window: maintenance.Window, status: maintenance.ClusterSt
   });
 }
 
-export const maintenanceSchedule = defineCommand({
+const maintenanceSchedule = defineCommand({
   name: "maintenance schedule",
   summary: "Announce that machines will be away, and ask frameworks to leave them",
   description: `Machines that are scheduled already get the new window. Nothing is enforced until
@@ -90,11 +84,8 @@ A machine without an agent is named in full.`,
   operands: { kind: "words", placeholder: "MACHINE..." },
   examples: ["rimrock maintenance schedule m1.example --in 1h --for 30m"],
   run: async (values, context) => {
-    const { terminal, operands } = context;
-    const operator = operatorOf(context);
-    const found = await findMachines(operator, operands.words, values);
-    if (!found.ok) return wrongUsage(found.error, terminal);
-    const { machines, unknown } = found.value;
+    const { operator } = context;
+    const { machines, unknown } = await findMachines(context, values);
     const window = {
       machine_ids: machines,
       unavailability: {
@@ -104,17 +95,10 @@ A machine without an agent is named in full.`,
     };
     const others = withoutMachines(await readSchedule(operator), machines);
     for (const machine of unknown) {
-      terminal.err(`rimrock: no agent is known on ${machineText(machine)}; is it spelled right?\n`);
+      warn(context, `no agent is known on ${machineText(machine)}; is it spelled right?`);
     }
-    const names = machines.map(machineText);
-    return changeOnce(
-      {
-        type: "UPDATE_MAINTENANCE_SCHEDULE",
-        update_maintenance_schedule: { schedule: { windows: [...others, window] } },
-      },
-      { sentence: `scheduled: ${names.join(" ")}`, json: names },
-      context,
-    );
+    await writeSchedule(operator, [...others, window]);
+    return printMachines(context, "scheduled", machines);
   },
 });
 
@@ -122,71 +106,46 @@ function nanoseconds(ms: number): bigint {
   return BigInt(Math.round(ms)) * 1_000_000n;
 }
 
-export const maintenanceCancel = defineCommand({
+const maintenanceCancel = defineCommand({
   name: "maintenance cancel",
   summary: "Take machines out of the maintenance schedule",
   description: MACHINE_HELP,
-  flags: {},
   operands: { kind: "words", placeholder: "MACHINE..." },
   examples: ["rimrock maintenance cancel m1.example"],
   run: async (_values, context) => {
-    const found = await findMachines(operatorOf(context), context.operands.words);
-    if (!found.ok) return wrongUsage(found.error, context.terminal);
-    const { machines } = found.value;
-    const before = await readSchedule(operatorOf(context));
-    const windows = withoutMachines(before, machines);
-    const names = machines.map(machineText);
+    const { machines } = await findMachines(context);
+    const before = await readSchedule(context.operator);
+    await writeSchedule(context.operator, withoutMachines(before, machines));
     const scheduled = before.flatMap(({ machine_ids = [] }) => machine_ids);
     const isAnyScheduled = scheduled.some((id) => machines.some((one) => sameMachine(one, id)));
     const said = isAnyScheduled ? "not scheduled any more" : "was not scheduled";
-    return changeOnce(
-      {
-        type: "UPDATE_MAINTENANCE_SCHEDULE",
-        update_maintenance_schedule: { schedule: { windows } },
-      },
-      { sentence: `${said}: ${names.join(" ")}`, json: names },
-      context,
-    );
+    return printMachines(context, said, machines);
   },
 });
 
-export const maintenanceStart = defineCommand({
+const maintenanceStart = defineCommand({
   name: "maintenance start",
   summary: "Take scheduled machines down: their agents end, and their tasks are lost",
   description: MACHINE_HELP,
-  flags: {},
   operands: { kind: "words", placeholder: "MACHINE..." },
   examples: ["rimrock maintenance start m1.example"],
   run: async (_values, context) => {
-    const found = await findMachines(operatorOf(context), context.operands.words);
-    if (!found.ok) return wrongUsage(found.error, context.terminal);
-    const { machines } = found.value;
-    const names = machines.map(machineText);
-    return changeOnce(
-      { type: "START_MAINTENANCE", start_maintenance: { machines } },
-      { sentence: `down: ${names.join(" ")}`, json: names },
-      context,
-    );
+    const { machines } = await findMachines(context);
+    await context.operator.change({ type: "START_MAINTENANCE", start_maintenance: { machines } });
+    return printMachines(context, "down", machines);
   },
 });
 
-export const maintenanceStop = defineCommand({
+const maintenanceStop = defineCommand({
   name: "maintenance stop",
   summary: "Bring machines up again: agents may register there",
   description: MACHINE_HELP,
-  flags: {},
   operands: { kind: "words", placeholder: "MACHINE..." },
   examples: ["rimrock maintenance stop m1.example"],
   run: async (_values, context) => {
-    const found = await findMachines(operatorOf(context), context.operands.words);
-    if (!found.ok) return wrongUsage(found.error, context.terminal);
-    const { machines } = found.value;
-    const names = machines.map(machineText);
-    return changeOnce(
-      { type: "STOP_MAINTENANCE", stop_maintenance: { machines } },
-      { sentence: `up: ${names.join(" ")}`, json: names },
-      context,
-    );
+    const { machines } = await findMachines(context);
+    await context.operator.change({ type: "STOP_MAINTENANCE", stop_maintenance: { machines } });
+    return printMachines(context, "up", machines);
   },
 });
 
@@ -206,35 +165,25 @@ const machines: Noun<KnownMachine> = {
   textOf: ({ machine }) => machineText(machine),
 };
 
-interface NamedMachines {
-  readonly machines: readonly mesos.MachineID[];
-  /** Those of them that have no agent and are in no schedule. */
-  readonly unknown: readonly mesos.MachineID[];
-}
-
 /**
  * The machines that the words name. One that nobody knows may be named in full, but not with half
  * of another one's name (`force`: even then). The error is a sentence.
  */
-async function findMachines(
-  operator: Operator,
-  words: readonly string[],
-  { force }: { readonly force: boolean } = { force: false },
-): Promise<Result<NamedMachines, string>> {
-  if (words.length === 0) return err("name at least one machine: its host name, or an agent on it");
-  const known = await knownMachines(operator);
-  const found: mesos.MachineID[] = [];
-  const unknown: mesos.MachineID[] = [];
+async function findMachines(context: CommandContext, { force } = { force: false }) {
+  const words = someOperands(context, "machine: its host name, or an agent on it");
+  const known = await knownMachines(context.operator);
+  const machines: mesos.MachineID[] = [];
   for (const word of words) {
-    const machine = pickMachine(known, word, force);
-    if (!machine.ok) return machine;
-    if (found.some((other) => sameMachine(other, machine.value))) continue;
-    found.push(machine.value);
-    if (!known.some((other) => sameMachine(other.machine, machine.value))) {
-      unknown.push(machine.value);
-    }
+    const machine = orFail(pickMachine(known, word, force), failUsage);
+    if (!machines.some((other) => sameMachine(other, machine))) machines.push(machine);
   }
-  return ok({ machines: found, unknown });
+  const unknown = machines.filter((id) => !known.some(({ machine }) => sameMachine(machine, id)));
+  return { machines, unknown };
+}
+
+function printMachines(context: CommandContext, state: string, ids: mesos.MachineID[]): number {
+  const names = ids.map(machineText);
+  return printDone(context, `${state}: ${names.join(" ")}`, names);
 }
 
 function pickMachine(
@@ -244,7 +193,7 @@ function pickMachine(
 ): Result<mesos.MachineID, string> {
   const [, hostname = "", ip = ""] = /^([^/]+)\/([^/]+)$/.exec(word) ?? [];
   if (hostname === "") {
-    const found = meantBy(word, known, machines);
+    const found = matching(word, known, machines);
     const one = found.ok ? onlyOne(word, found.value, machines) : found;
     return one.ok ? ok(one.value.machine) : one;
   }
@@ -285,6 +234,11 @@ function sameMachine(a: mesos.MachineID, b: mesos.MachineID): boolean {
   return machineText(a).toLowerCase() === machineText(b).toLowerCase();
 }
 
+function writeSchedule(operator: Operator, windows: readonly maintenance.Window[]): Promise<void> {
+  const update_maintenance_schedule = { schedule: { windows } };
+  return operator.change({ type: "UPDATE_MAINTENANCE_SCHEDULE", update_maintenance_schedule });
+}
+
 async function readSchedule(operator: Operator): Promise<readonly maintenance.Window[]> {
   const answer = await operator.ask({ type: "GET_MAINTENANCE_SCHEDULE" });
   return answer.get_maintenance_schedule?.schedule.windows ?? [];
@@ -304,3 +258,11 @@ function withoutMachines(
     }))
     .filter(({ machine_ids }) => machine_ids.length > 0);
 }
+
+export const maintenanceCommands = [
+  maintenanceStatus,
+  maintenanceSchedule,
+  maintenanceCancel,
+  maintenanceStart,
+  maintenanceStop,
+];

@@ -24,7 +24,7 @@ export interface Noun<T> {
 }
 
 /** All that the word may mean, in their order; the error is a sentence about nobody. */
-export function meantBy<T>(
+export function matching<T>(
   word: string,
   things: readonly T[],
   noun: Noun<T>,
@@ -40,34 +40,32 @@ export function meantBy<T>(
     const found = things.filter(isMeant);
     if (found.length > 0) return ok(found);
   }
-  const near = nearTo(word, things, noun);
+  const near = nearestName(word, things, noun);
   const hint = near === undefined ? `see: ${noun.list}` : `did you mean "${near}"?`;
   return err(`there is no ${noun.noun} "${word}": ${hint}`);
 }
 
 /** What somebody who wrote the word may have wanted to write. */
-export function nearTo<T>(
+export function nearestName<T>(
   word: string,
   things: readonly T[],
-  { idsOf, namesOf }: Noun<T>,
+  noun: Noun<T>,
 ): string | undefined {
-  return nearest(
-    word,
-    things.flatMap((thing) => [...idsOf(thing), ...namesOf(thing)]),
-  );
+  const known = things.flatMap((thing) => [...noun.idsOf(thing), ...noun.namesOf(thing)]);
+  return nearest(word, known);
 }
 
 /** The only one; the error is a sentence that lists the candidates. */
-export function onlyOne<T>(
-  word: string,
-  [found, ...others]: readonly T[],
-  { noun, textOf }: Noun<T>,
-): Result<T, string> {
-  if (found !== undefined && others.length === 0) return ok(found);
-  const several = found === undefined ? [] : [found, ...others];
-  const list = several.slice(-LISTED).map(textOf).join(", ");
-  const more = several.length > LISTED ? `, and ${several.length - LISTED} more` : "";
-  return err(`"${word}" may be one of ${several.length} ${noun}s: ${list}${more}`);
+export function onlyOne<T>(word: string, found: readonly T[], noun: Noun<T>): Result<T, string> {
+  if (found[0] !== undefined && found.length === 1) return ok(found[0]);
+  const list = lastOf(found.map(noun.textOf), LISTED);
+  return err(`"${word}" may be one of ${found.length} ${noun.noun}s: ${list}`);
+}
+
+/** Lists the last `count` names and counts the rest. */
+export function lastOf(names: readonly string[], count: number): string {
+  const more = names.length > count ? `, and ${names.length - count} more` : "";
+  return `${names.slice(-count).join(", ")}${more}`;
 }
 
 /** The part behind the cluster's name: `S1` of an agent, `0003` of a framework. */

@@ -115,10 +115,7 @@ function findCommand(
   line: readonly string[],
   commands: readonly Command[],
 ): Result<{ command: Command | undefined; rest: readonly string[] }, UsageError> {
-  let start = 0;
-  while (start < line.length && line[start]?.startsWith("-")) {
-    start += line[start] === "--master" || line[start] === "--ca" ? 2 : 1;
-  }
+  const start = commandStart(line);
   const words = line.slice(start);
   const [first] = words;
   if (first === undefined) return ok({ command: undefined, rest: line });
@@ -162,8 +159,8 @@ function describeArgumentError(error: ArgumentError, flags: Flags): string {
 function valuesOf(flags: Flags, given: Arguments["given"]): Result<AnyFlagValues, string> {
   const values: Record<string, FlagValue> = {};
   for (const [name, flag] of Object.entries(flags)) {
-    const value = flagValue(name, flag, given.get(name));
-    if (!value.ok) return value;
+    const value = flagValue(flag, given.get(name));
+    if (!value.ok) return err(`--${name} ${value.error}`);
     values[name] = value.value;
   }
   return ok(values);
@@ -223,12 +220,8 @@ function masterOf(
   environment: Readonly<Record<string, string | undefined>>,
 ): Result<CommandContext["master"], string> {
   const variable = environment.RIMROCK_MASTER;
-  const [text, source] =
-    flag !== undefined
-      ? ([flag, "flag"] as const)
-      : variable
-        ? ([variable, "environment"] as const)
-        : ([DEFAULT_MASTER, "default"] as const);
+  const text = flag ?? (variable || DEFAULT_MASTER);
+  const source = flag !== undefined ? "flag" : variable ? "environment" : "default";
   const url = /^https?:\/\//.test(text) ? text : `http://${text}`;
   if (URL.canParse(url)) return ok({ url, source });
   const name = source === "flag" ? "--master" : "RIMROCK_MASTER";
@@ -238,71 +231,81 @@ function masterOf(
 type FlagOf<K extends Flag["kind"]> = Extract<Flag, { readonly kind: K }>;
 
 /** `texts`: all that was given; undefined: the flag was not. */
-function flagValue(
-  name: string,
-  flag: Flag,
-  texts: readonly string[] | undefined,
-): Result<FlagValue, string> {
+function flagValue(flag: Flag, texts: readonly string[] | undefined): Result<FlagValue, string> {
   if (flag.kind === "switch") return ok(texts !== undefined);
   if (flag.kind === "texts") return ok(texts ?? []);
   const [text, second] = texts ?? [];
-  if (second !== undefined) return err(`--${name} is given twice`);
+  if (second !== undefined) return err("is given twice");
   if (text === undefined) return ok(flag.fallback);
   switch (flag.kind) {
     case "text":
-      return chosenText(name, flag, text);
+      return chosenText(flag, text);
     case "duration":
-      return durationValue(name, flag, text);
+      return durationValue(flag, text);
     case "size":
-      return sizeValue(name, flag, text);
+      return sizeValue(flag, text);
     default:
-      return numberValue(name, flag, text);
+      return numberValue(flag, text);
   }
 }
 
-function chosenText(name: string, flag: FlagOf<"text">, text: string): Result<string, string> {
+function chosenText(flag: FlagOf<"text">, text: string): Result<string, string> {
   if (flag.choices === undefined || flag.choices.includes(text)) return ok(text);
   const near = nearest(text, flag.choices);
   const hint = near === undefined ? "" : ` (did you mean "${near}"?)`;
-  return err(`--${name} is one of ${flag.choices.join(", ")}, not "${text}"${hint}`);
+  return err(`is one of ${flag.choices.join(", ")}, not "${text}"${hint}`);
 }
 
-function numberValue(
-  name: string,
-  flag: FlagOf<"number" | "integer">,
-  text: string,
-): Result<number, string> {
+function numberValue(flag: FlagOf<"number" | "integer">, text: string): Result<number, string> {
   const number = text.trim() === "" ? Number.NaN : Number(text);
   const isNumber = flag.kind === "integer" ? Number.isSafeInteger(number) : Number.isFinite(number);
   const maximum = flag.maximum ?? Number.POSITIVE_INFINITY;
   if (isNumber && number >= flag.minimum && number <= maximum) return ok(number);
   const kind = flag.kind === "integer" ? "a whole number" : "a number";
   const upper = flag.maximum === undefined ? "" : ` and at most ${flag.maximum}`;
-  return err(`--${name} is ${kind} of at least ${flag.minimum}${upper}, not "${text}"`);
+  return err(`is ${kind} of at least ${flag.minimum}${upper}, not "${text}"`);
 }
 
 /** In ms. */
 function durationValue(
-  name: string,
   { bareUnit, minimum, maximum = Number.POSITIVE_INFINITY }: FlagOf<"duration">,
   text: string,
 ): Result<number, string> {
   const parsed = parseDurationMs(text, bareUnit === undefined ? {} : { bareUnit });
-  if (!parsed.ok) return err(`--${name} is ${DURATION_FORM}, not "${text}"`);
+  if (!parsed.ok) return err(`is ${DURATION_FORM}, not "${text}"`);
   if (parsed.value >= minimum && parsed.value <= maximum) return parsed;
   const upper = Number.isFinite(maximum) ? ` and at most ${formatDuration(maximum)}` : "";
-  return err(`--${name} is a time of at least ${formatDuration(minimum)}${upper}, not "${text}"`);
+  return err(`is a time of at least ${formatDuration(minimum)}${upper}, not "${text}"`);
 }
 
 /** In MB. */
-function sizeValue(
-  name: string,
-  { minimum }: FlagOf<"size">,
-  text: string,
-): Result<number, string> {
+function sizeValue({ minimum }: FlagOf<"size">, text: string): Result<number, string> {
   const parsed = parseBytes(text, { bareUnit: "MB" });
-  if (!parsed.ok) return err(`--${name} is a number of MB, or ${BYTES_FORM}, not "${text}"`);
+  if (!parsed.ok) return err(`is a number of MB, or ${BYTES_FORM}, not "${text}"`);
   const megabytes = parsed.value / 1024 ** 2;
   if (megabytes >= minimum) return ok(megabytes);
-  return err(`--${name} is at least ${minimum}MB, not "${text}"`);
+  return err(`is at least ${minimum}MB, not "${text}"`);
+}
+
+/** Index of the first word after the leading global flags. */
+export function commandStart(line: readonly string[]): number {
+  let start = 0;
+  while (line[start]?.startsWith("-")) {
+    start += line[start] === "--master" || line[start] === "--ca" ? 2 : 1;
+  }
+  return start;
+}
+
+/** Parses every text, and stops at the first error. */
+export function parseEach<T>(
+  texts: readonly string[],
+  read: (text: string) => Result<T, string>,
+): Result<T[], string> {
+  const values: T[] = [];
+  for (const text of texts) {
+    const value = read(text);
+    if (!value.ok) return value;
+    values.push(value.value);
+  }
+  return ok(values);
 }

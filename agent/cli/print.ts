@@ -1,8 +1,3 @@
-/**
- * How commands print: a page about one thing, a list, text in columns, and plain objects for
- * `--json`, whose names are stable and which have no 64-bit integers.
- */
-import { writeSync } from "node:fs";
 import { shownFileName } from "../../worker/protocol/file-name.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { CommandContext, Terminal } from "./command.ts";
@@ -10,15 +5,14 @@ import type { CommandContext, Terminal } from "./command.ts";
 /** What follows `rimrock`, and what it is good for. */
 export type Next = readonly [command: string, purpose: string];
 
+type Rows = readonly (readonly string[])[];
+
 export interface Page {
   readonly title: string;
   /** Label → text; what is undefined or empty is left out. */
   readonly facts: Readonly<Record<string, string | undefined>>;
   /** Tables below the facts; those without rows are left out. */
-  readonly tables: readonly {
-    readonly title: string;
-    readonly rows: readonly (readonly string[])[];
-  }[];
+  readonly tables: readonly { readonly title: string; readonly rows: Rows }[];
   readonly next: readonly Next[];
   /** What `--json` prints; what is undefined in it is null there. */
   readonly json: unknown;
@@ -61,7 +55,7 @@ export function timeOf(seconds: number | undefined): string | undefined {
 const LISTED = 20;
 
 /** The first rows; the others are counted. */
-export function firstRows(rows: readonly (readonly string[])[]): readonly (readonly string[])[] {
+export function firstRows(rows: Rows): Rows {
   if (rows.length <= LISTED) return rows;
   return [...rows.slice(0, LISTED), [`and ${rows.length - LISTED} more`]];
 }
@@ -74,24 +68,39 @@ interface Listing<T> {
   readonly empty: string;
 }
 
-export function printListing<T>(listing: Listing<T>, { terminal, json }: CommandContext): void {
+export function printListing<T>(context: CommandContext, listing: Listing<T>): number {
+  const { terminal, json } = context;
   const { items, columns, empty } = listing;
-  if (json) {
-    terminal.out(`${JSON.stringify(items, null, 2)}\n`);
-    return;
-  }
+  if (json) return printJson(context, items);
   if (items.length === 0) {
     // Who reads the output as a list is to find none.
     terminal.err(`${empty}\n`);
-    return;
+    return 0;
   }
-  const heads = Object.keys(columns).map((head) => paint(terminal, "dim", head));
   const rows = items.map((item) => Object.values(columns).map((cell) => printable(cell(item))));
-  terminal.out(`${alignColumns([heads, ...rows]).join("\n")}\n`);
+  terminal.out(`${tableLines(terminal, Object.keys(columns), rows).join("\n")}\n`);
+  return 0;
+}
+
+export function printJson({ terminal }: CommandContext, value: unknown): number {
+  terminal.out(`${JSON.stringify(value, null, 2)}\n`);
+  return 0;
+}
+
+export function warn({ terminal }: Pick<CommandContext, "terminal">, sentence: string): void {
+  terminal.err(`rimrock: ${sentence}\n`);
+}
+
+export function tableLines(terminal: Terminal, heads: readonly string[], rows: Rows): string[] {
+  return alignColumns([heads.map((head) => paint(terminal, "dim", head)), ...rows]);
+}
+
+export function counted(count: number, noun: string): string {
+  return count === 1 ? `1 ${noun}` : `${count} ${noun}s`;
 }
 
 /** One line a row; every column but the last as wide as its widest cell, two blanks in between. */
-export function alignColumns(rows: readonly (readonly string[])[]): string[] {
+export function alignColumns(rows: Rows): string[] {
   const widths: number[] = [];
   for (const row of rows) {
     for (const [column, cell] of row.entries()) {
@@ -182,42 +191,6 @@ export function span(seconds: number): string {
 
 const COLOURS = { red: 31, green: 32, yellow: 33, cyan: 36, dim: 2 } as const;
 export type Colour = keyof typeof COLOURS;
-
-/** Coloured only for somebody who looks: both streams are a terminal, and NO_COLOR is not set. */
-export function processTerminal(onReaderGone: () => void): Terminal {
-  const isSeen = process.stdout.isTTY === true && process.stderr.isTTY === true;
-  const colour = isSeen && !process.env.NO_COLOR && process.env.TERM !== "dumb";
-  return {
-    colour,
-    out: (text) => writeAll(1, text, onReaderGone),
-    err: (text) => writeAll(2, text, onReaderGone),
-  };
-}
-
-/**
- * Synchronous, so that what was written is out when the process exits. A full pipe answers EAGAIN:
- * its reader is slow, and waiting for it is right. What a reader that is gone (EPIPE) would have
- * got is dropped.
- */
-function writeAll(descriptor: 1 | 2, text: string | Uint8Array, onReaderGone: () => void): void {
-  const bytes = typeof text === "string" ? Buffer.from(text) : text;
-  for (let at = 0; at < bytes.length; ) {
-    try {
-      at += writeSync(descriptor, bytes, at);
-    } catch (error) {
-      const code = error instanceof Error && "code" in error ? error.code : undefined;
-      if (code === "EPIPE") {
-        onReaderGone();
-        return;
-      }
-      if (code !== "EAGAIN") {
-        const name = descriptor === 1 ? "standard output" : "standard error";
-        throw new Error(`cannot write to ${name} (${code ?? error})`, { cause: error });
-      }
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
-    }
-  }
-}
 
 export function paint(terminal: Terminal, colour: Colour, text: string): string {
   return terminal.colour ? `\u001b[${COLOURS[colour]}m${text}\u001b[0m` : text;

@@ -1,7 +1,7 @@
 /** Reasons why somebody is offered something or not: how many, what, who, and what helps. */
 import type * as own from "../../worker/protocol/rimrock/operator.ts";
 import type { Terminal } from "./command.ts";
-import { alignColumns, paint } from "./print.ts";
+import { alignColumns, counted, paint } from "./print.ts";
 
 /** `namesClients`: they are not all the same one. */
 export function reasonLines(
@@ -17,11 +17,11 @@ export function reasonLines(
   const width = Math.max(0, ...heads.map(([count = ""]) => count.length)) + 2;
   const margin = " ".repeat(width);
   return groups.flatMap((group, at) => {
-    const told = [aligned[at] ?? ""];
-    if ((group.agents?.length ?? 0) > 0) told.push(`${margin}${agentsText(group)}`);
-    if (namesClients) told.push(`${margin}${clientsText(group)}`);
-    if (group.help !== undefined) told.push(paint(terminal, "dim", `${margin}→ ${group.help}`));
-    return told;
+    const lines = [aligned[at] ?? ""];
+    if ((group.agents?.length ?? 0) > 0) lines.push(`${margin}${agentsText(group)}`);
+    if (namesClients) lines.push(`${margin}${clientsText(group)}`);
+    if (group.help !== undefined) lines.push(paint(terminal, "dim", `${margin}→ ${group.help}`));
+    return lines;
   });
 }
 
@@ -41,8 +41,7 @@ export function percent(share: number): string {
 }
 
 function countText({ agent_count, client_count }: own.WhyGroup): string {
-  if (agent_count === 0) return client_count === 1 ? "1 client" : `${client_count} clients`;
-  return agent_count === 1 ? "1 agent" : `${agent_count} agents`;
+  return agent_count === 0 ? counted(client_count, "client") : counted(agent_count, "agent");
 }
 
 function agentsText({ agents = [], agent_count }: own.WhyGroup): string {

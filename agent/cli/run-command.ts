@@ -8,6 +8,7 @@ import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { formatBytes } from "../../worker/std/bytes.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { OperandValues } from "./command.ts";
+import { parseEach } from "./parse.ts";
 
 export interface CommandFlags {
   readonly environment: ReadonlyMap<string, string>;
@@ -45,15 +46,11 @@ export function containerInfo(
 ): Result<mesos.ContainerInfo | undefined, string> {
   if (image === undefined && volumes.length === 0) return ok(undefined);
   if (image === "") return err("--image names no image: write one like alpine:3");
-  const parsed: mesos.Volume[] = [];
-  for (const text of volumes) {
-    const volume = volumeOf(text);
-    if (!volume.ok) return volume;
-    parsed.push(volume.value);
-  }
+  const parsed = parseEach(volumes, volumeOf);
+  if (!parsed.ok) return parsed;
   return ok({
     type: "MESOS",
-    ...(parsed.length > 0 && { volumes: parsed }),
+    ...(volumes.length > 0 && { volumes: parsed.value }),
     ...(image !== undefined && {
       mesos: { image: { type: "DOCKER", docker: { name: image } } },
     }),
@@ -92,17 +89,12 @@ export function taskName(
   return err(`--name "${given}" cannot be a task's name: ${rule}`);
 }
 
-export function pairs(
-  flag: string,
-  texts: readonly string[],
-): Result<ReadonlyMap<string, string>, string> {
-  const map = new Map<string, string>();
-  for (const text of texts) {
+export function pairs(flag: string, texts: readonly string[]) {
+  return parseEach(texts, (text) => {
     const equals = text.indexOf("=");
     if (equals <= 0) return err(`--${flag} "${text}" is no pair: write --${flag} NAME=VALUE`);
-    map.set(text.slice(0, equals), text.slice(equals + 1));
-  }
-  return ok(map);
+    return ok([text.slice(0, equals), text.slice(equals + 1)] as const);
+  });
 }
 
 /** All files together; as text they take a third more, and the rest of the task needs room too. */

@@ -5,14 +5,13 @@
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { SchedulerError } from "../../worker/sdk/error.ts";
-import { Operator } from "../../worker/sdk/operator.ts";
 import { followFile, outputPath } from "../../worker/sdk/sandbox.ts";
 import type { CommandContext } from "./command.ts";
 import { commandExitCode } from "./exit-code.ts";
 import { paint } from "./print.ts";
 import { isFromOldAgent } from "./run-command.ts";
-import { FAILOVER_SECONDS, type RunListener, type TaskPlace, type WaitState } from "./run-tasks.ts";
-import { eventSink, type OutputSink, type OutputStream, textSink } from "./task-place.ts";
+import { FAILOVER_SECONDS, type RunListener, type WaitState } from "./run-tasks.ts";
+import { outputSink } from "./task-place.ts";
 
 const POLL_MS = { initial: 50, max: 1_000 };
 /**
@@ -33,45 +32,36 @@ export function runPrinter(
   context: CommandContext,
   { areMany }: { readonly areMany: boolean },
 ): RunPrinter {
-  const { terminal, json, master, transport } = context;
-  const operator = new Operator({ master: master.url, transport });
+  const { terminal, json, master, operator } = context;
   const event = (fields: Readonly<Record<string, unknown>>): void =>
     terminal.out(`${JSON.stringify(fields)}\n`);
   const note = (sentence: string): void =>
     terminal.err(`${paint(terminal, "dim", `rimrock: ${sentence}`)}\n`);
 
-  const sinkOf = (place: TaskPlace, stream: OutputStream): OutputSink => {
-    if (!json) return textSink(terminal, stream, areMany ? place.instance : undefined);
-    const task = place.taskId;
-    return eventSink((text) => event({ event: "OUTPUT", task, stream, text }));
+  const output: RunListener["output"] = async (place, stream, until) => {
+    const { agentId, frameworkId, executorId, taskId, instance } = place;
+    const sink = outputSink(context, taskId, stream, areMany ? instance : undefined);
+    const path = outputPath(frameworkId, executorId, stream);
+    const onGap = () => note(`part of the ${stream} of ${taskId} was removed before its turn`);
+    const follow = { agentId, path, pollMs: POLL_MS, graceMs: DRAIN_GRACE_MS, onGap, ...until };
+    try {
+      for await (const bytes of followFile(operator, follow)) sink.write(bytes);
+      sink.end();
+    } catch (error) {
+      sink.end();
+      if (!SchedulerError.is(error)) throw error;
+      note(`the ${stream} of ${taskId} on agent ${agentId} is not complete: ${error.message}`);
+    }
   };
-
   return {
     note,
-    output: async (place, ended, signal) => {
-      const streams = ["stdout", "stderr"] as const;
-      await Promise.all(
-        streams.map(async (stream) => {
-          const problem = await showFile(operator, place, sinkOf(place, stream), {
-            stream,
-            ended,
-            signal,
-            onGap: () =>
-              note(`part of the ${stream} of ${place.taskId} was removed before its turn`),
-          });
-          if (problem === undefined) return;
-          note(
-            `the ${stream} of ${place.taskId} on agent ${place.agentId} is not complete: ${problem}`,
-          );
-        }),
-      );
-    },
+    output,
     status: (instance, status) => {
       if (json) event(stateEvent(instance, status));
       else if (isWorthANote(status)) note(stateSentence(instance, status));
     },
-    left: (isMasterTold) => {
-      if (isMasterTold) return;
+    left: (isTornDown) => {
+      if (isTornDown) return;
       note(`the master does not answer: it kills what still runs ${FAILOVER_SECONDS} s later`);
     },
     disconnected: (error) =>
@@ -84,33 +74,6 @@ export function runPrinter(
       if (json) event({ event: "EXIT", exit_code: code });
     },
   };
-}
-
-/** Undefined when all of it was shown; else why not. */
-async function showFile(
-  operator: Operator,
-  place: TaskPlace,
-  sink: OutputSink,
-  options: {
-    readonly stream: OutputStream;
-    readonly ended: Promise<void>;
-    readonly signal: AbortSignal;
-    readonly onGap: () => void;
-  },
-): Promise<string | undefined> {
-  const { stream, ended, signal, onGap } = options;
-  const { agentId, frameworkId, executorId } = place;
-  const path = outputPath(frameworkId, executorId, stream);
-  const follow = { agentId, path, pollMs: POLL_MS, graceMs: DRAIN_GRACE_MS, ended, signal, onGap };
-  try {
-    for await (const bytes of followFile(operator, follow)) sink.write(bytes);
-    return undefined;
-  } catch (error) {
-    if (SchedulerError.is(error)) return error.message;
-    throw error;
-  } finally {
-    sink.end();
-  }
 }
 
 /**

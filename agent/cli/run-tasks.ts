@@ -15,9 +15,12 @@ import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { SchedulerError } from "../../worker/sdk/error.ts";
 import type { SchedulerEvent } from "../../worker/sdk/event.ts";
+import type { FollowOptions } from "../../worker/sdk/sandbox.ts";
 import { Scheduler } from "../../worker/sdk/scheduler.ts";
 import type { Transport } from "../../worker/sdk/transport.ts";
+import { abortable } from "../../worker/sdk/transport.ts";
 import { type Demand, fitTasks } from "./offer-fit.ts";
+import type { OutputStream } from "./task-place.ts";
 
 /**
  * How long a framework without its stream keeps its tasks; s. A restarted master does not count.
@@ -38,7 +41,7 @@ const TEARDOWN_MS = 10_000;
 /** What became of an instance. `status` undefined: it never got as far as a terminal state. */
 export interface InstanceEnd {
   readonly instance: string;
-  readonly status: mesos.TaskStatus | undefined;
+  readonly status?: mesos.TaskStatus;
 }
 
 export interface TaskPlace {
@@ -52,12 +55,17 @@ export interface TaskPlace {
 /** What happens, for whoever shows it. */
 export interface RunListener {
   /** The task runs: its output is to be shown. Resolves when all of it was, or `signal` aborted. */
-  output(place: TaskPlace, ended: Promise<void>, signal: AbortSignal): Promise<void>;
+  output(
+    place: TaskPlace,
+    stream: OutputStream,
+    until: Pick<FollowOptions, "ended" | "signal">,
+  ): Promise<void>;
+  launched?(count: number, agentId: string): void;
   status(instance: string, status: mesos.TaskStatus): void;
   /** The run is left before its end. `isMasterTold`: what still runs is killed now, else later. */
-  left(isMasterTold: boolean): void;
-  disconnected(error: SchedulerError): void;
-  reconnected(): void;
+  left?(isTornDown: boolean): void;
+  disconnected?(error: SchedulerError): void;
+  reconnected?(): void;
 }
 
 export interface WaitState {
@@ -66,32 +74,33 @@ export interface WaitState {
   readonly misfits: ReadonlyMap<string, string>;
 }
 
-export interface RunRequest {
+type InstanceTask = Pick<mesos.TaskInfo, "name" | "command" | "container">;
+
+interface RunRequest {
   readonly master: string;
   readonly transport: Transport;
   readonly framework: mesos.FrameworkInfo;
-  /** Names of the instances and of their tasks. */
-  readonly instances: readonly string[];
-  /** Ends the id of every task: names come again in other runs, ids must not. */
+  readonly instances: readonly InstanceTask[];
+  /** Appended to every task id: names repeat between runs, ids must not. */
   readonly idSuffix: string;
-  /** What all of them are. */
-  readonly task: Pick<mesos.TaskInfo, "command" | "container">;
+  /** Spreads the instances: no agent gets more than this many. */
+  readonly tasksPerAgentMax?: number;
   readonly demand: Demand;
   readonly listener: RunListener;
 }
 
 interface Instance {
-  readonly name: string;
+  readonly task: InstanceTask;
   launches: number;
   /** The task that counts; undefined while an offer is waited for. */
-  taskId: string | undefined;
+  taskId?: string;
   /** True once its task showed a sign of life. */
   hasRun: boolean;
-  agentId: string | undefined;
+  agentId?: string;
   /** Resolves `ended` of the output, when it has begun. */
-  endOutput: (() => void) | undefined;
-  drained: Promise<void>;
-  end: InstanceEnd | undefined;
+  endOutput?: () => void;
+  drained?: Promise<unknown>;
+  end?: InstanceEnd;
 }
 
 export class RunFramework {
@@ -120,17 +129,8 @@ export class RunFramework {
     this.#scheduler = new Scheduler({ master, transport, framework });
     // Two outputs of every instance listen to it.
     setMaxListeners(0, this.#leave.signal);
-    this.#tasksPerCall = tasksPerCall(request.task);
-    this.#instances = request.instances.map((name) => ({
-      name,
-      launches: 0,
-      taskId: undefined,
-      hasRun: false,
-      agentId: undefined,
-      endOutput: undefined,
-      drained: Promise.resolve(),
-      end: undefined,
-    }));
+    this.#tasksPerCall = Math.min(...request.instances.map(tasksPerCall));
+    this.#instances = request.instances.map((task) => ({ task, launches: 0, hasRun: false }));
   }
 
   /**
@@ -141,13 +141,13 @@ export class RunFramework {
     // A call that is on its way when the user leaves may take as long as it likes.
     await Promise.race([this.#listen(), this.#hasLeftRun]);
     if (this.#outputError !== undefined) throw this.#outputError;
-    return this.#instances.map(({ name, end }) => end ?? { instance: name, status: undefined });
+    return this.#instances.map(({ task, end }) => end ?? { instance: task.name });
   }
 
   async #listen(): Promise<void> {
     const { signal } = this.#leave;
     try {
-      for await (const event of this.#scheduler.subscribe({ signal })) await this.#hear(event);
+      for await (const event of this.#scheduler.subscribe({ signal })) await this.#handle(event);
       if (!this.#hasLeft) await this.#finishing;
     } catch (error) {
       // It has nobody to tell any more.
@@ -161,7 +161,7 @@ export class RunFramework {
     for (const instance of this.#instances) {
       if (instance.end !== undefined) continue;
       if (instance.taskId === undefined) this.#ended(instance, undefined);
-      else this.#kill(instance.taskId, instance.agentId);
+      else this.kill(instance.taskId, instance.agentId);
     }
     this.#finishIfDone();
   }
@@ -171,8 +171,8 @@ export class RunFramework {
     if (this.#hasLeft) return;
     this.#hasLeft = true;
     // Where nobody is there to be told, the failover timeout ends the tasks.
-    const isTold = await this.#tearDownWithin(LEAVE_MS).catch(() => false);
-    this.#request.listener.left(isTold);
+    const isTornDown = await this.#tearDownWithin(LEAVE_MS).catch(() => false);
+    this.#request.listener.left?.(isTornDown);
     this.#goAway();
   }
 
@@ -186,18 +186,18 @@ export class RunFramework {
     return { pending: this.#pending().length, misfits: this.#misfits };
   }
 
-  async #hear(event: SchedulerEvent): Promise<void> {
+  async #handle(event: SchedulerEvent): Promise<void> {
     const { listener } = this.#request;
     switch (event.type) {
       case "SUBSCRIBED":
         this.#wasSubscribed = true;
-        if (this.#isLost) listener.reconnected();
+        if (this.#isLost) listener.reconnected?.();
         this.#isLost = false;
         return;
       case "DISCONNECTED":
         // Whoever types a command wants to know at once that there is no cluster.
         if (!this.#wasSubscribed) throw event.error;
-        if (!this.#isLost) listener.disconnected(event.error);
+        if (!this.#isLost) listener.disconnected?.(event.error);
         this.#isLost = true;
         return;
       case "OFFERS":
@@ -216,22 +216,16 @@ export class RunFramework {
   }
 
   async #consider(offer: mesos.Offer): Promise<void> {
-    const { demand } = this.#request;
-    const pending = this.#pending();
-    const offer_ids = [offer.id];
-    if (pending.length === 0) {
-      await this.#scheduler.decline({
-        offer_ids,
-        filters: { refuse_seconds: REFUSE_LONG_SECONDS },
-      });
-      return;
-    }
+    const { demand, tasksPerAgentMax = Number.POSITIVE_INFINITY } = this.#request;
+    const decline = (refuse_seconds: number) =>
+      this.#scheduler.decline({ offer_ids: [offer.id], filters: { refuse_seconds } });
+    const placed = this.#instances.filter((it) => it.taskId && it.agentId === offer.agent_id.value);
+    const pending = this.#pending().slice(0, tasksPerAgentMax - placed.length);
+    if (pending.length === 0) return decline(REFUSE_LONG_SECONDS);
     const fitting = fitTasks(offer, demand, Math.min(pending.length, this.#tasksPerCall));
     if (!fitting.ok) {
       this.#misfits.set(offer.agent_id.value, fitting.error.sentence);
-      const refuse_seconds = fitting.error.isPermanent ? REFUSE_LONG_SECONDS : REFUSE_SECONDS;
-      await this.#scheduler.decline({ offer_ids, filters: { refuse_seconds } });
-      return;
+      return decline(fitting.error.isPermanent ? REFUSE_LONG_SECONDS : REFUSE_SECONDS);
     }
     await this.#launch(offer, pending, fitting.value);
     if (this.#pending().length === 0) await this.#scheduler.suppress();
@@ -242,17 +236,17 @@ export class RunFramework {
     pending: readonly Instance[],
     resources: readonly (readonly mesos.Resource[])[],
   ): Promise<void> {
-    const { task, idSuffix } = this.#request;
+    const { idSuffix, listener } = this.#request;
     const tasks = resources.flatMap((taken, at) => {
       const instance = pending[at];
       if (instance === undefined) return [];
       instance.launches += 1;
       const again = instance.launches === 1 ? "" : `.${instance.launches}`;
-      instance.taskId = `${instance.name}-${idSuffix}${again}`;
+      instance.taskId = `${instance.task.name}${idSuffix}${again}`;
       instance.agentId = offer.agent_id.value;
-      const { name, taskId } = instance;
-      return [{ name, task_id: { value: taskId }, resources: taken, ...task }];
+      return [{ ...instance.task, task_id: { value: instance.taskId }, resources: taken }];
     });
+    listener.launched?.(tasks.length, offer.agent_id.value);
     // What is left of an offer that has room for more is wanted back at once.
     const isCut = tasks.length === this.#tasksPerCall && tasks.length < pending.length;
     const filters = { refuse_seconds: isCut ? 0 : REFUSE_SECONDS };
@@ -269,7 +263,7 @@ export class RunFramework {
     const instance = this.#instances.find((it) => it.taskId === taskId);
     if (instance === undefined || instance.end !== undefined) {
       if (instance === undefined && !isTerminal(status.state) && status.state !== "TASK_UNKNOWN") {
-        this.#kill(taskId, status.agent_id?.value);
+        this.kill(taskId, status.agent_id?.value);
       }
       return;
     }
@@ -279,7 +273,7 @@ export class RunFramework {
       this.#beginOutput(instance, status);
     }
     if (neverRan(instance, status)) return this.#tryAgain(instance, status);
-    this.#request.listener.status(instance.name, status);
+    this.#request.listener.status(instance.task.name, status);
     // UNKNOWN is no state of a task's life, but nothing more will be heard of one that ran.
     const isOver = isTerminal(status.state) || status.state === "TASK_UNKNOWN";
     if (isOver) this.#ended(instance, status);
@@ -288,7 +282,7 @@ export class RunFramework {
 
   async #tryAgain(instance: Instance, status: mesos.TaskStatus): Promise<void> {
     if (this.#isStopping || instance.launches >= LAUNCHES_MAX) {
-      this.#request.listener.status(instance.name, status);
+      this.#request.listener.status(instance.task.name, status);
       this.#ended(instance, status);
       return this.#finishIfDone();
     }
@@ -297,7 +291,7 @@ export class RunFramework {
   }
 
   #beginOutput(instance: Instance, status: mesos.TaskStatus): void {
-    const { name, taskId, agentId } = instance;
+    const { task, taskId, agentId } = instance;
     const frameworkId = this.#scheduler.frameworkId;
     if (instance.endOutput !== undefined || taskId === undefined) return;
     if (agentId === undefined || frameworkId === undefined) return;
@@ -305,16 +299,19 @@ export class RunFramework {
     const ended = new Promise<void>((resolve) => {
       instance.endOutput = resolve;
     });
-    const place = { instance: name, taskId, frameworkId, agentId, executorId };
-    const shown = this.#request.listener.output(place, ended, this.#leave.signal);
-    instance.drained = shown.catch((error: unknown) => {
+    const place = { instance: task.name, taskId, frameworkId, agentId, executorId };
+    const { signal } = this.#leave;
+    const shown = (["stdout", "stderr"] as const).map((stream) =>
+      this.#request.listener.output(place, stream, { ended, signal }),
+    );
+    instance.drained = Promise.all(shown).catch((error: unknown) => {
       this.#outputError ??= error;
       return this.leaveNow();
     });
   }
 
   #ended(instance: Instance, status: mesos.TaskStatus | undefined): void {
-    instance.end = { instance: instance.name, status };
+    instance.end = { instance: instance.task.name, status };
     instance.endOutput?.();
   }
 
@@ -336,19 +333,17 @@ export class RunFramework {
 
   async #tearDown(): Promise<void> {
     const hasLaunched = this.#instances.some(({ launches }) => launches > 0);
-    const isTold = await this.#tearDownWithin(hasLaunched ? TEARDOWN_MS : LEAVE_MS);
+    const isTornDown = await this.#tearDownWithin(hasLaunched ? TEARDOWN_MS : LEAVE_MS);
     // Nothing runs any more: the failover timeout ends the framework.
-    if (!isTold) this.#goAway();
+    if (!isTornDown) this.#goAway();
   }
 
   /** False: the master did not take it in time. */
   async #tearDownWithin(ms: number): Promise<boolean> {
     const signal = AbortSignal.timeout(ms);
-    const isLate = new Promise<boolean>((resolve) => {
-      signal.addEventListener("abort", () => resolve(false), { once: true });
-    });
     try {
-      return await Promise.race([this.#scheduler.teardown({ signal }).then(() => true), isLate]);
+      await abortable(this.#scheduler.teardown({ signal }), signal);
+      return true;
     } catch (error) {
       if (signal.aborted) return false;
       throw error;
@@ -361,7 +356,7 @@ export class RunFramework {
     this.#leaveRun();
   }
 
-  #kill(taskId: string, agentId: string | undefined): void {
+  kill(taskId: string, agentId: string | undefined): void {
     const agent_id = agentId === undefined ? {} : { agent_id: { value: agentId } };
     this.#scheduler.kill({ task_id: { value: taskId }, ...agent_id }).catch(() => {
       // Only the end of the subscription ends the repetitions of a kill, and `run` throws that.
@@ -369,7 +364,7 @@ export class RunFramework {
   }
 }
 
-function tasksPerCall({ command }: RunRequest["task"]): number {
+function tasksPerCall({ command }: InstanceTask): number {
   const length = (command?.uris ?? []).reduce((sum, { value }) => sum + value.length, 0);
   return Math.max(1, Math.floor(CALL_LENGTH / Math.max(1, length)));
 }

@@ -1,7 +1,6 @@
-/** `rimrock run`: one command on the cluster as if it ran here, through a framework of its own. */
-import type * as mesos from "../../worker/protocol/v1/mesos.ts";
+import { longLived } from "../../worker/sdk/long-lived.ts";
 import { formatBytes } from "../../worker/std/bytes.ts";
-import { type CommandContext, defineCommand } from "./command.ts";
+import { type CommandContext, defineCommand, failUsage, orFail } from "./command.ts";
 import { EXIT_INTERRUPTED, EXIT_NO_STATUS, EXIT_TIMEOUT, exitCodeOf } from "./exit-code.ts";
 import {
   commandInfo,
@@ -114,34 +113,32 @@ With --json every line of stdout is one event: STATE, OUTPUT and, last, EXIT.`,
     "rimrock run --agent-attribute rack=r1 'hostname; nproc'",
   ],
   run: async (values, context) => {
-    const environment = pairs("env", values.env);
-    const attributes = pairs("agent-attribute", values["agent-attribute"]);
-    const name = taskName(values.name, context.operands);
-    const container = containerInfo(values.image, values.volume);
-    const uris = readFiles(values.file);
-    for (const part of [environment, attributes, name, container, uris]) {
-      if (part.ok) continue;
-      context.terminal.err(`rimrock: ${part.error}\n(more: rimrock run --help)\n`);
-      return 2;
-    }
-    if (!environment.ok || !attributes.ok || !name.ok || !container.ok || !uris.ok) return 2;
+    const refuse = (problem: string) => failUsage(`${problem}\n(more: rimrock run --help)`);
+    const environment = new Map(orFail(pairs("env", values.env), refuse));
+    const attributes = new Map(orFail(pairs("agent-attribute", values["agent-attribute"]), refuse));
+    const name = orFail(taskName(values.name, context.operands), refuse);
+    const container = orFail(containerInfo(values.image, values.volume), refuse);
+    const uris = orFail(readFiles(values.file), refuse);
     const { cpus, mem, disk, instances, role, timeout, user, workdir } = values;
     const names = Array.from({ length: instances }, (_, at) =>
-      instances === 1 ? name.value : `${name.value}-${at + 1}`,
+      instances === 1 ? name : `${name}-${at + 1}`,
     );
-    const flags = { environment: environment.value, user, workdir, uris: uris.value };
+    const command = commandInfo(context.operands, { environment, user, workdir, uris });
     const printer = runPrinter(context, { areMany: instances > 1 });
     const framework = new RunFramework({
       master: context.master.url,
       transport: context.transport,
-      framework: frameworkInfo(name.value, role),
-      instances: names,
-      idSuffix: crypto.randomUUID().slice(0, SUFFIX_LENGTH),
-      task: {
-        command: commandInfo(context.operands, flags),
-        ...(container.value !== undefined && { container: container.value }),
-      },
-      demand: { wanted: { cpus, mem, disk }, attributes: attributes.value },
+      framework: longLived({
+        // An empty user means the agent's own.
+        user: "",
+        name: `rimrock run ${name}`,
+        roles: [role],
+        failover_timeout: FAILOVER_SECONDS,
+        checkpoint: true,
+      }),
+      instances: names.map((name) => ({ name, command, container })),
+      idSuffix: `-${crypto.randomUUID().slice(0, SUFFIX_LENGTH)}`,
+      demand: { wanted: { cpus, mem, disk }, attributes },
       listener: printer,
     });
     const code = await watched(framework, printer, { context, timeoutMs: timeout });
@@ -210,21 +207,4 @@ async function watched(
 function firstFailure(ends: readonly InstanceEnd[]): number {
   const codes = ends.map(({ status }) => (status ? exitCodeOf(status) : EXIT_NO_STATUS));
   return codes.find((code) => code !== 0) ?? 0;
-}
-
-function frameworkInfo(name: string, role: string): mesos.FrameworkInfo {
-  return {
-    // Empty: the agent's own user.
-    user: "",
-    name: `rimrock run ${name}`,
-    roles: [role],
-    failover_timeout: FAILOVER_SECONDS,
-    checkpoint: true,
-    capabilities: [
-      { type: "MULTI_ROLE" },
-      { type: "RESERVATION_REFINEMENT" },
-      { type: "PARTITION_AWARE" },
-      { type: "TASK_KILLING_STATE" },
-    ],
-  };
 }

@@ -15,11 +15,6 @@ const AGENTS_JOIN_MS = 10_000;
 const ASK_EVERY_MS = 50;
 const WATCH_NPM_MS = 500;
 
-interface JoinedAgent {
-  readonly id: string;
-  readonly resources: ReturnType<typeof plainResources>;
-}
-
 export const start = defineCommand({
   name: "start",
   summary: "Start a cluster on this machine: control plane and agents",
@@ -73,7 +68,6 @@ folder, and the next start goes on from it.`,
       minimum: 1,
     },
   },
-  operands: { kind: "none" },
   examples: ["rimrock start", "rimrock start --agents 4 --cpus 1 --mem 512 --port 0"],
   run: async (values, context) => {
     const kinds: readonly string[] = mesosContainerizerKinds;
@@ -100,11 +94,8 @@ folder, and the next start goes on from it.`,
 });
 
 /** Resolves at the first Ctrl-C, or when npm, which does not pass every signal on, has gone. */
-function untilInterrupted({
-  environment,
-  onInterrupt,
-  onReaderGone,
-}: CommandContext): Promise<void> {
+function untilInterrupted(context: CommandContext): Promise<void> {
+  const { environment, onInterrupt, onReaderGone } = context;
   return new Promise((resolve) => {
     let asked = false;
     onReaderGone(resolve);
@@ -128,7 +119,13 @@ async function announce(
   { terminal, json, transport }: CommandContext,
 ): Promise<void> {
   if (!json) terminal.out(`Rimrock runs at ${url}, its state in ${data}\n`);
-  const joined = await waitForAgents(new Operator({ master: url, transport }), agents);
+  const joined = await waitForAgents(agents, () =>
+    activeAgents(new Operator({ master: url, transport })).catch((error: unknown) => {
+      // The control plane is restarting; ask again.
+      if (SchedulerError.is(error)) return [];
+      throw error;
+    }),
+  );
   if (json) {
     terminal.out(`${JSON.stringify({ url, data, agents: joined })}\n`);
     return;
@@ -158,26 +155,20 @@ async function announce(
 }
 
 /** The agents that joined, as soon as all have, or those that have after a while. */
-async function waitForAgents(operator: Operator, count: number): Promise<readonly JoinedAgent[]> {
+export async function waitForAgents<T>(count: number, list: () => Promise<T[]>): Promise<T[]> {
   const deadlineMs = performance.now() + AGENTS_JOIN_MS;
   for (;;) {
-    const joined = await joinedAgents(operator);
+    const joined = await list();
     if (joined.length >= count || performance.now() > deadlineMs) return joined;
     await sleep(ASK_EVERY_MS);
   }
 }
 
-async function joinedAgents(operator: Operator): Promise<readonly JoinedAgent[]> {
-  try {
-    const { get_agents } = await operator.ask({ type: "GET_AGENTS" });
-    const active = get_agents?.agents?.filter((agent) => agent.active) ?? [];
-    return active.map(({ agent_info: { id, resources } }) => ({
-      id: id?.value ?? "",
-      resources: plainResources(resources),
-    }));
-  } catch (error) {
-    // It is starting again: ask once more.
-    if (error instanceof SchedulerError) return [];
-    throw error;
-  }
+export async function activeAgents(operator: Operator, signal?: AbortSignal) {
+  const { get_agents } = await operator.ask({ type: "GET_AGENTS" }, { signal });
+  const active = get_agents?.agents?.filter((agent) => agent.active) ?? [];
+  return active.map(({ agent_info: { id, resources } }) => ({
+    id: id?.value ?? "",
+    resources: plainResources(resources),
+  }));
 }

@@ -5,8 +5,9 @@ import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { Operator } from "../../worker/sdk/operator.ts";
 import type { Result } from "../../worker/std/result.ts";
 import type { CommandContext, Terminal } from "./command.ts";
-import { meantBy, type Noun, onlyOne, shortId } from "./names.ts";
-import { paint } from "./print.ts";
+import { orFail } from "./command.ts";
+import { lastOf, matching, type Noun, onlyOne, shortId } from "./names.ts";
+import { paint, warn } from "./print.ts";
 
 /** Which of several tasks of one name is meant. */
 export type Several =
@@ -33,39 +34,20 @@ export function longName({ framework_id, task_id }: mesos.Task): string {
   return `${shortId(framework_id.value)}/${task_id.value}`;
 }
 
-/**
- * By its id, its name, or how its id begins, in that order. `tell` hears of the others when one of
- * several was taken. The error is a sentence.
- */
-export async function findTask(
-  operator: Operator,
-  word: string,
-  tell: (sentence: string) => void = () => {},
-): Promise<Result<mesos.Task, string>> {
-  const all = await allTasks(operator);
-  const found = pickTask(all, word, "NEWEST");
-  if (!found.ok) return found;
-  const named = meantBy(word, all, tasks);
-  const others = named.ok ? runsOf(named.value).filter((task) => !isSame(task, found.value)) : [];
-  if (others.length > 0) {
-    const list = others.slice(-OTHERS_TOLD).map(longName).join(", ");
-    const more = others.length > OTHERS_TOLD ? `, and ${others.length - OTHERS_TOLD} more` : "";
-    tell(`this is ${longName(found.value)}, the newest "${word}"; others: ${list}${more}`);
+/** Finds a task by id, name or id prefix, or ends the command. Picks the newest of namesakes. */
+export async function findTask(context: CommandContext, word: string): Promise<mesos.Task> {
+  const all = await allTasks(context.operator);
+  const found = orFail(pickTask(all, word, "NEWEST"));
+  const others = runsOf(orFail(matching(word, all, tasks))).filter((task) => !isSame(task, found));
+  // Mention the others only at a terminal, so that scripts get clean output.
+  if (others.length > 0 && context.keyboard.size() !== undefined) {
+    const list = lastOf(others.map(longName), OTHERS_SHOWN);
+    warn(context, `this is ${longName(found)}, the newest "${word}"; others: ${list}`);
   }
   return found;
 }
 
-const OTHERS_TOLD = 5;
-
-/** Only for somebody who looks: what a program reads has nothing else in it. */
-export function tellPeople({
-  terminal,
-  keyboard,
-}: Pick<CommandContext, "terminal" | "keyboard">): (sentence: string) => void {
-  return (sentence) => {
-    if (keyboard.size() !== undefined) terminal.err(`rimrock: ${sentence}\n`);
-  };
-}
+const OTHERS_SHOWN = 5;
 
 /** The oldest first, as far as the master tells. */
 export async function allTasks(operator: Operator): Promise<readonly mesos.Task[]> {
@@ -79,7 +61,7 @@ export function pickTask(
   word: string,
   several: Several,
 ): Result<mesos.Task, string> {
-  const found = meantBy(word, all, tasks);
+  const found = matching(word, all, tasks);
   if (!found.ok) return found;
   const runs = runsOf(found.value);
   const alive = runs.filter(({ state }) => !isTerminal(state));
@@ -140,6 +122,18 @@ export interface OutputSink {
   end(): void;
 }
 
+/** Shows a task's output as text, or as OUTPUT events with `--json`. */
+export function outputSink(
+  { terminal, json }: CommandContext,
+  task: string,
+  stream: OutputStream,
+  prefix?: string,
+): OutputSink {
+  if (!json) return textSink(terminal, stream, prefix);
+  const event = { event: "OUTPUT", task, stream };
+  return eventSink((text) => terminal.out(`${JSON.stringify({ ...event, text })}\n`));
+}
+
 const LINE_FEED = 0x0a;
 
 /** stdout goes to stdout and stderr to stderr. `prefix` undefined: the bytes as they are. */
@@ -154,7 +148,7 @@ export function textSink(
   const label = new TextEncoder().encode(paint(terminal, "cyan", `${prefix} | `));
   let held: Uint8Array[] = [];
   const writeLine = (): void => {
-    write(joined([label, ...held]));
+    write(Buffer.concat([label, ...held]));
     held = [];
   };
   return {
@@ -185,14 +179,4 @@ export function eventSink(emit: (text: string) => void): OutputSink {
     write: (bytes) => emitSome(decoder.decode(bytes, { stream: true })),
     end: () => emitSome(decoder.decode()),
   };
-}
-
-function joined(pieces: readonly Uint8Array[]): Uint8Array {
-  const all = new Uint8Array(pieces.reduce((length, piece) => length + piece.length, 0));
-  let at = 0;
-  for (const piece of pieces) {
-    all.set(piece, at);
-    at += piece.length;
-  }
-  return all;
 }

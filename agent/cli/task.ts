@@ -3,10 +3,9 @@ import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { pause } from "../../worker/sdk/back-off.ts";
 import { SchedulerError } from "../../worker/sdk/error.ts";
-import { Operator } from "../../worker/sdk/operator.ts";
-import { err, ok, type Result } from "../../worker/std/result.ts";
-import { failed, isConfirmed, nothingNamed, operatorOf, wrongUsage, yesFlag } from "./change.ts";
-import { type CommandContext, defineCommand } from "./command.ts";
+import type { Operator } from "../../worker/sdk/operator.ts";
+import { confirmOrFail, yesFlag } from "./change.ts";
+import { type CommandContext, defineCommand, oneOperand, orFail, someOperands } from "./command.ts";
 import { EXIT_INTERRUPTED } from "./exit-code.ts";
 import { frameworkIdOf } from "./framework.ts";
 import { unavailableAgents } from "./known-agents.ts";
@@ -21,17 +20,9 @@ import {
   span,
   timeOf,
 } from "./print.ts";
-import {
-  allTasks,
-  findTask,
-  isSame,
-  longName,
-  pickTask,
-  sandboxOf,
-  tellPeople,
-} from "./task-place.ts";
+import { allTasks, findTask, isSame, longName, pickTask, sandboxOf } from "./task-place.ts";
 
-export const taskList = defineCommand({
+const taskList = defineCommand({
   name: "task list",
   summary: "List the tasks and their states",
   description: `Shows the tasks that are alive, those on unreachable agents included; with --all also
@@ -44,10 +35,9 @@ the completed ones that the master still remembers.`,
       help: "only tasks of this framework: its id or its name",
     },
   },
-  operands: { kind: "none" },
   examples: ["rimrock task list", "rimrock task list --all --json"],
   run: async ({ all, framework }, context) => {
-    const operator = new Operator({ master: context.master.url, transport: context.transport });
+    const { operator } = context;
     const { get_tasks: answer = {} } = await operator.ask({ type: "GET_TASKS" });
     const tasks = [
       ...(answer.pending_tasks ?? []),
@@ -57,29 +47,24 @@ the completed ones that the master still remembers.`,
     ];
     const isId = tasks.some(({ framework_id }) => framework_id.value === framework);
     const only =
-      framework === undefined || isId ? ok(framework) : await frameworkIdOf(operator, framework);
-    if (!only.ok) return failed(only.error, context.terminal);
-    printListing(
-      {
-        items: tasks
-          .filter((task) => only.value === undefined || task.framework_id.value === only.value)
-          .map(plainTask),
-        columns: {
-          ID: ({ id }) => id,
-          NAME: ({ name }) => name,
-          STATE: ({ state }) => state,
-          CPUS: ({ resources }) => String(scalarIn(resources, "cpus")),
-          "MEM MB": ({ resources }) => String(scalarIn(resources, "mem")),
-          AGENT: ({ agent_id }) => agent_id,
-          FRAMEWORK: ({ framework_id }) => framework_id,
-        },
-        empty: all
-          ? "no tasks: run one with: rimrock run -- echo hello"
-          : "no tasks are alive (completed ones: --all)",
+      framework === undefined || isId ? framework : await frameworkIdOf(operator, framework);
+    return printListing(context, {
+      items: tasks
+        .filter((task) => only === undefined || task.framework_id.value === only)
+        .map(plainTask),
+      columns: {
+        ID: ({ id }) => id,
+        NAME: ({ name }) => name,
+        STATE: ({ state }) => state,
+        CPUS: ({ resources }) => String(scalarIn(resources, "cpus")),
+        "MEM MB": ({ resources }) => String(scalarIn(resources, "mem")),
+        AGENT: ({ agent_id }) => agent_id,
+        FRAMEWORK: ({ framework_id }) => framework_id,
       },
-      context,
-    );
-    return 0;
+      empty: all
+        ? "no tasks: run one with: rimrock run -- echo hello"
+        : "no tasks are alive (completed ones: --all)",
+    });
   },
 });
 
@@ -98,22 +83,16 @@ function plainTask(task: mesos.Task) {
   };
 }
 
-export const taskShow = defineCommand({
+const taskShow = defineCommand({
   name: "task show",
   summary: "Show one task: how it has been, where it is and what it runs",
   description: `TASK is a task's id, its name, or how its id begins; of several of one name it is the newest.
 The command is known while the task lives.`,
-  flags: {},
   operands: { kind: "words", placeholder: "TASK" },
   examples: ["rimrock task show web", "rimrock task show 0003/web --json"],
   run: async (_values, context) => {
-    const { terminal, operands } = context;
-    const [word, extra] = operands.words;
-    if (word === undefined || extra !== undefined) return wrongUsage("name one task", terminal);
-    const operator = operatorOf(context);
-    const found = await findTask(operator, word, tellPeople(context));
-    if (!found.ok) return failed(found.error, terminal);
-    const task = found.value;
+    const { operator } = context;
+    const task = await findTask(context, oneOperand(context, "name one task"));
     const [command, all] = await Promise.all([commandOf(operator, task), allTasks(operator)]);
     const namesakes = all.filter(({ task_id }) => task_id.value === task.task_id.value);
     const name = namesakes.length > 1 ? longName(task) : task.task_id.value;
@@ -221,7 +200,7 @@ function nextOf({ state, agent_id }: mesos.Task, name: string): readonly Next[] 
 /** How often the master is asked whether they are over. */
 const POLL_MS = 500;
 
-export const taskKill = defineCommand({
+const taskKill = defineCommand({
   name: "task kill",
   summary: "Kill tasks, of any framework",
   description: `The framework hears that an operator killed the task, and may launch it again. A task of a group
@@ -240,16 +219,15 @@ a task's id, its name, or how its id begins.`,
   operands: { kind: "words", placeholder: "TASK..." },
   examples: ["rimrock task kill web", "rimrock task kill web-1 web-2 --wait --yes"],
   run: async ({ grace, wait, yes }, context) => {
-    const { terminal, operands } = context;
-    if (operands.words.length === 0) return nothingNamed("task", context);
-    const operator = operatorOf(context);
-    const found = tasksNamed(await allTasks(operator), operands.words);
-    if (!found.ok) return failed(found.error, terminal);
-    const named = found.value;
+    const { terminal, operator } = context;
+    const words = someOperands(context, "task");
+    const all = await allTasks(operator);
+    const picked = words.map((word) => orFail(pickTask(all, word, "REFUSED")));
+    const named = picked.filter((task, at) => picked.findIndex((it) => isSame(it, task)) === at);
     const alive = named.filter(({ state }) => !isTerminal(state));
     const names = alive.map(({ task_id }) => task_id.value).join(", ");
     const question = `Kill ${alive.length} tasks: ${names}?`;
-    if (alive.length > 1 && !(await isConfirmed(question, { yes }, context))) return 1;
+    if (alive.length > 1 && !yes) await confirmOrFail(context, question);
     const nanoseconds = grace === undefined ? undefined : BigInt(Math.round(grace * 1e6));
     const kill_policy = nanoseconds === undefined ? undefined : { grace_period: { nanoseconds } };
     const { agents = [] } = await unavailableAgents(operator, () => {});
@@ -260,26 +238,12 @@ a task's id, its name, or how its id begins.`,
     );
     for (const task of named) {
       if (!isTerminal(task.state)) await kill(operator, task, kill_policy);
-      const told = toldOf(task, away.get(task.agent_id.value));
-      if (!context.json) terminal.out(`${task.task_id.value} ${told}\n`);
+      const outcome = killOutcome(task, away.get(task.agent_id.value));
+      if (!context.json) terminal.out(`${task.task_id.value} ${outcome}\n`);
     }
-    return wait ? await waitForAll(operator, named, context) : told(named, context);
+    return wait ? await waitForAll(named, context) : printKilled(named, context);
   },
 });
-
-/** Each of them once. The error is a sentence. */
-function tasksNamed(
-  all: readonly mesos.Task[],
-  words: readonly string[],
-): Result<readonly mesos.Task[], string> {
-  const named: mesos.Task[] = [];
-  for (const word of words) {
-    const task = pickTask(all, word, "REFUSED");
-    if (!task.ok) return err(task.error);
-    if (!named.some((other) => isSame(other, task.value))) named.push(task.value);
-  }
-  return ok(named);
-}
 
 async function kill(
   operator: Operator,
@@ -289,7 +253,7 @@ async function kill(
   const message = {
     framework_id: task.framework_id.value,
     task_id: task.task_id.value,
-    ...(kill_policy !== undefined && { kill_policy }),
+    kill_policy,
   };
   await operator
     .act({ path: "/kill-task", name: "rimrock.operator.KillTask", message })
@@ -301,7 +265,7 @@ async function kill(
 }
 
 /** `awayHost`: of its agent, when that is away. */
-function toldOf({ state, agent_id }: mesos.Task, awayHost: string | undefined): string {
+function killOutcome({ state, agent_id }: mesos.Task, awayHost: string | undefined): string {
   if (isTerminal(state)) return `was over already (${state})`;
   if (awayHost !== undefined || state === "TASK_UNREACHABLE") {
     const agent = awayHost === undefined ? agent_id.value : `${agent_id.value} (${awayHost})`;
@@ -310,20 +274,16 @@ function toldOf({ state, agent_id }: mesos.Task, awayHost: string | undefined): 
   return state === "TASK_STAGING" ? "has not started yet, and will not" : "is being killed";
 }
 
-async function waitForAll(
-  operator: Operator,
-  named: readonly mesos.Task[],
-  context: CommandContext,
-): Promise<number> {
+async function waitForAll(named: readonly mesos.Task[], context: CommandContext): Promise<number> {
   const leave = new AbortController();
   const offInterrupt = context.onInterrupt(() => leave.abort());
   try {
     for (;;) {
-      const all = await allTasks(operator);
+      const all = await allTasks(context.operator);
       // One that nobody remembers any more is over, too.
       const now = named.map((task) => all.findLast((other) => isSame(other, task)) ?? task);
       const isOver = now.every((task) => isTerminal(task.state) || !all.includes(task));
-      if (isOver) return told(now, context, { ends: true });
+      if (isOver) return printKilled(now, context, { ends: true });
       await pause(POLL_MS, leave.signal);
       if (leave.signal.aborted) return EXIT_INTERRUPTED;
     }
@@ -332,7 +292,7 @@ async function waitForAll(
   }
 }
 
-function told(
+function printKilled(
   tasks: readonly mesos.Task[],
   { terminal, json }: CommandContext,
   { ends }: { readonly ends: boolean } = { ends: false },
@@ -355,3 +315,5 @@ function told(
   }
   return 0;
 }
+
+export const taskCommands = [taskList, taskShow, taskKill];

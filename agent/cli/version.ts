@@ -9,8 +9,6 @@ const MASTER_TIMEOUT_MS = 3_000;
 export const version = defineCommand({
   name: "version",
   summary: "Show the version of this command and of the cluster's master",
-  flags: {},
-  operands: { kind: "none" },
   examples: ["rimrock version", "rimrock version --json"],
   run: async (_values, { terminal, json, master, transport }) => {
     const masterVersion = await versionOfMaster(

@@ -1,10 +1,42 @@
 import type * as own from "../../worker/protocol/rimrock/operator.ts";
 import { parseAmount } from "../../worker/resources/amount.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { operatorOf, wrongUsage } from "./change.ts";
-import { defineCommand, type Terminal } from "./command.ts";
-import { alignColumns, paint } from "./print.ts";
+import {
+  defineCommand,
+  type Flags,
+  type FlagValues,
+  failUsage,
+  orFail,
+  type Terminal,
+} from "./command.ts";
+import { parseEach } from "./parse.ts";
+import { counted, paint, tableLines } from "./print.ts";
 import { agentText, percent, reasonLines } from "./reasons.ts";
+
+const trialFlags = {
+  quota: {
+    kind: "texts",
+    placeholder: "ROLE=RESOURCES",
+    help: "a role's guarantee and limit: batch=cpus:10;mem:4096",
+  },
+  guarantee: { kind: "texts", placeholder: "ROLE=RESOURCES", help: "its guarantee alone" },
+  limit: { kind: "texts", placeholder: "ROLE=RESOURCES", help: "its limit alone" },
+  weight: { kind: "texts", placeholder: "ROLE=WEIGHT", help: "a role's weight" },
+  priority: { kind: "texts", placeholder: "ROLE=PRIORITY", help: "a role's priority" },
+  agents: { kind: "texts", placeholder: "N@AGENT", help: "so many more agents like this one" },
+  gone: { kind: "texts", placeholder: "AGENT", help: "this agent is gone for good" },
+  drained: { kind: "texts", placeholder: "AGENT", help: "this agent is being drained" },
+  tasks: {
+    kind: "texts",
+    placeholder: "NxRESOURCES@ROLE",
+    help: "so many tasks of this size: 20xcpus:1;mem:128@batch",
+  },
+  framework: {
+    kind: "text",
+    placeholder: "FRAMEWORK",
+    help: "whose tasks they are: its id or its name",
+  },
+} as const satisfies Flags;
 
 export const whatIf = defineCommand({
   name: "what-if",
@@ -13,45 +45,17 @@ export const whatIf = defineCommand({
 A new framework is made up for tasks, unless --framework names one that is connected. Agents are
 looked at in random order, so that with several of them it is one outcome of those there may be.
 A role's quota takes the place of the one it has.`,
-  flags: {
-    quota: {
-      kind: "texts",
-      placeholder: "ROLE=RESOURCES",
-      help: "a role's guarantee and limit: batch=cpus:10;mem:4096",
-    },
-    guarantee: { kind: "texts", placeholder: "ROLE=RESOURCES", help: "its guarantee alone" },
-    limit: { kind: "texts", placeholder: "ROLE=RESOURCES", help: "its limit alone" },
-    weight: { kind: "texts", placeholder: "ROLE=WEIGHT", help: "a role's weight" },
-    priority: { kind: "texts", placeholder: "ROLE=PRIORITY", help: "a role's priority" },
-    agents: { kind: "texts", placeholder: "N@AGENT", help: "so many more agents like this one" },
-    gone: { kind: "texts", placeholder: "AGENT", help: "this agent is gone for good" },
-    drained: { kind: "texts", placeholder: "AGENT", help: "this agent is being drained" },
-    tasks: {
-      kind: "texts",
-      placeholder: "NxRESOURCES@ROLE",
-      help: "so many tasks of this size: 20xcpus:1;mem:128@batch",
-    },
-    framework: {
-      kind: "text",
-      placeholder: "FRAMEWORK",
-      help: "whose tasks they are: its id or its name",
-    },
-  },
-  operands: { kind: "none" },
+  flags: trialFlags,
   examples: [
     'rimrock what-if --quota "batch=cpus:10;mem:4096" --weight web=2',
     'rimrock what-if --agents 5@S1 --tasks "20xcpus:1;mem:128@batch" --json',
   ],
   run: async (values, context) => {
-    const flags: TrialFlags = values;
-    const trial = trialOf(flags);
     const { terminal, json } = context;
-    if (!trial.ok) return wrongUsage(trial.error, terminal);
-    const message: own.WhatIf = trial.value;
-    const answer = await operatorOf(context).post({
+    const answer = await context.operator.post({
       path: "/what-if",
       name: "rimrock.operator.WhatIf",
-      message,
+      message: orFail(trialOf(values), failUsage),
       answer: "rimrock.operator.WhatIfAnswer",
     });
     const lists = { roles: [], frameworks: [], tasks: [], ...answer };
@@ -60,18 +64,7 @@ A role's quota takes the place of the one it has.`,
   },
 });
 
-interface TrialFlags {
-  readonly quota: readonly string[];
-  readonly guarantee: readonly string[];
-  readonly limit: readonly string[];
-  readonly weight: readonly string[];
-  readonly priority: readonly string[];
-  readonly agents: readonly string[];
-  readonly gone: readonly string[];
-  readonly drained: readonly string[];
-  readonly tasks: readonly string[];
-  readonly framework: string | undefined;
-}
+type TrialFlags = FlagValues<typeof trialFlags>;
 
 /** The error names the flag that is not as it should be, and how it should. */
 export function trialOf(flags: TrialFlags): Result<own.WhatIf, string> {
@@ -81,9 +74,9 @@ export function trialOf(flags: TrialFlags): Result<own.WhatIf, string> {
   if (!weights.ok) return weights;
   const priorities = numbersOf("priority", flags.priority);
   if (!priorities.ok) return priorities;
-  const agents = collected(flags.agents, agentsOf);
+  const agents = parseEach(flags.agents, agentsOf);
   if (!agents.ok) return agents;
-  const tasks = collected(flags.tasks, (text) => tasksOf(text, flags.framework));
+  const tasks = parseEach(flags.tasks, (text) => tasksOf(text, flags.framework));
   if (!tasks.ok) return tasks;
   if (flags.framework !== undefined && tasks.value.length === 0) {
     return err("--framework says whose --tasks are tried; give some");
@@ -140,7 +133,7 @@ function numbersOf(
   flag: string,
   texts: readonly string[],
 ): Result<readonly (readonly [string, number])[], string> {
-  return collected(texts, (text) => {
+  return parseEach(texts, (text) => {
     const [role, number] = parted(text, "=");
     if (role !== "" && isNumber(number)) return ok([role, Number(number)] as const);
     return err(`--${flag} is given as ROLE=NUMBER, not "${text}"`);
@@ -172,19 +165,6 @@ function tasksOf(text: string, framework: string | undefined): Result<own.WhatIf
   );
 }
 
-function collected<T>(
-  texts: readonly string[],
-  read: (text: string) => Result<T, string>,
-): Result<T[], string> {
-  const values: T[] = [];
-  for (const text of texts) {
-    const value = read(text);
-    if (!value.ok) return value;
-    values.push(value.value);
-  }
-  return ok(values);
-}
-
 /** At the first separator; all of it is behind one that is not there. */
 function parted(text: string, separator: string): readonly [string, string] {
   const at = text.indexOf(separator);
@@ -200,11 +180,14 @@ function outcomeText(answer: own.WhatIfAnswer, terminal: Terminal): string {
   const lines = [...tasks.flatMap((one) => tasksLines(one, terminal)), summary(answer)];
   if (roles.length > 0) {
     const rows = roles.map((row) => [row.role, ...cells(row), lacks(row)]);
-    lines.push("", ...table(["ROLE", "USED", "OFFERED", "SHARE", "LACKS"], rows, terminal));
+    lines.push("", ...tableLines(terminal, ["ROLE", "USED", "OFFERED", "SHARE", "LACKS"], rows));
   }
   if (frameworks.length > 0) {
     const rows = frameworks.map((row) => [nameOf(row), row.client.role, ...cells(row)]);
-    lines.push("", ...table(["FRAMEWORK", "ROLE", "USED", "OFFERED", "SHARE"], rows, terminal));
+    lines.push(
+      "",
+      ...tableLines(terminal, ["FRAMEWORK", "ROLE", "USED", "OFFERED", "SHARE"], rows),
+    );
   }
   if (roles.length === 0 && frameworks.length === 0) lines.push("nothing else would be otherwise");
   if (answer.is_one_of_many) lines.push("", paint(terminal, "dim", ONE_OF_MANY));
@@ -258,12 +241,4 @@ function nameOf({ client, is_new }: own.WhatIfFramework): string {
 function amountsText(amounts: Readonly<Record<string, number>> = {}): string {
   const parts = Object.entries(amounts).map(([kind, amount]) => `${kind}:${amount}`);
   return parts.length === 0 ? "-" : parts.join(";");
-}
-
-function table(heads: readonly string[], rows: readonly string[][], terminal: Terminal): string[] {
-  return alignColumns([heads.map((head) => paint(terminal, "dim", head)), ...rows]);
-}
-
-function counted(count: number, noun: string): string {
-  return count === 1 ? `1 ${noun}` : `${count} ${noun}s`;
 }

@@ -1,33 +1,32 @@
 /** What the `why` commands share: they ask `/why`, and print what stands between whom and what. */
-import type * as own from "../../worker/protocol/rimrock/operator.ts";
-import { operatorOf, wrongUsage } from "./change.ts";
-import { type CommandContext, defineCommand, type Terminal } from "./command.ts";
-import { paint, span } from "./print.ts";
+import type * as rimrock from "../../worker/protocol/rimrock/operator.ts";
+import { type CommandContext, defineCommand, oneOperand, type Terminal } from "./command.ts";
+import { counted, paint, span } from "./print.ts";
 import { agentText, clientText, percent, reasonLines } from "./reasons.ts";
 
 const STANDINGS_SHOWN = 10;
 
-async function printWhy(question: own.Why, context: CommandContext): Promise<number> {
+async function printWhy(question: rimrock.Why, context: CommandContext): Promise<number> {
   const query = new URLSearchParams();
   for (const [name, value] of Object.entries(question)) {
     if (value !== undefined) query.set(name, value);
   }
-  const answer = await operatorOf(context).get({
+  const answer = await context.operator.get({
     path: `/why?${query}`,
     answer: "rimrock.operator.WhyAnswer",
   });
   const { terminal, json } = context;
-  terminal.out(json ? `${JSON.stringify(plain(answer), null, 2)}\n` : told(answer, context));
+  terminal.out(json ? `${JSON.stringify(plain(answer), null, 2)}\n` : whyText(answer, context));
   return 0;
 }
 
 /** Lists are there also when they are empty. */
-function plain(answer: own.WhyAnswer): unknown {
+function plain(answer: rimrock.WhyAnswer): unknown {
   const groups = answer.groups?.map((group) => ({ agents: [], clients: [], ...group })) ?? [];
   return { standings: [], ...answer, groups };
 }
 
-function told(answer: own.WhyAnswer, { terminal }: CommandContext): string {
+function whyText(answer: rimrock.WhyAnswer, { terminal }: CommandContext): string {
   const dim = (text: string): string => paint(terminal, "dim", text);
   const lines: string[] = [];
   if (answer.agent !== undefined) lines.push(...agentLines(answer.agent), "");
@@ -46,7 +45,7 @@ function told(answer: own.WhyAnswer, { terminal }: CommandContext): string {
   return `${lines.join("\n")}\n`;
 }
 
-function groupLines(answer: own.WhyAnswer, terminal: Terminal): string[] {
+function groupLines(answer: rimrock.WhyAnswer, terminal: Terminal): string[] {
   const { groups = [], agents, clients, clients_examined } = answer;
   if (agents === 0) return ["there are no agents: start one, or join one to the cluster"];
   if (clients === 0) return ["nobody subscribes"];
@@ -60,19 +59,24 @@ function groupLines(answer: own.WhyAnswer, terminal: Terminal): string[] {
   return lines;
 }
 
-function agentLines({ name, total, free, unavailable_in_seconds: away }: own.WhyAgent): string[] {
+function agentLines({
+  name,
+  total,
+  free,
+  unavailable_in_seconds: away,
+}: rimrock.WhyAgent): string[] {
   const lines = [`agent ${agentText(name)}: ${total}`, `  free: ${free}`];
   if (away === undefined) return lines;
   const when = away > 0 ? `begins in ${span(away)}` : `began ${span(-away)} ago`;
   return [...lines, `  maintenance of its machine ${when}; that stops no offers`];
 }
 
-function standingLine(standing: own.WhyStanding, answer: own.WhyAnswer): string {
+function standingLine(standing: rimrock.WhyStanding, answer: rimrock.WhyAnswer): string {
   const { client, share, role_share, role_weight, role_priority, outstanding_offers } = standing;
   const { last_offer_seconds: last } = standing;
   const weight = role_weight === 1 ? "" : `, weight ${role_weight}`;
   const priority = role_priority === 0 ? "" : `, priority ${role_priority}`;
-  const offers = outstanding_offers === 1 ? "1 offer" : `${outstanding_offers} offers`;
+  const offers = counted(outstanding_offers, "offer");
   const up = span(answer.master_up_seconds);
   const since =
     last === undefined
@@ -88,7 +92,7 @@ function topOf(role: string): string {
   return role.split("/")[0] ?? role;
 }
 
-export const whyFramework = defineCommand({
+const whyFramework = defineCommand({
   name: "why framework",
   summary: "Say why a framework is offered what it is offered, and nothing else",
   description: `For every agent the reason why it is offered, or why not, with what would have to change; and
@@ -105,15 +109,12 @@ Agents with the same reason are one line.`,
     'rimrock why framework marathon --task "cpus:4;mem:8192" --json',
   ],
   run: async ({ role, agent, task: resources }, context) => {
-    const [framework, extra] = context.operands.words;
-    if (framework === undefined || extra !== undefined) {
-      return wrongUsage("name one framework: its id or its name", context.terminal);
-    }
+    const framework = oneOperand(context, "name one framework: its id or its name");
     return printWhy({ framework, role, agent, resources }, context);
   },
 });
 
-export const whyRole = defineCommand({
+const whyRole = defineCommand({
   name: "why role",
   summary: "Say why the frameworks of a role, and of those below it, are offered what they are",
   flags: {
@@ -122,15 +123,12 @@ export const whyRole = defineCommand({
   operands: { kind: "words", placeholder: "ROLE" },
   examples: ["rimrock why role batch", "rimrock why role batch --agent S1"],
   run: async ({ agent }, context) => {
-    const [role, extra] = context.operands.words;
-    if (role === undefined || extra !== undefined) {
-      return wrongUsage("name one role", context.terminal);
-    }
+    const role = oneOperand(context, "name one role");
     return printWhy({ role, agent }, context);
   },
 });
 
-export const whyTask = defineCommand({
+const whyTask = defineCommand({
   name: "why task",
   summary: "Say where a task of this size could run, and why not elsewhere",
   description: `Amounts are written as an agent's resources are. Without a framework it is asked for one that
@@ -147,15 +145,12 @@ understands everything and has nothing yet; without a role, for what is reserved
   operands: { kind: "words", placeholder: "RESOURCES" },
   examples: ['rimrock why task "cpus:2;mem:512"', 'rimrock why task "cpus:2;mem:512" --role batch'],
   run: async ({ role, framework, agent }, context) => {
-    const [resources, extra] = context.operands.words;
-    if (resources === undefined || extra !== undefined) {
-      return wrongUsage('name what the task needs, such as "cpus:2;mem:512"', context.terminal);
-    }
+    const resources = oneOperand(context, 'name what the task needs, such as "cpus:2;mem:512"');
     return printWhy({ resources, role, framework, agent }, context);
   },
 });
 
-export const whyAgent = defineCommand({
+const whyAgent = defineCommand({
   name: "why agent",
   summary: "Say who is offered an agent, and why the others are not",
   flags: {
@@ -165,10 +160,9 @@ export const whyAgent = defineCommand({
   operands: { kind: "words", placeholder: "AGENT" },
   examples: ["rimrock why agent S1", "rimrock why agent node-7.example --role batch"],
   run: async ({ role, framework }, context) => {
-    const [agent, extra] = context.operands.words;
-    if (agent === undefined || extra !== undefined) {
-      return wrongUsage("name one agent: its id, S1, or its host", context.terminal);
-    }
+    const agent = oneOperand(context, "name one agent: its id, S1, or its host");
     return printWhy({ agent, role, framework }, context);
   },
 });
+
+export const whyCommands = [whyFramework, whyRole, whyTask, whyAgent];

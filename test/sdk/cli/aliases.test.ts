@@ -1,6 +1,6 @@
 /** What people type who know other tools. */
 import { expect, test } from "vitest";
-import { commandMeant, meantLine } from "../../../agent/cli/habits.ts";
+import { expandAliases, suggestCommand } from "../../../agent/cli/aliases.ts";
 import { commands } from "../../../agent/cli/index.ts";
 
 const names = commands.map(({ name }) => name);
@@ -34,7 +34,7 @@ test.each([
   ["show web", "task show web"],
   ["tasks web", "task show web"],
 ])("'%s' is '%s'", (typed, meant) => {
-  expect(meantLine(typed.split(" "), names).join(" ")).toBe(meant);
+  expect(expandAliases(typed.split(" "), names).join(" ")).toBe(meant);
 });
 
 test.each([
@@ -51,7 +51,7 @@ test.each([
   "",
 ])("'%s' stays as it is", (typed) => {
   const line = typed === "" ? [] : typed.split(" ");
-  expect(meantLine(line, names)).toEqual(line);
+  expect(expandAliases(line, names)).toEqual(line);
 });
 
 test.each([
@@ -66,9 +66,9 @@ test.each([
   ["list", undefined],
   ["tsak web", undefined],
 ])("'%s' does nothing, and hears of '%s'", (typed, command) => {
-  expect(commandMeant(typed.split(" "), names)).toBe(command);
+  expect(suggestCommand(typed.split(" "), names)).toBe(command);
 });
 
 test("every command is itself", () => {
-  for (const name of names) expect(meantLine(name.split(" "), names)).toEqual(name.split(" "));
+  for (const name of names) expect(expandAliases(name.split(" "), names)).toEqual(name.split(" "));
 });

@@ -5,6 +5,7 @@
  * Only what is no command is looked at, and it becomes a command or stays as it is. Nothing that
  * cannot be undone goes by another name than its own, but for the order of its words.
  */
+import { commandStart } from "./parse.ts";
 
 /** Nouns as others call them, and several of them. */
 const NOUNS: Readonly<Record<string, string>> = {
@@ -48,40 +49,37 @@ const WHOLE: Readonly<Record<string, string>> = {
 };
 
 /** The command line with the name of a command in front, where its first words mean one. */
-export function meantLine(line: readonly string[], names: readonly string[]): readonly string[] {
-  let start = 0;
-  while (line[start]?.startsWith("-")) {
-    start += line[start] === "--master" || line[start] === "--ca" ? 2 : 1;
-  }
+export function expandAliases(
+  line: readonly string[],
+  names: readonly string[],
+): readonly string[] {
+  const start = commandStart(line);
   const words = line.slice(start);
   const length = words.findIndex((word) => word.startsWith("-"));
   const plain = length < 0 ? words : words.slice(0, length);
-  const meant = meantWords(plain, names);
+  const meant = expandWords(plain, names);
   return meant === undefined
     ? line
     : [...line.slice(0, start), ...meant, ...words.slice(plain.length)];
 }
 
-function meantWords(
+function expandWords(
   words: readonly string[],
   names: readonly string[],
 ): readonly string[] | undefined {
   const [first = "", second = "", ...rest] = words;
   const isKnown = (name: string): boolean => names.includes(name);
-  const noun = (word: string): string => (Object.hasOwn(NOUNS, word) ? (NOUNS[word] ?? "") : word);
   // "task list web" asks for one of them.
   if (second === "list" && rest.length > 0 && isKnown(`${noun(first)} show`)) {
     return [noun(first), "show", ...rest];
   }
   if (isKnown(first) || isKnown(`${first} ${second}`)) return undefined;
-  const verbs = (word: string): readonly string[] =>
-    Object.hasOwn(VERBS, word) ? (VERBS[word] ?? []) : [word];
   const orders = [
     [noun(first), second],
     [noun(second), first],
   ] as const;
   for (const [thing, verb] of second === "" ? [] : orders) {
-    const meant = verbs(verb);
+    const meant = lookUp(VERBS, verb) ?? [verb];
     // One that is named is shown, all others are listed.
     for (const name of rest.length > 0 ? meant.toReversed() : meant) {
       if (isKnown(`${thing} ${name}`)) return [thing, name, ...rest];
@@ -96,16 +94,14 @@ function meantWords(
   if (noun(first) !== first && second !== "" && isKnown(`${noun(first)} show`)) {
     return [noun(first), "show", second, ...rest];
   }
-  const whole = Object.hasOwn(WHOLE, first) ? WHOLE[first] : undefined;
+  const whole = lookUp(WHOLE, first);
   return whole === undefined ? undefined : [...whole.split(" "), ...words.slice(1)];
 }
 
 /** What others call the end of a thing, which here has a name for each. */
-const ENDINGS: ReadonlySet<string> = new Set([
-  ...["delete", "rm", "remove", "stop", "cancel", "terminate", "destroy", "purge"],
-]);
+const REMOVE_VERBS = ["delete", "rm", "remove", "stop", "cancel", "terminate", "destroy", "purge"];
 
-const ENDS: Readonly<Record<string, string>> = {
+const REMOVE_COMMANDS: Readonly<Record<string, string>> = {
   task: "task kill",
   agent: "agent drain",
   framework: "framework teardown",
@@ -116,11 +112,11 @@ const ENDS: Readonly<Record<string, string>> = {
  * The command that ends what the words would end, or the only one with this verb: it is named, and
  * not carried out.
  */
-export function commandMeant(
+export function suggestCommand(
   words: readonly string[],
   names: readonly string[],
 ): string | undefined {
-  const ending = endingMeant(words);
+  const ending = suggestRemoval(words);
   const [verb = ""] = words;
   const isNoun = names.some((name) => name.startsWith(`${verb} `));
   if (ending !== undefined || verb === "" || isNoun) return ending;
@@ -128,11 +124,17 @@ export function commandMeant(
   return others.length === 0 ? only : undefined;
 }
 
-function endingMeant([first = "", second = ""]: readonly string[]): string | undefined {
-  const [verb, word] = ENDINGS.has(first) ? [first, second] : [second, first];
-  if (!ENDINGS.has(verb)) return undefined;
-  const noun = Object.hasOwn(NOUNS, word) ? (NOUNS[word] ?? "") : word;
-  if (Object.hasOwn(ENDS, noun)) return ENDS[noun];
+function suggestRemoval([first = "", second = ""]: readonly string[]): string | undefined {
+  const [verb, word] = REMOVE_VERBS.includes(first) ? [first, second] : [second, first];
+  if (!REMOVE_VERBS.includes(verb)) return undefined;
   // "stop web"
-  return verb === first ? ENDS.task : undefined;
+  return lookUp(REMOVE_COMMANDS, noun(word)) ?? (verb === first ? REMOVE_COMMANDS.task : undefined);
+}
+
+function noun(word: string): string {
+  return lookUp(NOUNS, word) ?? word;
+}
+
+function lookUp<T>(table: Readonly<Record<string, T>>, word: string): T | undefined {
+  return Object.hasOwn(table, word) ? table[word] : undefined;
 }

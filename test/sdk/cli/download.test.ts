@@ -10,8 +10,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { makeFolder, PART_SUFFIX, pathIn } from "../../../agent/cli/local-folder.ts";
-import { fetchFile } from "../../../agent/cli/read-pieces.ts";
+import { fetchFile, makeFolder, PART_SUFFIX, pathIn } from "../../../agent/cli/download.ts";
 import { fileNameText } from "../../../worker/protocol/file-name.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
 import { FakeFiles } from "../fake-files.ts";
