@@ -80,8 +80,8 @@ async function withCluster(
   const dataDir = await mkdtemp(join(tmpdir(), "rimrock-demo-"));
   let cluster: Cluster | undefined;
   try {
-    const options = { port: 0, agents: AGENTS, dataDir, containerizer: "process", quiet: true };
-    cluster = await startCluster(options);
+    const options = { port: 0, agents: AGENTS, dataDir, containerizer: "process" };
+    cluster = await startCluster({ ...options, report: () => {} });
     return await use(cluster.url);
   } finally {
     await cluster?.stop();

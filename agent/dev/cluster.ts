@@ -11,12 +11,11 @@ import { availableParallelism, hostname, totalmem } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { outwardAddress } from "../discovery/machine.ts";
+import { errnoOf } from "../shell/errno.ts";
 import { type ControlPlane, startControlPlane } from "./control-plane.ts";
-import { type DataFolder, errnoOf, openDataFolder } from "./data-folder.ts";
-import type { FromFrontDoor, ToFrontDoor } from "./front-door-messages.ts";
-import { StartError } from "./restart.ts";
+import { type DataFolder, openDataFolder } from "./data-folder.ts";
+import type { FromFrontDoor, ToFrontDoor } from "./front-door-main.ts";
 import {
-  type ProcessIdentity,
   runSweep,
   type SupervisedProcess,
   superviseProcess,
@@ -34,14 +33,8 @@ export interface ClusterOptions {
   /** What each agent offers; its share of the machine when absent. `mem`: MB. */
   readonly cpus?: number;
   readonly mem?: number;
-  /** Without lines about what died and was started again. */
-  readonly quiet?: boolean;
-  /** Where those lines go; stderr when absent. */
-  readonly report?: (line: string) => void;
-  /**
-   * The folder with the bundles of Worker, agent and front door; where this file lies when absent.
-   */
-  readonly bundles?: string;
+  /** Receives a line whenever a process dies. */
+  readonly report: (line: string) => void;
 }
 
 export interface Cluster {
@@ -53,6 +46,8 @@ export interface Cluster {
 /** An agent ends its tasks in less; then it is killed and swept up after. */
 const AGENT_GRACE_MS = 1_200;
 const FRONT_DOOR_GRACE_MS = 300;
+/** The bundles of the Worker, the agent and the front door are next to this one. */
+const BUNDLES = fileURLToPath(new URL(".", import.meta.url));
 
 /** Resolves when the URL answers. Throws `StartError`, with nothing left running. */
 export async function startCluster(options: ClusterOptions): Promise<Cluster> {
@@ -72,14 +67,16 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
  * kernel gives none of them away by itself. Source: Fetch standard, "bad port".
  */
 const REFUSED_PORTS: ReadonlySet<number | undefined> = new Set([
-  ...[1719, 1720, 1723, 2049, 3659, 4045, 4190, 5060, 5061, 6000, 6566],
-  ...[6665, 6666, 6667, 6668, 6669, 6679, 6697, 10080],
+  1719, 1720, 1723, 2049, 3659, 4045, 4190, 5060, 5061, 6000, 6566, 6665, 6666, 6667, 6668, 6669,
+  6679, 6697, 10080,
 ]);
 
 /** Variables of the master that `rimrock start` hands on as they are. */
 const GIVEN_VARIABLES = [
   // Where a proxy stands in front of it; else as the front door listens.
-  ...["RIMROCK_HOSTNAME", "RIMROCK_IP", "RIMROCK_PORT"],
+  "RIMROCK_HOSTNAME",
+  "RIMROCK_IP",
+  "RIMROCK_PORT",
   "RIMROCK_POLICY",
   "RIMROCK_OFFER_TIMEOUT",
   "RIMROCK_MAX_OFFERS_PER_FRAMEWORK",
@@ -96,9 +93,7 @@ function givenVariables(environment: NodeJS.ProcessEnv): Readonly<Record<string,
 class LocalCluster implements Cluster {
   readonly #options: ClusterOptions;
   readonly #folder: DataFolder;
-  readonly #bundles: string;
-  readonly #report: (line: string) => void;
-  #url = "";
+  url = "";
   #port = 0;
   #controlPlane: ControlPlane | undefined;
   #upstreamPort: number | undefined;
@@ -112,21 +107,17 @@ class LocalCluster implements Cluster {
   constructor(options: ClusterOptions, folder: DataFolder) {
     this.#options = options;
     this.#folder = folder;
-    this.#bundles = options.bundles ?? fileURLToPath(new URL(".", import.meta.url));
-    const toStderr = (line: string): void => void process.stderr.write(`${line}\n`);
-    this.#report = options.report ?? (options.quiet ? () => {} : toStderr);
-  }
-
-  get url(): string {
-    return this.#url;
   }
 
   async start(): Promise<void> {
     const { host = LOCAL_HOST, port, agents } = this.#options;
-    if (REFUSED_PORTS.has(port)) throw new StartError({ code: "PORT_REFUSED_BY_CLIENTS", port });
+    if (REFUSED_PORTS.has(port)) {
+      const why = "belongs to another protocol: browsers and fetch refuse to call it";
+      throw new Error(`port ${port} ${why}; choose another with --port`);
+    }
     this.#port = await freePort(host, port);
     const address = clusterAddress(host, this.#port);
-    this.#url = address.url;
+    this.url = address.url;
     const listening = this.#startFrontDoor(host);
     for (let number = 1; number <= agents; number++) this.#startAgent(number);
     // Both to their end: what is half started could not be stopped.
@@ -136,7 +127,7 @@ class LocalCluster implements Cluster {
 
   async stop(): Promise<void> {
     this.#stopping = true;
-    this.#tellFrontDoor({ kind: "WARDS", wards: [] });
+    this.#sendToFrontDoor({ kind: "WARDS", wards: [] });
     await Promise.all(
       this.#agents.map(async ({ process, sweep }) => {
         const endedItself = await process.stop(AGENT_GRACE_MS);
@@ -151,8 +142,8 @@ class LocalCluster implements Cluster {
     const logFile = this.#folder.logFile("control-plane");
     try {
       this.#controlPlane = await startControlPlane({
-        script: join(this.#bundles, "worker.mjs"),
-        agentScript: join(this.#bundles, "rimrock-agent.mjs"),
+        script: join(BUNDLES, "worker.mjs"),
+        agentScript: join(BUNDLES, "rimrock-agent.mjs"),
         folder: this.#folder.controlPlane,
         variables: {
           RIMROCK_HOSTNAME: address.hostname,
@@ -162,17 +153,17 @@ class LocalCluster implements Cluster {
           ...givenVariables(process.env),
         },
         logFile,
-        report: this.#report,
+        report: this.#options.report,
         onStart: (port) => {
           this.#upstreamPort = port;
-          this.#tellFrontDoor({ kind: "UPSTREAM", port, key: this.#frontDoorKey });
-          this.#noteProcesses();
+          this.#sendToFrontDoor({ kind: "UPSTREAM", port, key: this.#frontDoorKey });
+          this.#publishProcesses();
         },
       });
-      this.#noteProcesses();
+      this.#publishProcesses();
     } catch (error) {
       const why = error instanceof Error ? error.message : String(error);
-      throw new StartError({ code: "CONTROL_PLANE_FAILED", why, logFile });
+      throw new Error(`the control plane did not start (${why}): see ${logFile}`);
     }
   }
 
@@ -180,68 +171,60 @@ class LocalCluster implements Cluster {
   #startFrontDoor(host: string): Promise<void> {
     const logFile = this.#folder.logFile("front-door");
     return new Promise((resolve, reject) => {
-      const hear = (message: FromFrontDoor): void => {
+      const onMessage = (message: FromFrontDoor): void => {
         if (message.kind === "LISTENING") resolve();
         else reject(listenError(host, this.#port, message.errno));
       };
       this.#frontDoor = superviseProcess({
         name: "front-door",
-        argv: [join(this.#bundles, "front-door.mjs")],
+        argv: [join(BUNDLES, "front-door.mjs")],
         lifeline: "IPC",
         logFile,
-        report: this.#report,
+        report: this.#options.report,
         onStart: (child) => {
           this.#frontDoorChild = child;
           // The other end of this channel is our own front door.
-          child.on("message", (message) => hear(message as FromFrontDoor));
+          child.on("message", (message) => onMessage(message as FromFrontDoor));
           child.once("exit", (code, signal) => {
             const why = signal ?? `exit code ${code}`;
-            reject(new StartError({ code: "FRONT_DOOR_FAILED", why, logFile }));
+            reject(new Error(`the front door did not start (${why}): see ${logFile}`));
           });
-          this.#tellFrontDoor({ kind: "LISTEN", host, port: this.#port });
+          this.#sendToFrontDoor({ kind: "LISTEN", host, port: this.#port });
           const port = this.#upstreamPort;
           if (port !== undefined) {
-            this.#tellFrontDoor({ kind: "UPSTREAM", port, key: this.#frontDoorKey });
+            this.#sendToFrontDoor({ kind: "UPSTREAM", port, key: this.#frontDoorKey });
           }
-          this.#noteProcesses();
+          this.#publishProcesses();
         },
       });
-      this.#noteProcesses();
+      this.#publishProcesses();
     });
   }
 
   #startAgent(number: number): void {
-    const { agents, containerizer, cpus, mem } = this.#options;
+    const workDirectory = this.#folder.agent(number);
     const name = `agent-${number}`;
     const argv = [
-      join(this.#bundles, "rimrock-agent.mjs"),
-      ...localAgentArguments({
-        masterUrl: this.#url,
-        workDirectory: this.#folder.agent(number),
-        containerizer,
-        number,
-        agents,
-        cpus,
-        mem,
-      }),
+      join(BUNDLES, "rimrock-agent.mjs"),
+      ...localAgentArguments({ ...this.#options, masterUrl: this.url, workDirectory, number }),
     ];
     const process = superviseProcess({
       name,
       argv,
       lifeline: "STDIN",
       logFile: this.#folder.logFile(name),
-      report: this.#report,
+      report: this.#options.report,
       onStart: (child) => {
-        child.once("exit", () => this.#noteProcesses());
-        this.#noteProcesses();
+        child.once("exit", () => this.#publishProcesses());
+        this.#publishProcesses();
       },
     });
     this.#agents.push({ process, sweep: argv });
-    this.#noteProcesses();
+    this.#publishProcesses();
   }
 
   /** Tells those who clean up after us who runs now. */
-  #noteProcesses(): void {
+  #publishProcesses(): void {
     if (this.#stopping) return;
     const wards: Ward[] = [
       { name: "control-plane", identity: this.#controlPlane?.identity() },
@@ -251,18 +234,13 @@ class LocalCluster implements Cluster {
         sweep,
       })),
     ];
-    this.#tellFrontDoor({ kind: "WARDS", wards });
-    const children: (ProcessIdentity & { name: string })[] = [];
-    for (const { name, identity } of [
-      ...wards,
-      { name: "front-door", identity: this.#frontDoor?.identity() },
-    ]) {
-      if (identity !== undefined) children.push({ name, ...identity });
-    }
+    this.#sendToFrontDoor({ kind: "WARDS", wards });
+    const all = [...wards, { name: "front-door", identity: this.#frontDoor?.identity() }];
+    const children = all.flatMap(({ name, identity }) => (identity ? [{ name, ...identity }] : []));
     this.#folder.writeProcesses(children);
   }
 
-  #tellFrontDoor(message: ToFrontDoor): void {
+  #sendToFrontDoor(message: ToFrontDoor): void {
     // One that has just died gets everything again when it is started again.
     if (this.#frontDoorChild?.connected) this.#frontDoorChild.send(message, () => {});
   }
@@ -281,28 +259,24 @@ async function freePort(host: string, port: number): Promise<number> {
   });
 }
 
-function listenError(host: string, port: number, errno: string): StartError {
-  return errno === "EADDRINUSE"
-    ? new StartError({ code: "PORT_TAKEN", host, port })
-    : new StartError({ code: "ADDRESS_UNUSABLE", host, port, errno });
+function listenError(host: string, port: number, errno: string): Error {
+  return new Error(
+    errno === "EADDRINUSE"
+      ? `port ${port} of ${host} is taken: choose another with --port (0: any free one)`
+      : `cannot listen on ${host}:${port} (${errno}): choose another address with --host or --port`,
+  );
 }
 
 /**
  * What each agent of a local cluster is started with. They share one machine, so each offers its
  * part of it: none of processors, memory, disk and ports is offered twice.
  */
-interface LocalAgentOptions {
+type LocalAgentOptions = Pick<ClusterOptions, "containerizer" | "agents" | "cpus" | "mem"> & {
   readonly masterUrl: string;
   readonly workDirectory: string;
-  readonly containerizer: string;
-  /** Of 1 to `agents`. */
+  /** From 1 to `agents`. */
   readonly number: number;
-  readonly agents: number;
-  /** What each agent offers; its share of the machine when absent. */
-  readonly cpus?: number;
-  /** MB. */
-  readonly mem?: number;
-}
+};
 
 const BYTES_PER_MB = 1024 * 1024;
 /** What Mesos leaves to the machine itself. */

@@ -23,8 +23,8 @@ import {
 } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { join, resolve } from "node:path";
+import { errnoOf } from "../shell/errno.ts";
 import { makeDirectory } from "../shell/make-directory.ts";
-import { StartError } from "./restart.ts";
 import {
   identifyProcess,
   isAlive,
@@ -59,7 +59,7 @@ const LOG_BYTES = 10 * 1024 * 1024;
 export async function openDataFolder(given: string): Promise<DataFolder> {
   const path = resolve(given);
   const processFile = join(path, "processes.json");
-  if (given === "") throw new StartError({ code: "FOLDER_NOT_NAMED" });
+  if (given === "") throw new Error("--data names no folder: write one, or leave --data out");
   createFolders(given);
   const lock = await takeLock(given, processFile);
   const writeProcesses = (children: ProcessList["children"]): void => {
@@ -99,14 +99,14 @@ function createFolders(folder: string): void {
   try {
     for (const name of ["control-plane", "agents", "logs"]) makeDirectory(join(folder, name));
     closeSync(openSync(join(folder, "processes.json"), "a"));
-    setLargeLogsAside(join(folder, "logs"));
+    rotateLargeLogs(join(folder, "logs"));
   } catch (error) {
-    throw new StartError({ code: "FOLDER_UNUSABLE", folder, errno: errnoOf(error) });
+    throw unusable(folder, error);
   }
 }
 
 /** One older file is kept of each. */
-function setLargeLogsAside(logs: string): void {
+function rotateLargeLogs(logs: string): void {
   for (const name of readdirSync(logs)) {
     const path = join(logs, name);
     if (name.endsWith(".log") && statSync(path).size > LOG_BYTES) renameSync(path, `${path}.old`);
@@ -118,15 +118,11 @@ async function takeLock(folder: string, processFile: string): Promise<Server> {
   const lock = createServer((socket) => socket.destroy());
   return await new Promise((resolve, reject) => {
     lock.once("error", (error) => {
-      const taken = errnoOf(error) === "EADDRINUSE";
+      if (errnoOf(error) !== "EADDRINUSE") return reject(unusable(folder, error));
       const pid = readProcesses(processFile)?.supervisor.pid;
-      reject(
-        new StartError(
-          taken
-            ? { code: "FOLDER_IN_USE", folder, pid }
-            : { code: "FOLDER_UNUSABLE", folder, errno: errnoOf(error) },
-        ),
-      );
+      const owner = pid === undefined ? "another process" : `process ${pid}`;
+      const hint = "stop it, or choose another folder with --data";
+      reject(new Error(`a cluster already runs on ${folder} (${owner}): ${hint}`));
     });
     lock.listen(`\0rimrock-${dev}-${ino}`, () => resolve(lock.unref()));
   });
@@ -148,7 +144,7 @@ function readProcesses(processFile: string): ProcessList | undefined {
   }
 }
 
-export function errnoOf(error: unknown): string {
-  const { code } = error as NodeJS.ErrnoException;
-  return code ?? String(error);
+function unusable(folder: string, cause: unknown): Error {
+  const hint = "choose another folder with --data";
+  return new Error(`cannot write to ${folder} (${errnoOf(cause)}): ${hint}`);
 }

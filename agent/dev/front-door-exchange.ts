@@ -14,8 +14,8 @@ import { createGzip, gzip } from "node:zlib";
 import {
   endToEnd,
   headOf,
-  isToBeGzipped,
   type RequestHead,
+  shouldGzip,
   withoutHeader,
 } from "./front-door-head.ts";
 import { RecordChunks } from "./front-door-records.ts";
@@ -23,32 +23,13 @@ import { type Refusal, refuse } from "./front-door-refusal.ts";
 import type { Upstream } from "./front-door-upstream.ts";
 
 const RETRY_FIRST_MS = 10;
-const RETRY_MOST_MS = 100;
+const RETRY_MAX_MS = 100;
 /** A longer answer is gzipped as it comes, and nobody knows its length before its end. */
-const GZIP_WHOLE_MOST_BYTES = 4 * 1024 * 1024;
-
-export interface Exchange {
-  /** Calls back once, when the response has a head: the next pipelined request may start. */
-  onAnswered(listener: () => void): void;
-  /** Calls back once, when nothing more will happen. */
-  onEnded(listener: () => void): void;
-  /** False while the client still owes a part of the body. */
-  readonly isReceived: boolean;
-  /** Answers by itself, or breaks off the answer that has begun. */
-  refuse(refusal: Refusal): void;
-  /** The client has gone: ends the request to workerd. */
-  abandon(): void;
-}
+const GZIP_WHOLE_MAX_BYTES = 4 * 1024 * 1024;
 
 interface ExchangeOptions extends FrontDoorOptions {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
-}
-
-export function startExchange(options: ExchangeOptions): Exchange {
-  const exchange = new LiveExchange(options);
-  exchange.start();
-  return exchange;
 }
 
 /** Its body is passed on as it comes, and never held: it needs no bound. */
@@ -56,7 +37,7 @@ export function isEndless({ headers }: IncomingMessage): boolean {
   return headers["content-type"] === "application/recordio";
 }
 
-class LiveExchange implements Exchange {
+export class Exchange {
   readonly #options: ExchangeOptions;
   readonly #deadlineMs: number;
   readonly #hasBody: boolean;
@@ -82,17 +63,20 @@ class LiveExchange implements Exchange {
       headers["transfer-encoding"] !== undefined || Number(headers["content-length"] ?? 0) > 0;
   }
 
-  start(): void {
+  start(): this {
     const { request, response } = this.#options;
     response.on("close", () => this.#end());
     if (Number(request.headers["content-length"]) > this.#bytesMax) this.refuse("BODY_TOO_LARGE");
     else this.#connect();
+    return this;
   }
 
+  /** False until the whole request body has arrived. */
   get isReceived(): boolean {
     return this.#options.request.complete;
   }
 
+  /** Fires once the response has a head, when the next pipelined request may start. */
   onAnswered(listener: () => void): void {
     if (this.#answered) listener();
     else this.#answeredListener = listener;
@@ -103,6 +87,7 @@ class LiveExchange implements Exchange {
     else this.#endedListener = listener;
   }
 
+  /** Cancels the request to workerd after the client has disconnected. */
   abandon(): void {
     this.#end();
   }
@@ -131,7 +116,7 @@ class LiveExchange implements Exchange {
         this.#answer(incoming);
         return;
       }
-      this.#tellHangUp(incoming);
+      this.#reportHangUp(incoming);
       reset(outgoing);
     });
     outgoing.on("socket", (socket) => {
@@ -151,7 +136,7 @@ class LiveExchange implements Exchange {
       return;
     }
     this.#retryTimer = setTimeout(() => this.#connect(), this.#retryMs);
-    this.#retryMs = Math.min(2 * this.#retryMs, RETRY_MOST_MS);
+    this.#retryMs = Math.min(2 * this.#retryMs, RETRY_MAX_MS);
   }
 
   #requestHeaders(endToEndHeaders: readonly string[]): string[] {
@@ -209,12 +194,16 @@ class LiveExchange implements Exchange {
   #answer(incoming: IncomingMessage): void {
     this.#incoming = incoming;
     const { request, response, maxRecordBytes } = this.#options;
+    incoming.on("error", () => response.destroy());
+    incoming.on("close", () => {
+      if (!incoming.complete) response.destroy();
+    });
     const status = incoming.statusCode ?? 502;
     const headers = endToEnd(incoming.rawHeaders);
-    const gzipped = isToBeGzipped(request, incoming);
+    const gzipped = shouldGzip(request, incoming);
     const kept = gzipped ? withoutHeader(headers, "content-length") : headers;
     if (gzipped) kept.push("Content-Encoding", "gzip");
-    if (gzipped && Number(incoming.headers["content-length"]) <= GZIP_WHOLE_MOST_BYTES) {
+    if (gzipped && Number(incoming.headers["content-length"]) <= GZIP_WHOLE_MAX_BYTES) {
       this.#answerWhole(incoming, kept);
       return;
     }
@@ -227,10 +216,6 @@ class LiveExchange implements Exchange {
       gzipped ? incoming.pipe(createGzip()) : incoming,
       records ? new RecordChunks(maxRecordBytes) : undefined,
     );
-    incoming.on("error", () => response.destroy());
-    incoming.on("close", () => {
-      if (!incoming.complete) response.destroy();
-    });
     this.#markAnswered();
   }
 
@@ -239,10 +224,6 @@ class LiveExchange implements Exchange {
     const { response } = this.#options;
     const pieces: Buffer[] = [];
     incoming.on("data", (piece: Buffer) => pieces.push(piece));
-    incoming.on("error", () => response.destroy());
-    incoming.on("close", () => {
-      if (!incoming.complete) response.destroy();
-    });
     incoming.on("end", () => {
       gzip(Buffer.concat(pieces), (error, zipped) => {
         if (this.#ended) return;
@@ -250,11 +231,8 @@ class LiveExchange implements Exchange {
           response.destroy();
           return;
         }
-        const length = ["Content-Length", String(zipped.length)];
-        response.writeHead(incoming.statusCode ?? 502, incoming.statusMessage ?? "", [
-          ...headers,
-          ...length,
-        ]);
+        const all = [...headers, "Content-Length", String(zipped.length)];
+        response.writeHead(incoming.statusCode ?? 502, incoming.statusMessage ?? "", all);
         response.end(zipped);
       });
     });
@@ -288,6 +266,7 @@ class LiveExchange implements Exchange {
     });
   }
 
+  /** Sends an error response, or aborts a response that has already started. */
   refuse(refusal: Refusal): void {
     const { response, lingerMs } = this.#options;
     this.#refused = true;
@@ -299,7 +278,7 @@ class LiveExchange implements Exchange {
   }
 
   /** The client of a stream has gone, while the master was still there. */
-  #tellHangUp(incoming: IncomingMessage | undefined): void {
+  #reportHangUp(incoming: IncomingMessage | undefined): void {
     if (incoming === undefined || incoming.destroyed || incoming.complete) return;
     for (const header of ["Mesos-Stream-Id", "Rimrock-Call-Name"] as const) {
       const value = incoming.headers[header.toLowerCase()];
@@ -324,7 +303,7 @@ class LiveExchange implements Exchange {
     // before it.
     const isAwaited = outgoing?.writableFinished === true && !this.#answered;
     if (!whole && !isAwaited && outgoing !== undefined) {
-      this.#tellHangUp(this.#incoming);
+      this.#reportHangUp(this.#incoming);
       reset(outgoing);
     }
     this.#options.request.resume();

@@ -128,7 +128,7 @@ function isLoopback(address: string): boolean {
  * more for a client that takes them. Event streams never are: their records would wait for a full
  * block.
  */
-export function isToBeGzipped(request: IncomingMessage, answer: IncomingMessage): boolean {
+export function shouldGzip(request: IncomingMessage, answer: IncomingMessage): boolean {
   const { headers, statusCode } = answer;
   // Only a stream has no length.
   const length = Number(headers["content-length"] ?? 0);

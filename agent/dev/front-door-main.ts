@@ -5,39 +5,45 @@ import type { AddressInfo } from "node:net";
 import { REQUEST_BYTES } from "../../worker/protocol/limits.ts";
 import { unreachable } from "../../worker/std/assert.ts";
 import { createFrontDoor } from "./front-door.ts";
-import type { FromFrontDoor, ToFrontDoor } from "./front-door-messages.ts";
 import { createUpstream } from "./front-door-upstream.ts";
-import { cleanUpWards, type Ward } from "./supervised-process.ts";
+import { cleanUpWard, type Ward } from "./supervised-process.ts";
 
-/** workerd starts again in a fraction of this. */
-const UNAVAILABLE_WAIT_MS = 1_500;
-/** As Node's own servers have them: a slow uplink needs minutes for the largest body. */
-const HEAD_TIMEOUT_MS = 60_000;
-const REQUEST_TIMEOUT_MS = 300_000;
-/** A client that sends 100 MB before it looks for an answer gets them through in less. */
-const LINGER_MS = 30_000;
-/** Events and records of logs stay far below; a snapshot of a large state passes in pieces. */
-const MAX_RECORD_BYTES = 8 * 1024 * 1024;
+/** Messages between the supervisor and this process, over Node's IPC channel. */
+export type ToFrontDoor =
+  /** First of all: where to listen. */
+  | { readonly kind: "LISTEN"; readonly host: string; readonly port: number }
+  /** Where workerd listens, on the loopback interface, and what opens it the front door's route. */
+  | { readonly kind: "UPSTREAM"; readonly port: number; readonly key: string }
+  /** What to clean up should the supervisor die; replaces the list before. */
+  | { readonly kind: "WARDS"; readonly wards: readonly Ward[] };
+
+export type FromFrontDoor =
+  | { readonly kind: "LISTENING"; readonly port: number }
+  | { readonly kind: "FAILED"; readonly errno: string };
 
 const upstream = createUpstream();
 const server = createFrontDoor({
   upstream,
   maxRequestBytes: REQUEST_BYTES,
-  maxRecordBytes: MAX_RECORD_BYTES,
-  unavailableWaitMs: UNAVAILABLE_WAIT_MS,
-  headTimeoutMs: HEAD_TIMEOUT_MS,
-  requestTimeoutMs: REQUEST_TIMEOUT_MS,
-  lingerMs: LINGER_MS,
+  // Events and log records are far smaller; a large state snapshot passes through in pieces.
+  maxRecordBytes: 8 * 1024 * 1024,
+  // workerd restarts in a fraction of this time.
+  unavailableWaitMs: 1_500,
+  // Node's own defaults: a slow uplink needs minutes for the largest body.
+  headTimeoutMs: 60_000,
+  requestTimeoutMs: 300_000,
+  // Long enough for a client that sends 100 MB before it reads the response.
+  lingerMs: 30_000,
 });
 let wards: readonly Ward[] = [];
 
 server.on("listening", () => {
   // A server that listens on TCP has an AddressInfo.
   const { port } = server.address() as AddressInfo;
-  tell({ kind: "LISTENING", port });
+  send({ kind: "LISTENING", port });
 });
 server.on("error", (error: NodeJS.ErrnoException) => {
-  tell({ kind: "FAILED", errno: error.code ?? error.message });
+  send({ kind: "FAILED", errno: error.code ?? error.message });
   process.exitCode = 1;
   process.disconnect();
 });
@@ -64,9 +70,9 @@ process.on("disconnect", () => {
   upstream.close();
   server.close();
   server.closeAllConnections();
-  void cleanUpWards(wards).then(() => process.exit());
+  void Promise.all(wards.map(cleanUpWard)).then(() => process.exit());
 });
 
-function tell(message: FromFrontDoor): void {
+function send(message: FromFrontDoor): void {
   process.send?.(message);
 }

@@ -104,8 +104,7 @@ export function endConnection(
     socket.destroy();
     return;
   }
-  const { status, sentence } = headRefusal(error);
-  socket.end(closingAnswer(status, sentence));
+  socket.end(headRefusal(error));
   const timer = setTimeout(() => socket.destroy(), lingerMs);
   socket.once("close", () => clearTimeout(timer));
 }
@@ -118,21 +117,12 @@ function closingAnswer(status: number, sentence: string, headers = ""): string {
   );
 }
 
-function headRefusal({ code, message }: NodeJS.ErrnoException): {
-  readonly status: number;
-  readonly sentence: string;
-} {
-  switch (code) {
-    case "HPE_HEADER_OVERFLOW":
-      return { status: 431, sentence: "The request's path and headers are too long together.\n" };
-    case TOO_SLOW:
-      return { status: 408, sentence: "The request's head did not arrive in time.\n" };
-    default:
-      return {
-        status: 400,
-        sentence: `This is not a well-formed HTTP/1.1 request (${code ?? message}).\n`,
-      };
+function headRefusal({ code, message }: NodeJS.ErrnoException): string {
+  if (code === "HPE_HEADER_OVERFLOW") {
+    return closingAnswer(431, "The request's path and headers are too long together.\n");
   }
+  if (code === TOO_SLOW) return closingAnswer(408, "The request's head did not arrive in time.\n");
+  return closingAnswer(400, `This is not a well-formed HTTP/1.1 request (${code ?? message}).\n`);
 }
 
 /** The code of Node's error for a request that takes longer than the server allows. */

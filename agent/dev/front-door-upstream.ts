@@ -61,10 +61,10 @@ export function createUpstream(port?: number): Upstream {
       if (current === undefined || currentKey === undefined) return;
       const headers = { "Rimrock-Front-Door": currentKey, [header]: value };
       const options = { host: "127.0.0.1", port: current, method: "POST", path: HANG_UP_PATH };
-      const told = request({ agent, ...options, headers: { ...headers, "Content-Length": 0 } });
-      told.on("error", () => {});
-      told.on("response", (answer) => answer.resume());
-      told.end();
+      const notice = request({ agent, ...options, headers: { ...headers, "Content-Length": 0 } });
+      notice.on("error", () => {});
+      notice.on("response", (answer) => answer.resume());
+      notice.end();
     },
     moveTo: (next, key) => {
       current = next;

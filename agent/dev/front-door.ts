@@ -25,12 +25,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import {
-  type Exchange,
-  type FrontDoorOptions,
-  isEndless,
-  startExchange,
-} from "./front-door-exchange.ts";
+import { Exchange, type FrontDoorOptions, isEndless } from "./front-door-exchange.ts";
 import { endConnection, refuse, refuseTunnel, TOO_SLOW } from "./front-door-refusal.ts";
 
 /** How often requests are looked at that take too long, ms. */
@@ -64,7 +59,7 @@ export function createFrontDoor(options: FrontDoorOptions): Server {
     const lane = lanes.get(request.socket);
     if (lane === undefined) throw new Error("a request arrived on a connection that never opened");
     if (!isEndless(request)) watchBody(request, lane, requestTimeoutMs);
-    lane.enter(() => startExchange({ request, response, ...options }));
+    lane.enter(() => new Exchange({ request, response, ...options }).start());
   };
   server.on("request", accept);
   server.on("checkContinue", (request, response) => {

@@ -3,13 +3,12 @@
  * it keeps dying young, and in the end rarely and silently. What the master removed stays away.
  */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
-import { unreachable } from "../../worker/std/assert.ts";
 import { REMOVED_BY_MASTER } from "../shell/exit-codes.ts";
 
 /** All within a second, with the time a start takes. */
 const LAST_DELAY_MS = 500;
 const DELAYS_MS = [0, 100, 200, 400, LAST_DELAY_MS];
-const HOPELESS_DELAY_MS = 5_000;
+const CRASH_LOOP_DELAY_MS = 5_000;
 const LIVED_LONG_MS = 10_000;
 const LOG_TAIL_BYTES = 2_048;
 
@@ -31,19 +30,19 @@ export interface Restart {
 
 /** Of one process: what to do about its next death. */
 export function createRestartPolicy(): (death: Death) => Restart {
-  let youngDeaths = 0;
+  let earlyExits = 0;
   return (death) => {
     if (death.code === REMOVED_BY_MASTER) {
       return { delayMs: undefined, line: `${how(death)}: it is not started again` };
     }
-    youngDeaths = death.livedMs < LIVED_LONG_MS ? youngDeaths + 1 : 1;
+    earlyExits = death.livedMs < LIVED_LONG_MS ? earlyExits + 1 : 1;
     // SIGKILL is somebody's doing, not the process' own: no reason to give it up.
     const delayMs =
-      DELAYS_MS[youngDeaths - 1] ?? (death.signal === "SIGKILL" ? LAST_DELAY_MS : undefined);
+      DELAYS_MS[earlyExits - 1] ?? (death.signal === "SIGKILL" ? LAST_DELAY_MS : undefined);
     if (delayMs !== undefined) return { delayMs, line: `${how(death)}: starting it again` };
-    const firstTime = youngDeaths === DELAYS_MS.length + 1;
-    const line = `${how(death)} again: trying every ${HOPELESS_DELAY_MS / 1_000} s`;
-    return { delayMs: HOPELESS_DELAY_MS, line: firstTime ? line : undefined };
+    const firstTime = earlyExits === DELAYS_MS.length + 1;
+    const line = `${how(death)} again: trying every ${CRASH_LOOP_DELAY_MS / 1_000} s`;
+    return { delayMs: CRASH_LOOP_DELAY_MS, line: firstTime ? line : undefined };
   };
 }
 
@@ -66,64 +65,5 @@ function lastLine(path: string): string {
   } catch {
     // The log is only quoted; the exit code stands.
     return "no log";
-  }
-}
-
-type StartFailure =
-  | { readonly code: "FOLDER_NOT_NAMED" }
-  | { readonly code: "FOLDER_IN_USE"; readonly folder: string; readonly pid: number | undefined }
-  | { readonly code: "FOLDER_UNUSABLE"; readonly folder: string; readonly errno: string }
-  | { readonly code: "PORT_REFUSED_BY_CLIENTS"; readonly port: number }
-  | { readonly code: "PORT_TAKEN"; readonly host: string; readonly port: number }
-  | {
-      readonly code: "ADDRESS_UNUSABLE";
-      readonly host: string;
-      readonly port: number;
-      readonly errno: string;
-    }
-  | { readonly code: "CONTROL_PLANE_FAILED"; readonly why: string; readonly logFile: string }
-  | { readonly code: "FRONT_DOOR_FAILED"; readonly why: string; readonly logFile: string };
-
-export class StartError extends Error {
-  override readonly name = "StartError";
-  readonly failure: StartFailure;
-
-  constructor(failure: StartFailure) {
-    super(sentenceOf(failure));
-    this.failure = failure;
-  }
-}
-
-function sentenceOf(failure: StartFailure): string {
-  switch (failure.code) {
-    case "FOLDER_IN_USE": {
-      const who = failure.pid === undefined ? "another process" : `process ${failure.pid}`;
-      return (
-        `a cluster already runs on ${failure.folder} (${who}): ` +
-        "stop it, or choose another folder with --data"
-      );
-    }
-    case "FOLDER_NOT_NAMED":
-      return "--data names no folder: write one, or leave --data out";
-    case "FOLDER_UNUSABLE":
-      return `cannot write to ${failure.folder} (${failure.errno}): choose another folder with --data`;
-    case "PORT_REFUSED_BY_CLIENTS":
-      return (
-        `port ${failure.port} belongs to another protocol: browsers and fetch refuse to call it; ` +
-        "choose another with --port"
-      );
-    case "PORT_TAKEN":
-      return `port ${failure.port} of ${failure.host} is taken: choose another with --port (0: any free one)`;
-    case "ADDRESS_UNUSABLE":
-      return (
-        `cannot listen on ${failure.host}:${failure.port} (${failure.errno}): ` +
-        "choose another address with --host or --port"
-      );
-    case "CONTROL_PLANE_FAILED":
-      return `the control plane did not start (${failure.why}): see ${failure.logFile}`;
-    case "FRONT_DOOR_FAILED":
-      return `the front door did not start (${failure.why}): see ${failure.logFile}`;
-    default:
-      return unreachable(failure);
   }
 }

@@ -88,20 +88,17 @@ async function endChild(
   identity: ProcessIdentity,
   graceMs: number,
 ): Promise<boolean> {
-  const ended = new Promise<boolean>((resolve) => child.once("exit", () => resolve(true)));
+  const ended = new Promise((resolve) => child.once("exit", resolve));
   child.stdin?.end();
   if (child.connected) child.disconnect();
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<boolean>((resolve) => {
-    timer = setTimeout(() => resolve(false), graceMs);
-  });
-  const byItself = await Promise.race([ended, late]);
-  clearTimeout(timer);
-  if (!byItself) {
+  let isKilled = false;
+  const timer = setTimeout(() => {
+    isKilled = true;
     killNow(identity);
-    await ended;
-  }
-  return byItself;
+  }, graceMs);
+  await ended;
+  clearTimeout(timer);
+  return !isKilled;
 }
 
 /**
@@ -170,11 +167,7 @@ export async function untilEnded(
  *
  * Resolves when every sweep has ended.
  */
-export async function cleanUpWards(wards: readonly Ward[]): Promise<void> {
-  await Promise.all(wards.map(cleanUpWard));
-}
-
-async function cleanUpWard({ identity, sweep }: Ward): Promise<void> {
+export async function cleanUpWard({ identity, sweep }: Ward): Promise<void> {
   if (sweep === undefined) {
     if (identity !== undefined) killNow(identity);
   } else if (identity === undefined || !isAlive(identity)) {
