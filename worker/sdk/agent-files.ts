@@ -78,20 +78,20 @@ async function openAnswer(
     silence.abort(new SchedulerError("UNAVAILABLE", message));
   };
   let timer = setTimeout(giveUp, SILENCE_MS);
-  const heard = (): void => {
+  const resetTimer = (): void => {
     clearTimeout(timer);
     timer = setTimeout(giveUp, SILENCE_MS);
   };
   try {
     const response = await operator.openAgentAnswer(agentId, call, { accept, signal });
-    heard();
+    resetTimer();
     const done = (): void => clearTimeout(timer);
     const close = (): void => {
       done();
       response.body?.cancel().catch(() => {});
     };
     const type = response.headers.get("Content-Type");
-    return { type, bytes: bytesOf(response, { signal, heard, done }), close };
+    return { type, bytes: bytesOf(response, { signal, resetTimer, done }), close };
   } catch (cause) {
     clearTimeout(timer);
     throw cause;
@@ -100,14 +100,18 @@ async function openAnswer(
 
 async function* bytesOf(
   response: Response,
-  watch: { readonly signal: AbortSignal; readonly heard: () => void; readonly done: () => void },
+  watch: {
+    readonly signal: AbortSignal;
+    readonly resetTimer: () => void;
+    readonly done: () => void;
+  },
 ): AsyncGenerator<Uint8Array, void> {
   const reader = response.body?.getReader();
   try {
     for (;;) {
       const read = await (reader && abortable(reader.read(), watch.signal));
       if (read === undefined || read.done) return;
-      watch.heard();
+      watch.resetTimer();
       yield read.value;
     }
   } catch (cause) {

@@ -16,7 +16,7 @@ import { codeOfErrorEvent, SchedulerError } from "./error.ts";
 import type { SchedulerEvent } from "./event.ts";
 import { eventStream } from "./event-stream.ts";
 import { type CallOptions, failure, type MasterClient } from "./master-client.ts";
-import { isTakenOver, REPEATED_WITHIN_MS } from "./taken-over.ts";
+import { operatorCall } from "./operator.ts";
 
 const PATH = "/api/v1/scheduler";
 const STREAM_ID_HEADER = "Mesos-Stream-Id";
@@ -85,7 +85,7 @@ export class Connection {
       const { error, upMs } = await this.#stream(sink, signal);
       const wasUp = upMs !== undefined;
       if (signal.aborted) break;
-      if (!error.retryable && !(await this.#isOwnRepetition(error, upMs, signal))) {
+      if (!error.retryable && !(await this.#isOwnDuplicate(error, upMs, signal))) {
         end = error;
         break;
       }
@@ -101,7 +101,7 @@ export class Connection {
   }
 
   /** Whether it was a SUBSCRIBE of our own, underway twice, that replaced the stream. */
-  async #isOwnRepetition(
+  async #isOwnDuplicate(
     error: SchedulerError,
     upMs: number | undefined,
     signal: AbortSignal,
@@ -301,4 +301,35 @@ function endOfStream(message: string, wasUp: boolean): SchedulerError {
   const code = codeOfErrorEvent(message);
   const sentence = `the master ended the subscription: ${message}`;
   return new SchedulerError(code === "REFUSED" && wasUp ? "STREAM_ENDED" : code, sentence);
+}
+
+/** A repeated request arrives within this time of the first one. */
+const REPEATED_WITHIN_MS = 10_000;
+/** Masters notice a reader that has gone with one of the next heartbeats. */
+const NOTICED_WITHIN_MS = 60_000;
+
+/** True also when the master does not say: nobody is to be driven out by mistake. */
+async function isTakenOver(
+  client: MasterClient,
+  frameworkId: FrameworkId,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const untilMs = Date.now() + NOTICED_WITHIN_MS;
+  for (let attempt = 0; Date.now() < untilMs && !signal.aborted; attempt++) {
+    try {
+      const { get_frameworks } = await client.ask(operatorCall({ type: "GET_FRAMEWORKS" }), {
+        signal,
+      });
+      const ours = get_frameworks?.frameworks?.find(
+        ({ framework_info }) => framework_info.id?.value === frameworkId,
+      );
+      if (ours === undefined) return true;
+      if (!ours.connected) return false;
+    } catch (error) {
+      if (!SchedulerError.is(error)) throw error;
+      return true;
+    }
+    await pause(backOffMs({ initialMs: 1_000, maxMs: 10_000 }, attempt, 0.5), signal);
+  }
+  return true;
 }

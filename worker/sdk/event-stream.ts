@@ -11,6 +11,7 @@ import { describeRecordError, RecordDecoder } from "../protocol/wire/record-io.t
 import { SchedulerError } from "./error.ts";
 import { type Decoded, fromWire } from "./event.ts";
 import { failure } from "./master-client.ts";
+import { abortable } from "./transport.ts";
 
 export interface EventStreamOptions {
   readonly response: Response;
@@ -58,28 +59,20 @@ async function watched(
   options: EventStreamOptions,
 ): Promise<Uint8Array> {
   const { url, signal } = options;
-  let stop = (): void => {};
-  const stopped = new Promise<never>((_, reject) => {
-    const abort = (): void => reject(signal.reason);
-    const silence = (): void => {
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const silence = new Promise<never>((_, reject) => {
+    timer = setTimeout(() => {
       const seconds = Math.round(timeoutMs / 100) / 10;
       reject(new SchedulerError("HEARTBEAT_LOST", `nothing came from ${url} for ${seconds} s`));
-    };
-    const timer = setTimeout(silence, timeoutMs);
-    if (signal.aborted) abort();
-    signal.addEventListener("abort", abort, { once: true });
-    stop = () => {
-      clearTimeout(timer);
-      signal.removeEventListener("abort", abort);
-    };
+    }, timeoutMs);
   });
   try {
-    const { done, value } = await Promise.race([reader.read(), stopped]);
+    const { done, value } = await abortable(Promise.race([reader.read(), silence]), signal);
     if (!done) return value;
   } catch (cause) {
     throw failure(cause, url, signal);
   } finally {
-    stop();
+    if (timer !== undefined) clearTimeout(timer);
   }
   throw new SchedulerError("STREAM_ENDED", `${url} ended the event stream`);
 }

@@ -42,16 +42,12 @@ export class Operator {
   }
 
   ask(call: master.Call, options: CallOptions = {}): Promise<master.Response> {
-    const post = { path: "/api/v1", name: "mesos.v1.master.Call", message: call } as const;
-    return this.#client.ask({ ...post, answer: "mesos.v1.master.Response" }, options);
+    return this.#client.ask(operatorCall(call), options);
   }
 
   /** A call that changes the cluster: it is answered with nothing, once it is carried out. */
   change(call: master.Call, options: CallOptions = {}): Promise<void> {
-    return this.#client.post(
-      { path: "/api/v1", name: "mesos.v1.master.Call", message: call },
-      options,
-    );
+    return this.#client.post(operatorCall(call), options);
   }
 
   /** One of Rimrock's own questions, by its path: "/policy", "/audit?limit=5". */
@@ -78,9 +74,7 @@ export class Operator {
   }
 
   askAgent(agentId: string, call: agent.Call, options: CallOptions = {}): Promise<agent.Response> {
-    const path = agentPath(agentId);
-    const post = { path, name: "mesos.v1.agent.Call", message: call } as const;
-    return this.#client.ask({ ...post, answer: "mesos.v1.agent.Response" }, options);
+    return this.#client.ask(agentCall(agentId, call), options);
   }
 
   /** The agent's answer with its body unread; the caller bounds the wait. */
@@ -89,10 +83,7 @@ export class Operator {
     call: agent.Call,
     { accept, signal }: { readonly accept: string; readonly signal: AbortSignal },
   ): Promise<Response> {
-    const headers = { Accept: accept };
-    const path = agentPath(agentId);
-    const post = { path, name: "mesos.v1.agent.Call", message: call, headers } as const;
-    return this.#client.open(post, signal);
+    return this.#client.open({ ...agentCall(agentId, call), headers: { Accept: accept } }, signal);
   }
 
   /**
@@ -104,12 +95,8 @@ export class Operator {
     call: agent.Call,
     signal: AbortSignal,
   ): Promise<AsyncGenerator<agent.ProcessIO, void>> {
-    const path = agentPath(agentId);
-    const headers = {
-      Accept: "application/recordio",
-      "Message-Accept": "application/x-protobuf",
-    };
-    const post = { path, name: "mesos.v1.agent.Call", message: call, headers } as const;
+    const headers = { Accept: "application/recordio", "Message-Accept": "application/x-protobuf" };
+    const post = { ...agentCall(agentId, call), headers };
     return processOutput(await this.#client.open(post, signal), signal);
   }
 
@@ -149,4 +136,14 @@ export class Operator {
 
 function agentPath(agentId: string): string {
   return `/agent/${encodeURIComponent(agentId)}/api/v1`;
+}
+
+export function operatorCall(message: master.Call) {
+  const answer = "mesos.v1.master.Response";
+  return { path: "/api/v1", name: "mesos.v1.master.Call", message, answer } as const;
+}
+
+function agentCall(agentId: string, message: agent.Call) {
+  const answer = "mesos.v1.agent.Response";
+  return { path: agentPath(agentId), name: "mesos.v1.agent.Call", message, answer } as const;
 }

@@ -2,14 +2,15 @@
  * Asks the master for the state of what a framework believes to be alive, on every new stream and
  * again with back-off until each is answered. The answers are ordinary events.
  */
+
 import { TASKS_PER_RECONCILE } from "../protocol/limits.ts";
+import { isTerminal } from "../protocol/task-state.ts";
 import type * as mesos from "../protocol/v1/mesos.ts";
 import type * as wire from "../protocol/v1/scheduler.ts";
 import { type BackOffOptions, backOffMs, pause } from "./back-off.ts";
 import type { Connection } from "./connection.ts";
 import { SchedulerError } from "./error.ts";
-import { OperationLedger } from "./operation-ledger.ts";
-import { TaskLedger } from "./task-ledger.ts";
+import { Ledger } from "./ledger.ts";
 
 interface ReconciliationOptions {
   readonly connection: Connection;
@@ -19,10 +20,23 @@ interface ReconciliationOptions {
 
 type Question = Pick<wire.Call, "type" | "reconcile" | "reconcile_operations">;
 
+const IS_OPERATION_TERMINAL: { readonly [S in mesos.OperationState]: boolean } = {
+  OPERATION_UNSUPPORTED: false,
+  OPERATION_PENDING: false,
+  OPERATION_RECOVERING: false,
+  OPERATION_UNKNOWN: false,
+  OPERATION_UNREACHABLE: false,
+  OPERATION_FINISHED: true,
+  OPERATION_FAILED: true,
+  OPERATION_ERROR: true,
+  OPERATION_DROPPED: true,
+  OPERATION_GONE_BY_OPERATOR: true,
+};
+
 export class Reconciliation {
   readonly #options: ReconciliationOptions;
-  readonly tasks = new TaskLedger();
-  readonly operations = new OperationLedger();
+  readonly #tasks = new Ledger();
+  readonly #operations = new Ledger();
   /** Ends the round that the next one replaces. */
   #round = new AbortController();
   #isAsking = false;
@@ -40,8 +54,8 @@ export class Reconciliation {
     session.addEventListener("abort", () => round.abort(), { once: true, signal: round.signal });
     this.#isAsking = false;
     if (takesOver) this.#ask({ type: "RECONCILE", reconcile: {} }, round.signal);
-    this.tasks.askAll();
-    this.operations.askAll();
+    this.#tasks.askAll();
+    this.#operations.askAll();
     this.#askUntilAnswered();
   }
 
@@ -49,11 +63,28 @@ export class Reconciliation {
     this.#round.abort();
   }
 
-  /** Nobody knows whether these were carried out. */
+  /** Records an ACCEPT before it is sent: from then on, its tasks and operations may exist. */
+  accepting(operations: readonly mesos.OfferOperation[]): void {
+    for (const task of tasksOf(operations))
+      this.#tasks.add(task.task_id.value, task.agent_id.value);
+    for (const { id } of operations) if (id !== undefined) this.#operations.add(id.value);
+  }
+
+  /** Reconciles an ACCEPT whose outcome is unknown. */
   askFor(operations: readonly mesos.OfferOperation[]): void {
-    this.tasks.ask(this.tasks.launched(operations));
-    this.operations.ask(this.operations.accepted(operations));
+    this.accepting(operations);
+    for (const task of tasksOf(operations)) this.#tasks.ask(task.task_id.value);
+    for (const { id } of operations) if (id !== undefined) this.#operations.ask(id.value);
     this.#askUntilAnswered();
+  }
+
+  taskUpdated({ task_id, state, agent_id }: mesos.TaskStatus): void {
+    this.#tasks.update(task_id.value, { isTerminal: isTerminal(state), agentId: agent_id?.value });
+  }
+
+  operationUpdated({ operation_id, state, agent_id }: mesos.OperationStatus): void {
+    const status = { isTerminal: IS_OPERATION_TERMINAL[state], agentId: agent_id?.value };
+    if (operation_id !== undefined) this.#operations.update(operation_id.value, status);
   }
 
   async #askUntilAnswered(): Promise<void> {
@@ -74,12 +105,14 @@ export class Reconciliation {
 
   #questions(): readonly Question[] {
     const questions: Question[] = [];
-    const tasks = this.tasks.unanswered();
+    const tasks = this.#tasks.unanswered().map(({ id, agent_id }) => ({ task_id: id, agent_id }));
     for (let from = 0; from < tasks.length; from += TASKS_PER_RECONCILE) {
       const reconcile = { tasks: tasks.slice(from, from + TASKS_PER_RECONCILE) };
       questions.push({ type: "RECONCILE", reconcile });
     }
-    const operations = this.operations.unanswered();
+    const operations = this.#operations
+      .unanswered()
+      .map(({ id, agent_id }) => ({ operation_id: id, agent_id }));
     if (operations.length > 0) {
       questions.push({ type: "RECONCILE_OPERATIONS", reconcile_operations: { operations } });
     }
@@ -94,4 +127,11 @@ export class Reconciliation {
       if (!SchedulerError.is(error)) throw error;
     }
   }
+}
+
+function tasksOf(operations: readonly mesos.OfferOperation[]): readonly mesos.TaskInfo[] {
+  return operations.flatMap(({ launch, launch_group }) => [
+    ...(launch?.task_infos ?? []),
+    ...(launch_group?.task_group.tasks ?? []),
+  ]);
 }

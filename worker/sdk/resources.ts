@@ -160,11 +160,7 @@ function replaced(
   resources: readonly mesos.Resource[],
   left: ReadonlyMap<mesos.Resource, mesos.Resource | undefined>,
 ): mesos.Resource[] {
-  return resources.flatMap((resource) => {
-    if (!left.has(resource)) return [resource];
-    const rest = left.get(resource);
-    return rest === undefined ? [] : [rest];
-  });
+  return resources.flatMap((it) => (left.has(it) ? (left.get(it) ?? []) : it));
 }
 
 /** Both forms of a reservation: the old one has a role, the new one a stack. */

@@ -87,7 +87,7 @@ async function* pieces(
       if (most === 0 && wasEnded && log.isAtEnd) return;
     } catch (error) {
       if (signal.aborted) return;
-      if (!mayCome(error)) throw error;
+      if (!isTransient(error)) throw error;
       if (wasEnded) {
         failedSinceMs ??= Date.now();
         if (Date.now() - failedSinceMs >= options.graceMs) throw error;
@@ -100,27 +100,19 @@ async function* pieces(
 }
 
 /** A task's end as something that a pause can be cut short with. */
-function watchEnd(
-  ended: Promise<void>,
-  signal: AbortSignal,
-): { readonly ended: boolean; readonly signal: AbortSignal } {
+function watchEnd(ended: Promise<void>, signal: AbortSignal) {
   const controller = new AbortController();
-  let isEnded = false;
+  const writer = { ended: false, signal: controller.signal };
   const end = (): void => {
-    isEnded = true;
+    writer.ended = true;
     controller.abort();
   };
   ended.then(end, end);
   signal.addEventListener("abort", () => controller.abort(), { once: true });
-  return {
-    get ended() {
-      return isEnded;
-    },
-    signal: controller.signal,
-  };
+  return writer;
 }
 
 /** Not there yet, or not to be reached now. */
-function mayCome(error: unknown): boolean {
+function isTransient(error: unknown): boolean {
   return SchedulerError.is(error) && (error.retryable || error.code === "NOT_FOUND");
 }

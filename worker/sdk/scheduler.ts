@@ -32,6 +32,7 @@ import { Connection } from "./connection.ts";
 import { SchedulerError } from "./error.ts";
 import type { SchedulerEvent, SchedulerEventType } from "./event.ts";
 import { Inbox } from "./inbox.ts";
+import { RecentUpdates } from "./ledger.ts";
 import { type CallOptions, MasterClient } from "./master-client.ts";
 import { Reconciliation } from "./reconciliation.ts";
 import { httpTransport, type Transport } from "./transport.ts";
@@ -90,6 +91,7 @@ export class Scheduler {
   readonly #client: MasterClient;
   readonly #connection: Connection;
   readonly #reconciliation: Reconciliation;
+  readonly #updates = new RecentUpdates();
   readonly #suppressedRoles = new Set<string>();
   readonly #acknowledging = new Set<Promise<void>>();
   #framework: mesos.FrameworkInfo;
@@ -145,7 +147,7 @@ export class Scheduler {
     const session = { abort: new AbortController(), inbox: new Inbox<SchedulerEvent>(INBOX_LIMIT) };
     this.#session = session;
     this.#tearingDown = false;
-    this.#reconciliation.tasks.forgetDelivered();
+    this.#updates.forgetDelivered();
     const stop = (): void => end(session);
     if (options.signal?.aborted) stop();
     options.signal?.addEventListener("abort", stop, { once: true });
@@ -189,9 +191,7 @@ export class Scheduler {
    * tasks.
    */
   async accept(accept: wire.CallAccept, options: CallOptions = {}): Promise<void> {
-    const { tasks, operations } = this.#reconciliation;
-    tasks.launched(accept.operations ?? []);
-    operations.accepted(accept.operations ?? []);
+    this.#reconciliation.accepting(accept.operations ?? []);
     try {
       await this.#connection.once({ type: "ACCEPT", accept }, options);
     } catch (error) {
@@ -257,7 +257,7 @@ export class Scheduler {
     const { offerConstraints = this.#offerConstraints, ...callOptions } = options;
     const id = this.frameworkId;
     const framework_info = { ...framework, ...(id && { id: { value: id } }) };
-    const update_framework = { framework_info, ...this.#wishes(offerConstraints) };
+    const update_framework = { framework_info, ...this.#offerSettings(offerConstraints) };
     await this.#connection.repeated({ type: "UPDATE_FRAMEWORK", update_framework }, callOptions);
     this.#framework = framework_info;
     this.#offerConstraints = offerConstraints;
@@ -314,7 +314,7 @@ export class Scheduler {
     return {
       type: "SUBSCRIBE",
       ...(id && { framework_id: id }),
-      subscribe: { framework_info, ...this.#wishes(this.#offerConstraints) },
+      subscribe: { framework_info, ...this.#offerSettings(this.#offerConstraints) },
     };
   }
 
@@ -323,7 +323,7 @@ export class Scheduler {
   }
 
   /** What is not said again with a description is dropped by the master. */
-  #wishes(
+  #offerSettings(
     offer_constraints: wire.OfferConstraints | undefined,
   ): Pick<wire.CallSubscribe, "suppressed_roles" | "offer_constraints"> {
     const suppressed_roles = [...this.#suppressedRoles];
@@ -343,7 +343,7 @@ export class Scheduler {
         },
         lost: (error, retryMs) => {
           this.#reconciliation.stop();
-          inbox.discard((event) => OF_ONE_STREAM.has(event.type));
+          inbox.discard((event) => STREAM_SCOPED.has(event.type));
           if (this.#tearingDown) return;
           inbox.put({ type: "DISCONNECTED", error, retry_in_ms: Math.round(retryMs) });
         },
@@ -357,7 +357,6 @@ export class Scheduler {
 
   /** What an event changes here when it comes; false: the author has it already, or need not. */
   #arrived(event: SchedulerEvent, { inbox, abort }: Session): boolean {
-    const { tasks, operations } = this.#reconciliation;
     switch (event.type) {
       case "SUBSCRIBED": {
         const takesOver = !event.resumed && this.#framework.id !== undefined;
@@ -367,11 +366,11 @@ export class Scheduler {
       case "RESCIND":
         return !withdrawWaiting(inbox, event.offer_id.value);
       case "UPDATE":
-        tasks.heard(event.status);
+        this.#reconciliation.taskUpdated(event.status);
         return this.#isNew(event.status.uuid, () => this.acknowledge(event.status));
       case "UPDATE_OPERATION_STATUS": {
         const { status } = event;
-        operations.heard(status);
+        this.#reconciliation.operationUpdated(status);
         return this.#isNew(status.uuid?.value, () => this.acknowledgeOperation(status));
       }
       default:
@@ -381,7 +380,7 @@ export class Scheduler {
 
   #isNew(uuid: Uint8Array | undefined, acknowledge: () => Promise<void>): boolean {
     if (uuid === undefined || this.#options.acknowledge === "EXPLICIT") return true;
-    const arrival = this.#reconciliation.tasks.arrival(uuid);
+    const arrival = this.#updates.arrival(uuid);
     if (arrival === "HANDLED") this.#sendAcknowledgement(acknowledge);
     return arrival === "NEW";
   }
@@ -404,7 +403,7 @@ export class Scheduler {
 
   #handled(uuid: Uint8Array | undefined, acknowledge: () => Promise<void>): void {
     if (uuid === undefined) return;
-    this.#reconciliation.tasks.handled(uuid);
+    this.#updates.handled(uuid);
     this.#sendAcknowledgement(acknowledge);
   }
 
@@ -434,7 +433,7 @@ function withdrawWaiting(inbox: Inbox<SchedulerEvent>, offerId: string): boolean
 }
 
 /** What says something about offers of the stream it came on, and nothing without it. */
-const OF_ONE_STREAM: ReadonlySet<SchedulerEventType> = new Set<SchedulerEventType>([
+const STREAM_SCOPED: ReadonlySet<SchedulerEventType> = new Set<SchedulerEventType>([
   "OFFERS",
   "RESCIND",
   "INVERSE_OFFERS",

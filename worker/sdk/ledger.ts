@@ -1,0 +1,76 @@
+/** A scheduler's in-memory record of live tasks, pending operations and recent updates. */
+
+/** Handled updates that are remembered: an acknowledgement is lost at most once in a while. */
+const HANDLED_MAX = 4_096;
+
+/** The tasks, or the operations, that the framework believes have not ended. */
+export class Ledger {
+  /** Id → agent id, once known. */
+  readonly #alive = new Map<string, string | undefined>();
+  /** Ids that await an answer to a reconciliation. */
+  readonly #unanswered = new Set<string>();
+
+  add(id: string, agentId?: string): void {
+    this.#alive.set(id, agentId);
+  }
+
+  update(id: string, status: { readonly isTerminal: boolean; readonly agentId?: string }): void {
+    this.#unanswered.delete(id);
+    if (status.isTerminal) this.#alive.delete(id);
+    else this.#alive.set(id, status.agentId ?? this.#alive.get(id));
+  }
+
+  ask(id: string): void {
+    this.#unanswered.add(id);
+  }
+
+  /** Marks exactly the live entries for reconciliation. */
+  askAll(): void {
+    this.#unanswered.clear();
+    for (const id of this.#alive.keys()) this.ask(id);
+  }
+
+  /** The entries left to reconcile, oldest first. */
+  unanswered() {
+    return [...this.#unanswered].map((value) => {
+      const agentId = this.#alive.get(value);
+      return { id: { value }, agent_id: agentId ? { value: agentId } : undefined };
+    });
+  }
+}
+
+/** Recognizes status updates that the master sends again. */
+export class RecentUpdates {
+  /** Update uuid (hex) → where it is; the oldest leave first. */
+  readonly #updates = new Map<string, "DELIVERED" | "HANDLED">();
+
+  /** "NEW": to be delivered. Otherwise it came before: waits for its handler, or was handled. */
+  arrival(uuid: Uint8Array): "NEW" | "DELIVERED" | "HANDLED" {
+    const key = hex(uuid);
+    const before = this.#updates.get(key);
+    if (before !== undefined) return before;
+    this.#updates.set(key, "DELIVERED");
+    for (const oldest of this.#updates.keys()) {
+      if (this.#updates.size <= HANDLED_MAX) break;
+      this.#updates.delete(oldest);
+    }
+    return "NEW";
+  }
+
+  /**
+   * The queue of delivered updates is gone: what was in it must be delivered when it comes again.
+   */
+  forgetDelivered(): void {
+    for (const [key, where] of this.#updates) {
+      if (where === "DELIVERED") this.#updates.delete(key);
+    }
+  }
+
+  handled(uuid: Uint8Array): void {
+    this.#updates.set(hex(uuid), "HANDLED");
+  }
+}
+
+function hex(bytes: Uint8Array): string {
+  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
+}
