@@ -9,8 +9,7 @@
  * Knows no descriptors.
  */
 import type { ProtobufLimits } from "../limits.ts";
-import type { DecodeError } from "./decode-error.ts";
-import type { PathStep } from "./decode-path.ts";
+import type { Fault, PathStep } from "./decode-error.ts";
 import { decodeUtf8 } from "./utf8.ts";
 
 /** The low three bits of a tag: how long what follows it is. */
@@ -23,13 +22,6 @@ const FIXED_32 = 5;
 
 /** Bytes of a varint of 64 bits. */
 const VARINT_BYTES = 10;
-
-/** A mistake without its place, which is known only on the way out. */
-export type Fault = DecodeError extends infer E
-  ? E extends { readonly path: string }
-    ? Omit<E, "path">
-    : never
-  : never;
 
 export class ByteReader {
   readonly #bytes: Uint8Array;

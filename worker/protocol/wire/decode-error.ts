@@ -6,7 +6,9 @@
  * `path` is where in the message, as a client would write it: `accept.operations[0].launch`; "" is
  * the message itself. Texts of the client are cut to `QUOTED_LENGTH` before they get here.
  */
+
 import { unreachable } from "../../std/assert.ts";
+import { MISSING_FIELDS_NAMED, QUOTED_LENGTH } from "../limits.ts";
 
 export type DecodeError =
   /** Not JSON. `offset`: UTF-16 code units from the start. `expected`: a noun phrase. */
@@ -15,63 +17,42 @@ export type DecodeError =
   | { readonly code: "JSON_TOO_DEEP"; readonly offset: number; readonly limit: number }
   | { readonly code: "JSON_TOO_MANY_VALUES"; readonly offset: number; readonly limit: number }
   | { readonly code: "PROTOBUF_TOO_LONG"; readonly length: number; readonly limit: number }
+  /** `paths`: at least one, at most `MISSING_FIELDS_NAMED`; `more`: how many others. */
+  | { readonly code: "REQUIRED_MISSING"; readonly paths: readonly string[]; readonly more: number }
+  | (Fault & { readonly path: string });
+
+/** An error inside a message. The decoder adds the path. */
+export type Fault =
   /**
    * Not protobuf. `offset`: bytes from the start; `path`: of the innermost message around it.
    * `expected`: a noun phrase.
    */
-  | {
-      readonly code: "PROTOBUF_MALFORMED";
-      readonly path: string;
-      readonly offset: number;
-      readonly expected: string;
-    }
-  | { readonly code: "PROTOBUF_TOO_DEEP"; readonly path: string; readonly limit: number }
-  | { readonly code: "PROTOBUF_TOO_MANY_VALUES"; readonly path: string; readonly limit: number }
+  | { readonly code: "PROTOBUF_MALFORMED"; readonly offset: number; readonly expected: string }
+  | { readonly code: "PROTOBUF_TOO_DEEP"; readonly limit: number }
+  | { readonly code: "PROTOBUF_TOO_MANY_VALUES"; readonly limit: number }
   /** `expected` and `found`: a kind of JSON value ("object", "string holding a number"). */
-  | {
-      readonly code: "WRONG_TYPE";
-      readonly path: string;
-      readonly expected: string;
-      readonly found: string;
-    }
+  | { readonly code: "WRONG_TYPE"; readonly expected: string; readonly found: string }
   /** A string where a number is meant, which holds none. */
-  | { readonly code: "NUMBER_MALFORMED"; readonly path: string; readonly text: string }
+  | { readonly code: "NUMBER_MALFORMED"; readonly text: string }
   /**
    * A number with a fraction, or too big to be exact as it is written, where an integer is meant.
    */
-  | { readonly code: "NUMBER_NOT_INTEGER"; readonly path: string; readonly text: string }
-  | {
-      readonly code: "NUMBER_OUT_OF_RANGE";
-      readonly path: string;
-      readonly type: string;
-      readonly text: string;
-    }
-  | {
-      readonly code: "ENUM_UNKNOWN";
-      readonly path: string;
-      readonly enumName: string;
-      readonly text: string;
-    }
+  | { readonly code: "NUMBER_NOT_INTEGER"; readonly text: string }
+  | { readonly code: "NUMBER_OUT_OF_RANGE"; readonly type: string; readonly text: string }
+  | { readonly code: "ENUM_UNKNOWN"; readonly enumName: string; readonly text: string }
   | {
       readonly code: "BASE64_MALFORMED";
-      readonly path: string;
       /** The bad character; "" when the text ends in the middle of a byte. */
       readonly character: string;
     }
   /** Bytes that are no UTF-8 where a string is meant. */
-  | { readonly code: "TEXT_NOT_UTF8"; readonly path: string }
+  | { readonly code: "TEXT_NOT_UTF8" }
   /** NaN in a required field; in an optional one it says nothing. */
-  | { readonly code: "NUMBER_IS_NAN"; readonly path: string }
+  | { readonly code: "NUMBER_IS_NAN" }
   /** Half of a surrogate pair: no Unicode text, so it could be neither stored nor sent on. */
-  | { readonly code: "TEXT_MALFORMED"; readonly path: string }
+  | { readonly code: "TEXT_MALFORMED" }
   /** The key `__proto__` of a map, which would be a trap for whoever copies the map. */
-  | { readonly code: "MAP_KEY_REFUSED"; readonly path: string; readonly key: string }
-  /** `paths`: at least one, at most `MISSING_FIELDS_NAMED`; `more`: how many others. */
-  | {
-      readonly code: "REQUIRED_MISSING";
-      readonly paths: readonly string[];
-      readonly more: number;
-    };
+  | { readonly code: "MAP_KEY_REFUSED"; readonly key: string };
 
 /** One or two sentences: what is wrong, where, and what to send instead. */
 export function describeDecodeError(error: DecodeError): string {
@@ -102,7 +83,7 @@ export function describeDecodeError(error: DecodeError): string {
 }
 
 /** What is said of the place, without its full stop. */
-function describeFault(error: Extract<DecodeError, { readonly path: string }>): string {
+function describeFault(error: Fault): string {
   switch (error.code) {
     case "WRONG_TYPE":
       return `should be ${article(error.expected)}, not ${article(error.found)}`;
@@ -140,4 +121,39 @@ function describeFault(error: Extract<DecodeError, { readonly path: string }>): 
 function article(noun: string): string {
   if (noun === "null") return noun;
   return `${/^[aeio]/.test(noun) ? "an" : "a"} ${noun}`;
+}
+
+/** A field's name, a map's key or a list's index. */
+export type PathStep = string | number;
+
+export function pathText(path: readonly PathStep[]): string {
+  let text = "";
+  for (const step of path) {
+    if (typeof step === "number") text += `[${step}]`;
+    else text += text === "" ? step : `.${quoted(step)}`;
+  }
+  return text;
+}
+
+/** A client's own text, cut to what an error repeats of it. */
+export function quoted(text: string): string {
+  return text.length > QUOTED_LENGTH ? `${text.slice(0, QUOTED_LENGTH)}...` : text;
+}
+
+/** Required fields that are not set: all are counted, the first of them named. */
+export class MissingFields {
+  readonly #paths: string[] = [];
+  #count = 0;
+
+  note(path: readonly PathStep[], name: string): void {
+    this.#count++;
+    if (this.#paths.length < MISSING_FIELDS_NAMED) this.#paths.push(pathText([...path, name]));
+  }
+
+  /** Undefined when none is missing. */
+  error(): DecodeError | undefined {
+    if (this.#count === 0) return undefined;
+    const more = this.#count - this.#paths.length;
+    return { code: "REQUIRED_MISSING", paths: this.#paths, more };
+  }
 }

@@ -9,15 +9,17 @@
 import { assert, defined } from "../../std/assert.ts";
 import { enumRows, type FieldRow, messageRows } from "../descriptors.ts";
 
-export type ScalarName =
-  | "string"
-  | "bytes"
-  | "bool"
-  | "double"
-  | "int32"
-  | "uint32"
-  | "int64"
-  | "uint64";
+const SCALARS = [
+  "string",
+  "bytes",
+  "bool",
+  "double",
+  "int32",
+  "uint32",
+  "int64",
+  "uint64",
+] as const;
+export type ScalarName = (typeof SCALARS)[number];
 
 export type FieldType =
   | { readonly kind: "SCALAR"; readonly scalar: ScalarName }
@@ -42,18 +44,26 @@ export interface MessageDescriptor {
   readonly fields: readonly FieldDescriptor[];
 }
 
-const descriptors = new Map<string, MessageDescriptor>();
-
-/** `name`: full name of a message of the tables. */
-export function messageDescriptor(name: string): MessageDescriptor {
-  let descriptor = descriptors.get(name);
-  if (descriptor === undefined) {
-    const rows = defined(messageRows[name], `${name} is a message of the wire tables`);
-    descriptor = { name, fields: rows.map(fieldDescriptor) };
-    descriptors.set(name, descriptor);
-  }
-  return descriptor;
+/**
+ * Caches `compile` by full message name. Messages can contain themselves, so a codec must compile a
+ * message's fields on first use instead of inside `compile`.
+ */
+export function perMessage<T extends object>(compile: (name: string) => T): (name: string) => T {
+  const cache = new Map<string, T>();
+  return (name) => {
+    let compiled = cache.get(name);
+    if (compiled === undefined) {
+      compiled = compile(name);
+      cache.set(name, compiled);
+    }
+    return compiled;
+  };
 }
+
+export const messageDescriptor = perMessage((name): MessageDescriptor => {
+  const rows = defined(messageRows[name], `${name} is a message of the wire tables`);
+  return { name, fields: rows.map(fieldDescriptor) };
+});
 
 function fieldDescriptor(row: FieldRow): FieldDescriptor {
   const [name, number, typeText, label, fallback, deprecated] = row;
@@ -76,24 +86,10 @@ function fieldType(text: string): FieldType {
       assert(key?.[2] === "string", `the keys of ${target} are strings`);
       return { kind: "MAP", value: fieldType(defined(value, `${target} has a value`)[2]) };
     }
-    default:
-      return { kind: "SCALAR", scalar: scalarName(text) };
-  }
-}
-
-function scalarName(text: string): ScalarName {
-  switch (text) {
-    case "string":
-    case "bytes":
-    case "bool":
-    case "double":
-    case "int32":
-    case "uint32":
-    case "int64":
-    case "uint64":
-      return text;
-    default:
-      assert(false, `${text} is a scalar type`);
+    default: {
+      const scalar = SCALARS.find((name) => name === text);
+      return { kind: "SCALAR", scalar: defined(scalar, `${text} is a scalar type`) };
+    }
   }
 }
 

@@ -9,12 +9,14 @@
 import { unreachable } from "../../std/assert.ts";
 import { decodeBase64 } from "./base64.ts";
 import type { DecodeError } from "./decode-error.ts";
-import { type MissingFields, type PathStep, pathText, quoted } from "./decode-path.ts";
+import { type Fault, type MissingFields, type PathStep, pathText, quoted } from "./decode-error.ts";
 import {
   type FieldDescriptor,
   type FieldType,
   INTEGER_RANGES,
+  isObject,
   messageDescriptor,
+  perMessage,
   type ScalarName,
 } from "./descriptor.ts";
 
@@ -32,21 +34,14 @@ interface FieldReader {
   readonly read: Reader;
 }
 
-const readers = new Map<string, Reader>();
-
 /** The reader of a message, compiled when it is first needed. */
-export function messageReader(name: string): Reader {
-  const known = readers.get(name);
-  if (known !== undefined) return known;
-  // The fields are compiled at the first use, so that messages may contain themselves.
+export const messageReader = perMessage((name): Reader => {
   let fields: readonly FieldReader[] | undefined;
-  const reader: Reader = (value, state) => {
+  return (value, state) => {
     fields ??= messageDescriptor(name).fields.map(fieldReader);
     return readMessage(fields, value, state);
   };
-  readers.set(name, reader);
-  return reader;
-}
+});
 
 function readMessage(fields: readonly FieldReader[], value: unknown, state: DecodeState): unknown {
   if (!isObject(value)) return wrongType("object", value, state);
@@ -97,7 +92,7 @@ function listReader(readOne: Reader): Reader {
 function valueReader(type: FieldType, options: { readonly isRequired: boolean }): Reader {
   switch (type.kind) {
     case "SCALAR":
-      return scalarReader(type.scalar);
+      return scalarReaders[type.scalar];
     case "ENUM":
       return enumReader(type, options);
     case "MESSAGE":
@@ -116,11 +111,8 @@ function mapReader(readOne: Reader): Reader {
     const map: Record<string, unknown> = {};
     let isEmpty = true;
     for (const key of Object.keys(value)) {
-      if (key === "__proto__") {
-        return refuse({ code: "MAP_KEY_REFUSED", path: pathText(state.path), key }, state);
-      }
-      if (!isWellFormed(key))
-        return refuse({ code: "TEXT_MALFORMED", path: pathText(state.path) }, state);
+      if (key === "__proto__") return refuse({ code: "MAP_KEY_REFUSED", key }, state);
+      if (!isWellFormed(key)) return refuse({ code: "TEXT_MALFORMED" }, state);
       if (value[key] === null) continue;
       state.path.push(key);
       const kept = readOne(value[key], state);
@@ -143,44 +135,31 @@ function enumReader(
     if (type.numbers.has(value)) return value;
     if (!options.isRequired) return undefined;
     const text = quoted(value);
-    return refuse(
-      { code: "ENUM_UNKNOWN", path: pathText(state.path), enumName: type.name, text },
-      state,
-    );
+    return refuse({ code: "ENUM_UNKNOWN", enumName: type.name, text }, state);
   };
 }
 
-function scalarReader(scalar: ScalarName): Reader {
-  switch (scalar) {
-    case "string":
-      return readString;
-    case "bytes":
-      return readBytes;
-    case "bool":
-      return readBool;
-    case "double":
-      return readDouble;
-    case "int32":
-    case "uint32":
-      return (value, state) => {
-        const integer = readInteger(scalar, value, state);
-        return integer === undefined ? undefined : Number(integer);
-      };
-    case "int64":
-    case "uint64":
-      return (value, state) => {
-        const integer = readInteger(scalar, value, state);
-        return integer === undefined ? undefined : BigInt(integer);
-      };
-    default:
-      return unreachable(scalar);
-  }
+const scalarReaders: Readonly<Record<ScalarName, Reader>> = {
+  string: readString,
+  bytes: readBytes,
+  bool: readBool,
+  double: readDouble,
+  int32: integerReader("int32", Number),
+  uint32: integerReader("uint32", Number),
+  int64: integerReader("int64", BigInt),
+  uint64: integerReader("uint64", BigInt),
+};
+
+function integerReader(type: keyof typeof INTEGER_RANGES, convert: typeof Number | typeof BigInt) {
+  return (value: unknown, state: DecodeState) => {
+    const integer = readInteger(type, value, state);
+    return integer === undefined ? undefined : convert(integer);
+  };
 }
 
 function readString(value: unknown, state: DecodeState): string | undefined {
   if (typeof value !== "string") return wrongType("string", value, state);
-  if (!isWellFormed(value))
-    return refuse({ code: "TEXT_MALFORMED", path: pathText(state.path) }, state);
+  if (!isWellFormed(value)) return refuse({ code: "TEXT_MALFORMED" }, state);
   return value;
 }
 
@@ -189,7 +168,7 @@ function readBytes(value: unknown, state: DecodeState): Uint8Array | undefined {
   const decoded = decodeBase64(value);
   if (decoded.ok) return decoded.value;
   const character = decoded.error.code === "BAD_CHARACTER" ? decoded.error.character : "";
-  return refuse({ code: "BASE64_MALFORMED", path: pathText(state.path), character }, state);
+  return refuse({ code: "BASE64_MALFORMED", character }, state);
 }
 
 function readBool(value: unknown, state: DecodeState): boolean | undefined {
@@ -211,15 +190,10 @@ function readDouble(value: unknown, state: DecodeState): number | undefined {
   if (value === "Infinity") return Number.POSITIVE_INFINITY;
   if (value === "-Infinity") return Number.NEGATIVE_INFINITY;
   const text = quoted(value);
-  if (!NUMBER_TEXT.test(value)) {
-    return refuse({ code: "NUMBER_MALFORMED", path: pathText(state.path), text }, state);
-  }
+  if (!NUMBER_TEXT.test(value)) return refuse({ code: "NUMBER_MALFORMED", text }, state);
   const number = Number(value);
   if (Number.isFinite(number)) return number;
-  return refuse(
-    { code: "NUMBER_OUT_OF_RANGE", path: pathText(state.path), type: "double", text },
-    state,
-  );
+  return refuse({ code: "NUMBER_OUT_OF_RANGE", type: "double", text }, state);
 }
 
 /** An integer in the range of `type`, as a number when it is safe and as a bigint otherwise. */
@@ -235,13 +209,11 @@ function readInteger(
   }
   const isBounded = integer !== Number.POSITIVE_INFINITY && integer !== Number.NEGATIVE_INFINITY;
   if (typeof integer === "number" && isBounded && !Number.isSafeInteger(integer)) {
-    const text = quoted(String(value));
-    return refuse({ code: "NUMBER_NOT_INTEGER", path: pathText(state.path), text }, state);
+    return refuse({ code: "NUMBER_NOT_INTEGER", text: quoted(String(value)) }, state);
   }
   const [smallest, largest] = INTEGER_RANGES[type];
   if (integer < smallest || integer > largest) {
-    const text = quoted(String(value));
-    return refuse({ code: "NUMBER_OUT_OF_RANGE", path: pathText(state.path), type, text }, state);
+    return refuse({ code: "NUMBER_OUT_OF_RANGE", type, text: quoted(String(value)) }, state);
   }
   // Turns -0 into 0.
   return typeof integer === "number" ? integer + 0 : integer;
@@ -249,19 +221,13 @@ function readInteger(
 
 function integerOfText(value: string, state: DecodeState): number | bigint | undefined {
   if (!NUMBER_TEXT.test(value)) {
-    const text = quoted(value);
-    return refuse({ code: "NUMBER_MALFORMED", path: pathText(state.path), text }, state);
+    return refuse({ code: "NUMBER_MALFORMED", text: quoted(value) }, state);
   }
   if (!INTEGER_TEXT.test(value)) return Number(value);
   const digits = value.replace(/^([-+]?)0+(?=[0-9])/, "$1").replace("+", "");
   // Beyond every integer type: the caller refuses it, and nobody turns a million digits into a
   // bigint.
   return digits.length > INTEGER_LENGTH ? Number.POSITIVE_INFINITY : BigInt(digits);
-}
-
-/** A JSON object. Lists and bytes are none. */
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 /** Only half surrogates match: with the `u` flag a pair is one character of another kind. */
@@ -278,13 +244,10 @@ function kindOf(value: unknown): string {
 }
 
 function wrongType(expected: string, value: unknown, state: DecodeState): undefined {
-  return refuse(
-    { code: "WRONG_TYPE", path: pathText(state.path), expected, found: kindOf(value) },
-    state,
-  );
+  return refuse({ code: "WRONG_TYPE", expected, found: kindOf(value) }, state);
 }
 
-function refuse(error: DecodeError, state: DecodeState): undefined {
-  state.error ??= error;
+function refuse(fault: Fault, state: DecodeState): undefined {
+  state.error ??= { ...fault, path: pathText(state.path) };
   return undefined;
 }

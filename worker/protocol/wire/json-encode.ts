@@ -11,7 +11,9 @@ import {
   type FieldDescriptor,
   type FieldType,
   INTEGER_RANGES,
+  isObject,
   messageDescriptor,
+  perMessage,
   type ScalarName,
 } from "./descriptor.ts";
 import { type KeptValues, keptValues } from "./kept.ts";
@@ -53,22 +55,16 @@ interface FieldWriter {
 }
 
 const listsAlwaysWritten = new Map(Object.entries(LISTS_ALWAYS_WRITTEN));
-const writers = new Map<string, Writer>();
 
 /** The writer of a message, compiled when it is first needed. */
-export function messageWriter(name: string): Writer {
-  const known = writers.get(name);
-  if (known !== undefined) return known;
-  // The fields are compiled at the first use, so that messages may contain themselves.
+export const messageWriter = perMessage((name): Writer => {
   let fields: readonly FieldWriter[] | undefined;
-  const writer: Writer = (value) => {
+  return (value) => {
     fields ??= messageDescriptor(name).fields.map((field) => fieldWriter(name, field));
     assert(isObject(value), "a message is an object");
     return writeMessage(name, fields, value);
   };
-  writers.set(name, writer);
-  return writer;
-}
+});
 
 function writeMessage(
   name: string,
@@ -92,7 +88,7 @@ function fieldText({ kept: { encodings }, write }: FieldWriter, value: unknown):
   if (encodings === undefined || typeof value !== "object" || value === null) return write(value);
   const encoding = encodings.get(value);
   if (encoding === undefined) return write(value);
-  encoding.json ??= inOnePiece(write(value));
+  encoding.json ??= flattened(write(value));
   return encoding.json;
 }
 
@@ -100,7 +96,7 @@ function fieldText({ kept: { encodings }, write }: FieldWriter, value: unknown):
  * The same text. V8 keeps a text that was put together as the tree of its parts, and would walk
  * that tree whenever a text around it becomes bytes; a search joins it for good.
  */
-function inOnePiece(text: string): string {
+function flattened(text: string): string {
   /^x/.test(text);
   return text;
 }
@@ -134,23 +130,10 @@ function unsetText(
 function fallbackValue(type: FieldType, text: string): unknown {
   if (type.kind === "ENUM") return text;
   assert(type.kind === "SCALAR", "only scalars and enums have defaults");
-  switch (type.scalar) {
-    case "string":
-      return text;
-    case "bool":
-      return text === "true";
-    case "double":
-    case "int32":
-    case "uint32":
-      return Number(text);
-    case "int64":
-    case "uint64":
-      return BigInt(text);
-    case "bytes":
-      return assert(false, "no bytes field has a default");
-    default:
-      return unreachable(type.scalar);
-  }
+  assert(type.scalar !== "bytes", "no bytes field has a default");
+  if (type.scalar === "string") return text;
+  if (type.scalar === "bool") return text === "true";
+  return type.scalar === "int64" || type.scalar === "uint64" ? BigInt(text) : Number(text);
 }
 
 function listWriter(writeOne: Writer): Writer {
@@ -178,7 +161,7 @@ function mapWriter(writeOne: Writer): Writer {
 function valueWriter(type: FieldType): Writer {
   switch (type.kind) {
     case "SCALAR":
-      return scalarWriter(type.scalar);
+      return scalarWriters[type.scalar];
     case "ENUM":
       return enumWriter(type);
     case "MESSAGE":
@@ -196,25 +179,16 @@ function enumWriter(type: Extract<FieldType, { kind: "ENUM" }>): Writer {
   return (value) => defined(texts.get(value), `an enum field holds a name of ${type.name}`);
 }
 
-function scalarWriter(scalar: ScalarName): Writer {
-  switch (scalar) {
-    case "string":
-      return writeString;
-    case "bytes":
-      return writeBytes;
-    case "bool":
-      return writeBool;
-    case "double":
-      return writeDouble;
-    case "int32":
-    case "uint32":
-    case "int64":
-    case "uint64":
-      return integerWriter(scalar);
-    default:
-      return unreachable(scalar);
-  }
-}
+const scalarWriters: Readonly<Record<ScalarName, Writer>> = {
+  string: writeString,
+  bytes: writeBytes,
+  bool: writeBool,
+  double: writeDouble,
+  int32: integerWriter("int32"),
+  uint32: integerWriter("uint32"),
+  int64: integerWriter("int64"),
+  uint64: integerWriter("uint64"),
+};
 
 /**
  * Half a surrogate pair, which no UTF-8 can carry, leaves as U+FFFD: the platform's `TextEncoder`
@@ -264,8 +238,4 @@ function integerWriter(type: keyof typeof INTEGER_RANGES): Writer {
 
 function isNumeric(value: unknown): value is number | bigint {
   return typeof value === "number" || typeof value === "bigint";
-}
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }

@@ -19,7 +19,7 @@ import { err, ok, type Result } from "../../std/result.ts";
 import type { MessageName, Messages } from "../descriptors.ts";
 import { type JsonLimits, REQUEST_JSON } from "../limits.ts";
 import type { DecodeError } from "./decode-error.ts";
-import { MissingFields } from "./decode-path.ts";
+import { MissingFields } from "./decode-error.ts";
 import { type DecodeState, messageReader } from "./json-decode.ts";
 import { messageWriter } from "./json-encode.ts";
 import { parseJson } from "./json-text.ts";

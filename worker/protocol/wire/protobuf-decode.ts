@@ -15,6 +15,7 @@ import {
   type FieldDescriptor,
   type FieldType,
   messageDescriptor,
+  perMessage,
   type ScalarName,
 } from "./descriptor.ts";
 import { wireType } from "./protobuf-encode.ts";
@@ -46,21 +47,15 @@ const REQUIRED_MAX = 30;
 
 /** Reads what is left of the innermost message into `message`. */
 type ContentReader = FieldReader;
-const readers = new Map<string, ContentReader>();
 
 /** The reader of a message's content, compiled when it is first needed. */
-export function contentReader(name: string): ContentReader {
-  const known = readers.get(name);
-  if (known !== undefined) return known;
-  // The fields are compiled at the first use, so that messages may contain themselves.
+export const contentReader = perMessage((name): ContentReader => {
   let compiled: MessageReader | undefined;
-  const reader: ContentReader = (message, input) => {
+  return (message, input) => {
     compiled ??= messageReader(messageDescriptor(name).fields);
     readContent(compiled, message, input);
   };
-  readers.set(name, reader);
-  return reader;
-}
+});
 
 function readContent(
   { occurrences, requiredBits }: MessageReader,
@@ -199,7 +194,7 @@ function valueReader({ type, label }: FieldDescriptor): Reader {
   const isRequired = label === "required";
   switch (type.kind) {
     case "SCALAR":
-      return type.scalar === "double" ? doubleReader({ isRequired }) : scalarReader(type.scalar);
+      return type.scalar === "double" ? doubleReader({ isRequired }) : scalarReaders[type.scalar];
     case "ENUM":
       return enumReader(type, { isRequired });
     case "MESSAGE": {
@@ -245,26 +240,15 @@ function doubleReader(options: { readonly isRequired: boolean }): Reader {
   };
 }
 
-function scalarReader(scalar: Exclude<ScalarName, "double">): Reader {
-  switch (scalar) {
-    case "string":
-      return (input) => input.string();
-    case "bytes":
-      return (input) => input.bytes();
-    case "bool":
-      return (input) => input.bool();
-    case "int32":
-      return (input) => input.int32();
-    case "uint32":
-      return (input) => input.uint32();
-    case "int64":
-      return (input) => input.int64();
-    case "uint64":
-      return (input) => input.uint64();
-    default:
-      return unreachable(scalar);
-  }
-}
+const scalarReaders: Readonly<Record<Exclude<ScalarName, "double">, Reader>> = {
+  string: (input) => input.string(),
+  bytes: (input) => input.bytes(),
+  bool: (input) => input.bool(),
+  int32: (input) => input.int32(),
+  uint32: (input) => input.uint32(),
+  int64: (input) => input.int64(),
+  uint64: (input) => input.uint64(),
+};
 
 function isMessage(value: unknown): value is Message {
   return typeof value === "object" && value !== null;

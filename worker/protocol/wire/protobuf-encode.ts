@@ -14,7 +14,9 @@ import {
   type FieldDescriptor,
   type FieldType,
   INTEGER_RANGES,
+  isObject,
   messageDescriptor,
+  perMessage,
   type ScalarName,
 } from "./descriptor.ts";
 import { type KeptValues, keptValues } from "./kept.ts";
@@ -30,23 +32,15 @@ interface FieldWriter {
   readonly write: Writer;
 }
 
-/** Writers of the content of a message, without its length. */
-const writers = new Map<string, Writer>();
-
 /** The writer of a message without its length, compiled when it is first needed. */
-export function messageWriter(name: string): Writer {
-  const known = writers.get(name);
-  if (known !== undefined) return known;
-  // The fields are compiled at the first use, so that messages may contain themselves.
+export const messageWriter = perMessage((name): Writer => {
   let fields: readonly FieldWriter[] | undefined;
-  const writer: Writer = (value, out) => {
+  return (value, out) => {
     fields ??= fieldWriters(name);
     assert(isObject(value), "a message is an object");
     writeMessage(name, fields, value, out);
   };
-  writers.set(name, writer);
-  return writer;
-}
+});
 
 function fieldWriters(name: string): readonly FieldWriter[] {
   return messageDescriptor(name)
@@ -132,7 +126,7 @@ function mapWriter(tag: number, type: FieldType): Writer {
 function valueWriter(type: FieldType): Writer {
   switch (type.kind) {
     case "SCALAR":
-      return scalarWriter(type.scalar);
+      return scalarWriters[type.scalar];
     case "ENUM":
       return enumWriter(type);
     case "MESSAGE":
@@ -158,26 +152,16 @@ function enumWriter(type: Extract<FieldType, { kind: "ENUM" }>): Writer {
   return (value, out) => out.int32(defined(numbers.get(value), fact));
 }
 
-function scalarWriter(scalar: ScalarName): Writer {
-  switch (scalar) {
-    case "string":
-      return writeString;
-    case "bytes":
-      return writeBytes;
-    case "bool":
-      return writeBool;
-    case "double":
-      return writeDouble;
-    case "int32":
-    case "uint32":
-      return integer32Writer(scalar);
-    case "int64":
-    case "uint64":
-      return integer64Writer(scalar);
-    default:
-      return unreachable(scalar);
-  }
-}
+const scalarWriters: Readonly<Record<ScalarName, Writer>> = {
+  string: writeString,
+  bytes: writeBytes,
+  bool: writeBool,
+  double: writeDouble,
+  int32: integer32Writer("int32"),
+  uint32: integer32Writer("uint32"),
+  int64: integer64Writer("int64"),
+  uint64: integer64Writer("uint64"),
+};
 
 function writeString(value: unknown, out: ByteWriter): void {
   assert(typeof value === "string", "a string field holds a string");
@@ -225,23 +209,6 @@ function integer64Writer(type: "int64" | "uint64"): Writer {
 export function wireType(type: FieldType): number {
   if (type.kind === "MESSAGE" || type.kind === "MAP") return DELIMITED;
   if (type.kind === "ENUM") return VARINT;
-  switch (type.scalar) {
-    case "string":
-    case "bytes":
-      return DELIMITED;
-    case "double":
-      return FIXED_64;
-    case "bool":
-    case "int32":
-    case "uint32":
-    case "int64":
-    case "uint64":
-      return VARINT;
-    default:
-      return unreachable(type.scalar);
-  }
-}
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
+  if (type.scalar === "string" || type.scalar === "bytes") return DELIMITED;
+  return type.scalar === "double" ? FIXED_64 : VARINT;
 }

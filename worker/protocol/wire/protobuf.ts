@@ -8,16 +8,18 @@
  * `protobuf-decode.ts` and `protobuf-encode.ts` are all that is specific to this encoding. Does not
  * know which message to expect where, or HTTP.
  */
+
+import { assert } from "../../std/assert.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import type { MessageName, Messages } from "../descriptors.ts";
 import { type ProtobufLimits, REQUEST_PROTOBUF } from "../limits.ts";
 import { ByteReader } from "./byte-reader.ts";
 import { ByteWriter } from "./byte-writer.ts";
 import type { DecodeError } from "./decode-error.ts";
-import { pathText } from "./decode-path.ts";
+import { MissingFields, type PathStep, pathText } from "./decode-error.ts";
+import { type FieldType, isObject, messageDescriptor } from "./descriptor.ts";
 import { contentReader } from "./protobuf-decode.ts";
 import { messageWriter } from "./protobuf-encode.ts";
-import { missingRequired } from "./required.ts";
 
 /** Decodes what a client sent, within the limits of a request. Never throws, whatever the bytes. */
 export function decodeProtobuf<N extends MessageName>(
@@ -54,4 +56,47 @@ export function encodeProtobuf<N extends MessageName>(name: N, message: Messages
   const out = new ByteWriter();
   messageWriter(name)(message, out);
   return out.copy(out.length);
+}
+
+/** In the order that JSON names them in. `message`: as a decoder made it, but not complete. */
+function missingRequired(name: string, message: object): DecodeError | undefined {
+  const missing = new MissingFields();
+  noteMissing(name, message, [], missing);
+  return missing.error();
+}
+
+/** Goes as deep as the decoder has gone. `path` is as it was when this returns. */
+function noteMissing(name: string, value: unknown, path: PathStep[], missing: MissingFields): void {
+  assert(isObject(value), "a message is an object");
+  const { fields } = messageDescriptor(name);
+  for (const field of fields) {
+    const isMissing = field.label === "required" && value[field.name] === undefined;
+    if (isMissing) missing.note(path, field.name);
+  }
+  for (const { name: fieldName, type } of fields) {
+    const within = value[fieldName];
+    if (within === undefined || type.kind === "SCALAR" || type.kind === "ENUM") continue;
+    path.push(fieldName);
+    noteWithin(type, within, path, missing);
+    path.pop();
+  }
+}
+
+function noteWithin(
+  type: FieldType,
+  value: unknown,
+  path: PathStep[],
+  missing: MissingFields,
+): void {
+  if (type.kind === "MESSAGE" && !Array.isArray(value)) {
+    noteMissing(type.name, value, path, missing);
+    return;
+  }
+  const element = type.kind === "MAP" ? type.value : type;
+  if (element.kind !== "MESSAGE") return;
+  for (const [key, each] of Object.entries(Object(value))) {
+    path.push(type.kind === "MAP" ? key : Number(key));
+    noteMissing(element.name, each, path, missing);
+    path.pop();
+  }
 }
