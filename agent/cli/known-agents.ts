@@ -1,7 +1,7 @@
 /**
  * Every agent that a cluster knows, also those that Mesos' lists leave out; which one a word means.
  */
-import type * as own from "../../worker/protocol/rimrock/operator.ts";
+import type * as rimrock from "../../worker/protocol/rimrock/operator.ts";
 import type * as master from "../../worker/protocol/v1/master.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { SchedulerError } from "../../worker/sdk/error.ts";
@@ -59,7 +59,7 @@ const BUSY: ReadonlySet<number> = new Set([429, 503]);
 export async function unavailableAgents(
   operator: Operator,
   report: (sentence: string) => void,
-): Promise<own.UnavailableAgents> {
+): Promise<rimrock.UnavailableAgents> {
   const answer = "rimrock.operator.UnavailableAgents";
   try {
     return await operator.get({ path: "/unavailable-agents", answer });
@@ -90,7 +90,7 @@ function listedAgent(agent: master.ResponseGetAgentsAgent): KnownAgent {
   };
 }
 
-function awayAgent(agent: own.UnavailableAgent): KnownAgent {
+function awayAgent(agent: rimrock.UnavailableAgent): KnownAgent {
   return {
     id: agent.id,
     hostname: agent.hostname,
@@ -106,7 +106,7 @@ function awayAgent(agent: own.UnavailableAgent): KnownAgent {
   };
 }
 
-function outageOf({ state, since, why }: own.UnavailableAgent) {
+function outageOf({ state, since, why }: rimrock.UnavailableAgent) {
   return { state, since: new Date(since * 1_000).toISOString(), why };
 }
 

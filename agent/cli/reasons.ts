@@ -1,11 +1,11 @@
 /** Reasons why somebody is offered something or not: how many, what, who, and what helps. */
-import type * as own from "../../worker/protocol/rimrock/operator.ts";
+import type * as rimrock from "../../worker/protocol/rimrock/operator.ts";
 import type { Terminal } from "./command.ts";
 import { alignColumns, counted, paint } from "./print.ts";
 
 /** `namesClients`: they are not all the same one. */
 export function reasonLines(
-  groups: readonly own.WhyGroup[],
+  groups: readonly rimrock.WhyGroup[],
   { terminal, namesClients }: { readonly terminal: Terminal; readonly namesClients: boolean },
 ): string[] {
   const heads = groups.map((group) => [
@@ -25,11 +25,11 @@ export function reasonLines(
   });
 }
 
-export function agentText({ id, hostname }: own.AgentName): string {
+export function agentText({ id, hostname }: rimrock.AgentName): string {
   return `${id} (${hostname})`;
 }
 
-export function clientText({ framework_id, framework_name, role }: own.ClientName): string {
+export function clientText({ framework_id, framework_name, role }: rimrock.ClientName): string {
   return framework_id === ""
     ? `anybody in ${role}`
     : `${framework_name} (${framework_id}) in ${role}`;
@@ -40,15 +40,15 @@ export function percent(share: number): string {
   return `${Math.round(share * 1_000) / 10} %`;
 }
 
-function countText({ agent_count, client_count }: own.WhyGroup): string {
+function countText({ agent_count, client_count }: rimrock.WhyGroup): string {
   return agent_count === 0 ? counted(client_count, "client") : counted(agent_count, "agent");
 }
 
-function agentsText({ agents = [], agent_count }: own.WhyGroup): string {
+function agentsText({ agents = [], agent_count }: rimrock.WhyGroup): string {
   return listed(agents.map(agentText), agent_count);
 }
 
-function clientsText({ clients = [], client_count }: own.WhyGroup): string {
+function clientsText({ clients = [], client_count }: rimrock.WhyGroup): string {
   return `for ${listed(clients.map(clientText), client_count)}`;
 }
 
@@ -57,6 +57,6 @@ function listed(names: readonly string[], count: number): string {
   return more > 0 ? `${names.join(", ")} and ${more} more` : names.join(", ");
 }
 
-function colourOf({ reason }: own.WhyGroup): "green" | "yellow" {
+function colourOf({ reason }: rimrock.WhyGroup): "green" | "yellow" {
   return reason === "OFFERED" || reason === "AVAILABLE" ? "green" : "yellow";
 }

@@ -1,4 +1,4 @@
-import type * as own from "../../worker/protocol/rimrock/operator.ts";
+import type * as rimrock from "../../worker/protocol/rimrock/operator.ts";
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { pause } from "../../worker/sdk/back-off.ts";
@@ -116,7 +116,11 @@ async function commandOf(
   }
 }
 
-function commandLine({ shell, value, arguments: words = [] }: own.TaskCommand): string | undefined {
+function commandLine({
+  shell,
+  value,
+  arguments: words = [],
+}: rimrock.TaskCommand): string | undefined {
   if (shell || words.length === 0) return value;
   return words.map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : quoted(word))).join(" ");
 }

@@ -1,4 +1,4 @@
-import type * as own from "../../worker/protocol/rimrock/operator.ts";
+import type * as rimrock from "../../worker/protocol/rimrock/operator.ts";
 import { parseAmount } from "../../worker/resources/amount.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import {
@@ -67,7 +67,7 @@ A role's quota takes the place of the one it has.`,
 type TrialFlags = FlagValues<typeof trialFlags>;
 
 /** The error names the flag that is not as it should be, and how it should. */
-export function trialOf(flags: TrialFlags): Result<own.WhatIf, string> {
+export function trialOf(flags: TrialFlags): Result<rimrock.WhatIf, string> {
   const quotas = quotasOf(flags);
   if (!quotas.ok) return quotas;
   const weights = numbersOf("weight", flags.weight);
@@ -81,7 +81,7 @@ export function trialOf(flags: TrialFlags): Result<own.WhatIf, string> {
   if (flags.framework !== undefined && tasks.value.length === 0) {
     return err("--framework says whose --tasks are tried; give some");
   }
-  const trial: own.WhatIf = {
+  const trial: rimrock.WhatIf = {
     quotas: quotas.value,
     weights: weights.value.map(([role, weight]) => ({ role, weight })),
     priorities: priorities.value.map(([role, priority]) => ({ role, priority })),
@@ -97,7 +97,7 @@ export function trialOf(flags: TrialFlags): Result<own.WhatIf, string> {
 type Amounts = Record<string, number>;
 
 /** Of a role that is named by several flags each says its part. */
-function quotasOf(flags: TrialFlags): Result<own.WhatIfQuota[], string> {
+function quotasOf(flags: TrialFlags): Result<rimrock.WhatIfQuota[], string> {
   const roles = new Map<string, { guarantees?: Amounts; limits?: Amounts }>();
   for (const flag of ["quota", "guarantee", "limit"] as const) {
     for (const text of flags[flag]) {
@@ -141,7 +141,7 @@ function numbersOf(
 }
 
 /** "5@S1", or one like "S1". */
-function agentsOf(text: string): Result<own.WhatIfAgents, string> {
+function agentsOf(text: string): Result<rimrock.WhatIfAgents, string> {
   const [, count = "1", like = ""] = /^(?:(\d+)@)?(.+)$/.exec(text) ?? [];
   const number = Number(count);
   if (like !== "" && number >= 1 && Number.isSafeInteger(number))
@@ -150,7 +150,7 @@ function agentsOf(text: string): Result<own.WhatIfAgents, string> {
 }
 
 /** "20xcpus:1;mem:128@batch"; one task without "20x", and in the framework's role without "@". */
-function tasksOf(text: string, framework: string | undefined): Result<own.WhatIfTasks, string> {
+function tasksOf(text: string, framework: string | undefined): Result<rimrock.WhatIfTasks, string> {
   const [, count = "1", rest = ""] = /^(?:(\d+)x)?(.+)$/.exec(text) ?? [];
   const at = rest.lastIndexOf("@");
   const resources = at < 0 ? rest : rest.slice(0, at);
@@ -175,7 +175,7 @@ function isNumber(text: string): boolean {
   return text !== "" && Number.isFinite(Number(text));
 }
 
-function outcomeText(answer: own.WhatIfAnswer, terminal: Terminal): string {
+function outcomeText(answer: rimrock.WhatIfAnswer, terminal: Terminal): string {
   const { roles = [], frameworks = [], tasks = [] } = answer;
   const lines = [...tasks.flatMap((one) => tasksLines(one, terminal)), summary(answer)];
   if (roles.length > 0) {
@@ -196,14 +196,14 @@ function outcomeText(answer: own.WhatIfAnswer, terminal: Terminal): string {
 
 const ONE_OF_MANY = "one outcome of those there may be: agents are looked at in random order";
 
-function summary(answer: own.WhatIfAnswer): string {
+function summary(answer: rimrock.WhatIfAnswer): string {
   const { offers_made: made, offers_rescinded: rescinded, tasks_lost: lost } = answer;
   const ended = lost === 0 ? "" : `; ${counted(lost, "task")} would end with its agent`;
   const more = answer.is_complete ? "" : " so far: there is more than one trial computes";
   return `${counted(made, "offer")} would be made, ${rescinded} taken back${more}${ended}`;
 }
 
-function tasksLines(tasks: own.WhatIfPlaced, terminal: Terminal): string[] {
+function tasksLines(tasks: rimrock.WhatIfPlaced, terminal: Terminal): string[] {
   const { placed, count, resources, role, agents = [], groups = [], if_declined: more } = tasks;
   const where = agents.map(({ agent, count: number }) => `${number} on ${agentText(agent)}`);
   const head = `${placed} of ${counted(count, "task")} of ${resources} in ${role} would run`;
@@ -214,8 +214,8 @@ function tasksLines(tasks: own.WhatIfPlaced, terminal: Terminal): string[] {
 }
 
 interface Row {
-  readonly before: own.WhatIfHoldings;
-  readonly after: own.WhatIfHoldings;
+  readonly before: rimrock.WhatIfHoldings;
+  readonly after: rimrock.WhatIfHoldings;
 }
 
 function cells({ before, after }: Row): string[] {
@@ -234,7 +234,7 @@ function changed(before: string, after: string): string {
   return before === after ? before : `${before} → ${after}`;
 }
 
-function nameOf({ client, is_new }: own.WhatIfFramework): string {
+function nameOf({ client, is_new }: rimrock.WhatIfFramework): string {
   return is_new ? `${client.framework_name} (new)` : client.framework_name;
 }
 
