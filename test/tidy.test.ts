@@ -213,7 +213,6 @@ const untangledLater = [
   "worker/core/operator/rimrock/why/explain.ts",
   "worker/core/allocator/engine/order-tree.ts",
   "worker/core/offer/refusals.ts",
-  "worker/http/routes/operator.ts",
   "worker/durable/streams.ts",
   "worker/relay/state.ts",
 ];

@@ -3,11 +3,11 @@
  * only.
  */
 import type { Hono } from "hono";
+import { edgeErrors } from "./api/edge-errors.ts";
 import { describeConfigErrors, hasAddress, readConfig } from "./config.ts";
 import { type Env, stubsOf } from "./env.ts";
 import { createApp } from "./http/app.ts";
-import type { EdgeEnv } from "./http/context.ts";
-import { badConfiguration } from "./http/respond.ts";
+import { type EdgeEnv, toResponse } from "./http/context.ts";
 import { clusterOf } from "./objects.ts";
 
 export { MasterObject } from "./durable/master-object.ts";
@@ -37,7 +37,8 @@ function edgeFor(env: Env): Edge {
 export default {
   fetch(request: Request, env: Env): Response | Promise<Response> {
     const edge = edgeFor(env);
-    if ("badConfiguration" in edge) return badConfiguration(edge.badConfiguration);
+    if ("badConfiguration" in edge)
+      return toResponse(edgeErrors.MISCONFIGURED(edge.badConfiguration));
     return edge.fetch(request, env);
   },
 };

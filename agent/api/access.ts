@@ -1,17 +1,27 @@
 /**
- * Who may ask: a page in a browser that got this agent's port under a name of its own (DNS
- * rebinding), or another site's page, may not; and without --insecure-local only who can read the
- * token's file.
+ * Access control for the agent's API. `checkAccess` guards the local port: it rejects web pages of
+ * other sites, DNS rebinding included, and callers without the token. `authorize` then asks the
+ * authorizer, for local and relayed calls alike.
  */
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
 import { chmodSync, readFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { join } from "node:path";
+import type { AgentEndpoint } from "../../worker/api/agent-calls.ts";
+import { agentErrors } from "../../worker/api/agent-errors.ts";
+import type { ErrorAnswer } from "../../worker/api/answer.ts";
+import { type Identity, sightOf } from "../../worker/api/authorizer.ts";
+import { type Permission, type Place, refusedAtDoor } from "../../worker/api/permission.ts";
+import type { Checked } from "../../worker/api/request.ts";
+import { requestErrors } from "../../worker/api/request-errors.ts";
+import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
+import { chainOf } from "../shell/containers/client-container.ts";
 import { errnoOf } from "../shell/errno.ts";
+import { sandboxFramework } from "../shell/files.ts";
 import { pageHost } from "../shell/page-host.ts";
 import { writeWholeFile } from "../shell/whole-file.ts";
-import { type Answer, fromAnotherSite, strangeHost, tokenMissing } from "./respond.ts";
+import { type AgentView, filesRoot, userOf } from "./view.ts";
 
 export interface Access {
   /** Hosts that the agent goes by, with its port, in small letters. */
@@ -25,12 +35,6 @@ export interface Token {
   readonly path: string;
 }
 
-/** What probes may ask, at any time and without a token, as in Mesos. */
-export const PROBED_PATHS: readonly string[] = ["/health", "/version"];
-
-/** Executors have tokens of their own. */
-const OPEN_PATHS: readonly string[] = [...PROBED_PATHS, "/api/v1/executor"];
-
 export function hostsOf(port: number, names: readonly string[]): ReadonlySet<string> {
   const all = [...names, "localhost", "127.0.0.1", "[::1]"];
   // A port of 80 is left out by clients.
@@ -38,25 +42,28 @@ export function hostsOf(port: number, names: readonly string[]): ReadonlySet<str
   return new Set(texts.map((text) => text.toLowerCase()));
 }
 
-/** The answer to who may not. `path`: as routed. */
-export function refusal(
+export function checkAccess(
   { hosts, token }: Access,
-  path: string,
-  request: Pick<IncomingMessage, "headers" | "url">,
-): Answer | undefined {
-  const { headers } = request;
-  if (!hosts.has((headers.host ?? "").toLowerCase())) return strangeHost(headers.host);
-  if (isOfAnotherPage(hosts, request)) return fromAnotherSite();
-  if (token === undefined || OPEN_PATHS.includes(path)) return undefined;
-  const given = /^Bearer ([^ ]+)$/i.exec(headers.authorization ?? "")?.[1];
-  return given !== undefined && isSame(given, token.text) ? undefined : tokenMissing(token.path);
+  endpoint: AgentEndpoint | undefined,
+  request: IncomingMessage,
+): ErrorAnswer | undefined {
+  const { host = "", authorization } = request.headers;
+  if (!hosts.has(host.toLowerCase())) return agentErrors.HOST_UNKNOWN(host);
+  if (isCrossSite(hosts, request)) return agentErrors.CROSS_SITE();
+  // Executors have tokens of their own.
+  const isOpen = endpoint?.isProbe || endpoint?.permission.kind === "SECRET";
+  if (token === undefined || isOpen) return undefined;
+  const digest = (text = "") => createHash("sha256").update(text).digest();
+  const hasToken = timingSafeEqual(digest(bearerToken(authorization)), digest(token.text));
+  return hasToken ? undefined : agentErrors.TOKEN_MISSING(token.path);
+}
+
+export function bearerToken(authorization = ""): string | undefined {
+  return /^Bearer ([^ ]+)$/i.exec(authorization)?.[1];
 }
 
 /** To a browser another port of this machine is the same site, whose pages can read with JSONP. */
-function isOfAnotherPage(
-  hosts: ReadonlySet<string>,
-  request: Pick<IncomingMessage, "headers" | "url">,
-): boolean {
+function isCrossSite(hosts: ReadonlySet<string>, request: IncomingMessage): boolean {
   const site = request.headers["sec-fetch-site"];
   if (site === "cross-site" || site === "same-site") return true;
   const page = pageHost(request);
@@ -89,8 +96,30 @@ function readOrMake(path: string): string {
   return text;
 }
 
-/** Takes the same time wherever they differ. */
-function isSame(a: string, b: string): boolean {
-  const [first, second] = [a, b].map((text) => createHash("sha256").update(text).digest());
-  return first !== undefined && second !== undefined && timingSafeEqual(first, second);
+/** The agent as `caller` may see it, or the 403. `part` is the call's required field. */
+export function authorize(
+  view: AgentView,
+  caller: Identity,
+  permission: Permission,
+  part: object = {},
+): Checked<AgentView> {
+  const place = permission.kind === "CONTAINER" ? placeOf(view, part) : {};
+  const action = refusedAtDoor(caller, permission, place);
+  if (action !== undefined) return err(requestErrors.NOT_AUTHORIZED({ action }));
+  const sees = sightOf(caller);
+  return ok(sees === undefined ? view : { ...view, sees });
+}
+
+/** The container or the sandbox that a call names. An unknown one has no user. */
+function placeOf(
+  view: AgentView,
+  part: { container_id?: mesos.ContainerID; path?: string },
+): Place {
+  if (part.container_id === undefined) {
+    return { user: userOf(view.state, sandboxFramework(filesRoot(view), part.path ?? "")) };
+  }
+  const chain = chainOf(part.container_id);
+  if (!chain.ok) return {};
+  const user = userOf(view.state, view.containers.taskAround(chain.value)?.frameworkId);
+  return { isNested: chain.value.length > 1, user };
 }

@@ -1,150 +1,101 @@
-/** ATTACH_CONTAINER_INPUT: what a client types, record by record (http-semantics 9.3). */
+/** ATTACH_CONTAINER_INPUT: a client's keystrokes, record by record (http-semantics 9.3). */
 import { agentCalls } from "../../worker/api/agent-calls.ts";
+import { agentErrors } from "../../worker/api/agent-errors.ts";
+import { type Answer, DONE } from "../../worker/api/answer.ts";
 import type { Identity } from "../../worker/api/authorizer.ts";
+import { type Checked, contentType, decodeBody, ENCODINGS } from "../../worker/api/request.ts";
+import { fieldMissing } from "../../worker/api/request-errors.ts";
 import type * as agent from "../../worker/protocol/v1/agent.ts";
 import type { MessageEncoding } from "../../worker/protocol/wire/encoding.ts";
-import { RecordDecoder, type RecordError } from "../../worker/protocol/wire/record-io.ts";
-import { unreachable } from "../../worker/std/assert.ts";
-import { err, ok, type Result } from "../../worker/std/result.ts";
+import { RecordDecoder } from "../../worker/protocol/wire/record-io.ts";
+import { err, ok } from "../../worker/std/result.ts";
 import { terminalSize } from "../core/mesos-container.ts";
-import { chainOf } from "../shell/containers/client-container.ts";
 import type { ContainerInput } from "../shell/containers/container-input.ts";
-import { decodeCall } from "./call-body.ts";
-import { containerRefused } from "./container-sentences.ts";
-import { refusal } from "./door.ts";
-import {
-  type Answer,
-  badRecords,
-  emptyAnswer,
-  fieldMissing,
-  invalidCall,
-  recordsForOtherCall,
-} from "./respond.ts";
+import { authorize } from "./access.ts";
+import { checked, readChain } from "./container-calls.ts";
+import type { AgentRequest } from "./exchange.ts";
 import type { AgentView } from "./view.ts";
 
-/** One record: as much as a client reads at once, in base64, many times over. */
+/** Many times what a client reads at once, even in base64. */
 const RECORD_BYTES = 1024 * 1024;
 
-interface InputRequest {
-  /** Its end does not end the container. */
-  readonly body: AsyncIterable<Uint8Array>;
-  /** Of the records. */
-  readonly encoding: MessageEncoding;
-  readonly caller: Identity;
-}
+type InputRecord = agent.CallAttachContainerInput;
 
+const missing = (field: string) => err(fieldMissing("agent", field));
+const wrong = (problem: string) => err(agentErrors.CALL_INVALID(problem));
+
+/** The end of the request's body does not end the container. */
 export async function attachInput(
   view: AgentView,
-  { body, encoding, caller }: InputRequest,
+  { body, caller }: AgentRequest,
+  recordType: string | undefined,
 ): Promise<Answer> {
+  const encoding = contentType(recordType, ENCODINGS, "Message-Content-Type");
+  if (!encoding.ok) return encoding.error;
   let input: ContainerInput | undefined;
   try {
-    for await (const record of recordsOf(body)) {
-      if (!record.ok) return badRecords(record.error);
-      const part = readInput(record.value, encoding);
-      if (!part.ok) return part.error;
-      if (input !== undefined) {
-        const refused = await takeRecord(input, part.value);
-        if (refused !== undefined) return refused;
-        continue;
+    for await (const record of recordsOf(body, encoding.value)) {
+      if (!record.ok) return record.error;
+      if (input === undefined) {
+        const attached = attach(view, caller, record.value);
+        if (!attached.ok) return attached.error;
+        input = attached.value;
+      } else {
+        const forwarded = await forward(input, record.value);
+        if (!forwarded.ok) return forwarded.error;
       }
-      const { permission } = agentCalls.ATTACH_CONTAINER_INPUT;
-      const forbidden = refusal(view, { caller, permission }, part.value);
-      if (forbidden !== undefined) return forbidden;
-      const attached = attach(view, part.value);
-      if (!attached.ok) return attached.error;
-      input = attached.value;
     }
-    return input === undefined ? fieldMissing("attach_container_input.container_id") : emptyAnswer;
+    return input ? DONE : fieldMissing("agent", "attach_container_input.container_id");
   } finally {
     input?.release();
   }
 }
 
-async function* recordsOf(
-  body: AsyncIterable<Uint8Array>,
-): AsyncGenerator<Result<Uint8Array, RecordError>, void> {
+async function* recordsOf(body: AgentRequest["body"], encoding: MessageEncoding) {
   const decoder = new RecordDecoder(RECORD_BYTES);
   for await (const chunk of body) {
     const { records, error } = decoder.push(chunk);
-    for (const record of records) yield ok(record);
-    if (error !== undefined) yield err(error);
+    for (const record of records) yield decodeRecord(record, encoding);
+    if (error !== undefined) yield err(agentErrors.RECORDS_MALFORMED(error));
   }
   const end = decoder.end();
-  if (!end.ok) yield end;
+  if (!end.ok) yield err(agentErrors.RECORDS_MALFORMED(end.error));
 }
 
-function readInput(
-  record: Uint8Array,
-  encoding: MessageEncoding,
-): Result<agent.CallAttachContainerInput, Answer> {
-  const call = decodeCall("mesos.v1.agent.Call", record, encoding);
+function decodeRecord(record: Uint8Array, encoding: MessageEncoding): Checked<InputRecord> {
+  const call = decodeBody("mesos.v1.agent.Call", record, encoding);
   if (!call.ok) return call;
   const { type, attach_container_input: part } = call.value;
-  if (type === undefined) return err(fieldMissing("type"));
-  if (type !== "ATTACH_CONTAINER_INPUT") return err(recordsForOtherCall(type));
-  return part === undefined ? err(fieldMissing("attach_container_input")) : ok(part);
+  if (type === undefined) return missing("type");
+  if (type !== "ATTACH_CONTAINER_INPUT") return err(agentErrors.RECORDS_UNEXPECTED(type));
+  return part === undefined ? missing("attach_container_input") : ok(part);
 }
 
-function attach(
-  view: AgentView,
-  { type, container_id }: agent.CallAttachContainerInput,
-): Result<ContainerInput, Answer> {
-  if (type !== "CONTAINER_ID") {
-    return err(invalidCall("the first record has to be one of the type CONTAINER_ID"));
-  }
-  if (container_id === undefined) return err(fieldMissing("attach_container_input.container_id"));
-  const chain = chainOf(container_id);
-  if (!chain.ok) {
-    return err(invalidCall(`the container id '${chain.error.value}' ${chain.error.why}`));
-  }
-  const input = view.inputs.take(chain.value);
-  return input.ok ? input : err(containerRefused(input.error));
+function attach(view: AgentView, caller: Identity, first: InputRecord): Checked<ContainerInput> {
+  const { type, container_id } = first;
+  const allowed = authorize(view, caller, agentCalls.ATTACH_CONTAINER_INPUT.permission, first);
+  if (!allowed.ok) return allowed;
+  if (type !== "CONTAINER_ID")
+    return wrong("the first record has to be one of the type CONTAINER_ID");
+  if (container_id === undefined) return missing("attach_container_input.container_id");
+  const chain = readChain(container_id);
+  return chain.ok ? checked(view.inputs.take(chain.value)) : chain;
 }
 
-/** Undefined: it was taken. */
-async function takeRecord(
-  input: ContainerInput,
-  { type, process_io: io }: agent.CallAttachContainerInput,
-): Promise<Answer | undefined> {
-  if (type !== "PROCESS_IO") {
-    return invalidCall("every record but the first has to be one of the type PROCESS_IO");
+async function forward(input: ContainerInput, record: InputRecord): Promise<Checked<unknown>> {
+  if (record.type !== "PROCESS_IO") {
+    return wrong("every record but the first has to be one of the type PROCESS_IO");
   }
-  const { type: kind = "UNKNOWN", data = {}, control = {} } = io ?? {};
-  switch (kind) {
-    case "UNKNOWN":
-      return fieldMissing("attach_container_input.process_io.type");
-    case "DATA":
-      return await takeData(input, data);
-    case "CONTROL":
-      return await takeControl(input, control);
-    default:
-      return unreachable(kind);
+  const { type, data = {}, control = {} } = record.process_io ?? {};
+  if (type === "DATA") {
+    if (data.type !== "STDIN") return wrong("'process_io.data.type' has to be STDIN");
+    // Empty data is the end of the input.
+    return data.data?.length ? checked(await input.write(data.data)) : ok(input.end());
   }
-}
-
-async function takeData(
-  input: ContainerInput,
-  { type, data = new Uint8Array() }: agent.ProcessIOData,
-): Promise<Answer | undefined> {
-  if (type !== "STDIN") return invalidCall("'process_io.data.type' has to be STDIN");
-  if (data.length === 0) {
-    input.end();
-    return undefined;
-  }
-  const written = await input.write(data);
-  return written.ok ? undefined : containerRefused(written.error);
-}
-
-async function takeControl(
-  input: ContainerInput,
-  { type, tty_info }: agent.ProcessIOControl,
-): Promise<Answer | undefined> {
-  if (type === "HEARTBEAT") return undefined;
-  if (type !== "TTY_INFO") return fieldMissing("process_io.control.type");
-  const size = tty_info?.window_size && terminalSize(tty_info);
-  if (size === undefined) return fieldMissing("process_io.control.tty_info.window_size");
-  if (!size.ok) return invalidCall(size.error);
-  const resized = await input.resize(size.value);
-  return resized.ok ? undefined : containerRefused(resized.error);
+  if (type !== "CONTROL") return missing("attach_container_input.process_io.type");
+  if (control.type === "HEARTBEAT") return ok(undefined);
+  if (control.type !== "TTY_INFO") return missing("process_io.control.type");
+  const size = control.tty_info?.window_size && terminalSize(control.tty_info);
+  if (size === undefined) return missing("process_io.control.tty_info.window_size");
+  return size.ok ? checked(await input.resize(size.value)) : wrong(size.error);
 }

@@ -1,126 +1,105 @@
 /**
- * One call as it arrives, over HTTP or through the link: from headers and a body to an answer. The
- * order of the checks is Mesos': http-semantics 9.1 and 8.1.
+ * Takes a call of the agent's operator API from its request to its answer, over HTTP or through the
+ * link. The order of the checks is Mesos': http-semantics 9.1 and 8.1.
  */
-import type { Identity } from "../../worker/api/authorizer.ts";
-import { answerType, contentType } from "../../worker/protocol/negotiation.ts";
+import { agentCalls } from "../../worker/api/agent-calls.ts";
+import { agentErrors } from "../../worker/api/agent-errors.ts";
+import { messageAnswer } from "../../worker/api/answer.ts";
+import type { CallEntry } from "../../worker/api/call.ts";
+import {
+  answerType,
+  type Checked,
+  contentType,
+  ENCODINGS,
+  readPost,
+} from "../../worker/api/request.ts";
+import { fieldMissing, requestErrors } from "../../worker/api/request-errors.ts";
 import type * as agent from "../../worker/protocol/v1/agent.ts";
-import { err, ok, type Result } from "../../worker/std/result.ts";
+import { defined } from "../../worker/std/assert.ts";
+import { err, ok } from "../../worker/std/result.ts";
 import type { LinkedRequest } from "../shell/linked-call.ts";
 import type { Log } from "../shell/log.ts";
+import { authorize } from "./access.ts";
 import { attachInput } from "./attach-input.ts";
-import { decodeCall, readBody } from "./call-body.ts";
-import { type Exchange, STREAMED_CALLS } from "./call-handler.ts";
-import { admit, answerCall } from "./calls.ts";
-import { viewSeenBy } from "./door.ts";
-import { acceptsFile, fileBytes } from "./file-answers.ts";
-import type { Answer, StreamAnswer } from "./respond.ts";
-import * as respond from "./respond.ts";
-import { type AgentView, filesRoot } from "./view.ts";
+import { handlers } from "./calls.ts";
+import {
+  type AgentAnswer,
+  type AgentRequest,
+  agentRequest,
+  type CallHandler,
+  type CallHandlers,
+  type Exchange,
+} from "./exchange.ts";
+import { acceptsRawFile, rawFile } from "./files.ts";
+import type { AgentView } from "./view.ts";
 
-export interface CallHeaders {
-  readonly contentType: string | undefined;
-  readonly messageContentType: string | undefined;
-  readonly accept: string | undefined;
-  readonly messageAccept: string | undefined;
-}
+const RECORD_IO = "application/recordio";
 
-export interface CallRequest {
-  readonly headers: CallHeaders;
-  readonly body: AsyncIterable<Uint8Array>;
-  /** Aborts when the client has gone. */
-  readonly signal: AbortSignal;
-  readonly caller: Identity;
-}
-
-export const MESSAGE_TYPES = ["application/json", "application/x-protobuf"] as const;
-const ANSWER_TYPES = [...MESSAGE_TYPES, "application/recordio"] as const;
-
-export async function answerCallRequest(
-  view: AgentView,
-  { headers, body, signal, caller }: CallRequest,
-): Promise<Answer | StreamAnswer> {
-  if (headers.contentType === "application/recordio") {
-    const inner = contentType(headers.messageContentType, MESSAGE_TYPES);
-    if (!inner.ok) return respond.badMessageType(inner.error);
-    return await attachInput(view, { body, encoding: inner.value, caller });
+export async function answerCall(view: AgentView, request: AgentRequest): Promise<AgentAnswer> {
+  const { method, header } = request;
+  if (method !== "POST") return requestErrors.METHOD_NOT_ALLOWED(method, "POST");
+  const [type, recordType] = [header("content-type"), header("message-content-type")];
+  if (type === RECORD_IO) return await attachInput(view, request, recordType);
+  if (recordType !== undefined && contentType(type, ENCODINGS).ok) {
+    return agentErrors.MESSAGE_TYPE_UNEXPECTED();
   }
-  const type = contentType(headers.contentType, MESSAGE_TYPES);
-  if (!type.ok) return respond.badNegotiation(type.error);
-  if (headers.messageContentType !== undefined) return respond.messageTypeWithoutRecords();
-  const bytes = await readBody(body);
-  if (!bytes.ok) return bytes.error;
-  const call = decodeCall("mesos.v1.agent.Call", bytes.value, type.value);
-  if (!call.ok) return call.error;
-  return await answerDecodedCall(view, call.value, { headers, signal, caller });
+  const posted = await readPost(request, "mesos.v1.agent.Call");
+  return posted.ok ? await answerDecoded(view, posted.value.message, request) : posted.error;
 }
 
-/** What came through the link: the edge has decoded the call, unless its body is a stream. */
+/** The edge has already decoded the call, unless its body is a stream of records. */
 export async function answerLinkedCall(
   view: AgentView,
-  request: LinkedRequest,
-  log: Log,
-): Promise<Answer | StreamAnswer> {
-  try {
-    return await answerLinked(view, request);
-  } catch (cause) {
-    // A caller that has gone in the middle of it is no failure.
-    if (!request.signal.aborted) {
-      log(`the API failed at ${request.call.call.type} through the link: ${cause}`);
-    }
-    return respond.failed();
-  }
-}
-
-async function answerLinked(
-  view: AgentView,
   { call: { call, accept, message_accept, records, principal }, body, signal }: LinkedRequest,
-): Promise<Answer | StreamAnswer> {
+  log: Log,
+): Promise<AgentAnswer> {
   const caller = principal === undefined ? {} : { value: principal };
-  const ofAnswer = { accept, messageAccept: message_accept };
-  if (records === undefined) {
-    const headers = { contentType: undefined, messageContentType: undefined, ...ofAnswer };
-    return await answerDecodedCall(view, call, { headers, signal, caller });
+  const header = (name: string) => ({ accept, "message-accept": message_accept })[name];
+  const request = agentRequest({ method: "POST", header, caller, body, signal });
+  try {
+    if (records !== undefined) return await attachInput(view, request, records || undefined);
+    return await answerDecoded(view, call, request);
+  } catch (cause) {
+    // A caller that leaves halfway is not a failure.
+    if (!signal.aborted) log(`the API failed at ${call.type} through the link: ${cause}`);
+    return agentErrors.FAILED();
   }
-  const ofBody = { contentType: "application/recordio", messageContentType: records || undefined };
-  const headers = { ...ofBody, ...ofAnswer };
-  return await answerCallRequest(view, { headers, body, signal, caller });
 }
 
-async function answerDecodedCall(
+async function answerDecoded(
   view: AgentView,
   call: agent.Call,
-  { headers, signal, caller }: Pick<CallRequest, "headers" | "signal" | "caller">,
-): Promise<Answer | StreamAnswer> {
-  const { type, read_file } = call;
-  if (type === undefined) return respond.fieldMissing("type");
-  if (type === "ATTACH_CONTAINER_INPUT") return respond.inputWithoutRecords();
-  const isFile = type === "READ_FILE" && acceptsFile(headers.accept);
-  const negotiated = isFile ? undefined : negotiate(type, headers);
-  if (negotiated?.ok === false) return negotiated.error;
-  const part = admit({ ...call, type }, view, caller);
-  if (!part.ok) return part.error;
-  if (negotiated !== undefined) {
-    const exchange = { ...negotiated.value, signal };
-    return await answerCall(type, part.value, viewSeenBy(view, caller), exchange);
-  }
-  return read_file === undefined
-    ? respond.fieldMissing("read_file")
-    : await fileBytes(filesRoot(view), read_file);
+  request: AgentRequest,
+): Promise<AgentAnswer> {
+  const { type } = call;
+  if (type === undefined) return fieldMissing("agent", "type");
+  if (type === "ATTACH_CONTAINER_INPUT") return agentErrors.RECORDS_EXPECTED();
+  const isRawFile = type === "READ_FILE" && acceptsRawFile(request.header("accept"));
+  const exchange = isRawFile ? undefined : negotiate(type, request);
+  if (exchange?.ok === false) return exchange.error;
+  if (view.counters.recoverySeconds === undefined) return agentErrors.RECOVERING();
+  const { kind, needs, permission }: CallEntry<agent.Call> = agentCalls[type];
+  if (kind === "NOT_SERVED") return agentErrors.NOT_SERVED(`the call ${type}`);
+  const part = needs === undefined ? call : call[needs];
+  if (typeof part !== "object") return fieldMissing("agent", needs ?? "type");
+  const seen = authorize(view, request.caller, permission, part);
+  if (!seen.ok) return seen.error;
+  if (exchange === undefined) return await rawFile(view, defined(call.read_file, "it is required"));
+  // Every served call has a handler, which takes the part that the call requires.
+  const handler = handlers[type as keyof CallHandlers] as CallHandler<object>;
+  const answer = await handler(part, seen.value, exchange.value);
+  if ("status" in answer) return answer;
+  return messageAnswer("mesos.v1.agent.Response", answer, exchange.value.encoding);
 }
 
-function negotiate(
-  call: agent.CallType,
-  { accept, messageAccept }: CallHeaders,
-): Result<Pick<Exchange, "encoding" | "asRecords">, Answer> {
-  const type = answerType(accept, ANSWER_TYPES);
-  if (!type.ok) return err(respond.badNegotiation(type.error));
-  if (type.value !== "application/recordio") {
-    if (messageAccept !== undefined) return err(respond.messageAcceptWithoutRecords());
-    return ok({ encoding: type.value, asRecords: false });
+function negotiate(call: agent.CallType, { header, signal }: AgentRequest): Checked<Exchange> {
+  const type = answerType(header("accept"), [...ENCODINGS, RECORD_IO]);
+  if (!type.ok) return type;
+  if (type.value !== RECORD_IO) {
+    if (header("message-accept") !== undefined) return err(agentErrors.MESSAGE_ACCEPT_UNEXPECTED());
+    return ok({ encoding: type.value, asRecords: false, signal });
   }
-  if (!STREAMED_CALLS.includes(call)) return err(respond.recordsForPlainAnswer(call));
-  const inner = answerType(messageAccept, MESSAGE_TYPES);
-  if (!inner.ok) return err(respond.badMessageAccept(inner.error));
-  return ok({ encoding: inner.value, asRecords: true });
+  if (!("isStreamed" in agentCalls[call])) return err(agentErrors.ANSWER_NOT_STREAMED(call));
+  const inner = answerType(header("message-accept"), ENCODINGS, "Message-Accept");
+  return inner.ok ? ok({ encoding: inner.value, asRecords: true, signal }) : inner;
 }

@@ -1,39 +1,20 @@
-/**
- * The calls of the agent's operator API (http-semantics 9.2): one function per call, one table, for
- * what comes over HTTP and what comes through the link.
- */
-import { type AgentCall, agentCalls } from "../../worker/api/agent-calls.ts";
-import type { Identity } from "../../worker/api/authorizer.ts";
+/** The handlers of the agent's operator API (http-semantics 9.2). */
+import { fileErrors } from "../../worker/api/agent-errors.ts";
+import { DONE, errorAnswer } from "../../worker/api/answer.ts";
 import type * as agent from "../../worker/protocol/v1/agent.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
-import type { MessageEncoding } from "../../worker/protocol/wire/encoding.ts";
-import { encodeJson } from "../../worker/protocol/wire/json.ts";
-import { encodeProtobuf } from "../../worker/protocol/wire/protobuf.ts";
-import { assert, unreachable } from "../../worker/std/assert.ts";
-import { err, ok, type Result } from "../../worker/std/result.ts";
+import { taskWithHistory } from "../core/task.ts";
 import { readSandboxFile } from "../shell/files.ts";
-import type { CallHandlers, Exchange, Handled } from "./call-handler.ts";
 import { containerCalls } from "./container-calls.ts";
 import { getContainers } from "./containers.ts";
-import { refusal } from "./door.ts";
-import { shownFrameworks } from "./executors.ts";
-import { listFiles } from "./file-answers.ts";
+import type { CallHandlers } from "./exchange.ts";
+import { type ShownFramework, shownFrameworks, type TaskStage } from "./executors.ts";
+import { listFiles } from "./files.ts";
 import { flagsOf } from "./flags.ts";
 import { metricsOf } from "./metrics.ts";
-import {
-  type Answer,
-  emptyAnswer,
-  fieldMissing,
-  filesRefused,
-  messageAnswer,
-  notServed,
-  recovering,
-  type StreamAnswer,
-} from "./respond.ts";
-import { getExecutors, getFrameworks, getState, getTasks } from "./tasks.ts";
 import { type AgentView, agentId, filesRoot } from "./view.ts";
 
-const handlers: CallHandlers = {
+export const handlers: CallHandlers = {
   ...containerCalls,
   GET_HEALTH: () => ({ type: "GET_HEALTH", get_health: { healthy: true } }),
   GET_VERSION: (_call, { version }) => ({
@@ -51,7 +32,7 @@ const handlers: CallHandlers = {
   }),
   SET_LOGGING_LEVEL: ({ level, duration }, { verbosity }) => {
     verbosity.raise({ level, durationMs: Number(duration.nanoseconds) / 1e6 });
-    return emptyAnswer;
+    return DONE;
   },
   GET_STATE: async (_call, view) => ({
     type: "GET_STATE",
@@ -86,59 +67,11 @@ const handlers: CallHandlers = {
   LIST_FILES: ({ path }, view, { encoding }) => listFiles(filesRoot(view), path, encoding),
   READ_FILE: async ({ path, offset, length }, view) => {
     const read = await readSandboxFile(filesRoot(view), { path, offset, length });
-    return read.ok ? { type: "READ_FILE", read_file: read.value } : filesRefused(read.error);
+    return read.ok
+      ? { type: "READ_FILE", read_file: read.value }
+      : errorAnswer(fileErrors, read.error);
   },
 };
-
-/** The part that the handler of the call gets, if the caller may make the call here and now. */
-export function admit(
-  call: agent.Call & { readonly type: agent.CallType },
-  view: AgentView,
-  caller: Identity,
-): Result<object, Answer> {
-  if (view.counters.recoverySeconds === undefined) return err(recovering());
-  const { kind, needs, permission }: AgentCall = agentCalls[call.type];
-  if (kind === "NOT_SERVED") return err(notServed(`the call ${call.type}`));
-  const part = needs === undefined ? call : call[needs];
-  if (typeof part !== "object") return err(fieldMissing(needs ?? "type"));
-  const refused = refusal(view, { caller, permission }, part);
-  return refused === undefined ? ok(part) : err(refused);
-}
-
-type AnyHandlers = {
-  readonly [T in agent.CallType]?: (
-    part: object,
-    view: AgentView,
-    exchange: Exchange,
-  ) => Promise<Handled> | Handled;
-};
-
-/** `part`: what `admit` returned. */
-export async function answerCall(
-  type: agent.CallType,
-  part: object,
-  view: AgentView,
-  exchange: Exchange,
-): Promise<Answer | StreamAnswer> {
-  // Each handler takes the part that its call needs, which is what `admit` returns.
-  const handler = (handlers as AnyHandlers)[type];
-  assert(handler !== undefined, `${type} was admitted`);
-  const answer = await handler(part, view, exchange);
-  if ("status" in answer) return answer;
-  const { encoding } = exchange;
-  return messageAnswer(encoding, encoded(answer, encoding));
-}
-
-function encoded(response: agent.Response, encoding: MessageEncoding): string | Uint8Array {
-  switch (encoding) {
-    case "application/json":
-      return encodeJson("mesos.v1.agent.Response", response);
-    case "application/x-protobuf":
-      return encodeProtobuf("mesos.v1.agent.Response", response);
-    default:
-      return unreachable(encoding);
-  }
-}
 
 function getAgent({ state }: AgentView): agent.ResponseGetAgent {
   const id = agentId(state);
@@ -151,4 +84,45 @@ function getAgent({ state }: AgentView): agent.ResponseGetAgent {
     agent_info: info,
     ...(drain !== undefined && { drain_config: { mark_gone: drain.marksGone } }),
   };
+}
+
+function getState(frameworks: readonly ShownFramework[]): agent.ResponseGetState {
+  return {
+    get_tasks: getTasks(frameworks),
+    get_executors: getExecutors(frameworks),
+    get_frameworks: getFrameworks(frameworks),
+  };
+}
+
+function getTasks(frameworks: readonly ShownFramework[]): agent.ResponseGetTasks {
+  const tasks = frameworks.flatMap(({ executors }) => executors.flatMap((each) => each.tasks));
+  const of = (stage: TaskStage): readonly mesos.Task[] =>
+    tasks
+      .filter((task) => task.stage === stage)
+      .map(({ run, pending }) => taskWithHistory(run, pending));
+  return {
+    // Nothing is asked of anybody before a task is queued, so none is pending.
+    pending_tasks: [],
+    queued_tasks: of("QUEUED"),
+    launched_tasks: of("LAUNCHED"),
+    terminated_tasks: of("TERMINATED"),
+    completed_tasks: of("COMPLETED"),
+  };
+}
+
+function getExecutors(frameworks: readonly ShownFramework[]): agent.ResponseGetExecutors {
+  const executors = frameworks.flatMap((framework) => framework.executors);
+  const infos = (isCompleted: boolean): readonly agent.ResponseGetExecutorsExecutor[] =>
+    executors
+      .filter((executor) => executor.isCompleted === isCompleted)
+      .map(({ info }) => ({ executor_info: info }));
+  return { executors: infos(false), completed_executors: infos(true) };
+}
+
+function getFrameworks(frameworks: readonly ShownFramework[]): agent.ResponseGetFrameworks {
+  const infos = (isCompleted: boolean): readonly agent.ResponseGetFrameworksFramework[] =>
+    frameworks
+      .filter((framework) => framework.isCompleted === isCompleted)
+      .map(({ info }) => ({ framework_info: info }));
+  return { frameworks: infos(false), completed_frameworks: infos(true) };
 }

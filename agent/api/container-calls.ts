@@ -1,144 +1,153 @@
 /** The calls by which clients launch, watch and end containers (http-semantics 9.2). */
+import { once } from "node:events";
+import { agentCalls } from "../../worker/api/agent-calls.ts";
+import { agentErrors, containerErrors } from "../../worker/api/agent-errors.ts";
+import { ACCEPTED, type Answer, DONE, errorAnswer } from "../../worker/api/answer.ts";
+import type { Checked } from "../../worker/api/request.ts";
+import { fieldMissing } from "../../worker/api/request-errors.ts";
 import type * as agent from "../../worker/protocol/v1/agent.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { unreachable } from "../../worker/std/assert.ts";
-import { err, ok, type Result } from "../../worker/std/result.ts";
+import { err, type Result } from "../../worker/std/result.ts";
 import type { ContainerTermination } from "../containerizer/containerizer.ts";
 import type { RunRow } from "../core/rows.ts";
 import { decodeStored } from "../core/stored.ts";
-import { type ContainerChain, chainOf } from "../shell/containers/client-container.ts";
+import {
+  type ContainerCallError,
+  type ContainerChain,
+  chainOf,
+} from "../shell/containers/client-container.ts";
 import type { LaunchOutcome } from "../shell/containers/client-containers.ts";
 import { FollowedOutput, type OutputReader, untilEnded } from "../shell/containers/output.ts";
 import { type ContainerRequest, readRequest } from "../shell/containers/request.ts";
-import type { CallHandlers, Exchange, Handled } from "./call-handler.ts";
-import { containerRefused } from "./container-sentences.ts";
-import { HEARTBEAT_MS, outputRecords } from "./process-io.ts";
 import {
-  type Answer,
-  acceptedAnswer,
-  emptyAnswer,
-  fieldMissing,
-  invalidCall,
+  type CallHandler,
+  type CallHandlers,
+  type Exchange,
+  type Handled,
+  recordOf,
   type StreamAnswer,
-  streamHeaders,
-} from "./respond.ts";
+} from "./exchange.ts";
 import type { AgentView } from "./view.ts";
 
-type ContainerCall =
-  | `${"LAUNCH" | "WAIT" | "KILL" | "REMOVE"}${"" | "_NESTED"}_CONTAINER`
-  | "LAUNCH_NESTED_CONTAINER_SESSION"
-  | "ATTACH_CONTAINER_OUTPUT"
-  | "PRUNE_IMAGES";
+const SIGKILL = 9;
 
-export const containerCalls: Pick<CallHandlers, ContainerCall> = {
-  LAUNCH_CONTAINER: (launch, view) => launchContainer(view, launch, "container_id"),
-  LAUNCH_NESTED_CONTAINER: (launch, view) => launchContainer(view, launch, "container_id.parent"),
-  WAIT_CONTAINER: async (wait, view, { signal }) => {
-    const waited = await waitFor(view, wait.container_id, signal);
-    return waited.ok ? { type: "WAIT_CONTAINER", wait_container: waited.value } : waited.error;
-  },
-  WAIT_NESTED_CONTAINER: async (wait, view, { signal }) => {
-    const waited = await waitFor(view, wait.container_id, signal);
-    if (!waited.ok) return waited.error;
-    return { type: "WAIT_NESTED_CONTAINER", wait_nested_container: waited.value };
-  },
-  KILL_CONTAINER: (kill, view) => killContainer(view, kill),
-  KILL_NESTED_CONTAINER: (kill, view) => killContainer(view, kill),
-  REMOVE_CONTAINER: (remove, view) => removeContainer(view, remove),
-  REMOVE_NESTED_CONTAINER: (remove, view) => removeContainer(view, remove),
-  LAUNCH_NESTED_CONTAINER_SESSION: (launch, view, exchange) => openSession(view, launch, exchange),
-  ATTACH_CONTAINER_OUTPUT: (attach, view, exchange) => attachOutput(view, attach, exchange),
-  PRUNE_IMAGES: async ({ prune_images: prune }, view) => {
-    const excluded = prune?.excluded_images ?? [];
-    await view.containerizer.pruneImages(excluded.flatMap(({ docker }) => docker?.name ?? []));
-    return emptyAnswer;
-  },
-};
+/** Mesos' default of `http_heartbeat_interval`. */
+const HEARTBEAT_MS = 30_000;
 
-/** `needed`: the field that the caller's kind of launch has to have. */
-async function launchContainer(
-  view: AgentView,
-  call: agent.CallLaunchContainer,
-  needed: "container_id" | "container_id.parent",
-): Promise<Answer> {
-  if (needed === "container_id.parent" && call.container_id.parent === undefined) {
-    return fieldMissing(needed);
-  }
-  const asked = readLaunch(call);
-  if (!asked.ok) return asked.error;
-  const { chain, request } = asked.value;
-  return launchAnswer(await view.containers.launch(chain, request)) ?? emptyAnswer;
-}
+const launch = onChain<agent.CallLaunchContainer>(async (chain, { containers }, call) => {
+  return (await start(call, (request) => containers.launch(chain, request))) ?? DONE;
+});
 
-async function openSession(
-  view: AgentView,
-  call: agent.CallLaunchNestedContainerSession,
-  exchange: Exchange,
-): Promise<Handled> {
-  if (call.container_id.parent === undefined) return fieldMissing("container_id.parent");
-  const asked = readLaunch(call);
-  if (!asked.ok) return asked.error;
-  const { chain, request } = asked.value;
-  const refused = launchAnswer(await view.containers.launchSession(chain, request));
+const kill = onChain<agent.CallKillContainer>(async (chain, { containers }, { signal }) => {
+  const killed = checked(await containers.kill(chain, signal ?? SIGKILL));
+  return killed.ok ? DONE : killed.error;
+});
+
+const remove = onChain(async (chain, { containers }) => {
+  const removed = checked(await containers.remove(chain));
+  return removed.ok ? DONE : removed.error;
+});
+
+const openSession = onChain<agent.CallLaunchContainer>(async (chain, view, call, exchange) => {
+  const refused = await start(call, (request) => view.containers.launchSession(chain, request));
   if (refused !== undefined) return refused;
   const found = view.containers.find(chain);
   const container = found?.kind === "CLIENT" ? found.container : undefined;
   const reader = container?.pipes?.output.attach();
-  if (container === undefined || reader === undefined) {
-    return containerRefused({ code: "CONTAINER_NOT_RUNNING", chain });
-  }
+  if (!container || !reader) return containerErrors.CONTAINER_NOT_RUNNING({ chain });
   const whole = untilEnded(reader, container.ended);
-  return recordsAnswer(whole, exchange, () => view.containers.endSession(chain));
+  return outputAnswer(whole, exchange, () => view.containers.endSession(chain));
+});
+
+const attachOutput = onChain((chain, { containers }, _call, exchange) => {
+  const ended = checked(containers.wait(chain));
+  if (!ended.ok) return ended.error;
+  const found = containers.find(chain);
+  const container = found?.kind === "CLIENT" ? found.container : undefined;
+  if (container?.termination !== undefined) return containerErrors.CONTAINER_NOT_RUNNING({ chain });
+  if (!containers.isAttachable(chain)) return containerErrors.NO_OUTPUT({ chain });
+  const sandbox = containers.sandboxOf(chain);
+  if (sandbox === undefined) return containerErrors.CONTAINER_NOT_FOUND({ chain });
+  const reader = container?.pipes?.output.attach() ?? new FollowedOutput(sandbox, ended.value);
+  return outputAnswer(reader, exchange);
+});
+
+export const containerCalls = {
+  LAUNCH_CONTAINER: launch,
+  LAUNCH_NESTED_CONTAINER: nestedOnly(launch),
+  LAUNCH_NESTED_CONTAINER_SESSION: nestedOnly(openSession),
+  WAIT_CONTAINER: wait("WAIT_CONTAINER"),
+  WAIT_NESTED_CONTAINER: wait("WAIT_NESTED_CONTAINER"),
+  KILL_CONTAINER: kill,
+  KILL_NESTED_CONTAINER: kill,
+  REMOVE_CONTAINER: remove,
+  REMOVE_NESTED_CONTAINER: remove,
+  ATTACH_CONTAINER_OUTPUT: attachOutput,
+  PRUNE_IMAGES: async ({ prune_images: prune }, view) => {
+    const excluded = prune?.excluded_images ?? [];
+    await view.containerizer.pruneImages(excluded.flatMap(({ docker }) => docker?.name ?? []));
+    return DONE;
+  },
+} satisfies Partial<CallHandlers>;
+
+type ContainerCall = { readonly container_id: mesos.ContainerID };
+
+/** A handler that runs once the call's container id has proved well formed. */
+function onChain<Call extends ContainerCall>(
+  handle: (
+    chain: ContainerChain,
+    view: AgentView,
+    call: Call,
+    exchange: Exchange,
+  ) => Handled | Promise<Handled>,
+): CallHandler<Call> {
+  return (call, view, exchange) => {
+    const chain = readChain(call.container_id);
+    return chain.ok ? handle(chain.value, view, call, exchange) : chain.error;
+  };
 }
 
-/** Undefined: it was launched, by this call. */
-function launchAnswer(launched: LaunchOutcome): Answer | undefined {
-  if (!launched.ok) return containerRefused(launched.error);
-  switch (launched.value) {
-    case "LAUNCHED":
-      return undefined;
-    case "EXISTS":
-      return acceptedAnswer;
-    default:
-      return unreachable(launched.value);
-  }
+function nestedOnly<Call extends ContainerCall>(handle: CallHandler<Call>): CallHandler<Call> {
+  return (call, ...rest) =>
+    call.container_id.parent ? handle(call, ...rest) : fieldMissing("agent", "container_id.parent");
 }
 
-function readLaunch(
-  call: agent.CallLaunchContainer,
-): Result<{ chain: ContainerChain; request: ContainerRequest }, Answer> {
-  const chain = readChain(call.container_id);
-  if (!chain.ok) return chain;
-  const request = readRequest(call, { isNested: call.container_id.parent !== undefined });
-  if (!request.ok) return err(invalidCall(request.error));
-  return ok({ chain: chain.value, request: request.value });
-}
-
-function readChain(id: mesos.ContainerID): Result<ContainerChain, Answer> {
+export function readChain(id: mesos.ContainerID): Checked<ContainerChain> {
   const chain = chainOf(id);
   if (chain.ok) return chain;
   const { value, why } = chain.error;
-  return err(invalidCall(`the container id '${value}' ${why}`));
+  return err(agentErrors.CALL_INVALID(`the container id '${value}' ${why}`));
 }
 
-async function waitFor(
-  view: AgentView,
-  id: mesos.ContainerID,
-  signal: AbortSignal,
-): Promise<Result<agent.ResponseWaitContainer, Answer>> {
-  const chain = readChain(id);
-  if (!chain.ok) return chain;
-  const waiting = view.containers.wait(chain.value);
-  if (!waiting.ok) {
-    const told = await endOfTask(view, chain.value);
-    return told === undefined ? err(containerRefused(waiting.error)) : ok(told);
-  }
-  const gone = new Promise<undefined>((resolve) => {
-    signal.addEventListener("abort", () => resolve(undefined), { once: true });
+export function checked<T>(result: Result<T, ContainerCallError>): Checked<T> {
+  return result.ok ? result : err(errorAnswer(containerErrors, result.error));
+}
+
+/** Undefined if this call launched the container; 202 if it existed already. */
+async function start(
+  call: agent.CallLaunchContainer,
+  run: (request: ContainerRequest) => Promise<LaunchOutcome>,
+): Promise<Answer | undefined> {
+  const request = readRequest(call, { isNested: call.container_id.parent !== undefined });
+  if (!request.ok) return agentErrors.CALL_INVALID(request.error);
+  const launched = checked(await run(request.value));
+  if (!launched.ok) return launched.error;
+  return launched.value === "EXISTS" ? ACCEPTED : undefined;
+}
+
+function wait(type: "WAIT_CONTAINER" | "WAIT_NESTED_CONTAINER"): CallHandler<ContainerCall> {
+  // The response's field has the same name as the call's.
+  const response = (end: agent.ResponseWaitContainer) => ({ type, [agentCalls[type].needs]: end });
+  return onChain(async (chain, view, _call, { signal }) => {
+    const waiting = checked(view.containers.wait(chain));
+    if (!waiting.ok) {
+      const end = await endOfTask(view, chain);
+      return end === undefined ? waiting.error : response(end);
+    }
+    const clientGone = once(signal, "abort").then(() => DONE);
+    return await Promise.race([waiting.value.then(endOf).then(response), clientGone]);
   });
-  const ended = await Promise.race([waiting.value, gone]);
-  // Nobody is left to read the answer.
-  return ended === undefined ? err(emptyAnswer) : ok(endOf(ended));
 }
 
 function endOf(ended: ContainerTermination): agent.ResponseWaitContainer {
@@ -187,62 +196,43 @@ async function endOfTask(
   };
 }
 
-const SIGKILL = 9;
-
-async function killContainer(view: AgentView, call: agent.CallKillContainer): Promise<Answer> {
-  const chain = readChain(call.container_id);
-  if (!chain.ok) return chain.error;
-  const killed = await view.containers.kill(chain.value, call.signal ?? SIGKILL);
-  return killed.ok ? emptyAnswer : containerRefused(killed.error);
-}
-
-async function removeContainer(view: AgentView, call: agent.CallRemoveContainer): Promise<Answer> {
-  const chain = readChain(call.container_id);
-  if (!chain.ok) return chain.error;
-  const removed = await view.containers.remove(chain.value);
-  return removed.ok ? emptyAnswer : containerRefused(removed.error);
-}
-
-function attachOutput(
-  view: AgentView,
-  call: agent.CallAttachContainerOutput,
-  exchange: Exchange,
-): Handled {
-  const chain = readChain(call.container_id);
-  if (!chain.ok) return chain.error;
-  const ended = view.containers.wait(chain.value);
-  if (!ended.ok) return containerRefused(ended.error);
-  const found = view.containers.find(chain.value);
-  if (found?.kind === "CLIENT" && found.container.termination !== undefined) {
-    return containerRefused({ code: "CONTAINER_NOT_RUNNING", chain: chain.value });
-  }
-  if (!view.containers.isAttachable(chain.value)) {
-    return containerRefused({ code: "NO_OUTPUT", chain: chain.value });
-  }
-  const pipes = found?.kind === "CLIENT" ? found.container.pipes : undefined;
-  const sandbox = view.containers.sandboxOf(chain.value);
-  if (sandbox === undefined) {
-    return containerRefused({ code: "CONTAINER_NOT_FOUND", chain: chain.value });
-  }
-  const reader = pipes?.output.attach() ?? new FollowedOutput(sandbox, ended.value);
-  return recordsAnswer(reader, exchange, () => {});
-}
-
-/** `whenOver`: the client has gone, or there is nothing more to tell. */
-function recordsAnswer(
-  reader: OutputReader,
-  { encoding, asRecords }: Exchange,
-  whenOver: () => void,
-): StreamAnswer {
-  return {
-    status: 200,
-    headers: streamHeaders(encoding, { asRecords }),
-    pieces: async function* (signal) {
-      try {
-        yield* outputRecords(reader, { encoding, signal, heartbeatMs: HEARTBEAT_MS });
-      } finally {
-        whenOver();
+/**
+ * Streams a container's output as ProcessIO records (http-semantics 9.3). Closes the reader and
+ * calls `onEnd` when the output ends or the client has gone.
+ */
+function outputAnswer(reader: OutputReader, exchange: Exchange, onEnd?: () => void): StreamAnswer {
+  const { encoding, asRecords } = exchange;
+  const record = (io: agent.ProcessIO) => recordOf("mesos.v1.agent.ProcessIO", io, encoding);
+  const heartbeat = { interval: { nanoseconds: BigInt(HEARTBEAT_MS) * 1_000_000n } };
+  const close = (): void => reader.close();
+  async function* pieces(signal: AbortSignal): AsyncGenerator<Uint8Array, void> {
+    signal.addEventListener("abort", close, { once: true });
+    try {
+      while (!signal.aborted) {
+        const next = reader.next();
+        while (await isLate(next, HEARTBEAT_MS)) {
+          yield record({ type: "CONTROL", control: { type: "HEARTBEAT", heartbeat } });
+        }
+        const piece = await next;
+        if (piece === undefined) return;
+        yield record({ type: "DATA", data: { type: piece.stream, data: piece.data } });
       }
-    },
-  };
+    } finally {
+      signal.removeEventListener("abort", close);
+      close();
+      onEnd?.();
+    }
+  }
+  // The body is RecordIO either way, but the headers say so only if the client asked for it.
+  const headers: Answer["headers"] = asRecords
+    ? { "Content-Type": "application/recordio", "Message-Content-Type": encoding }
+    : { "Content-Type": encoding };
+  return { status: 200, headers, pieces };
+}
+
+function isLate(promise: Promise<unknown>, ms: number): Promise<boolean> {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(resolve, ms, true);
+    promise.finally(() => clearTimeout(timer)).then(() => resolve(false), reject);
+  });
 }

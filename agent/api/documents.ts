@@ -1,5 +1,8 @@
 /** The documents of the agent's GET endpoints, as JSON text (shapes: endpoints.tsv). */
 import { availableParallelism, freemem, loadavg, totalmem } from "node:os";
+import type { ErrorAnswer } from "../../worker/api/answer.ts";
+import { checkTimeout, type Query } from "../../worker/api/request.ts";
+import { requestErrors } from "../../worker/api/request-errors.ts";
 import { commandWithoutSecrets } from "../../worker/protocol/secrets.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import {
@@ -84,7 +87,9 @@ export function flagsDocument(view: AgentView): JsonText {
   return object({ flags: flagsText(view) });
 }
 
-export function metricsDocument(view: AgentView): JsonText {
+export function metricsDocument(view: AgentView, query: Query): JsonText | ErrorAnswer {
+  const refused = checkTimeout(query);
+  if (refused !== undefined) return refused;
   const metrics = metricsOf(view, Date.now());
   return object(Object.fromEntries(metrics.map(([name, value]) => [name, double(value)])));
 }
@@ -113,11 +118,15 @@ export async function statisticsDocument(view: AgentView): Promise<JsonText> {
   );
 }
 
-/** What the parameters leave out is not there. */
-export async function containersDocument(
-  view: AgentView,
-  isAsked: (container: ShownContainer) => boolean,
-): Promise<JsonText> {
+export async function containersDocument(view: AgentView, query: Query) {
+  const { container_id, framework_id, executor_id } = query;
+  if (executor_id && !framework_id) {
+    return requestErrors.PARAMETER_MISSING("framework_id", "an executor_id is one of a framework");
+  }
+  const isAsked = ({ id, executor }: ShownContainer): boolean =>
+    (!container_id || id.value === container_id) &&
+    (!framework_id || executor.frameworkId === framework_id) &&
+    (!executor_id || executor.info.executor_id.value === executor_id);
   const containers = await shownContainers(view, { withNested: false });
   return list(
     containers.filter(isAsked).map(({ executor, id, status, statistics }) =>
@@ -129,11 +138,6 @@ export async function containersDocument(
       }),
     ),
   );
-}
-
-/** The containerizer keeps no queue: what it is told it does. */
-export function containerizerDocument(): JsonText {
-  return object({ pending: list([]) });
 }
 
 function versionMembers({ version }: AgentView): Members & { readonly version: JsonText } {

@@ -1,26 +1,28 @@
 /**
- * The executor API: `POST /api/v1/executor` (http-semantics 7), by which custom executors get their
- * tasks and tell of them. Order of the checks: 7.1. No call changes anything here: it becomes an
- * input of the core, and what follows from it comes over the executor's stream.
+ * The executor API, `POST /api/v1/executor`, with its checks in the order of http-semantics 7.1.
+ * A call changes nothing here: it becomes an input of the core, which replies on the stream.
  */
-import type { IncomingHttpHeaders } from "node:http";
-import { answerType, contentType } from "../../worker/protocol/negotiation.ts";
+import { executorCalls } from "../../worker/api/agent-calls.ts";
+import { executorErrors, malformed } from "../../worker/api/agent-errors.ts";
+import { ACCEPTED, type ErrorAnswer } from "../../worker/api/answer.ts";
+import { checkNeeds, firstError } from "../../worker/api/call.ts";
+import { answerType, type Checked, ENCODINGS, readPost } from "../../worker/api/request.ts";
+import { fieldMissing, invalidCall } from "../../worker/api/request-errors.ts";
+import { MESSAGE_BYTES, UUID_BYTES } from "../../worker/protocol/limits.ts";
 import type * as executor from "../../worker/protocol/v1/executor.ts";
+import type * as mesos from "../../worker/protocol/v1/mesos.ts";
+import { encodeBase64 } from "../../worker/protocol/wire/base64.ts";
 import type { MessageEncoding } from "../../worker/protocol/wire/encoding.ts";
-import { encodeJson } from "../../worker/protocol/wire/json.ts";
-import { encodeProtobuf } from "../../worker/protocol/wire/protobuf.ts";
-import { encodeRecord } from "../../worker/protocol/wire/record-io.ts";
-import { err, ok, type Result } from "../../worker/std/result.ts";
+import { err, ok } from "../../worker/std/result.ts";
 import type { ContainerId } from "../containerizer/containerizer.ts";
+import { customExecutors } from "../core/facts.ts";
 import type { Input } from "../core/input.ts";
+import { isOfRun, type RunRow } from "../core/rows.ts";
 import type { AgentState } from "../core/state.ts";
 import type { ExecutorStreams } from "../shell/executor-streams.ts";
 import type { ExecutorClaims, ExecutorTokens } from "../shell/executor-tokens.ts";
-import { decodeCall, readBody } from "./call-body.ts";
-import { foreign, hasSubscribed, malformed, speaker } from "./executor-check.ts";
-import type { Answer, StreamAnswer } from "./respond.ts";
-import * as respond from "./respond.ts";
-import { accepted, executorRefused } from "./respond-executor.ts";
+import { bearerToken } from "./access.ts";
+import { type AgentAnswer, type AgentRequest, recordOf, type StreamAnswer } from "./exchange.ts";
 
 /** What the executor API works with. */
 export interface ExecutorDoor {
@@ -33,113 +35,58 @@ export interface ExecutorDoor {
   readonly submit: (input: Input) => void;
 }
 
-export interface ExecutorRequest {
-  readonly method: string;
-  readonly headers: IncomingHttpHeaders;
-  readonly body: AsyncIterable<Uint8Array>;
-  /** Aborts when the executor's side of the connection has gone. */
-  readonly signal: AbortSignal;
-}
-
-const MESSAGE_TYPES = ["application/json", "application/x-protobuf"] as const;
-
 export async function answerExecutor(
   door: ExecutorDoor,
-  request: ExecutorRequest,
-): Promise<Answer | StreamAnswer> {
-  const { method, headers } = request;
-  const claims = authenticate(door, headers.authorization);
-  if (!claims.ok) return claims.error;
-  if (method !== "POST") return respond.methodNotAllowed(method, "POST");
-  const type = contentType(headers["content-type"], MESSAGE_TYPES);
-  if (!type.ok) return respond.badNegotiation(type.error);
-  const body = await readBody(request.body);
-  if (!body.ok) return body.error;
-  const call = decodeCall("mesos.v1.executor.Call", body.value, type.value);
-  if (!call.ok) return call.error;
-  const wrong = malformed(call.value);
-  if (wrong !== undefined) return executorRefused(wrong);
-  const accept = answerType(headers.accept, MESSAGE_TYPES);
-  if (call.value.type === "SUBSCRIBE" && !accept.ok) return respond.badNegotiation(accept.error);
-  if (call.value.type === "HEARTBEAT") return accepted;
-  const who = speaker(door.state, call.value);
-  if ("code" in who) return executorRefused(who);
-  const { containerId } = who;
-  if (claims.value !== undefined && !isOf(claims.value, call.value, containerId)) {
-    const executorId = call.value.executor_id.value;
-    return executorRefused({ code: "TOKEN_OF_OTHERS", executorId });
+  request: AgentRequest,
+): Promise<AgentAnswer> {
+  const token = bearerToken(request.header("authorization"));
+  if (token === undefined && !door.isTokenOptional) return executorErrors.TOKEN_MISSING();
+  const claims = token === undefined ? undefined : door.tokens.read(token);
+  if (token !== undefined && claims === undefined) return executorErrors.TOKEN_INVALID();
+  const posted = await readPost(request, "mesos.v1.executor.Call");
+  if (!posted.ok) return posted.error;
+  const { message: call } = posted.value;
+  if (call.type === undefined) return fieldMissing("executor", "type");
+  if (executorCalls[call.type].kind === "NOT_SERVED") return executorErrors.TYPE_UNKNOWN();
+  const problem = checkNeeds(call, executorCalls[call.type]) ?? validate(call);
+  if (problem !== undefined) return invalidCall("executor", problem);
+  const accept = answerType(request.header("accept"), ENCODINGS);
+  if (call.type === "SUBSCRIBE" && !accept.ok) return accept.error;
+  if (call.type === "HEARTBEAT") return ACCEPTED;
+  const caller = findCaller(door.state, call, claims);
+  if (!caller.ok) return caller.error;
+  const containerId = caller.value;
+  if (call.type === "SUBSCRIBE" && call.subscribe !== undefined && accept.ok) {
+    return subscribe(door, call.subscribe, { containerId, encoding: accept.value }, request.signal);
   }
-  const encoding = accept.ok ? accept.value : "application/json";
-  return answerCall(door, call.value, { containerId, encoding, signal: request.signal });
-}
-
-/** Of whoever has no token and needs none the claims are undefined. */
-function authenticate(
-  { tokens, isTokenOptional }: ExecutorDoor,
-  authorization: string | undefined,
-): Result<ExecutorClaims | undefined, Answer> {
-  const token = /^Bearer ([^ ]+)$/i.exec(authorization ?? "")?.[1];
-  if (token === undefined) {
-    return isTokenOptional ? ok(undefined) : err(executorRefused({ code: "TOKEN_MISSING" }));
-  }
-  const claims = tokens.read(token);
-  return claims === undefined ? err(executorRefused({ code: "TOKEN_INVALID" })) : ok(claims);
-}
-
-function isOf(
-  claims: ExecutorClaims,
-  { framework_id, executor_id }: executor.Call,
-  containerId: ContainerId,
-): boolean {
-  const { frameworkId, executorId } = claims;
-  const isNamed = frameworkId === framework_id.value && executorId === executor_id.value;
-  return isNamed && claims.containerId === containerId;
-}
-
-interface Caller {
-  readonly containerId: ContainerId;
-  readonly encoding: MessageEncoding;
-  readonly signal: AbortSignal;
-}
-
-function answerCall(
-  door: ExecutorDoor,
-  call: executor.Call,
-  caller: Caller,
-): Answer | StreamAnswer {
-  const { state, submit } = door;
-  const { containerId } = caller;
-  if (call.subscribe !== undefined && call.type === "SUBSCRIBE") {
-    return subscribe(door, call.subscribe, caller);
-  }
-  if (!hasSubscribed(state, containerId)) {
-    const executorId = call.executor_id.value;
-    return executorRefused({ code: "NOT_SUBSCRIBED", executorId });
-  }
+  const executorId = call.executor_id.value;
+  if (!hasSubscribed(door.state, containerId)) return executorErrors.NOT_SUBSCRIBED(executorId);
   if (call.type === "UPDATE" && call.update !== undefined) {
     const { status } = call.update;
-    const refusal = foreign(state, containerId, call, status);
-    if (refusal !== undefined) return executorRefused(refusal);
-    submit({ type: "EXECUTOR_UPDATE", containerId, status });
+    const refused = checkUpdate(door.state, containerId, call, status);
+    if (refused !== undefined) return refused;
+    door.submit({ type: "EXECUTOR_UPDATE", containerId, status });
   } else if (call.type === "MESSAGE" && call.message !== undefined) {
-    submit({ type: "EXECUTOR_MESSAGE", containerId, data: call.message.data });
+    door.submit({ type: "EXECUTOR_MESSAGE", containerId, data: call.message.data });
   }
-  return accepted;
+  return ACCEPTED;
 }
 
 function subscribe(
   { streams, submit }: ExecutorDoor,
   { unacknowledged_tasks, unacknowledged_updates }: executor.CallSubscribe,
-  { containerId, encoding, signal }: Caller,
+  { containerId, encoding }: { containerId: ContainerId; encoding: MessageEncoding },
+  signal: AbortSignal,
 ): StreamAnswer {
   const stream = streams.open(
-    (event) => encodeRecord(encodeEvent(event, encoding)),
+    (event) => recordOf("mesos.v1.executor.Event", event, encoding),
     () => submit({ type: "EXECUTOR_DISCONNECTED", containerId, connection }),
   );
   const { connection } = stream;
   submit({
     type: "EXECUTOR_SUBSCRIBED",
-    ...{ containerId, connection },
+    containerId,
+    connection,
     taskIds: (unacknowledged_tasks ?? []).map(({ task_id }) => task_id.value),
     updates: (unacknowledged_updates ?? []).map(({ status }) => status),
   });
@@ -153,9 +100,97 @@ function subscribe(
   };
 }
 
-function encodeEvent(event: executor.Event, encoding: MessageEncoding): Uint8Array {
-  const name = "mesos.v1.executor.Event";
-  return encoding === "application/json"
-    ? Buffer.from(encodeJson(name, event))
-    : encodeProtobuf(name, event);
+/** Updates of one task that may wait for its framework: far more than any honest executor makes. */
+const UPDATES_PER_TASK = 1_000;
+
+/** Only the agent or the master may report the other states. */
+const EXECUTOR_STATES: readonly mesos.TaskState[] = [
+  "TASK_STARTING",
+  "TASK_RUNNING",
+  "TASK_KILLING",
+  "TASK_FINISHED",
+  "TASK_FAILED",
+  "TASK_KILLED",
+  "TASK_ERROR",
+  "TASK_LOST",
+  "TASK_DROPPED",
+  "TASK_GONE",
+];
+
+function validate(call: executor.Call): ErrorAnswer | undefined {
+  const check = ({ status }: executor.CallUpdate) => validateStatus(call, status);
+  if (call.type === "SUBSCRIBE") return firstError(call.subscribe?.unacknowledged_updates, check);
+  if (call.type === "UPDATE") return call.update && check(call.update);
+  const bytes = call.type === "MESSAGE" ? (call.message?.data.length ?? 0) : 0;
+  return bytes > MESSAGE_BYTES ? malformed.DATA_TOO_LONG(MESSAGE_BYTES) : undefined;
+}
+
+function validateStatus(call: executor.Call, status: mesos.TaskStatus): ErrorAnswer | undefined {
+  const { uuid, source, state, data, check_status, executor_id: named } = status;
+  if (uuid?.length !== UUID_BYTES) return malformed.UUID_MALFORMED(uuid?.length ?? 0);
+  if (named && named.value !== call.executor_id.value) return malformed.WRONG_EXECUTOR(named.value);
+  if (source !== "SOURCE_EXECUTOR") return malformed.WRONG_SOURCE(source);
+  if (!EXECUTOR_STATES.includes(state)) return malformed.WRONG_STATE(state);
+  if (data && data.length > MESSAGE_BYTES) return malformed.DATA_TOO_LONG(MESSAGE_BYTES);
+  if (check_status === undefined) return undefined;
+  const { type, command, http, tcp } = check_status;
+  const result = type && { UNKNOWN: undefined, COMMAND: command, HTTP: http, TCP: tcp }[type];
+  return result === undefined ? malformed.CHECK_STATUS_MALFORMED(type) : undefined;
+}
+
+/** The container of the executor that the call names. A token must name the same executor. */
+function findCaller(
+  state: AgentState,
+  { framework_id: { value: frameworkId }, executor_id: { value: executorId } }: executor.Call,
+  claims: ExecutorClaims | undefined,
+): Checked<ContainerId> {
+  const ofFramework = customExecutors(state).filter((row) => row.frameworkId === frameworkId);
+  const executors = ofFramework.filter((row) => row.executorId === executorId);
+  // An abandoned executor may share its id with a live one.
+  const found = executors.find(({ isForsaken }) => isForsaken !== true) ?? executors[0];
+  if (found === undefined) {
+    const isKnown = ofFramework.length > 0 || state.framework.has(frameworkId);
+    if (isKnown) return err(executorErrors.EXECUTOR_UNKNOWN(executorId));
+    return err(executorErrors.FRAMEWORK_UNKNOWN(frameworkId));
+  }
+  const ids = ["frameworkId", "executorId", "containerId"] as const;
+  const matches = claims === undefined || ids.every((id) => claims[id] === found[id]);
+  return matches ? ok(found.containerId) : err(executorErrors.WRONG_TOKEN(executorId));
+}
+
+/** Whether it has ever; and if it outlived the last agent process, to this one. */
+function hasSubscribed(state: AgentState, containerId: ContainerId): boolean {
+  const { process } = state.executor.get(containerId) ?? {};
+  if (process === undefined || state.executorReturns.has(containerId)) return false;
+  return ["SUBSCRIBED", "TERMINATING", "DESTROYING"].includes(process.state);
+}
+
+/** An executor speaks of the tasks that it was given, and under uuids of its own. */
+function checkUpdate(
+  state: AgentState,
+  containerId: ContainerId,
+  { executor_id }: executor.Call,
+  { task_id, uuid = new Uint8Array() }: mesos.TaskStatus,
+): ErrorAnswer | undefined {
+  const taskId = task_id.value;
+  const isOurs = (row: { readonly taskId: string; readonly parentId?: ContainerId }): boolean =>
+    row.taskId === taskId && row.parentId === containerId;
+  const runs = [...state.run.values()].filter((run) => isOurs(run) && wasGiven(run));
+  const isCompleted = (): boolean => [...state.completedRun.values()].some(isOurs);
+  if (runs.length === 0 && !isCompleted()) {
+    return executorErrors.WRONG_TASK({ taskId, executorId: executor_id.value });
+  }
+  const known = state.update.get(encodeBase64(uuid));
+  if (known !== undefined) {
+    const isTheirs = runs.some((run) => isOfRun(known, run));
+    return isTheirs ? undefined : executorErrors.UUID_TAKEN(taskId);
+  }
+  if (state.update.size < UPDATES_PER_TASK) return undefined;
+  const waiting = [...state.update.values()].filter((row) => runs.some((run) => isOfRun(row, run)));
+  if (waiting.length < UPDATES_PER_TASK) return undefined;
+  return executorErrors.TOO_MANY_UPDATES(taskId, UPDATES_PER_TASK);
+}
+
+function wasGiven({ stage }: RunRow): boolean {
+  return stage.state === "ENTRUSTED" || stage.state === "ENDED";
 }

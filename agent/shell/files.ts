@@ -213,20 +213,9 @@ async function openedPath(file: FileHandle): Promise<string> {
   return await readlink(`/proc/self/fd/${file.fd}`, { encoding: "latin1" });
 }
 
-export function describeFilesError(error: FilesError): string {
-  switch (error.code) {
-    case "NOT_FOUND":
-      return (
-        `No such file in a sandbox of this agent: '${error.path}'; ` +
-        "paths begin with /frameworks/<framework>/executors/<executor>/runs/latest"
-      );
-    case "NOT_A_FILE":
-      return `'${error.path}' is not a regular file; LIST_FILES shows what is there`;
-    case "NOT_A_DIRECTORY":
-      return `'${error.path}' is not a directory; read it with READ_FILE`;
-    case "FAILED":
-      return `Cannot read '${error.path}': ${error.errno}`;
-  }
+/** The framework whose sandbox `path` leads into. */
+export function sandboxFramework(root: FilesRoot, path: string): string | undefined {
+  return sandboxNames(root, path)?.[2];
 }
 
 /** Both with one character for each byte. */

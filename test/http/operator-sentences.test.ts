@@ -1,11 +1,15 @@
 /** Every refusal of a change has a status and a sentence that names what it is about. */
 import { expect, test } from "vitest";
-import type { OperatorError } from "../../worker/api/master-errors.ts";
-import {
-  describeOperatorError,
-  isOperatorError,
-  operatorStatus,
-} from "../../worker/http/operator-sentences.ts";
+import * as errors from "../../worker/api/master-errors.ts";
+
+const operatorErrors = {
+  ...errors.roleErrors,
+  ...errors.policyErrors,
+  ...errors.quotaErrors,
+  ...errors.maintenanceErrors,
+  ...errors.serviceErrors,
+};
+type Code = keyof typeof operatorErrors | "AGENT_GONE" | "AGENT_MACHINE_DOWN";
 
 const machine = { hostname: "m1.test", ip: "10.9.8.7" };
 const agentId = "cluster-S17";
@@ -13,10 +17,7 @@ const role = "engineers";
 
 /** One of each, and words that its sentence must have. */
 const samples: {
-  readonly [C in OperatorError["code"]]: readonly [
-    OperatorError & { readonly code: C },
-    readonly string[],
-  ];
+  readonly [C in Code]: readonly [errors.CallError & { readonly code: C }, readonly string[]];
 } = {
   ROLE_INVALID: [{ code: "ROLE_INVALID", role: "/x", problem: "is odd" }, ["'/x' is odd"]],
   PRIORITY_INVALID: [
@@ -91,14 +92,13 @@ const samples: {
 };
 
 test.each(Object.values(samples))("$code is told in a sentence", (error, words) => {
-  expect(isOperatorError(error)).toBe(true);
-  expect([400, 403, 404, 409]).toContain(operatorStatus(error));
-  const sentence = describeOperatorError(error);
+  expect([400, 403, 404, 409]).toContain(errors.refusedCall(error).status);
+  const sentence = errors.refusedCall(error).body;
   expect(sentence).toMatch(/^[A-Z'].*\.$/);
   expect(sentence).not.toContain("undefined");
   for (const word of words) expect(sentence).toContain(word);
 });
 
 test("what another part of the master refused is not described here", () => {
-  expect(isOperatorError({ code: "FRAMEWORK_NOT_FOUND", frameworkId: "f" })).toBe(false);
+  expect(operatorErrors).not.toHaveProperty("FRAMEWORK_NOT_FOUND");
 });

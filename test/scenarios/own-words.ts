@@ -1,7 +1,13 @@
 /** Words about Rimrock's own calls: what operators ask, with the answer in words. */
+
+import {
+  questionErrors,
+  refusedCall,
+  taskErrors,
+  trialErrors,
+} from "../../worker/api/master-errors.ts";
 import type { RimrockFacts } from "../../worker/core/operator/rimrock/reads.ts";
 import { questions } from "../../worker/core/questions.ts";
-import { describeOwnError, isOwnError } from "../../worker/http/own-sentences.ts";
 import { whatIfInWords, whyInWords } from "../../worker/http/why-sentences.ts";
 import type * as own from "../../worker/protocol/rimrock/operator.ts";
 import { decodeJson, describeDecodeError } from "../../worker/protocol/wire/json.ts";
@@ -96,7 +102,8 @@ function ask(world: World, call: own.Call): RimrockFacts | string {
     const { done, value } = reading.next();
     if (done !== true) continue;
     if (value.ok) return value.value;
-    return isOwnError(value.error) ? describeOwnError(value.error) : value.error.code;
+    const isRimrocks = value.error.code in { ...questionErrors, ...trialErrors, ...taskErrors };
+    return isRimrocks ? refusedCall(value.error).body : value.error.code;
   }
 }
 

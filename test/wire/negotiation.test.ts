@@ -1,17 +1,12 @@
 import { describe, expect, test } from "vitest";
-import { masterTypes } from "../../worker/http/served-types.ts";
-import {
-  answerType,
-  contentType,
-  describeNegotiationError,
-} from "../../worker/protocol/negotiation.ts";
+import { answerType, contentType, ENCODINGS } from "../../worker/api/request.ts";
 
 const JSON_TYPE = "application/json";
 const PROTOBUF = "application/x-protobuf";
 
 describe("the Content-Type of a body", () => {
   test.each([JSON_TYPE, PROTOBUF])("may be %s", (header) => {
-    expect(contentType(header, masterTypes)).toEqual({ ok: true, value: header });
+    expect(contentType(header, ENCODINGS)).toEqual({ ok: true, value: header });
   });
 
   test.each([
@@ -21,14 +16,18 @@ describe("the Content-Type of a body", () => {
     "application/recordio",
     "",
   ])("is compared exactly, so it may not be '%s'", (header) => {
-    expect(contentType(header, masterTypes)).toMatchObject({
+    expect(contentType(header, ENCODINGS)).toMatchObject({
       ok: false,
-      error: { code: "CONTENT_TYPE_NOT_SUPPORTED", contentType: header },
+      error: {
+        code: "CONTENT_TYPE_NOT_SUPPORTED",
+        status: 415,
+        body: expect.stringContaining(`'${header}'`),
+      },
     });
   });
 
   test.each([null, undefined])("has to be there, not %s", (header) => {
-    expect(contentType(header, masterTypes)).toMatchObject({
+    expect(contentType(header, ENCODINGS)).toMatchObject({
       ok: false,
       error: { code: "CONTENT_TYPE_MISSING" },
     });
@@ -57,7 +56,7 @@ describe("Accept", () => {
     ["application/json;charset=utf-8", JSON_TYPE],
   ];
   test.each(answered)("%j is answered with %s", (header, type) => {
-    expect(answerType(header, masterTypes)).toEqual({ ok: true, value: type });
+    expect(answerType(header, ENCODINGS)).toEqual({ ok: true, value: type });
   });
 
   test.each([
@@ -68,14 +67,18 @@ describe("Accept", () => {
     "json",
     "text/*",
   ])("%j leaves nothing to answer with", (header) => {
-    expect(answerType(header, masterTypes)).toMatchObject({
+    expect(answerType(header, ENCODINGS)).toMatchObject({
       ok: false,
-      error: { code: "NOTHING_ACCEPTABLE", accept: header },
+      error: {
+        code: "NOTHING_ACCEPTABLE",
+        status: 406,
+        body: expect.stringContaining(`'${header}'`),
+      },
     });
   });
 
   test("of an agent's client may ask for recordio", () => {
-    const types = [...masterTypes, "application/recordio"] as const;
+    const types = [...ENCODINGS, "application/recordio"] as const;
     expect(answerType("application/recordio", types)).toMatchObject({
       value: "application/recordio",
     });
@@ -84,14 +87,12 @@ describe("Accept", () => {
 
 test("each refusal says which types would do", () => {
   const refusals = [
-    contentType(null, masterTypes),
-    contentType("text/plain", masterTypes),
-    answerType("text/html", masterTypes),
+    contentType(null, ENCODINGS),
+    contentType("text/plain", ENCODINGS),
+    answerType("text/html", ENCODINGS),
   ];
   for (const refusal of refusals) {
     if (refusal.ok) throw new Error("not refused");
-    expect(describeNegotiationError(refusal.error)).toContain(
-      "application/json or application/x-protobuf",
-    );
+    expect(refusal.error.body).toContain("application/json or application/x-protobuf");
   }
 });

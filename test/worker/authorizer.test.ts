@@ -5,13 +5,9 @@
  */
 import { reset } from "cloudflare:test";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { type AgentCall, agentCalls } from "../../worker/api/agent-calls.ts";
-import {
-  type CallEntry,
-  masterCalls,
-  rimrockCalls,
-  schedulerCalls,
-} from "../../worker/api/master-calls.ts";
+import { agentCalls } from "../../worker/api/agent-calls.ts";
+import type { CallEntry } from "../../worker/api/call.ts";
+import { masterCalls, rimrockCalls, schedulerCalls } from "../../worker/api/master-calls.ts";
 import {
   type Endpoint,
   type MasterPath,
@@ -228,7 +224,7 @@ const asks: { readonly [P in Walked]: readonly Ask[] } = {
   "/destroy-volumes/*": [
     form("/destroy-volumes", () => ({ slaveId: agent.id, volumes: [volume("v")] })),
   ],
-  "/why/*": [() => request(`/why?role=${role}`)],
+  "/why/*": [() => request(`/why?role=${role}`), send("POST", "/why", () => ({ role }))],
   "/what-if/*": [send("POST", "/what-if", () => ({ tasks: [{ resources: "cpus:1", role }] }))],
   "/policy/*": [get("/policy"), send("PUT", "/policy", () => ({ policy: "random" }))],
   "/priorities/*": [
@@ -250,7 +246,9 @@ const allCalls: { readonly [T in string]?: CallEntry<never> } = { ...masterCalls
 
 function permissionsOf(endpoint: Endpoint): readonly Permission[] {
   if ("permission" in endpoint) return [endpoint.permission];
-  return "calls" in endpoint ? endpoint.calls.flatMap((of) => allCalls[of]?.permission ?? []) : [];
+  if ("api" in endpoint) return [];
+  const calls = "calls" in endpoint ? endpoint.calls : Object.values(endpoint.methods);
+  return calls.flatMap((of) => allCalls[of]?.permission ?? []);
 }
 
 /** What an answer may be, by what its permission says. */
@@ -330,7 +328,7 @@ describe("with everything denied", () => {
   const byMaster = Object.entries(agentCalls).filter(([, { permission }]) =>
     ["DOOR", "CONTAINER"].includes(permission.kind),
   );
-  test.each(byMaster)("%s reaches no agent", async (type, { needs }: AgentCall) => {
+  test.each(byMaster)("%s reaches no agent", async (type, { needs }: CallEntry<agentApi.Call>) => {
     const path = `/agent/${agent.id}/api/v1`;
     const answer = await post(path, { type, ...(needs && { [needs]: agentParts[needs] ?? id }) });
     expect([answer.status, await answer.text()]).toEqual([

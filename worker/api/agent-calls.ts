@@ -1,31 +1,27 @@
 /**
- * Every call of an agent's own API, and every path of its server. The agent answers them on its
+ * The calls of an agent's APIs and the paths of its server. The agent answers operator calls on its
  * machine and through the link; the edge relays those that are served.
  */
 import type * as agent from "../protocol/v1/agent.ts";
+import type * as executor from "../protocol/v1/executor.ts";
+import { containerErrors, executorErrors, fileErrors, malformed } from "./agent-errors.ts";
 import type { ContainerActionType, View } from "./authorizer.ts";
+import { type CallEntry, type CallTable, NOT_SERVED } from "./call.ts";
 import { may, mayGet, mayOn, type Permission, PUBLIC, SECRET, sees } from "./permission.ts";
-
-export interface AgentCall {
-  readonly kind: "READ" | "CHANGE" | "NOT_SERVED";
-  /** The part of the message that the call cannot do without. */
-  readonly needs?: keyof agent.Call;
-  readonly permission: Permission;
-}
-
-const NOT_SERVED = { kind: "NOT_SERVED", permission: PUBLIC } as const;
 
 const read = (permission: Permission) => ({ kind: "READ", permission }) as const;
 
-/** What is shown of frameworks and of what runs for them. */
 const shows = (...views: readonly View["type"][]) => read(sees("VIEW_FRAMEWORK", ...views));
 
-/** About the container, or the file, that the part names. */
-const on = <Part extends string>(
-  needs: Part,
+/** A call on the container, or the sandbox, that its required field names. */
+const on = <Field extends string>(
+  needs: Field,
   action: ContainerActionType,
   kind: "READ" | "CHANGE" = "CHANGE",
-) => ({ kind, needs, permission: mayOn(action) }) as const;
+) => {
+  const errors = [action === "ACCESS_SANDBOX" ? fileErrors : containerErrors];
+  return { kind, needs, permission: mayOn(action), errors };
+};
 
 export const agentCalls = {
   UNKNOWN: NOT_SERVED,
@@ -47,16 +43,23 @@ export const agentCalls = {
   GET_EXECUTORS: shows("VIEW_EXECUTOR"),
   GET_TASKS: shows("VIEW_TASK"),
   GET_AGENT: read(sees("VIEW_AGENT")),
-  // There are none of either.
+  // Both lists are always empty.
   GET_OPERATIONS: read(PUBLIC),
   GET_RESOURCE_PROVIDERS: read(PUBLIC),
-  ATTACH_CONTAINER_INPUT: { kind: "CHANGE", permission: mayOn("ATTACH_CONTAINER_INPUT") },
-  ATTACH_CONTAINER_OUTPUT: on("attach_container_output", "ATTACH_CONTAINER_OUTPUT", "READ"),
-  LAUNCH_NESTED_CONTAINER_SESSION: on(
-    "launch_nested_container_session",
-    "LAUNCH_NESTED_CONTAINER_SESSION",
-  ),
-  // Those without "nested" take containers of both kinds, and ask what the kind asks.
+  ATTACH_CONTAINER_INPUT: {
+    kind: "CHANGE",
+    permission: mayOn("ATTACH_CONTAINER_INPUT"),
+    errors: [containerErrors],
+  },
+  ATTACH_CONTAINER_OUTPUT: {
+    ...on("attach_container_output", "ATTACH_CONTAINER_OUTPUT", "READ"),
+    isStreamed: true,
+  },
+  LAUNCH_NESTED_CONTAINER_SESSION: {
+    ...on("launch_nested_container_session", "LAUNCH_NESTED_CONTAINER_SESSION"),
+    isStreamed: true,
+  },
+  // The calls without "NESTED" also take nested containers, and then need the nested action.
   LAUNCH_CONTAINER: on("launch_container", "LAUNCH_STANDALONE_CONTAINER"),
   LAUNCH_NESTED_CONTAINER: on("launch_nested_container", "LAUNCH_NESTED_CONTAINER"),
   WAIT_CONTAINER: on("wait_container", "WAIT_STANDALONE_CONTAINER", "READ"),
@@ -70,21 +73,44 @@ export const agentCalls = {
   UPDATE_RESOURCE_PROVIDER_CONFIG: NOT_SERVED,
   REMOVE_RESOURCE_PROVIDER_CONFIG: NOT_SERVED,
   MARK_RESOURCE_PROVIDER_GONE: NOT_SERVED,
-} as const satisfies { readonly [T in agent.CallType]: AgentCall };
+} as const satisfies CallTable<agent.Call>;
+
+export type ServedAgentCall = {
+  [T in agent.CallType]: (typeof agentCalls)[T] extends typeof NOT_SERVED ? never : T;
+}[agent.CallType];
+
+/** An executor's token is its permission. */
+const byToken = {
+  kind: "CHANGE",
+  permission: SECRET,
+  errors: [malformed, executorErrors],
+} as const;
+
+export const executorCalls: CallTable<executor.Call> = {
+  UNKNOWN: NOT_SERVED,
+  SUBSCRIBE: { ...byToken, kind: "STREAM", needs: "subscribe" },
+  UPDATE: { ...byToken, needs: "update" },
+  MESSAGE: { ...byToken, needs: "message" },
+  HEARTBEAT: { ...byToken, kind: "READ" },
+};
+
+export interface AgentEndpoint extends Pick<CallEntry<unknown>, "permission" | "errors"> {
+  /** Answers without a token and during recovery, as in Mesos. */
+  readonly isProbe?: true;
+}
 
 const open = { permission: PUBLIC };
-const files = { permission: mayOn("ACCESS_SANDBOX") };
-const mayGetIt = <Path extends string>(path: Path) => ({ permission: mayGet(path) });
+const files = { permission: mayOn("ACCESS_SANDBOX"), errors: [fileErrors] };
+const mayGetIt = (path: string) => ({ permission: mayGet(path) });
 
-/** The paths of the agent's server, and what is asked of all that is below them. */
+/** Each entry also covers the paths below it. */
 export const agentEndpoints = {
-  // Each of its calls asks.
+  // Each call has its own permission.
   "/api/v1": open,
-  // Executors have a token.
   "/api/v1/executor": { permission: SECRET },
   "/api/v1/resource_provider": open,
-  "/health": open,
-  "/version": open,
+  "/health": { ...open, isProbe: true },
+  "/version": { ...open, isProbe: true },
   "/containerizer/debug": mayGetIt("/containerizer/debug"),
   "/containers": { permission: agentCalls.GET_CONTAINERS.permission },
   "/flags": { permission: agentCalls.GET_FLAGS.permission },
@@ -99,6 +125,6 @@ export const agentEndpoints = {
   "/logging/toggle": mayGetIt("/logging/toggle"),
   "/metrics/snapshot": mayGetIt("/metrics/snapshot"),
   "/system/stats.json": mayGetIt("/system/stats.json"),
-} as const satisfies Readonly<Record<string, { readonly permission: Permission }>>;
+} as const satisfies Readonly<Record<string, AgentEndpoint>>;
 
 export type AgentPath = keyof typeof agentEndpoints;

@@ -1,62 +1,67 @@
-/**
- * Every call of the master's APIs: how it is served, which part of its message has to be there, and
- * what the authorizer is asked. The edge, the master's object and its core go by these tables. A
- * call without a permission does not compile.
- */
-import type * as own from "../protocol/rimrock/operator.ts";
+/** The calls of the master's APIs. The edge, the core and the audit log all read these tables. */
+import { OPERATION_BYTES } from "../protocol/limits.ts";
+import type * as rimrock from "../protocol/rimrock/operator.ts";
 import type * as master from "../protocol/v1/master.ts";
 import type * as scheduler from "../protocol/v1/scheduler.ts";
+import type { ErrorTable } from "./answer.ts";
+import type { Action } from "./authorizer.ts";
+import { type CallTable, NOT_SERVED } from "./call.ts";
+import {
+  frameworkErrors,
+  maintenanceErrors,
+  operationErrors,
+  policyErrors,
+  questionErrors,
+  quotaErrors,
+  registrationErrors,
+  roleErrors,
+  serviceErrors,
+  taskErrors,
+  trialErrors,
+} from "./master-errors.ts";
 import { may, mayGet, mayWith, type Permission, PUBLIC, sees } from "./permission.ts";
 
-export type CallKind =
-  /** Answered between two turns. */
-  | "READ"
-  /** The same, made of a snapshot while it is read. */
-  | "LONG_READ"
-  /** A turn of the master; the audit log has those of operators. */
-  | "CHANGE"
-  /** Answered with a stream of events. */
-  | "STREAM"
-  /** Answered by the object around the core: it is about that, not about the cluster. */
-  | "SHELL"
-  | "NOT_SERVED";
-
-export interface CallEntry<Call> {
-  readonly kind: CallKind;
-  /** The part of the message that the call cannot do without. */
-  readonly needs?: keyof Call;
-  readonly permission: Permission;
-}
-
-const NOT_SERVED = { kind: "NOT_SERVED", permission: PUBLIC } as const;
-
-/** Frameworks, tasks, executors and agents at once. */
-export const WHOLE_STATE: Permission = sees(
-  ...(["VIEW_FRAMEWORK", "VIEW_TASK", "VIEW_EXECUTOR"] as const),
-  ...(["VIEW_AGENT", "VIEW_ROLE", "VIEW_FLAGS"] as const),
+export const WHOLE_STATE = sees(
+  "VIEW_FRAMEWORK",
+  "VIEW_TASK",
+  "VIEW_EXECUTOR",
+  "VIEW_AGENT",
+  "VIEW_ROLE",
+  "VIEW_FLAGS",
 );
 
-const change = <Part extends string>(needs: Part, permission: Permission) =>
-  ({ kind: "CHANGE", needs, permission }) as const;
+const row =
+  <Kind extends string>(kind: Kind) =>
+  <Field extends string>(needs: Field, permission: Permission, ...errors: ErrorTable[]) => ({
+    kind,
+    needs,
+    permission,
+    errors,
+  });
+const read = row("READ");
+const change = row("CHANGE");
+const shell = row("SHELL");
+
+/** A call that becomes an operation on one agent. */
+const operation = <Field extends string>(needs: Field, action: Action["type"]) => ({
+  ...change(needs, mayWith(action), operationErrors),
+  bytesMax: OPERATION_BYTES,
+});
 
 /** The operator API. */
 export const masterCalls = {
   UNKNOWN: NOT_SERVED,
   GET_HEALTH: { kind: "READ", permission: PUBLIC },
   GET_VERSION: { kind: "READ", permission: PUBLIC },
-  // Where the master is: whoever asks has found it.
+  // The caller already knows where the master is.
   GET_MASTER: { kind: "READ", permission: PUBLIC },
   GET_FLAGS: { kind: "READ", permission: may("VIEW_FLAGS") },
-  GET_METRICS: { kind: "SHELL", needs: "get_metrics", permission: mayGet("/metrics/snapshot") },
+  GET_METRICS: shell("get_metrics", mayGet("/metrics/snapshot")),
   GET_LOGGING_LEVEL: { kind: "SHELL", permission: mayGet("/logging/toggle") },
-  SET_LOGGING_LEVEL: {
-    kind: "SHELL",
-    needs: "set_logging_level",
-    permission: may("SET_LOG_LEVEL"),
-  },
+  SET_LOGGING_LEVEL: shell("set_logging_level", may("SET_LOG_LEVEL")),
   // There are no files: the master's log goes to the platform.
-  LIST_FILES: { kind: "SHELL", needs: "list_files", permission: PUBLIC },
-  READ_FILE: { kind: "SHELL", needs: "read_file", permission: PUBLIC },
+  LIST_FILES: shell("list_files", PUBLIC),
+  READ_FILE: shell("read_file", PUBLIC),
   SUBSCRIBE: { kind: "STREAM", permission: WHOLE_STATE },
   GET_STATE: { kind: "LONG_READ", permission: WHOLE_STATE },
   GET_AGENTS: { kind: "LONG_READ", permission: sees("VIEW_AGENT", "VIEW_ROLE") },
@@ -69,59 +74,66 @@ export const masterCalls = {
   GET_QUOTA: { kind: "READ", permission: sees("GET_QUOTA") },
   GET_MAINTENANCE_STATUS: { kind: "READ", permission: sees("GET_MAINTENANCE_STATUS") },
   GET_MAINTENANCE_SCHEDULE: { kind: "READ", permission: sees("GET_MAINTENANCE_SCHEDULE") },
-  UPDATE_WEIGHTS: change("update_weights", mayWith("UPDATE_WEIGHT")),
-  UPDATE_QUOTA: change("update_quota", mayWith("UPDATE_QUOTA")),
-  SET_QUOTA: change("set_quota", mayWith("UPDATE_QUOTA")),
-  REMOVE_QUOTA: change("remove_quota", mayWith("UPDATE_QUOTA")),
-  RESERVE_RESOURCES: change("reserve_resources", mayWith("RESERVE_RESOURCES")),
-  UNRESERVE_RESOURCES: change("unreserve_resources", mayWith("UNRESERVE_RESOURCES")),
-  CREATE_VOLUMES: change("create_volumes", mayWith("CREATE_VOLUME")),
-  DESTROY_VOLUMES: change("destroy_volumes", mayWith("DESTROY_VOLUME")),
-  GROW_VOLUME: change("grow_volume", mayWith("RESIZE_VOLUME")),
-  SHRINK_VOLUME: change("shrink_volume", mayWith("RESIZE_VOLUME")),
+  UPDATE_WEIGHTS: change("update_weights", mayWith("UPDATE_WEIGHT"), roleErrors),
+  UPDATE_QUOTA: change("update_quota", mayWith("UPDATE_QUOTA"), roleErrors, quotaErrors),
+  SET_QUOTA: change("set_quota", mayWith("UPDATE_QUOTA"), roleErrors, quotaErrors),
+  REMOVE_QUOTA: change("remove_quota", mayWith("UPDATE_QUOTA"), roleErrors, quotaErrors),
+  RESERVE_RESOURCES: operation("reserve_resources", "RESERVE_RESOURCES"),
+  UNRESERVE_RESOURCES: operation("unreserve_resources", "UNRESERVE_RESOURCES"),
+  CREATE_VOLUMES: operation("create_volumes", "CREATE_VOLUME"),
+  DESTROY_VOLUMES: operation("destroy_volumes", "DESTROY_VOLUME"),
+  GROW_VOLUME: operation("grow_volume", "RESIZE_VOLUME"),
+  SHRINK_VOLUME: operation("shrink_volume", "RESIZE_VOLUME"),
   UPDATE_MAINTENANCE_SCHEDULE: change(
     "update_maintenance_schedule",
     may("UPDATE_MAINTENANCE_SCHEDULE"),
+    maintenanceErrors,
   ),
-  START_MAINTENANCE: change("start_maintenance", may("START_MAINTENANCE")),
-  STOP_MAINTENANCE: change("stop_maintenance", may("STOP_MAINTENANCE")),
-  DRAIN_AGENT: change("drain_agent", may("DRAIN_AGENT")),
-  DEACTIVATE_AGENT: change("deactivate_agent", may("DEACTIVATE_AGENT")),
-  REACTIVATE_AGENT: change("reactivate_agent", may("REACTIVATE_AGENT")),
-  MARK_AGENT_GONE: change("mark_agent_gone", may("MARK_AGENT_GONE")),
-  TEARDOWN: change("teardown", mayWith("TEARDOWN_FRAMEWORK")),
-} as const satisfies { readonly [T in master.CallType]: CallEntry<master.Call> };
+  START_MAINTENANCE: change("start_maintenance", may("START_MAINTENANCE"), maintenanceErrors),
+  STOP_MAINTENANCE: change("stop_maintenance", may("STOP_MAINTENANCE"), maintenanceErrors),
+  DRAIN_AGENT: change("drain_agent", may("DRAIN_AGENT"), serviceErrors),
+  DEACTIVATE_AGENT: change("deactivate_agent", may("DEACTIVATE_AGENT"), serviceErrors),
+  REACTIVATE_AGENT: change("reactivate_agent", may("REACTIVATE_AGENT"), serviceErrors),
+  MARK_AGENT_GONE: change("mark_agent_gone", may("MARK_AGENT_GONE"), serviceErrors),
+  TEARDOWN: change("teardown", mayWith("TEARDOWN_FRAMEWORK"), frameworkErrors),
+} as const satisfies CallTable<master.Call>;
 
-/** Rimrock's own calls, beside those of Mesos. */
+/** A trial rehearses other calls, and fails as they do. */
+const whatIfErrors = [
+  trialErrors,
+  questionErrors,
+  roleErrors,
+  quotaErrors,
+  serviceErrors,
+  registrationErrors,
+];
+
+/** Rimrock's additions to the operator API. */
 export const rimrockCalls = {
   UNKNOWN: NOT_SERVED,
-  WHY: { kind: "READ", needs: "why", permission: mayGet("/why") },
-  WHAT_IF: { kind: "READ", needs: "what_if", permission: mayGet("/what-if") },
+  WHY: read("why", mayGet("/why"), questionErrors, roleErrors),
+  WHAT_IF: read("what_if", mayGet("/what-if"), ...whatIfErrors),
   GET_POLICY: { kind: "READ", permission: mayGet("/policy") },
-  SET_POLICY: change("set_policy", may("UPDATE_POLICY")),
+  SET_POLICY: change("set_policy", may("UPDATE_POLICY"), policyErrors),
   GET_PRIORITIES: { kind: "READ", permission: sees("VIEW_ROLE") },
-  SET_PRIORITIES: change("set_priorities", mayWith("UPDATE_PRIORITIES")),
-  GET_AUDIT: { kind: "READ", needs: "get_audit", permission: mayGet("/audit") },
+  SET_PRIORITIES: change("set_priorities", mayWith("UPDATE_PRIORITIES"), roleErrors),
+  GET_AUDIT: read("get_audit", mayGet("/audit")),
   GET_UNAVAILABLE_AGENTS: { kind: "READ", permission: sees("VIEW_AGENT") },
-  GET_TASK_COMMAND: {
-    kind: "READ",
-    needs: "get_task_command",
-    permission: sees("VIEW_FRAMEWORK", "VIEW_TASK"),
-  },
-  KILL_TASK: change("kill_task", mayWith("KILL_TASK")),
-} as const satisfies { readonly [T in own.CallType]: CallEntry<own.Call> };
+  GET_TASK_COMMAND: read("get_task_command", sees("VIEW_FRAMEWORK", "VIEW_TASK"), taskErrors),
+  KILL_TASK: change("kill_task", mayWith("KILL_TASK"), taskErrors),
+} as const satisfies CallTable<rimrock.Call>;
 
-/** What a framework does on its own stream; what it asks for in a call is asked about there. */
-const framework = { kind: "CHANGE", permission: mayWith("CALL_AS_FRAMEWORK") } as const;
+/** Launches and operations inside a call are authorized separately. */
+const framework = {
+  kind: "CHANGE",
+  permission: mayWith("CALL_AS_FRAMEWORK"),
+  errors: [frameworkErrors],
+} as const;
 
 /** The scheduler API. */
 export const schedulerCalls = {
   UNKNOWN: NOT_SERVED,
-  SUBSCRIBE: {
-    kind: "STREAM",
-    needs: "subscribe",
-    permission: mayWith("REGISTER_FRAMEWORK"),
-  },
+  SUBSCRIBE: { kind: "STREAM", needs: "subscribe", permission: mayWith("REGISTER_FRAMEWORK") },
   TEARDOWN: framework,
   ACCEPT: { ...framework, needs: "accept" },
   DECLINE: { ...framework, needs: "decline" },
@@ -138,4 +150,4 @@ export const schedulerCalls = {
   ACKNOWLEDGE_OPERATION_STATUS: { ...framework, needs: "acknowledge_operation_status" },
   RECONCILE_OPERATIONS: { ...framework, needs: "reconcile_operations" },
   UPDATE_FRAMEWORK: { ...framework, needs: "update_framework" },
-} as const satisfies { readonly [T in scheduler.CallType]: CallEntry<scheduler.Call> };
+} as const satisfies CallTable<scheduler.Call>;

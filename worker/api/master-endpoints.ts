@@ -1,39 +1,49 @@
 /**
- * Every path of the edge, as its router knows it, in the order in which they are tried: a pattern
- * that ends in a star also matches the path without it. What is not here is not served; `/help`
- * lists what is.
+ * Every path that the edge serves, in the order in which the router tries them. A pattern that ends
+ * in a star also matches the path without it.
  */
+import type { ErrorTable } from "./answer.ts";
+import type { CallEntry } from "./call.ts";
+import { linkErrors, relayErrors } from "./edge-errors.ts";
 import { type masterCalls, type rimrockCalls, WHOLE_STATE } from "./master-calls.ts";
-import { may, mayGet, mayWith, type Permission, PUBLIC, SECRET, sees } from "./permission.ts";
+import { registrationErrors } from "./master-errors.ts";
+import { may, mayGet, mayWith, PUBLIC, SECRET, sees } from "./permission.ts";
+
+type CallName = keyof typeof masterCalls | keyof typeof rimrockCalls;
 
 export type Endpoint =
-  | { readonly permission: Permission }
-  /** Says the same as these calls, and asks what they ask. */
-  | { readonly calls: readonly (keyof typeof masterCalls | keyof typeof rimrockCalls)[] }
-  /** Takes all calls of an API, each with its permission. */
-  | { readonly api: "SCHEDULER" | "OPERATOR" | "AGENT" };
+  | Pick<CallEntry<unknown>, "permission" | "errors">
+  /** Each method stands for a call, with that call's permission and errors. */
+  | { readonly methods: Readonly<Record<string, CallName>> }
+  /** Likewise, but the query chooses the call. */
+  | { readonly calls: readonly CallName[] }
+  /** Takes all calls of an API. */
+  | { readonly api: "SCHEDULER" | "OPERATOR" | "AGENT"; readonly errors?: readonly ErrorTable[] };
 
-/** Registered agents have the name of a session. */
-const ofSession = { permission: SECRET };
+/** A registered agent's secret is its session id. */
+const bySession = { permission: SECRET, errors: [linkErrors] };
 const open = { permission: PUBLIC };
 
 export const masterEndpoints = {
   "/api/v1/scheduler/*": { api: "SCHEDULER" },
   "/api/v1/*": { api: "OPERATOR" },
-  // The front door of the same machine has a key.
+  // The local front door has a key.
   "/front-door/v1/hang-up": { permission: SECRET },
   "/agent/install": open,
   "/agent/rimrock-agent.mjs": open,
-  "/agent/:agent/api/v1/*": { api: "AGENT" },
-  "/agent-link/v1/register": { permission: mayWith("REGISTER_AGENT") },
-  "/agent-link/v1/relay/:relay/poll": ofSession,
-  "/agent-link/v1/relay/:relay/report": ofSession,
-  "/agent-link/v1/relay/:relay/call-reply": ofSession,
-  "/agent-link/v1/relay/:relay/call-input": ofSession,
+  "/agent/:agent/api/v1/*": { api: "AGENT", errors: [relayErrors] },
+  "/agent-link/v1/register": {
+    permission: mayWith("REGISTER_AGENT"),
+    errors: [linkErrors, registrationErrors],
+  },
+  "/agent-link/v1/relay/:relay/poll": bySession,
+  "/agent-link/v1/relay/:relay/report": bySession,
+  "/agent-link/v1/relay/:relay/call-reply": bySession,
+  "/agent-link/v1/relay/:relay/call-input": bySession,
   "/agent-link/*": open,
   "/health/*": open,
   "/redirect/*": open,
-  "/teardown/*": { calls: ["TEARDOWN"] },
+  "/teardown/*": { methods: { POST: "TEARDOWN" } },
   "/version/*": open,
   "/state/*": { permission: WHOLE_STATE },
   "/state-summary/*": { permission: WHOLE_STATE },
@@ -45,19 +55,21 @@ export const masterEndpoints = {
   "/allocator/offer_constraints_debug/*": {
     permission: mayGet("/allocator/offer_constraints_debug"),
   },
-  "/quota/*": { calls: ["GET_QUOTA", "SET_QUOTA", "REMOVE_QUOTA"] },
-  "/weights/*": { calls: ["GET_WEIGHTS", "UPDATE_WEIGHTS"] },
-  "/maintenance/schedule/*": { calls: ["GET_MAINTENANCE_SCHEDULE", "UPDATE_MAINTENANCE_SCHEDULE"] },
-  "/maintenance/status/*": { calls: ["GET_MAINTENANCE_STATUS"] },
-  "/machine/down/*": { calls: ["START_MAINTENANCE"] },
-  "/machine/up/*": { calls: ["STOP_MAINTENANCE"] },
+  "/quota/*": { methods: { GET: "GET_QUOTA", POST: "SET_QUOTA", DELETE: "REMOVE_QUOTA" } },
+  "/weights/*": { methods: { GET: "GET_WEIGHTS", PUT: "UPDATE_WEIGHTS" } },
+  "/maintenance/schedule/*": {
+    methods: { GET: "GET_MAINTENANCE_SCHEDULE", POST: "UPDATE_MAINTENANCE_SCHEDULE" },
+  },
+  "/maintenance/status/*": { methods: { GET: "GET_MAINTENANCE_STATUS" } },
+  "/machine/down/*": { methods: { POST: "START_MAINTENANCE" } },
+  "/machine/up/*": { methods: { POST: "STOP_MAINTENANCE" } },
   "/help/*": open,
   "/__processes__/*": open,
   "/flags/*": { permission: may("VIEW_FLAGS") },
   "/metrics/snapshot/*": { permission: mayGet("/metrics/snapshot") },
   "/system/stats.json/*": { permission: mayGet("/system/stats.json") },
   "/logging/toggle/*": { calls: ["GET_LOGGING_LEVEL", "SET_LOGGING_LEVEL"] },
-  // The master's process has no files and no profiler: every caller is told so.
+  // The master has no files and no profiler, so these reveal nothing.
   "/files/debug/*": open,
   "/files/browse/*": open,
   "/files/download/*": open,
@@ -69,18 +81,33 @@ export const masterEndpoints = {
   "/memory-profiler/statistics/*": open,
   "/memory-profiler/state/*": open,
   "/memory-profiler/download/*": open,
-  "/reserve/*": { calls: ["RESERVE_RESOURCES"] },
-  "/unreserve/*": { calls: ["UNRESERVE_RESOURCES"] },
-  "/create-volumes/*": { calls: ["CREATE_VOLUMES"] },
-  "/destroy-volumes/*": { calls: ["DESTROY_VOLUMES"] },
-  "/why/*": { calls: ["WHY"] },
-  "/what-if/*": { calls: ["WHAT_IF"] },
-  "/policy/*": { calls: ["GET_POLICY", "SET_POLICY"] },
-  "/priorities/*": { calls: ["GET_PRIORITIES", "SET_PRIORITIES"] },
-  "/unavailable-agents/*": { calls: ["GET_UNAVAILABLE_AGENTS"] },
-  "/task-command/*": { calls: ["GET_TASK_COMMAND"] },
-  "/kill-task/*": { calls: ["KILL_TASK"] },
-  "/audit/*": { calls: ["GET_AUDIT"] },
+  "/reserve/*": { methods: { POST: "RESERVE_RESOURCES" } },
+  "/unreserve/*": { methods: { POST: "UNRESERVE_RESOURCES" } },
+  "/create-volumes/*": { methods: { POST: "CREATE_VOLUMES" } },
+  "/destroy-volumes/*": { methods: { POST: "DESTROY_VOLUMES" } },
+  "/why/*": { methods: { GET: "WHY", POST: "WHY" } },
+  "/what-if/*": { methods: { POST: "WHAT_IF" } },
+  "/policy/*": { methods: { GET: "GET_POLICY", PUT: "SET_POLICY" } },
+  "/priorities/*": { methods: { GET: "GET_PRIORITIES", PUT: "SET_PRIORITIES" } },
+  "/unavailable-agents/*": { methods: { GET: "GET_UNAVAILABLE_AGENTS" } },
+  "/task-command/*": { methods: { GET: "GET_TASK_COMMAND" } },
+  "/kill-task/*": { methods: { POST: "KILL_TASK" } },
+  "/audit/*": { methods: { GET: "GET_AUDIT" } },
 } as const satisfies Readonly<Record<string, Endpoint>>;
 
-export type MasterPath = keyof typeof masterEndpoints;
+type Endpoints = typeof masterEndpoints;
+type CallsOf<E> = E extends { readonly methods: infer Methods } ? Methods[keyof Methods] : never;
+
+export type MasterPath = keyof Endpoints;
+export type EndpointCall = CallsOf<Endpoints[MasterPath]>;
+
+/** The paths that need a route of their own. */
+export type RoutedPath = {
+  [P in MasterPath]: Endpoints[P] extends { readonly methods: object } ? never : P;
+}[MasterPath];
+
+/** The paths that `/help` and the docs list: all but those for agents and the front door. */
+export const listedPaths = Object.keys(masterEndpoints)
+  .filter((path) => !/^\/(?:agent|agent-link|front-door)\//.test(path))
+  .map((path) => path.replace(/\/\*$/, ""))
+  .sort();

@@ -1,204 +1,288 @@
-/** Why a call was refused: codes and facts only. HTTP numbers and sentences are made in `http/`. */
-
-import type { OperationError } from "../operation/operation-error.ts";
-import type * as mesos from "../protocol/v1/mesos.ts";
+/**
+ * Why the master refuses a call: one table per family, with code, status and sentence. The core
+ * reports a `CallError`, a code with the facts that its row takes, and the edge looks the row up.
+ */
+import { describeOperationError, type OperationError } from "../operation/operation-error.ts";
+import type { TaskState } from "../protocol/v1/mesos.ts";
 import type { Resources } from "../resources/resource.ts";
-import type { TextError } from "../resources/text.ts";
+import { describeTextError, formatResources, type TextError } from "../resources/text.ts";
+import { type ErrorAnswer, type ErrorOf, errorAnswer, withStatus } from "./answer.ts";
+import { requestErrors } from "./request-errors.ts";
 
-export type CallError =
-  | OperatorError
-  | ConversionError
-  | OwnError
-  /** The framework has never subscribed, or was removed. */
-  | { readonly code: "FRAMEWORK_NOT_FOUND"; readonly frameworkId: string }
-  | {
-      readonly code: "PRINCIPAL_MISMATCH";
-      readonly frameworkId: string;
-      readonly principal: string;
-    }
-  | { readonly code: "FRAMEWORK_NOT_SUBSCRIBED"; readonly frameworkId: string }
-  | { readonly code: "STREAM_ID_MISSING"; readonly frameworkId: string }
-  | {
-      readonly code: "STREAM_ID_MISMATCH";
-      readonly frameworkId: string;
-      readonly streamId: string;
-    }
-  | { readonly code: "NOT_AUTHORIZED"; readonly action: string }
-  /** UPDATE_FRAMEWORK; `problem` is a sentence, the same that an ERROR event would say. */
-  | { readonly code: "FRAMEWORK_INVALID"; readonly problem: string }
-  | { readonly code: "CALL_NOT_SERVED"; readonly callType: string }
-  | { readonly code: "AGENT_INVALID"; readonly field: string; readonly message: string };
+type Framework = { frameworkId: string };
+type Agent = { agentId: string };
+type Role = { role: string };
 
-export type OperatorError =
-  | RoleError
-  | PolicyError
-  | QuotaError
-  | MaintenanceError
-  | AgentServiceError;
+/** Any call can meet these. */
+export const commonErrors = {
+  NOT_AUTHORIZED: requestErrors.NOT_AUTHORIZED,
+  ...withStatus(501, {
+    CALL_NOT_SERVED: ({ callType }: { callType: string }) =>
+      `The call ${callType} is not served by this master yet.`,
+  }),
+};
 
-export type RoleError =
-  /** `problem`: the rest of a sentence that begins with the role. */
-  | { readonly code: "ROLE_INVALID"; readonly role: string; readonly problem: string }
-  | { readonly code: "WEIGHT_INVALID"; readonly role: string; readonly weight: number }
-  /** No whole number between `-most` and `most`. */
-  | {
-      readonly code: "PRIORITY_INVALID";
-      readonly role: string;
-      readonly priority: number;
-      readonly most: number;
-    };
+/** The first two sentences are Mesos', because clients match on them. */
+export const frameworkErrors = {
+  ...withStatus(403, { FRAMEWORK_NOT_SUBSCRIBED: (_: Framework) => "Framework is not subscribed" }),
+  ...withStatus(400, {
+    FRAMEWORK_NOT_FOUND: (_: Framework) => "Framework cannot be found",
+    PRINCIPAL_MISMATCH: ({ frameworkId, principal }: Framework & { principal: string }) =>
+      `Framework ${frameworkId} belongs to another principal than '${principal}'. ` +
+      "Use its credentials.",
+    STREAM_ID_MISSING: ({ frameworkId }: Framework) =>
+      `Calls of framework ${frameworkId} need the header 'Mesos-Stream-Id' that the answer to ` +
+      "its SUBSCRIBE carried.",
+    STREAM_ID_MISMATCH: ({ frameworkId, streamId }: Framework & { streamId: string }) =>
+      `The stream ${streamId} is not the one that framework ${frameworkId} is subscribed with ` +
+      "now. Subscribe again, or stop: another instance may have taken over.",
+    FRAMEWORK_INVALID: ({ problem }: { problem: string }) =>
+      `The framework cannot be updated: ${problem}.`,
+  }),
+};
 
-export interface PolicyError {
-  readonly code: "POLICY_UNKNOWN";
-  readonly policy: string;
-  readonly known: readonly string[];
-  /** The one of them that looks like it. */
-  readonly meant: string | undefined;
-}
+export const roleErrors = withStatus(400, {
+  ROLE_INVALID: ({ role, problem }: Role & { problem: string }) =>
+    `The role '${role}' ${problem}. Rename it and send the call again.`,
+  WEIGHT_INVALID: ({ role, weight }: Role & { weight: number }) =>
+    `The weight of role '${role}' is ${weight}; set a number above 0.`,
+  PRIORITY_INVALID: ({ role, priority, most }: Role & { priority: number; most: number }) =>
+    `The priority of role '${role}' is ${priority}; set a whole number from ${-most} to ${most}, ` +
+    "higher ones come first.",
+});
 
-export type QuotaError =
-  /** Quota is of top-level roles; what is below them shares it. */
-  | { readonly code: "QUOTA_ROLE_NESTED"; readonly role: string }
-  | { readonly code: "QUOTA_ROLE_TWICE"; readonly role: string }
-  | {
-      readonly code: "QUOTA_VALUE_INVALID";
-      readonly role: string;
-      readonly part: "guarantees" | "limits";
-      readonly kind: string;
-      readonly value: number;
-      /** Absent: the value is negative or no number. */
-      readonly most?: number;
-    }
-  /** Amounts in thousandths from here on. */
-  | {
-      readonly code: "QUOTA_GUARANTEE_ABOVE_LIMIT";
-      readonly role: string;
-      readonly kind: string;
-      readonly guarantee: number;
-      readonly limit: number;
-    }
-  | {
-      readonly code: "QUOTA_LIMIT_BELOW_CONSUMPTION";
-      readonly role: string;
-      readonly kind: string;
-      readonly limit: number;
-      readonly consumed: number;
-    }
-  | {
-      readonly code: "QUOTA_EXCEEDS_CAPACITY" | "QUOTA_REQUEST_EXCEEDS_CAPACITY";
-      readonly kind: string;
-      readonly guaranteed: number;
-      readonly capacity: number;
-    }
-  /** SET_QUOTA: `problem` is the rest of a sentence that begins with "The guarantee". */
-  | { readonly code: "QUOTA_REQUEST_INVALID"; readonly role: string; readonly problem: string }
-  | { readonly code: "QUOTA_ALREADY_SET"; readonly role: string }
-  | { readonly code: "QUOTA_NOT_SET"; readonly role: string };
+export const policyErrors = withStatus(400, {
+  POLICY_UNKNOWN: (error: {
+    policy: string;
+    known: readonly string[];
+    meant?: string | undefined;
+  }) => {
+    const { policy, known, meant } = error;
+    const hint = meant === undefined ? "" : ` Did you mean '${meant}'?`;
+    return `There is no allocation policy '${policy}'.${hint} There are: ${known.join(", ")}.`;
+  },
+});
 
-export type MaintenanceError =
-  /** `window`: its place in the schedule, from 0. */
-  | { readonly code: "WINDOW_WITHOUT_MACHINES"; readonly window: number }
-  | { readonly code: "WINDOW_DURATION_NEGATIVE"; readonly window: number }
-  | { readonly code: "MACHINES_MISSING" }
-  | { readonly code: "MACHINE_UNNAMED" }
-  | { readonly code: "MACHINE_IP_INVALID"; readonly ip: string }
-  | { readonly code: "MACHINE_NAMED_TWICE"; readonly machine: MachineName }
-  /** A machine that is down must stay in the schedule until it is up again. */
-  | { readonly code: "MACHINE_DOWN_DROPPED"; readonly machine: MachineName }
-  | { readonly code: "MACHINE_NOT_SCHEDULED"; readonly machine: MachineName }
-  | { readonly code: "MACHINE_IS_DOWN"; readonly machine: MachineName }
-  | { readonly code: "MACHINE_NOT_DOWN"; readonly machine: MachineName }
-  | {
-      readonly code: "MACHINE_AGENT_DRAINING";
-      readonly machine: MachineName;
-      readonly agentId: string;
-    };
+type Limit = Role & { kind: string; limit: number };
+type QuotaValue = Role & { part: "guarantees" | "limits"; kind: string; value: number };
 
-export type AgentServiceError =
-  | { readonly code: "AGENT_UNKNOWN"; readonly agentId: string }
-  /** MARK_AGENT_GONE of an agent that was never here. */
-  | { readonly code: "AGENT_NOT_FOUND"; readonly agentId: string }
-  /** To an agent that wants to come back. It reads the code: it ends itself. */
-  | { readonly code: "AGENT_GONE"; readonly agentId: string }
-  /** To an agent that wants to register. */
-  | { readonly code: "AGENT_MACHINE_DOWN"; readonly hostname: string; readonly ip: string }
-  | { readonly code: "AGENT_IN_MAINTENANCE"; readonly agentId: string }
-  | { readonly code: "AGENT_CANNOT_DRAIN"; readonly agentId: string }
-  | { readonly code: "GRACE_PERIOD_NEGATIVE"; readonly agentId: string }
-  | { readonly code: "AGENT_ACTIVE"; readonly agentId: string }
-  | { readonly code: "AGENT_STILL_DRAINING"; readonly agentId: string };
+const units = (thousandths: number): number => thousandths / 1_000;
 
-export type OwnError =
-  /** Nothing is asked about. */
-  | { readonly code: "QUESTION_EMPTY" }
-  /** `meant`: what comes nearest to it. */
-  | {
-      readonly code: "FRAMEWORK_NAME_UNKNOWN" | "AGENT_NAME_UNKNOWN" | "ROLE_NAME_UNKNOWN";
-      readonly name: string;
-      readonly meant?: string;
-    }
-  /** Several have this name; `ids`: the first ones. */
-  | {
-      readonly code: "FRAMEWORK_NAME_AMBIGUOUS" | "AGENT_NAME_AMBIGUOUS";
-      readonly name: string;
-      readonly ids: readonly string[];
-    }
-  | { readonly code: "FRAMEWORK_COMPLETED"; readonly frameworkId: string }
-  | { readonly code: "AGENT_MARKED_GONE"; readonly agentId: string }
-  /** It was never there, or has ended; `state`: how, as long as its framework has yet to know. */
-  | {
-      readonly code: "TASK_NOT_ALIVE";
-      readonly frameworkId: string;
-      readonly taskId: string;
-      readonly state?: mesos.TaskState;
-    }
-  | { readonly code: "SHAPE_UNREADABLE"; readonly text: string; readonly error: TextError }
-  /** A trial may have so much of it, so that others do not wait for long. */
-  | {
-      readonly code: "TRIAL_TOO_LARGE";
-      /**
-       * `rows`: agents, tasks, executors and offers of the cluster together; `offers`: that a
-       * trial would take back.
-       */
-      readonly what: "agents" | "tasks" | "changes" | "rows" | "offers";
-      readonly count: number;
-      readonly most: number;
-    }
-  | { readonly code: "TRIAL_EMPTY" }
-  | { readonly code: "TRIAL_FRAMEWORK_AWAY"; readonly frameworkId: string }
-  | {
-      readonly code: "TRIAL_ROLE_NOT_SUBSCRIBED";
-      readonly frameworkId: string;
-      readonly role: string;
-    }
-  /** The framework that a trial makes up was not let in. */
-  | { readonly code: "TRIAL_FRAMEWORK_REFUSED"; readonly role: string }
-  /** A wish is an amount of each kind: nothing of it is reserved, and there is something in it. */
-  | { readonly code: "SHAPE_RESERVED" | "SHAPE_EMPTY"; readonly text: string };
+const overCapacity = (error: { kind: string; guaranteed: number; capacity: number }): string =>
+  `All roles together would be guaranteed ${units(error.guaranteed)} of ${error.kind}, but the ` +
+  `cluster has ${units(error.capacity)}. Guarantee less, add agents, or set 'force'.`;
 
-/** Why an operator's operation was refused; part of `CallError`. */
-export type ConversionError =
-  /** Wrong by itself, whatever it is asked of. */
-  | { readonly code: "OPERATION_MALFORMED"; readonly reason: OperationError }
-  | {
-      readonly code: "OPERATION_INVALID";
-      readonly agentId: string;
-      readonly reason: OperationError;
-    }
-  /** Other operations and tasks have it, and rescinding every offer was not enough. */
-  | {
-      readonly code: "RESOURCES_NOT_FREE";
-      readonly agentId: string;
-      readonly free: Resources;
-      readonly needed: Resources;
-    };
+export const quotaErrors = {
+  ...withStatus(400, {
+    QUOTA_ROLE_NESTED: ({ role }: Role) =>
+      `'${role}' is below another role. Set the quota of the role at its top; the roles below ` +
+      "share it.",
+    QUOTA_ROLE_TWICE: ({ role }: Role) =>
+      `The role '${role}' is named twice. Name every role once.`,
+    QUOTA_VALUE_INVALID: ({ role, part, kind, value, most }: QuotaValue & { most?: number }) =>
+      `The ${part} of role '${role}' have ${value} of ${kind}; ` +
+      `set a number of ${most === undefined ? "0 or more" : `at most ${most}`}.`,
+    QUOTA_GUARANTEE_ABOVE_LIMIT: (error: Limit & { guarantee: number }) =>
+      `Role '${error.role}' would be guaranteed ${units(error.guarantee)} of ${error.kind} and ` +
+      `limited to ${units(error.limit)}. Raise the limit or lower the guarantee.`,
+    QUOTA_LIMIT_BELOW_CONSUMPTION: (error: Limit & { consumed: number }) =>
+      `Role '${error.role}' already has ${units(error.consumed)} of ${error.kind}, more than ` +
+      `the limit of ${units(error.limit)}. Free some of it first, or set 'force'.`,
+    QUOTA_EXCEEDS_CAPACITY: overCapacity,
+    QUOTA_REQUEST_INVALID: ({ role, problem }: Role & { problem: string }) =>
+      `The guarantee for role '${role}' ${problem}.`,
+    QUOTA_ALREADY_SET: ({ role }: Role) =>
+      `Role '${role}' has a quota already. Change it with UPDATE_QUOTA, or remove it first.`,
+    QUOTA_NOT_SET: ({ role }: Role) =>
+      `Role '${role}' has no quota. GET_QUOTA lists the roles that have one.`,
+  }),
+  ...withStatus(409, { QUOTA_REQUEST_EXCEEDS_CAPACITY: overCapacity }),
+};
 
 /** At least one of the two is not empty. */
-export interface MachineName {
-  readonly hostname: string;
-  readonly ip: string;
+export type MachineName = { readonly hostname: string; readonly ip: string };
+type Machine = { machine: MachineName };
+
+const machine = ({ machine: { hostname, ip } }: Machine): string =>
+  `The machine '${[hostname, ip].filter((part) => part !== "").join(" / ")}'`;
+
+/** Windows are counted from 0. */
+export const maintenanceErrors = withStatus(400, {
+  WINDOW_WITHOUT_MACHINES: ({ window }: { window: number }) =>
+    `Window ${window} of the schedule has no machines. Name some, or leave it out.`,
+  WINDOW_DURATION_NEGATIVE: ({ window }: { window: number }) =>
+    `Window ${window} of the schedule has a negative duration. Set one from 0.`,
+  MACHINES_MISSING: () => "No machine is named. Name at least one by its host name and its ip.",
+  MACHINE_UNNAMED: () =>
+    "A machine has neither a host name nor an ip. Set both as its agent registered them.",
+  MACHINE_IP_INVALID: ({ ip }: { ip: string }) =>
+    `'${ip}' is not the IPv4 address of a machine (a.b.c.d).`,
+  MACHINE_NAMED_TWICE: (error: Machine) =>
+    `${machine(error)} is named twice. Name every machine once.`,
+  MACHINE_DOWN_DROPPED: (error: Machine) =>
+    `${machine(error)} is down, so it has to stay in the schedule. Bring it up with ` +
+    "STOP_MAINTENANCE first.",
+  MACHINE_NOT_SCHEDULED: (error: Machine) =>
+    `${machine(error)} is not in the maintenance schedule. Add it with ` +
+    "UPDATE_MAINTENANCE_SCHEDULE first.",
+  MACHINE_IS_DOWN: (error: Machine) => `${machine(error)} is down already.`,
+  MACHINE_NOT_DOWN: (error: Machine) =>
+    `${machine(error)} is not down. GET_MAINTENANCE_STATUS lists those that are.`,
+  MACHINE_AGENT_DRAINING: (error: Machine & Agent) =>
+    `On ${machine(error)} the agent ${error.agentId} is being drained. Reactivate it before its ` +
+    "machine is scheduled for maintenance.",
+});
+
+/** Suggests the nearest name, or else the command and the call that list all names. */
+export function nameHint(noun: "framework" | "agent" | "role", meant?: string): string {
+  if (meant !== undefined) return `Did you mean '${meant}'?`;
+  return `'rimrock ${noun} list' (GET_${noun.toUpperCase()}S) shows those that there are.`;
 }
 
-export type MachineNameError =
-  | { readonly code: "MACHINE_UNNAMED" }
-  | { readonly code: "MACHINE_IP_INVALID"; readonly ip: string };
+const noSuchAgent = ({ agentId }: Agent): string =>
+  `There is no agent '${agentId}' in this cluster. ${nameHint("agent")}`;
+
+/** Draining, deactivating and removing agents. */
+export const serviceErrors = {
+  ...withStatus(400, {
+    AGENT_UNKNOWN: noSuchAgent,
+    AGENT_IN_MAINTENANCE: ({ agentId }: Agent) =>
+      `The machine of agent ${agentId} is scheduled for maintenance. Take it out of the schedule ` +
+      "before the agent is drained.",
+    AGENT_CANNOT_DRAIN: ({ agentId }: Agent) =>
+      `Agent ${agentId} lacks the capability AGENT_DRAINING. Update it first.`,
+    GRACE_PERIOD_NEGATIVE: (_: Agent) =>
+      "The grace period is negative. Set one from 0, or leave it out.",
+    AGENT_ACTIVE: ({ agentId }: Agent) =>
+      `Agent ${agentId} is not deactivated, so there is nothing to reactivate.`,
+    AGENT_STILL_DRAINING: ({ agentId }: Agent) =>
+      `Agent ${agentId} is still being drained: tasks or operations are left on it. ` +
+      "Reactivate it when GET_AGENTS shows it as DRAINED.",
+  }),
+  // Only MARK_AGENT_GONE answers 404.
+  ...withStatus(404, { AGENT_NOT_FOUND: noSuchAgent }),
+};
+
+/** Agents act on these codes: AGENT_GONE makes them exit. */
+export const registrationErrors = {
+  ...withStatus(400, {
+    AGENT_INVALID: ({ field, message }: { field: string; message: string }) =>
+      `The agent cannot register: '${field}' ${message}`,
+  }),
+  ...withStatus(403, {
+    AGENT_GONE: ({ agentId }: Agent) =>
+      `An operator marked agent ${agentId} gone: it may not come back. Start it with an empty ` +
+      "work directory, as a new agent.",
+    AGENT_MACHINE_DOWN: ({ hostname, ip }: MachineName) =>
+      `The machine ${hostname} / ${ip} is down for maintenance. Agents may register there again ` +
+      "after STOP_MAINTENANCE.",
+  }),
+};
+
+export const operationErrors = {
+  ...withStatus(400, {
+    AGENT_UNKNOWN: noSuchAgent,
+    OPERATION_MALFORMED: ({ reason }: { reason: OperationError }) =>
+      `Failed to validate master::Call: ${describeOperationError(reason)}.`,
+    OPERATION_INVALID: ({ agentId, reason }: Agent & { reason: OperationError }) =>
+      `Agent ${agentId}: ${describeOperationError(reason)}.`,
+  }),
+  ...withStatus(409, {
+    RESOURCES_NOT_FREE: (error: Agent & { free: Resources; needed: Resources }) =>
+      `Agent ${error.agentId} has ${formatResources(error.free)} free, also without offers, ` +
+      `which does not contain ${formatResources(error.needed)}. End tasks on it, or ask for less.`,
+  }),
+};
+
+export const taskErrors = withStatus(400, {
+  /** `state` is known until the framework acknowledges the task's end. */
+  TASK_NOT_ALIVE: (error: Framework & { taskId: string; state?: TaskState }) =>
+    error.state === undefined
+      ? `The framework ${error.frameworkId} has no task '${error.taskId}' that is alive.`
+      : `The task '${error.taskId}' has ended already: ${error.state}.`,
+});
+
+type UnknownName = { name: string; meant?: string };
+type AmbiguousName = { name: string; ids: readonly string[] };
+
+/** The names and amounts in a WHY or a WHAT_IF. */
+export const questionErrors = withStatus(400, {
+  QUESTION_EMPTY: () => "Nothing is asked about. Name a framework, a role, an agent, or resources.",
+  FRAMEWORK_NAME_UNKNOWN: ({ name, meant }: UnknownName) =>
+    `There is no framework '${name}'. ${nameHint("framework", meant)}`,
+  AGENT_NAME_UNKNOWN: ({ name, meant }: UnknownName) =>
+    `There is no agent '${name}'. ${nameHint("agent", meant)}`,
+  ROLE_NAME_UNKNOWN: ({ name, meant }: UnknownName) =>
+    `No framework subscribes to the role '${name}', and no operator has set anything for it. ` +
+    nameHint("role", meant),
+  FRAMEWORK_NAME_AMBIGUOUS: ({ name, ids }: AmbiguousName) =>
+    `Several frameworks are called '${name}'. Name one by its id: ${ids.join(", ")}.`,
+  AGENT_NAME_AMBIGUOUS: ({ name, ids }: AmbiguousName) =>
+    `Several agents go by '${name}'. Name one by its id: ${ids.join(", ")}.`,
+  FRAMEWORK_COMPLETED: ({ frameworkId }: Framework) =>
+    `The framework ${frameworkId} was removed: it is offered nothing any more. It has to ` +
+    "subscribe without an id, as a new one.",
+  AGENT_MARKED_GONE: ({ agentId }: Agent) =>
+    `An operator marked the agent ${agentId} gone. Start it with an empty work directory, as a ` +
+    "new agent.",
+  SHAPE_UNREADABLE: ({ text, error }: { text: string; error: TextError }) =>
+    `'${text}' is no list of resources: ${describeTextError(error)}. ` +
+    "One looks like cpus:2;mem:512.",
+  SHAPE_RESERVED: ({ text }: { text: string }) =>
+    `'${text}' names a reservation. Name amounts only, and the role beside them: what is ` +
+    "reserved for it counts.",
+  SHAPE_EMPTY: ({ text }: { text: string }) =>
+    `There is nothing in '${text}'. Name amounts, such as cpus:2;mem:512.`,
+});
+
+type TrialPart = "agents" | "tasks" | "changes" | "rows" | "offers";
+
+export const trialErrors = withStatus(400, {
+  TRIAL_TOO_LARGE: ({ what, count, most }: { what: TrialPart; count: number; most: number }) => {
+    const aboutCluster: { [P in TrialPart]?: string } = {
+      rows:
+        `The cluster has ${count} agents, tasks and offers; trials are made up to ${most}, so ` +
+        "that nobody waits for them. Ask 'why' instead.",
+      offers:
+        `${count} offers are outstanding, and the trial would take them all back; it is made up ` +
+        `to ${most}, so that nobody waits for it. Try when there are fewer.`,
+    };
+    const aboutTrial = `${count} ${what} are too many for one trial: at most ${most}. Try fewer.`;
+    return aboutCluster[what] ?? aboutTrial;
+  },
+  TRIAL_EMPTY: () =>
+    "Nothing is to be tried. Name quotas, weights, priorities, agents, tasks, or agents that are " +
+    "gone or drained.",
+  TRIAL_FRAMEWORK_AWAY: ({ frameworkId }: Framework) =>
+    `The framework ${frameworkId} is not connected, so it gets no offers. Try the tasks without ` +
+    "a framework, for a role.",
+  TRIAL_ROLE_NOT_SUBSCRIBED: ({ frameworkId, role }: Framework & Role) =>
+    `The framework ${frameworkId} does not subscribe to the role '${role}'. Name one of its ` +
+    "roles, or leave the framework out.",
+  TRIAL_FRAMEWORK_REFUSED: ({ role }: Role) =>
+    `A framework for the role '${role}' was not let in. Try another role.`,
+});
+
+export const callErrors = {
+  ...commonErrors,
+  ...frameworkErrors,
+  ...roleErrors,
+  ...policyErrors,
+  ...quotaErrors,
+  ...maintenanceErrors,
+  ...serviceErrors,
+  ...registrationErrors,
+  ...operationErrors,
+  ...taskErrors,
+  ...questionErrors,
+  ...trialErrors,
+};
+
+export type CallError = ErrorOf<typeof callErrors>;
+export type RoleError = ErrorOf<typeof roleErrors>;
+export type QuotaError = ErrorOf<typeof quotaErrors>;
+export type MaintenanceError = ErrorOf<typeof maintenanceErrors>;
+
+export function refusedCall(error: CallError): ErrorAnswer {
+  return errorAnswer(callErrors, error);
+}

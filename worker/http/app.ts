@@ -1,73 +1,57 @@
 /**
- * The edge: stateless, in front of the cluster's objects. Decodes and checks what can be checked
- * without state, hands it to the object that decides in one call, and makes HTTP of what comes
- * back.
+ * The edge: a stateless layer in front of the cluster's objects. It decodes a request, checks what
+ * needs no state, makes one call to the object that decides, and turns the result into HTTP.
  *
- * Does not know Durable Objects: it gets a `Cluster`, so tests give it another one.
+ * It knows a `Cluster`, not Durable Objects, so tests can supply their own.
  */
 import { Hono } from "hono";
-import { type MasterPath, masterEndpoints } from "../api/master-endpoints.ts";
+import type { Answer } from "../api/answer.ts";
+import { edgeErrors, linkErrors } from "../api/edge-errors.ts";
+import { masterEndpoints, type RoutedPath } from "../api/master-endpoints.ts";
 import { type Cluster, DiskFull, ObjectOlder, ObjectUnreached } from "../ports.ts";
-import { authenticate } from "./authenticate.ts";
-import type { EdgeContext, EdgeEnv, Route } from "./context.ts";
-import type { DiskWatch } from "./disk-watch.ts";
-import { routedPath } from "./paths.ts";
-import {
-  DISK_FULL,
-  diskFull,
-  edgeFailed,
-  linkError,
-  masterOlder,
-  masterUnreached,
-  notFound,
-} from "./respond.ts";
+import { defined } from "../std/assert.ts";
+import { type EdgeContext, type EdgeEnv, type Route, toResponse } from "./context.ts";
 import { agentApiRoute } from "./routes/agent-api.ts";
 import { type Assets, agentFileRoute, installRoute } from "./routes/agent-install.ts";
-import {
-  callInputRoute,
-  callReplyRoute,
-  linkNotFound,
-  pollRoute,
-  registerRoute,
-  reportRoute,
-} from "./routes/agent-link.ts";
-import { documentRoute, healthRoute, redirectRoute } from "./routes/documents.ts";
+import { linkError, linkRoutes } from "./routes/agent-link.ts";
+import { callRoute } from "./routes/call-endpoints.ts";
+import { documentRoutes } from "./routes/documents.ts";
 import { hangUpRoute } from "./routes/front-door.ts";
-import { operatorRoute, teardownRoute } from "./routes/operator.ts";
-import { operatorRoutes } from "./routes/operator-endpoints.ts";
-import { ownRoutes } from "./routes/own.ts";
-import { processRoutes } from "./routes/process.ts";
-import { resourceForms } from "./routes/resource-forms.ts";
-import { schedulerRoute } from "./routes/scheduler.ts";
+import { helpRoute } from "./routes/help.ts";
+import { operatorRoute, schedulerRoute } from "./routes/master-api.ts";
 
 export interface AppOptions {
-  /** What this machine's front door proves itself with; absent = there is none. */
+  /** The key of this machine's front door, if there is one. */
   readonly frontDoorKey?: string | undefined;
-  /** Files of the deployment; absent = it came without. */
   readonly assets?: Assets | undefined;
 }
 
 export function createApp(cluster: Cluster, options: AppOptions = {}): Hono<EdgeEnv> {
   const app = new Hono<EdgeEnv>({ getPath: routedPath });
-  const disk: DiskWatch = { isFull: false };
+  const disk = { isFull: false };
   app.use(async (context, next) => {
     context.set("cluster", cluster.reachedAt?.(context.req.url) ?? cluster);
     context.set("disk", disk);
-    await next();
-  });
-  app.use(async (context, next) => {
+    // Every caller is anonymous until credentials can be configured. An Authorization header is
+    // ignored, because some clients always send one, even an empty one.
+    context.set("principal", {});
     await next();
     if (context.req.method === "HEAD") context.res = await headOnly(context.res);
   });
-  app.use(authenticate);
-  const routes = routesOf(options);
-  for (const path of Object.keys(masterEndpoints) as MasterPath[]) app.all(path, routes[path]);
-  app.notFound((context) => notFound(context.req.path));
-  app.onError((error, context) => failed(error, context));
+  const routes: Readonly<Record<string, Route>> = routesOf(options);
+  for (const [path, endpoint] of Object.entries(masterEndpoints)) {
+    const route =
+      "methods" in endpoint
+        ? callRoute(endpoint.methods)
+        : defined(routes[path], `${path} is routed`);
+    app.all(path, async (context) => toResponse(await route(context)));
+  }
+  app.notFound((context) => toResponse(edgeErrors.NOT_FOUND(context.req.path)));
+  app.onError((error, context) => toResponse(failed(error, context)));
   return app;
 }
 
-function routesOf({ frontDoorKey, assets }: AppOptions): { readonly [P in MasterPath]: Route } {
+function routesOf({ frontDoorKey, assets }: AppOptions): { readonly [P in RoutedPath]: Route } {
   return {
     "/api/v1/scheduler/*": schedulerRoute,
     "/api/v1/*": operatorRoute,
@@ -75,51 +59,43 @@ function routesOf({ frontDoorKey, assets }: AppOptions): { readonly [P in Master
     "/agent/install": installRoute(assets),
     "/agent/rimrock-agent.mjs": agentFileRoute(assets),
     "/agent/:agent/api/v1/*": agentApiRoute,
-    "/agent-link/v1/register": registerRoute,
-    "/agent-link/v1/relay/:relay/poll": pollRoute,
-    "/agent-link/v1/relay/:relay/report": reportRoute,
-    "/agent-link/v1/relay/:relay/call-reply": callReplyRoute,
-    "/agent-link/v1/relay/:relay/call-input": callInputRoute,
-    "/agent-link/*": linkNotFound,
-    "/health/*": healthRoute,
-    "/redirect/*": redirectRoute,
-    "/teardown/*": teardownRoute,
-    "/version/*": documentRoute("/version"),
-    "/state/*": documentRoute("/state"),
-    "/state-summary/*": documentRoute("/state-summary"),
-    "/slaves/*": documentRoute("/slaves"),
-    "/frameworks/*": documentRoute("/frameworks"),
-    "/tasks/*": documentRoute("/tasks"),
-    "/roles/*": documentRoute("/roles"),
-    "/registrar(1)/registry/*": documentRoute("/registrar(1)/registry"),
-    "/allocator/offer_constraints_debug/*": documentRoute("/allocator/offer_constraints_debug"),
-    ...operatorRoutes,
-    ...processRoutes,
-    ...resourceForms,
-    ...ownRoutes,
+    "/help/*": helpRoute,
+    ...linkRoutes,
+    ...documentRoutes,
   };
 }
 
-/** Without its body, but with its length, which the platform would leave out. */
+/** The path to match routes against. As in Mesos, every route also exists below `/master`. */
+function routedPath({ url }: Request): string {
+  // `new URL` would cost more than all the rest of the routing.
+  const pathname = /:\/\/[^/]*(\/[^?#]*)/.exec(url)?.[1] ?? "/";
+  const path = (pathname === "/master" ? "/" : pathname.replace(/^\/master\//, "/"))
+    // Some clients encode the parentheses in an actor's name.
+    .replace(/^\/registrar%281%29\//, "/registrar(1)/");
+  return path.length > 1 ? path.replace(/\/+$/, "") : path;
+}
+
+/** Drops the body but keeps its length, which the platform would omit. */
 async function headOnly(answer: Response): Promise<Response> {
   const headers = new Headers(answer.headers);
   headers.set("Content-Length", String((await answer.arrayBuffer()).byteLength));
   return new Response(null, { status: answer.status, headers });
 }
 
-function failed(error: Error, context: EdgeContext): Response {
-  const isLink = context.req.path.startsWith("/agent-link/");
+function failed(error: Error, context: EdgeContext): Answer {
+  const { method, path } = context.req;
+  const isLink = path.startsWith("/agent-link/");
   if (error instanceof DiskFull) {
+    const answer = edgeErrors.DISK_FULL();
     context.get("disk").isFull = true;
-    console.error(`${context.req.method} ${context.req.path}: ${DISK_FULL} (${error.message})`);
-    return isLink ? linkError(503, "TRY_AGAIN", DISK_FULL) : diskFull();
+    console.error(`${method} ${path}: ${answer.body} (${error.message})`);
+    return isLink ? linkError(linkErrors.TRY_AGAIN(answer.body)) : answer;
   }
   if (error instanceof ObjectUnreached) {
-    console.error(`${context.req.method} ${context.req.path}: ${error.message}`);
-    if (!isLink) return error instanceof ObjectOlder ? masterOlder() : masterUnreached();
-    return linkError(503, "TRY_AGAIN", "The master did not answer. Send it again.");
+    console.error(`${method} ${path}: ${error.message}`);
+    if (isLink) return linkError(linkErrors.TRY_AGAIN("The master did not answer. Send it again."));
+    return error instanceof ObjectOlder ? edgeErrors.MASTER_OLDER() : edgeErrors.MASTER_UNREACHED();
   }
-  console.error(`${context.req.method} ${context.req.path}: ${error.stack ?? error.message}`);
-  if (isLink) return linkError(500, "EDGE_FAILED", "The request met a bug. See the master's log.");
-  return edgeFailed();
+  console.error(`${method} ${path}: ${error.stack ?? error.message}`);
+  return isLink ? linkError(linkErrors.EDGE_FAILED()) : edgeErrors.EDGE_FAILED();
 }

@@ -20,25 +20,31 @@ import { containerId } from "../../../agent/containerizer/containerizer.ts";
 import { defaultExecutorTimes } from "../../../agent/core/limits.ts";
 import { newSeq, newState, noRows } from "../../../agent/core/state.ts";
 import { History } from "../../../agent/shell/history.ts";
-import {
-  type AgentCall,
-  type AgentPath,
-  agentCalls,
-  agentEndpoints,
-} from "../../../worker/api/agent-calls.ts";
+import { type AgentPath, agentCalls, agentEndpoints } from "../../../worker/api/agent-calls.ts";
+import type { CallEntry } from "../../../worker/api/call.ts";
 import type { AgentId, ExecutorId, FrameworkId, TaskId } from "../../../worker/protocol/ids.ts";
 import type * as agent from "../../../worker/protocol/v1/agent.ts";
+import { encodeJson } from "../../../worker/protocol/wire/json.ts";
 import { encodeRecord } from "../../../worker/protocol/wire/record-io.ts";
 import { defined } from "../../../worker/std/assert.ts";
 import { ok } from "../../../worker/std/result.ts";
 
-const rules = vi.hoisted(() => ({ deniesAll: false, asked: [] as unknown[] }));
+type Question = { readonly type: string; readonly user?: string };
+
+const rules = vi.hoisted(() => ({
+  deniesAll: false,
+  denies: (_action: Question): boolean => false,
+  asked: [] as unknown[],
+}));
 vi.mock("../../../worker/api/authorizer.ts", () => ({
-  isAuthorized: (identity: unknown) => {
+  isAuthorized: (identity: unknown, action: Question) => {
     rules.asked.push(identity);
-    return !rules.deniesAll;
+    return !rules.deniesAll && !rules.denies(action);
   },
-  sightOf: () => (rules.deniesAll ? () => false : undefined),
+  sightOf: (identity: unknown) => {
+    rules.asked.push(identity);
+    return rules.deniesAll ? () => false : undefined;
+  },
 }));
 
 /** In the names of everything that there is to see. */
@@ -71,9 +77,13 @@ beforeAll(async () => {
   const id = containerId(`${MARK}-container`);
   const taskId = `${MARK}-task`;
   const agentId = "a" as AgentId;
+  state.agent.put({ seq: newSeq(state), id: agentId, lastCommand: "0" });
   const task = { name: taskId, task_id: { value: taskId }, agent_id: { value: agentId } };
   state.run.put({
-    ...{ seq: newSeq(state), agentId, frameworkId, runNumber: "1" },
+    seq: newSeq(state),
+    agentId,
+    frameworkId,
+    runNumber: "1",
     containerId: defined(id.ok ? id.value : undefined, "a container's id"),
     taskId: taskId as TaskId,
     executorId: taskId as ExecutorId,
@@ -87,7 +97,12 @@ beforeAll(async () => {
   listener = opened.value;
   // What is missing is what no call may reach.
   view = {
-    ...{ state, config, counters, isolators: [], port: listener.port, startedMs: 0 },
+    state,
+    config,
+    counters,
+    isolators: [],
+    port: listener.port,
+    startedMs: 0,
     history: new History(directory),
     containers: { alive: () => [], taskAround: () => undefined },
     containerizer: { usage: async () => ({ ok: false, error: "GONE" }) },
@@ -117,7 +132,7 @@ async function linked(
   more: object = {},
   input: readonly object[] = [],
 ): Promise<[number, string]> {
-  const { needs }: AgentCall = agentCalls[type];
+  const { needs }: CallEntry<agent.Call> = agentCalls[type];
   const part = needs === undefined ? {} : { [needs]: parts[needs] ?? { container_id } };
   const request = {
     call: { call_id: "c", call: { type, ...part }, principal: "p", ...more },
@@ -128,8 +143,8 @@ async function linked(
   return [answer.status, "body" in answer ? String(answer.body) : "a stream"];
 }
 
-async function get(path: string): Promise<[number, string]> {
-  const answer = await fetch(`http://127.0.0.1:${listener.port}${path}`);
+async function get(path: string, init?: RequestInit): Promise<[number, string]> {
+  const answer = await fetch(`http://127.0.0.1:${listener.port}${path}`, init);
   return [answer.status, await answer.text()];
 }
 
@@ -154,7 +169,8 @@ test.each(served)("with everything denied, %s shows and does nothing", async (ty
   expect(text).not.toContain(MARK);
   const { kind } = agentCalls[type].permission;
   expect([status, text]).toEqual([kind === "DOOR" || kind === "CONTAINER" ? 403 : 200, text]);
-  // The master's relay has passed on who asks.
+  // The relay has passed the principal on.
+  expect(rules.asked).not.toEqual([]);
   expect(rules.asked.every((identity) => JSON.stringify(identity) === '{"value":"p"}')).toBe(true);
 });
 
@@ -164,6 +180,12 @@ test("a file as it is, and input for a container, are denied like messages", asy
   const type = "ATTACH_CONTAINER_INPUT";
   const record = { type, attach_container_input: { type: "CONTAINER_ID", container_id } };
   expect((await linked(type, { records: "application/json" }, [record]))[0]).toBe(403);
+  const headers = {
+    "Content-Type": "application/recordio",
+    "Message-Content-Type": "application/json",
+  };
+  const body = Buffer.from(encodeRecord(Buffer.from(JSON.stringify(record))));
+  expect((await get("/api/v1", { method: "POST", headers, body }))[0]).toBe(403);
 });
 
 test.each(Object.keys(agentEndpoints) as AgentPath[])(
@@ -176,3 +198,33 @@ test.each(Object.keys(agentEndpoints) as AgentPath[])(
     if (kind === "DOOR" || kind === "CONTAINER") expect([status, text]).toEqual([403, text]);
   },
 );
+
+test.each(served)("with everything denied, %s gets the same answer over HTTP", async (type) => {
+  rules.deniesAll = true;
+  const { needs }: CallEntry<agent.Call> = agentCalls[type];
+  const part = needs && { [needs]: parts[needs] ?? { container_id } };
+  const body = encodeJson("mesos.v1.agent.Call", { type, ...part });
+  const headers = { "Content-Type": "application/json" };
+  expect(await get("/api/v1", { method: "POST", headers, body })).toEqual(await linked(type));
+});
+
+test("reading the logging level does not permit setting it", async () => {
+  rules.deniesAll = false;
+  rules.denies = ({ type }) => type === "SET_LOG_LEVEL";
+  expect((await get("/logging/toggle?level=1&duration=1mins"))[0]).toBe(403);
+  expect(await get("/logging/toggle")).toEqual([200, "0\n"]);
+});
+
+const run = `${MARK}-framework/executors/e/runs/latest`;
+
+test.each([
+  `path=/frameworks/${run}`,
+  `path=frameworks/${run}`,
+  `path=/frameworks//${run}`,
+  `path=/frameworks/${run}&path=/`,
+  `path=/frameworks/${run}&container_id=c`,
+])("the authorizer learns whose sandbox is read by ?%s", async (query) => {
+  rules.deniesAll = false;
+  rules.denies = ({ user }) => user === "u";
+  expect((await get(`/files/browse?${query}`))[0]).toBe(403);
+});

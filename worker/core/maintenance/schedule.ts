@@ -3,7 +3,7 @@
  * DOWN; any other machine is UP.
  */
 
-import type { MachineName, MachineNameError, MaintenanceError } from "../../api/master-errors.ts";
+import type { MachineName, MaintenanceError } from "../../api/master-errors.ts";
 import type * as allocator from "../../protocol/v1/allocator.ts";
 import type * as maintenance from "../../protocol/v1/maintenance.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
@@ -113,7 +113,7 @@ function sameUnavailability(a: MachineRow | undefined, b: MachineRow | undefined
   return a?.startNs === b?.startNs && a?.durationNs === b?.durationNs;
 }
 
-export function parseMachine(id: mesos.MachineID): Result<MachineName, MachineNameError> {
+export function parseMachine(id: mesos.MachineID): Result<MachineName, MaintenanceError> {
   const { hostname = "", ip = "" } = id;
   if (hostname === "" && ip === "") return err({ code: "MACHINE_UNNAMED" });
   if (ip !== "" && !isIpv4(ip)) return err({ code: "MACHINE_IP_INVALID", ip });

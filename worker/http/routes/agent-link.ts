@@ -1,143 +1,110 @@
 /**
- * The agents' link: registration goes to the master, everything else to the agent's relay, whose id
- * the registration's answer named. Every error is a JSON `rimrock.link.ErrorResponse` with a code
- * that tells the agent what to do.
+ * The agents' link. A registration goes to the master, whose answer names the relay that takes all
+ * the agent's other requests. Messages and errors are JSON.
  */
-
-import { type LinkAnswer, POLL_HOLD_MS, type RelayPort } from "../../ports.ts";
-import type { MessageName } from "../../protocol/descriptors.ts";
+import { type Answer, type ErrorAnswer, messageAnswer } from "../../api/answer.ts";
+import { linkErrors } from "../../api/edge-errors.ts";
+import { refusedCall } from "../../api/master-errors.ts";
+import { JSON_ONLY, type Posted, readPost } from "../../api/request.ts";
+import {
+  type CallInputAnswer,
+  type LinkAnswer,
+  POLL_HOLD_MS,
+  type PollAnswer,
+  type RelayPort,
+} from "../../ports.ts";
+import type { MessageName, Messages } from "../../protocol/descriptors.ts";
 import type { RelayId } from "../../protocol/ids.ts";
 import { CALL_REPLY_BYTES, REQUEST_BYTES } from "../../protocol/limits.ts";
-import { contentType } from "../../protocol/negotiation.ts";
-import { encodeJson } from "../../protocol/wire/json.ts";
-import { err, ok, type Result } from "../../std/result.ts";
-import { type DecodedBody, readMessage } from "../body.ts";
-import type { EdgeContext } from "../context.ts";
-import {
-  jsonAnswer,
-  linkBadBody,
-  linkBadNegotiation,
-  linkError,
-  linkRefused,
-  linkRefusedCall,
-} from "../respond.ts";
-import { linkTypes } from "../served-types.ts";
+import { unreachable } from "../../std/assert.ts";
+import { type EdgeContext, type Route, requestOf } from "../context.ts";
 
-/** The version of the link that this master speaks. */
 const PROTOCOL_VERSION = 1;
 
-/** Relay ids are made by the master; this keeps other names from becoming objects. */
+/** Only the master creates relay ids; the pattern keeps other names from creating objects. */
 const RELAY_ID = /^relay-[1-9]\d{0,5}$/;
 
-/** A CallReply in JSON: its data in base64, and the rest. */
+/** A CallReply in JSON: its data in base64, plus the other fields. */
 const CALL_REPLY_BODY_BYTES = Math.ceil((CALL_REPLY_BYTES * 4) / 3) + 64 * 1024;
 
-export async function registerRoute(context: EdgeContext): Promise<Response> {
-  const body = await readLinkMessage(context, "rimrock.link.RegisterRequest");
-  if (!body.ok) return body.error;
-  const request = body.value.message;
-  if (request.protocol_version !== PROTOCOL_VERSION) {
-    const message =
-      `The agent speaks version ${request.protocol_version} of the link, the master version ` +
-      `${PROTOCOL_VERSION}. Install the same release on both sides.`;
-    return linkError(400, "PROTOCOL_VERSION", message);
-  }
+export const linkRoutes = {
+  "/agent-link/v1/register": register,
+  "/agent-link/v1/relay/:relay/poll": toRelay("rimrock.link.PollRequest", (relay, id, posted) =>
+    relay.poll(id, posted.message),
+  ),
+  "/agent-link/v1/relay/:relay/report": toRelay("rimrock.link.ReportRequest", (relay, id, posted) =>
+    relay.report(id, posted.message, posted.body.length),
+  ),
+  "/agent-link/v1/relay/:relay/call-reply": toRelay(
+    "rimrock.link.CallReply",
+    (relay, id, posted) => relay.callReply(id, posted.message),
+    CALL_REPLY_BODY_BYTES,
+  ),
+  "/agent-link/v1/relay/:relay/call-input": toRelay(
+    "rimrock.link.CallInputRequest",
+    (relay, id, posted) => relay.callInput(id, posted.message),
+  ),
+  "/agent-link/*": ({ req }: EdgeContext) => linkError(linkErrors.NOT_FOUND(req.path)),
+};
+
+export function linkError({ status, code, body: message }: ErrorAnswer): Answer {
+  return { ...messageAnswer("rimrock.link.ErrorResponse", { code, message }), status };
+}
+
+function unreadable(error: ErrorAnswer): Answer {
+  return linkError(error.code === "METHOD_NOT_ALLOWED" ? error : linkErrors.BAD_REQUEST(error));
+}
+
+async function register(context: EdgeContext): Promise<Answer> {
+  const posted = await readPost(requestOf(context), "rimrock.link.RegisterRequest", JSON_ONLY);
+  if (!posted.ok) return unreadable(posted.error);
+  const request = posted.value.message;
+  const versions = { agent: request.protocol_version, master: PROTOCOL_VERSION };
+  if (versions.agent !== versions.master) return linkError(linkErrors.PROTOCOL_VERSION(versions));
   const { master } = context.get("cluster");
   const applied = await master.apply(context.get("principal"), { type: "AGENT_REGISTER", request });
-  if (applied.type === "REPLIED" && applied.reply.type === "REFUSED") {
-    return linkRefusedCall(applied.reply.error);
-  }
-  if (applied.type === "FAILED" || applied.reply.type !== "REGISTERED") {
-    return linkError(500, "MASTER_FAILED", "The master failed on this registration. See its log.");
-  }
-  const { agentId, relayId } = applied.reply;
-  return jsonAnswer(
-    encodeJson("rimrock.link.RegisterResponse", {
-      agent_id: { value: agentId },
-      relay_id: relayId,
-      poll_hold_seconds: POLL_HOLD_MS / 1_000,
-    }),
-  );
+  const reply = applied.type === "REPLIED" ? applied.reply : undefined;
+  if (reply?.type === "REFUSED") return linkError(refusedCall(reply.error));
+  if (reply?.type !== "REGISTERED") return linkError(linkErrors.MASTER_FAILED());
+  return messageAnswer("rimrock.link.RegisterResponse", {
+    agent_id: { value: reply.agentId },
+    relay_id: reply.relayId,
+    poll_hold_seconds: POLL_HOLD_MS / 1_000,
+  });
 }
 
-export async function pollRoute(context: EdgeContext): Promise<Response> {
-  const relay = relayOf(context);
-  if (!relay.ok) return relay.error;
-  const body = await readLinkMessage(context, "rimrock.link.PollRequest");
-  if (!body.ok) return body.error;
-  const { port, relayId } = relay.value;
-  const answer = await port.poll(relayId, body.value.message);
-  if (answer.type === "REFUSED") return linkRefused(answer);
-  return jsonAnswer(encodeJson("rimrock.link.PollResponse", { commands: answer.commands }));
-}
+type RelayAnswer = PollAnswer | LinkAnswer | CallInputAnswer;
 
-export async function reportRoute(context: EdgeContext): Promise<Response> {
-  const relay = relayOf(context);
-  if (!relay.ok) return relay.error;
-  const body = await readLinkMessage(context, "rimrock.link.ReportRequest");
-  if (!body.ok) return body.error;
-  const { port, relayId } = relay.value;
-  return linkAnswer(await port.report(relayId, body.value.message, body.value.bytes));
-}
-
-export async function callReplyRoute(context: EdgeContext): Promise<Response> {
-  const relay = relayOf(context);
-  if (!relay.ok) return relay.error;
-  const body = await readLinkMessage(context, "rimrock.link.CallReply", CALL_REPLY_BODY_BYTES);
-  if (!body.ok) return body.error;
-  const { port, relayId } = relay.value;
-  return linkAnswer(await port.callReply(relayId, body.value.message));
-}
-
-export async function callInputRoute(context: EdgeContext): Promise<Response> {
-  const relay = relayOf(context);
-  if (!relay.ok) return relay.error;
-  const body = await readLinkMessage(context, "rimrock.link.CallInputRequest");
-  if (!body.ok) return body.error;
-  const { port, relayId } = relay.value;
-  const answer = await port.callInput(relayId, body.value.message);
-  if (answer.type === "REFUSED") return linkRefused(answer);
-  const piece = answer.type === "PIECE" ? { data: answer.data, last: answer.last } : {};
-  return jsonAnswer(encodeJson("rimrock.link.CallInputResponse", piece));
-}
-
-export function linkNotFound(context: EdgeContext): Response {
-  const message = `There is nothing at ${context.req.path} for agents.`;
-  return linkError(404, "NOT_FOUND", message);
-}
-
-function linkAnswer(answer: LinkAnswer): Response {
-  if (answer.type === "REFUSED") return linkRefused(answer);
-  return jsonAnswer(encodeJson("rimrock.link.ReportResponse", {}));
-}
-
-interface NamedRelay {
-  readonly relayId: RelayId;
-  readonly port: RelayPort;
-}
-
-function relayOf(context: EdgeContext): Result<NamedRelay, Response> {
-  const name = context.req.param("relay") ?? "";
-  if (!RELAY_ID.test(name)) {
-    const message = `There is no relay '${name.slice(0, 64)}'. Use the one that the registration named.`;
-    return err(linkError(404, "RELAY_NOT_FOUND", message));
-  }
-  const relayId = name as RelayId;
-  return ok({ relayId, port: context.get("cluster").relay(relayId) });
-}
-
-async function readLinkMessage<N extends MessageName>(
-  context: EdgeContext,
+function toRelay<N extends MessageName>(
   name: N,
+  send: (relay: RelayPort, id: RelayId, posted: Posted<Messages[N]>) => Promise<RelayAnswer>,
   limit = REQUEST_BYTES,
-): Promise<Result<DecodedBody<N>, Response>> {
-  const request = context.req.raw;
-  if (request.method !== "POST") {
-    const message = `This path takes POST, not ${request.method}.`;
-    return err(linkError(405, "METHOD_NOT_ALLOWED", message));
+): Route {
+  return async (context) => {
+    // The next line checks the id.
+    const id = (context.req.param("relay") ?? "") as RelayId;
+    if (!RELAY_ID.test(id)) return linkError(linkErrors.RELAY_NOT_FOUND(id));
+    const posted = await readPost(requestOf(context), name, { ...JSON_ONLY, limit });
+    if (!posted.ok) return unreadable(posted.error);
+    return relayAnswer(await send(context.get("cluster").relay(id), id, posted.value));
+  };
+}
+
+function relayAnswer(answer: RelayAnswer): Answer {
+  switch (answer.type) {
+    case "REFUSED":
+      return linkError(linkErrors[answer.code]());
+    case "COMMANDS":
+      return messageAnswer("rimrock.link.PollResponse", { commands: answer.commands });
+    case "DONE":
+      return messageAnswer("rimrock.link.ReportResponse", {});
+    case "PIECE": {
+      const { data, last } = answer;
+      return messageAnswer("rimrock.link.CallInputResponse", { data, last });
+    }
+    case "NOTHING":
+      return messageAnswer("rimrock.link.CallInputResponse", {});
+    default:
+      return unreachable(answer);
   }
-  const type = contentType(request.headers.get("Content-Type"), linkTypes);
-  if (!type.ok) return err(linkBadNegotiation(type.error));
-  const body = await readMessage(request, name, type.value, limit);
-  return body.ok ? body : err(linkBadBody(body.error));
 }

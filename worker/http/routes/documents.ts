@@ -1,41 +1,114 @@
 /**
- * The JSON documents that are read with GET. As on Mesos, any method does, and `?jsonp=name` wraps
- * the document.
+ * The master's JSON documents, and the endpoints about its process. As in Mesos, most take any
+ * method. The file endpoints answer like a Mesos without a log file: our log goes to the platform.
  */
+import { type Answer, answerOf, DONE, PLAIN_TEXT } from "../../api/answer.ts";
+import { edgeErrors } from "../../api/edge-errors.ts";
+import {
+  bytesOf,
+  checkCallback,
+  checkTimeout,
+  documentAnswer,
+  readLoggingToggle,
+} from "../../api/request.ts";
+import { asLine, requestErrors } from "../../api/request-errors.ts";
 import type { DocumentPath } from "../../ports.ts";
-import type { EdgeContext } from "../context.ts";
-import { documentAnswer, refusedCallback } from "../jsonp.ts";
-import { emptyAnswer, methodNotAllowed, notFound } from "../respond.ts";
-import { longAnswer } from "./operator.ts";
+import { type EdgeContext, type Route, readOnly } from "../context.ts";
+import { longAnswer, notServed, readShort, setLoggingLevel } from "./master-api.ts";
 
-export function documentRoute(path: DocumentPath): (context: EdgeContext) => Promise<Response> {
+export const documentRoutes = {
+  "/health/*": readOnly("GET, HEAD", health),
+  "/redirect/*": redirect,
+  "/version/*": document("/version"),
+  "/state/*": document("/state"),
+  "/state-summary/*": document("/state-summary"),
+  "/slaves/*": document("/slaves"),
+  "/frameworks/*": document("/frameworks"),
+  "/tasks/*": document("/tasks"),
+  "/roles/*": document("/roles"),
+  "/registrar(1)/registry/*": document("/registrar(1)/registry"),
+  "/allocator/offer_constraints_debug/*": document("/allocator/offer_constraints_debug"),
+  "/flags/*": readOnly("GET, HEAD", document("/flags")),
+  "/system/stats.json/*": document("/system/stats.json"),
+  "/metrics/snapshot/*": (context) => {
+    const refused = checkTimeout(context.req.query());
+    return refused ? asLine(refused) : document("/metrics/snapshot")(context);
+  },
+  // The master is the only actor, and it has no queue.
+  "/__processes__/*": () => answerOf("application/json", '[{"id":"master","events":[]}]'),
+  "/logging/toggle/*": toggleLogging,
+  "/files/debug/*": ({ req }) => documentAnswer("{}", req.query()),
+  "/files/browse/*": missingFile({}),
+  "/files/download/*": missingFile({}),
+  "/files/read/*": missingFile({
+    offset: "a whole number from -1 (which asks for the size)",
+    length: "a whole number from 0",
+  }),
+  "/profiler/start/*": edgeErrors.NO_PROFILER,
+  "/profiler/stop/*": edgeErrors.NO_PROFILER,
+  "/memory-profiler/start/*": edgeErrors.NO_PROFILER,
+  "/memory-profiler/stop/*": edgeErrors.NO_PROFILER,
+  "/memory-profiler/statistics/*": edgeErrors.NO_PROFILER,
+  "/memory-profiler/state/*": edgeErrors.NO_PROFILER,
+  "/memory-profiler/download/*": edgeErrors.NO_PROFILER,
+} satisfies Record<string, Route>;
+
+function document(path: DocumentPath): Route {
   return async (context) => {
-    const refused = refusedCallback(context);
-    if (refused !== undefined) return refused;
-    // A copy with a prototype: objects without one cannot be sent to the master's object.
+    // RPC cannot send an object without a prototype, so copy it.
     const query = { ...context.req.query() };
-    const { master } = context.get("cluster");
-    const document = await master.document(context.get("principal"), path, query);
-    if (typeof document === "string") return documentAnswer(context, document);
-    const answer = longAnswer(document);
-    return answer.ok ? documentAnswer(context, answer) : answer;
+    const refused = checkCallback(query);
+    if (refused !== undefined) return refused;
+    const { cluster, principal } = context.var;
+    const read = await cluster.master.document(principal, path, query);
+    if (typeof read === "string") return documentAnswer(read, query);
+    const answer = longAnswer(read);
+    if (query.jsonp === undefined || !(answer instanceof Response && answer.ok)) return answer;
+    const wrap = new TransformStream<Uint8Array, Uint8Array>({
+      start: (controller) => controller.enqueue(bytesOf(`${query.jsonp}(`)),
+      flush: (controller) => controller.enqueue(bytesOf(")")),
+    });
+    const headers = { "Content-Type": "text/javascript" };
+    return new Response(answer.body?.pipeThrough(wrap), { headers });
   };
 }
 
-/** Says that the master is there; asks nobody, unless the disk was full, to see whether it is. */
-export async function healthRoute(context: EdgeContext): Promise<Response> {
-  const { method } = context.req.raw;
-  if (method !== "GET" && method !== "HEAD") return methodNotAllowed(method, "GET, HEAD");
+async function health(context: EdgeContext): Promise<Answer> {
   const disk = context.get("disk");
+  // This throws while the disk is still full.
   if (disk.isFull) await context.get("cluster").master.read({}, { type: "GET_HEALTH" });
   disk.isFull = false;
-  return emptyAnswer(200);
+  return DONE;
 }
 
-/** Where the leading master is: here. The answer keeps the client's scheme. */
-export function redirectRoute(context: EdgeContext): Response {
-  if (context.req.path !== "/redirect") return notFound(context.req.path);
-  // As the client wrote it: it may name what no URL can, such as a port above 65535.
-  const [, , host = ""] = context.req.url.split("/");
-  return new Response(null, { status: 307, headers: { Location: `//${host}` } });
+/** This master is always the leader. The location keeps the client's scheme. */
+function redirect({ req }: EdgeContext): Answer {
+  if (req.path !== "/redirect") return edgeErrors.NOT_FOUND(req.path);
+  // Echo the host unparsed: `URL` would throw on a port above 65535, for example.
+  const [, , host = ""] = req.url.split("/");
+  return { status: 307, headers: { Location: `//${host}` }, body: "" };
+}
+
+async function toggleLogging(context: EdgeContext): Promise<Answer> {
+  const toggle = readLoggingToggle(context.req.query());
+  if (!toggle.ok) return toggle.error;
+  if (toggle.value !== undefined) return setLoggingLevel(context, toggle.value);
+  const read = await readShort(context, { type: "GET_LOGGING_LEVEL" });
+  if (!read.ok) return read.error;
+  const current = read.value.get_logging_level;
+  return current ? answerOf(PLAIN_TEXT, `${current.level}\n`) : notServed("GET_LOGGING_LEVEL");
+}
+
+/** `numbers` maps each numeric parameter to its description. All of them accept -1. */
+function missingFile(numbers: Readonly<Record<string, string>>): Route {
+  return ({ req }) => {
+    const query = req.query();
+    if (query.path === undefined) return requestErrors.PARAMETER_MISSING("path", "name the file");
+    for (const [name, wanted] of Object.entries(numbers)) {
+      const text = query[name];
+      if (text === undefined || (/^-?\d+$/.test(text) && Number(text) >= -1)) continue;
+      return asLine(requestErrors.PARAMETER_INVALID(name, { text, wanted }));
+    }
+    return edgeErrors.FILE_NOT_FOUND();
+  };
 }

@@ -1,13 +1,10 @@
-/**
- * `/help`: which endpoints there are, by the actor that serves them in Mesos. What they do is in
- * Mesos' documentation.
- */
-import { masterEndpoints } from "../../api/master-endpoints.ts";
+/** `/help` lists the endpoint table, grouped by the actor that serves each endpoint in Mesos. */
+import { type Answer, answerOf } from "../../api/answer.ts";
+import { edgeErrors } from "../../api/edge-errors.ts";
+import { listedPaths } from "../../api/master-endpoints.ts";
 import type { EdgeContext } from "../context.ts";
-import { jsonAnswer } from "../respond.ts";
-import { type HelpEntry, helpPage, unknownHelp } from "../respond-process.ts";
 
-/** First segments that are actors of their own; everything else is the master's. */
+/** First path segments that name an actor. All other paths belong to the master. */
 const ACTORS: ReadonlySet<string> = new Set([
   "allocator",
   "files",
@@ -22,36 +19,27 @@ const ACTORS: ReadonlySet<string> = new Set([
   "__processes__",
 ]);
 
-/** What clients of Mesos' API have no use for. */
-const OURS = /^\/(?:agent|agent-link|front-door)\//;
-
-const entries: readonly HelpEntry[] = Object.keys(masterEndpoints)
-  .filter((path) => !OURS.test(path))
-  .map((path) => path.replace(/\/\*$/, ""))
-  .sort()
-  .map((path) => {
-    const [first = "", ...rest] = path.slice(1).split("/");
-    if (!ACTORS.has(first)) return { id: "master", name: path, text: `/master${path}` };
-    return { id: first, name: `/${rest.join("/")}`, text: path };
-  });
+const entries = listedPaths.map((path) => {
+  const [first = "", ...rest] = path.slice(1).split("/");
+  if (!ACTORS.has(first)) return { id: "master", name: path, text: `/master${path}` };
+  return { id: first, name: `/${rest.join("/")}`, text: path };
+});
 
 /** `/help`, `/help/<actor>`, `/help/<actor>/<endpoint>`; `?format=json` for programs. */
-export function helpRoute(context: EdgeContext): Response {
-  const [id, ...name] = context.req.path.split("/").slice(2);
-  const asked = name.length === 0 ? undefined : `/${name.join("/")}`;
-  const found = entries.filter(
-    (entry) => (id === undefined || entry.id === id) && (asked ?? entry.name) === entry.name,
-  );
-  if (found.length === 0) return unknownHelp(context.req.path);
-  if (context.req.query("format") === "json") return jsonAnswer(helpJson(found));
-  return helpPage(found);
-}
-
-function helpJson(entries: readonly HelpEntry[]): string {
-  const ids = [...new Set(entries.map(({ id }) => id))];
-  const processes = ids.map((id) => ({
-    id,
-    endpoints: entries.filter((entry) => entry.id === id).map(({ name, text }) => ({ name, text })),
-  }));
-  return JSON.stringify({ processes });
+export function helpRoute({ req }: EdgeContext): Answer {
+  const [actor, ...rest] = req.path.split("/").slice(2);
+  const asked = rest.length === 0 ? undefined : `/${rest.join("/")}`;
+  const found = entries.filter(({ id, name }) => (actor ?? id) === id && (asked ?? name) === name);
+  if (found.length === 0) return edgeErrors.NO_HELP(req.path);
+  if (req.query("format") === "json") {
+    const processes = [...new Set(found.map(({ id }) => id))].map((id) => ({
+      id,
+      endpoints: found.filter((entry) => entry.id === id).map(({ name, text }) => ({ name, text })),
+    }));
+    return answerOf("application/json", JSON.stringify({ processes }));
+  }
+  // The paths come from our table, so they need no escaping.
+  const items = found.map(({ text }) => `<li><a href="${text}">${text}</a></li>`).join("");
+  const html = `<!DOCTYPE html><title>Endpoints</title><h1>Endpoints</h1><ul>${items}</ul>`;
+  return answerOf("text/html", html);
 }

@@ -1,11 +1,10 @@
 /** Refused calls of Rimrock's own: each says what happened, to what, and what to do. */
 import { expect, test } from "vitest";
-import type { OwnError } from "../../worker/api/master-errors.ts";
-import { describeOwnError, isOwnError, ownStatus } from "../../worker/http/own-sentences.ts";
+import { type CallError, refusedCall } from "../../worker/api/master-errors.ts";
 
 const ids = ["c1-0001", "c1-0002"];
 
-test.each<readonly [OwnError, string]>([
+test.each<readonly [CallError, string]>([
   [{ code: "QUESTION_EMPTY" }, "Name a framework, a role, an agent, or resources."],
   [
     { code: "FRAMEWORK_NAME_UNKNOWN", name: "x" },
@@ -34,7 +33,6 @@ test.each<readonly [OwnError, string]>([
   ],
   [{ code: "TRIAL_FRAMEWORK_REFUSED", role: "ops" }, "role 'ops' was not let in"],
 ])("%o", (error, part) => {
-  expect(isOwnError(error)).toBe(true);
-  expect(ownStatus(error)).toBe(400);
-  expect(describeOwnError(error)).toContain(part);
+  expect(refusedCall(error).status).toBe(400);
+  expect(refusedCall(error).body).toContain(part);
 });

@@ -1,0 +1,219 @@
+/**
+ * Sandbox files: the `/files` endpoints, and the forms of LIST_FILES and READ_FILE whose answers
+ * can be long. Those are produced as the client reads, so neither agent nor relay holds them whole.
+ */
+import { basename, extname } from "node:path";
+import { fileErrors } from "../../worker/api/agent-errors.ts";
+import { type Answer, type ErrorAnswer, errorAnswer } from "../../worker/api/answer.ts";
+import type { Query } from "../../worker/api/request.ts";
+import { asLine, requestErrors } from "../../worker/api/request-errors.ts";
+import { modeText } from "../../worker/protocol/file-mode.ts";
+import type * as agent from "../../worker/protocol/v1/agent.ts";
+import type * as mesos from "../../worker/protocol/v1/mesos.ts";
+import type { MessageEncoding } from "../../worker/protocol/wire/encoding.ts";
+import { encodeJson } from "../../worker/protocol/wire/json.ts";
+import {
+  double,
+  integer,
+  type JsonText,
+  list,
+  object,
+  string,
+} from "../../worker/protocol/wire/json-document.ts";
+import { encodeProtobuf } from "../../worker/protocol/wire/protobuf.ts";
+import {
+  type FilesRoot,
+  type Listing,
+  listSandboxFiles,
+  type OpenFile,
+  openListing,
+  openSandboxFile,
+  READ_BYTES_MAX,
+  readSandboxFile,
+} from "../shell/files.ts";
+import { sandboxPath } from "../shell/sandbox.ts";
+import type { AgentAnswer, Handled } from "./exchange.ts";
+import { shownFrameworks } from "./executors.ts";
+import { type AgentView, agentId, filesRoot } from "./view.ts";
+
+export async function browse(view: AgentView, { path = "" }: Query) {
+  const listed = await listSandboxFiles(filesRoot(view), path);
+  return listed.ok ? list(listed.value.map(fileText)) : errorAnswer(fileErrors, listed.error);
+}
+
+/**
+ * `offset` -1, or none, asks for the size. The data is text with the file's own bytes, whatever
+ * they are: the answer is bytes too.
+ */
+export async function read(view: AgentView, query: Query): Promise<Uint8Array | ErrorAnswer> {
+  for (const name of ["offset", "length"]) {
+    const text = query[name];
+    if (text === undefined || /^(-1|\d{1,18})$/.test(text)) continue;
+    const wanted = "a whole number from -1";
+    return asLine(requestErrors.PARAMETER_INVALID(name, { text, wanted }));
+  }
+  const [offset, length] = [BigInt(query.offset ?? -1), BigInt(query.length ?? -1)];
+  const wanted = length < 0n ? BigInt(READ_BYTES_MAX) : length;
+  const file = await readSandboxFile(filesRoot(view), {
+    path: query.path ?? "",
+    offset: offset < 0n ? 0n : offset,
+    length: offset < 0n ? 0n : wanted,
+  });
+  if (!file.ok) return errorAnswer(fileErrors, file.error);
+  const { size, data } = file.value;
+  const at = Number(offset < 0n ? size : offset);
+  // One character for each byte: the bytes come out as they went in.
+  const text = object({ data: string(Buffer.from(data).toString("latin1")), offset: integer(at) });
+  return Buffer.from(text, "latin1");
+}
+
+export type Download = OpenFile & Pick<Answer, "headers">;
+
+/** The whole file; who gets it closes it. */
+export async function download(view: AgentView, { path = "" }: Query) {
+  const open = await openSandboxFile(filesRoot(view), path);
+  if (!open.ok) {
+    if (open.error.code === "NOT_A_FILE") return fileErrors.DIRECTORY_DOWNLOAD();
+    return errorAnswer(fileErrors, open.error);
+  }
+  const headers = {
+    "Content-Type": types[extname(path).toLowerCase()] ?? FILE_TYPE,
+    "Content-Disposition": `attachment; filename=${headerWord(basename(path))}`,
+    "X-Content-Type-Options": "nosniff",
+  };
+  return { headers, ...open.value };
+}
+
+const types: { readonly [extension: string]: string | undefined } = {
+  ".css": "text/css",
+  ".gz": "application/x-gzip",
+  ".htm": "text/html",
+  ".html": "text/html",
+  ".jpg": "image/jpeg",
+  ".js": "application/javascript",
+  ".json": "application/json",
+  ".log": "text/plain",
+  ".pdf": "application/pdf",
+  ".png": "image/png",
+  ".tar": "application/x-tar",
+  ".txt": "text/plain",
+  ".xml": "text/xml",
+  ".zip": "application/zip",
+};
+
+/** A task names its files as it likes: nothing of that may end the header. */
+function headerWord(name: string): string {
+  return /^[\w.+-]+$/.test(name) ? name : `"${name.replace(/[^\x20-\x7e]|["\\]/g, "_")}"`;
+}
+
+/** Every virtual path, and the real one that it stands for. */
+export async function virtualPaths(view: AgentView): Promise<JsonText> {
+  const members: Record<string, JsonText> = {};
+  const own = agentId(view.state);
+  for (const { executors } of await shownFrameworks(view)) {
+    for (const { agentId: id, frameworkId, info, containerId } of executors) {
+      const executorId = info.executor_id.value;
+      const place = { agentId: id, frameworkId, executorId, containerId };
+      const real = string(sandboxPath(view.config.workDirectory, place));
+      const virtual = `/frameworks/${frameworkId}/executors/${executorId}/runs/latest`;
+      members[sandboxPath(view.config.workDirectory, place)] = real;
+      if (id === own) members[virtual] = real;
+    }
+  }
+  return object(members);
+}
+
+function fileText({ path, nlink, size, mtime, mode, uid, gid }: mesos.FileInfo): JsonText {
+  return object({
+    gid: string(gid ?? ""),
+    mode: string(modeText(mode ?? 0)),
+    mtime: double(Math.floor(Number((mtime?.nanoseconds ?? 0n) / 1_000_000_000n))),
+    nlink: integer(nlink ?? 0),
+    path: string(path),
+    size: integer(Number(size ?? 0n)),
+    uid: string(uid ?? ""),
+  });
+}
+
+/** A listing of no more is one message at once. */
+const WHOLE_ENTRIES = 500;
+const CHUNK_BYTES = 256 * 1024;
+const FILE_TYPE = "application/octet-stream";
+
+export async function listFiles(
+  root: FilesRoot,
+  path: string,
+  encoding: MessageEncoding,
+): Promise<Handled> {
+  const listing = await openListing(root, path);
+  if (!listing.ok) return errorAnswer(fileErrors, listing.error);
+  if (listing.value.entries > WHOLE_ENTRIES) {
+    const headers = { "Content-Type": encoding };
+    const piecesOf = encoding === "application/json" ? jsonListing : protobufListing;
+    return { status: 200, headers, pieces: () => piecesOf(listing.value) };
+  }
+  const file_infos: mesos.FileInfo[] = [];
+  for await (const slice of listing.value.slices()) file_infos.push(...slice);
+  return { type: "LIST_FILES", list_files: { file_infos } };
+}
+
+async function* jsonListing(listing: Listing): AsyncGenerator<Uint8Array, void> {
+  let before = '{"type":"LIST_FILES","list_files":{"file_infos":[';
+  for await (const infos of listing.slices()) {
+    if (infos.length === 0) continue;
+    const texts = infos.map((info) => encodeJson("mesos.v1.FileInfo", info));
+    yield Buffer.from(`${before}${texts.join(",")}`);
+    before = ",";
+  }
+  yield Buffer.from(`${before === "," ? "" : before}]}}`);
+}
+
+/** Concatenated protobuf messages decode as one, with their repeated fields joined. */
+async function* protobufListing(listing: Listing): AsyncGenerator<Uint8Array, void> {
+  for await (const file_infos of listing.slices()) {
+    const part = { type: "LIST_FILES", list_files: { file_infos } } as const;
+    yield encodeProtobuf("mesos.v1.agent.Response", part);
+  }
+}
+
+/** Whether a client names the type, and not only everything. */
+export function acceptsRawFile(accept: string | undefined): boolean {
+  return accept?.split(",").some((range) => range.trim().toLowerCase() === FILE_TYPE) ?? false;
+}
+
+/** As long as the file is now: one that grows would have no end. */
+export async function rawFile(view: AgentView, call: agent.CallReadFile): Promise<AgentAnswer> {
+  const { path, offset, length } = call;
+  const root = filesRoot(view);
+  const opened = await openSandboxFile(root, path);
+  if (!opened.ok) return errorAnswer(fileErrors, opened.error);
+  const { file, size } = opened.value;
+  // Nobody may ever ask for the pieces.
+  await file.close();
+  const end = length === undefined || offset + length > size ? size : offset + length;
+  const range = { from: Number(offset), to: Number(end) };
+  const headers = { "Content-Type": FILE_TYPE };
+  return { status: 200, headers, pieces: () => filePieces(root, path, range) };
+}
+
+async function* filePieces(
+  root: FilesRoot,
+  path: string,
+  { from, to }: { from: number; to: number },
+) {
+  const opened = await openSandboxFile(root, path);
+  // Removed in between: the client sees that something is missing.
+  if (!opened.ok) return;
+  const { file } = opened.value;
+  try {
+    for (let at = from; at < to; ) {
+      const chunk = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, to - at));
+      const { bytesRead } = await file.read(chunk, 0, chunk.length, at);
+      if (bytesRead === 0) return;
+      yield chunk.subarray(0, bytesRead);
+      at += bytesRead;
+    }
+  } finally {
+    await file.close();
+  }
+}

@@ -1,0 +1,126 @@
+/**
+ * The scheduler API and the operator API. The order of the checks is part of the API, and follows
+ * Mesos' `Master::Http::scheduler` and `Master::Http::api`. Checks that need state come afterwards,
+ * in the master.
+ */
+import { ACCEPTED, type Answer, DONE, type ErrorAnswer, messageAnswer } from "../../api/answer.ts";
+import type { CallEntry } from "../../api/call.ts";
+import { edgeErrors } from "../../api/edge-errors.ts";
+import { masterCalls } from "../../api/master-calls.ts";
+import { refusedCall } from "../../api/master-errors.ts";
+import {
+  answerType,
+  type Checked,
+  ENCODINGS,
+  type LoggingLevel,
+  readPost,
+} from "../../api/request.ts";
+import { invalidCall } from "../../api/request-errors.ts";
+import type { Applied, RefusedRead } from "../../ports.ts";
+import type { StreamId } from "../../protocol/ids.ts";
+import type * as master from "../../protocol/v1/master.ts";
+import type { MessageEncoding } from "../../protocol/wire/encoding.ts";
+import { err, ok } from "../../std/result.ts";
+import { type EdgeAnswer, type EdgeContext, requestOf } from "../context.ts";
+import { checkBytes, validateOperatorCall, validateSchedulerCall } from "../validate.ts";
+
+export async function schedulerRoute(context: EdgeContext): Promise<EdgeAnswer> {
+  const request = requestOf(context);
+  const posted = await readPost(request, "mesos.v1.scheduler.Call");
+  if (!posted.ok) return posted.error;
+  const principal = context.get("principal");
+  const problem = validateSchedulerCall(posted.value, principal);
+  if (problem !== undefined) return invalidCall("scheduler", problem);
+  const { message: call } = posted.value;
+  const accept = answerType(request.header("accept"), ENCODINGS);
+  const isAnswered = call.type === "SUBSCRIBE" || call.type === "RECONCILE_OPERATIONS";
+  if (isAnswered && !accept.ok) return accept.error;
+  // Any text will do: the master compares it with the id of the live stream.
+  const streamId = request.header("mesos-stream-id") as StreamId | undefined;
+  const { master } = context.get("cluster");
+  if (call.type === "SUBSCRIBE" && accept.ok) {
+    if (streamId !== undefined) return edgeErrors.STREAM_ID_ON_SUBSCRIBE();
+    const subscribed = await master.subscribe(principal, call, accept.value);
+    return subscribed instanceof Response ? subscribed : appliedAnswer(subscribed);
+  }
+  return appliedAnswer(await master.apply(principal, { type: "SCHEDULER_CALL", streamId, call }));
+}
+
+export async function operatorRoute(context: EdgeContext): Promise<EdgeAnswer> {
+  const request = requestOf(context);
+  const posted = await readPost(request, "mesos.v1.master.Call");
+  if (!posted.ok) return posted.error;
+  const problem = validateOperatorCall(posted.value);
+  if (problem !== undefined) return invalidCall("master", problem);
+  const accept = answerType(request.header("accept"), ENCODINGS);
+  return accept.ok ? serve(context, posted.value.message, accept.value) : accept.error;
+}
+
+async function serve(
+  context: EdgeContext,
+  call: master.Call,
+  encoding: MessageEncoding,
+): Promise<EdgeAnswer> {
+  const { type = "UNKNOWN" } = call;
+  const { kind } = masterCalls[type];
+  const { master } = context.get("cluster");
+  const principal = context.get("principal");
+  if (kind === "CHANGE") return change(context, call);
+  if (kind === "READ" || type === "GET_LOGGING_LEVEL") {
+    const read = await readShort(context, call);
+    return read.ok ? messageAnswer("mesos.v1.master.Response", read.value, encoding) : read.error;
+  }
+  if (kind === "LONG_READ" || type === "GET_METRICS") {
+    return longAnswer(await master.readLong(principal, call, encoding));
+  }
+  if (kind === "STREAM") {
+    const subscribed = await master.subscribeOperator(principal, encoding);
+    return subscribed instanceof Response ? longAnswer(subscribed) : appliedAnswer(subscribed);
+  }
+  if (type === "SET_LOGGING_LEVEL" && call.set_logging_level !== undefined) {
+    const { level, duration } = call.set_logging_level;
+    return setLoggingLevel(context, { level, durationMs: Number(duration.nanoseconds) / 1e6 });
+  }
+  if (type === "LIST_FILES" || type === "READ_FILE") return edgeErrors.FILE_NOT_FOUND();
+  return notServed(type);
+}
+
+export function notServed(callType = "UNKNOWN"): ErrorAnswer {
+  return refusedCall({ code: "CALL_NOT_SERVED", callType });
+}
+
+export async function readShort(
+  context: EdgeContext,
+  call: master.Call,
+): Promise<Checked<master.Response>> {
+  const response = await context.get("cluster").master.read(context.get("principal"), call);
+  if (response === undefined) return err(notServed(call.type));
+  return "refused" in response ? err(refusedCall(response.refused)) : ok(response);
+}
+
+export function longAnswer(read: Response | RefusedRead): EdgeAnswer {
+  if ("refused" in read) return refusedCall(read.refused);
+  return read.status === 503 ? edgeErrors.TOO_MANY_READS() : read;
+}
+
+export async function setLoggingLevel(context: EdgeContext, level: LoggingLevel): Promise<Answer> {
+  const { master } = context.get("cluster");
+  const refusal = await master.setLoggingLevel(context.get("principal"), level);
+  return refusal === undefined ? DONE : refusedCall(refusal);
+}
+
+export async function change(context: EdgeContext, call: master.Call): Promise<Answer> {
+  const entry: CallEntry<master.Call> = masterCalls[call.type ?? "UNKNOWN"];
+  const { needs: field, bytesMax: limit } = entry;
+  const tooLong = field && limit && checkBytes("mesos.v1.master.Call", call, { field, limit });
+  if (tooLong) return invalidCall("master", tooLong);
+  const { cluster, principal } = context.var;
+  return appliedAnswer(await cluster.master.apply(principal, { type: "OPERATOR_CALL", call }));
+}
+
+export function appliedAnswer(applied: Applied): Answer {
+  const reply = applied.type === "REPLIED" ? applied.reply : undefined;
+  if (reply?.type === "DONE") return DONE;
+  if (reply?.type === "ACCEPTED") return ACCEPTED;
+  return reply?.type === "REFUSED" ? refusedCall(reply.error) : edgeErrors.TURN_FAILED();
+}
