@@ -4,50 +4,45 @@
  * The caller writes `changes` to disk, then performs `effects` in their order. If `step` throws,
  * nothing was decided: drop the state and load it again from disk.
  */
+
 import type * as link from "../../worker/protocol/link/messages.ts";
-import { assert, defined, unreachable } from "../../worker/std/assert.ts";
+import { assert, unreachable } from "../../worker/std/assert.ts";
+import { prng } from "../../worker/std/prng.ts";
 import type { Change } from "../../worker/std/table.ts";
-import { checkDone, makeDueChecks } from "./checks.ts";
+import { checkDone, runDueChecks } from "./checks.ts";
 import { endDrain, runCommands, shutDown } from "./commands.ts";
 import {
   containerEnded,
   containerStarted,
   endOverdueRuns,
   fetched,
-  killRun,
   launchFailed,
-  shutDownExecutor,
 } from "./container-life.ts";
 import type { Effect } from "./effect.ts";
 import { executorUpdated } from "./entrusted-runs.ts";
-import {
-  executorDisconnected,
-  executorSays,
-  executorSubscribed,
-  tendExecutors,
-} from "./executors.ts";
+import { advanceExecutors, executorSubscribed, queueExecutorMessage } from "./executors.ts";
 import { customExecutor, customExecutors } from "./facts.ts";
-import type { ExecutorInput, Input, ShutdownReason, StampedInput } from "./input.ts";
+import type { ExecutorInput, Input, StampedInput } from "./input.ts";
 import { recoverVolumes } from "./operations.ts";
 import { recover } from "./recovery.ts";
 import { registered } from "./registration.ts";
 import { nextUpdateMs, reportDone, reportFailed, sendDueUpdates } from "./report.ts";
 import { isLive, volumeKey } from "./rows.ts";
 import { settleStanding } from "./standing.ts";
-import { type AgentState, newContext, type StepContext } from "./state.ts";
+import { type AgentState, registeredAgent, type StepContext } from "./state.ts";
 
 export interface Outcome {
   readonly changes: readonly Change[];
   readonly effects: readonly Effect[];
 }
 
-export function step(state: AgentState, { input, ...stamp }: StampedInput): Outcome {
-  const context = newContext(stamp);
+export function step(state: AgentState, { input, nowMs, wallMs, seed }: StampedInput): Outcome {
+  const context: StepContext = { nowMs, wallMs, random: prng(seed), effects: [] };
   state.changes = [];
   take(state, context, input);
   endOverdueRuns(state, context);
-  makeDueChecks(state, context);
-  tendExecutors(state, context);
+  runDueChecks(state, context);
+  advanceExecutors(state, context);
   endDrain(state);
   sendDueUpdates(state, context);
   settleStanding(state, context);
@@ -113,7 +108,7 @@ function take(state: AgentState, context: StepContext, input: Input): void {
       state.timerMs = undefined;
       return;
     case "SHUTDOWN":
-      shutdown(state, context, input.reason);
+      shutDown(state, context, { type: input.reason });
       return;
     default:
       unreachable(input);
@@ -129,13 +124,14 @@ function takeExecutor(state: AgentState, context: StepContext, input: ExecutorIn
       executorSubscribed(state, context, executor, input);
       return;
     case "EXECUTOR_DISCONNECTED":
-      executorDisconnected(state, input);
+      if (state.executorStreams.get(input.containerId) !== input.connection) return;
+      state.executorStreams.delete(input.containerId);
       return;
     case "EXECUTOR_UPDATE":
       executorUpdated(state, context, input.containerId, input.status);
       return;
     case "EXECUTOR_MESSAGE":
-      executorSays(state, executor, input.data);
+      queueExecutorMessage(state, executor, input.data);
       return;
     default:
       unreachable(input);
@@ -158,7 +154,7 @@ function takeCommands(
 }
 
 function poll(state: AgentState, context: StepContext): void {
-  const { lastCommand } = defined(state.agent.get("agent"), "a registered agent has its row");
+  const { lastCommand } = registeredAgent(state);
   context.effects.push({ type: "POLL", acknowledgedCommand: BigInt(lastCommand) });
 }
 
@@ -166,24 +162,6 @@ function registerAgain(state: AgentState, context: StepContext): void {
   if (state.link.state === "UNREGISTERED") return;
   state.link = { state: "UNREGISTERED" };
   context.effects.push({ type: "REGISTER" });
-}
-
-function shutdown(state: AgentState, context: StepContext, reason: ShutdownReason): void {
-  if (reason === "SIGNAL") {
-    context.effects.push({ type: "EXIT", reason: { type: "SIGNAL" } });
-    return;
-  }
-  if (reason === "ASKED") {
-    shutDown(state, context, { type: "ASKED" });
-    return;
-  }
-  state.exitWhenEmpty = { type: "PARENT_ENDED" };
-  for (const run of [...state.run.values()]) {
-    killRun(state, context, run, { cause: "PARENT_ENDED", graceMs: 0, defaultGraceMs: 0 });
-  }
-  for (const { containerId } of customExecutors(state)) {
-    shutDownExecutor(state, context, containerId, "PARENT_ENDED");
-  }
 }
 
 function exitWhenEmpty(state: AgentState, context: StepContext): void {

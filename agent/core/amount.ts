@@ -9,3 +9,9 @@ export function amountOf(resources: readonly mesos.Resource[] | undefined, kind:
   }
   return sum;
 }
+
+/** Leaves out volumes, which have their own sizes. */
+export function amountWithoutVolumes({ resources }: mesos.TaskInfo, kind: string): number {
+  const plain = resources?.filter(({ disk }) => disk === undefined);
+  return amountOf(plain, kind);
+}

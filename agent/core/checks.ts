@@ -5,6 +5,7 @@
  * Nothing of it is on disk but what the task's framework was told last: after a restart of the
  * agent the failures are counted anew, and the checks begin again.
  */
+
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { encodeJson } from "../../worker/protocol/wire/json.ts";
 import type { ContainerId } from "../containerizer/containerizer.ts";
@@ -18,12 +19,13 @@ import {
   type Plan,
 } from "./check-plan.ts";
 import { killRun } from "./container-life.ts";
-import { taskGraceMs, taskInfo } from "./facts.ts";
+import { taskInfo } from "./facts.ts";
+import type { Input } from "./input.ts";
 import { CHECK_PAUSE_MIN_MS } from "./limits.ts";
 import type { RunRow } from "./rows.ts";
 import type { AgentState, StepContext } from "./state.ts";
-import { aliveStatus, type StatusFacts } from "./status.ts";
-import { addUpdate, toldAgain } from "./updates.ts";
+import { aliveStatus, type StatusReason } from "./status.ts";
+import { addUpdate, withRepeatedStatus } from "./updates.ts";
 
 const kinds: readonly CheckKind[] = ["CHECK", "HEALTH"];
 
@@ -43,7 +45,7 @@ export function startChecks(state: AgentState, context: StepContext, run: RunRow
 }
 
 /** At the end of each step: starts and stops the checks of runs, and makes those that are due. */
-export function makeDueChecks(state: AgentState, context: StepContext): void {
+export function runDueChecks(state: AgentState, context: StepContext): void {
   followRuns(state, context);
   for (;;) {
     const key = state.checkTimers.takeDue(context.nowMs);
@@ -51,7 +53,7 @@ export function makeDueChecks(state: AgentState, context: StepContext): void {
     const { containerId, kind } = keyParts(key);
     const run = state.run.get(containerId);
     if (run?.stage.state !== "RUNNING") continue;
-    state.checksUnderWay.add(key);
+    state.runningChecks.add(key);
     const task = taskInfo(state, run);
     context.effects.push({ type: "CHECK", containerId, kind, task, pid: run.pid });
   }
@@ -74,7 +76,7 @@ function stopChecks(state: AgentState, context: StepContext, containerId: Contai
   for (const kind of kinds) {
     const key = timerKey(containerId, kind);
     state.checkTimers.delete(key);
-    if (!state.checksUnderWay.delete(key)) continue;
+    if (!state.runningChecks.delete(key)) continue;
     context.effects.push({ type: "CANCEL_CHECK", containerId, kind });
   }
   state.health.delete(containerId);
@@ -83,17 +85,12 @@ function stopChecks(state: AgentState, context: StepContext, containerId: Contai
 export function checkDone(
   state: AgentState,
   context: StepContext,
-  done: {
-    readonly containerId: ContainerId;
-    readonly kind: CheckKind;
-    readonly result: CheckResult;
-  },
+  { containerId, kind, result }: Input & { readonly type: "CHECK_DONE" },
 ): void {
-  const { containerId, kind, result } = done;
   const key = timerKey(containerId, kind);
   const run = state.run.get(containerId);
   const plan = run && planOf(taskInfo(state, run), kind);
-  if (!state.checksUnderWay.delete(key) || plan === undefined) return;
+  if (!state.runningChecks.delete(key) || plan === undefined) return;
   if (run?.stage.state !== "RUNNING") return;
   const pauseMs = Math.max(plan.intervalMs, CHECK_PAUSE_MIN_MS);
   state.checkTimers.set(key, context.nowMs + pauseMs);
@@ -108,7 +105,7 @@ function checked(state: AgentState, context: StepContext, run: RunRow, result: C
   const text = encodeJson("mesos.v1.CheckStatusInfo", status);
   if (text === run.checkStatus) return;
   const next = { ...run, checkStatus: text };
-  tellRunning(state, context, next, { reason: "REASON_TASK_CHECK_STATUS_UPDATED" });
+  reportRunning(state, context, next, { reason: "REASON_TASK_CHECK_STATUS_UPDATED" });
 }
 
 function healthChecked(
@@ -128,7 +125,7 @@ function healthChecked(
   if (health.ok) {
     state.health.set(containerId, { failures: 0, hasSucceeded: true });
     if (run.healthy === true) return;
-    tellRunning(state, context, { ...run, healthy: true }, { reason });
+    reportRunning(state, context, { ...run, healthy: true }, { reason });
     return;
   }
   const sinceMs = stage.state === "RUNNING" ? context.nowMs - stage.startedMs : 0;
@@ -136,23 +133,19 @@ function healthChecked(
   const failures = before.failures + 1;
   state.health.set(containerId, { failures, hasSucceeded: before.hasSucceeded });
   const message = `Health check failed (${failures} in a row): ${health.error}`;
-  const told = tellRunning(state, context, { ...run, healthy: false }, { reason, message });
+  const reported = reportRunning(state, context, { ...run, healthy: false }, { reason, message });
   if (failures < plan.failuresToKill) return;
-  killRun(state, context, told, {
-    cause: "UNHEALTHY",
-    graceMs: undefined,
-    defaultGraceMs: taskGraceMs(run),
-  });
+  killRun(state, context, reported, { cause: "UNHEALTHY" });
 }
 
-function tellRunning(
+function reportRunning(
   state: AgentState,
   context: StepContext,
   run: RunRow,
-  facts: Pick<StatusFacts, "reason" | "message">,
+  facts: StatusReason,
 ): RunRow {
   const status = { ...aliveStatus(state, run, "TASK_RUNNING"), ...facts };
-  return state.run.put(toldAgain(run, addUpdate(state, context, run, status)));
+  return state.run.put(withRepeatedStatus(run, addUpdate(state, context, run, status)));
 }
 
 function planOf({ check, health_check }: mesos.TaskInfo, kind: CheckKind): Plan | undefined {

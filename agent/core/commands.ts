@@ -6,19 +6,18 @@ import type { FrameworkId, TaskId } from "../../worker/protocol/ids.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { encodeBase64 } from "../../worker/protocol/wire/base64.ts";
-import { defined } from "../../worker/std/assert.ts";
 import { complete } from "./completed.ts";
 import { killRun, shutDownExecutor } from "./container-life.ts";
 import type { ExitReason } from "./effect.ts";
-import { tellExecutor } from "./executor-events.ts";
+import { sendToExecutor } from "./executor-events.ts";
 import { forgetExecutors } from "./executors.ts";
-import { customExecutors, milliseconds, policyGraceMs, runOf, taskGraceMs } from "./facts.ts";
+import { type ContainerOwner, customExecutors, milliseconds, runOf, taskGraceMs } from "./facts.ts";
 import { putFramework, runTask, runTaskGroup } from "./launch.ts";
 import { EXECUTOR_SHUTDOWN_GRACE_MS, EXECUTOR_SHUTDOWN_KEPT_MS } from "./limits.ts";
 import { applyOperation } from "./operations.ts";
 import { isAbandoned, isLive, isOfRun, type RunRow } from "./rows.ts";
-import { type AgentState, newSeq, type StepContext } from "./state.ts";
-import { lostState } from "./status.ts";
+import { type AgentState, newSeq, registeredAgent, type StepContext } from "./state.ts";
+import { droppedStatus, type StatusReason } from "./status.ts";
 import { decodeStored } from "./stored.ts";
 import {
   addUpdate,
@@ -55,18 +54,20 @@ const handlers: { readonly [T in link.CommandType]: Handler } = {
     shutDown(state, context, { type: "MASTER_SHUTDOWN", message: shutdown?.message ?? "" }),
 };
 
-/** Everything ends that runs here, and then the agent. */
+/** Ends the agent: at once after a SIGNAL, otherwise after its tasks and executors. */
 export function shutDown(state: AgentState, context: StepContext, reason: ExitReason): void {
+  if (reason.type === "SIGNAL") {
+    context.effects.push({ type: "EXIT", reason });
+    return;
+  }
   state.exitWhenEmpty = reason;
+  const cause = reason.type === "PARENT_ENDED" ? "PARENT_ENDED" : "AGENT_SHUTDOWN";
+  const graceMs = cause === "PARENT_ENDED" ? 0 : undefined;
   for (const run of [...state.run.values()]) {
-    killRun(state, context, run, {
-      cause: "AGENT_SHUTDOWN",
-      graceMs: undefined,
-      defaultGraceMs: EXECUTOR_SHUTDOWN_GRACE_MS,
-    });
+    killRun(state, context, run, { cause, graceMs, defaultGraceMs: EXECUTOR_SHUTDOWN_GRACE_MS });
   }
   for (const { containerId } of customExecutors(state)) {
-    shutDownExecutor(state, context, containerId, "AGENT_SHUTDOWN");
+    shutDownExecutor(state, context, containerId, cause);
   }
 }
 
@@ -79,7 +80,7 @@ export function runCommands(
   commands: readonly link.Command[],
 ): void {
   for (const command of commands) {
-    const agent = defined(state.agent.get("agent"), "commands come after registration");
+    const agent = registeredAgent(state);
     if (command.number !== undefined) {
       if (command.number <= BigInt(agent.lastCommand)) continue;
       state.agent.put({ ...agent, lastCommand: String(command.number) });
@@ -100,11 +101,7 @@ function updateFramework(state: AgentState, _context: StepContext, command: link
 function killTask(state: AgentState, context: StepContext, command: link.Command): void {
   const kill = command.kill_task;
   if (kill === undefined) return;
-  const subject: UpdateSubject = {
-    frameworkId: frameworkIdOf(kill.framework_id),
-    taskId: taskIdOf(kill.task_id),
-    runNumber: String(kill.run_number),
-  };
+  const subject = subjectOf(kill);
   const run = runOf(state, subject);
   if (run === undefined) {
     reportMissing(state, context, subject, {
@@ -113,11 +110,8 @@ function killTask(state: AgentState, context: StepContext, command: link.Command
     });
     return;
   }
-  killRun(state, context, run, {
-    cause: "KILLED",
-    graceMs: policyGraceMs(kill.kill_policy),
-    defaultGraceMs: taskGraceMs(run),
-  });
+  const graceMs = milliseconds(kill.kill_policy?.grace_period);
+  killRun(state, context, run, { cause: "KILLED", graceMs });
 }
 
 function acknowledge(state: AgentState, context: StepContext, command: link.Command): void {
@@ -133,11 +127,7 @@ function acknowledge(state: AgentState, context: StepContext, command: link.Comm
 
 function reconcileTasks(state: AgentState, context: StepContext, command: link.Command): void {
   for (const key of command.reconcile_tasks?.tasks ?? []) {
-    const subject: UpdateSubject = {
-      frameworkId: frameworkIdOf(key.framework_id),
-      taskId: taskIdOf(key.task_id),
-      runNumber: String(key.run_number),
-    };
+    const subject = subjectOf(key);
     if (runOf(state, subject) !== undefined) continue;
     reportMissing(state, context, subject, {
       reason: "REASON_RECONCILIATION",
@@ -158,37 +148,31 @@ function shutdownFramework(state: AgentState, context: StepContext, command: lin
 function shutdownExecutor(state: AgentState, context: StepContext, command: link.Command): void {
   const shutdown = command.shutdown_executor;
   if (shutdown === undefined) return;
-  for (const { containerId, frameworkId, executorId } of customExecutors(state)) {
-    if (frameworkId !== shutdown.framework_id.value) continue;
-    if (executorId !== shutdown.executor_id.value) continue;
-    shutDownExecutor(state, context, containerId, "ASKED");
+  const custom = customExecutors(state).find((row) => isOfExecutor(row, shutdown));
+  if (custom !== undefined) {
+    shutDownExecutor(state, context, custom.containerId, "ASKED");
     return;
   }
-  for (const run of [...state.run.values()]) {
-    if (run.frameworkId !== shutdown.framework_id.value) continue;
-    if (run.executorId !== shutdown.executor_id.value) continue;
-    killRun(state, context, run, {
-      cause: "KILLED",
-      graceMs: undefined,
-      defaultGraceMs: shutdownGraceMs(state, run),
-    });
+  for (const run of [...state.run.values()].filter((row) => isOfExecutor(row, shutdown))) {
+    killRun(state, context, run, { cause: "KILLED", defaultGraceMs: shutdownGraceMs(state, run) });
   }
+}
+
+function isOfExecutor(row: ContainerOwner, ids: link.CommandShutdownExecutor): boolean {
+  return row.frameworkId === ids.framework_id.value && row.executorId === ids.executor_id.value;
 }
 
 /** Best effort, as in Mesos: only an executor that listens hears it. */
 function messageToExecutor(state: AgentState, context: StepContext, command: link.Command): void {
   const message = command.framework_message;
   if (message === undefined) return;
-  for (const { containerId, frameworkId, executorId } of customExecutors(state)) {
-    if (frameworkId !== message.framework_id.value) continue;
-    if (executorId !== message.executor_id.value) continue;
-    if (!state.executorStreams.has(containerId)) break;
-    const { data } = message;
-    tellExecutor(state, context, containerId, { type: "MESSAGE", message: { data } });
-    state.executorTraffic.messagesPassed++;
+  const id = customExecutors(state).find((row) => isOfExecutor(row, message))?.containerId;
+  if (id === undefined || !state.executorStreams.has(id)) {
+    state.executorTraffic.messagesDropped++;
     return;
   }
-  state.executorTraffic.messagesDropped++;
+  sendToExecutor(state, context, id, { type: "MESSAGE", message: { data: message.data } });
+  state.executorTraffic.messagesPassed++;
 }
 
 function shutdownGraceMs(state: AgentState, { parentId }: RunRow): number {
@@ -206,17 +190,10 @@ export function abandon(
   context: StepContext,
   chooses: (run: RunRow) => boolean,
 ): void {
-  for (const run of [...state.run.values()]) {
-    if (!chooses(run)) continue;
-    if (isLive(run)) {
-      killRun(state, context, run, {
-        cause: "FRAMEWORK_SHUTDOWN",
-        graceMs: undefined,
-        defaultGraceMs: EXECUTOR_SHUTDOWN_GRACE_MS,
-      });
-    } else {
-      complete(state, run, context.nowMs);
-    }
+  const kill = { cause: "FRAMEWORK_SHUTDOWN", defaultGraceMs: EXECUTOR_SHUTDOWN_GRACE_MS } as const;
+  for (const run of [...state.run.values()].filter(chooses)) {
+    if (isLive(run)) killRun(state, context, run, kill);
+    else complete(state, run, context.nowMs);
   }
 }
 
@@ -225,29 +202,27 @@ function reportMissing(
   state: AgentState,
   context: StepContext,
   subject: UpdateSubject,
-  facts: Pick<mesos.TaskStatus, "reason" | "message">,
+  why: StatusReason,
 ): void {
   const { runNumber } = subject;
   // Its RUN_TASK has a higher number than any command seen: it is still on its way.
-  const agent = defined(state.agent.get("agent"), "commands come after registration");
+  const agent = registeredAgent(state);
   if (BigInt(runNumber) > BigInt(agent.lastCommand)) return;
   for (const row of state.completedRun.values()) {
     if (isOfRun(row, subject) && row.agentId === agent.id) return;
   }
   for (const row of state.update.values()) if (isOfRun(row, subject)) return;
-  addUpdate(state, context, subject, {
-    state: lostState(state, subject.frameworkId, "TASK_DROPPED"),
-    source: "SOURCE_AGENT",
-    ...facts,
-  });
+  addUpdate(state, context, subject, droppedStatus(state, subject, why));
 }
 
 // The ids of the link's messages were checked by the master: this is where they get their brand.
 function frameworkIdOf(id: mesos.FrameworkID): FrameworkId {
   return id.value as FrameworkId;
 }
-function taskIdOf(id: mesos.TaskID): TaskId {
-  return id.value as TaskId;
+
+function subjectOf({ framework_id, task_id, run_number }: link.TaskKey): UpdateSubject {
+  const taskId = task_id.value as TaskId;
+  return { frameworkId: frameworkIdOf(framework_id), taskId, runNumber: String(run_number) };
 }
 
 /**
@@ -263,13 +238,10 @@ function startDrain(state: AgentState, context: StepContext, command: link.Comma
   const longestMs = milliseconds(config.max_grace_period);
   for (const run of [...state.run.values()]) {
     if (isAbandoned(run)) continue;
-    const graceMs = taskGraceMs(run);
-    killRun(state, context, run, {
-      cause: "KILLED",
-      // Where no longest grace is named, a kill that is under way keeps its own.
-      graceMs: longestMs === undefined ? undefined : Math.min(graceMs, longestMs),
-      defaultGraceMs: graceMs,
-    });
+    // Without a maximum, a kill in progress keeps its grace period.
+    const graceMs =
+      longestMs === undefined ? undefined : Math.min(taskGraceMs(state, run), longestMs);
+    killRun(state, context, run, { cause: "KILLED", graceMs });
   }
 }
 

@@ -1,5 +1,4 @@
-/** Runs that are over: remembered within bounds, the oldest forgotten first. */
-import type { FrameworkId } from "../../worker/protocol/ids.ts";
+/** Completed runs. The agent remembers a bounded number of them and forgets the oldest first. */
 import { assert } from "../../worker/std/assert.ts";
 import { busyFrameworks, pendingUpdate } from "./facts.ts";
 import {
@@ -54,40 +53,29 @@ function dropOldestRuns(state: AgentState, newest: CompletedRunRow): void {
   );
   const executor = executorContainer(newest);
   const ofExecutor = ofFramework.filter((row) => executorContainer(row) === executor);
-  drop(state, ofExecutor.slice(0, -COMPLETED_TASKS_PER_EXECUTOR_MAX));
-  const executors = new Set(ofFramework.map(executorContainer));
-  for (const oldest of executors) {
-    if (executors.size <= COMPLETED_EXECUTORS_PER_FRAMEWORK_MAX) break;
-    drop(
-      state,
-      ofFramework.filter((row) => executorContainer(row) === oldest),
-    );
-    executors.delete(oldest);
+  keepNewestGroups(state, ofExecutor, (row) => row.containerId, COMPLETED_TASKS_PER_EXECUTOR_MAX);
+  keepNewestGroups(state, ofFramework, executorContainer, COMPLETED_EXECUTORS_PER_FRAMEWORK_MAX);
+  if (ofFramework.length === 1) {
+    const busy = busyFrameworks(state);
+    const idle = [...state.completedRun.values()].filter((row) => !busy.has(row.frameworkId));
+    keepNewestGroups(state, idle, (row) => row.frameworkId, COMPLETED_FRAMEWORKS_MAX);
   }
-  if (ofFramework.length === 1) dropOldestCompletedFrameworks(state);
   for (const row of state.completedRun.values()) {
     if (state.completedRun.size <= COMPLETED_RUNS_MAX) break;
     state.completedRun.delete(row.containerId);
   }
 }
 
-/** Of the frameworks of which nothing lives here any more. */
-function dropOldestCompletedFrameworks(state: AgentState): void {
-  const busy = busyFrameworks(state);
-  const rows = [...state.completedRun.values()].filter(({ frameworkId }) => !busy.has(frameworkId));
-  const frameworks = new Set<FrameworkId>(rows.map(({ frameworkId }) => frameworkId));
-  for (const oldest of frameworks) {
-    if (frameworks.size <= COMPLETED_FRAMEWORKS_MAX) return;
-    drop(
-      state,
-      rows.filter(({ frameworkId }) => frameworkId === oldest),
-    );
-    frameworks.delete(oldest);
-  }
-}
-
-function drop(state: AgentState, rows: readonly CompletedRunRow[]): void {
-  for (const { containerId } of rows) state.completedRun.delete(containerId);
+/** Groups `rows` by key and deletes all but the last `most` groups. */
+function keepNewestGroups(
+  state: AgentState,
+  rows: readonly CompletedRunRow[],
+  keyOf: (row: CompletedRunRow) => string,
+  most: number,
+): void {
+  const oldest = [...new Set(rows.map(keyOf))].slice(0, -most);
+  for (const row of rows)
+    if (oldest.includes(keyOf(row))) state.completedRun.delete(row.containerId);
 }
 
 function dropOldestFrameworks(state: AgentState): void {

@@ -2,63 +2,46 @@
  * A custom executor as a command task of its id: it is fetched, confined and started in the same
  * way. What it may use is its own and its tasks' together.
  */
+
 import type { FrameworkId } from "../../worker/protocol/ids.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { assert } from "../../worker/std/assert.ts";
-import type { ContainerId, ResourceLimits } from "../containerizer/containerizer.ts";
-import { resourceLimits } from "./container-spec.ts";
+import type { ContainerId } from "../containerizer/containerizer.ts";
+import { amountOf } from "./amount.ts";
 import type { Launch } from "./effect.ts";
 import { type ContainerOwner, isExecutor, liveRunsOf, milliseconds, taskInfo } from "./facts.ts";
 import type { ExecutorTimes } from "./limits.ts";
-import { type ExecutorRow, isLive, type RunRow, volumeKey } from "./rows.ts";
+import { type ExecutorRow, isLive, volumeKey } from "./rows.ts";
 import type { AgentState } from "./state.ts";
 import { decodeStored } from "./stored.ts";
 import { volumesOf } from "./volumes.ts";
 
-/** `runs`: those of it that live. */
-export function executorLaunch(
-  row: ExecutorRow,
-  framework: mesos.FrameworkInfo,
-  { runs, times }: { readonly runs: readonly RunRow[]; readonly times: ExecutorTimes },
-): Launch {
+function executorLaunch(state: AgentState, row: ExecutorRow): Pick<Launch, "task" | "custom"> {
   const info = decodeStored("mesos.v1.ExecutorInfo", row.info);
-  const custom = {
-    shutdownGraceMs: executorGraceMs(info, times),
-    reregistrationMs: times.reregistrationMs,
+  const tasks = liveRunsOf(state, row.containerId).map((run) => taskInfo(state, run));
+  const times = state.facts.executorTimes;
+  return {
+    task: {
+      name: info.name ?? info.executor_id.value,
+      task_id: info.executor_id,
+      agent_id: { value: row.agentId },
+      resources: [info, ...tasks].flatMap(({ resources }) => resources ?? []),
+      command: info.command,
+      container: info.container,
+      labels: info.labels,
+      discovery: info.discovery,
+      limits: sumOfLimits(info, tasks),
+    },
+    custom: {
+      shutdownGraceMs: executorGraceMs(info, times),
+      reregistrationMs: times.reregistrationMs,
+    },
   };
-  const { containerId, agentId } = row;
-  return { containerId, agentId, framework, task: executorTask(row, info, runs), custom };
-}
-
-export function executorLimits(row: ExecutorRow, runs: readonly RunRow[]): ResourceLimits {
-  const info = decodeStored("mesos.v1.ExecutorInfo", row.info);
-  return resourceLimits(executorTask(row, info, runs));
 }
 
 /** Between SHUTDOWN and SIGKILL. */
 export function executorGraceMs(info: mesos.ExecutorInfo, times: ExecutorTimes): number {
   return milliseconds(info.shutdown_grace_period) ?? times.shutdownGraceMs;
-}
-
-function executorTask(
-  { agentId }: ExecutorRow,
-  info: mesos.ExecutorInfo,
-  runs: readonly RunRow[],
-): mesos.TaskInfo {
-  const { command, container, labels, discovery } = info;
-  const tasks = runs.map((run) => decodeStored("mesos.v1.TaskInfo", run.info));
-  const limits = sumOfLimits(info, tasks);
-  return {
-    name: info.name ?? info.executor_id.value,
-    task_id: info.executor_id,
-    agent_id: { value: agentId },
-    resources: [info, ...tasks].flatMap(({ resources }) => resources ?? []),
-    ...(command !== undefined && { command }),
-    ...(container !== undefined && { container }),
-    ...(labels !== undefined && { labels }),
-    ...(discovery !== undefined && { discovery }),
-    ...(limits !== undefined && { limits }),
-  };
 }
 
 /** Where a task has a limit of its own, the executor's is the sum of limits, or of requests. */
@@ -72,16 +55,10 @@ function sumOfLimits(
   if (names.length === 0) return undefined;
   const sum = (name: string): number =>
     tasks.reduce(
-      (total, task) => total + (task.limits?.[name]?.value ?? scalar(task.resources, name)),
-      scalar(info.resources, name),
+      (total, task) => total + (task.limits?.[name]?.value ?? amountOf(task.resources, name)),
+      amountOf(info.resources, name),
     );
   return Object.fromEntries(names.map((name) => [name, { value: sum(name) }]));
-}
-
-function scalar(resources: readonly mesos.Resource[] | undefined, wanted: string): number {
-  return (resources ?? [])
-    .filter(({ name }) => name === wanted)
-    .reduce((total, { scalar }) => total + (scalar?.value ?? 0), 0);
 }
 
 /** One that is gone may leave containers behind that are still ending. */
@@ -95,10 +72,8 @@ export function frameworkOf(state: AgentState, id: FrameworkId): mesos.Framework
 export function launchOf(state: AgentState, owner: ContainerOwner): Launch {
   const { containerId, agentId, frameworkId } = owner;
   const framework = frameworkOf(state, frameworkId);
-  if (isExecutor(owner)) {
-    const runs = liveRunsOf(state, containerId);
-    return executorLaunch(owner, framework, { runs, times: state.facts.executorTimes });
-  }
+  if (isExecutor(owner))
+    return { containerId, agentId, framework, ...executorLaunch(state, owner) };
   const { parentId } = owner;
   const executor = parentId === undefined ? undefined : state.executor.get(parentId);
   assert((parentId === undefined) === (executor === undefined), "a group's run has its executor");
@@ -121,17 +96,10 @@ export function volumesOfRun(state: AgentState, containerId: ContainerId): reado
 
 /** A container to be, and which of its volumes others have who came before it. */
 export function withVolumesInUse(state: AgentState, launch: Launch): Launch {
-  const used = volumesInUse(state, launch);
-  return used.length === 0 ? launch : { ...launch, volumesInUse: used };
-}
-
-function volumesInUse(
-  state: AgentState,
-  { containerId, task, executor }: Launch,
-): readonly string[] {
+  const { containerId, task, executor } = launch;
   const wanted = [...volumesOf(task.resources), ...volumesOf(executor?.info.resources)];
   const keys = new Set(wanted.map(volumeKey));
-  if (keys.size === 0) return [];
+  if (keys.size === 0) return launch;
   const used = new Set<string>();
   for (const run of state.run.values()) {
     if (run.containerId === containerId) break;
@@ -141,5 +109,5 @@ function volumesInUse(
     if (run.parentId === undefined && !run.info.includes('"persistence"')) continue;
     for (const key of volumesOfRun(state, run.containerId)) if (keys.has(key)) used.add(key);
   }
-  return [...used];
+  return used.size === 0 ? launch : { ...launch, volumesInUse: [...used] };
 }

@@ -19,7 +19,7 @@ import { complete } from "./completed.ts";
 import { executorGraceMs, launchOf, withVolumesInUse } from "./container-launch.ts";
 import { resourceLimits } from "./container-spec.ts";
 import type { Launch } from "./effect.ts";
-import { closeStream, killEvent, shutdownEvent, tellExecutor } from "./executor-events.ts";
+import { closeStream, killEvent, sendToExecutor } from "./executor-events.ts";
 import {
   type ContainerOwner,
   type CustomExecutorRow,
@@ -33,9 +33,8 @@ import {
   taskGraceMs,
   taskInfo,
 } from "./facts.ts";
-import { hasToFetch, mayWaitForImage } from "./mesos-image.ts";
+import { hasImage, hasToFetch } from "./mesos-image.ts";
 import {
-  type AskedKill,
   type ExecutorEndCause,
   isAbandoned,
   isLive,
@@ -57,7 +56,7 @@ import {
   whileDraining,
 } from "./status.ts";
 import { decodeStored } from "./stored.ts";
-import { addUpdate, told } from "./updates.ts";
+import { addUpdate, withStatus } from "./updates.ts";
 
 /** Starts a launch: a new one, or one that the last process had not carried out. */
 export function beginLaunch(state: AgentState, context: StepContext, owner: ContainerOwner): void {
@@ -190,12 +189,7 @@ function exit(
   state.executorReturns.delete(containerId);
   state.executorLimits.delete(containerId);
   if (row.isForsaken === true) state.executor.delete(containerId);
-  else
-    state.executor.put({
-      ...row,
-      stage: "EXITED",
-      ...(exitStatus !== undefined && { exitStatus }),
-    });
+  else state.executor.put({ ...row, stage: "EXITED", exitStatus });
 }
 
 /** Ends a run that has no container, or none any more. */
@@ -213,8 +207,8 @@ export function finish(
     complete(state, run, context.nowMs);
     return;
   }
-  const status = tell(state, context, run, facts);
-  state.run.put({ ...told(run, status), stage: { state: "ENDED", endedMs: context.nowMs } });
+  const status = report(state, context, run, facts);
+  state.run.put({ ...withStatus(run, status), stage: { state: "ENDED", endedMs: context.nowMs } });
   if (run.parentId === undefined) return;
   state.executorsToCheck.add(run.parentId);
   // Of the tasks of its own a custom executor takes care itself.
@@ -229,19 +223,16 @@ function endGroup(state: AgentState, context: StepContext, ended: RunRow): void 
     // Another one's end may have ended it meanwhile.
     const run = state.run.get(containerId);
     if (run === undefined || isAbandoned(run)) continue;
-    const kill: Kill = { cause: "KILLED", graceMs: undefined, defaultGraceMs: taskGraceMs(run) };
-    killRun(state, context, run, kill);
+    killRun(state, context, run, { cause: "KILLED" });
   }
 }
 
-/**
- * `graceMs`: undefined = nobody said; then `defaultGraceMs` holds for the first kill and a later
- * one changes nothing.
- */
-export interface Kill {
+interface Kill {
   readonly cause: KillCause;
-  readonly graceMs: number | undefined;
-  readonly defaultGraceMs: number;
+  /** An explicit grace period, which also shortens a kill in progress. */
+  readonly graceMs?: number;
+  /** For a first kill without `graceMs`. Absent: the task's own. */
+  readonly defaultGraceMs?: number;
 }
 
 /** Starts to end a run, or hastens an end that was started. A run that has ended is left alone. */
@@ -308,7 +299,7 @@ export function shutDownExecutor(
   } else {
     const info = decodeStored("mesos.v1.ExecutorInfo", row.info);
     const destroyAtMs = context.nowMs + executorGraceMs(info, state.facts.executorTimes);
-    tellExecutor(state, context, containerId, shutdownEvent);
+    sendToExecutor(state, context, containerId, { type: "SHUTDOWN" });
     state.executor.put({ ...row, process: { state: "TERMINATING", cause, destroyAtMs } });
     state.runTimers.set(containerId, destroyAtMs);
   }
@@ -327,8 +318,7 @@ function cancelLaunch(
   const { containerId } = cancelled;
   store(state, cancelled);
   if (stage === "LAUNCHING") {
-    if (mayWaitForImage(containerOf(cancelled)))
-      context.effects.push({ type: "DESTROY", containerId });
+    if (hasImage(containerOf(cancelled))) context.effects.push({ type: "DESTROY", containerId });
     return;
   }
   if (stage === "FETCHING") context.effects.push({ type: "CANCEL_FETCH", containerId });
@@ -357,10 +347,10 @@ export function endOverdueRuns(state: AgentState, context: StepContext): void {
     if (run === undefined) {
       state.executorsToCheck.add(containerId);
     } else if (run.stage.state === "RUNNING") {
-      const kill: Kill = { cause: "MAX_COMPLETION_TIME", graceMs: 0, defaultGraceMs: 0 };
-      killRun(state, context, run, kill);
+      killRun(state, context, run, { cause: "MAX_COMPLETION_TIME", graceMs: 0 });
     } else if (run.stage.state === "KILLING") {
-      destroyRun(state, context, run, run.stage);
+      const { cause, startedMs } = run.stage;
+      destroy(state, context, { ...run, stage: { state: "DESTROYING", cause, startedMs } });
     }
   }
 }
@@ -382,10 +372,10 @@ function reportStarted(
   run: RunRow,
   data?: Uint8Array,
 ): RunRow {
-  const starting = told(run, addUpdate(state, context, run, startingStatus(state, run)));
+  const starting = withStatus(run, addUpdate(state, context, run, startingStatus(state, run)));
   const status = addUpdate(state, context, run, runningStatus(state, run, data));
   const stage: RunStage = { state: "RUNNING", startedMs: context.nowMs };
-  const running = state.run.put({ ...told(starting, status), stage });
+  const running = state.run.put({ ...withStatus(starting, status), stage });
   scheduleRun(state, running);
   return running;
 }
@@ -395,46 +385,32 @@ type RunningRow = RunRow & { readonly stage: RunStage & { readonly state: "RUNNI
 function startKilling(state: AgentState, context: StepContext, run: RunningRow, kill: Kill): void {
   const { cause } = kill;
   const asked = ["KILLED", "MAX_COMPLETION_TIME", "UNHEALTHY"].includes(cause);
-  const isTold = asked && hasCapability(state, run.frameworkId, "TASK_KILLING_STATE");
-  const before = isTold
-    ? told(run, tell(state, context, run, aliveStatus(state, run, "TASK_KILLING")))
+  const isReported = asked && hasCapability(state, run.frameworkId, "TASK_KILLING_STATE");
+  const before = isReported
+    ? withStatus(run, report(state, context, run, aliveStatus(state, run, "TASK_KILLING")))
     : run;
-  const graceMs = kill.graceMs ?? kill.defaultGraceMs;
-  const stage = {
-    state: "KILLING",
-    cause,
-    startedMs: run.stage.startedMs,
-    termMs: context.nowMs,
-    graceEndsMs: context.nowMs + graceMs,
-  } as const;
-  const killing: RunRow = { ...before, stage };
+  const graceMs = kill.graceMs ?? kill.defaultGraceMs ?? taskGraceMs(state, run);
+  const { startedMs } = run.stage;
   if (graceMs <= 0) {
-    destroyRun(state, context, killing, stage);
+    destroy(state, context, { ...before, stage: { state: "DESTROYING", cause, startedMs } });
     return;
   }
-  state.run.put(killing);
-  state.runTimers.set(run.containerId, stage.graceEndsMs);
+  const termMs = context.nowMs;
+  const graceEndsMs = termMs + graceMs;
+  state.run.put({ ...before, stage: { state: "KILLING", cause, startedMs, termMs, graceEndsMs } });
+  state.runTimers.set(run.containerId, graceEndsMs);
   context.effects.push({ type: "TERMINATE", containerId: run.containerId });
 }
 
-function tell(state: AgentState, context: StepContext, run: RunRow, facts: StatusFacts): string {
+function report(state: AgentState, context: StepContext, run: RunRow, facts: StatusFacts): string {
   return addUpdate(state, context, run, whileDraining(state, run, facts));
-}
-
-function destroyRun(
-  state: AgentState,
-  context: StepContext,
-  run: RunRow,
-  { cause, startedMs }: RunStage & { readonly state: "KILLING" },
-): void {
-  destroy(state, context, { ...run, stage: { state: "DESTROYING", cause, startedMs } });
 }
 
 /**
  * A framework that goes while its task is being killed silences the task's end; nothing else
  * changes a cause.
  */
-export function strongerCause(held: KillCause, next: KillCause): KillCause {
+function strongerCause(held: KillCause, next: KillCause): KillCause {
   return next === "FRAMEWORK_SHUTDOWN" ? next : held;
 }
 
@@ -447,11 +423,14 @@ function killEntrusted(
 ): void {
   const { stage, parentId } = run;
   if (stage.state === "ENTRUSTED") {
-    const asked = askedKill(stage.kill, { cause, graceMs });
+    const asked = {
+      cause: strongerCause(stage.kill?.cause ?? cause, cause),
+      graceMs: graceMs ?? stage.kill?.graceMs,
+    };
     state.run.put({ ...run, stage: { state: "ENTRUSTED", kill: asked } });
     // For the other causes the executor is told to end as a whole.
     if (cause !== "KILLED" || parentId === undefined) return;
-    tellExecutor(state, context, parentId, killEvent(run.taskId, asked));
+    sendToExecutor(state, context, parentId, killEvent(run.taskId, asked));
     return;
   }
   if (stage.state !== "QUEUED") return;
@@ -461,15 +440,4 @@ function killEntrusted(
     const cancelled: RunStage = { state: "ENTRUSTED", kill: { cause } };
     finish(state, context, { ...one, stage: cancelled }, cancelledStatus(cause));
   }
-}
-
-/** A kill that says nothing of its grace leaves that of the one before. */
-function askedKill(
-  before: AskedKill | undefined,
-  { cause, graceMs = before?.graceMs }: Pick<Kill, "cause" | "graceMs">,
-): AskedKill {
-  return {
-    cause: before === undefined ? cause : strongerCause(before.cause, cause),
-    ...(graceMs !== undefined && { graceMs }),
-  };
 }

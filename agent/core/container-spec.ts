@@ -12,7 +12,7 @@ import type {
   ResourceLimits,
   VolumeMount,
 } from "../containerizer/containerizer.ts";
-import { amountOf } from "./amount.ts";
+import { amountOf, amountWithoutVolumes } from "./amount.ts";
 import { dockerEnvironment, dockerPart } from "./docker-spec.ts";
 import { mesosContainerParts, terminalSize } from "./mesos-container.ts";
 import { imageParts } from "./mesos-image.ts";
@@ -57,35 +57,39 @@ export function containerSpec(
 ): ContainerSpec {
   // An empty name is the agent's own account, as in Mesos.
   const user = task.command?.user || facts.user || undefined;
+  const environment = taskEnvironment(framework, task, facts);
+  const partsOf = task.container?.type === "DOCKER" ? dockerParts : mesosParts;
   return {
     containerId: facts.containerId,
     command: containerCommand(task.command ?? {}),
-    environment: taskEnvironment(framework, task, facts),
+    environment,
     ...(user === undefined ? {} : { user }),
     sandboxDirectory: facts.sandboxDirectory,
     limits: resourceLimits(task),
-    ...(task.container?.type === "DOCKER"
-      ? dockerParts(framework, task, facts)
-      : mesosParts(framework, task, facts)),
+    ...partsOf(task, environment, facts),
   };
 }
 
 function dockerParts(
-  framework: mesos.FrameworkInfo,
   task: mesos.TaskInfo,
+  environment: ContainerSpec["environment"],
   facts: SpecFacts,
 ): Partial<ContainerSpec> {
   const { agentFolders = [], volumes = [] } = facts;
   const part = dockerPart(task);
   assert(part.ok, "the task passed `launchObstacle`");
-  const environment = dockerEnvironment(taskEnvironment(framework, task, facts), task);
-  return { ...part.value, environment, agentFolders, volumes };
+  return {
+    ...part.value,
+    environment: dockerEnvironment(environment, task),
+    agentFolders,
+    volumes,
+  };
 }
 
 /** What no Docker container has. */
 function mesosParts(
-  framework: mesos.FrameworkInfo,
   task: mesos.TaskInfo,
+  environment: ContainerSpec["environment"],
   facts: SpecFacts,
 ): Partial<ContainerSpec> {
   const { group, agentFolders = [] } = facts;
@@ -104,7 +108,7 @@ function mesosParts(
     ...(agentFolders.length > 0 && { agentFolders }),
     ...(volumes.length > 0 && { volumes }),
     ...(gpus > 0 && { gpus }),
-    ...imageParts(task, taskEnvironment(framework, task, facts)),
+    ...imageParts(task, environment),
   };
 }
 
@@ -112,7 +116,7 @@ function mesosParts(
  * Later entries win: the operator's, the agent's, then `CommandInfo.environment`. The agent's own
  * environment is not inherited.
  */
-export function taskEnvironment(
+function taskEnvironment(
   framework: mesos.FrameworkInfo,
   task: mesos.TaskInfo,
   facts: SpecFacts,
@@ -151,7 +155,7 @@ export function resourceLimits(task: mesos.TaskInfo): ResourceLimits {
   const cpusLimit = task.limits?.cpus?.value;
   const request = amountOf(task.resources, "mem");
   const limit = task.limits?.mem?.value ?? request;
-  const disk = diskBound(task);
+  const disk = amountWithoutVolumes(task, "disk");
   return {
     cpusRequest: Math.max(cpus, CPUS_MIN),
     ...(isBound(cpusLimit) && { cpusLimit: Math.max(Math.round(1000 * cpusLimit), CPUS_MIN) }),
@@ -164,15 +168,6 @@ export function resourceLimits(task: mesos.TaskInfo): ResourceLimits {
 
 function bytes(megabytes: number): number {
   return Math.ceil(megabytes * BYTES_PER_MEGABYTE);
-}
-
-/** Of the sandbox: what is a volume's is not. */
-function diskBound(task: mesos.TaskInfo): number {
-  let sum = 0;
-  for (const { name, disk, scalar: amount } of task.resources ?? []) {
-    if (name === "disk" && disk === undefined) sum += amount?.value ?? 0;
-  }
-  return sum;
 }
 
 export function containerCommand(command: mesos.CommandInfo): ContainerCommand {

@@ -4,15 +4,11 @@
  * something that the agent is there for; what takes isolation away needs the operator's leave.
  */
 
+import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { DockerOverrides } from "../containerizer/docker/spec.ts";
 
-export interface DockerParameter {
-  readonly key: string;
-  readonly value: string;
-}
-
-export interface ReadParameters {
+interface ReadParameters {
   readonly overrides: DockerOverrides;
   /** Like "the parameter 'cap-add'". */
   readonly privileges: readonly string[];
@@ -25,16 +21,20 @@ interface Draft {
   platform?: string;
 }
 
+type Place = "config" | "hostConfig" | "endpoint";
+
+/** Makes a member's new value from a parameter's. The error says what a valid value looks like. */
+type Parser = (value: string, before: unknown) => Result<unknown, string>;
+
 interface Flag {
-  /** The error says what a good value looks like. */
-  readonly set: (draft: Draft, value: string) => Result<void, string>;
+  readonly set: (draft: Draft, value: string) => Result<unknown, string>;
   /** Whether this value takes isolation away. */
   readonly isPrivileged?: (value: string) => boolean;
 }
 
 /** The error is a clause about the first parameter that cannot be. */
 export function readParameters(
-  parameters: readonly DockerParameter[],
+  parameters: readonly mesos.Parameter[],
 ): Result<ReadParameters, string> {
   const draft: Draft = { config: {}, hostConfig: {}, endpoint: {} };
   const privileges: string[] = [];
@@ -102,197 +102,144 @@ const refused: Readonly<Record<string, string>> = {
   isolation: "it is for Windows",
 };
 
-const text =
-  (place: "config" | "hostConfig" | "endpoint", member: string) =>
-  (draft: Draft, value: string): Result<void, string> => {
-    draft[place][member] = value;
-    return ok(undefined);
+function setter(place: Place, member: string, parse: Parser = ok): Flag["set"] {
+  return (draft, value) => {
+    const parsed = parse(value, draft[place][member]);
+    if (parsed.ok) draft[place][member] = parsed.value;
+    return parsed;
   };
+}
 
-const list =
-  (place: "config" | "hostConfig" | "endpoint", member: string) =>
-  (draft: Draft, value: string): Result<void, string> => {
-    const before = draft[place][member];
-    draft[place][member] = [...(Array.isArray(before) ? before : []), value];
-    return ok(undefined);
-  };
+function appended(item: unknown, before: unknown): Result<unknown, never> {
+  return ok([...(Array.isArray(before) ? before : []), item]);
+}
 
-const flag =
-  (place: "config" | "hostConfig", member: string) =>
-  (draft: Draft, value: string): Result<void, string> => {
-    if (value !== "true" && value !== "false" && value !== "") return err("write true or false");
-    draft[place][member] = value !== "false";
-    return ok(undefined);
-  };
+function merged(members: object, before: unknown): Result<unknown, never> {
+  return ok({ ...Object(before), ...members });
+}
 
-const whole =
-  (place: "config" | "hostConfig", member: string) =>
-  (draft: Draft, value: string): Result<void, string> => {
-    if (!/^-?\d{1,15}$/.test(value)) return err("write a whole number");
-    draft[place][member] = Number(value);
-    return ok(undefined);
-  };
+const flag: Parser = (value) =>
+  ["true", "false", ""].includes(value) ? ok(value !== "false") : err("write true or false");
+
+const whole: Parser = (value) =>
+  /^-?\d{1,15}$/.test(value) ? ok(Number(value)) : err("write a whole number");
 
 const UNITS: Readonly<Record<string, number>> = { b: 1, k: 2 ** 10, m: 2 ** 20, g: 2 ** 30 };
 
-const bytes =
-  (member: string) =>
-  (draft: Draft, value: string): Result<void, string> => {
-    const found = /^(-1|\d{1,12})([bkmg]?)b?$/i.exec(value);
-    if (found === null) return err("write a size like 512m");
-    draft.hostConfig[member] = Number(found[1]) * (UNITS[(found[2] || "b").toLowerCase()] ?? 1);
-    return ok(undefined);
-  };
+const bytes: Parser = (value) => {
+  const found = /^(-1|\d{1,12})([bkmg]?)b?$/i.exec(value);
+  if (found === null) return err("write a size like 512m");
+  return ok(Number(found[1]) * (UNITS[(found[2] || "b").toLowerCase()] ?? 1));
+};
 
-/** `key=value`, collected in a map. */
-const pair =
-  (place: "config" | "hostConfig", member: string, separator = "=") =>
-  (draft: Draft, value: string): Result<void, string> => {
-    const at = value.indexOf(separator);
-    const name = at < 0 ? value : value.slice(0, at);
-    if (name === "") return err(`write name${separator}value`);
-    const before = draft[place][member];
-    const held = typeof before === "object" && before !== null ? before : {};
-    draft[place][member] = { ...held, [name]: at < 0 ? "" : value.slice(at + 1) };
-    return ok(undefined);
+/** Collects `name<separator>value` in a map. */
+function pairs(separator: string): Parser {
+  return (value, before) => {
+    const [name, ...rest] = value.split(separator);
+    if (!name) return err(`write name${separator}value`);
+    return merged({ [name]: rest.join(separator) }, before);
   };
+}
 
-function setUlimit(draft: Draft, value: string): Result<void, string> {
+function field(name: string): Parser {
+  return (value, before) => merged({ [name]: value }, before);
+}
+
+const ulimit: Parser = (value, before) => {
   const found = /^([a-z]+)=(-?\d+)(?::(-?\d+))?$/.exec(value);
   if (found === null) return err("write one like nofile=1024:2048");
-  const limit = { Name: found[1], Soft: Number(found[2]), Hard: Number(found[3] ?? found[2]) };
-  const before = draft.hostConfig.Ulimits;
-  draft.hostConfig.Ulimits = [...(Array.isArray(before) ? before : []), limit];
-  return ok(undefined);
-}
+  const [, name, soft, hard = soft] = found;
+  return appended({ Name: name, Soft: Number(soft), Hard: Number(hard) }, before);
+};
 
-function setDevice(draft: Draft, value: string): Result<void, string> {
-  const [host, inside, permissions] = value.split(":");
+const device: Parser = (value, before) => {
+  const [host, inside, permissions = "rwm"] = value.split(":");
   if (!host?.startsWith("/")) return err("write one like /dev/fuse:/dev/fuse:rwm");
-  const device = {
-    PathOnHost: host,
-    PathInContainer: inside || host,
-    CgroupPermissions: permissions ?? "rwm",
-  };
-  const before = draft.hostConfig.Devices;
-  draft.hostConfig.Devices = [...(Array.isArray(before) ? before : []), device];
-  return ok(undefined);
-}
+  const paths = { PathOnHost: host, PathInContainer: inside || host };
+  return appended({ ...paths, CgroupPermissions: permissions }, before);
+};
 
-function setExpose(draft: Draft, value: string): Result<void, string> {
+const exposedPort: Parser = (value, before) => {
   const found = /^(\d{1,5})(?:\/(tcp|udp|sctp))?$/.exec(value);
   if (found === null) return err("write a port like 8080/tcp");
-  const before = draft.config.ExposedPorts;
-  const held = typeof before === "object" && before !== null ? before : {};
-  draft.config.ExposedPorts = { ...held, [`${found[1]}/${found[2] ?? "tcp"}`]: {} };
-  return ok(undefined);
-}
+  return merged({ [`${found[1]}/${found[2] ?? "tcp"}`]: {} }, before);
+};
 
-function setLog(draft: Draft, part: "Type" | "Config", value: unknown): Result<void, string> {
-  const before = draft.hostConfig.LogConfig;
-  draft.hostConfig.LogConfig = { ...(typeof before === "object" ? before : {}), [part]: value };
-  return ok(undefined);
-}
-
-function setLogOption(draft: Draft, value: string): Result<void, string> {
+const logOption: Parser = (value, before) => {
   const at = value.indexOf("=");
   if (at < 1) return err("write name=value");
-  const before = draft.hostConfig.LogConfig;
-  const config = typeof before === "object" && before !== null ? { ...before } : {};
-  const held = "Config" in config && typeof config.Config === "object" ? config.Config : {};
-  return setLog(draft, "Config", { ...held, [value.slice(0, at)]: value.slice(at + 1) });
-}
+  const options = { ...Object(before).Config, [value.slice(0, at)]: value.slice(at + 1) };
+  return merged({ Config: options }, before);
+};
 
 function setPlatform(draft: Draft, value: string): Result<void, string> {
   draft.platform = value;
   return ok(undefined);
 }
 
-/** One program; its arguments are the command's. An empty one takes the image's away. */
-function setEntrypoint(draft: Draft, value: string): Result<void, string> {
-  draft.config.Entrypoint = [value];
-  return ok(undefined);
-}
-
-function setAddress(version: 4 | 6) {
-  return (draft: Draft, value: string): Result<void, string> => {
-    const before = draft.endpoint.IPAMConfig;
-    const held = typeof before === "object" ? before : {};
-    draft.endpoint.IPAMConfig = { ...held, [`IPv${version}Address`]: value };
-    return ok(undefined);
-  };
-}
-
 const always = (): boolean => true;
-const ofOthers = (value: string): boolean => value === "host" || value.startsWith("container:");
+const isShared = (value: string): boolean => value === "host" || value.startsWith("container:");
 const isLoosened = (value: string): boolean => !/^no-new-privileges([:=]true)?$/.test(value);
 
 const flags: Readonly<Record<string, Flag>> = {
-  "add-host": { set: list("hostConfig", "ExtraHosts") },
-  "blkio-weight": { set: whole("hostConfig", "BlkioWeight") },
-  "cap-add": { set: list("hostConfig", "CapAdd"), isPrivileged: always },
-  "cap-drop": { set: list("hostConfig", "CapDrop") },
-  cgroupns: { set: text("hostConfig", "CgroupnsMode"), isPrivileged: ofOthers },
-  "cpuset-cpus": { set: text("hostConfig", "CpusetCpus") },
-  "cpuset-mems": { set: text("hostConfig", "CpusetMems") },
-  device: { set: setDevice, isPrivileged: always },
+  "add-host": { set: setter("hostConfig", "ExtraHosts", appended) },
+  "blkio-weight": { set: setter("hostConfig", "BlkioWeight", whole) },
+  "cap-add": { set: setter("hostConfig", "CapAdd", appended), isPrivileged: always },
+  "cap-drop": { set: setter("hostConfig", "CapDrop", appended) },
+  cgroupns: { set: setter("hostConfig", "CgroupnsMode"), isPrivileged: isShared },
+  "cpuset-cpus": { set: setter("hostConfig", "CpusetCpus") },
+  "cpuset-mems": { set: setter("hostConfig", "CpusetMems") },
+  device: { set: setter("hostConfig", "Devices", device), isPrivileged: always },
   "device-cgroup-rule": {
-    set: list("hostConfig", "DeviceCgroupRules"),
+    set: setter("hostConfig", "DeviceCgroupRules", appended),
     isPrivileged: always,
   },
-  dns: { set: list("hostConfig", "Dns") },
-  "dns-opt": { set: list("hostConfig", "DnsOptions") },
-  "dns-option": { set: list("hostConfig", "DnsOptions") },
-  "dns-search": { set: list("hostConfig", "DnsSearch") },
-  domainname: { set: text("config", "Domainname") },
-  entrypoint: { set: setEntrypoint },
-  env: { set: list("config", "Env") },
-  expose: { set: setExpose },
-  "group-add": { set: list("hostConfig", "GroupAdd") },
-  hostname: { set: text("config", "Hostname") },
-  init: { set: flag("hostConfig", "Init") },
-  ip: { set: setAddress(4) },
-  ip6: { set: setAddress(6) },
-  ipc: { set: text("hostConfig", "IpcMode"), isPrivileged: ofOthers },
-  label: { set: pair("config", "Labels") },
-  "log-driver": { set: (draft, value) => setLog(draft, "Type", value) },
-  "log-opt": { set: setLogOption },
-  "mac-address": { set: text("config", "MacAddress") },
-  "memory-reservation": { set: bytes("MemoryReservation") },
-  "memory-swap": { set: bytes("MemorySwap") },
-  "memory-swappiness": { set: whole("hostConfig", "MemorySwappiness") },
-  "net-alias": { set: list("endpoint", "Aliases") },
-  "network-alias": { set: list("endpoint", "Aliases") },
-  "no-healthcheck": {
-    set: (draft) => {
-      draft.config.Healthcheck = { Test: ["NONE"] };
-      return ok(undefined);
-    },
-  },
+  dns: { set: setter("hostConfig", "Dns", appended) },
+  "dns-opt": { set: setter("hostConfig", "DnsOptions", appended) },
+  "dns-option": { set: setter("hostConfig", "DnsOptions", appended) },
+  "dns-search": { set: setter("hostConfig", "DnsSearch", appended) },
+  domainname: { set: setter("config", "Domainname") },
+  // One program, which gets the command's arguments. An empty value clears the image's entrypoint.
+  entrypoint: { set: setter("config", "Entrypoint", (value) => ok([value])) },
+  env: { set: setter("config", "Env", appended) },
+  expose: { set: setter("config", "ExposedPorts", exposedPort) },
+  "group-add": { set: setter("hostConfig", "GroupAdd", appended) },
+  hostname: { set: setter("config", "Hostname") },
+  init: { set: setter("hostConfig", "Init", flag) },
+  ip: { set: setter("endpoint", "IPAMConfig", field("IPv4Address")) },
+  ip6: { set: setter("endpoint", "IPAMConfig", field("IPv6Address")) },
+  ipc: { set: setter("hostConfig", "IpcMode"), isPrivileged: isShared },
+  label: { set: setter("config", "Labels", pairs("=")) },
+  "log-driver": { set: setter("hostConfig", "LogConfig", field("Type")) },
+  "log-opt": { set: setter("hostConfig", "LogConfig", logOption) },
+  "mac-address": { set: setter("config", "MacAddress") },
+  "memory-reservation": { set: setter("hostConfig", "MemoryReservation", bytes) },
+  "memory-swap": { set: setter("hostConfig", "MemorySwap", bytes) },
+  "memory-swappiness": { set: setter("hostConfig", "MemorySwappiness", whole) },
+  "net-alias": { set: setter("endpoint", "Aliases", appended) },
+  "network-alias": { set: setter("endpoint", "Aliases", appended) },
+  "no-healthcheck": { set: setter("config", "Healthcheck", () => ok({ Test: ["NONE"] })) },
   "oom-score-adj": {
-    set: whole("hostConfig", "OomScoreAdj"),
+    set: setter("hostConfig", "OomScoreAdj", whole),
     isPrivileged: (value) => value.startsWith("-"),
   },
-  pid: { set: text("hostConfig", "PidMode"), isPrivileged: ofOthers },
-  "pids-limit": { set: whole("hostConfig", "PidsLimit") },
+  pid: { set: setter("hostConfig", "PidMode"), isPrivileged: isShared },
+  "pids-limit": { set: setter("hostConfig", "PidsLimit", whole) },
   platform: { set: setPlatform },
-  "read-only": { set: flag("hostConfig", "ReadonlyRootfs") },
-  runtime: { set: text("hostConfig", "Runtime") },
-  "security-opt": { set: list("hostConfig", "SecurityOpt"), isPrivileged: isLoosened },
-  "shm-size": { set: bytes("ShmSize") },
-  "stop-signal": { set: text("config", "StopSignal") },
-  "stop-timeout": { set: whole("config", "StopTimeout") },
-  "storage-opt": { set: pair("hostConfig", "StorageOpt") },
-  sysctl: { set: pair("hostConfig", "Sysctls") },
-  tmpfs: { set: pair("hostConfig", "Tmpfs", ":") },
-  ulimit: { set: setUlimit },
-  user: { set: text("config", "User") },
-  userns: { set: text("hostConfig", "UsernsMode"), isPrivileged: ofOthers },
-  uts: { set: text("hostConfig", "UTSMode"), isPrivileged: ofOthers },
-  volume: { set: list("hostConfig", "Binds") },
-  "volume-driver": { set: text("hostConfig", "VolumeDriver") },
-  workdir: { set: text("config", "WorkingDir") },
+  "read-only": { set: setter("hostConfig", "ReadonlyRootfs", flag) },
+  runtime: { set: setter("hostConfig", "Runtime") },
+  "security-opt": { set: setter("hostConfig", "SecurityOpt", appended), isPrivileged: isLoosened },
+  "shm-size": { set: setter("hostConfig", "ShmSize", bytes) },
+  "stop-signal": { set: setter("config", "StopSignal") },
+  "stop-timeout": { set: setter("config", "StopTimeout", whole) },
+  "storage-opt": { set: setter("hostConfig", "StorageOpt", pairs("=")) },
+  sysctl: { set: setter("hostConfig", "Sysctls", pairs("=")) },
+  tmpfs: { set: setter("hostConfig", "Tmpfs", pairs(":")) },
+  ulimit: { set: setter("hostConfig", "Ulimits", ulimit) },
+  user: { set: setter("config", "User") },
+  userns: { set: setter("hostConfig", "UsernsMode"), isPrivileged: isShared },
+  uts: { set: setter("hostConfig", "UTSMode"), isPrivileged: isShared },
+  volume: { set: setter("hostConfig", "Binds", appended) },
+  "volume-driver": { set: setter("hostConfig", "VolumeDriver") },
+  workdir: { set: setter("config", "WorkingDir") },
 };
-
-/** For the docs: every parameter there is. */
-export const dockerParameterNames: readonly string[] = Object.keys(flags);

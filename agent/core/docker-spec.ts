@@ -14,19 +14,11 @@ import {
 } from "../containerizer/docker/spec.ts";
 import { amountOf } from "./amount.ts";
 import { readParameters } from "./docker-parameters.ts";
-import { decodeStored } from "./stored.ts";
 
 /** The parts of a container's spec that are Docker's own. */
-export interface DockerPart {
+interface DockerPart {
   readonly command: ContainerCommand;
   readonly docker: DockerSpec;
-}
-
-/** `info`: TaskInfo as wire JSON. */
-export function isDockerTask({ info }: { readonly info: string }): boolean {
-  // Most tasks are told apart by their text, without being decoded.
-  if (!info.includes("DOCKER")) return false;
-  return decodeStored("mesos.v1.TaskInfo", info).container?.type === "DOCKER";
 }
 
 /** What `docker stop` would wait, if its task says it; undefined: it does not. */

@@ -36,7 +36,7 @@ export interface Launch {
 }
 
 /** What a custom executor is told in its environment. */
-export interface CustomExecutor {
+interface CustomExecutor {
   readonly shutdownGraceMs: number;
   readonly reregistrationMs: number;
 }

@@ -14,19 +14,13 @@ import { defined } from "../../worker/std/assert.ts";
 import type { ContainerId } from "../containerizer/containerizer.ts";
 import { complete } from "./completed.ts";
 import { finish } from "./container-life.ts";
-import {
-  acknowledgedEvent,
-  killEvent,
-  launchEvent,
-  launchGroupEvent,
-  tellExecutor,
-} from "./executor-events.ts";
+import { killEvent, launchEvent, launchGroupEvent, sendToExecutor } from "./executor-events.ts";
 import { liveRunsOf } from "./facts.ts";
 import { RECEIVED_UUIDS_MAX } from "./limits.ts";
 import { type ExecutorRow, isAbandoned, isLive, isOfRun, type RunRow } from "./rows.ts";
 import type { AgentState, StepContext } from "./state.ts";
-import { entrustedStatus, lostState, whileDraining } from "./status.ts";
-import { putUpdate, toldAgain } from "./updates.ts";
+import { droppedStatus, entrustedStatus, whileDraining } from "./status.ts";
+import { putUpdate, withRepeatedStatus } from "./updates.ts";
 
 /** Hands over what waits for an executor that has a stream open; whether there was something. */
 export function handOver(state: AgentState, context: StepContext, row: ExecutorRow): boolean {
@@ -37,11 +31,11 @@ export function handOver(state: AgentState, context: StepContext, row: ExecutorR
   for (const run of queued) {
     state.run.put({ ...run, stage: { state: "ENTRUSTED" } });
     if (run.entrustedBy === "LAUNCH") {
-      tellExecutor(state, context, containerId, launchEvent(run));
+      sendToExecutor(state, context, containerId, launchEvent(run));
     } else if (!groups.has(run.runNumber)) {
       groups.add(run.runNumber);
       const group = queued.filter(({ runNumber }) => runNumber === run.runNumber);
-      tellExecutor(state, context, containerId, launchGroupEvent(row, group));
+      sendToExecutor(state, context, containerId, launchGroupEvent(row, group));
     }
   }
   return queued.length > 0;
@@ -61,14 +55,11 @@ export function resumeEntrusted(
     if (run.stage.state !== "ENTRUSTED" || isAbandoned(run)) continue;
     const { kill } = run.stage;
     if (run.status === undefined && !taskIds.includes(run.taskId)) {
-      finish(state, context, run, {
-        state: lostState(state, run.frameworkId, "TASK_DROPPED"),
-        source: "SOURCE_AGENT",
-        reason: "REASON_AGENT_RESTARTED",
-        message: "The task was on its way to its executor when their connection broke",
-      });
+      const reason = "REASON_AGENT_RESTARTED";
+      const message = "The task was on its way to its executor when their connection broke";
+      finish(state, context, run, droppedStatus(state, run, { reason, message }));
     } else if (kill !== undefined) {
-      tellExecutor(state, context, containerId, killEvent(run.taskId, kill));
+      sendToExecutor(state, context, containerId, killEvent(run.taskId, kill));
     }
   }
 }
@@ -80,7 +71,8 @@ export function executorUpdated(
   containerId: ContainerId,
   status: mesos.TaskStatus,
 ): void {
-  const uuid = encodeBase64(defined(status.uuid, "an executor's update has a uuid"));
+  const bytes = defined(status.uuid, "an executor's update has a uuid");
+  const uuid = encodeBase64(bytes);
   const run = runOfUpdate(state, containerId, status.task_id.value);
   // It has not got this task; or the uuid of another task's update would take its place.
   const isNew = run !== undefined && !isKnown(state, run, uuid);
@@ -96,7 +88,8 @@ export function executorUpdated(
       takeStatus(state, context, { run, uuid, status });
     }
   }
-  tellExecutor(state, context, containerId, acknowledgedEvent(status.task_id.value, uuid));
+  const acknowledged = { task_id: status.task_id, uuid: bytes };
+  sendToExecutor(state, context, containerId, { type: "ACKNOWLEDGED", acknowledged });
 }
 
 /** The run that lives; else the last that ended. */
@@ -123,7 +116,7 @@ function takeStatus(
   const timestamp = status.timestamp ?? context.wallMs / 1000;
   const text = putUpdate(state, context, run, { ...whole, timestamp });
   const received = [...(run.receivedUuids ?? []), uuid].slice(-RECEIVED_UUIDS_MAX);
-  const next: RunRow = { ...toldAgain(run, text), receivedUuids: received };
+  const next: RunRow = { ...withRepeatedStatus(run, text), receivedUuids: received };
   if (!isTerminal(whole.state)) {
     state.run.put(next);
     return;

@@ -1,16 +1,14 @@
 /** What custom executors are told (http-semantics 7.2), on the stream that they have open. */
 import type { TaskId } from "../../worker/protocol/ids.ts";
 import type * as executor from "../../worker/protocol/v1/executor.ts";
-import type * as mesos from "../../worker/protocol/v1/mesos.ts";
-import { decodeBase64 } from "../../worker/protocol/wire/base64.ts";
-import { assert, defined } from "../../worker/std/assert.ts";
+import { defined } from "../../worker/std/assert.ts";
 import type { ContainerId } from "../containerizer/containerizer.ts";
 import type { AskedKill, ExecutorRow, RunRow } from "./rows.ts";
-import type { AgentState, StepContext } from "./state.ts";
+import { type AgentState, registeredAgent, type StepContext } from "./state.ts";
 import { decodeStored } from "./stored.ts";
 
 /** To whoever has no stream nothing is sent: it subscribes, and is told what matters then. */
-export function tellExecutor(
+export function sendToExecutor(
   state: AgentState,
   context: StepContext,
   containerId: ContainerId,
@@ -34,7 +32,7 @@ export function closeStream(
 
 export function subscribedEvent(state: AgentState, row: ExecutorRow): executor.Event {
   const framework = defined(state.framework.get(row.frameworkId), "its framework is known");
-  const agentId = defined(state.agent.get("agent"), "executors come after registration").id;
+  const agentId = registeredAgent(state).id;
   return {
     type: "SUBSCRIBED",
     subscribed: {
@@ -61,23 +59,8 @@ export function launchGroupEvent(row: ExecutorRow, runs: readonly RunRow[]): exe
 }
 
 export function killEvent(taskId: TaskId, { graceMs }: AskedKill): executor.Event {
-  const policy: mesos.KillPolicy | undefined =
-    graceMs === undefined
-      ? undefined
-      : { grace_period: { nanoseconds: BigInt(Math.round(graceMs * 1e6)) } };
   const task_id = { value: taskId };
-  return {
-    type: "KILL",
-    kill: { task_id, ...(policy !== undefined && { kill_policy: policy }) },
-  };
+  if (graceMs === undefined) return { type: "KILL", kill: { task_id } };
+  const grace_period = { nanoseconds: BigInt(Math.round(graceMs * 1e6)) };
+  return { type: "KILL", kill: { task_id, kill_policy: { grace_period } } };
 }
-
-/** `uuid`: base64. */
-export function acknowledgedEvent(taskId: string, uuid: string): executor.Event {
-  const bytes = decodeBase64(uuid);
-  assert(bytes.ok, "a uuid that was encoded here decodes");
-  const task_id = { value: taskId };
-  return { type: "ACKNOWLEDGED", acknowledged: { task_id, uuid: bytes.value } };
-}
-
-export const shutdownEvent: executor.Event = { type: "SHUTDOWN" };

@@ -18,13 +18,13 @@ import type { ExecutorId, FrameworkId } from "../../worker/protocol/ids.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { encodeJson } from "../../worker/protocol/wire/json.ts";
-import { defined, unreachable } from "../../worker/std/assert.ts";
+import { unreachable } from "../../worker/std/assert.ts";
 import type { ContainerId } from "../containerizer/containerizer.ts";
 import { launchOf } from "./container-launch.ts";
 import { beginLaunch, destroy, shutDownExecutor } from "./container-life.ts";
 import { resourceLimits } from "./container-spec.ts";
 import { executorUpdated, handOver, resumeEntrusted } from "./entrusted-runs.ts";
-import { closeStream, shutdownEvent, subscribedEvent, tellExecutor } from "./executor-events.ts";
+import { closeStream, sendToExecutor, subscribedEvent } from "./executor-events.ts";
 import { type CustomExecutorRow, customExecutor, isEnding, liveRunsOf } from "./facts.ts";
 import type { ExecutorInput } from "./input.ts";
 import {
@@ -33,7 +33,13 @@ import {
   EXECUTOR_MESSAGES_BYTES,
 } from "./limits.ts";
 import type { ExecutorEndCause, ExecutorRow } from "./rows.ts";
-import { type AgentState, newContainerId, newSeq, type StepContext } from "./state.ts";
+import {
+  type AgentState,
+  newContainerId,
+  newSeq,
+  registeredAgent,
+  type StepContext,
+} from "./state.ts";
 import { decodeStored } from "./stored.ts";
 
 /** The running executor of this id that is not forsaken; a new one if there is none. */
@@ -57,7 +63,7 @@ export function executorFor(
   return state.executor.put({
     seq,
     containerId,
-    agentId: defined(state.agent.get("agent"), "commands come after registration").id,
+    agentId: registeredAgent(state).id,
     frameworkId,
     executorId,
     info: encodeJson("mesos.v1.ExecutorInfo", info),
@@ -67,14 +73,14 @@ export function executorFor(
 }
 
 /** Looks what is due of executors, and which of them have nothing left to do. */
-export function tendExecutors(state: AgentState, context: StepContext): void {
+export function advanceExecutors(state: AgentState, context: StepContext): void {
   const { nowMs } = context;
   for (const containerId of state.executorsToCheck) {
     const executor = state.executor.get(containerId);
     if (executor?.stage !== "RUNNING") continue;
     const custom = customExecutor(state, containerId);
     if (custom !== undefined) {
-      tendCustom(state, context, custom);
+      advanceCustom(state, context, custom);
       continue;
     }
     const endMs = endOf(state, containerId, nowMs);
@@ -89,30 +95,27 @@ export function tendExecutors(state: AgentState, context: StepContext): void {
 }
 
 /** What is due of it, or has become possible. */
-function tendCustom(state: AgentState, context: StepContext, row: CustomExecutorRow): void {
+function advanceCustom(state: AgentState, context: StepContext, row: CustomExecutorRow): void {
   const { containerId, process } = row;
   switch (process.state) {
     case "NEW":
       beginLaunch(state, context, row);
       return;
-    case "REGISTERING":
-      if (
-        isOver(state, context, row, { at: process.registerByMs, cause: "REGISTRATION_TIMEOUT" })
-      ) {
-        return;
-      }
-      setLimits(state, context, row);
+    case "REGISTERING": {
+      const deadline = { at: process.registerByMs, cause: "REGISTRATION_TIMEOUT" } as const;
+      if (!destroyIfOverdue(state, context, row, deadline)) setLimits(state, context, row);
       return;
+    }
     case "SUBSCRIBED": {
       const at = state.executorReturns.get(containerId);
-      if (isOver(state, context, row, { at, cause: "REREGISTRATION_TIMEOUT" })) return;
+      if (destroyIfOverdue(state, context, row, { at, cause: "REREGISTRATION_TIMEOUT" })) return;
       setLimits(state, context, row);
       if (!handOver(state, context, row)) return;
       state.executor.put({ ...row, process: { state: "SUBSCRIBED", isTried: true } });
       return;
     }
     case "TERMINATING":
-      isOver(state, context, row, { at: process.destroyAtMs, cause: process.cause });
+      destroyIfOverdue(state, context, row, { at: process.destroyAtMs, cause: process.cause });
       return;
     case "FETCHING":
     case "LAUNCHING":
@@ -125,7 +128,7 @@ function tendCustom(state: AgentState, context: StepContext, row: CustomExecutor
 }
 
 /** Destroys one whose time is over, and else wakes the agent when it will be. */
-function isOver(
+function destroyIfOverdue(
   state: AgentState,
   context: StepContext,
   row: CustomExecutorRow,
@@ -206,13 +209,13 @@ export function executorSubscribed(
   closeStream(state, context, containerId);
   state.executorStreams.set(containerId, connection);
   if (row.isForsaken === true || isEnding(row)) {
-    tellExecutor(state, context, containerId, shutdownEvent);
+    sendToExecutor(state, context, containerId, { type: "SHUTDOWN" });
     closeStream(state, context, containerId);
     return;
   }
   state.executorReturns.delete(containerId);
   state.runTimers.delete(containerId);
-  tellExecutor(state, context, containerId, subscribedEvent(state, row));
+  sendToExecutor(state, context, containerId, subscribedEvent(state, row));
   for (const status of updates) executorUpdated(state, context, containerId, status);
   resumeEntrusted(state, context, row, taskIds);
   const isTried = process.state === "SUBSCRIBED" && process.isTried;
@@ -234,16 +237,8 @@ export function awaitReturn(state: AgentState, context: StepContext, row: Custom
   state.executorsToCheck.add(containerId);
 }
 
-export function executorDisconnected(
-  state: AgentState,
-  { containerId, connection }: { readonly containerId: ContainerId; readonly connection: number },
-): void {
-  if (state.executorStreams.get(containerId) !== connection) return;
-  state.executorStreams.delete(containerId);
-}
-
 /** A word to its framework: best effort, as in Mesos. */
-export function executorSays(
+export function queueExecutorMessage(
   state: AgentState,
   { frameworkId, executorId }: CustomExecutorRow,
   data: Uint8Array,

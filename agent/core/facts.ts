@@ -35,13 +35,8 @@ export function liveRunOf(
   taskId: TaskId,
 ): RunRow | undefined {
   for (const run of state.run.values()) {
-    if (
-      run.taskId === taskId &&
-      run.frameworkId === frameworkId &&
-      isLive(run) &&
-      !isAbandoned(run)
-    )
-      return run;
+    const isSameTask = run.taskId === taskId && run.frameworkId === frameworkId;
+    if (isSameTask && isLive(run) && !isAbandoned(run)) return run;
   }
   return undefined;
 }
@@ -127,19 +122,10 @@ export function containerOf(owner: ContainerOwner): mesos.ContainerInfo | undefi
     : decodeStored("mesos.v1.TaskInfo", owner.info).container;
 }
 
-/**
- * How long a task has between SIGTERM and SIGKILL. Source: http-semantics 17.2.
- *
- * Undefined: the policy says nothing.
- */
-export function policyGraceMs(policy: mesos.KillPolicy | undefined): number | undefined {
-  return milliseconds(policy?.grace_period);
-}
-
-/** As its framework asked for at the launch, or the default. */
-export function taskGraceMs(run: RunRow): number {
-  const { kill_policy, container } = decodeStored("mesos.v1.TaskInfo", run.info);
-  return policyGraceMs(kill_policy) ?? stopTimeoutMs(container) ?? KILL_GRACE_MS;
+/** The time from SIGTERM to SIGKILL that a task was launched with (http-semantics 17.2). */
+export function taskGraceMs(state: AgentState, run: RunRow): number {
+  const { kill_policy, container } = taskInfo(state, run);
+  return milliseconds(kill_policy?.grace_period) ?? stopTimeoutMs(container) ?? KILL_GRACE_MS;
 }
 
 export function milliseconds(duration: mesos.DurationInfo | undefined): number | undefined {

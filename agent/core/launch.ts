@@ -6,7 +6,6 @@ import type { ExecutorId, FrameworkId, TaskId } from "../../worker/protocol/ids.
 import type * as link from "../../worker/protocol/link/messages.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { encodeJson } from "../../worker/protocol/wire/json.ts";
-import { defined } from "../../worker/std/assert.ts";
 import { emptyStatus } from "./check-plan.ts";
 import { complete } from "./completed.ts";
 import { beginLaunch, finish } from "./container-life.ts";
@@ -15,10 +14,16 @@ import { type DockerSource, dockerPart } from "./docker-spec.ts";
 import { executorFor } from "./executors.ts";
 import { isEnding, liveRunOf } from "./facts.ts";
 import { type ContainerPlace, mesosContainerObstacle, terminalSize } from "./mesos-container.ts";
-import { imageObstacle } from "./mesos-image.ts";
+import { hasImage, imageObstacle } from "./mesos-image.ts";
 import { missingVolume } from "./operations.ts";
 import { type ExecutorRow, isLive, type RunRow } from "./rows.ts";
-import { type AgentState, newContainerId, newSeq, type StepContext } from "./state.ts";
+import {
+  type AgentState,
+  newContainerId,
+  newSeq,
+  registeredAgent,
+  type StepContext,
+} from "./state.ts";
 import { cancelledStatus, droppedStatus, launchFailedStatus, type StatusReason } from "./status.ts";
 import { decodeStored } from "./stored.ts";
 import { addUpdate, type UpdateSubject } from "./updates.ts";
@@ -65,7 +70,7 @@ function launch(
     const run: RunRow = {
       seq,
       containerId: newContainerId(context, seq),
-      agentId: defined(state.agent.get("agent"), "commands come after registration").id,
+      agentId: registeredAgent(state).id,
       frameworkId,
       taskId: task.task_id.value as TaskId,
       runNumber: String(command.number),
@@ -209,24 +214,19 @@ export function launchObstacle(
     secretObstacle(command) ??
     secretObstacle(check?.command?.command) ??
     secretObstacle(health_check?.command) ??
-    (container === undefined ? undefined : containerObstacle(task, container, place))
+    containerObstacle(task, place)
   );
 }
 
 /** Why no task of this executor can be launched; undefined = one can. */
 function executorObstacle(executor: mesos.ExecutorInfo): string | undefined {
-  const { executor_id, type, command, container, resources } = executor;
+  const { executor_id, type, command, container } = executor;
   const id = executor_id.value;
   if (!isFolderName(id)) return `the id '${id}' cannot be the name of a sandbox folder`;
   if (type !== "DEFAULT" && command?.value === undefined && !hasImage(container)) {
     return "the executor's `command` has no `value`; say what to run";
   }
-  return (
-    secretObstacle(command) ??
-    (container === undefined
-      ? undefined
-      : containerObstacle({ command, container, resources }, container, { isNested: false }))
-  );
+  return secretObstacle(command) ?? containerObstacle(executor, { isNested: false });
 }
 
 function idObstacle(
@@ -247,11 +247,9 @@ function secretObstacle(command: mesos.CommandInfo | undefined): string | undefi
   return `the secret of '${found.name}' is no text of type VALUE; this agent resolves no others`;
 }
 
-function containerObstacle(
-  source: DockerSource,
-  container: mesos.ContainerInfo,
-  place: ContainerPlace,
-): string | undefined {
+function containerObstacle(source: DockerSource, place: ContainerPlace): string | undefined {
+  const { container } = source;
+  if (container === undefined) return undefined;
   if (container.type === "DOCKER") {
     if (place.isNested)
       return "a task of a group cannot have a container of type DOCKER; use MESOS";
@@ -266,11 +264,6 @@ function containerObstacle(
   const terminal = container.tty_info && terminalSize(container.tty_info);
   if (terminal !== undefined && !terminal.ok) return terminal.error;
   return mesosContainerObstacle(container, place);
-}
-
-/** Images have commands of their own. */
-function hasImage(container: mesos.ContainerInfo | undefined): boolean {
-  return container?.type === "DOCKER" || container?.mesos?.image !== undefined;
 }
 
 function isFolderName(id: string): boolean {

@@ -54,8 +54,7 @@ export function imageOf(container: mesos.ContainerInfo | undefined): ImageSpec |
   return { name: docker.name, cached, ...(credentials !== undefined && { credentials }) };
 }
 
-/** Whether a launch may have to wait for an image. */
-export function mayWaitForImage(container: mesos.ContainerInfo | undefined): boolean {
+export function hasImage(container: mesos.ContainerInfo | undefined): boolean {
   return container?.type === "DOCKER" || container?.mesos?.image !== undefined;
 }
 

@@ -89,7 +89,7 @@ export function totalResources(state: AgentState): readonly mesos.Resource[] | u
   if (!state.resources.has("total")) return undefined;
   const machine = parsed(state.facts.agentInfo.resources);
   const promised = parsed(checkpointedResources(state)).filter(isPromised);
-  const rest = without(machine, normalize(promised.map(asItWas)));
+  const rest = without(machine, normalize(promised.map(asConfigured)));
   return renderResources(add(rest, normalize(promised)), { refinedReservations: true });
 }
 
@@ -109,7 +109,7 @@ function isPromised({ reservations, disk }: Resource): boolean {
 }
 
 /** Before any operation: without dynamic reservations and without a volume on it. */
-function asItWas(resource: Resource): Resource {
+function asConfigured(resource: Resource): Resource {
   const { shared: _shared, disk, ...rest } = resource;
   const reservations = resource.reservations.filter(({ type }) => type === "STATIC");
   const source = disk?.source;

@@ -30,7 +30,7 @@ import {
 import { LAUNCHES_MAX } from "./limits.ts";
 import { isLive } from "./rows.ts";
 import type { AgentState, StepContext } from "./state.ts";
-import { lostState } from "./status.ts";
+import { droppedStatus } from "./status.ts";
 
 export const NO_TRACE: ContainerTermination = {
   kind: "LOST",
@@ -105,14 +105,10 @@ function dropUnlaunched(
     ? ["executor", liveRunsOf(state, owner.containerId)]
     : ["task", [owner]];
   const why = "message" in end ? `: ${end.message}` : "";
-  for (const run of runs) {
-    finish(state, context, run, {
-      state: lostState(state, run.frameworkId, "TASK_DROPPED"),
-      source: "SOURCE_AGENT",
-      reason: "REASON_AGENT_RESTARTED",
-      message: `The agent restarted before it had launched the ${what}${why}`,
-    });
-  }
+  const reason = "REASON_AGENT_RESTARTED";
+  const message = `The agent restarted before it had launched the ${what}${why}`;
+  for (const run of runs)
+    finish(state, context, run, droppedStatus(state, run, { reason, message }));
 }
 
 /**

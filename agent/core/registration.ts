@@ -15,7 +15,7 @@ import { taskOf } from "./task.ts";
 import { dropUpdates, resumeUpdates } from "./updates.ts";
 
 /** Version of the link's messages that this agent speaks. */
-export const LINK_PROTOCOL_VERSION = 1;
+const LINK_PROTOCOL_VERSION = 1;
 
 /** As things stand now: made afresh for each attempt. */
 export function registerRequest(state: AgentState): link.RegisterRequest {
@@ -36,7 +36,7 @@ export function registerRequest(state: AgentState): link.RegisterRequest {
     ...(resources === undefined ? {} : { resources }),
     capabilities: facts.capabilities.map((type) => ({ type })),
     ...(state.standing.number > 0 && { standing: state.standing }),
-    ...fittingBooks({
+    ...fitToRequest({
       tasks: runs.map((run) => ({ task: taskOf(run), run_number: BigInt(run.runNumber) })),
       executors: runningExecutors(state),
       frameworks: frameworks.map(({ info }) => decodeStored("mesos.v1.FrameworkInfo", info)),
@@ -72,18 +72,18 @@ const REGISTRATION_LENGTH_MAX = Math.floor(REQUEST_BYTES / 3);
 /** Characters of a name that is one of very many, or very long. */
 const BRIEF_NAME_LENGTH = 255;
 
-type Books = Pick<link.RegisterRequest, "tasks" | "executors" | "frameworks">;
+type Inventory = Pick<link.RegisterRequest, "tasks" | "executors" | "frameworks">;
 
 /**
  * What a registration says of runs, executors and frameworks. One request carries all of it, and
  * labels of a task may be longer than a request. So where there is no room, it has only what a
  * master makes use of: the master has the task as it was launched.
  *
- * The books as they are; where they would not go into one request, without what is only shown.
+ * The inventory as they are; where they would not go into one request, without what is only shown.
  */
-function fittingBooks(books: Books): Books {
-  if (roughLength(books) <= REGISTRATION_LENGTH_MAX) return books;
-  const { tasks = [], executors = [], frameworks = [] } = books;
+function fitToRequest(inventory: Inventory): Inventory {
+  if (roughLength(inventory) <= REGISTRATION_LENGTH_MAX) return inventory;
+  const { tasks = [], executors = [], frameworks = [] } = inventory;
   const lean = { tasks: tasks.map(leanTask), executors, frameworks };
   if (roughLength(lean) <= REGISTRATION_LENGTH_MAX) return lean;
   return {
@@ -101,28 +101,13 @@ function fittingBooks(books: Books): Books {
 
 function leanTask({ task, run_number }: link.AgentTask): link.AgentTask {
   const { name, task_id, framework_id, agent_id, state, executor_id, resources } = task;
-  return {
-    task: {
-      ...{ name, task_id, framework_id, agent_id, state },
-      ...(executor_id !== undefined && { executor_id }),
-      ...(resources !== undefined && { resources }),
-    },
-    run_number,
-  };
+  const lean = { name, task_id, framework_id, agent_id, state, executor_id, resources };
+  return { task: lean, run_number };
 }
 
-function briefExecutor({
-  executor_id,
-  framework_id,
-  type,
-  resources,
-}: mesos.ExecutorInfo): mesos.ExecutorInfo {
-  return {
-    executor_id,
-    ...(framework_id !== undefined && { framework_id }),
-    ...(type !== undefined && { type }),
-    ...(resources !== undefined && { resources }),
-  };
+function briefExecutor(info: mesos.ExecutorInfo): mesos.ExecutorInfo {
+  const { executor_id, framework_id, type, resources } = info;
+  return { executor_id, framework_id, type, resources };
 }
 
 /**

@@ -8,12 +8,11 @@
 import type { AgentId, ExecutorId, FrameworkId, TaskId } from "../../worker/protocol/ids.ts";
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
-import { unreachable } from "../../worker/std/assert.ts";
 import type { Change, Row } from "../../worker/std/table.ts";
 import type { ContainerId } from "../containerizer/containerizer.ts";
 
 /** The agent itself: one row. */
-export interface AgentRow extends Row {
+interface AgentRow extends Row {
   readonly id: AgentId;
   /** Highest command number carried out: decimal text of 64 bits. */
   readonly lastCommand: string;
@@ -39,10 +38,6 @@ export type KillCause =
   /** The process that started the agent ended, and the agent was told to end with it. */
   | "PARENT_ENDED";
 
-interface Started {
-  readonly startedMs: number;
-}
-
 export type RunStage =
   /** Its URIs are being fetched: there is a sandbox and no container yet. */
   | { readonly state: "FETCHING" }
@@ -50,16 +45,17 @@ export type RunStage =
   | { readonly state: "LAUNCHING" }
   /** As LAUNCHING, but to be destroyed as soon as it is there. */
   | { readonly state: "LAUNCH_CANCELLED"; readonly cause: KillCause }
-  | ({ readonly state: "RUNNING" } & Started)
+  | { readonly state: "RUNNING"; readonly startedMs: number }
   /** SIGTERM was sent at `termMs`; SIGKILL follows at `graceEndsMs`. */
-  | ({
+  | {
       readonly state: "KILLING";
       readonly cause: KillCause;
       readonly termMs: number;
       readonly graceEndsMs: number;
-    } & Started)
+      readonly startedMs: number;
+    }
   /** SIGKILL was sent. */
-  | ({ readonly state: "DESTROYING"; readonly cause: KillCause } & Started)
+  | { readonly state: "DESTROYING"; readonly cause: KillCause; readonly startedMs: number }
   /** Its custom executor has yet to be given it. */
   | { readonly state: "QUEUED" }
   /**
@@ -75,9 +71,10 @@ export interface AskedKill {
   readonly graceMs?: number;
 }
 
-/** Names one run. The tasks that one command launched share its number. */
+/** Identifies a run. */
 export interface RunKey {
   readonly taskId: TaskId;
+  /** The number of the command that launched it, in decimal. The tasks of a group share it. */
   readonly runNumber: string;
 }
 
@@ -91,14 +88,17 @@ interface Launchable {
   readonly launches?: number;
 }
 
-export interface RunRow extends Row, Launchable {
+/** The ids that make up a sandbox's path. */
+interface SandboxIds {
   readonly containerId: ContainerId;
-  /** The agent's id when it was launched: run numbers and the sandbox's path belong to that id. */
+  /** The agent's id at the launch. Run numbers belong to that id too. */
   readonly agentId: AgentId;
   readonly frameworkId: FrameworkId;
-  readonly taskId: TaskId;
   /** A command task's executor has the task's id. */
   readonly executorId: ExecutorId;
+}
+
+export interface RunRow extends Row, RunKey, SandboxIds, Launchable {
   /** Container of the executor that the tasks of a group share; absent: a command task. */
   readonly parentId?: ContainerId;
   /**
@@ -114,11 +114,6 @@ export interface RunRow extends Row, Launchable {
   readonly receivedUuids?: readonly string[];
   /** TaskInfo as wire JSON. */
   readonly info: string;
-  /**
-   * Number of the command that launched it, which with the task's id names the run towards the
-   * master: decimal text.
-   */
-  readonly runNumber: string;
   readonly stage: RunStage;
   /** Leader of the container's process tree; absent before it has started. */
   readonly pid?: number;
@@ -134,11 +129,8 @@ export interface RunRow extends Row, Launchable {
 export type PendingUpdate = Pick<UpdateRow, "state" | "uuid">;
 
 /** An unacknowledged status update. */
-export interface UpdateRow extends Row {
+export interface UpdateRow extends Row, RunKey {
   readonly frameworkId: FrameworkId;
-  readonly taskId: TaskId;
-  /** The run it is about; there may be no such run here. Decimal text. */
-  readonly runNumber: string;
   /** base64 */
   readonly uuid: string;
   readonly state: mesos.TaskState;
@@ -150,19 +142,12 @@ export interface UpdateRow extends Row {
  * A run that is over; its sandbox is still there, and the row that it had is kept as a file (the
  * shell's history). Bounded, oldest out.
  */
-export interface CompletedRunRow extends Row {
-  readonly containerId: ContainerId;
-  /** As its run had it. */
+export interface CompletedRunRow extends Row, RunKey, SandboxIds {
   readonly parentId?: ContainerId;
   /** Nobody was left to acknowledge its end. */
   readonly isUnacknowledged?: true;
   /** The oldest update that was not acknowledged, if there was one. */
   readonly pending?: PendingUpdate;
-  readonly agentId: AgentId;
-  readonly frameworkId: FrameworkId;
-  readonly taskId: TaskId;
-  readonly executorId: ExecutorId;
-  readonly runNumber: string;
   readonly endedMs: number;
 }
 
@@ -196,12 +181,7 @@ export type ExecutorProcess =
   | { readonly state: "DESTROYING"; readonly cause: ExecutorEndCause };
 
 /** An executor of task groups, or a custom one. */
-export interface ExecutorRow extends Row, Launchable {
-  readonly containerId: ContainerId;
-  /** The agent's id when it came to be: it is in the sandbox's path. */
-  readonly agentId: AgentId;
-  readonly frameworkId: FrameworkId;
-  readonly executorId: ExecutorId;
+export interface ExecutorRow extends Row, SandboxIds, Launchable {
   /** ExecutorInfo as wire JSON. */
   readonly info: string;
   /** EXITED: the master has yet to be told. */
@@ -217,7 +197,7 @@ export interface ExecutorRow extends Row, Launchable {
 }
 
 /** What offer operations made of the agent's resources: one row, absent before the first. */
-export interface ResourcesRow extends Row {
+interface ResourcesRow extends Row {
   /** The agent's whole total after the last operation: Resources as wire JSON. */
   readonly total: readonly string[];
 }
@@ -229,10 +209,10 @@ export interface VolumeName {
 }
 
 /** A destroyed volume whose directory may still be there. */
-export interface VolumeRemovalRow extends Row, VolumeName {}
+interface VolumeRemovalRow extends Row, VolumeName {}
 
 /** There while the agent drains: one row. */
-export interface DrainRow extends Row {
+interface DrainRow extends Row {
   /** The agent is marked gone when it is empty: tasks say so to those who know. */
   readonly marksGone: boolean;
 }
@@ -282,17 +262,17 @@ export const keyOf: { readonly [T in TableName]: (row: Rows[T]) => string } = {
   drain: () => "drain",
   executor: (row) => row.containerId,
 };
-export const tableNames: readonly TableName[] = [
-  "agent",
-  "framework",
-  "run",
-  "update",
-  "completedRun",
-  "resources",
-  "volumeRemoval",
-  "drain",
-  "executor",
-];
+// The type of `keyOf` has exactly these keys.
+export const tableNames = Object.keys(keyOf) as readonly TableName[];
+
+export function rowsByTable(
+  rowsOf: <T extends TableName>(name: T) => readonly Rows[T][],
+): StoredRows {
+  // `fromEntries` forgets which rows belong to which name.
+  return Object.fromEntries(
+    tableNames.map((name) => [name, rowsOf(name)]),
+  ) as unknown as StoredRows;
+}
 
 /** Whether a container of it exists or may come to exist. */
 export function isLive(run: RunRow): boolean {
@@ -305,28 +285,11 @@ export function isAbandoned(run: RunRow): boolean {
 }
 
 export function killCause(stage: RunStage): KillCause | undefined {
-  switch (stage.state) {
-    case "FETCHING":
-    case "LAUNCHING":
-    case "RUNNING":
-    case "QUEUED":
-    case "ENDED":
-      return undefined;
-    case "ENTRUSTED":
-      return stage.kill?.cause;
-    case "LAUNCH_CANCELLED":
-    case "KILLING":
-    case "DESTROYING":
-      return stage.cause;
-    default:
-      return unreachable(stage);
-  }
+  if (stage.state === "ENTRUSTED") return stage.kill?.cause;
+  return "cause" in stage ? stage.cause : undefined;
 }
 
 /** Container of the executor that a run belongs to; a command task's is its own. */
-export function executorContainer(run: {
-  readonly containerId: ContainerId;
-  readonly parentId?: ContainerId;
-}): ContainerId {
+export function executorContainer(run: Pick<RunRow, "containerId" | "parentId">): ContainerId {
   return run.parentId ?? run.containerId;
 }

@@ -7,15 +7,21 @@
  */
 import type * as link from "../../worker/protocol/link/messages.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
-import { assert } from "../../worker/std/assert.ts";
-import { type Prng, prng } from "../../worker/std/prng.ts";
+import { assert, defined } from "../../worker/std/assert.ts";
+import type { Prng } from "../../worker/std/prng.ts";
 import { type Change, Table } from "../../worker/std/table.ts";
 import { TimerQueue } from "../../worker/std/timer-queue.ts";
 import { type ContainerId, containerId } from "../containerizer/containerizer.ts";
 import type { Effect, ExitReason } from "./effect.ts";
-import type { StampedInput } from "./input.ts";
 import type { ExecutorTimes } from "./limits.ts";
-import { keyOf, type Rows, type StoredRows, type TableName, tableNames } from "./rows.ts";
+import {
+  keyOf,
+  type Rows,
+  rowsByTable,
+  type StoredRows,
+  type TableName,
+  tableNames,
+} from "./rows.ts";
 
 /** What this life was started with. */
 export interface AgentFacts {
@@ -33,7 +39,7 @@ export interface AgentFacts {
 }
 
 /** The agent's side of the link. */
-export type LinkState =
+type LinkState =
   | { readonly state: "UNREGISTERED" }
   | { readonly state: "IDLE" }
   | {
@@ -69,7 +75,7 @@ export interface AgentState extends Tables {
   /** By kind and container: when a check of a run is to be made. */
   readonly checkTimers: TimerQueue<string>;
   /** Likewise: those that the shell was asked to make. */
-  readonly checksUnderWay: Set<string>;
+  readonly runningChecks: Set<string>;
   readonly health: Map<ContainerId, HealthState>;
   /** Executors that may have nothing left to do, or something that is due. */
   readonly executorsToCheck: Set<ContainerId>;
@@ -110,17 +116,7 @@ export interface StepContext {
   readonly effects: Effect[];
 }
 
-export const noRows: StoredRows = {
-  agent: [],
-  framework: [],
-  run: [],
-  update: [],
-  completedRun: [],
-  resources: [],
-  volumeRemoval: [],
-  drain: [],
-  executor: [],
-};
+export const noRows = rowsByTable(() => []);
 
 /** `rows`: as `save` or the checkpoint gave them; `noRows` in an empty work directory. */
 export function newState(facts: AgentFacts, rows: StoredRows): AgentState {
@@ -148,7 +144,7 @@ export function newState(facts: AgentFacts, rows: StoredRows): AgentState {
     executorEnds: new Map(),
     executorsToCheck: new Set(rows.executor.map(({ containerId }) => containerId)),
     checkTimers: new TimerQueue(),
-    checksUnderWay: new Set(),
+    runningChecks: new Set(),
     health: new Map(),
     executorStreams: new Map(),
     executorReturns: new Map(),
@@ -167,26 +163,16 @@ export function newState(facts: AgentFacts, rows: StoredRows): AgentState {
 }
 
 /** The rows of every table, in their order. */
-export function save(state: AgentState): StoredRows {
-  return {
-    agent: [...state.agent.values()],
-    framework: [...state.framework.values()],
-    run: [...state.run.values()],
-    update: [...state.update.values()],
-    completedRun: [...state.completedRun.values()],
-    resources: [...state.resources.values()],
-    volumeRemoval: [...state.volumeRemoval.values()],
-    drain: [...state.drain.values()],
-    executor: [...state.executor.values()],
-  };
+export function save(tables: Tables): StoredRows {
+  return rowsByTable((name) => [...tables[name].values()]);
+}
+
+export function registeredAgent(state: AgentState): Rows["agent"] {
+  return defined(state.agent.get("agent"), "the agent has registered");
 }
 
 export function newSeq(state: AgentState): number {
   return state.nextSeq++;
-}
-
-export function newContext({ nowMs, wallMs, seed }: Omit<StampedInput, "input">): StepContext {
-  return { nowMs, wallMs, random: prng(seed), effects: [] };
 }
 
 /**
@@ -209,15 +195,9 @@ export function newContainerId(context: StepContext, seq: number): ContainerId {
 }
 
 /** UUID text of 16 bytes. */
-export function uuidText(bytes: Uint8Array): string {
+function uuidText(bytes: Uint8Array): string {
   const hex = Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
-  return [
-    hex.slice(0, 8),
-    hex.slice(8, 12),
-    hex.slice(12, 16),
-    hex.slice(16, 20),
-    hex.slice(20),
-  ].join("-");
+  return hex.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
 }
 
 function filled<T extends TableName>(

@@ -2,6 +2,7 @@
  * Makes the TaskStatus of each thing that happens to a task. Sources, reasons: http-semantics 6.2,
  * 6.4, 17.2.
  */
+
 import type { FrameworkId } from "../../worker/protocol/ids.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { unreachable } from "../../worker/std/assert.ts";
@@ -10,25 +11,14 @@ import {
   describeTermination,
   type LimitReason,
 } from "../containerizer/containerizer.ts";
-import { isDockerTask } from "./docker-spec.ts";
+import { amountWithoutVolumes } from "./amount.ts";
+import { taskInfo } from "./facts.ts";
 import type { ExecutorRow, KillCause, RunRow } from "./rows.ts";
 import type { AgentState } from "./state.ts";
 import { decodeStored } from "./stored.ts";
 
 /** What differs between statuses; ids, time and uuid are filled in when the update is made. */
-export type StatusFacts = Pick<
-  mesos.TaskStatus,
-  | "state"
-  | "source"
-  | "reason"
-  | "message"
-  | "limitation"
-  | "container_status"
-  | "healthy"
-  | "check_status"
-  | "data"
-  | "labels"
->;
+export type StatusFacts = Omit<mesos.TaskStatus, "task_id" | "agent_id" | "timestamp" | "uuid">;
 
 /** The end of a run on an agent that drains is the drain's doing, and so it says. */
 export function whileDraining<T extends StatusFacts>(state: AgentState, run: RunRow, facts: T): T {
@@ -55,7 +45,7 @@ const PARENT_ENDED =
 const AGENT_SHUTDOWN = "This agent was shut down, so its tasks were killed.";
 
 /** DROPPED and GONE are known to partition-aware frameworks only; the others are told LOST. */
-export function lostState(
+function lostState(
   state: AgentState,
   frameworkId: FrameworkId,
   precise: "TASK_DROPPED" | "TASK_GONE",
@@ -136,7 +126,7 @@ export function endStatus(
   switch (termination.kind) {
     case "EXITED":
     case "SIGNALED": {
-      const message = commandMessage(run, termination);
+      const message = commandMessage(taskInfo(state, run), termination);
       if (cause !== undefined) return { ...killedStatus(cause, message), ...status };
       const finished = termination.kind === "EXITED" && termination.code === 0;
       const taskState = finished ? "TASK_FINISHED" : "TASK_FAILED";
@@ -149,8 +139,7 @@ export function endStatus(
         state: "TASK_FAILED",
         message: termination.message,
         source: "SOURCE_AGENT",
-        reason: LIMIT_REASONS[termination.reason],
-        limitation: limitation(run, LIMITED_RESOURCES[termination.reason]),
+        ...limitation(taskInfo(state, run), termination.reason),
         ...status,
       };
     case "NOT_STARTED":
@@ -159,13 +148,7 @@ export function endStatus(
     // with its task.
     case "LOST":
       if (cause !== undefined) return { ...killedStatus(cause, termination.message), ...status };
-      return {
-        state: "TASK_FAILED",
-        message: termination.message,
-        source: "SOURCE_AGENT",
-        reason: "REASON_EXECUTOR_TERMINATED",
-        ...status,
-      };
+      return { ...executorTerminated(termination.message), ...status };
     default:
       return unreachable(termination);
   }
@@ -218,9 +201,8 @@ export function executorEndStatus(
         message: "Executor did not subscribe again after the agent's restart",
       };
     case "AGENT_SHUTDOWN":
-      return { ...agentEnded(AGENT_SHUTDOWN), ...status };
     case "PARENT_ENDED":
-      return { ...agentEnded(PARENT_ENDED), ...status };
+      return { ...killedStatus(cause, ""), ...status };
     case "ASKED":
     case "FRAMEWORK_SHUTDOWN":
     case undefined:
@@ -232,8 +214,7 @@ export function executorEndStatus(
     return endStatus(state, run, termination, undefined);
   }
   const message = `Executor terminated: ${describeTermination(termination)}`;
-  const reason = "REASON_EXECUTOR_TERMINATED";
-  return { ...agent, state: "TASK_FAILED", reason, message };
+  return { ...executorTerminated(message), ...status };
 }
 
 /** The process `how` ended ("Command exited with …"), because it was killed for `cause`. */
@@ -252,15 +233,15 @@ function killedStatus(cause: KillCause, how: string): StatusFacts {
         reason: "REASON_MAX_COMPLETION_TIME_REACHED",
       };
     case "AGENT_SHUTDOWN":
-      return agentEnded(AGENT_SHUTDOWN);
+      return executorTerminated(AGENT_SHUTDOWN);
     case "PARENT_ENDED":
-      return agentEnded(PARENT_ENDED);
+      return executorTerminated(PARENT_ENDED);
     default:
       return unreachable(cause);
   }
 }
 
-function agentEnded(message: string): StatusFacts {
+function executorTerminated(message: string): StatusFacts {
   return {
     state: "TASK_FAILED",
     message,
@@ -270,14 +251,16 @@ function agentEnded(message: string): StatusFacts {
 }
 
 function commandMessage(
-  run: RunRow,
+  task: mesos.TaskInfo,
   termination: ContainerTermination & { readonly kind: "EXITED" | "SIGNALED" },
 ): string {
   if (termination.kind === "EXITED") {
-    return `${isDockerTask(run) ? "Container" : "Command"} exited with status ${termination.code}`;
+    const what = task.container?.type === "DOCKER" ? "Container" : "Command";
+    return `${what} exited with status ${termination.code}`;
   }
   const dumped = (termination.waitStatus & 0x80) !== 0 ? " (core dumped)" : "";
-  return `Command terminated with signal ${signalWords(termination.signal)}${dumped}`;
+  const { signal } = termination;
+  return `Command terminated with signal ${SIGNAL_WORDS[signal] ?? signal}${dumped}`;
 }
 
 /** A status of a custom executor's, with what only the agent knows. */
@@ -331,32 +314,20 @@ function containerId(run: RunRow): mesos.ContainerID {
   return parentId === undefined ? { value } : { value, parent: { value: parentId } };
 }
 
-const LIMIT_REASONS = {
-  MEMORY: "REASON_CONTAINER_LIMITATION_MEMORY",
-  DISK: "REASON_CONTAINER_LIMITATION_DISK",
-} as const satisfies { readonly [K in LimitReason]: mesos.TaskStatusReason };
+const LIMITS = {
+  MEMORY: { name: "mem", reason: "REASON_CONTAINER_LIMITATION_MEMORY" },
+  DISK: { name: "disk", reason: "REASON_CONTAINER_LIMITATION_DISK" },
+} as const;
 
-const LIMITED_RESOURCES = {
-  MEMORY: "mem",
-  DISK: "disk",
-} as const satisfies { readonly [K in LimitReason]: string };
-
-/** What the task may use of `name`: its limit, else what it asked for. A volume has a size of its
- * own. */
-function limitation(run: RunRow, name: "mem" | "disk"): mesos.TaskResourceLimitation {
-  const task = decodeStored("mesos.v1.TaskInfo", run.info);
-  const limit = task.limits?.[name]?.value;
-  let asked = 0;
-  for (const resource of task.resources ?? []) {
-    if (resource.name === name && resource.disk === undefined) asked += resource.scalar?.value ?? 0;
-  }
-  return {
-    resources: [{ name, type: "SCALAR", scalar: { value: limit ?? asked }, role: "*" }],
-  };
+/** Reports the amount that the task exceeded: its limit, or else its request. */
+function limitation(task: mesos.TaskInfo, limit: LimitReason): Partial<StatusFacts> {
+  const { name, reason } = LIMITS[limit];
+  const scalar = { value: task.limits?.[name]?.value ?? amountWithoutVolumes(task, name) };
+  return { reason, limitation: { resources: [{ name, type: "SCALAR", scalar, role: "*" }] } };
 }
 
 /** Signals as Mesos prints them: the words of strsignal(3) on Linux. */
-const words: Readonly<Record<string, string>> = {
+const SIGNAL_WORDS: Readonly<Record<string, string>> = {
   SIGHUP: "Hangup",
   SIGINT: "Interrupt",
   SIGQUIT: "Quit",
@@ -381,8 +352,3 @@ const words: Readonly<Record<string, string>> = {
   SIGPWR: "Power failure",
   SIGSYS: "Bad system call",
 };
-
-/** `signal`: like "SIGTERM". A name without words of its own is printed as it is. */
-function signalWords(signal: string): string {
-  return words[signal] ?? signal;
-}

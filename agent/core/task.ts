@@ -11,26 +11,26 @@ export function taskOf(run: RunRow): mesos.Task {
   const info = decodeStored("mesos.v1.TaskInfo", run.info);
   const status =
     run.status === undefined ? undefined : decodeStored("mesos.v1.TaskStatus", run.status);
-  const { name, task_id, agent_id, resources, labels, discovery, container, limits } = info;
-  const { health_check } = info;
+  const { name, task_id, agent_id, health_check } = info;
   return {
     name,
     task_id,
     framework_id: { value: run.frameworkId },
     agent_id,
     state: status?.state ?? "TASK_STAGING",
-    ...(status === undefined
-      ? {}
-      : {
-          statuses: [status],
-          status_update_state: status.state,
-          ...(status.uuid === undefined ? {} : { status_update_uuid: status.uuid }),
-        }),
+    statuses: status && [status],
+    status_update_state: status?.state,
+    status_update_uuid: status?.uuid,
     // A command task's executor is nobody's but the agent's.
-    ...(run.parentId === undefined ? {} : { executor_id: { value: run.executorId } }),
-    ...defined({ resources, labels, discovery, container, limits }),
-    ...defined({ user: info.command?.user, kill_policy: info.kill_policy }),
-    ...(health_check !== undefined && { health_check: healthCheckWithoutSecrets(health_check) }),
+    executor_id: run.parentId && { value: run.executorId },
+    resources: info.resources,
+    labels: info.labels,
+    discovery: info.discovery,
+    container: info.container,
+    limits: info.limits,
+    user: info.command?.user,
+    kill_policy: info.kill_policy,
+    health_check: health_check && healthCheckWithoutSecrets(health_check),
   };
 }
 
@@ -58,12 +58,4 @@ function uuidOf({ uuid }: PendingUpdate): Uint8Array {
   const bytes = decodeBase64(uuid);
   assert(bytes.ok, "a stored uuid is base64");
   return bytes.value;
-}
-
-/** Without the members that are undefined: unset is absent. */
-function defined<T extends object>(members: T): { [K in keyof T]: Exclude<T[K], undefined> } {
-  return Object.fromEntries(
-    Object.entries(members).filter(([, value]) => value !== undefined),
-    // `fromEntries` forgets the keys; these are the members of T that are there.
-  ) as { [K in keyof T]: Exclude<T[K], undefined> };
 }

@@ -2,20 +2,18 @@
  * Status updates: each is a row from the moment it is made until its uuid is acknowledged.
  * `report.ts` sends them.
  */
-import type { ExecutorId, FrameworkId, TaskId } from "../../worker/protocol/ids.ts";
+import type { ExecutorId, FrameworkId } from "../../worker/protocol/ids.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { encodeBase64 } from "../../worker/protocol/wire/base64.ts";
 import { encodeJson } from "../../worker/protocol/wire/json.ts";
-import type { RunRow, UpdateRow } from "./rows.ts";
+import type { RunKey, RunRow, UpdateRow } from "./rows.ts";
 import { type AgentState, newSeq, newUuid, type StepContext } from "./state.ts";
 import type { StatusFacts } from "./status.ts";
 import { decodeStored } from "./stored.ts";
 
 /** Which task and run an update is about; the run need not be here. */
-export interface UpdateSubject {
+export interface UpdateSubject extends RunKey {
   readonly frameworkId: FrameworkId;
-  readonly taskId: TaskId;
-  readonly runNumber: string;
   /** Of a run that is here. */
   readonly executorId?: ExecutorId;
 }
@@ -94,15 +92,15 @@ export function resumeUpdates(
 }
 
 /** The run with a status that was made of it. */
-export function told(run: RunRow, status: string): RunRow {
+export function withStatus(run: RunRow, status: string): RunRow {
   if (run.status === undefined) return { ...run, status };
   return { ...run, status, earlierStatuses: [...(run.earlierStatuses ?? []), run.status] };
 }
 
 /** The same where the state may be the one of before: then the last status is kept. */
-export function toldAgain(run: RunRow, status: string): RunRow {
+export function withRepeatedStatus(run: RunRow, status: string): RunRow {
   const isAgain = run.status !== undefined && stateIn(run.status) === stateIn(status);
-  return isAgain ? { ...run, status } : told(run, status);
+  return isAgain ? { ...run, status } : withStatus(run, status);
 }
 
 function stateIn(status: string): mesos.TaskState {

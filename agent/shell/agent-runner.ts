@@ -13,7 +13,7 @@ import { containersToRecover } from "../core/recovery.ts";
 import { outlivesMachine, type VolumeName } from "../core/rows.ts";
 import { type AgentState, save } from "../core/state.ts";
 import { Checker, type CheckRequest } from "../task-checks/checker.ts";
-import { type Checkpoint, describeCheckpointError, isForRoom } from "./checkpoint.ts";
+import { type Checkpoint, describeCheckpointError, isDiskFull } from "./checkpoint.ts";
 import type { ClientContainers } from "./containers/client-containers.ts";
 import type { ExecutorStreams } from "./executor-streams.ts";
 import type { History } from "./history.ts";
@@ -131,7 +131,7 @@ export class AgentRunner {
       const committed = checkpoint.commit(changes, { sync, save: () => save(state) });
       if (!committed.ok) {
         const { error } = committed;
-        return err({ message: describeCheckpointError(error), isDiskFull: isForRoom(error) });
+        return err({ message: describeCheckpointError(error), isDiskFull: isDiskFull(error) });
       }
       history.forget(changes, state);
     }

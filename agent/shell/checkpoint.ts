@@ -34,12 +34,12 @@ import { crc32 } from "node:zlib";
 import { assert } from "../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { Change, Row } from "../../worker/std/table.ts";
-import { keyOf, type Rows, type StoredRows, type TableName } from "../core/rows.ts";
+import { keyOf, type Rows, rowsByTable, type StoredRows, type TableName } from "../core/rows.ts";
 import { noRows } from "../core/state.ts";
 import { errnoOf } from "./errno.ts";
 import { reserveSpace } from "./reserve-space.ts";
 
-export type CheckpointError =
+type CheckpointError =
   | {
       readonly code: "FILE_FAILED";
       readonly path: string;
@@ -52,7 +52,7 @@ export type CheckpointError =
 
 const FORMAT = 1;
 /** What stops a write for as long as the disk is full, or its owner's share of it. */
-const NO_ROOM = ["ENOSPC", "EDQUOT"];
+const DISK_FULL = ["ENOSPC", "EDQUOT"];
 /** Some hundred commits. */
 const RESERVE_BYTES = 1024 * 1024;
 /** Commits without `sync` are on disk after this time. */
@@ -80,7 +80,6 @@ export class Checkpoint {
   #journal: number;
   #file: number;
   #journalBytes: number;
-  #snapshotBytes: number;
   /** The journal's length from which on it is replaced. */
   #compactAtBytes: number;
   /** The journal's length up to which the disk has room for it, if it could be reserved. */
@@ -96,7 +95,6 @@ export class Checkpoint {
     this.#journal = place.journal;
     this.#file = place.file;
     this.#journalBytes = place.journalBytes;
-    this.#snapshotBytes = place.snapshotBytes;
     this.#compactAtBytes = compactAt(place.snapshotBytes);
     this.#reserve();
   }
@@ -128,7 +126,7 @@ export class Checkpoint {
   }
 
   /**
-   * Writes the Changes down. After an error nothing may be acted on. Where `isForRoom`, the same
+   * Writes the Changes down. After an error nothing may be acted on. Where `isDiskFull`, the same
    * call may be made again; else the process has to end, and the next one sees the state before
    * (or, when only the sync failed, after) these Changes.
    *
@@ -182,10 +180,7 @@ export class Checkpoint {
 
   /** A failure is not told here: the disk is full or broken, and the next commit says so. */
   #syncLate(): void {
-    guarded(journalPath(this.#directory, this.#journal), "sync", () => {
-      this.#sync();
-      return ok(undefined);
-    });
+    guarded(journalPath(this.#directory, this.#journal), "sync", () => ok(this.#sync()));
   }
 
   /** Where there is no room for a snapshot, or no descriptor, the journal goes on growing. */
@@ -197,7 +192,7 @@ export class Checkpoint {
       // Before the snapshot that names it: afterwards nothing else may be written to.
       rmSync(path, { force: true });
       file = openSync(path, "a", 0o600);
-      this.#snapshotBytes = writeSnapshot(this.#directory, { journal, rows });
+      this.#compactAtBytes = compactAt(writeSnapshot(this.#directory, { journal, rows }));
     } catch {
       if (file !== undefined) closeSync(file);
       rmSync(path, { force: true });
@@ -212,15 +207,14 @@ export class Checkpoint {
     rmSync(journalPath(this.#directory, this.#journal), { force: true });
     this.#journal = journal;
     this.#journalBytes = 0;
-    this.#compactAtBytes = compactAt(this.#snapshotBytes);
     this.#reserve();
   }
 }
 
 /** Whether the same commit may succeed later, when there is room on the disk. */
-export function isForRoom(error: CheckpointError): boolean {
+export function isDiskFull(error: CheckpointError): boolean {
   const { code } = error;
-  return code === "FILE_FAILED" && error.operation === "write" && NO_ROOM.includes(error.errno);
+  return code === "FILE_FAILED" && error.operation === "write" && DISK_FULL.includes(error.errno);
 }
 
 function compactAt(snapshotBytes: number): number {
@@ -270,17 +264,7 @@ function replay(
     entries.push(...(line.value as readonly Entry[]));
   }
   if (journalBytes < bytes.length) ftruncateSync(file, journalBytes);
-  const rows: StoredRows = {
-    agent: replayTable("agent", snapshot, entries),
-    framework: replayTable("framework", snapshot, entries),
-    run: replayTable("run", snapshot, entries),
-    update: replayTable("update", snapshot, entries),
-    completedRun: replayTable("completedRun", snapshot, entries),
-    resources: replayTable("resources", snapshot, entries),
-    volumeRemoval: replayTable("volumeRemoval", snapshot, entries),
-    drain: replayTable("drain", snapshot, entries),
-    executor: replayTable("executor", snapshot, entries),
-  };
+  const rows = rowsByTable((name) => replayTable(name, snapshot, entries));
   return ok({ rows, file, journalBytes });
 }
 
@@ -342,15 +326,10 @@ type Line =
   | { readonly whole: false };
 
 function readLines(text: string): Line[] {
-  const lines: Line[] = [];
-  let from = 0;
-  while (from < text.length) {
-    const end = text.indexOf("\n", from);
-    const line = text.slice(from, end < 0 ? text.length : end);
-    lines.push(end < 0 ? { whole: false } : readLine(line));
-    from = end < 0 ? text.length : end + 1;
-  }
-  return lines;
+  const parts = text.split("\n");
+  const isTorn = parts.pop() !== "";
+  const lines = parts.map(readLine);
+  return isTorn ? [...lines, { whole: false }] : lines;
 }
 
 function readLine(line: string): Line {

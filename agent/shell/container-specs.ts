@@ -9,7 +9,6 @@ import {
   type ContainerId,
   type ContainerSpec,
   containerId as checkedContainerId,
-  type UserRange,
 } from "../containerizer/containerizer.ts";
 import { launchOf } from "../core/container-launch.ts";
 import {
@@ -25,14 +24,12 @@ import { volumesOf } from "../core/volumes.ts";
 import { type SandboxPlace, sandboxPath, taskSandboxPath } from "./sandbox.ts";
 import { volumeMounts } from "./volumes.ts";
 
-export interface ContainerSpecsOptions {
+interface ContainerSpecsOptions {
   readonly state: AgentState;
   readonly workDirectory: string;
   /** Advertised port. */
   readonly port: number;
   readonly taskDefaults: TaskDefaults;
-  /** Those that containers which are not Docker's have of their own; undefined: the machine's. */
-  readonly users: UserRange | undefined;
 }
 
 export class ContainerSpecs {
@@ -81,9 +78,12 @@ export class ContainerSpecs {
     const { state, port, taskDefaults } = this.#options;
     const { containerId, agentId, framework, task, executor } = launch;
     return containerSpec(framework, task, {
-      ...{ containerId, agentId, port, ip: state.facts.ip },
+      containerId,
+      agentId,
+      port,
+      ip: state.facts.ip,
       operatorEnvironment: taskDefaults.environment,
-      ...(executor === undefined ? {} : { executor: executor.info }),
+      executor: executor?.info,
       sandboxDirectory: this.sandboxPath(launch),
       user: userOf(launch, taskDefaults),
       ...this.#shared(launch),
@@ -120,17 +120,14 @@ export function placeOf(launch: Launch): SandboxPlace {
   };
 }
 
+interface UserSource extends Pick<Launch, "framework"> {
+  readonly task?: mesos.TaskInfo;
+  readonly executor?: { readonly info: mesos.ExecutorInfo };
+}
+
 /** Undefined: the agent's own. An empty name names nobody, as in Mesos. */
 export function userOf(
-  {
-    framework,
-    task,
-    executor,
-  }: {
-    readonly framework: mesos.FrameworkInfo;
-    readonly task?: mesos.TaskInfo;
-    readonly executor?: { readonly info: mesos.ExecutorInfo };
-  },
+  { framework, task, executor }: UserSource,
   { switchUser }: Pick<TaskDefaults, "switchUser">,
 ): string | undefined {
   const named = task?.command?.user || executor?.info.command?.user;

@@ -13,18 +13,15 @@ const WAITING_BYTES = 16 * 1024 * 1024;
 /** http-semantics 7.2: the first one comes after this time, not at once. */
 const HEARTBEAT_MS = 30 * 60 * 1_000;
 
-export interface ExecutorStream {
-  readonly connection: number;
-  /** What is sent, record by record; ends when the stream is closed, or `signal` aborts. */
-  records(signal: AbortSignal): AsyncGenerator<Uint8Array>;
-}
+/** Encodes an event as one record. */
+type Encode = (event: executor.Event) => Uint8Array;
 
 export class ExecutorStreams {
   readonly #streams = new Map<number, Stream>();
   #last = 0;
 
   /** `encode`: an event as one record. `ended`: called once, however it ended. */
-  open(encode: (event: executor.Event) => Uint8Array, ended: () => void): ExecutorStream {
+  open(encode: Encode, ended: () => void): Stream {
     const connection = ++this.#last;
     const stream = new Stream(connection, encode, () => {
       this.#streams.delete(connection);
@@ -49,9 +46,9 @@ export class ExecutorStreams {
   }
 }
 
-class Stream implements ExecutorStream {
+class Stream {
   readonly connection: number;
-  readonly #encode: (event: executor.Event) => Uint8Array;
+  readonly #encode: Encode;
   readonly #ended: () => void;
   readonly #heartbeat: NodeJS.Timeout;
   #waiting: Uint8Array[] = [];
@@ -59,11 +56,7 @@ class Stream implements ExecutorStream {
   #isOpen = true;
   #wake: () => void = () => {};
 
-  constructor(
-    connection: number,
-    encode: (event: executor.Event) => Uint8Array,
-    ended: () => void,
-  ) {
+  constructor(connection: number, encode: Encode, ended: () => void) {
     this.connection = connection;
     this.#encode = encode;
     this.#ended = ended;
@@ -92,6 +85,7 @@ class Stream implements ExecutorStream {
     this.#ended();
   }
 
+  /** Ends when the stream is closed or `signal` aborts. */
   async *records(signal: AbortSignal): AsyncGenerator<Uint8Array> {
     const stop = (): void => this.close();
     signal.addEventListener("abort", stop, { once: true });

@@ -17,13 +17,7 @@ import type { FrameworkId } from "../../worker/protocol/ids.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { Change, Row } from "../../worker/std/table.ts";
 import type { ContainerId } from "../containerizer/containerizer.ts";
-import {
-  type CompletedRunRow,
-  type ExecutorRow,
-  type FrameworkRow,
-  keyOf,
-  type RunRow,
-} from "../core/rows.ts";
+import type { CompletedRunRow, ExecutorRow, FrameworkRow, RunRow } from "../core/rows.ts";
 import type { AgentState } from "../core/state.ts";
 import { errnoOf } from "./errno.ts";
 
@@ -49,11 +43,11 @@ export class History {
 
   /** Before these Changes are committed. The error is a sentence; nothing depends on it. */
   keep(changes: readonly Change[]): Result<void, string> {
-    for (const { table, before, after } of changes) {
+    for (const { table, key, before, after } of changes) {
       if (before === undefined || after !== undefined || !isKind(table)) continue;
-      // The row of a table is one of that table's rows.
-      const key = keyOf[table](before as RunRow & ExecutorRow & FrameworkRow);
-      const written = this.#write(nameOf(table, key), before);
+      const path = join(this.#directory, nameOf(table, key));
+      const text = JSON.stringify(before);
+      const written = guarded(path, () => writeFileSync(path, text, { mode: 0o600 }));
       if (!written.ok) return written;
     }
     return ok(undefined);
@@ -85,11 +79,6 @@ export class History {
 
   async framework(id: FrameworkId): Promise<FrameworkRow | undefined> {
     return (await this.#read("framework", id)) as FrameworkRow | undefined;
-  }
-
-  #write(name: string, row: Row): Result<void, string> {
-    const path = join(this.#directory, name);
-    return guarded(path, () => writeFileSync(path, JSON.stringify(row), { mode: 0o600 }));
   }
 
   /** Our own writing, so it has the shape it was written in. A torn file is no file. */

@@ -57,7 +57,7 @@ export class Launcher {
   readonly #fetches = new Map<ContainerId, AbortController>();
   /** Sandboxes that were fetched into, until their launch. */
   readonly #fetched = new Map<ContainerId, string>();
-  readonly #gate = new Gate(FETCHES_AT_ONCE);
+  readonly #fetchSlots = new Semaphore(FETCHES_AT_ONCE);
 
   constructor(options: LauncherOptions) {
     this.#options = options;
@@ -68,7 +68,7 @@ export class Launcher {
     const { containerId } = launch;
     const abort = new AbortController();
     this.#fetches.set(containerId, abort);
-    const fetched = await this.#gate.pass(async () =>
+    const fetched = await this.#fetchSlots.run(async () =>
       abort.signal.aborted ? undefined : await this.#fetch(launch, abort.signal),
     );
     this.#fetches.delete(containerId);
@@ -156,7 +156,10 @@ export class Launcher {
     this.#linkLatest(launch);
     const directory = sandbox.value;
     const fetched = await fetchUris({
-      ...{ uris, directory, signal, workDirectory: this.#options.workDirectory },
+      uris,
+      directory,
+      signal,
+      workDirectory: this.#options.workDirectory,
       places: this.#options.taskDefaults,
       account: account.value,
       outward: this.#options.outward,
@@ -224,7 +227,7 @@ function clear(path: string): Result<void, string> {
 }
 
 /** Lets a bounded number of pieces of work run at one time, in the order in which they came. */
-class Gate {
+class Semaphore {
   #free: number;
   readonly #waiting: (() => void)[] = [];
 
@@ -232,7 +235,7 @@ class Gate {
     this.#free = atOnce;
   }
 
-  async pass<T>(work: () => Promise<T>): Promise<T> {
+  async run<T>(work: () => Promise<T>): Promise<T> {
     if (this.#free > 0) this.#free--;
     else await new Promise<void>((resolve) => this.#waiting.push(resolve));
     try {

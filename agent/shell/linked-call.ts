@@ -51,7 +51,7 @@ export interface CallPort {
 export type Piece = Omit<link.CallReply, "agent_id" | "session_id" | "call_id">;
 
 const LOST_MS = 60_000;
-const PAUSE_MOST_MS = 2_000;
+const BACKOFF_CAP_MS = 2_000;
 /** A call that is answered sooner than that costs no request beside its answer. */
 const PATIENCE_MS = 1_000;
 /** Shorter than the 30 s of silence after which a relay gives up a call. */
@@ -225,7 +225,7 @@ class LinkedCall {
   async #wait(failure: Failure, failures: number): Promise<boolean> {
     if (failure.type === "GONE" || performance.now() - this.#heardMs > LOST_MS) this.close();
     const { signal } = this;
-    const delayMs = backoffMs(failures, PAUSE_MOST_MS, Math.random());
+    const delayMs = backoffMs(failures, BACKOFF_CAP_MS, Math.random());
     return await sleep(delayMs, true, { signal }).catch(() => false);
   }
 }

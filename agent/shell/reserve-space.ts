@@ -1,11 +1,10 @@
 /** Room on the disk that is kept for the day on which there is none. */
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-/** The descriptor's number in the tool. */
-const TARGET = 3;
+type ByteRange = { readonly offset: number; readonly length: number };
 
 /** What an agent writes until it has found its tasks, many times over. */
 const START_BYTES = 512 * 1024;
@@ -19,16 +18,8 @@ const START_INODES_FOLDER = "start-inodes";
  * call. The file's length stays as it is. Does not wait. Where it is not to be had (a full disk, a
  * file system that cannot, no such tool) the file grows as it would have.
  */
-export function reserveSpace(
-  file: number,
-  { offset, length }: { readonly offset: number; readonly length: number },
-): void {
-  const range = ["--offset", String(offset), "--length", String(length)];
-  const child = spawn("fallocate", ["--keep-size", ...range, `/proc/self/fd/${TARGET}`], {
-    stdio: ["ignore", "ignore", "ignore", file],
-  });
-  child.on("error", () => {});
-  child.unref();
+export function reserveSpace(file: number, range: ByteRange): void {
+  fallocate(file, "--keep-size", range).unref();
 }
 
 /**
@@ -36,14 +27,19 @@ export function reserveSpace(
  * zeros; its length stays. Resolves when it is done, or cannot be.
  */
 export function releaseBeginning(file: number, length: number): Promise<void> {
-  const range = ["--offset", "0", "--length", String(length)];
-  const child = spawn("fallocate", ["--punch-hole", ...range, `/proc/self/fd/${TARGET}`], {
-    stdio: ["ignore", "ignore", "ignore", file],
-  });
+  const child = fallocate(file, "--punch-hole", { offset: 0, length });
   return new Promise((resolve) => {
     child.once("error", () => resolve());
     child.once("close", () => resolve());
   });
+}
+
+function fallocate(file: number, mode: string, { offset, length }: ByteRange): ChildProcess {
+  const range = ["--offset", String(offset), "--length", String(length)];
+  const child = spawn("fallocate", [mode, ...range, "/proc/self/fd/3"], {
+    stdio: ["ignore", "ignore", "ignore", file],
+  });
+  return child.on("error", () => {});
 }
 
 /** For the next start: an agent that cannot start on a full disk would leave its tasks alone. */

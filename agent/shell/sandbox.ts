@@ -37,7 +37,7 @@ export function taskSandboxPath(executorSandbox: string, containerId: string): s
   return join(executorSandbox, "containers", containerId);
 }
 
-export interface SandboxContent {
+interface SandboxContent {
   /** Owner; undefined: the agent's own. */
   readonly user: string | undefined;
   /** The ids of a container's own that the user is among; undefined: he is the machine's. */
@@ -59,12 +59,11 @@ export function makeSandbox(
 }
 
 /** Points `latest` at a sandbox that is there. False: it points where it did, or nowhere. */
-export function linkLatest(workDirectory: string, place: SandboxPlace): boolean {
+export function linkLatest(workDirectory: string, place: SandboxPlace): void {
   try {
     link(join(runsPath(workDirectory, place), "latest"), place.containerId);
-    return true;
   } catch {
-    return false;
+    // The sandbox can still be found by its container's id.
   }
 }
 
@@ -78,9 +77,8 @@ export function makeExecutorSandbox(
   return guarded(path, () => {
     if (existsSync(join(path, "tasks"))) return ok(path);
     mkdirSync(join(path, "containers"), { recursive: true, mode: 0o755 });
-    const linked = linkVolumes(workDirectory, path, {
-      ...{ volumes: content.volumes, account: accountOf(content) },
-    });
+    const account = accountOf(content);
+    const linked = linkVolumes(workDirectory, path, { volumes: content.volumes, account });
     if (!linked.ok) return linked;
     mkdirSync(join(path, "tasks"), { mode: 0o755 });
     link(join(runsPath(workDirectory, place), "latest"), place.containerId);

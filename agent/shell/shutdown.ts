@@ -15,8 +15,8 @@ import { describeWorkDirectoryError, takeWorkDirectory } from "./work-directory.
 
 /** The kernel tells the time of its start in whole seconds. */
 const CLOCK_SLACK_SECONDS = 2;
-const LOOK_MS = 100;
-const SAY_MS = 5_000;
+const POLL_MS = 100;
+const PROGRESS_MS = 5_000;
 /** Killing all tasks takes milliseconds. After this long, the next start reports their ends. */
 const PARENT_ENDED_DEADLINE_MS = 1_000;
 /** Covers the tasks' grace periods and a few retries of their last updates. */
@@ -106,8 +106,8 @@ export async function shutDownRunning(
   say(`process ${pid} ends its tasks`);
   let saidMs = performance.now();
   while (isAgent(pid, join(path, "meta", "pid"))) {
-    await sleep(LOOK_MS);
-    if (performance.now() - saidMs < SAY_MS) continue;
+    await sleep(POLL_MS);
+    if (performance.now() - saidMs < PROGRESS_MS) continue;
     saidMs = performance.now();
     say(`process ${pid} still waits for its tasks, or for the master to hear of their ends`);
   }

@@ -117,11 +117,13 @@ export function volumeMounts(
   const elsewhere = found.filter(({ containerPath }) => containerPath.startsWith("/"));
   return {
     agentFolders: found.map(({ path, readOnly, isInUse }) => ({
-      ...{ path, readOnly },
+      path,
+      readOnly,
       ...(!isInUse && { isHandedOver: true }),
     })),
     volumes: elsewhere.map(({ path, containerPath, readOnly }) => ({
-      ...{ containerPath, readOnly },
+      containerPath,
+      readOnly,
       source: { kind: "AGENT", path },
     })),
   };

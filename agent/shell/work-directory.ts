@@ -36,7 +36,7 @@ export interface WorkDirectory {
   release(): void;
 }
 
-export type WorkDirectoryError =
+type WorkDirectoryError =
   | { readonly code: "UNUSABLE"; readonly path: string; readonly errno: string }
   /** `pid`: as the other agent wrote it down; undefined when it did not. */
   | { readonly code: "IN_USE"; readonly path: string; readonly pid: string | undefined }

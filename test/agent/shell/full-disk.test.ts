@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, describe, expect, test } from "vitest";
 import type { CompletedRunRow } from "../../../agent/core/rows.ts";
 import { noRows } from "../../../agent/core/state.ts";
-import { Checkpoint, isForRoom } from "../../../agent/shell/checkpoint.ts";
+import { Checkpoint, isDiskFull } from "../../../agent/shell/checkpoint.ts";
 import { assert } from "../../../worker/std/assert.ts";
 import type { Change } from "../../../worker/std/table.ts";
 import { requirement } from "../../support/require.ts";
@@ -68,7 +68,7 @@ describe.skipIf(root.missing)(root.title("a checkpoint on a full disk"), () => {
     let refused = commit();
     while (refused.ok) refused = commit();
     expect(rows.length).toBeGreaterThan(40);
-    expect(isForRoom(refused.error)).toBe(true);
+    expect(isDiskFull(refused.error)).toBe(true);
     expect(commit().ok).toBe(false);
     empty(path);
     expect(commit().ok).toBe(true);
