@@ -11,7 +11,14 @@ import { killRun, shutDownExecutor } from "./container-life.ts";
 import type { ExitReason } from "./effect.ts";
 import { sendToExecutor } from "./executor-events.ts";
 import { forgetExecutors } from "./executors.ts";
-import { type ContainerOwner, customExecutors, milliseconds, runOf, taskGraceMs } from "./facts.ts";
+import {
+  type ContainerOwner,
+  customExecutors,
+  milliseconds,
+  runOf,
+  taskGraceMs,
+  taskInfo,
+} from "./facts.ts";
 import { putFramework, runTask, runTaskGroup } from "./launch.ts";
 import { EXECUTOR_SHUTDOWN_GRACE_MS, EXECUTOR_SHUTDOWN_KEPT_MS } from "./limits.ts";
 import { applyOperation } from "./operations.ts";
@@ -240,7 +247,7 @@ function startDrain(state: AgentState, context: StepContext, command: link.Comma
     if (isAbandoned(run)) continue;
     // Without a maximum, a kill in progress keeps its grace period.
     const graceMs =
-      longestMs === undefined ? undefined : Math.min(taskGraceMs(state, run), longestMs);
+      longestMs === undefined ? undefined : Math.min(taskGraceMs(taskInfo(state, run)), longestMs);
     killRun(state, context, run, { cause: "KILLED", graceMs });
   }
 }

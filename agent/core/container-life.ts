@@ -318,7 +318,8 @@ function cancelLaunch(
   const { containerId } = cancelled;
   store(state, cancelled);
   if (stage === "LAUNCHING") {
-    if (hasImage(containerOf(cancelled))) context.effects.push({ type: "DESTROY", containerId });
+    if (hasImage(containerOf(state, cancelled)))
+      context.effects.push({ type: "DESTROY", containerId });
     return;
   }
   if (stage === "FETCHING") context.effects.push({ type: "CANCEL_FETCH", containerId });
@@ -389,7 +390,7 @@ function startKilling(state: AgentState, context: StepContext, run: RunningRow, 
   const before = isReported
     ? withStatus(run, report(state, context, run, aliveStatus(state, run, "TASK_KILLING")))
     : run;
-  const graceMs = kill.graceMs ?? kill.defaultGraceMs ?? taskGraceMs(state, run);
+  const graceMs = kill.graceMs ?? kill.defaultGraceMs ?? taskGraceMs(taskInfo(state, run));
   const { startedMs } = run.stage;
   if (graceMs <= 0) {
     destroy(state, context, { ...before, stage: { state: "DESTROYING", cause, startedMs } });

@@ -31,11 +31,11 @@ export function handOver(state: AgentState, context: StepContext, row: ExecutorR
   for (const run of queued) {
     state.run.put({ ...run, stage: { state: "ENTRUSTED" } });
     if (run.entrustedBy === "LAUNCH") {
-      sendToExecutor(state, context, containerId, launchEvent(run));
+      sendToExecutor(state, context, containerId, launchEvent(state, run));
     } else if (!groups.has(run.runNumber)) {
       groups.add(run.runNumber);
       const group = queued.filter(({ runNumber }) => runNumber === run.runNumber);
-      sendToExecutor(state, context, containerId, launchGroupEvent(row, group));
+      sendToExecutor(state, context, containerId, launchGroupEvent(state, row, group));
     }
   }
   return queued.length > 0;

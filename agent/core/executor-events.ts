@@ -3,6 +3,7 @@ import type { TaskId } from "../../worker/protocol/ids.ts";
 import type * as executor from "../../worker/protocol/v1/executor.ts";
 import { defined } from "../../worker/std/assert.ts";
 import type { ContainerId } from "../containerizer/containerizer.ts";
+import { taskInfo } from "./facts.ts";
 import type { AskedKill, ExecutorRow, RunRow } from "./rows.ts";
 import { type AgentState, registeredAgent, type StepContext } from "./state.ts";
 import { decodeStored } from "./stored.ts";
@@ -44,17 +45,18 @@ export function subscribedEvent(state: AgentState, row: ExecutorRow): executor.E
   };
 }
 
-export function launchEvent(run: RunRow): executor.Event {
-  return { type: "LAUNCH", launch: { task: decodeStored("mesos.v1.TaskInfo", run.info) } };
+export function launchEvent(state: AgentState, run: RunRow): executor.Event {
+  return { type: "LAUNCH", launch: { task: taskInfo(state, run) } };
 }
 
 /** In a group every task names its executor, as Mesos' master has it. */
-export function launchGroupEvent(row: ExecutorRow, runs: readonly RunRow[]): executor.Event {
+export function launchGroupEvent(
+  state: AgentState,
+  row: ExecutorRow,
+  runs: readonly RunRow[],
+): executor.Event {
   const info = decodeStored("mesos.v1.ExecutorInfo", row.info);
-  const tasks = runs.map((run) => ({
-    ...decodeStored("mesos.v1.TaskInfo", run.info),
-    executor: info,
-  }));
+  const tasks = runs.map((run) => ({ ...taskInfo(state, run), executor: info }));
   return { type: "LAUNCH_GROUP", launch_group: { task_group: { tasks } } };
 }
 

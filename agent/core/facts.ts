@@ -116,15 +116,17 @@ export function mayHaveContainer(owner: ContainerOwner): boolean {
 }
 
 /** As the framework described it; absent: its container is a plain one. */
-export function containerOf(owner: ContainerOwner): mesos.ContainerInfo | undefined {
+export function containerOf(
+  state: AgentState,
+  owner: ContainerOwner,
+): mesos.ContainerInfo | undefined {
   return isExecutor(owner)
     ? decodeStored("mesos.v1.ExecutorInfo", owner.info).container
-    : decodeStored("mesos.v1.TaskInfo", owner.info).container;
+    : taskInfo(state, owner).container;
 }
 
 /** The time from SIGTERM to SIGKILL that a task was launched with (http-semantics 17.2). */
-export function taskGraceMs(state: AgentState, run: RunRow): number {
-  const { kill_policy, container } = taskInfo(state, run);
+export function taskGraceMs({ kill_policy, container }: mesos.TaskInfo): number {
   return milliseconds(kill_policy?.grace_period) ?? stopTimeoutMs(container) ?? KILL_GRACE_MS;
 }
 

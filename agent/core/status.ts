@@ -291,11 +291,12 @@ function containerStatus(state: AgentState, run: RunRow): mesos.ContainerStatus 
 }
 
 /** A container with addresses of its own is on the network that its task named, if it named one. */
-function networkInfo(state: AgentState, { ipAddresses, info }: RunRow): mesos.NetworkInfo {
+function networkInfo(state: AgentState, run: RunRow): mesos.NetworkInfo {
+  const { ipAddresses } = run;
   if (ipAddresses === undefined) {
     return { ip_addresses: [{ protocol: "IPv4", ip_address: state.facts.ip }] };
   }
-  const [named] = decodeStored("mesos.v1.TaskInfo", info).container?.network_infos ?? [];
+  const [named] = taskInfo(state, run).container?.network_infos ?? [];
   const addresses = ipAddresses.map((address): mesos.NetworkInfoIPAddress => {
     return { protocol: address.includes(":") ? "IPv6" : "IPv4", ip_address: address };
   });

@@ -45,7 +45,7 @@ export interface FilesRoot {
 }
 
 /** A regular file in a sandbox, opened for reading: whoever asked for it closes it. */
-interface OpenFile {
+export interface OpenFile {
   readonly file: FileHandle;
   readonly size: bigint;
 }

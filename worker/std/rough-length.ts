@@ -5,7 +5,7 @@ export function roughLength(value: unknown): number {
   if (value instanceof Uint8Array) return Math.ceil((value.length * 4) / 3);
   let length = 2;
   for (const [name, member] of Object.entries(value))
-    length += name.length + 4 + roughLength(member);
+    if (member !== undefined) length += name.length + 4 + roughLength(member);
   return length;
 }
 

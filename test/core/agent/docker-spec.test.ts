@@ -5,9 +5,7 @@ import { readParameters } from "../../../agent/core/docker-parameters.ts";
 import { dockerEnvironment, dockerPart } from "../../../agent/core/docker-spec.ts";
 import { taskGraceMs } from "../../../agent/core/facts.ts";
 import { launchObstacle } from "../../../agent/core/launch.ts";
-import type { RunRow } from "../../../agent/core/rows.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
-import { encodeJson } from "../../../worker/protocol/wire/json.ts";
 
 type Docker = Partial<mesos.ContainerInfoDockerInfo>;
 
@@ -175,8 +173,7 @@ test("what docker stop would wait is the grace of a task that has no kill policy
   const grace = (parameters: mesos.Parameter[], seconds?: number): number => {
     const kill_policy = { grace_period: { nanoseconds: BigInt(seconds ?? 0) * 1_000_000_000n } };
     const task = { ...taskOf({ parameters }), ...(seconds !== undefined && { kill_policy }) };
-    // Nothing else of the row is looked at.
-    return taskGraceMs({ info: encodeJson("mesos.v1.TaskInfo", task) } as RunRow);
+    return taskGraceMs(task);
   };
   const parameter = { key: "stop-timeout", value: "40" };
   assert.equal(grace([]), 3_000);
