@@ -44,15 +44,15 @@ import { SteadyClock } from "./shell/steady-clock.ts";
 import { describeWorkDirectoryError, takeWorkDirectory } from "./shell/work-directory.ts";
 import { CHECK_ARGUMENT, makeOneCheck } from "./task-checks/network.ts";
 
-// An agent shares its machine with tasks. By default V8 lets what is young grow to 48 MB as soon as
-// somebody polls the API; its first size is enough, at the cost of looking through it more often.
+// An agent shares its machine with tasks. By default V8 grows the young generation to 48 MB as soon
+// as a client polls the API. The initial size is enough, at the cost of more frequent collections.
 setFlagsFromString("--semi-space-growth-factor=1");
 waitForFarHosts();
 
 await main();
 
 async function main(): Promise<void> {
-  // Sent to where a task is, for one check of it.
+  // The agent runs itself with this argument to perform one check from a task's network.
   if (process.argv[2] === CHECK_ARGUMENT) return await makeOneCheck();
   const read = readCommandLine({
     args: process.argv.slice(2),
@@ -68,7 +68,7 @@ async function main(): Promise<void> {
       process.stdout.write(`rimrock-agent ${version} (speaks Mesos ${MESOS_VERSION})\n`);
       return;
     case "CHECK":
-      // Connections that are kept alive must not keep the process.
+      // Keep-alive connections must not delay the exit.
       return process.exit(await runChecks(read.value));
     case "SHUT_DOWN":
       return orRefuse(await shutDownRunning(read.value.workDirectory, print));

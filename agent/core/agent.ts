@@ -115,7 +115,7 @@ function take(state: AgentState, context: StepContext, input: Input): void {
   }
 }
 
-/** What a custom executor says. One that has ended meanwhile is not listened to. */
+/** Ignores the inputs of an executor that has ended. */
 function takeExecutor(state: AgentState, context: StepContext, input: ExecutorInput): void {
   const executor = customExecutor(state, input.containerId);
   if (executor === undefined) return;
@@ -143,10 +143,10 @@ function takeCommands(
   context: StepContext,
   commands: readonly link.Command[],
 ): void {
-  // The session was ended meanwhile: the master repeats them to the next one.
+  // The session has ended: the master will resend the commands to the next one.
   if (state.link.state === "UNREGISTERED") return;
-  // An agent that ends takes no more, unless it waits for the last acknowledgements. Then it takes
-  // all: a command that it left alone would at once be the answer to every poll that follows.
+  // An exiting agent takes no commands unless it is waiting for acknowledgements. Then it takes all
+  // of them, because the relay would answer every later poll at once with a skipped command.
   const ending = state.exitWhenEmpty?.type;
   if (ending !== undefined && ending !== "ASKED") return;
   runCommands(state, context, commands);
@@ -168,7 +168,7 @@ function exitWhenEmpty(state: AgentState, context: StepContext): void {
   if (state.exitWhenEmpty === undefined) return;
   for (const run of state.run.values()) if (isLive(run)) return;
   if (customExecutors(state).length > 0) return;
-  // There may be no next agent to tell what nobody has acknowledged.
+  // There may be no later agent process to resend unacknowledged updates.
   if (state.exitWhenEmpty.type === "ASKED" && state.update.size > 0) return;
   context.effects.push({ type: "EXIT", reason: state.exitWhenEmpty });
   state.exitWhenEmpty = undefined;

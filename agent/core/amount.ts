@@ -1,4 +1,4 @@
-/** How much of one kind resources have. */
+/** Sums of scalar resources. */
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 
 /** Sum of the scalar resources of this name, in its unit. */

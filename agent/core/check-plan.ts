@@ -10,15 +10,15 @@ const GRACE_S = 10;
 const FAILURES_TO_KILL = 3;
 
 export interface Plan {
-  /** From the task's start to the first one. */
+  /** From the task's start to the first check. */
   readonly delayMs: number;
-  /** From the end of one to the next. */
+  /** From the end of one check to the start of the next. */
   readonly intervalMs: number;
-  /** Undefined: as long as it takes. */
+  /** Undefined: no timeout. */
   readonly timeoutMs: number | undefined;
   /** From the task's start: failures before the first success do not count. */
   readonly graceMs: number;
-  /** In a row. */
+  /** Consecutive failures. */
   readonly failuresToKill: number;
 }
 
@@ -65,29 +65,29 @@ export function isHealthy(
   }
 }
 
-/** `statuses` is what the framework calls good; it may leave that to us. */
+/** `statuses`: the codes that the framework considers healthy, if it lists any. */
 function isGoodStatus(code: number, statuses: readonly number[] | undefined): boolean {
   if (statuses !== undefined && statuses.length > 0) return statuses.includes(code);
   return code >= 200 && code < 400;
 }
 
-/** A CheckInfo and a HealthCheck of one task are made apart from each other. */
+/** A task's CheckInfo and HealthCheck run independently. */
 export type CheckKind = "CHECK" | "HEALTH";
 
 export type CheckResult =
   | { readonly kind: "EXIT_CODE"; readonly code: number }
   | { readonly kind: "STATUS_CODE"; readonly code: number }
-  /** `why`: of a connection that did not succeed. */
+  /** `why`: the reason for a failed connection. */
   | { readonly kind: "CONNECTION"; readonly succeeded: boolean; readonly why?: string }
-  /** It came to nothing: it took too long, or could not be made. `why`: continues a sentence. */
+  /** The check timed out or could not run. `why` continues a sentence. */
   | { readonly kind: "NONE"; readonly why: string };
 
-/** What is told of a check before its first outcome, and of one that had none. */
+/** The status of a check that has no result. */
 export function emptyStatus(check: mesos.CheckInfo): mesos.CheckStatusInfo {
   return checkStatusInfo(check.type, { kind: "NONE", why: "" });
 }
 
-/** As the task's statuses have it. */
+/** Converts a result to the form that task statuses carry. */
 export function checkStatusInfo(
   type: mesos.CheckInfoType | undefined,
   result: CheckResult,

@@ -1,9 +1,8 @@
 /**
- * Checks and health checks of the tasks that the agent runs itself (http-semantics 16): when each
- * is made, what is told of its outcome, and when a task is killed for it. The shell makes them.
+ * Checks and health checks of the tasks that the agent runs itself (http-semantics 16): when they
+ * run, what is reported, and when a task is killed. The shell runs them.
  *
- * Nothing of it is on disk but what the task's framework was told last: after a restart of the
- * agent the failures are counted anew, and the checks begin again.
+ * Only the last reported result is stored. After a restart, checks and failure counts start again.
  */
 
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
@@ -29,7 +28,7 @@ import { addUpdate, withRepeatedStatus } from "./updates.ts";
 
 const kinds: readonly CheckKind[] = ["CHECK", "HEALTH"];
 
-/** Of a run that is RUNNING; `recovery.ts` starts those of runs that were so before. */
+/** Called when a run becomes RUNNING, or is recovered in that stage. */
 export function startChecks(state: AgentState, context: StepContext, run: RunRow): void {
   if (run.stage.state !== "RUNNING" || run.entrustedBy !== undefined) return;
   const task = taskInfo(state, run);
@@ -37,14 +36,14 @@ export function startChecks(state: AgentState, context: StepContext, run: RunRow
     const plan = planOf(task, kind);
     if (plan === undefined) continue;
     const firstMs = run.stage.startedMs + plan.delayMs;
-    // After a restart those of all tasks are overdue; made at one moment they would be a storm.
+    // After a restart all checks are overdue. Spread them out to avoid a burst.
     const isOverdue = firstMs < context.nowMs;
     const dueMs = isOverdue ? context.nowMs + context.random.next() * plan.intervalMs : firstMs;
     state.checkTimers.set(timerKey(run.containerId, kind), Math.ceil(dueMs));
   }
 }
 
-/** At the end of each step: starts and stops the checks of runs, and makes those that are due. */
+/** At the end of each step: starts and stops the checks of runs, and runs those that are due. */
 export function runDueChecks(state: AgentState, context: StepContext): void {
   followRuns(state, context);
   for (;;) {
@@ -59,11 +58,11 @@ export function runDueChecks(state: AgentState, context: StepContext): void {
   }
 }
 
-/** A run is checked from the step in which it is RUNNING to the one in which it is not. */
+/** A run is checked for as long as it is RUNNING. */
 function followRuns(state: AgentState, context: StepContext): void {
   for (const { table, before, after } of state.changes) {
     if (table !== "run") continue;
-    // The row of a table is one of that table's rows.
+    // A Change of this table holds run rows.
     const [was, is] = [before, after] as readonly (RunRow | undefined)[];
     if (was?.stage.state === is?.stage.state) continue;
     if (was?.stage.state === "RUNNING") stopChecks(state, context, was.containerId);
@@ -71,7 +70,7 @@ function followRuns(state: AgentState, context: StepContext): void {
   }
 }
 
-/** What is under way is of no interest any more. */
+/** Also cancels the checks in progress. */
 function stopChecks(state: AgentState, context: StepContext, containerId: ContainerId): void {
   for (const kind of kinds) {
     const key = timerKey(containerId, kind);
@@ -98,7 +97,7 @@ export function checkDone(
   else healthChecked(state, context, run, { plan, result });
 }
 
-/** Told when it differs from what was told last. */
+/** Reports a result only if it differs from the last one. */
 function checked(state: AgentState, context: StepContext, run: RunRow, result: CheckResult): void {
   const { check } = taskInfo(state, run);
   const status = checkStatusInfo(check?.type, result);

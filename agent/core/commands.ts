@@ -1,6 +1,6 @@
 /**
- * What the master asks for. Each command may come twice (its number says so) or late, and must then
- * do nothing, or the same. Commands that lack the part their type promises do nothing either.
+ * The master's commands. A command may arrive late or twice, so it must be safe to repeat. A
+ * command that lacks the field for its type does nothing.
  */
 import type { FrameworkId, TaskId } from "../../worker/protocol/ids.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
@@ -78,9 +78,7 @@ export function shutDown(state: AgentState, context: StepContext, reason: ExitRe
   }
 }
 
-/**
- * Carries out the commands of one poll's answer; a number that was carried out before is skipped.
- */
+/** Runs the commands of one poll, skipping the numbers that have already run. */
 export function runCommands(
   state: AgentState,
   context: StepContext,
@@ -97,7 +95,7 @@ export function runCommands(
   }
 }
 
-/** Of a framework that is known here: one that was shut down meanwhile does not return by this. */
+/** Ignores an unknown framework, so that an update cannot revive it after its shutdown. */
 function updateFramework(state: AgentState, _context: StepContext, command: link.Command): void {
   const info = command.update_framework?.framework;
   const id = info?.id && frameworkIdOf(info.id);
@@ -127,7 +125,7 @@ function acknowledge(state: AgentState, context: StepContext, command: link.Comm
   if (update === undefined) return;
   const run = runOf(state, update);
   if (run?.stage.state !== "ENDED") return;
-  // Terminal updates are made last: when none is younger, this was the terminal one.
+  // The terminal update comes last, so this was it if no later update exists.
   const rest = [...state.update.values()].filter((row) => isOfRun(row, update));
   if (rest.every((row) => row.seq < update.seq)) complete(state, run, context.nowMs);
 }
@@ -169,7 +167,7 @@ function isOfExecutor(row: ContainerOwner, ids: link.CommandShutdownExecutor): b
   return row.frameworkId === ids.framework_id.value && row.executorId === ids.executor_id.value;
 }
 
-/** Best effort, as in Mesos: only an executor that listens hears it. */
+/** Best effort, as in Mesos: the message is dropped unless the executor has an open stream. */
 function messageToExecutor(state: AgentState, context: StepContext, command: link.Command): void {
   const message = command.framework_message;
   if (message === undefined) return;
@@ -191,7 +189,7 @@ function shutdownGraceMs(state: AgentState, { parentId }: RunRow): number {
   return Math.max(graceMs - EXECUTOR_SHUTDOWN_KEPT_MS, 0);
 }
 
-/** Ends runs about which nobody is to be told. */
+/** Ends runs without reporting their ends. */
 export function abandon(
   state: AgentState,
   context: StepContext,
@@ -204,7 +202,7 @@ export function abandon(
   }
 }
 
-/** Says once that a run is not here. A run that was here and is completed needs no word. */
+/** Reports once that a run is unknown here. A completed run needs no report. */
 function reportMissing(
   state: AgentState,
   context: StepContext,
@@ -222,7 +220,7 @@ function reportMissing(
   addUpdate(state, context, subject, droppedStatus(state, subject, why));
 }
 
-// The ids of the link's messages were checked by the master: this is where they get their brand.
+// The master has validated the ids on the link, so they can be branded here.
 function frameworkIdOf(id: mesos.FrameworkID): FrameworkId {
   return id.value as FrameworkId;
 }
@@ -233,9 +231,9 @@ function subjectOf({ framework_id, task_id, run_number }: link.TaskKey): UpdateS
 }
 
 /**
- * Draining (http-semantics 13.3): the agent gets rid of its tasks and takes no new ones. It is
- * over when no run is left and every update is acknowledged; whether the agent is used again is
- * the master's affair. `whileDraining` (status.ts) is what the tasks' updates say meanwhile.
+ * Draining (http-semantics 13.3): the agent kills its tasks and accepts no new ones, until no run
+ * is left and every update is acknowledged. The master decides whether to use the agent again.
+ * `whileDraining` (status.ts) adjusts the updates in the meantime.
  */
 function startDrain(state: AgentState, context: StepContext, command: link.Command): void {
   const config = command.drain?.config;

@@ -18,16 +18,13 @@ import {
 import type { AgentState } from "./state.ts";
 import { dropUpdates } from "./updates.ts";
 
-/**
- * The run is over and acknowledged (or nobody is left to acknowledge it): only its sandbox stays.
- */
+/** Completes a run whose end is acknowledged, or never will be. Only its sandbox stays. */
 export function complete(state: AgentState, run: RunRow, nowMs: number): void {
   const { seq, containerId, agentId, frameworkId, taskId, executorId, runNumber, stage } = run;
   const endedMs = stage.state === "ENDED" ? stage.endedMs : nowMs;
   const pending = pendingUpdate(state, run);
   const isUnacknowledged = isAbandoned(run) || pending !== undefined;
-  // An abandoned run has no updates any more, and under a new agent id its number may be another
-  // run's.
+  // An abandoned run has no updates, and under a new agent id another run may have its number.
   if (!isAbandoned(run)) dropUpdates(state, (row) => isOfRun(row, run));
   state.run.delete(containerId);
   state.launchedTasks.delete(containerId);
@@ -46,7 +43,7 @@ export function complete(state: AgentState, run: RunRow, nowMs: number): void {
   dropOldestFrameworks(state);
 }
 
-/** Makes room for what `newest` brought beyond a bound. */
+/** Restores the bounds after `newest` was added. */
 function dropOldestRuns(state: AgentState, newest: CompletedRunRow): void {
   const ofFramework = [...state.completedRun.values()].filter(
     ({ frameworkId }) => frameworkId === newest.frameworkId,

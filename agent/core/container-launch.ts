@@ -1,6 +1,6 @@
 /**
- * A custom executor as a command task of its id: it is fetched, confined and started in the same
- * way. What it may use is its own and its tasks' together.
+ * Describes launches for the shell. A custom executor is fetched, isolated and started like a
+ * command task with its id, and may use its own resources plus those of its tasks.
  */
 
 import type { FrameworkId } from "../../worker/protocol/ids.ts";
@@ -44,7 +44,7 @@ export function executorGraceMs(info: mesos.ExecutorInfo, times: ExecutorTimes):
   return milliseconds(info.shutdown_grace_period) ?? times.shutdownGraceMs;
 }
 
-/** Where a task has a limit of its own, the executor's is the sum of limits, or of requests. */
+/** If any task has a limit, sums the limits, using the request where there is no limit. */
 function sumOfLimits(
   info: mesos.ExecutorInfo,
   tasks: readonly mesos.TaskInfo[],
@@ -61,7 +61,7 @@ function sumOfLimits(
   return Object.fromEntries(names.map((name) => [name, { value: sum(name) }]));
 }
 
-/** One that is gone may leave containers behind that are still ending. */
+/** The framework may be gone while its containers are still ending. */
 export function frameworkOf(state: AgentState, id: FrameworkId): mesos.FrameworkInfo {
   const row = state.framework.get(id);
   return row === undefined
@@ -84,7 +84,7 @@ export function launchOf(state: AgentState, owner: ContainerOwner): Launch {
   return { ...launch, executor: { containerId: executor.containerId, info } };
 }
 
-/** Keys (`volumeKey`), those of its executor among them; none where nobody knows the run. */
+/** The `volumeKey`s of a run and its executor. Empty for an unknown run. */
 export function volumesOfRun(state: AgentState, containerId: ContainerId): readonly string[] {
   const run = state.run.get(containerId);
   if (run === undefined) return [];
@@ -94,7 +94,7 @@ export function volumesOfRun(state: AgentState, containerId: ContainerId): reado
   return [...volumesOf(own), ...volumesOf(group)].map(volumeKey);
 }
 
-/** A container to be, and which of its volumes others have who came before it. */
+/** Marks the launch's volumes that earlier runs are still using. */
 export function withVolumesInUse(state: AgentState, launch: Launch): Launch {
   const { containerId, task, executor } = launch;
   const wanted = [...volumesOf(task.resources), ...volumesOf(executor?.info.resources)];
@@ -103,9 +103,9 @@ export function withVolumesInUse(state: AgentState, launch: Launch): Launch {
   const used = new Set<string>();
   for (const run of state.run.values()) {
     if (run.containerId === containerId) break;
-    // What the tasks of a custom executor have is the executor's own.
+    // The volumes of a custom executor's tasks belong to the executor itself.
     if (!isLive(run) || run.parentId === containerId) continue;
-    // Most tasks have none, which their text shows without being decoded.
+    // Most tasks have no volume, and searching their text is cheaper than decoding it.
     if (run.parentId === undefined && !run.info.includes('"persistence"')) continue;
     for (const key of volumesOfRun(state, run.containerId)) if (keys.has(key)) used.add(key);
   }

@@ -6,8 +6,8 @@
  *      └─────────────┴──▶ LAUNCH_CANCELLED ─────────────────────┘
  *
  * A custom executor runs in two stages, REGISTERING and SUBSCRIBED (`executors.ts`); KILLING is
- * TERMINATING there, and ENDED is EXITED. A run whose framework is gone skips ENDED: nobody would
- * acknowledge its end.
+ * TERMINATING there, and ENDED is EXITED. A run whose framework is gone skips ENDED, because no
+ * acknowledgement would come.
  */
 import { unreachable } from "../../worker/std/assert.ts";
 import type {
@@ -61,10 +61,10 @@ import { addUpdate, withStatus } from "./updates.ts";
 /** Starts a launch: a new one, or one that the last process had not carried out. */
 export function beginLaunch(state: AgentState, context: StepContext, owner: ContainerOwner): void {
   if (isExecutor(owner) && liveRunsOf(state, owner.containerId).length === 0) {
-    // All of its tasks were dropped or refused: it is not started, and its exit is reported.
+    // All its tasks were dropped or refused: report the exit without starting the executor.
     exit(state, context, owner, undefined);
   } else if (!isExecutor(owner) && owner.entrustedBy !== undefined) {
-    // Handed over at the end of this step, if its executor is there.
+    // The end of this step hands the task over if its executor is connected.
     state.run.put({ ...owner, stage: { state: "QUEUED" } });
   } else {
     const launch = launchOf(state, owner);
@@ -139,7 +139,7 @@ export function launchFailed(
   containerEnded(state, context, containerId, { kind: "NOT_STARTED", message });
 }
 
-/** The container is gone, or never came to be. */
+/** The container has ended, or was never created. */
 export function containerEnded(
   state: AgentState,
   context: StepContext,
@@ -152,7 +152,7 @@ export function containerEnded(
     if (isLive(owner)) runEnded(state, context, owner, termination);
     return;
   }
-  // What the executor has not said of its tasks, it never will.
+  // The executor can no longer report on its remaining tasks.
   for (const run of liveRunsOf(state, containerId)) {
     finish(state, context, run, executorEndStatus(state, run, owner, termination));
   }
@@ -192,7 +192,7 @@ function exit(
   else state.executor.put({ ...row, stage: "EXITED", exitStatus });
 }
 
-/** Ends a run that has no container, or none any more. */
+/** Ends a run that has no container left. */
 export function finish(
   state: AgentState,
   context: StepContext,
@@ -211,16 +211,16 @@ export function finish(
   state.run.put({ ...withStatus(run, status), stage: { state: "ENDED", endedMs: context.nowMs } });
   if (run.parentId === undefined) return;
   state.executorsToCheck.add(run.parentId);
-  // Of the tasks of its own a custom executor takes care itself.
+  // A custom executor manages its task groups itself.
   const isOurs = run.entrustedBy === undefined;
   if (isOurs && facts.state !== "TASK_FINISHED") endGroup(state, context, run);
 }
 
-/** A task that failed or was killed takes the rest of its group along. */
+/** When a task fails or is killed, kills the rest of its group. */
 function endGroup(state: AgentState, context: StepContext, ended: RunRow): void {
   for (const { containerId, parentId, runNumber } of [...state.run.values()]) {
     if (parentId !== ended.parentId || runNumber !== ended.runNumber) continue;
-    // Another one's end may have ended it meanwhile.
+    // An earlier iteration may have ended this run.
     const run = state.run.get(containerId);
     if (run === undefined || isAbandoned(run)) continue;
     killRun(state, context, run, { cause: "KILLED" });
@@ -235,14 +235,14 @@ interface Kill {
   readonly defaultGraceMs?: number;
 }
 
-/** Starts to end a run, or hastens an end that was started. A run that has ended is left alone. */
+/** Starts to kill a run, or speeds up a kill in progress. Ignores a run that has ended. */
 export function killRun(
   state: AgentState,
   context: StepContext,
   { containerId }: RunRow,
   kill: Kill,
 ): void {
-  // As it is now: who ends several may have ended this one with another of its group.
+  // Read the row again: the caller may have ended this run by killing another in its group.
   const run = state.run.get(containerId);
   if (run === undefined) return;
   const { stage } = run;
@@ -282,7 +282,7 @@ export function killRun(
   }
 }
 
-/** Ends a custom executor, if it is not ending already: that gives it no more time. */
+/** Shuts down a custom executor. A repeated call does not extend its grace period. */
 export function shutDownExecutor(
   state: AgentState,
   context: StepContext,
@@ -306,8 +306,8 @@ export function shutDownExecutor(
 }
 
 /**
- * A container that is being started has to be waited for, but not an image that is on its way; what
- * is being fetched has none. `stage`: the one before.
+ * Waits for a container that is starting, but interrupts an image pull. During a fetch there is no
+ * container yet. `stage`: the stage before the cancellation.
  */
 function cancelLaunch(
   state: AgentState,
@@ -339,7 +339,7 @@ function store(state: AgentState, owner: ContainerOwner): void {
   else state.run.put(owner);
 }
 
-/** Runs whose grace or completion time is over. */
+/** Ends the runs whose grace period or maximum completion time has expired. */
 export function endOverdueRuns(state: AgentState, context: StepContext): void {
   for (;;) {
     const containerId = state.runTimers.takeDue(context.nowMs);
@@ -407,15 +407,12 @@ function report(state: AgentState, context: StepContext, run: RunRow, facts: Sta
   return addUpdate(state, context, run, whileDraining(state, run, facts));
 }
 
-/**
- * A framework that goes while its task is being killed silences the task's end; nothing else
- * changes a cause.
- */
+/** Only a framework's shutdown replaces the cause of a kill: it suppresses the last update. */
 function strongerCause(held: KillCause, next: KillCause): KillCause {
   return next === "FRAMEWORK_SHUTDOWN" ? next : held;
 }
 
-/** Passes a kill on; what its executor has not got yet ends here, with the rest of its group. */
+/** Forwards a kill to the executor. A task that is still queued ends here, with its group. */
 function killEntrusted(
   state: AgentState,
   context: StepContext,
@@ -429,7 +426,7 @@ function killEntrusted(
       graceMs: graceMs ?? stage.kill?.graceMs,
     };
     state.run.put({ ...run, stage: { state: "ENTRUSTED", kill: asked } });
-    // For the other causes the executor is told to end as a whole.
+    // For the other causes, the whole executor is shut down.
     if (cause !== "KILLED" || parentId === undefined) return;
     sendToExecutor(state, context, parentId, killEvent(run.taskId, asked));
     return;

@@ -1,6 +1,4 @@
-/**
- * What a task becomes: command, environment, limits. Sources: http-semantics 17.1, 17.2.
- */
+/** Derives command, environment and limits from a task (http-semantics 17.1, 17.2). */
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { decodeUtf8 } from "../../worker/protocol/wire/utf8.ts";
 import { assert } from "../../worker/std/assert.ts";
@@ -17,7 +15,7 @@ import { dockerEnvironment, dockerPart } from "./docker-spec.ts";
 import { mesosContainerParts, terminalSize } from "./mesos-container.ts";
 import { imageParts } from "./mesos-image.ts";
 
-/** Where the task runs, as far as its environment tells it. */
+/** The facts about agent and sandbox that a container's spec needs. */
 export interface SpecFacts {
   readonly containerId: ContainerId;
   readonly agentId: string;
@@ -26,15 +24,15 @@ export interface SpecFacts {
   readonly port: number;
   /** Absolute path of the run's sandbox. */
   readonly sandboxDirectory: string;
-  /** Of a task of a group. */
+  /** Set for a task in a group. */
   readonly executor?: mesos.ExecutorInfo;
-  /** What the operator gives to all who set none of these names. */
+  /** The operator's default variables. */
   readonly operatorEnvironment?: Readonly<Record<string, string>>;
-  /** Account of tasks that name none; undefined = the agent's own. */
+  /** The default account. Undefined: the agent's own. */
   readonly user: string | undefined;
-  /** Of a task of a group: what it shares with the others. */
+  /** What the task shares with the rest of its group. */
   readonly group?: ContainerGroup;
-  /** Where the persistent volumes are that it can see; each at its own path. */
+  /** The folders of its persistent volumes, each visible at its host path. */
   readonly agentFolders?: ContainerSpec["agentFolders"];
   /** Persistent volumes that appear elsewhere. */
   readonly volumes?: readonly VolumeMount[];
@@ -46,7 +44,7 @@ export const DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/
 /** What the containerizer's smallest hard cap allows, and Mesos' smallest cpu share: 0.01. */
 const CPUS_MIN = 10;
 const BYTES_PER_MEGABYTE = 1024 * 1024;
-/** Less is no use to any program: Mesos, too, gives at least 32 MB. */
+/** No program can use less. Mesos also gives at least 32 MB. */
 const MEMORY_BYTES_MIN = 32 * BYTES_PER_MEGABYTE;
 
 /** `task` passed `launchObstacle`. */
@@ -86,7 +84,7 @@ function dockerParts(
   };
 }
 
-/** What no Docker container has. */
+/** The parts that only a container of type MESOS has. */
 function mesosParts(
   task: mesos.TaskInfo,
   environment: ContainerSpec["environment"],
@@ -99,7 +97,7 @@ function mesosParts(
   const terminal = task.container?.tty_info && terminalSize(task.container.tty_info);
   return {
     ...(facts.executor?.container?.hostname !== undefined && {
-      // One for all of a group, unless a task has its own.
+      // A group shares one hostname, unless a task sets its own.
       hostname: facts.executor.container.hostname,
     }),
     ...parts,
@@ -141,7 +139,7 @@ function taskEnvironment(
     environment.MESOS_RECOVERY_TIMEOUT = "15mins";
     environment.MESOS_SUBSCRIPTION_BACKOFF_MAX = "2secs";
   }
-  // The default executor tells its tasks their address.
+  // Mesos' default executor passes this address to its tasks.
   if (facts.executor !== undefined) environment.MESOS_CONTAINER_IP = facts.ip;
   return { ...environment, ...commandEnvironment(task.command) };
 }
@@ -189,9 +187,8 @@ function isBound(value: number | undefined): value is number {
 }
 
 /**
- * The variables that a CommandInfo asks for, secrets included.
- *
- * `command` passed the checks of launches: every secret has its value. Of two the later counts.
+ * A CommandInfo's variables, including secrets; the last duplicate wins. `command` has passed
+ * `launchObstacle`, so every secret has a value.
  */
 export function commandEnvironment(
   command: mesos.CommandInfo | undefined,
@@ -200,7 +197,7 @@ export function commandEnvironment(
   return Object.fromEntries(variables.map((variable) => [variable.name, textOf(variable)]));
 }
 
-/** Undefined: the variable is a secret that nobody here can read, or whose value is no text. */
+/** Undefined: the secret is a reference, or its value is not text. */
 export function secretText({ secret }: mesos.EnvironmentVariable): string | undefined {
   const data = secret?.value?.data;
   return data === undefined ? undefined : decodeUtf8(data);

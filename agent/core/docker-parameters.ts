@@ -1,7 +1,7 @@
 /**
- * The parameters of a task's DockerInfo: long flags of `docker run`, each with what it becomes in
- * the Engine's create call. What is not in the table is refused by name, and so is what would undo
- * something that the agent is there for; what takes isolation away needs the operator's leave.
+ * Maps DockerInfo's parameters (long flags of `docker run`) to the Engine's create call. Unknown
+ * flags are refused by name, as are flags that conflict with the agent's own settings. Flags that
+ * weaken isolation need the operator's permission.
  */
 
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
@@ -32,7 +32,7 @@ interface Flag {
   readonly isPrivileged?: (value: string) => boolean;
 }
 
-/** The error is a clause about the first parameter that cannot be. */
+/** The error is a clause about the first invalid parameter. */
 export function readParameters(
   parameters: readonly mesos.Parameter[],
 ): Result<ReadParameters, string> {
@@ -58,7 +58,7 @@ const NETWORK = "the task says it by `network` and `network_infos`";
 const RESTARTS = "its framework decides what follows when a task ends";
 const CHECKS = "the task says it by its `health_check`";
 
-/** Why each is not for a task to say. */
+/** The parameters that a task may not set, each with the reason. */
 const refused: Readonly<Record<string, string>> = {
   name: "the agent finds the container by it",
   rm: "the agent removes the container once its end is told",

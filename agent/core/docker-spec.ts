@@ -1,6 +1,6 @@
 /**
- * What a task with a container of type DOCKER becomes. The rules, and the order in which they are
- * looked at, are those of Mesos' Docker containerizer (`src/docker/docker.cpp`, RunOptions).
+ * Derives a Docker container from a task. The rules and their order follow Mesos' Docker
+ * containerizer (`src/docker/docker.cpp`, RunOptions).
  */
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
@@ -21,7 +21,7 @@ interface DockerPart {
   readonly docker: DockerSpec;
 }
 
-/** What `docker stop` would wait, if its task says it; undefined: it does not. */
+/** The timeout of `docker stop`, if the task sets one. */
 export function stopTimeoutMs(container: mesos.ContainerInfo | undefined): number | undefined {
   const parameters = container?.docker?.parameters ?? [];
   const value = parameters.find(({ key }) => key === "stop-timeout")?.value ?? "";
@@ -31,7 +31,7 @@ export function stopTimeoutMs(container: mesos.ContainerInfo | undefined): numbe
 /** The parts of a task, or of a custom executor, that its container is made of. */
 export type DockerSource = Pick<mesos.TaskInfo, "container" | "command" | "resources">;
 
-/** What of the environment a container brings along itself. */
+/** Adapts the environment to a container whose image has its own defaults. */
 export function dockerEnvironment(
   environment: Readonly<Record<string, string>>,
   { command }: DockerSource,
@@ -48,7 +48,7 @@ export function dockerEnvironment(
  */
 export function dockerCommand(command: mesos.CommandInfo | undefined): ContainerCommand {
   const value = command?.value ?? "";
-  // Mesos has `shell` be true where nobody says: a command without a value is the image's own then.
+  // `shell` defaults to true in Mesos, but a command without a value runs the image's own.
   if (command?.shell !== false && value !== "") return { shell: true, value };
   return { shell: false, value, arguments: command?.arguments ?? [] };
 }
@@ -97,7 +97,7 @@ export function dockerPart(task: DockerSource): Result<DockerPart, string> {
   return ok({ command: dockerCommand(task.command), docker: spec });
 }
 
-/** What a container of the other containerizer may have. */
+/** Refuses the features that only containers of type MESOS support. */
 function unsupported(container: mesos.ContainerInfo): string | undefined {
   const none = "a Docker container has no";
   if (container.mesos !== undefined) return `${none} \`mesos\`; leave it out`;

@@ -14,28 +14,28 @@ export type ExitReason =
   | { readonly type: "SIGNAL" }
   | { readonly type: "PARENT_ENDED" }
   | { readonly type: "ASKED" }
-  /** The master said SHUTDOWN: the agent was removed or marked gone. */
+  /** The master sent SHUTDOWN: the agent was removed or marked gone. */
   | { readonly type: "MASTER_SHUTDOWN"; readonly message: string };
 
-/** A container to be, and whose. */
+/** A container to launch, and its owner. */
 export interface Launch {
   readonly containerId: ContainerId;
   /** The agent's id when the task or executor came here: it is in the sandbox's path. */
   readonly agentId: AgentId;
   readonly task: mesos.TaskInfo;
   readonly framework: mesos.FrameworkInfo;
-  /** Of a task of a group: it runs in a folder of this executor's sandbox. */
+  /** Set for a task in a group, which runs in a folder of this executor's sandbox. */
   readonly executor?: {
     readonly containerId: ContainerId;
     readonly info: mesos.ExecutorInfo;
   };
   /** Set: `task` stands for a custom executor, which is started as a command task would be. */
   readonly custom?: CustomExecutor;
-  /** Of its persistent volumes those that others have who came before it (`volumeKey`). */
+  /** The `volumeKey`s of its persistent volumes that earlier runs are still using. */
   readonly volumesInUse?: readonly string[];
 }
 
-/** What a custom executor is told in its environment. */
+/** Settings that a custom executor receives in its environment. */
 interface CustomExecutor {
   readonly shutdownGraceMs: number;
   readonly reregistrationMs: number;
@@ -57,10 +57,7 @@ export type Effect =
   | { readonly type: "TERMINATE"; readonly containerId: ContainerId }
   /** SIGKILL to every process of the container. Lost: recovery does it again. */
   | { readonly type: "DESTROY"; readonly containerId: ContainerId }
-  /**
-   * Makes the task's check or health check once. `pid`: a process of the container's. Lost:
-   * recovery begins again.
-   */
+  /** Runs one check or health check. `pid` is in the container. Lost: recovery restarts it. */
   | {
       readonly type: "CHECK";
       readonly containerId: ContainerId;
@@ -74,13 +71,13 @@ export type Effect =
       readonly containerId: ContainerId;
       readonly kind: CheckKind;
     }
-  /** Lost: recovery sets them anew. */
+  /** Lost: recovery sets them again. */
   | {
       readonly type: "UPDATE_LIMITS";
       readonly containerId: ContainerId;
       readonly limits: ResourceLimits;
     }
-  /** To a custom executor, on this stream of its. Lost: it subscribes again, and is told again. */
+  /** Sends an event to a custom executor. Lost: it resubscribes, and the agent catches it up. */
   | {
       readonly type: "EXECUTOR_EVENT";
       readonly containerId: ContainerId;
@@ -93,22 +90,13 @@ export type Effect =
       readonly containerId: ContainerId;
       readonly connection: number;
     }
-  /**
-   * The end is in our books: the containerizer may forget it. Lost: its own recovery sweeps what
-   * nobody asks for.
-   */
+  /** Lets the containerizer forget a container. Lost: its recovery removes unknown containers. */
   | { readonly type: "REMOVE"; readonly containerId: ContainerId }
   /** Makes the directory of a persistent volume. Lost: its first task makes it. */
   | { readonly type: "MAKE_VOLUME"; readonly volume: VolumeName }
-  /**
-   * Takes the directory of a persistent volume away, and whatever is in it. Lost: its row is still
-   * there, and recovery does it again.
-   */
+  /** Deletes a persistent volume's directory. Lost: its row remains, so recovery retries. */
   | { readonly type: "REMOVE_VOLUME"; readonly volume: VolumeName }
-  /**
-   * Register until it succeeds, with `registerRequest(state)` made afresh for each attempt. Lost:
-   * the next start does it.
-   */
+  /** Registers, with a fresh `registerRequest` for each attempt. Lost: the next start does it. */
   | { readonly type: "REGISTER" }
   /** Poll (from now on) with this number. Lost: the next start registers and polls. */
   | { readonly type: "POLL"; readonly acknowledgedCommand: bigint }
@@ -118,19 +106,14 @@ export type Effect =
       readonly reportNumber: number;
       readonly updates: readonly link.StatusUpdate[];
       readonly executorExits: readonly link.ExecutorExit[];
-      /** Best effort, as in Mesos: those of a report that is lost are lost. */
+      /** Best effort, as in Mesos: these are not resent. */
       readonly executorMessages: readonly link.ExecutorMessage[];
     }
-  /**
-   * Says it until it is heard; replaces the one before. Lost: it is said anew after the next
-   * registration.
-   */
+  /** Sends the newest standing until it arrives. Lost: the next registration carries it. */
   | { readonly type: "STANDING"; readonly standing: link.Standing }
   /** Lost: the caller's request runs into its time limit, and may be repeated. */
   | { readonly type: "CALL"; readonly callId: string; readonly call: link.CommandCall }
-  /**
-   * A TIMER_DUE input is wanted then; replaces the one before. Lost: made again by the first step.
-   */
+  /** Schedules TIMER_DUE, replacing the previous timer. Lost: the first step sets it again. */
   | { readonly type: "SET_TIMER"; readonly dueMs: number }
   /** The agent process ends. Lost: it has ended. */
   | { readonly type: "EXIT"; readonly reason: ExitReason };

@@ -4,8 +4,8 @@
  *
  *   QUEUED ──(its executor is there)──▶ ENTRUSTED ──(terminal update, executor's end)──▶ ENDED
  *
- * 1. The agent never says more of an entrusted run than its executor did, but that it ended. 2. An
- * update is acknowledged to the executor when it is on disk, however often it comes.
+ * 1. The only status that the agent adds to the executor's is a terminal one. 2. An update is
+ * acknowledged to the executor once it is on disk, and again for every duplicate.
  */
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
@@ -22,7 +22,7 @@ import type { AgentState, StepContext } from "./state.ts";
 import { droppedStatus, entrustedStatus, whileDraining } from "./status.ts";
 import { putUpdate, withRepeatedStatus } from "./updates.ts";
 
-/** Hands over what waits for an executor that has a stream open; whether there was something. */
+/** Sends the queued tasks to a connected executor. Returns whether there were any. */
 export function handOver(state: AgentState, context: StepContext, row: ExecutorRow): boolean {
   const { containerId } = row;
   if (!state.executorStreams.has(containerId)) return false;
@@ -42,8 +42,8 @@ export function handOver(state: AgentState, context: StepContext, row: ExecutorR
 }
 
 /**
- * What the executor knows when it subscribes: what it never got is dropped, what it was to kill is
- * asked again. `taskIds`: what it got and has not told anything of that was acknowledged.
+ * Reconciles with a subscribing executor: drops the tasks that it never received, and repeats
+ * pending kills. `taskIds`: the tasks it has received that have no acknowledged update.
  */
 export function resumeEntrusted(
   state: AgentState,
@@ -64,7 +64,7 @@ export function resumeEntrusted(
   }
 }
 
-/** An update of a custom executor. One that has no business with the task is dropped. */
+/** Handles a custom executor's update. Drops an update for a task that it does not hold. */
 export function executorUpdated(
   state: AgentState,
   context: StepContext,
@@ -74,7 +74,7 @@ export function executorUpdated(
   const bytes = defined(status.uuid, "an executor's update has a uuid");
   const uuid = encodeBase64(bytes);
   const run = runOfUpdate(state, containerId, status.task_id.value);
-  // It has not got this task; or the uuid of another task's update would take its place.
+  // Drop the update if the executor lacks the task, or another task's update has this uuid.
   const isNew = run !== undefined && !isKnown(state, run, uuid);
   if (run?.stage.state === "QUEUED" || (isNew && state.update.has(uuid))) {
     state.executorTraffic.updatesDropped++;
@@ -92,7 +92,7 @@ export function executorUpdated(
   sendToExecutor(state, context, containerId, { type: "ACKNOWLEDGED", acknowledged });
 }
 
-/** The run that lives; else the last that ended. */
+/** The task's live run, or else the last run that ended. */
 function runOfUpdate(state: AgentState, executor: ContainerId, taskId: string): RunRow | undefined {
   const runs = [...state.run.values()].filter(
     (run) => run.parentId === executor && run.taskId === taskId,

@@ -1,4 +1,4 @@
-/** What custom executors are told (http-semantics 7.2), on the stream that they have open. */
+/** The events that the agent sends to custom executors (http-semantics 7.2). */
 import type { TaskId } from "../../worker/protocol/ids.ts";
 import type * as executor from "../../worker/protocol/v1/executor.ts";
 import { defined } from "../../worker/std/assert.ts";
@@ -8,7 +8,7 @@ import type { AskedKill, ExecutorRow, RunRow } from "./rows.ts";
 import { type AgentState, registeredAgent, type StepContext } from "./state.ts";
 import { decodeStored } from "./stored.ts";
 
-/** To whoever has no stream nothing is sent: it subscribes, and is told what matters then. */
+/** Drops the event if no stream is open: the executor catches up when it subscribes. */
 export function sendToExecutor(
   state: AgentState,
   context: StepContext,
@@ -49,7 +49,7 @@ export function launchEvent(state: AgentState, run: RunRow): executor.Event {
   return { type: "LAUNCH", launch: { task: taskInfo(state, run) } };
 }
 
-/** In a group every task names its executor, as Mesos' master has it. */
+/** Every task of a group names its executor, as in Mesos. */
 export function launchGroupEvent(
   state: AgentState,
   row: ExecutorRow,

@@ -1,18 +1,17 @@
 /**
- * Executors. The built-in one of task groups (http-semantics 17.3) is not a process, for the agent
- * runs its tasks itself: it is a sandbox, a share of resources, and a life.
+ * Executors. The built-in one of task groups (http-semantics 17.3) is not a process: the agent
+ * runs its tasks itself. It has only a sandbox, resources and these stages:
  *
  *   RUNNING ──(no container is left, and every end is 60 s old, or acknowledged 1 s ago)──▶ EXITED
  *   EXITED ──▶ reported
  *
- * A custom one is a program of its framework, in a container with the life of any other
- * (`container-life.ts`); it subscribes to the agent's executor API and is given tasks (7, 17.1).
+ * A custom executor is a framework's program. Its container has the same life as a task's
+ * (`container-life.ts`). It subscribes to the agent's executor API to receive tasks (7, 17.1).
  *
- * 1. An executor that RUNS is named at every registration. 2. Its exit is a row until the master
- * has answered a report with it. 3. The tasks of a custom one wait until it subscribes, and end
- * with it at the latest. 4. Its stream may break and come back at any time: only the process's end
- * is the executor's. 5. One whose framework is gone is forsaken: it stays until its container is
- * gone, and its exit is not reported.
+ * 1. Every registration lists the RUNNING executors. 2. An exit stays a row until a report with it
+ * is answered. 3. A custom executor's tasks wait until it subscribes, and never outlive it. 4. Its
+ * stream may break and reopen at any time: the executor ends only with its process. 5. If its
+ * framework is gone, it is forsaken: it stays until its container ends, and no exit is reported.
  */
 import type { ExecutorId, FrameworkId } from "../../worker/protocol/ids.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
@@ -53,7 +52,7 @@ export function executorFor(
     if (row.frameworkId !== frameworkId || row.executorId !== executorId) continue;
     if (row.isForsaken === true) continue;
     if (row.stage === "RUNNING") return row;
-    // The master will not be told that an executor has gone that lives again.
+    // The executor runs again, so its earlier exit must not be reported.
     state.executor.delete(row.containerId);
   }
   const seq = newSeq(state);
@@ -72,7 +71,7 @@ export function executorFor(
   });
 }
 
-/** Looks what is due of executors, and which of them have nothing left to do. */
+/** Handles the executors' deadlines, and ends the executors that have nothing left to do. */
 export function advanceExecutors(state: AgentState, context: StepContext): void {
   const { nowMs } = context;
   for (const containerId of state.executorsToCheck) {
@@ -94,7 +93,7 @@ export function advanceExecutors(state: AgentState, context: StepContext): void 
   state.executorsToCheck.clear();
 }
 
-/** What is due of it, or has become possible. */
+/** Takes a custom executor's next step, if one is due. */
 function advanceCustom(state: AgentState, context: StepContext, row: CustomExecutorRow): void {
   const { containerId, process } = row;
   switch (process.state) {
@@ -127,7 +126,7 @@ function advanceCustom(state: AgentState, context: StepContext, row: CustomExecu
   }
 }
 
-/** Destroys one whose time is over, and else wakes the agent when it will be. */
+/** Destroys the executor if its deadline has passed. Otherwise sets a timer for it. */
 function destroyIfOverdue(
   state: AgentState,
   context: StepContext,
@@ -143,7 +142,7 @@ function destroyIfOverdue(
   return true;
 }
 
-/** As its tasks come and go. */
+/** Resizes the executor's container as its tasks start and end. */
 function setLimits(state: AgentState, context: StepContext, row: CustomExecutorRow): void {
   const { containerId } = row;
   const limits = resourceLimits(launchOf(state, row).task);
@@ -153,7 +152,7 @@ function setLimits(state: AgentState, context: StepContext, row: CustomExecutorR
   context.effects.push({ type: "UPDATE_LIMITS", containerId, limits });
 }
 
-/** As things stand; infinite while a task of it lives. */
+/** When a built-in executor is due to end. Infinite while it has a live task. */
 function endOf(state: AgentState, executor: ContainerId, nowMs: number): number {
   let endMs = Number.NEGATIVE_INFINITY;
   for (const run of state.run.values()) {
@@ -170,7 +169,7 @@ function endOf(state: AgentState, executor: ContainerId, nowMs: number): number 
   return lingersMs;
 }
 
-/** As the master learns of them at a registration. */
+/** The executors to list in a registration. */
 export function runningExecutors(state: AgentState): readonly link.AgentExecutor[] {
   return [...state.executor.values()].flatMap(({ stage, isForsaken, frameworkId, info }) => {
     const executor = decodeStored("mesos.v1.ExecutorInfo", info);
@@ -179,7 +178,7 @@ export function runningExecutors(state: AgentState): readonly link.AgentExecutor
   });
 }
 
-/** Those of a framework that is gone, or all: nobody wants to hear of them. */
+/** Ends the executors of one framework, or of all, without reporting their exits. */
 export function forgetExecutors(
   state: AgentState,
   context: StepContext,
@@ -225,7 +224,7 @@ export function executorSubscribed(
   else shutDownExecutor(state, context, containerId, "ASKED");
 }
 
-/** After a restart of the agent, one that runs has a while to subscribe again. */
+/** After the agent restarts, a running executor has a limited time to resubscribe. */
 export function awaitReturn(state: AgentState, context: StepContext, row: CustomExecutorRow): void {
   const { containerId, process } = row;
   const returnMs = context.nowMs + state.facts.executorTimes.reregistrationMs;
@@ -237,7 +236,7 @@ export function awaitReturn(state: AgentState, context: StepContext, row: Custom
   state.executorsToCheck.add(containerId);
 }
 
-/** A word to its framework: best effort, as in Mesos. */
+/** Queues a message to the executor's framework. Best effort, as in Mesos. */
 export function queueExecutorMessage(
   state: AgentState,
   { frameworkId, executorId }: CustomExecutorRow,

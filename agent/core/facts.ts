@@ -1,4 +1,4 @@
-/** Questions about the tables, which change nothing. */
+/** Read-only queries on the tables. */
 import type { FrameworkId, TaskId } from "../../worker/protocol/ids.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { ContainerId } from "../containerizer/containerizer.ts";
@@ -22,13 +22,13 @@ export function taskInfo(state: AgentState, { containerId, info }: RunRow): meso
   return state.launchedTasks.get(containerId) ?? decodeStored("mesos.v1.TaskInfo", info);
 }
 
-/** This very run; not one that was abandoned with its framework. */
+/** Ignores abandoned runs. */
 export function runOf(state: AgentState, key: RunKey): RunRow | undefined {
   for (const run of state.run.values()) if (isOfRun(run, key) && !isAbandoned(run)) return run;
   return undefined;
 }
 
-/** The run of this task that has not ended; not one that was abandoned with its framework. */
+/** The task's live run. Ignores abandoned runs. */
 export function liveRunOf(
   state: AgentState,
   frameworkId: FrameworkId,
@@ -41,22 +41,22 @@ export function liveRunOf(
   return undefined;
 }
 
-/** Those of which something lives here that the master may be told of. */
+/** The frameworks that still have something here to report to the master. */
 export function busyFrameworks(state: AgentState): ReadonlySet<FrameworkId> {
   const runs = [...state.run.values()].filter((run) => !isAbandoned(run));
   const executors = [...state.executor.values()].filter(({ isForsaken }) => isForsaken !== true);
   return new Set([...runs, ...executors].map(({ frameworkId }) => frameworkId));
 }
 
-/** Those of a custom executor that have not ended, oldest first. */
+/** The executor's live runs, oldest first. */
 export function liveRunsOf(state: AgentState, executor: ContainerId): readonly RunRow[] {
   return [...state.run.values()].filter((run) => run.parentId === executor && isLive(run));
 }
 
-/** One that has not ended. */
+/** A custom executor that has not ended. */
 export type CustomExecutorRow = ExecutorRow & { readonly process: ExecutorProcess };
 
-/** The custom executor with this container; undefined: there is none that has not ended. */
+/** The live custom executor with this container, if any. */
 export function customExecutor(
   state: AgentState,
   containerId: ContainerId,
@@ -73,12 +73,12 @@ function isCustom(row: ExecutorRow): row is CustomExecutorRow {
   return row.process !== undefined && row.stage === "RUNNING";
 }
 
-/** It takes no task any more. */
+/** Whether the executor has stopped accepting tasks. */
 export function isEnding({ process }: ExecutorRow): boolean {
   return process !== undefined && "cause" in process;
 }
 
-/** Exits that the master has not been told of. */
+/** The executors whose exit has yet to be reported. */
 export function exitedExecutors(state: AgentState): readonly ExecutorRow[] {
   return [...state.executor.values()].filter(({ stage }) => stage === "EXITED");
 }
@@ -91,7 +91,7 @@ export function pendingUpdate(state: AgentState, run: RunRow): PendingUpdate | u
   return undefined;
 }
 
-/** What has a container: a task, or a custom executor that has not ended. */
+/** A task, or a custom executor that has not ended. */
 export type ContainerOwner = RunRow | CustomExecutorRow;
 
 export function isExecutor(owner: ContainerOwner): owner is CustomExecutorRow {
@@ -109,13 +109,13 @@ export function stageOf(owner: ContainerOwner): RunStage | ExecutorProcess {
   return isExecutor(owner) ? owner.process : owner.stage;
 }
 
-/** Whether the containerizer is to be asked about it. */
+/** Whether recovery has to ask the containerizer about this owner. */
 export function mayHaveContainer(owner: ContainerOwner): boolean {
   const isShared = !isExecutor(owner) && owner.entrustedBy !== undefined;
   return !isShared && !["NEW", "FETCHING", "ENDED"].includes(stageOf(owner).state);
 }
 
-/** As the framework described it; absent: its container is a plain one. */
+/** The ContainerInfo that the framework gave, if any. */
 export function containerOf(
   state: AgentState,
   owner: ContainerOwner,

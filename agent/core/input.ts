@@ -16,11 +16,11 @@ export type ShutdownReason =
   | "SIGNAL"
   /** The parent process ended and the agent ends with it, its tasks too. */
   | "PARENT_ENDED"
-  /** SIGUSR1: whoever runs the machine wants the tasks to end as well, and all to hear of it. */
+  /** SIGUSR1: kill the tasks, report their ends, then exit. */
   | "ASKED";
 
 export type Input =
-  /** First input of every life: one entry for each run that may have a container. */
+  /** The first input of every process: one entry for each container that may exist. */
   | { readonly type: "RECOVERED"; readonly containers: readonly RecoveredContainer[] }
   | { readonly type: "REGISTERED"; readonly agentId: AgentId }
   /** The master answered that this session is not the live one. */
@@ -28,15 +28,15 @@ export type Input =
   /** The master refuses this agent for ever: an operator marked it gone. */
   | { readonly type: "GONE"; readonly message: string }
   /**
-   * The answer to the newest poll. It holds every command that was not acknowledged, in the order
-   * of their numbers: an answer that comes late or twice holds only numbers that were carried out.
+   * The answer to the newest poll: every unacknowledged command, in order. A late or repeated
+   * answer therefore holds only commands that have already run.
    */
   | { readonly type: "COMMANDS"; readonly commands: readonly link.Command[] }
   | { readonly type: "REPORT_DONE"; readonly reportNumber: number }
   | { readonly type: "REPORT_FAILED"; readonly reportNumber: number }
   | { readonly type: "FETCHED"; readonly containerId: ContainerId }
   | ({ readonly type: "CONTAINER_STARTED"; readonly containerId: ContainerId } & Launched)
-  /** Also when the fetch before it failed. */
+  /** The launch or its fetch failed. */
   | {
       readonly type: "LAUNCH_FAILED";
       readonly containerId: ContainerId;
@@ -48,8 +48,8 @@ export type Input =
       readonly termination: ContainerTermination;
     }
   /**
-   * A custom executor has opened a stream, the `connection`-th of this life. `taskIds`: those that
-   * it got and has heard no acknowledgement of; `updates`: likewise.
+   * A custom executor has opened the stream numbered `connection`. `taskIds` and `updates` are its
+   * unacknowledged tasks and updates.
    */
   | {
       readonly type: "EXECUTOR_SUBSCRIBED";
@@ -74,7 +74,7 @@ export type Input =
       readonly containerId: ContainerId;
       readonly data: Uint8Array;
     }
-  /** What a CHECK came to; one that was cancelled is not told. */
+  /** The result of a CHECK. A cancelled check has none. */
   | {
       readonly type: "CHECK_DONE";
       readonly containerId: ContainerId;
@@ -84,8 +84,8 @@ export type Input =
   /** The volume's directory is not there any more. */
   | { readonly type: "VOLUME_REMOVED"; readonly volume: VolumeName }
   /**
-   * Nothing can be started on this machine, and why: a clause like "its disk is full"; undefined:
-   * it can again. Nothing of the agent is offered meanwhile. Saying the same again does nothing.
+   * Why this machine cannot launch tasks, like "its disk is full", or undefined once it can again.
+   * The master does not offer the agent meanwhile. A repeated value has no effect.
    */
   | { readonly type: "LAUNCH_OBSTACLE"; readonly obstacle: string | undefined }
   /** A due time has come (or may have come: a wake-up too early does nothing). */
@@ -95,9 +95,9 @@ export type Input =
 export type ExecutorInput = Extract<Input, { readonly type: `EXECUTOR_${string}` }>;
 
 export interface StampedInput {
-  /** For all that is due: ms since 1970 by a clock that nobody sets. */
+  /** For deadlines: ms since 1970 on a steady clock. */
   readonly nowMs: number;
-  /** For all that is told: ms since 1970 by the machine's clock as it is set now. */
+  /** For timestamps: ms since 1970 on the machine's wall clock. */
   readonly wallMs: number;
   /** Seeds this step's randomness. 32 bits. */
   readonly seed: number;

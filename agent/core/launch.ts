@@ -42,10 +42,10 @@ export function runTaskGroup(state: AgentState, context: StepContext, command: l
 }
 
 /** What one command launches. */
-interface Order {
+interface LaunchOrder {
   readonly framework: mesos.FrameworkInfo;
   readonly tasks: readonly mesos.TaskInfo[];
-  /** Of a group. */
+  /** Set for a task group. */
   readonly executor?: mesos.ExecutorInfo;
 }
 
@@ -53,16 +53,16 @@ function launch(
   state: AgentState,
   context: StepContext,
   command: link.Command,
-  order: Order,
+  order: LaunchOrder,
 ): void {
   const { framework, tasks } = order;
   // A single task may bring an executor of its own.
   const info = order.executor ?? tasks[0]?.executor;
   if (framework.id === undefined || command.number === undefined) return;
-  // The ids of the link's messages were checked by the master: here they get their brand.
+  // The master has validated the ids on the link, so they can be branded here.
   const frameworkId = framework.id.value as FrameworkId;
   putFramework(state, frameworkId, framework);
-  // Also of a group that will not run: the master counts on its executor, and has to hear its end.
+  // Even if the group will not run: the master has accounted for the executor and needs its exit.
   const executor = info && executorFor(state, context, { frameworkId, info });
   const entrustedBy = order.executor === undefined ? "LAUNCH" : "LAUNCH_GROUP";
   const launches = tasks.map((task, at) => {
@@ -106,7 +106,7 @@ function launch(
   }
 }
 
-/** A task with a check tells how it stands from the first. */
+/** A task with a check reports a check status from its first update on. */
 function checkStatusOf({ check }: mesos.TaskInfo): Pick<RunRow, "checkStatus"> {
   if (check === undefined) return {};
   return { checkStatus: encodeJson("mesos.v1.CheckStatusInfo", emptyStatus(check)) };
@@ -170,10 +170,7 @@ function hasExecutor(state: AgentState, frameworkId: FrameworkId, id: string): b
   );
 }
 
-/**
- * The master launches an id again only when its earlier run is completed: its acknowledgement was
- * lost.
- */
+/** The master reuses an id only after completing its run, so an acknowledgement was lost. */
 function forgetEndedRuns(state: AgentState, context: StepContext, subject: UpdateSubject): void {
   for (const run of [...state.run.values()]) {
     const sameTask = run.taskId === subject.taskId && run.frameworkId === subject.frameworkId;
@@ -181,7 +178,7 @@ function forgetEndedRuns(state: AgentState, context: StepContext, subject: Updat
   }
 }
 
-/** What is known of a framework here; its capabilities decide how states are told. */
+/** Stores a framework. Its capabilities decide which task states the agent reports. */
 export function putFramework(
   state: AgentState,
   id: FrameworkId,
@@ -195,10 +192,9 @@ export function putFramework(
 }
 
 /**
- * What this agent cannot do for a task. Refusing it by name is better than running the task
- * without what it asked for. Ids are checked as well: they become folders of the sandbox.
- *
- * Why the task with a command cannot be launched, as a sentence; undefined = it can.
+ * Why this agent cannot launch a command task, as a sentence; undefined if it can. Refusing a task
+ * is better than running it without a feature that it asked for. Ids are checked too, because they
+ * become folder names.
  */
 export function launchObstacle(
   framework: mesos.FrameworkInfo,
@@ -218,7 +214,7 @@ export function launchObstacle(
   );
 }
 
-/** Why no task of this executor can be launched; undefined = one can. */
+/** Why this executor cannot launch any task; undefined if it can. */
 function executorObstacle(executor: mesos.ExecutorInfo): string | undefined {
   const { executor_id, type, command, container } = executor;
   const id = executor_id.value;
@@ -238,7 +234,7 @@ function idObstacle(
   return `the id '${badId}' cannot be the name of a sandbox folder`;
 }
 
-/** Nobody here resolves references. */
+/** The agent has no resolver for secret references. */
 function secretObstacle(command: mesos.CommandInfo | undefined): string | undefined {
   const found = command?.environment?.variables?.find(
     (variable) => variable.type === "SECRET" && secretText(variable) === undefined,

@@ -1,6 +1,6 @@
 /**
- * What a task's ContainerInfo of type MESOS asks for, as parts of a container's spec, or why this
- * agent cannot give it. Whether the machine can is the containerizer's to say. Sources: Mesos'
+ * Converts a ContainerInfo of type MESOS to parts of a container's spec, or explains why the agent
+ * cannot. The containerizer decides whether the machine supports them. Sources: Mesos'
  * include/mesos/v1/mesos.proto (LinuxInfo, RLimitInfo, Volume), docs/container-volume.md,
  * docs/linux_capabilities.md, docs/posix_rlimits.md.
  */
@@ -28,7 +28,7 @@ export type MesosContainerParts = Pick<
   | "sharedMemory"
 >;
 
-/** `isNested`: it is of a task in a group. */
+/** `isNested`: the task is in a group. */
 export interface ContainerPlace {
   readonly isNested: boolean;
 }
@@ -133,7 +133,7 @@ function linuxObstacle(info: mesos.LinuxInfo | undefined, isNested: boolean): st
   return undefined;
 }
 
-/** Undefined: the operator's own profile, as for a container that says nothing. */
+/** Undefined: use the operator's default profile. */
 function seccompOf(info: mesos.SeccompInfo | undefined): ContainerSpec["seccomp"] {
   if (info?.unconfined === true) return { kind: "UNCONFINED" };
   return info?.profile_name === undefined
@@ -162,7 +162,7 @@ function sharedMemoryOf(info: mesos.LinuxInfo | undefined): ContainerSpec["share
   return { mode: "PRIVATE", bytes: Number(BigInt(info.shm_size) * BYTES_PER_MEGABYTE) };
 }
 
-/** Undefined: of a type that this agent does not know. */
+/** Undefined for an unknown type. */
 function processLimit({ type, soft, hard }: mesos.RLimitInfoRLimit): ProcessLimit | undefined {
   if (type === undefined || type === "UNKNOWN") return undefined;
   const name = type.slice("RLMT_".length).toLowerCase();
@@ -185,9 +185,9 @@ function rlimitObstacle(info: mesos.RLimitInfo | undefined): string | undefined 
   return undefined;
 }
 
-/** As terminals are where nobody says otherwise. */
+/** The conventional size of a terminal. */
 const DEFAULT_SIZE: TerminalSize = { rows: 24, columns: 80 };
-/** What the kernel keeps of a size: 16 bits. */
+/** The kernel stores each dimension in 16 bits. */
 const SIZE_MAX = 65_535;
 
 /** The error is a sentence without its full stop. */

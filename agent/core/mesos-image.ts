@@ -26,7 +26,7 @@ export function imageObstacle({ type, docker }: mesos.Image): string | undefined
   return undefined;
 }
 
-/** What a container's image changes of the rest; `container` passed the obstacles. */
+/** The parts of a spec that an image overrides. The task has passed `launchObstacle`. */
 export function imageParts(
   source: DockerSource,
   environment: Readonly<Record<string, string>>,
@@ -40,12 +40,12 @@ export function imageParts(
   };
 }
 
-/** Whether something has to be brought here before a launch; what is, a next process can repeat. */
+/** Whether the launch needs a fetch first. A fetch is safe to repeat after a crash. */
 export function hasToFetch({ command, container }: DockerSource): boolean {
   return (command?.uris?.length ?? 0) > 0 || imageOf(container) !== undefined;
 }
 
-/** As the containerizer is told of it. */
+/** The image in the containerizer's terms. */
 export function imageOf(container: mesos.ContainerInfo | undefined): ImageSpec | undefined {
   const image = container?.type === "MESOS" ? container.mesos?.image : undefined;
   if (image?.docker === undefined) return undefined;

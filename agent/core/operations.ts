@@ -1,13 +1,11 @@
 /**
  * Offer operations on this agent's resources: RESERVE, UNRESERVE, CREATE, DESTROY, GROW, SHRINK.
- * The master has decided and says what the agent's total is from now on; here it is written down,
- * and volumes' directories follow what the operation names. (Not the total: it may be ahead, for
- * the master says what the agent has after all operations on their way.)
+ * The master decides and sends the new total, which the agent stores. Volume directories follow the
+ * operation rather than the total, because the total may already include later operations.
  *
- * 1. The command's acknowledgement says that the total is on disk. 2. A created volume begins
- * empty. 3. What is to be removed is a row until it is gone, so that a crash in between leaves no
- * data to the next owner. 4. Effects come in order: a volume is removed before its successor is
- * used.
+ * 1. Acknowledging the command means that the total is on disk. 2. A new volume is empty. 3. A
+ * removal stays a row until it is done, so a crash leaves no data to the next owner. 4. Effects run
+ * in order: a volume is removed before its successor is used.
  */
 import type * as link from "../../worker/protocol/link/messages.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
@@ -43,10 +41,7 @@ export function applyOperation(
   for (const volume of created.values()) context.effects.push({ type: "MAKE_VOLUME", volume });
 }
 
-/**
- * Removals that the last process may not have carried out. Where a container has begun with the
- * volume's successor, it has.
- */
+/** Repeats pending removals. If a container has used the volume's successor, it was removed. */
 export function recoverVolumes(
   state: AgentState,
   context: StepContext,
@@ -81,9 +76,8 @@ export function missingVolume(
 }
 
 /**
- * The agent's total with what operations made of it; undefined before the first. What the machine
- * has may have changed since (its free disk, the command line): the reserved part is a promise and
- * stays, the rest is what is left.
+ * The agent's total after operations; undefined before the first one. The machine's resources may
+ * have changed since (free disk, flags): reservations stay, and the rest adapts.
  */
 export function totalResources(state: AgentState): readonly mesos.Resource[] | undefined {
   if (!state.resources.has("total")) return undefined;
@@ -116,7 +110,7 @@ function asConfigured(resource: Resource): Resource {
   return { ...rest, reservations, ...(source === undefined ? {} : { disk: { source } }) };
 }
 
-/** Where there is less than what is taken, nothing is left. */
+/** Subtracts, stopping at zero. */
 function without(from: Resources, taken: Resources): Resources {
   let rest = from;
   for (const entry of taken) {

@@ -1,7 +1,7 @@
 /**
- * The first step of a life: what the work directory says and what the containerizer found are
- * brought together. A crash between any two effects of the last life ends here. What was accepted
- * and not launched is launched now, unless its command may have run: a task runs once at most.
+ * The first step of a process: reconciles the work directory with what the containerizer found,
+ * after a crash between any two effects. An accepted task that was never launched is launched now,
+ * unless its command may have run: a task runs at most once.
  */
 import { unreachable } from "../../worker/std/assert.ts";
 import type {
@@ -38,7 +38,7 @@ export const NO_TRACE: ContainerTermination = {
   isUntraced: true,
 };
 
-/** Whom the containerizer is to be asked about. */
+/** The containers to ask the containerizer about. */
 export function containersToRecover(state: AgentState): readonly ContainerRecord[] {
   return [...customExecutors(state), ...state.run.values()].filter(mayHaveContainer);
 }
@@ -54,7 +54,7 @@ export function recover(
     recoverContainer(state, context, executor, found.get(executor.containerId));
   }
   for (const { containerId } of [...state.run.values()]) {
-    // The end of another task of its group may have changed it in this very loop.
+    // An earlier iteration may have changed this run by ending another in its group.
     const run = state.run.get(containerId);
     if (run === undefined || !isLive(run) || run.entrustedBy !== undefined) continue;
     recoverContainer(state, context, run, found.get(containerId));
@@ -94,7 +94,7 @@ function hasRun(end: ContainerTermination): boolean {
   return end.kind === "LOST" ? end.isUntraced !== true : end.kind !== "NOT_STARTED";
 }
 
-/** The framework is told what is safe to launch again: no task of this container ever ran. */
+/** Reports the tasks of a container that never ran as safe to launch again. */
 function dropUnlaunched(
   state: AgentState,
   context: StepContext,
@@ -111,10 +111,7 @@ function dropUnlaunched(
     finish(state, context, run, droppedStatus(state, run, { reason, message }));
 }
 
-/**
- * What the last life was about to do to a container is done again: TERMINATE and DESTROY may have
- * been lost.
- */
+/** Repeats a pending TERMINATE or DESTROY, which the crash may have lost. */
 function resume(
   state: AgentState,
   context: StepContext,

@@ -1,4 +1,4 @@
-/** What the agent tells the master when it registers, and what it does with the answer. */
+/** Builds the agent's registration and handles the master's answer. */
 import type { AgentId } from "../../worker/protocol/ids.ts";
 import { REQUEST_BYTES } from "../../worker/protocol/limits.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
@@ -17,7 +17,7 @@ import { dropUpdates, resumeUpdates } from "./updates.ts";
 /** Version of the link's messages that this agent speaks. */
 const LINK_PROTOCOL_VERSION = 1;
 
-/** As things stand now: made afresh for each attempt. */
+/** Built from the current state for each attempt. */
 export function registerRequest(state: AgentState): link.RegisterRequest {
   const { facts } = state;
   const agentId = state.agent.get("agent")?.id;
@@ -49,8 +49,7 @@ export function registered(state: AgentState, context: StepContext, agentId: Age
   if (row === undefined) {
     state.agent.put({ seq: newSeq(state), id: agentId, lastCommand: "0" });
   } else if (row.id !== agentId) {
-    // Another cluster, or one that has forgotten everything: nobody there knows these runs or
-    // numbers.
+    // The cluster is a different one, or has lost its state: it does not know these runs.
     abandon(state, context, () => true);
     dropUpdates(state, () => true);
     forgetExecutors(state, context);
@@ -60,26 +59,23 @@ export function registered(state: AgentState, context: StepContext, agentId: Age
   }
   state.link = { state: "IDLE" };
   state.reportFailures = 0;
-  // The registration that was answered may have been made before it.
+  // The standing may have changed since the request was built.
   const { standing } = state;
   if (standing.number > 0) context.effects.push({ type: "STANDING", standing });
   resumeUpdates(state, context);
 }
 
-/** Characters, of which each may have three bytes. */
+/** In characters, each of which may take three bytes. */
 const REGISTRATION_LENGTH_MAX = Math.floor(REQUEST_BYTES / 3);
 
-/** Characters of a name that is one of very many, or very long. */
+/** Names are cut to this length when the registration would not fit otherwise. */
 const BRIEF_NAME_LENGTH = 255;
 
 type Inventory = Pick<link.RegisterRequest, "tasks" | "executors" | "frameworks">;
 
 /**
- * What a registration says of runs, executors and frameworks. One request carries all of it, and
- * labels of a task may be longer than a request. So where there is no room, it has only what a
- * master makes use of: the master has the task as it was launched.
- *
- * The inventory as they are; where they would not go into one request, without what is only shown.
+ * Shrinks the inventory if it does not fit into one request, which a task's labels alone can
+ * exceed. Drops the fields that are only displayed: the master has each task as it was launched.
  */
 function fitToRequest(inventory: Inventory): Inventory {
   if (roughLength(inventory) <= REGISTRATION_LENGTH_MAX) return inventory;
@@ -110,9 +106,7 @@ function briefExecutor(info: mesos.ExecutorInfo): mesos.ExecutorInfo {
   return { executor_id, framework_id, type, resources };
 }
 
-/**
- * What this agent tells the master it can do, in the order in which a Mesos 1.12 agent says it.
- */
+/** The agent's capabilities, in the order in which Mesos 1.12 lists them. */
 export const agentCapabilities: readonly mesos.AgentInfoCapabilityType[] = [
   "MULTI_ROLE",
   "HIERARCHICAL_ROLE",

@@ -75,7 +75,7 @@ export function reportFailed(state: AgentState, context: StepContext, reportNumb
 
 /** When `sendDueUpdates` will have something to do; undefined = not before another input. */
 export function nextUpdateMs(state: AgentState): number | undefined {
-  // What is due and is not an update was reported at the end of this step, if the link was free.
+  // If the link was free, this step has already reported exits and messages.
   const waiting = exitedExecutors(state).length + state.executorMessages.length;
   const dueMs = waiting > 0 ? 0 : state.updateTimers.nextDueMs();
   if (dueMs === undefined) return undefined;
@@ -84,11 +84,11 @@ export function nextUpdateMs(state: AgentState): number | undefined {
 }
 
 /**
- * Due updates in the order they were made. An update takes the older ones of its run along: a
- * master that was restarted has forgotten them, and would tell the framework the end before the
- * beginning. A report that would become too long leaves out whole runs, whose updates stay due: cut
- * anywhere else, the next report could be the same again. Where one run alone is too long, its
- * later updates wait until there is time to repeat the earlier ones.
+ * The due updates, oldest first. An update is sent with the older ones of its run: a restarted
+ * master has forgotten those, and would forward the end before the start. An oversized report
+ * leaves out whole runs, whose updates stay due; with any other cut, the next report could be
+ * identical. If one run alone is too long, its later updates wait for the retry of the earlier
+ * ones.
  */
 function takeDue(state: AgentState, nowMs: number): UpdateRow[] {
   const newest = new Map<string, number>();

@@ -31,11 +31,11 @@ export type KillCause =
   | "MAX_COMPLETION_TIME"
   /** Its health check failed too often. */
   | "UNHEALTHY"
-  /** The framework is gone: nobody wants to hear how the task ended. */
+  /** The framework is gone, so the task's end is not reported. */
   | "FRAMEWORK_SHUTDOWN"
-  /** The master told the agent to end. */
+  /** The agent is shutting down. */
   | "AGENT_SHUTDOWN"
-  /** The process that started the agent ended, and the agent was told to end with it. */
+  /** The agent's parent process ended, under --die-with-parent. */
   | "PARENT_ENDED";
 
 export type RunStage =
@@ -56,18 +56,15 @@ export type RunStage =
     }
   /** SIGKILL was sent. */
   | { readonly state: "DESTROYING"; readonly cause: KillCause; readonly startedMs: number }
-  /** Its custom executor has yet to be given it. */
+  /** Waiting to be sent to its custom executor. */
   | { readonly state: "QUEUED" }
-  /**
-   * With its custom executor, which says what becomes of it; `kill`: what it was asked, and has to
-   * be asked again when it subscribes anew.
-   */
+  /** Held by its custom executor. `kill` is repeated when the executor resubscribes. */
   | { readonly state: "ENTRUSTED"; readonly kill?: AskedKill }
   | { readonly state: "ENDED"; readonly endedMs: number };
 
 export interface AskedKill {
   readonly cause: KillCause;
-  /** Absent: nobody said; the task's own kill policy holds. */
+  /** Absent: the task's own kill policy applies. */
   readonly graceMs?: number;
 }
 
@@ -82,9 +79,9 @@ export function isOfRun(row: RunKey, key: RunKey): boolean {
   return row.runNumber === key.runNumber && row.taskId === key.taskId;
 }
 
-/** What may be launched again, because a process of the agent ended before it had launched it. */
+/** A row whose launch is retried if the agent crashes before performing it. */
 interface Launchable {
-  /** How often that was tried, from the second time on; absent: once. */
+  /** The number of attempts. Absent: one. */
   readonly launches?: number;
 }
 
@@ -101,23 +98,20 @@ interface SandboxIds {
 export interface RunRow extends Row, RunKey, SandboxIds, Launchable {
   /** Container of the executor that the tasks of a group share; absent: a command task. */
   readonly parentId?: ContainerId;
-  /**
-   * The event by which its custom executor gets it. Such a run has no container of its own: its
-   * `containerId` is but a name.
-   */
+  /** The event that sends it to its custom executor. Then `containerId` is only a name. */
   readonly entrustedBy?: "LAUNCH" | "LAUNCH_GROUP";
-  /** What its framework was told last of its health check; absent: nothing. */
+  /** The last reported result of its health check, if any. */
   readonly healthy?: boolean;
-  /** How its check stands: CheckStatusInfo as wire JSON; absent: it has none that we make. */
+  /** CheckStatusInfo as wire JSON. Absent: the agent runs no check for it. */
   readonly checkStatus?: string;
-  /** Of updates that its custom executor has sent, base64: the newest, oldest first. */
+  /** The uuids of its custom executor's most recent updates, in base64, oldest first. */
   readonly receivedUuids?: readonly string[];
   /** TaskInfo as wire JSON. */
   readonly info: string;
   readonly stage: RunStage;
   /** Leader of the container's process tree; absent before it has started. */
   readonly pid?: number;
-  /** Of its container's own; absent: it has the machine's. */
+  /** Absent: the container uses the machine's address. */
   readonly ipAddresses?: readonly string[];
   /** The newest TaskStatus made, as wire JSON; absent before the first. */
   readonly status?: string;
@@ -125,7 +119,7 @@ export interface RunRow extends Row, RunKey, SandboxIds, Launchable {
   readonly earlierStatuses?: readonly string[];
 }
 
-/** An update that waits for its acknowledgement, and lets no later one of its run pass. */
+/** An unacknowledged update, which holds back the later updates of its run. */
 export type PendingUpdate = Pick<UpdateRow, "state" | "uuid">;
 
 /** An unacknowledged status update. */
@@ -138,20 +132,17 @@ export interface UpdateRow extends Row, RunKey {
   readonly status: string;
 }
 
-/**
- * A run that is over; its sandbox is still there, and the row that it had is kept as a file (the
- * shell's history). Bounded, oldest out.
- */
+/** A completed run. Its sandbox remains, and the shell's history keeps its last row as a file. */
 export interface CompletedRunRow extends Row, RunKey, SandboxIds {
   readonly parentId?: ContainerId;
-  /** Nobody was left to acknowledge its end. */
+  /** Its framework was gone and could not acknowledge its end. */
   readonly isUnacknowledged?: true;
   /** The oldest update that was not acknowledged, if there was one. */
   readonly pending?: PendingUpdate;
   readonly endedMs: number;
 }
 
-/** Why a custom executor is ended, if it does not end by itself. */
+/** Why the agent ends a custom executor. */
 export type ExecutorEndCause =
   /** Its framework wants it, or it has nothing to do. */
   | "ASKED"
@@ -159,9 +150,9 @@ export type ExecutorEndCause =
   | "REREGISTRATION_TIMEOUT"
   | Extract<KillCause, "FRAMEWORK_SHUTDOWN" | "AGENT_SHUTDOWN" | "PARENT_ENDED">;
 
-/** How far the process of a custom executor is. */
+/** The stage of a custom executor's process. */
 export type ExecutorProcess =
-  /** Nothing was done for it: it is started as soon as a task needs it. */
+  /** Not started yet: it starts as soon as a task needs it. */
   | { readonly state: "NEW" }
   | { readonly state: "FETCHING" }
   | { readonly state: "LAUNCHING" }
@@ -171,7 +162,7 @@ export type ExecutorProcess =
   | { readonly state: "REGISTERING"; readonly registerByMs: number }
   /** It has subscribed; whether its stream is open is not on disk. `isTried`: it got a task. */
   | { readonly state: "SUBSCRIBED"; readonly isTried: boolean }
-  /** It was told to end; SIGKILL follows at `destroyAtMs`. */
+  /** SHUTDOWN was sent; SIGKILL follows at `destroyAtMs`. */
   | {
       readonly state: "TERMINATING";
       readonly cause: ExecutorEndCause;
@@ -184,19 +175,19 @@ export type ExecutorProcess =
 export interface ExecutorRow extends Row, SandboxIds, Launchable {
   /** ExecutorInfo as wire JSON. */
   readonly info: string;
-  /** EXITED: the master has yet to be told. */
+  /** EXITED: the exit has yet to be reported. */
   readonly stage: "RUNNING" | "EXITED";
-  /** Absent: the built-in executor, which the agent is itself. */
+  /** Absent for the built-in executor, which is part of the agent. */
   readonly process?: ExecutorProcess;
   /** Leader of its process tree; absent before it has started. */
   readonly pid?: number;
   /** wait(2)'s raw number; absent: 0. */
   readonly exitStatus?: number;
-  /** Its framework is gone: only its container is left to end, and nobody is told. */
+  /** Its framework is gone. Its container still has to end, and the exit is not reported. */
   readonly isForsaken?: true;
 }
 
-/** What offer operations made of the agent's resources: one row, absent before the first. */
+/** The agent's resources after offer operations: one row, absent before the first. */
 interface ResourcesRow extends Row {
   /** The agent's whole total after the last operation: Resources as wire JSON. */
   readonly total: readonly string[];
@@ -211,18 +202,16 @@ export interface VolumeName {
 /** A destroyed volume whose directory may still be there. */
 interface VolumeRemovalRow extends Row, VolumeName {}
 
-/** There while the agent drains: one row. */
+/** One row, present while the agent drains. */
 interface DrainRow extends Row {
-  /** The agent is marked gone when it is empty: tasks say so to those who know. */
+  /** The agent will be marked gone, which its updates to partition-aware frameworks reflect. */
   readonly marksGone: boolean;
 }
 
 /**
- * Whether a Change has to survive the sudden end of the machine. Everything has to survive that of
- * the process; but with the machine its tasks end as well, and the master asks about those that the
- * agent does not name. What nobody else can know is how a task ended before, who the agent is, and
- * what was made of its resources or that it drains: there the command's acknowledgement says "on
- * disk".
+ * Whether a Change must survive a power failure. Most need not: the tasks die with the machine, and
+ * the master asks about those that the agent does not list. But only the agent knows its id and how
+ * a task ended, and acknowledging an operation or a drain promises that it is on disk.
  */
 export function outlivesMachine({ table, before, after }: Change): boolean {
   if (table === "resources" || table === "volumeRemoval" || table === "drain") return true;
@@ -246,7 +235,7 @@ export interface Rows {
 export type TableName = keyof Rows;
 export type StoredRows = { readonly [T in TableName]: readonly Rows[T][] };
 
-/** A role has no blank. */
+/** A role contains no spaces, so the key is unique. */
 export function volumeKey({ role, persistenceId }: VolumeName): string {
   return `${role} ${persistenceId}`;
 }
@@ -274,7 +263,7 @@ export function rowsByTable(
   ) as unknown as StoredRows;
 }
 
-/** Whether a container of it exists or may come to exist. */
+/** Whether the run has a container or may still get one. */
 export function isLive(run: RunRow): boolean {
   return run.stage.state !== "ENDED";
 }

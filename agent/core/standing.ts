@@ -1,9 +1,8 @@
 /**
- * What the agent says of itself: that it can start nothing, and that it leaves. The master offers
- * nothing of it then; what runs here goes on.
+ * The agent's standing: whether it cannot launch tasks, or is leaving. In both cases the master
+ * stops offering it, and its tasks keep running.
  *
- * None of this is on disk. It is numbered, because what was said before may arrive later: the
- * higher number of a session is the truth.
+ * Standings are not stored. They may arrive out of order, so the highest number of a session wins.
  */
 import type * as link from "../../worker/protocol/link/messages.ts";
 import type { AgentState, StepContext } from "./state.ts";
@@ -17,20 +16,20 @@ export function settleStanding(state: AgentState, context: StepContext): void {
 }
 
 /**
- * Notes what keeps the agent itself from deciding anything; undefined: nothing any more. No step is
- * taken meanwhile, so this is not one: it changes no row. Returns what is to be said.
+ * Records why the agent cannot take steps, or undefined once it can again. Runs outside a step, so
+ * it changes no row. Returns the standing to send.
  */
 export function holdBack(state: AgentState, why: string | undefined): link.Standing | undefined {
   state.heldBy = why;
   return newStanding(state);
 }
 
-/** With it the process says goodbye. */
+/** The standing that the process sends as it exits. */
 export function lastStanding(state: AgentState): link.Standing {
   return { number: state.standing.number + 1, leaves: true };
 }
 
-/** Undefined: it is as it was, or the registration will say it. */
+/** Undefined: nothing has changed, or the registration will carry the change. */
 function newStanding(state: AgentState): link.Standing | undefined {
   const isEnding = state.exitWhenEmpty?.type === "ASKED";
   const obstacle = isEnding ? ENDING : (state.heldBy ?? state.obstacle);

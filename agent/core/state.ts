@@ -1,9 +1,8 @@
 /**
- * What the agent knows: its tables (on disk), and what it may forget (the link, the timers).
+ * The agent's state: its tables (on disk) and its volatile parts (the link, the timers).
  *
- * `newState(facts, rows)` is how every life begins; `save(state)` is its inverse for the tables.
- * Invariant: a volatile part only ever delays a message or a wake-up, it never decides what is
- * true.
+ * Every process starts with `newState(facts, rows)`; `save(state)` is its inverse for the tables.
+ * Invariant: losing a volatile part only delays a message or a wake-up.
  */
 import type * as link from "../../worker/protocol/link/messages.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
@@ -23,7 +22,7 @@ import {
   tableNames,
 } from "./rows.ts";
 
-/** What this life was started with. */
+/** Constant for the life of the process. */
 export interface AgentFacts {
   /** AgentInfo without `id`. */
   readonly agentInfo: mesos.AgentInfo;
@@ -31,10 +30,10 @@ export interface AgentFacts {
   readonly ip: string;
   readonly version: string;
   readonly capabilities: readonly mesos.AgentInfoCapabilityType[];
-  /** This process's life: new for each. */
+  /** Unique to this process. */
   readonly sessionId: string;
   readonly executorTimes: ExecutorTimes;
-  /** Since an agent ran here last, as far as is known: its last words may not be on the disk. */
+  /** The machine may have rebooted since an agent last ran here, losing unsynced commits. */
   readonly hasMachineRestarted: boolean;
 }
 
@@ -46,7 +45,7 @@ type LinkState =
       readonly state: "REPORTING";
       readonly reportNumber: number;
       readonly uuids: readonly string[];
-      /** Containers of the executors whose exit it tells. */
+      /** The containers of the executors whose exits the report carries. */
       readonly exits: readonly ContainerId[];
     }
   /** The last report failed: nothing is sent before `untilMs`. */
@@ -63,31 +62,28 @@ export interface AgentState extends Tables {
   reportFailures: number;
   /** Updates by uuid: when each is to be sent (again). */
   readonly updateTimers: TimerQueue<string>;
-  /** Interval in ms between the last two sendings of an update, by uuid. */
+  /** By uuid: an update's current retry interval, in ms. */
   readonly updateIntervals: Map<string, number>;
-  /**
-   * By container: when a run's grace or completion time is over, or an executor's wait for
-   * acknowledgements.
-   */
+  /** By container: a run's grace or completion deadline, or an executor's next deadline. */
   readonly runTimers: TimerQueue<ContainerId>;
-  /** By container: when an executor with nothing left to do ends. Counted afresh in each life. */
+  /** By container: when an idle executor ends. A restart begins the wait again. */
   readonly executorEnds: Map<ContainerId, number>;
-  /** By kind and container: when a check of a run is to be made. */
+  /** By kind and container: when the next check is due. */
   readonly checkTimers: TimerQueue<string>;
-  /** Likewise: those that the shell was asked to make. */
+  /** By kind and container: the checks that the shell is running. */
   readonly runningChecks: Set<string>;
   readonly health: Map<ContainerId, HealthState>;
-  /** Executors that may have nothing left to do, or something that is due. */
+  /** Executors that may be idle or have something due. */
   readonly executorsToCheck: Set<ContainerId>;
   /** By container: the open stream of a custom executor. */
   readonly executorStreams: Map<ContainerId, number>;
-  /** By container: when a custom executor that outlived the last process has to be back, in ms. */
+  /** By container: the deadline for a surviving custom executor to resubscribe, in ms. */
   readonly executorReturns: Map<ContainerId, number>;
   /** By container: what a custom executor's limits were set to, as text. */
   readonly executorLimits: Map<ContainerId, string>;
-  /** Of custom executors to their frameworks, for the next report. */
+  /** Messages from custom executors that wait for the next report. */
   executorMessages: readonly link.ExecutorMessage[];
-  /** What has passed between custom executors and their frameworks since the process began. */
+  /** Counts the traffic between custom executors and their frameworks in this process. */
   readonly executorTraffic: {
     messagesPassed: number;
     messagesDropped: number;
@@ -95,9 +91,9 @@ export interface AgentState extends Tables {
   };
   /** Why the machine cannot start anything, in words; undefined: it can. */
   obstacle: string | undefined;
-  /** Likewise: why the agent itself can decide nothing. */
+  /** Why the agent cannot take steps; undefined: it can. */
   heldBy: string | undefined;
-  /** What was said of it last, or will be with the registration. */
+  /** The newest standing, sent already or waiting for the registration. */
   standing: link.Standing;
   /** The process ends with this reason as soon as no run holds a container. */
   exitWhenEmpty: ExitReason | undefined;
@@ -216,9 +212,9 @@ function maxSeq(rows: StoredRows): number {
   return max;
 }
 
-/** How one health check stands. */
+/** The progress of one health check. */
 interface HealthState {
   readonly failures: number;
-  /** Whether it has ever succeeded, as far as this life of the agent knows. */
+  /** Whether it has succeeded, as far as this process knows. */
   readonly hasSucceeded: boolean;
 }

@@ -1,7 +1,4 @@
-/**
- * Makes the TaskStatus of each thing that happens to a task. Sources, reasons: http-semantics 6.2,
- * 6.4, 17.2.
- */
+/** Builds the TaskStatus for each event in a task's life (http-semantics 6.2, 6.4, 17.2). */
 
 import type { FrameworkId } from "../../worker/protocol/ids.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
@@ -20,7 +17,7 @@ import { decodeStored } from "./stored.ts";
 /** What differs between statuses; ids, time and uuid are filled in when the update is made. */
 export type StatusFacts = Omit<mesos.TaskStatus, "task_id" | "agent_id" | "timestamp" | "uuid">;
 
-/** The end of a run on an agent that drains is the drain's doing, and so it says. */
+/** Attributes a run's end to the drain, if the agent is draining. */
 export function whileDraining<T extends StatusFacts>(state: AgentState, run: RunRow, facts: T): T {
   const drain = state.drain.get("drain");
   const killed = facts.state === "TASK_KILLED";
@@ -44,7 +41,7 @@ const PARENT_ENDED =
   "Launch the task again; an agent started by hand keeps its tasks.";
 const AGENT_SHUTDOWN = "This agent was shut down, so its tasks were killed.";
 
-/** DROPPED and GONE are known to partition-aware frameworks only; the others are told LOST. */
+/** Only partition-aware frameworks understand DROPPED and GONE; the others get LOST. */
 function lostState(
   state: AgentState,
   frameworkId: FrameworkId,
@@ -65,8 +62,8 @@ export function droppedStatus(
 }
 
 /**
- * A group's executor says STARTING before it makes the containers, so of its first task Mesos knows
- * no more than the container's name then; by the second one the first container is on its way.
+ * Mesos' default executor sends STARTING before it creates the containers, so the first task's
+ * status has only the container's id. By the second task, the first container is starting.
  */
 export function startingStatus(state: AgentState, run: RunRow): StatusFacts {
   const status = aliveStatus(state, run, "TASK_STARTING");
@@ -77,7 +74,7 @@ export function startingStatus(state: AgentState, run: RunRow): StatusFacts {
   return { ...status, ...container(state, run) };
 }
 
-/** Said by the executor, which the agent is itself. */
+/** The source is the executor, because the agent acts as one. */
 export function aliveStatus(
   state: AgentState,
   run: RunRow,
@@ -92,7 +89,7 @@ export function aliveStatus(
   };
 }
 
-/** `data`: what a Docker container's `docker inspect` says, which frameworks read as of old. */
+/** `data`: the output of `docker inspect`, which frameworks expect for Docker containers. */
 export function runningStatus(
   state: AgentState,
   run: RunRow,
@@ -109,7 +106,7 @@ export function runningStatus(
   };
 }
 
-/** A task with a check always tells how it stands. */
+/** Every status of a task with a check carries the check's status. */
 function checkStatus({ checkStatus }: RunRow): Pick<StatusFacts, "check_status"> {
   if (checkStatus === undefined) return {};
   return { check_status: decodeStored("mesos.v1.CheckStatusInfo", checkStatus) };
@@ -132,8 +129,7 @@ export function endStatus(
       const taskState = finished ? "TASK_FINISHED" : "TASK_FAILED";
       return { state: taskState, message, source: "SOURCE_EXECUTOR", ...status };
     }
-    // The limit is what ended it even when a kill was under way: the framework may have to ask for
-    // more.
+    // Report the limit even during a kill: the framework may have to ask for more.
     case "LIMITED":
       return {
         state: "TASK_FAILED",
@@ -144,8 +140,7 @@ export function endStatus(
       };
     case "NOT_STARTED":
       return launchFailedStatus(termination.message);
-    // The container is gone and its exit code with it: 6.4 has FAILED for an executor that died
-    // with its task.
+    // The exit code is lost. Mesos reports FAILED for an executor that died with its task (6.4).
     case "LOST":
       if (cause !== undefined) return { ...killedStatus(cause, termination.message), ...status };
       return { ...executorTerminated(termination.message), ...status };
@@ -174,7 +169,7 @@ export function cancelledStatus(cause: KillCause): StatusFacts {
   };
 }
 
-/** A run whose custom executor ended before it had said how the run did. */
+/** The status of a run whose custom executor ended without sending a terminal update. */
 export function executorEndStatus(
   state: AgentState,
   run: RunRow,
@@ -217,7 +212,7 @@ export function executorEndStatus(
   return { ...executorTerminated(message), ...status };
 }
 
-/** The process `how` ended ("Command exited with …"), because it was killed for `cause`. */
+/** The status of a run killed for `cause`. `how`: like "Command exited with …". */
 function killedStatus(cause: KillCause, how: string): StatusFacts {
   switch (cause) {
     case "KILLED":
@@ -263,7 +258,7 @@ function commandMessage(
   return `Command terminated with signal ${SIGNAL_WORDS[signal] ?? signal}${dumped}`;
 }
 
-/** A status of a custom executor's, with what only the agent knows. */
+/** Adds the container details that only the agent knows to a custom executor's status. */
 export function entrustedStatus(
   state: AgentState,
   run: RunRow,
@@ -274,7 +269,7 @@ export function entrustedStatus(
   return { ...status, container_status: { ...known, ...status.container_status, container_id } };
 }
 
-/** A group's executor tells an end when the container is gone, and with it all but its name. */
+/** Mesos' default executor reports an end after the container is gone, so only its id is left. */
 function container(state: AgentState, run: RunRow): Pick<StatusFacts, "container_status"> {
   const isNested = run.parentId !== undefined && run.entrustedBy === undefined;
   if (isNested) return { container_status: { container_id: containerId(run) } };

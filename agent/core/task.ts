@@ -1,4 +1,4 @@
-/** Runs as the API's tasks. */
+/** Renders runs as the API's tasks. */
 import { healthCheckWithoutSecrets } from "../../worker/protocol/secrets.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { decodeBase64 } from "../../worker/protocol/wire/base64.ts";
@@ -6,7 +6,7 @@ import { assert } from "../../worker/std/assert.ts";
 import type { PendingUpdate, RunRow } from "./rows.ts";
 import { decodeStored } from "./stored.ts";
 
-/** As the master learns of it: with its newest status. */
+/** The task for a registration, with its newest status. */
 export function taskOf(run: RunRow): mesos.Task {
   const info = decodeStored("mesos.v1.TaskInfo", run.info);
   const status =
@@ -21,7 +21,7 @@ export function taskOf(run: RunRow): mesos.Task {
     statuses: status && [status],
     status_update_state: status?.state,
     status_update_uuid: status?.uuid,
-    // A command task's executor is nobody's but the agent's.
+    // A command task's executor is internal to the agent.
     executor_id: run.parentId && { value: run.executorId },
     resources: info.resources,
     labels: info.labels,
@@ -34,10 +34,7 @@ export function taskOf(run: RunRow): mesos.Task {
   };
 }
 
-/**
- * With every status it had, oldest first: as the agent's own API shows it. `pending`: where its
- * updates stand; absent: all are acknowledged.
- */
+/** The task for the agent's API, with all statuses. `pending`: its oldest unacknowledged update. */
 export function taskWithHistory(run: RunRow, pending?: PendingUpdate): mesos.Task {
   const task = taskOf(run);
   const earlier = (run.earlierStatuses ?? []).map((status) =>

@@ -14,7 +14,7 @@ import { decodeStored } from "./stored.ts";
 /** Which task and run an update is about; the run need not be here. */
 export interface UpdateSubject extends RunKey {
   readonly frameworkId: FrameworkId;
-  /** Of a run that is here. */
+  /** Set if the run is known here. */
   readonly executorId?: ExecutorId;
 }
 
@@ -32,7 +32,7 @@ export function addUpdate(
   });
 }
 
-/** The same of a status that somebody else made; it gets a uuid if it has none. */
+/** Like `addUpdate`, for a complete status. Adds a uuid if it has none. */
 export function putUpdate(
   state: AgentState,
   context: StepContext,
@@ -78,7 +78,7 @@ export function dropUpdates(state: AgentState, matches: (row: UpdateRow) => bool
   for (const row of [...state.update.values()]) if (matches(row)) takeUpdate(state, row.uuid);
 }
 
-/** Has every unacknowledged update (of one framework, or of all) sent again at once. */
+/** Resends the unacknowledged updates of one framework, or of all, at once. */
 export function resumeUpdates(
   state: AgentState,
   context: StepContext,
@@ -91,13 +91,13 @@ export function resumeUpdates(
   }
 }
 
-/** The run with a status that was made of it. */
+/** Appends a status to the run's history. */
 export function withStatus(run: RunRow, status: string): RunRow {
   if (run.status === undefined) return { ...run, status };
   return { ...run, status, earlierStatuses: [...(run.earlierStatuses ?? []), run.status] };
 }
 
-/** The same where the state may be the one of before: then the last status is kept. */
+/** Like `withStatus`, but replaces the last status if it has the same state. */
 export function withRepeatedStatus(run: RunRow, status: string): RunRow {
   const isAgain = run.status !== undefined && stateIn(run.status) === stateIn(status);
   return isAgain ? { ...run, status } : withStatus(run, status);

@@ -7,11 +7,11 @@ export interface MountedVolume extends VolumeName {
   /** Where it appears in the sandbox. */
   readonly containerPath: string;
   readonly readOnly: boolean;
-  /** Others have it at the time: whose it is stays as it is. */
+  /** Other tasks are using it, so its owner must not change. */
   readonly isInUse: boolean;
 }
 
-/** In their order, each once. `isInUse`: where nobody knows, they count as used. */
+/** In order, without duplicates. By default every volume counts as in use. */
 export function volumesOf(
   resources: readonly mesos.Resource[] | undefined,
   isInUse: (key: string) => boolean = () => true,

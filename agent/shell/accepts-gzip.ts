@@ -1,4 +1,4 @@
-/** `accept`: the Accept-Encoding header. A name with `q=0` is one that is not wanted. */
+/** `accept`: the Accept-Encoding header, in which `q=0` refuses an encoding. */
 export function acceptsGzip(accept: string | readonly string[] | undefined): boolean {
   return String(accept ?? "")
     .split(",")
@@ -9,5 +9,5 @@ export function acceptsGzip(accept: string | readonly string[] | undefined): boo
     });
 }
 
-/** Mesos gzips plain bodies from here on. */
+/** Mesos gzips plain bodies of this size or more. */
 export const GZIP_LEAST_BYTES = 1_024;

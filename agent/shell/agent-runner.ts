@@ -104,7 +104,7 @@ export class AgentRunner {
     const known = containersToRecover(state);
     const ofClients = this.#options.containers.known();
     const recovery = await containerizer.recover([...known, ...ofClients]);
-    // One for each that was asked about, in that order.
+    // The containerizer answers in the order of the request.
     const containers = recovery.containers.slice(0, known.length);
     const { orphans } = recovery;
     this.#options.containers.recovered();
@@ -192,7 +192,7 @@ export class AgentRunner {
 
   async #launch(launch: Launch): Promise<void> {
     const { containerId } = launch;
-    // What the last process left of it, when that did not get to launch it.
+    // Wait until the remains of an interrupted launch are removed.
     await this.#removals.get(containerId);
     const launched = await this.#launcher.launch(launch);
     if (launched.ok) {
@@ -212,7 +212,7 @@ export class AgentRunner {
   async #setLimits(containerId: ContainerId, limits: ResourceLimits): Promise<void> {
     const { containerizer, log } = this.#options;
     const updated = await containerizer.update(containerId, limits);
-    // What has ended meanwhile needs none.
+    // A container that has ended needs no limits.
     if (updated.ok || updated.error.code === "CONTAINER_NOT_RUNNING") return;
     log(`the limits of container ${containerId} stay: ${describeLaunchError(updated.error)}`);
   }
@@ -220,7 +220,7 @@ export class AgentRunner {
   #removeVolume(volume: VolumeName): void {
     const removed = removeVolume(this.#options.workDirectory, volume);
     this.#logFailure(removed);
-    // One that is still there is tried again by the next process.
+    // The next process retries a failed removal.
     if (removed.ok) this.host.submit({ type: "VOLUME_REMOVED", volume });
   }
 

@@ -4,17 +4,16 @@
  *   <directory>/snapshot            one line: every row, and the number of the journal after it
  *   <directory>/journal-<number>    one line per commit: the rows put and deleted
  *
- * A line is `<crc32 in hex> <JSON>`. 1. A commit is one write: the end of the process, also by
- * SIGKILL, leaves it there as a whole or not at all. What the end of the *machine* must leave as
- * well is committed with `sync`; the rest reaches the disk within a second. 2. A torn last line is
- * what a crash during a commit leaves, and was never acted on: it is cut off. A bad line before a
- * good one is damage, and refused. 3. A snapshot replaces the last one by rename, and names a new,
- * empty journal: whatever a crash leaves, one snapshot and its own journal are whole. 4. A commit
- * that the disk had no room for left nothing, and may be tried again; room is reserved ahead, so
- * that a full disk does not keep the agent from ending tasks and telling of them.
+ * A line is `<crc32 in hex> <JSON>`. 1. A commit is one write, so it is atomic even under SIGKILL.
+ * Changes that must survive a power failure are committed with `sync`; the rest reach the disk
+ * within a second. 2. A torn last line comes from a crash during a commit and was never acted on,
+ * so it is cut off. A bad line before a good one is damage, and an error. 3. A new snapshot
+ * replaces the old by rename and names an empty journal, so a crash always leaves a matching pair.
+ * 4. A commit that fails on a full disk leaves nothing and may be retried. Space is reserved ahead,
+ * so that the agent can still end tasks and report them.
  *
- * Synchronous on purpose: nothing may be decided between a step and its commit, and a commit takes
- * some tenths of a millisecond. Does not know what the rows mean.
+ * Synchronous on purpose: no step may run before the last one is committed, and a commit takes a
+ * few tenths of a millisecond. Does not know what the rows mean.
  */
 import {
   closeSync,
@@ -51,24 +50,21 @@ type CheckpointError =
   | { readonly code: "OTHER_FORMAT"; readonly path: string; readonly format: number };
 
 const FORMAT = 1;
-/** What stops a write for as long as the disk is full, or its owner's share of it. */
+/** The errors of a full disk and of an exhausted quota. */
 const DISK_FULL = ["ENOSPC", "EDQUOT"];
-/** Some hundred commits. */
+/** Enough for a few hundred commits. */
 const RESERVE_BYTES = 1024 * 1024;
 /** Commits without `sync` are on disk after this time. */
 const SYNC_LATEST_MS = 1_000;
 /** A journal shorter than this is not worth replacing. */
 const COMPACT_MIN_BYTES = 1024 * 1024;
-/**
- * Replaced when it is this many times as long as the snapshot: costs stay proportional to the
- * Changes.
- */
+/** Compact at this multiple of the snapshot's size, so the cost is proportional to the Changes. */
 const COMPACT_FACTOR = 4;
 
 interface Snapshot {
   readonly format: number;
   readonly journal: number;
-  /** One that an older agent wrote lacks the tables that are younger. */
+  /** A snapshot from an older agent lacks the newer tables. */
   readonly rows: Partial<StoredRows>;
 }
 
@@ -80,9 +76,9 @@ export class Checkpoint {
   #journal: number;
   #file: number;
   #journalBytes: number;
-  /** The journal's length from which on it is replaced. */
+  /** The journal is compacted when it reaches this length. */
   #compactAtBytes: number;
-  /** The journal's length up to which the disk has room for it, if it could be reserved. */
+  /** Disk space is reserved for the journal up to this length, where that is possible. */
   #reservedBytes = 0;
   /** Runs while the last commits are not synced. */
   #syncTimer: NodeJS.Timeout | undefined;
@@ -99,7 +95,7 @@ export class Checkpoint {
     this.#reserve();
   }
 
-  /** Opens or makes the checkpoint in an existing directory that nobody else uses. */
+  /** Opens or creates the checkpoint. The directory must exist, and no other process may use it. */
   static open(
     directory: string,
   ): Result<{ checkpoint: Checkpoint; rows: StoredRows }, CheckpointError> {
@@ -112,7 +108,7 @@ export class Checkpoint {
       const text = readFileSync(snapshotPath, "utf8");
       const [line] = readLines(text);
       if (line === undefined || !line.whole) return err(damaged(snapshotPath, 1));
-      // Our own writing, with its checksum: `format` says which.
+      // The checksum shows that an agent wrote this, and `format` gives its shape.
       const snapshot = line.value as Snapshot;
       const { format, journal } = snapshot;
       if (format !== FORMAT) return err({ code: "OTHER_FORMAT", path: snapshotPath, format });
@@ -126,12 +122,12 @@ export class Checkpoint {
   }
 
   /**
-   * Writes the Changes down. After an error nothing may be acted on. Where `isDiskFull`, the same
-   * call may be made again; else the process has to end, and the next one sees the state before
-   * (or, when only the sync failed, after) these Changes.
+   * Writes the Changes. After an error, no effect may be performed. If `isDiskFull`, the call may
+   * be retried. Otherwise the process must exit, and the next one sees the state before these
+   * Changes (or after them, if only the sync failed).
    *
-   * `sync`: they have to survive the machine's sudden end too, with all that was committed before.
-   * `save`: all rows, Changes included; called when the journal has become long.
+   * `sync`: this commit and all earlier ones must survive a power failure.
+   * `save`: returns all rows, including these Changes; called for a compaction.
    */
   commit(
     changes: readonly Change[],
@@ -156,7 +152,7 @@ export class Checkpoint {
     closeSync(this.#file);
   }
 
-  /** All of it, or nothing. */
+  /** Appends the whole line or nothing. */
   #append(line: Buffer): void {
     try {
       writeAll(this.#file, line);
@@ -178,18 +174,18 @@ export class Checkpoint {
     this.#syncTimer = undefined;
   }
 
-  /** A failure is not told here: the disk is full or broken, and the next commit says so. */
+  /** Ignores a failure: the disk is full or broken, and the next commit reports that. */
   #syncLate(): void {
     guarded(journalPath(this.#directory, this.#journal), "sync", () => ok(this.#sync()));
   }
 
-  /** Where there is no room for a snapshot, or no descriptor, the journal goes on growing. */
+  /** If disk space or descriptors are short, the journal keeps growing instead. */
   #compact(rows: StoredRows): void {
     const journal = this.#journal + 1;
     const path = journalPath(this.#directory, journal);
     let file: number | undefined;
     try {
-      // Before the snapshot that names it: afterwards nothing else may be written to.
+      // Open the new journal first: once the snapshot names it, the old one must not be written.
       rmSync(path, { force: true });
       file = openSync(path, "a", 0o600);
       this.#compactAtBytes = compactAt(writeSnapshot(this.#directory, { journal, rows }));
@@ -242,7 +238,7 @@ function journalPath(directory: string, journal: number): string {
   return join(directory, `journal-${journal}`);
 }
 
-/** The rows after the whole lines of the journal, which is left open at their end. */
+/** Applies the journal's complete lines, and leaves the file open at their end. */
 function replay(
   path: string,
   snapshot: Partial<StoredRows>,
@@ -260,7 +256,7 @@ function replay(
   for (const line of lines) {
     if (!line.whole) break;
     journalBytes += line.bytes;
-    // Our own writing, with its checksum.
+    // The checksum shows that an agent wrote this.
     entries.push(...(line.value as readonly Entry[]));
   }
   if (journalBytes < bytes.length) ftruncateSync(file, journalBytes);
@@ -277,17 +273,14 @@ function replayTable<T extends TableName>(
   const rows = new Map(before.map((row) => [keyOf[name](row), row]));
   for (const [table, key, row] of entries) {
     if (table !== name) continue;
-    // An entry's row is one of its table: `commit` wrote it so.
+    // `commit` wrote each row with the name of its table.
     if (row !== null) rows.set(key, row as Rows[T]);
     else rows.delete(key);
   }
   return [...rows.values()];
 }
 
-/**
- * Writes the snapshot beside the old one and puts it in its place, or throws and leaves the old
- * one. Returns its length. The directory is the caller's to sync.
- */
+/** Replaces the snapshot atomically, or throws. Returns its length. Does not sync the directory. */
 function writeSnapshot(
   directory: string,
   { journal, rows }: { journal: number; rows: StoredRows },
@@ -345,10 +338,7 @@ function checksum(json: string): string {
   return crc32(json).toString(16).padStart(CHECKSUM_LENGTH, "0");
 }
 
-/**
- * Returns the number of bytes. A short write is continued; what stops it is thrown by the next
- * call.
- */
+/** Returns the number of bytes. Continues after a short write, so the next write throws. */
 function writeAll(file: number, bytes: Buffer): number {
   let written = 0;
   while (written < bytes.length) written += writeSync(file, bytes, written);

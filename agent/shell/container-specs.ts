@@ -1,6 +1,6 @@
 /**
- * What containers of tasks and custom executors are launched as. It is kept while they live:
- * checks, sessions and nested containers inherit their surroundings from it.
+ * The specs of the containers of tasks and custom executors. A spec is kept while its container
+ * lives, because checks, sessions and nested containers inherit from it.
  */
 import { randomUUID } from "node:crypto";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
@@ -40,14 +40,14 @@ export class ContainerSpecs {
     this.#options = options;
   }
 
-  /** Of a container that is about to be launched; kept until `forget`. */
+  /** Builds the spec for a launch, and keeps it until `forget`. */
   launch(launch: Launch): ContainerSpec {
     const spec = this.#make(launch);
     this.#launched.set(launch.containerId, spec);
     return spec;
   }
 
-  /** Made again when an earlier agent process launched the container. */
+  /** Rebuilds the spec if an earlier agent process launched the container. */
   of(owner: ContainerOwner): ContainerSpec {
     const launched = this.#launched.get(owner.containerId);
     return launched ?? this.#make(launchOf(this.#options.state, owner));
@@ -57,7 +57,7 @@ export class ContainerSpecs {
     this.#launched.delete(containerId);
   }
 
-  /** A container inside another one's, for one command of its check: with its environment. */
+  /** The spec for a check command, which runs inside the owner's container and environment. */
   inside(owner: ContainerOwner, command: mesos.CommandInfo): ContainerSpec {
     const id = checkedContainerId(randomUUID());
     assert(id.ok, "a uuid is a container id");
@@ -125,7 +125,7 @@ interface UserSource extends Pick<Launch, "framework"> {
   readonly executor?: { readonly info: mesos.ExecutorInfo };
 }
 
-/** Undefined: the agent's own. An empty name names nobody, as in Mesos. */
+/** Undefined: the agent's own user. An empty name counts as unset, as in Mesos. */
 export function userOf(
   { framework, task, executor }: UserSource,
   { switchUser }: Pick<TaskDefaults, "switchUser">,
@@ -134,7 +134,7 @@ export function userOf(
   return named || (switchUser ? framework.user : undefined) || undefined;
 }
 
-/** `group`: of the executor that it is in, if it is in one. */
+/** `group`: the volumes of the task's executor, if the task is in a group. */
 export function volumesFor({ task, executor, volumesInUse = [] }: Launch) {
   const isInUse = (key: string): boolean => volumesInUse.includes(key);
   return {
@@ -143,14 +143,14 @@ export function volumesFor({ task, executor, volumesInUse = [] }: Launch) {
   };
 }
 
-/** What the operator says for all tasks alike. */
+/** The operator's settings for all tasks. */
 export interface TaskDefaults {
   /** False: tasks run as the agent's own user, whatever their framework's user is. */
   readonly switchUser: boolean;
-  /** Variables of tasks and executors that set none of these names themselves. */
+  /** Default variables for tasks and executors. */
   readonly environment: Readonly<Record<string, string>>;
-  /** Where the paths of URIs begin that are relative; undefined: there is no such place. */
+  /** The base directory for relative URIs, if any. */
   readonly frameworksHome: string | undefined;
-  /** Where Hadoop is, whose client fetches what else nobody can; undefined: on the PATH. */
+  /** The Hadoop client fetches the schemes that the agent cannot. Undefined: it is on the PATH. */
   readonly hadoopHome: string | undefined;
 }

@@ -1,13 +1,12 @@
 /**
- * The open streams of custom executors: what is to be sent waits here until it is read.
+ * The open streams of custom executors, which buffer events until they are read.
  *
- * 1. A stream has the number by which the core knows it; no number is used twice in one life of the
- * agent. 2. What waits is bounded: an executor that does not read loses its stream, subscribes
- * again, and is told again what matters.
+ * 1. The core knows a stream by a number that is unique within the process. 2. The buffer is
+ * bounded: an executor that does not read loses its stream, and catches up when it resubscribes.
  */
 import type * as executor from "../../worker/protocol/v1/executor.ts";
 
-/** Bytes that may wait for one executor: some LAUNCHes of the largest tasks there can be. */
+/** The buffer of one executor holds a few LAUNCH events of the maximum size. */
 const WAITING_BYTES = 16 * 1024 * 1024;
 
 /** http-semantics 7.2: the first one comes after this time, not at once. */
@@ -20,7 +19,7 @@ export class ExecutorStreams {
   readonly #streams = new Map<number, Stream>();
   #last = 0;
 
-  /** `encode`: an event as one record. `ended`: called once, however it ended. */
+  /** Calls `ended` once, however the stream ends. */
   open(encode: Encode, ended: () => void): Stream {
     const connection = ++this.#last;
     const stream = new Stream(connection, encode, () => {
@@ -31,12 +30,12 @@ export class ExecutorStreams {
     return stream;
   }
 
-  /** To a stream that has ended nothing is sent. */
+  /** Drops the event if the stream has ended. */
   send(connection: number, event: executor.Event): void {
     this.#streams.get(connection)?.send(event);
   }
 
-  /** What was sent before is still read. */
+  /** The executor can still read the buffered events. */
   close(connection: number): void {
     this.#streams.get(connection)?.close();
   }

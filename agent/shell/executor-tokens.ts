@@ -1,7 +1,7 @@
 /**
- * Tokens by which a custom executor shows that it is the one it says: JSON Web Tokens with the
- * claims of Mesos (`fid`, `eid`, `cid`; http-semantics 19), signed with a key that never leaves the
- * work directory. Nothing is kept of them: an executor that outlives the agent still has its own.
+ * The tokens that authenticate custom executors: JSON Web Tokens with Mesos' claims (`fid`, `eid`,
+ * `cid`; http-semantics 19), signed with a key that never leaves the work directory. The agent does
+ * not store tokens, and they stay valid when it restarts.
  */
 import { createHmac, randomBytes, timingSafeEqual } from "node:crypto";
 import { chmodSync, readFileSync } from "node:fs";
@@ -13,7 +13,7 @@ import type { Launch } from "../core/effect.ts";
 import { errnoOf } from "./errno.ts";
 import { writeWholeFile } from "./whole-file.ts";
 
-/** Whose token it is. */
+/** Identifies the token's executor. */
 export interface ExecutorClaims {
   readonly frameworkId: string;
   readonly executorId: string;
@@ -37,14 +37,14 @@ export class ExecutorTokens {
     return `${signed}.${this.#sign(signed).toString("base64url")}`;
   }
 
-  /** Undefined: it is none of ours. */
+  /** Undefined: this agent did not sign the token. */
   read(token: string): ExecutorClaims | undefined {
     const [header, claims, signature, more] = token.split(".");
     if (header === undefined || claims === undefined || signature === undefined) return undefined;
     const expected = this.#sign(`${header}.${claims}`);
     const given = Buffer.from(signature, "base64url");
     const isSigned = given.length === expected.length && timingSafeEqual(given, expected);
-    // What is signed was made by `tokenOf`, so it has that shape.
+    // Only `tokenOf` signs, so a signed payload has its shape.
     if (!isSigned || more !== undefined) return undefined;
     const { fid, eid, cid } = JSON.parse(Buffer.from(claims, "base64url").toString("utf8"));
     return { frameworkId: fid, executorId: eid, containerId: cid };
@@ -84,12 +84,12 @@ function encode(value: object): string {
 }
 
 export interface ExecutorApiPlace {
-  /** Where executors reach the agent's API, like 127.0.0.1:5051: it is really listened at. */
+  /** The address on which the agent's API listens for executors, like 127.0.0.1:5051. */
   readonly endpoint: string;
   readonly tokens: ExecutorTokens;
 }
 
-/** Empty: it is no custom executor that is launched. The error is a sentence. */
+/** Empty unless the launch is for a custom executor. The error is a sentence. */
 export function executorEnvironment(
   { endpoint, tokens }: ExecutorApiPlace,
   { containerId, framework, task, custom }: Launch,
@@ -101,14 +101,14 @@ export function executorEnvironment(
     return err(`${what} ${endpoint} cannot be reached; ${way}`);
   }
   const frameworkId = framework.id?.value ?? "";
-  // Those of the task that stands for it are its own.
+  // The task that represents an executor has the executor's id.
   const executorId = task.task_id.value;
   return ok({
     MESOS_AGENT_ENDPOINT: endpoint,
     MESOS_EXECUTOR_AUTHENTICATION_TOKEN: tokens.tokenOf({ frameworkId, executorId, containerId }),
     MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD: formatDuration(custom.shutdownGraceMs),
     LIBPROCESS_PORT: "0",
-    // Half of the time that it has to be back: an executor that waits that long is still in time.
+    // Half of the reregistration timeout, so an executor that waits this long is still in time.
     ...(framework.checkpoint === true && {
       MESOS_SUBSCRIPTION_BACKOFF_MAX: formatDuration(custom.reregistrationMs / 2),
     }),

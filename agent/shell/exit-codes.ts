@@ -1,8 +1,8 @@
-/** Exit codes of the agent process that whoever started it has to know. */
+/** The agent's exit codes that a service manager has to know. */
 
 /**
- * The master removed this agent: it was marked gone, or its machine was taken down. Starting it
- * again at once changes nothing; somebody has to do what the log says. (systemd:
- * `RestartPreventExitStatus=20`.) Not a number that Node, the shell or a signal gives.
+ * The master removed this agent: it was marked gone, or its machine was taken down. A restart does
+ * not help until an operator follows the advice in the log (systemd:
+ * `RestartPreventExitStatus=20`). Node, the shell and signals do not use this code.
  */
 export const REMOVED_BY_MASTER = 20;

@@ -8,8 +8,8 @@
  * there. The path is resolved first and what was opened is checked again through /proc, because a
  * task can exchange a folder for a link in between. Nothing blocks: a pipe or a device is refused.
  *
- * A task names its files in any bytes: on the way to the system a path is a text with one character
- * for each of them (latin1), on the way out `file-name.ts` says how it is told.
+ * File names may contain any bytes. Internally a path has one character per byte (latin1);
+ * `file-name.ts` defines how the API shows it.
  */
 import { type BigIntStats, constants, lstatSync } from "node:fs";
 import {
@@ -38,22 +38,19 @@ export type FilesError =
 /** 16 pages: more is read by asking again with a later offset (http-semantics 18). */
 export const READ_BYTES_MAX = 64 * 1024;
 
-/** Where the sandboxes are. `agentId` undefined: none are yet. */
+/** Where the sandboxes are. Without an `agentId` there are none yet. */
 export interface FilesRoot {
   readonly workDirectory: string;
   readonly agentId: string | undefined;
 }
 
-/** A regular file in a sandbox, opened for reading: whoever asked for it closes it. */
+/** A regular file in a sandbox, open for reading. The caller closes it. */
 export interface OpenFile {
   readonly file: FileHandle;
   readonly size: bigint;
 }
 
-/**
- * Up to `length` bytes (at most 64 KiB) from `offset`; past the end there are none. `size`: of the
- * file.
- */
+/** Reads up to `length` bytes (at most 64 KiB) from `offset`. `size` is the file's size. */
 export async function readSandboxFile(
   root: FilesRoot,
   request: { path: string; offset: bigint; length: bigint | undefined },
@@ -88,7 +85,7 @@ export async function openSandboxFile(
   });
 }
 
-/** The way there may have been changed since it was looked at; what is open is what counts. */
+/** Checks the open file itself, because the path may have changed since it was resolved. */
 async function checkOpened(
   file: FileHandle,
   path: string,
@@ -99,7 +96,7 @@ async function checkOpened(
   return facts.isFile() ? ok({ file, size: facts.size }) : err({ code: "NOT_A_FILE", path });
 }
 
-/** Entries that are looked at in one go: some milliseconds. */
+/** One slice takes a few milliseconds. */
 const SLICE_ENTRIES = 500;
 
 /** One level, sorted by path; each path begins with the one asked for. */
@@ -114,10 +111,10 @@ export async function listSandboxFiles(
   return ok(infos);
 }
 
-/** What is in a folder; only the names are held, and nothing is left open between two slices. */
+/** A folder's entries. Holds only their names, and keeps nothing open between slices. */
 export interface Listing {
   readonly entries: number;
-  /** As `listSandboxFiles` has them, so many at a time that nothing else waits for long. */
+  /** The entries of `listSandboxFiles`, in slices that do not block the event loop for long. */
   readonly slices: () => AsyncGenerator<readonly mesos.FileInfo[], void>;
 }
 
@@ -143,13 +140,13 @@ async function* slicesOf(
     const infos = await inFolder(root, path, async (folder) =>
       some.flatMap((name) => fileInfo(inside + textOf(name), `${folder}/${name}`)),
     );
-    // It was removed meanwhile, and with it the rest.
+    // The folder has been removed, along with the remaining entries.
     if (!infos.ok) return;
     yield await withNames(infos.value);
   }
 }
 
-/** `work` gets a path of the folder that leads there whatever the task does meanwhile. */
+/** Gives `work` a path to the folder that the task cannot redirect. */
 async function inFolder<T>(
   root: FilesRoot,
   path: string,
@@ -163,7 +160,7 @@ async function inFolder<T>(
     const { O_RDONLY, O_DIRECTORY, O_NOFOLLOW } = constants;
     const folder = await open(real, O_RDONLY | O_DIRECTORY | O_NOFOLLOW);
     try {
-      // Here, too, what is open is what counts.
+      // Check the open folder itself, as `checkOpened` does.
       const opened = await openedPath(folder);
       const isOwn = opened === place.sandbox || isInside(place.sandbox, opened);
       return isOwn
@@ -177,13 +174,13 @@ async function inFolder<T>(
 
 type NumberedInfo = mesos.FileInfo & { readonly uid: string; readonly gid: string };
 
-/** Owner and group by their numbers. Nothing when it was removed meanwhile. */
+/** Owner and group are numeric. Empty if the file has been removed. */
 function fileInfo(path: string, real: string): NumberedInfo[] {
   let facts: BigIntStats | undefined;
   try {
     facts = lstatSync(systemPath(real), { bigint: true, throwIfNoEntry: false });
   } catch {
-    // Likewise, or nobody can look at it.
+    // The file has been removed, or is inaccessible.
   }
   if (facts === undefined) return [];
   return [
@@ -218,15 +215,15 @@ export function sandboxFramework(root: FilesRoot, path: string): string | undefi
   return sandboxNames(root, path)?.[2];
 }
 
-/** Both with one character for each byte. */
+/** Both paths have one character for each byte. */
 interface Place {
   /** Real path of the run's sandbox. */
   readonly sandbox: string;
-  /** Real path of what was named. */
+  /** Real path of the requested file. */
   readonly real: string;
 }
 
-/** Undefined: not a path of ours, or one that leaves its sandbox. A missing file throws ENOENT. */
+/** Undefined: the path is not inside a sandbox. A missing file throws ENOENT. */
 async function resolve(root: FilesRoot, path: string): Promise<Place | undefined> {
   const names = sandboxNames(root, path)?.map(bytesOf);
   if (names === undefined) return undefined;
@@ -237,15 +234,15 @@ async function resolve(root: FilesRoot, path: string): Promise<Place | undefined
   const sandbox = await realPath(join(runs, container));
   // `latest` points to its neighbour; nothing above a sandbox is a link.
   if (!isInside(runs, sandbox) || sandbox.slice(runs.length + 1).includes("/")) return undefined;
-  const real = await realPath(await meantPath(sandbox, rest));
+  const real = await realPath(await resolveLossyPath(sandbox, rest));
   return real === sandbox || isInside(sandbox, real) ? { sandbox, real } : undefined;
 }
 
 /** U+FFFD in UTF-8, as terminals show it and shells pass it on. */
 const REPLACEMENT = "\xef\xbf\xbd";
 
-/** Where a name has U+FFFD for what is no UTF-8, the one file that looks like that is meant. */
-async function meantPath(sandbox: string, names: readonly string[]): Promise<string> {
+/** Resolves a name with U+FFFD in place of invalid UTF-8 to the only file that matches it. */
+async function resolveLossyPath(sandbox: string, names: readonly string[]): Promise<string> {
   let path = sandbox;
   for (const name of names) {
     const looksAlike = name.includes(REPLACEMENT) ? await lookalikes(path, name) : [];
@@ -265,7 +262,7 @@ async function realPath(path: string): Promise<string> {
   return await realpath(systemPath(path), { encoding: "latin1" });
 }
 
-/** Most are the same as bytes and as text; those cost nothing. */
+/** Most names are ASCII and need no conversion. */
 const ASCII = /^[\0-\x7f]*$/;
 
 function systemPath(path: string): string | Buffer {
@@ -327,24 +324,20 @@ async function guarded<T>(
 
 type Database = "passwd" | "group";
 
-interface Asked {
-  /** Undefined: nobody knows it. */
+interface NameLookup {
+  /** Undefined: the number has no name. */
   readonly name: string | undefined;
   readonly askedMs: number;
 }
 
 /** By "database number". */
-const answers = new Map<string, Asked>();
-/** For so long nobody is asked again. */
-const ANSWER_KEPT_MS = 600_000;
-/** In one question, and of answers that are kept. */
+const answers = new Map<string, NameLookup>();
+/** How long a lookup is cached. */
+const LOOKUP_CACHE_MS = 600_000;
+/** Bounds both one lookup and the cache. */
 const NUMBERS_MAX = 1_000;
 
-/**
- * Names of users and groups by number: of the machine's files, and of its directory services.
- *
- * Those of `numbers` that have a name.
- */
+/** Looks up user or group names in local files and directory services. Omits unknown numbers. */
 export async function accountNames(
   database: Database,
   numbers: Iterable<string>,
@@ -353,7 +346,7 @@ export async function accountNames(
   const nowMs = performance.now();
   const unknown = [...new Set(numbers)].filter((number) => !byNumber.has(number));
   const isOld = (number: string): boolean =>
-    nowMs - (answers.get(`${database} ${number}`)?.askedMs ?? -Infinity) > ANSWER_KEPT_MS;
+    nowMs - (answers.get(`${database} ${number}`)?.askedMs ?? -Infinity) > LOOKUP_CACHE_MS;
   const asked = unknown.filter(isOld).slice(0, NUMBERS_MAX);
   if (asked.length > 0) {
     const lines = await getent(database, asked);
@@ -375,7 +368,7 @@ async function namesInFile(path: string): Promise<Map<string, string>> {
   return namesIn((await readFile(path, "utf8").catch(() => "")).split("\n"));
 }
 
-/** `daemon:x:1:...` in both. */
+/** Both databases have lines like `daemon:x:1:...`. */
 function namesIn(lines: readonly string[]): Map<string, string> {
   const byNumber = new Map<string, string>();
   for (const line of lines) {

@@ -18,8 +18,8 @@ export function folderNames(path: string): readonly string[] | undefined {
 }
 
 /**
- * Makes folders inside one another, those that are not there owned by `account` (undefined: the
- * agent's own). A link on the way is refused (EEXIST): it may lead anywhere.
+ * Creates nested folders. New ones belong to `account`, or else to the agent. Refuses a symbolic
+ * link on the way (EEXIST), because it could lead anywhere.
  */
 export function makeFolders(
   from: string,

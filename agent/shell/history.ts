@@ -4,11 +4,10 @@
  *
  *   <directory>/run-<container>   <directory>/executor-<container>   <directory>/framework-<id>
  *
- * 1. A row is written before the commit that takes it away: after a crash in between, whatever it
- * left of the file, it is written again.
- * 2. A run's file lives as long as its row in `completedRun`, which is bounded; the others as long
- * as such a run, or one that still ends, belongs to them. 3. The end of the machine may cost a file
- * that was just written: then what it was about is not shown, and nothing else depends on it.
+ * 1. A row is written before the commit that deletes it, and written again after a crash in
+ * between. 2. A run's file lives as long as its row in the bounded `completedRun`. The other files
+ * live while a completed or ending run refers to them. 3. A power failure may lose a new file. The
+ * API then omits that row; nothing else depends on it.
  */
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
@@ -41,7 +40,7 @@ export class History {
     });
   }
 
-  /** Before these Changes are committed. The error is a sentence; nothing depends on it. */
+  /** Call this before committing the Changes. The error is a sentence, and is not fatal. */
   keep(changes: readonly Change[]): Result<void, string> {
     for (const { table, key, before, after } of changes) {
       if (before === undefined || after !== undefined || !isKind(table)) continue;
@@ -53,9 +52,9 @@ export class History {
     return ok(undefined);
   }
 
-  /** After they are committed: `state` is what they led to. */
+  /** Call this after the commit, with the resulting `state`. */
   forget(changes: readonly Change[], state: AgentState): void {
-    // A run that goes becomes a completed one, and its files stay.
+    // A deleted run becomes a completed run, so its files stay.
     const left = changes.filter(
       ({ table, after }) => after === undefined && table !== "run" && namesOf[table] !== undefined,
     );
@@ -81,7 +80,7 @@ export class History {
     return (await this.#read("framework", id)) as FrameworkRow | undefined;
   }
 
-  /** Our own writing, so it has the shape it was written in. A torn file is no file. */
+  /** The agent wrote the file, so its shape is known. A torn file counts as missing. */
   async #read(kind: Kind, key: string): Promise<unknown> {
     try {
       return JSON.parse(await readFile(join(this.#directory, nameOf(kind, key)), "utf8"));
@@ -107,9 +106,9 @@ function nameOf(kind: Kind, key: string): string {
   return `${kind}-${key}`;
 }
 
-/** Every file whose end the disappearance of a row of this table may be. */
+/** By table: the files that may become unnecessary when a row is deleted. */
 const namesOf: { readonly [table: string]: ((row: Row) => readonly string[]) | undefined } = {
-  // Each row is one of the table that it stands beside.
+  // Each function receives only the rows of its own table.
   framework: (row) => [nameOf("framework", (row as FrameworkRow).id)],
   executor: (row) => [nameOf("executor", (row as ExecutorRow).containerId)],
   completedRun: (row) => {

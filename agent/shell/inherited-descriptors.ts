@@ -1,16 +1,16 @@
 /**
- * Closes what whoever started this process left open beside stdin, stdout and stderr: the lock of a
- * `flock`, a pipe of a build server. Tasks would inherit it and outlive this process with it.
+ * Closes the descriptors other than stdio that the parent left open, such as a `flock` lock or a
+ * build server's pipe. Tasks would inherit them and hold them after the agent exits.
  *
- * Node opens everything of its own so that no other program gets it (O_CLOEXEC). At its start it
- * does the same to what it inherited, but stops at the first number beyond 15 that is free (libuv's
- * `uv_disable_stdio_inheritance`), and has no call for the rest.
+ * Node opens its own descriptors with O_CLOEXEC. At startup it also marks inherited ones, but stops
+ * at the first free number above 15 (libuv's `uv_disable_stdio_inheritance`), and has no call for
+ * the rest.
  */
 import { closeSync, readdirSync, readFileSync } from "node:fs";
 
 const O_CLOEXEC = 0o2000000;
 
-/** Before anything of ours is open that others are to inherit. */
+/** Call this before opening any descriptor that children should inherit. */
 export function closeInheritedDescriptors(): void {
   for (const name of readdirSync("/proc/self/fd")) {
     const descriptor = Number(name);
@@ -25,7 +25,7 @@ function isKept(descriptor: number): boolean {
     const flags = Number.parseInt(/^flags:\s*([0-7]+)$/m.exec(info)?.[1] ?? "", 8);
     return Number.isNaN(flags) || (flags & O_CLOEXEC) !== 0;
   } catch {
-    // That by which the list was read.
+    // This was the descriptor that read the list.
     return true;
   }
 }

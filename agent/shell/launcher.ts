@@ -1,7 +1,4 @@
-/**
- * Carries out FETCH and LAUNCH: a sandbox, what the task wants in it, then a container. A sandbox
- * that was fetched into is launched in as it is.
- */
+/** Performs FETCH and LAUNCH: creates a sandbox, fetches into it, then starts a container in it. */
 import { closeSync, rmSync } from "node:fs";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import {
@@ -35,7 +32,7 @@ import type { FetchCache } from "./fetcher/cache.ts";
 import { fetchUris } from "./fetcher/fetcher.ts";
 import { linkLatest, makeExecutorSandbox, makeSandbox, makeTaskSandbox } from "./sandbox.ts";
 
-/** Tasks that are fetched for at one time; the others wait for them. */
+/** Further fetches wait in line. */
 const FETCHES_AT_ONCE = 16;
 
 export interface LauncherOptions {
@@ -43,7 +40,7 @@ export interface LauncherOptions {
   readonly specs: ContainerSpecs;
   readonly workDirectory: string;
   readonly taskDefaults: TaskDefaults;
-  /** Those that containers which are not Docker's have of their own; undefined: the machine's. */
+  /** The user namespace's id range, for all but Docker containers. Undefined: the machine's ids. */
   readonly users: UserRange | undefined;
   readonly outward: Outward;
   readonly fetchCache: FetchCache;
@@ -83,7 +80,7 @@ export class Launcher {
     this.#fetched.delete(containerId);
   }
 
-  /** Ends what is being fetched: the next process does it again. */
+  /** Aborts all fetches. The next process repeats them. */
   close(): void {
     for (const abort of this.#fetches.values()) abort.abort();
   }
@@ -102,29 +99,29 @@ export class Launcher {
     const made = specs.launch(launch);
     const named = commandEnvironment(launch.task.command);
     const environment = { ...made.environment, ...own.value, ...named };
-    // Its registry has been asked by now.
+    // The fetch has already contacted the registry.
     const image = fetched !== undefined && made.image && { ...made.image, cached: true };
     const spec = { ...made, environment, ...(image && { image }) };
     const started =
       spec.terminal !== undefined
         ? await this.#launchAtTerminal(spec)
         : sentence(await containerizer.launch(spec));
-    // For those who look, and so after the task, which waits for nobody.
+    // The link only helps with browsing, so it must not delay the launch.
     if (fetched === undefined) this.#linkLatest(launch);
     return started;
   }
 
-  /** Without it the sandbox is found by its container's id, as all but the latest are. */
+  /** Without the link, the sandbox can still be found by its container's id. */
   #linkLatest(launch: Launch): void {
     if (launch.executor !== undefined) return;
     linkLatest(this.#options.workDirectory, placeOf(launch));
   }
 
-  /** Clients type into it by way of the agent, this one and the next. */
+  /** Clients type into the terminal through the agent, even after it restarts. */
   async #launchAtTerminal(spec: ContainerSpec): Promise<Result<Launched, string>> {
     const { containerizer, inputs } = this.#options;
     const { containerId, sandboxDirectory } = spec;
-    // Whom an image's user is shows with the image; its containerizer gives him what is his.
+    // The image decides who its user is, so its containerizer sets the owner.
     const users = spec.docker === undefined ? this.#options.users : undefined;
     const account = spec.image === undefined ? ownerOf(spec.user, users) : ok(undefined);
     if (!account.ok) return err(describeLaunchError(account.error));
@@ -142,14 +139,14 @@ export class Launcher {
     return sentence(launched);
   }
 
-  /** The sandbox's path. */
+  /** Returns the sandbox's path. */
   async #fetch(launch: Launch, signal: AbortSignal): Promise<Result<string, string>> {
     await findUser(userOf(launch, this.#options.taskDefaults));
     const uris = launch.task.command?.uris ?? [];
-    // Nobody but the image may know its user.
+    // The user may exist only in the image.
     const account = uris.length === 0 ? ok(undefined) : this.#ownerOf(launch);
     if (!account.ok) return err(describeLaunchError(account.error));
-    // What an earlier process fetched may be half of it.
+    // An earlier process may have left a partial fetch.
     const cleared = clear(this.#options.specs.sandboxPath(launch));
     const sandbox = cleared.ok ? this.#makeSandbox(launch) : cleared;
     if (!sandbox.ok) return sandbox;
@@ -172,7 +169,7 @@ export class Launcher {
     return err(`Failed to fetch all URIs for container '${containerId}': ${fetched.error}`);
   }
 
-  /** After the URIs: among them may be who its task is to the registry. */
+  /** Runs after the URIs are fetched, because they may include the registry credentials. */
   async #fetchImage(
     { task }: Launch,
     { directory, signal }: { readonly directory: string; readonly signal: AbortSignal },
@@ -226,7 +223,7 @@ function clear(path: string): Result<void, string> {
   }
 }
 
-/** Lets a bounded number of pieces of work run at one time, in the order in which they came. */
+/** Limits concurrency. Waiting work starts in order of arrival. */
 class Semaphore {
   #free: number;
   readonly #waiting: (() => void)[] = [];

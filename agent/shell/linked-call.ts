@@ -1,11 +1,11 @@
 /**
- * One call that came through the link: its answer goes out in numbered posts, and what its caller
- * sends is asked for piece by piece. The relay holds what it cannot pass on yet, so neither side
- * keeps more than a piece.
+ * Serves one call that came through the link: sends the answer in numbered posts, and requests the
+ * caller's input piece by piece. The relay applies backpressure, so neither side buffers more than
+ * one piece.
  *
- * 1. A post is repeated until it is taken: nothing of an answer is lost or doubled. 2. While the
- * call goes on there is always a request open that is refused as soon as the caller has gone: then
- * `signal` aborts. 3. Without any word of the relay for `LOST_MS` the caller counts as gone.
+ * 1. A post is retried until it is accepted: no part of an answer is lost or duplicated. 2. During
+ * the call one request is always open. The relay refuses it when the caller leaves, which aborts
+ * `signal`. 3. If the relay is silent for `LOST_MS`, the caller counts as gone.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
@@ -14,14 +14,14 @@ import type * as link from "../../worker/protocol/link/messages.ts";
 import { backoffMs, REQUEST_TIMEOUT_MS, type Session } from "./link/session.ts";
 import type { LinkAnswer, LinkError, LinkRequest, Verb } from "./ports.ts";
 
-/** An answer that is there at once. */
+/** A complete answer. */
 export interface CallAnswer {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string | Uint8Array;
 }
 
-/** An answer that goes on. */
+/** A streamed answer. */
 export interface CallStream {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
@@ -31,7 +31,7 @@ export interface CallStream {
 
 export interface LinkedRequest {
   readonly call: link.CommandCall;
-  /** What the caller sends besides; nothing, unless the call says `records`. */
+  /** The caller's further input. Empty unless the call sets `records`. */
   readonly body: AsyncIterable<Uint8Array>;
   /** Aborts when the caller has gone. */
   readonly signal: AbortSignal;
@@ -39,7 +39,7 @@ export interface LinkedRequest {
 
 export type CallHandler = (request: LinkedRequest) => Promise<CallAnswer | CallStream>;
 
-/** GONE: nobody waits any more. AGAIN: no answer, or one that a later attempt may better. */
+/** GONE: the caller has left. AGAIN: a retry may succeed. */
 type Failure = { readonly type: "GONE" } | { readonly type: "AGAIN" };
 
 /** The relay, as far as one call is concerned. Never throws. */
@@ -53,7 +53,7 @@ export type Piece = Omit<link.CallReply, "agent_id" | "session_id" | "call_id">;
 const LOST_MS = 60_000;
 const BACKOFF_CAP_MS = 2_000;
 /** A call that is answered sooner than that costs no request beside its answer. */
-const PATIENCE_MS = 1_000;
+const LISTEN_AFTER_MS = 1_000;
 /** Shorter than the 30 s of silence after which a relay gives up a call. */
 const REPLY_TIMEOUT_MS = 20_000;
 
@@ -82,14 +82,14 @@ export function callPort(session: Session, callId: string): CallPort {
   };
 }
 
-/** Resolves when the answer is out, or nobody waits for it. */
+/** Resolves when the answer has been sent or the caller has left. */
 export async function serveLinkedCall(
   port: CallPort,
   call: link.CommandCall,
   answer: CallHandler,
 ): Promise<void> {
   const exchange = new LinkedCall(port);
-  const patience = setTimeout(() => exchange.listen(), PATIENCE_MS);
+  const patience = setTimeout(() => exchange.listen(), LISTEN_AFTER_MS);
   try {
     const { signal } = exchange;
     const made = await answer({ call, body: exchange.body(), signal });
@@ -106,12 +106,12 @@ export async function serveLinkedCall(
 class LinkedCall {
   readonly #port: CallPort;
   readonly #gone = new AbortController();
-  #heardMs = performance.now();
-  /** Of the next post. */
+  #lastAnswerMs = performance.now();
+  /** The number of the next post. */
   #replySequence = 0;
-  /** Of the next piece of the body. */
+  /** The number of the body's next piece. */
   #inputSequence = 0;
-  /** Resolves when the body's piece that is asked for has come. */
+  /** Resolves when the requested piece of the body arrives. */
   #taking: Promise<unknown> | undefined;
   #isListening = false;
 
@@ -127,7 +127,7 @@ class LinkedCall {
     this.#gone.abort();
   }
 
-  /** Keeps a request open until the end, to hear of the caller's. */
+  /** Keeps a request open to notice when the caller leaves. */
   listen(): void {
     if (this.#isListening) return;
     this.#isListening = true;
@@ -157,7 +157,7 @@ class LinkedCall {
   }
 
   async sendStream({ status, headers, pieces }: CallStream): Promise<void> {
-    // The head goes first: the caller is to know that it is connected.
+    // Send the head first, so that the caller knows it is connected.
     if (!(await this.#send({ status, headers }, new Uint8Array(), false))) return;
     const outbox = new Outbox();
     const filling = outbox.fill(pieces(this.signal));
@@ -170,7 +170,7 @@ class LinkedCall {
     await filling;
   }
 
-  /** Until the next piece of the body is there; undefined: the caller has gone. */
+  /** Waits for the body's next piece. Undefined: the caller has left. */
   async #take(): Promise<link.CallInputResponse | undefined> {
     for (let failures = 0; !this.signal.aborted; ) {
       const heard = await this.#port.input(this.#inputSequence);
@@ -179,7 +179,7 @@ class LinkedCall {
         continue;
       }
       failures = 0;
-      this.#heardMs = performance.now();
+      this.#lastAnswerMs = performance.now();
       if (heard.data === undefined && heard.last !== true) continue;
       this.#inputSequence++;
       return heard;
@@ -193,16 +193,16 @@ class LinkedCall {
         await this.#taking;
         continue;
       }
-      // One beyond the next is never there: the request is held, and a real one takes its place.
+      // The piece after next never exists, so the relay holds this until a real request comes.
       const heard = await this.#port.input(this.#inputSequence + 1);
       if (heard.type === "HEARD") {
         failures = 0;
-        this.#heardMs = performance.now();
+        this.#lastAnswerMs = performance.now();
       } else if (!(await this.#wait(heard, ++failures))) return;
     }
   }
 
-  /** False: nobody waits for the answer any more. */
+  /** Returns false if the caller has left. */
   async #send(
     head: Pick<CallAnswer, "status" | "headers"> | undefined,
     data: Uint8Array,
@@ -213,7 +213,7 @@ class LinkedCall {
     for (let failures = 1; !this.signal.aborted; failures++) {
       const taken = await this.#port.reply(piece);
       if (taken.type === "TAKEN") {
-        this.#heardMs = performance.now();
+        this.#lastAnswerMs = performance.now();
         return true;
       }
       if (!(await this.#wait(taken, failures))) return false;
@@ -221,9 +221,9 @@ class LinkedCall {
     return false;
   }
 
-  /** False: there is no sense in another attempt. */
+  /** Returns false if a retry is pointless. */
   async #wait(failure: Failure, failures: number): Promise<boolean> {
-    if (failure.type === "GONE" || performance.now() - this.#heardMs > LOST_MS) this.close();
+    if (failure.type === "GONE" || performance.now() - this.#lastAnswerMs > LOST_MS) this.close();
     const { signal } = this;
     const delayMs = backoffMs(failures, BACKOFF_CAP_MS, Math.random());
     return await sleep(delayMs, true, { signal }).catch(() => false);
@@ -239,7 +239,7 @@ function headOf({ status, headers }: Pick<CallAnswer, "status" | "headers">): Pa
   };
 }
 
-/** What waits to be posted: about one post, then its maker waits. */
+/** Buffers about one post, then makes the producer wait. */
 class Outbox {
   #pieces: Uint8Array[] = [];
   #bytes = 0;
@@ -248,7 +248,7 @@ class Outbox {
   #onFilled: (() => void) | undefined;
   #onTaken: (() => void) | undefined;
 
-  /** Resolves when `source` has ended. A failure of it breaks the answer off. */
+  /** Resolves when `source` ends. If it fails, the answer is cut off. */
   async fill(source: AsyncIterable<Uint8Array>): Promise<void> {
     for await (const piece of source) {
       if (this.#isDropped) break;
@@ -280,7 +280,7 @@ class Outbox {
     return { data, last: this.#hasEnded && rest.length === 0 };
   }
 
-  /** Nobody takes any more. */
+  /** Called when the consumer has stopped. */
   drop(): void {
     this.#isDropped = true;
     this.#onTaken?.();

@@ -1,4 +1,4 @@
-/** One line on stderr for each important thing, with its time. */
+/** Logs each important event as one timestamped line on stderr. */
 import type { Change } from "../../worker/std/table.ts";
 import type { UpdateRow } from "../core/rows.ts";
 import { decodeStored } from "../core/stored.ts";
@@ -9,7 +9,7 @@ export type Log = (message: string) => void;
 export function stderrLog({ json }: { json: boolean }): Log {
   return (given) => {
     const time = new Date().toISOString();
-    // What others have said is in it: a proxy's page, a task's last words.
+    // The message may quote several lines, such as a proxy's page or a task's output.
     const message = given.trim().replace(/\s*[\r\n]+\s*/g, " ");
     const line = json ? JSON.stringify({ time, message }) : `${time} ${message}`;
     process.stderr.write(`${line}\n`);
@@ -25,7 +25,7 @@ export function taskLines(changes: readonly Change[]): string[] {
     const { taskId, frameworkId, state, status } = after as UpdateRow;
     if (state === "TASK_STARTING") continue;
     const { message, reason, healthy } = decodeStored("mesos.v1.TaskStatus", status);
-    // What a check finds is its framework's affair, and may change with each.
+    // Check results concern only the framework, and may change every time.
     if (reason === "REASON_TASK_CHECK_STATUS_UPDATED") continue;
     const isHealth = reason === "REASON_TASK_HEALTH_CHECK_STATUS_UPDATED";
     const what = isHealth ? (healthy === true ? "healthy" : "not healthy") : state;

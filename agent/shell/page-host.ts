@@ -1,24 +1,24 @@
 /**
- * Which page in a browser made a request. Browsers say so in one of three headers, and not always
- * in the same one: of a script that a page takes from a plain http host, `Referer` tells alone.
+ * Finds the browser page that made a request. Browsers reveal it in one of three headers: for a
+ * script loaded from a plain http host, only `Referer` does.
  */
 import type { IncomingMessage } from "node:http";
 
 /**
- * The page's host with its port, in small letters; empty: the page hides where it is from.
- * Undefined: no page made it, or one of the same origin, as far as headers tell.
+ * The page's host and port, in lower case; empty if the page hides its origin. Undefined if the
+ * headers show no page, or a page of the same origin.
  */
 export function pageHost({
   headers,
   url = "",
 }: Pick<IncomingMessage, "headers" | "url">): string | undefined {
   const { origin, referer } = headers;
-  // What is no address is a file, or a page that hides where it is from: `null`.
+  // A local file, or a page that hides its origin, sends `null` instead of a URL.
   if (origin !== undefined) return hostIn(origin) ?? "";
   if (headers["sec-fetch-site"] !== undefined) return undefined;
   if (referer !== undefined) return hostIn(referer) ?? "";
-  // Only a script that is asked for a callback can be read by a page elsewhere, and a page can keep
-  // the browser from naming it. What a person opens asks for HTML.
+  // A foreign page can read only a script with a callback, and it can suppress its own address. A
+  // URL that a person opens asks for HTML.
   const isBrowser = headers["user-agent"]?.startsWith("Mozilla/") === true;
   const isOpened = headers.accept?.includes("text/html") === true;
   return isBrowser && !isOpened && /[?&]jsonp=/.test(url) ? "" : undefined;

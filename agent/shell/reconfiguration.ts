@@ -1,7 +1,7 @@
 /**
- * What an agent said of itself at its last start, and whether it may say something else now (Mesos'
- * reconfiguration policies, http-semantics 10.1). The master copes with any change; a policy is for
- * those who want to be told before tasks run on a machine that is not what it was.
+ * Compares the agent's info with that of its last start (Mesos' reconfiguration policies,
+ * http-semantics 10.1). The master handles any change; a policy lets operators notice a changed
+ * machine before tasks run on it.
  */
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -17,14 +17,14 @@ import { errnoOf } from "./errno.ts";
 export const reconfigurationPolicies = ["any", "additive", "equal"] as const;
 export type ReconfigurationPolicy = (typeof reconfigurationPolicies)[number];
 
-/** Remembers `info` for the next start, if it may be; the error is a sentence. */
+/** Stores `info` for the next start if the policy allows it. The error is a sentence. */
 export function reconfigure(
   metaDirectory: string,
   info: mesos.AgentInfo,
   policy: ReconfigurationPolicy,
 ): Result<void, string> {
   const path = join(metaDirectory, "agent-info.json");
-  const before = readBefore(path);
+  const before = readPreviousInfo(path);
   if (!before.ok) return before;
   const objection = before.value && reconfigurationObjection(before.value, info, policy);
   if (objection !== undefined) {
@@ -42,7 +42,7 @@ export function reconfigure(
   }
 }
 
-/** Why not, as a clause; undefined = it may. Ports may change: an agent takes what is free. */
+/** Why the policy forbids the change, as a clause. Ports may change: an agent takes free ones. */
 export function reconfigurationObjection(
   before: mesos.AgentInfo,
   now: mesos.AgentInfo,
@@ -67,8 +67,8 @@ export function reconfigurationObjection(
   return `its domain was ${oldDomain ?? "none"} and would be ${newDomain ?? "none"}`;
 }
 
-/** A file that is torn or from another time is no reason to stay away. */
-function readBefore(path: string): Result<mesos.AgentInfo | undefined, string> {
+/** A torn or outdated file must not keep the agent from starting. */
+function readPreviousInfo(path: string): Result<mesos.AgentInfo | undefined, string> {
   let text: string;
   try {
     text = readFileSync(path, "utf8");

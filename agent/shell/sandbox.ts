@@ -8,8 +8,8 @@
  *   .../runs/<container>/containers/<task's container>
  *   .../runs/<container>/tasks/<task id>
  *
- * A folder belongs to a task's user only where nothing of the agent's is made after the task runs:
- * an executor's sandbox stays the agent's own.
+ * A task's user owns a folder only if the agent creates nothing in it after the task starts. So the
+ * agent keeps ownership of an executor's sandbox.
  */
 import { randomUUID } from "node:crypto";
 import { chmodSync, chownSync, existsSync, mkdirSync, renameSync, symlinkSync } from "node:fs";
@@ -40,7 +40,7 @@ export function taskSandboxPath(executorSandbox: string, containerId: string): s
 interface SandboxContent {
   /** Owner; undefined: the agent's own. */
   readonly user: string | undefined;
-  /** The ids of a container's own that the user is among; undefined: he is the machine's. */
+  /** The id range of the container's user namespace. Undefined: the machine's ids. */
   readonly users: UserRange | undefined;
   readonly volumes: readonly MountedVolume[];
 }
@@ -58,7 +58,7 @@ export function makeSandbox(
   });
 }
 
-/** Points `latest` at a sandbox that is there. False: it points where it did, or nowhere. */
+/** Points `latest` at an existing sandbox, if possible. */
 export function linkLatest(workDirectory: string, place: SandboxPlace): void {
   try {
     link(join(runsPath(workDirectory, place), "latest"), place.containerId);
@@ -67,7 +67,7 @@ export function linkLatest(workDirectory: string, place: SandboxPlace): void {
   }
 }
 
-/** Makes the sandbox of a task group's executor, unless it is there: tasks may be at work in it. */
+/** Creates the sandbox of a group's executor. Keeps an existing one, which tasks may be using. */
 export function makeExecutorSandbox(
   workDirectory: string,
   place: SandboxPlace,
@@ -105,7 +105,7 @@ export function makeTaskSandbox(
   });
 }
 
-/** The folder becomes its user's own once everything of the agent's is in it. */
+/** Hands the folder to its user only after the agent has finished writing to it. */
 function fill(
   workDirectory: string,
   path: string,
@@ -115,18 +115,18 @@ function fill(
   const linked = linkVolumes(workDirectory, path, { volumes: content.volumes, account });
   if (!linked.ok) return linked;
   if (account !== undefined) chownSync(path, account.userId, account.groupId);
-  // What other users run has no business in it.
+  // Keep other users' tasks out.
   chmodSync(path, 0o700);
   return ok(path);
 }
 
-/** A user that the containerizer will refuse changes no owner here. */
+/** Undefined for a user that the containerizer will refuse, so the owner stays unchanged. */
 function accountOf({ user, users }: SandboxContent): Account | undefined {
   const found = ownerOf(user, users);
   return found.ok ? found.value : undefined;
 }
 
-/** A rename replaces a link at once: there is no moment without it. */
+/** A rename replaces the link atomically. */
 function link(path: string, target: string): void {
   const fresh = join(dirname(path), `.${randomUUID()}`);
   symlinkSync(target, fresh);

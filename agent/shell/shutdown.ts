@@ -13,7 +13,7 @@ import type { AgentHost, LeaveReason } from "./host.ts";
 import type { Log } from "./log.ts";
 import { describeWorkDirectoryError, takeWorkDirectory } from "./work-directory.ts";
 
-/** The kernel tells the time of its start in whole seconds. */
+/** The kernel reports its boot time in whole seconds. */
 const CLOCK_SLACK_SECONDS = 2;
 const POLL_MS = 100;
 const PROGRESS_MS = 5_000;
@@ -23,9 +23,8 @@ const PARENT_ENDED_DEADLINE_MS = 1_000;
 const REPORTED_DEADLINE_MS = 120_000;
 
 /**
- * SIGUSR1 ends the tasks as well. The other signals leave them running, for the next agent process
- * to find. Not so with --die-with-parent: there Ctrl-C reaches the parent as well, and after it
- * nobody would be left to find them.
+ * SIGUSR1 also ends the tasks. The other signals leave them for the next agent process, except with
+ * --die-with-parent: Ctrl-C also ends the parent, so no later agent would recover them.
  */
 export function handleSignals(host: AgentHost, { dieWithParent }: Config, log: Log): void {
   let ending = false;
@@ -47,8 +46,7 @@ export function handleSignals(host: AgentHost, { dieWithParent }: Config, log: L
       host.leave({ type: "ASKED" });
     }, REPORTED_DEADLINE_MS);
   });
-  // Whoever read the log may be gone, parent included: that must not end the agent in the middle of
-  // its work.
+  // The log's reader may have exited, which must not crash the agent.
   process.stderr.on("error", () => {});
   if (!dieWithParent) return;
   for (const event of ["end", "close"]) process.stdin.once(event, endWithParent);
@@ -81,7 +79,7 @@ export function exit(reason: LeaveReason, log: Log): never {
   }
 }
 
-/** Waits until it has ended; the error is a sentence. `say`: while that takes long. */
+/** Waits for the agent to exit, passing progress messages to `say`. The error is a sentence. */
 export async function shutDownRunning(
   path: string,
   say: (line: string) => void,
@@ -104,20 +102,17 @@ export async function shutDownRunning(
     return err(`the agent on ${path} (process ${pid}) cannot be told to end: ${errnoOf(cause)}`);
   }
   say(`process ${pid} ends its tasks`);
-  let saidMs = performance.now();
+  let lastProgressMs = performance.now();
   while (isAgent(pid, join(path, "meta", "pid"))) {
     await sleep(POLL_MS);
-    if (performance.now() - saidMs < PROGRESS_MS) continue;
-    saidMs = performance.now();
+    if (performance.now() - lastProgressMs < PROGRESS_MS) continue;
+    lastProgressMs = performance.now();
     say(`process ${pid} still waits for its tasks, or for the master to hear of their ends`);
   }
   return ok(undefined);
 }
 
-/**
- * Whether this process can be the one that wrote its number into `pidFile`: another that got the
- * number later has begun later.
- */
+/** Whether this process can have written `pidFile`. If the pid was reused, it started later. */
 function isAgent(pid: number, pidFile: string): boolean {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "latin1");

@@ -1,11 +1,10 @@
 /**
- * Time that nobody can set: milliseconds since 1970 as the wall clock had them once, which then
- * follow the machine's monotonic clock. A grace that was given before somebody corrected the time
- * ends when it would have ended.
+ * A clock that cannot be set: ms since 1970, read once from the wall clock and then advanced by the
+ * monotonic clock. Correcting the machine's time does not change a grace period.
  *
- * 1. It never runs backwards. 2. All agents that run on a work directory between two boots of the
- * machine have the same: due times on disk are told by it. (What runs ends with the machine.) 3. It
- * stands while the machine is suspended, as its tasks do.
+ * 1. It never runs backwards. 2. All agents on a work directory share it until the machine reboots,
+ * which also ends the tasks, so stored deadlines stay valid. 3. It pauses while the machine is
+ * suspended, as the tasks do.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -19,7 +18,7 @@ export class SteadyClock {
   /** No agent has run on the work directory since the machine started. */
   readonly isFirstSinceBoot: boolean;
 
-  /** `metaDirectory`: where the agents before kept what theirs began with. */
+  /** `metaDirectory`: where earlier agents stored the clock's offset. */
   constructor(metaDirectory: string) {
     const path = join(metaDirectory, "clock");
     const boot = bootId();
@@ -34,7 +33,7 @@ export class SteadyClock {
   }
 }
 
-/** Since the machine's start, time in which it was suspended excepted (CLOCK_MONOTONIC). */
+/** Time since boot, excluding suspension (CLOCK_MONOTONIC). */
 function monotonicMs(): number {
   return Number(process.hrtime.bigint()) / NANOSECONDS_PER_MS;
 }
@@ -48,11 +47,11 @@ function readOffset(path: string, boot: string): number | undefined {
   }
 }
 
-/** Without it the next agent begins with the wall clock of its start, as this one did. */
+/** If this fails, the next agent starts from the wall clock, as this one did. */
 function writeOffset(path: string, text: string): void {
   try {
     writeWholeFile(path, text);
   } catch {
-    // The disk is full or broken, of which the checkpoint tells.
+    // The disk is full or broken, which the checkpoint reports.
   }
 }

@@ -5,9 +5,9 @@
  *   <work directory>/volumes/roles/<role>/<persistence id>
  *   <work directory>/volumes/removed/<uuid>                 destroyed, being deleted
  *
- * A volume is destroyed by a rename, at once and as a whole; its content is deleted afterwards, and
- * what the end of the process leaves of that goes at the next start. Deleting follows no links.
- * Nothing above a volume belongs to a task's user, so that no link of a task's is on the way to it.
+ * A rename destroys a volume atomically. Its content is deleted afterwards, or at the next start
+ * after a crash, without following links. Tasks own no folder above a volume, so they cannot plant
+ * a link on the path to it.
  */
 import { randomUUID } from "node:crypto";
 import {
@@ -52,7 +52,7 @@ export function removeVolume(workDirectory: string, volume: VolumeName): Result<
     if (errnoOf(cause) === "ENOENT" && !existsSync(path.value)) return ok(undefined);
     return err(`cannot remove the volume ${path.value}: ${errnoOf(cause)}`);
   }
-  // What stays, stays out of the way, and goes at the next start.
+  // Leftovers do no harm there, and the next start deletes them.
   void rm(removed, { recursive: true, force: true }).catch(() => {});
   return ok(undefined);
 }
@@ -60,16 +60,13 @@ export function removeVolume(workDirectory: string, volume: VolumeName): Result<
 /** Deletes what an earlier process left of destroyed volumes. */
 export async function sweepRemovedVolumes(workDirectory: string): Promise<void> {
   const directory = removedPath(workDirectory);
-  // Not the folder itself: a volume may be on its way into it.
+  // Keep the folder itself: a volume may be moving into it.
   for (const name of await readdir(directory).catch(() => [])) {
     await rm(join(directory, name), { recursive: true, force: true }).catch(() => {});
   }
 }
 
-/**
- * Makes each volume appear in a sandbox that nobody has used yet, owned by `account` (undefined:
- * the agent's own). The error is a sentence.
- */
+/** Links volumes into a fresh sandbox, owned by `account` if given. The error is a sentence. */
 export function linkVolumes(
   workDirectory: string,
   sandbox: string,
@@ -87,11 +84,11 @@ export function linkVolumes(
     if (!made.ok) return made;
     const link = join(sandbox, ...names);
     try {
-      // As in Mesos: the folder alone, and not while others have it, who could lose it by that.
+      // As in Mesos: chown only the folder, and not while other tasks could lose access to it.
       if (!isInUse && account !== undefined) {
         chownSync(made.value, account.userId, account.groupId);
       }
-      // Outside the sandbox only a mount of the container's own can make it appear.
+      // A path outside the sandbox needs a mount in the container.
       if (isElsewhere) continue;
       makeFolders(sandbox, names.slice(0, -1), account);
       if (!isLinkTo(link, made.value)) symlinkSync(made.value, link);
@@ -102,10 +99,7 @@ export function linkVolumes(
   return ok(undefined);
 }
 
-/**
- * What a container is told of volumes that `linkVolumes` has made: where their folders are, and the
- * absolute paths that some are wanted at.
- */
+/** The folders and absolute mount points of the volumes that `linkVolumes` has prepared. */
 export function volumeMounts(
   workDirectory: string,
   volumes: readonly MountedVolume[],
@@ -138,7 +132,7 @@ function removedPath(workDirectory: string): string {
   return join(workDirectory, "volumes", "removed");
 }
 
-/** A role's '/' becomes a blank, which no role has: `a/b` must not lie inside `a`'s volumes. */
+/** A role's '/' becomes a space, which no role has: `a/b` must not lie inside `a`'s volumes. */
 function volumePath(
   workDirectory: string,
   { role, persistenceId }: VolumeName,

@@ -1,13 +1,13 @@
-/** Small files, there as a whole or not at all, whatever ends the process or the machine. */
+/** Writes small files atomically, even across a crash or a power failure. */
 import { closeSync, fsyncSync, openSync, renameSync, writeFileSync } from "node:fs";
 
-/** Replaces what is at `path`; only its owner may read it. Throws what the file system says. */
+/** Replaces `path` with a file that only its owner can read. Throws file system errors. */
 export function writeWholeFile(path: string, data: string | Uint8Array): void {
   const fresh = `${path}.new`;
   const file = openSync(fresh, "w", 0o600);
   try {
     writeFileSync(file, data);
-    // A rename may reach the disk before what was written.
+    // Otherwise the rename could reach the disk before the data.
     fsyncSync(file);
   } finally {
     closeSync(file);

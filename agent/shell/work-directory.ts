@@ -38,12 +38,12 @@ export interface WorkDirectory {
 
 type WorkDirectoryError =
   | { readonly code: "UNUSABLE"; readonly path: string; readonly errno: string }
-  /** `pid`: as the other agent wrote it down; undefined when it did not. */
+  /** `pid`: from the other agent's pid file, if it wrote one. */
   | { readonly code: "IN_USE"; readonly path: string; readonly pid: string | undefined }
-  /** A process that is none of this folder's agents has the lock's name: tasks can take it. */
+  /** A process other than an agent, such as a task, holds the lock's name. */
   | { readonly code: "NAME_TAKEN"; readonly path: string; readonly holder: string };
 
-/** Of an abstract socket's name, with the NUL that it begins with: `sun_path` of unix(7). */
+/** The size of `sun_path` in unix(7), including the leading NUL of an abstract name. */
 const NAME_BYTES = 108;
 
 /** Makes the folders and takes the lock. */
@@ -65,7 +65,7 @@ export async function takeWorkDirectory(
     if (release === undefined) {
       const pid = readPid(pidFile);
       const holder = holderOf(name);
-      // One that has just taken the lock has not written its own down yet.
+      // An agent that has just taken the lock has not written its pid yet.
       const isAgent = holder === undefined || holder === pid || isLikeThisProcess(holder);
       if (isAgent) return err({ code: "IN_USE", path, pid: holder ?? pid });
       return err({ code: "NAME_TAKEN", path, holder });
@@ -97,13 +97,13 @@ export function describeWorkDirectoryError(error: WorkDirectoryError): string {
   }
 }
 
-/** Returns what gives the lock back; undefined = somebody else holds it. */
+/** Returns a function that releases the lock, or undefined if another process holds it. */
 async function takeLock(name: string): Promise<(() => void) | undefined> {
   const lock = await holdName(`\0${name}`.padEnd(NAME_BYTES, "\0"));
   if (lock === undefined) return undefined;
-  // Also the name as it is: agents that leave the filling up to Node hold or want that one.
+  // Also hold the unpadded name, which agents that leave the padding to Node use.
   const bare = await holdName(`\0${name}`);
-  // In use, and yet nobody's: Node has filled it up, so it is the one that we hold.
+  // If the name is in use but not listed, Node has padded it to the name that we hold.
   if (bare === undefined && socketInode(name, "BARE") !== undefined) {
     lock.close();
     return undefined;
@@ -114,7 +114,7 @@ async function takeLock(name: string): Promise<(() => void) | undefined> {
   };
 }
 
-/** Holds the name until it is closed or the process ends; undefined = somebody else holds it. */
+/** Holds the name until the server closes. Undefined: another process holds it. */
 function holdName(name: string): Promise<Server | undefined> {
   return new Promise((resolve, reject) => {
     const server = createServer((socket) => socket.destroy());
@@ -134,7 +134,7 @@ function holderOf(name: string): string | undefined {
   return readdirSync("/proc").find((pid) => /^\d+$/.test(pid) && hasOpen(pid, link));
 }
 
-/** Of the abstract socket with this name; ANY: also with NULs after it, which are shown as `@`. */
+/** The inode of this abstract socket. ANY also matches trailing NULs, which show as `@`. */
 function socketInode(name: string, form: "BARE" | "ANY"): string | undefined {
   const line = readFileSync("/proc/net/unix", "latin1")
     .split("\n")
@@ -147,12 +147,12 @@ function hasOpen(pid: string, link: string): boolean {
     const folder = `/proc/${pid}/fd`;
     return readdirSync(folder).some((name) => readlinkSync(join(folder, name)) === link);
   } catch {
-    // It has ended, closed something, or is somebody else's.
+    // The process has ended, has closed a descriptor, or belongs to another user.
     return false;
   }
 }
 
-/** The same program, and in no container: tasks may run Node, too, but not where agents do. */
+/** Whether it runs the same program outside a container. Tasks may run Node too, but inside one. */
 function isLikeThisProcess(pid: string): boolean {
   try {
     const isIn = (kind: string): string => readlinkSync(`/proc/${pid}/ns/${kind}`);

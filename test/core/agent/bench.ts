@@ -73,7 +73,7 @@ export function volume(id: string, megabytes = 10): mesos.Resource {
   };
 }
 
-/** A wall clock that somebody sets all the time, by an hour. */
+/** A wall clock that keeps jumping by an hour. */
 export function setClock(nowMs: number, seed: number): number {
   return nowMs + ((seed % 3) - 1) * 3_600_000;
 }

@@ -30,14 +30,14 @@ function running(more: Partial<mesos.TaskInfo>): Bench {
 }
 
 function settle(bench: Bench, effects: readonly Effect[]): void {
-  const told = statuses([...effects, ...bench.reportsDone()]);
-  for (const status of told) bench.acknowledge(status);
+  const sent = statuses([...effects, ...bench.reportsDone()]);
+  for (const status of sent) bench.acknowledge(status);
 }
 
 const made = (effects: readonly Effect[]) =>
   effects.flatMap((effect) => (effect.type === "CHECK" ? [effect.kind] : []));
 
-/** The check under way comes to this; what is told of it. */
+/** Completes the running check and returns the reported statuses. */
 function done(bench: Bench, kind: CheckKind, result: CheckResult): mesos.TaskStatus[] {
   const effects = bench.input({
     type: "CHECK_DONE",
@@ -45,10 +45,10 @@ function done(bench: Bench, kind: CheckKind, result: CheckResult): mesos.TaskSta
     kind,
     result,
   });
-  const told = statuses(effects);
+  const sent = statuses(effects);
   settle(bench, effects);
   bench.effects = effects;
-  return told;
+  return sent;
 }
 
 /** The next one comes to this. */
@@ -86,14 +86,14 @@ describe("a check", () => {
   test("is in every status, empty before its first outcome", () => {
     const bench = new Bench();
     bench.run(1, task("t1", { check: command }));
-    const told = statuses(bench.started(1));
-    expect(told.map(({ check_status }) => check_status)).toEqual([
+    const sent = statuses(bench.started(1));
+    expect(sent.map(({ check_status }) => check_status)).toEqual([
       { type: "COMMAND", command: {} },
       { type: "COMMAND", command: {} },
     ]);
   });
 
-  test("is told when it differs from what was told last, and never kills", () => {
+  test("is reported when it differs from what was reported last, and never kills", () => {
     const bench = running({ check: command });
     bench.pass(1_000);
     expect(done(bench, "CHECK", exit(0))).toMatchObject([
@@ -121,7 +121,7 @@ describe("a check", () => {
     [{ type: "TCP", tcp: { port: 80 } }, refused, { type: "TCP", tcp: { succeeded: false } }],
     [{ type: "TCP", tcp: { port: 80 } }, connected, { type: "TCP", tcp: { succeeded: true } }],
   ];
-  test.each(outcomes)("%j tells its outcome as it is", (check, result, expected) => {
+  test.each(outcomes)("%j reports its outcome as it is", (check, result, expected) => {
     const bench = running({ check });
     bench.pass(15_000);
     expect(done(bench, "CHECK", result)[0]?.check_status).toEqual(expected);
@@ -129,24 +129,24 @@ describe("a check", () => {
 });
 
 describe("a health check", () => {
-  test("tells each failure, the first success, and each success after a failure", () => {
+  test("reports each failure, the first success, and each success after a failure", () => {
     const bench = running({ health_check: health });
     bench.pass(1_000);
-    const told = [
+    const sent = [
       done(bench, "HEALTH", connected),
       next(bench, "HEALTH", connected),
       next(bench, "HEALTH", refused),
       next(bench, "HEALTH", refused),
       next(bench, "HEALTH", connected),
     ];
-    expect(told.map((all) => all.map(({ healthy }) => healthy))).toEqual([
+    expect(sent.map((all) => all.map(({ healthy }) => healthy))).toEqual([
       [true],
       [],
       [false],
       [false],
       [true],
     ]);
-    expect(told[3]?.[0]).toMatchObject({
+    expect(sent[3]?.[0]).toMatchObject({
       state: "TASK_RUNNING",
       reason: "REASON_TASK_HEALTH_CHECK_STATUS_UPDATED",
       message: "Health check failed (2 in a row): connection refused",
@@ -241,7 +241,7 @@ describe("checks", () => {
     expect(made(bench.pass(60_000))).toEqual([]);
   });
 
-  test("of both kinds are told together", () => {
+  test("of both kinds are reported together", () => {
     const bench = running({ check: command, health_check: health });
     bench.pass(1_000);
     done(bench, "HEALTH", connected);
@@ -253,7 +253,7 @@ describe("checks", () => {
     });
   });
 
-  test("go on after a restart of the agent, with what was told before", () => {
+  test("go on after a restart of the agent, with what was reported before", () => {
     const bench = running({ check: command, health_check: health });
     bench.pass(1_000);
     done(bench, "CHECK", exit(0));

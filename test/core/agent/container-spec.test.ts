@@ -45,7 +45,7 @@ test("a task sees the agent's variables, its own win, and nothing else is there"
   });
 });
 
-test("a checkpointing framework's tasks are told the recovery times", () => {
+test("a checkpointing framework's tasks get the recovery times", () => {
   const info = { ...framework("f1"), checkpoint: true };
   expect(containerSpec(info, task("t1"), place).environment).toMatchObject({
     MESOS_CHECKPOINT: "1",

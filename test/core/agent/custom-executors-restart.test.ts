@@ -8,7 +8,7 @@ describe("after a restart of the agent", () => {
   const alive = (bench: ExecutorBench) =>
     [{ containerId: bench.container, state: "RUNNING", pid: PID }] as const;
 
-  test("an executor that comes back goes on, and what it tells is taken", () => {
+  test("an executor that comes back goes on, and its updates are accepted", () => {
     const bench = withTask();
     bench.update(bench.status("t1", "TASK_RUNNING"));
     bench.crash(alive(bench));
@@ -28,7 +28,7 @@ describe("after a restart of the agent", () => {
     expect(types(bench.pass(5_000))).not.toContain("DESTROY");
   });
 
-  test("one that does not come back within two seconds is destroyed, and its tasks are GONE", () => {
+  test("an executor that does not come back within two seconds is destroyed, and its tasks are GONE", () => {
     const bench = withTask("PARTITION_AWARE");
     bench.crash(alive(bench));
     bench.register();
@@ -49,7 +49,7 @@ describe("after a restart of the agent", () => {
     expect(states(bench.executorEnded())).toEqual(["TASK_LOST"]);
   });
 
-  test("a task that was on its way to it is dropped, one that it names is not", () => {
+  test("a task in transit is dropped unless the executor lists it", () => {
     const bench = withTask();
     bench.launch("t2");
     bench.crash(alive(bench));
@@ -69,7 +69,7 @@ describe("after a restart of the agent", () => {
     expect(names(bench.subscribe())).toEqual(["SUBSCRIBED", "LAUNCH"]);
   });
 
-  test("one that ended meanwhile takes its tasks along, and its exit is told", () => {
+  test("an executor that ended meanwhile takes its tasks along, and its exit is reported", () => {
     const bench = withTask();
     const { container: containerId } = bench;
     bench.crash([{ containerId, state: "ENDED", termination: exited(1) }]);
@@ -87,7 +87,7 @@ describe("after a restart of the agent", () => {
     expect(names(bench.subscribe())).toEqual(["SUBSCRIBED", "LAUNCH"]);
   });
 
-  test("one that ends process after process drops its tasks as safe to launch again", () => {
+  test("an executor whose launch keeps crashing the agent has its tasks dropped", () => {
     const bench = new ExecutorBench();
     bench.launch("t1");
     for (let tries = 1; tries <= LAUNCHES_MAX; tries++) bench.crash([]);
@@ -98,7 +98,7 @@ describe("after a restart of the agent", () => {
     expect(exits(effects)).toHaveLength(1);
   });
 
-  test("one that was told to end hears it again, and keeps the end of its grace", () => {
+  test("a terminating executor gets SHUTDOWN again and keeps its deadline", () => {
     const bench = withTask();
     bench.shutdown();
     bench.crash(alive(bench));

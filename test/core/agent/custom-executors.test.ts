@@ -39,15 +39,15 @@ describe("a custom executor", () => {
     bench.launch("t1");
     expect(types(bench.launch("t2"))).toEqual(["POLL"]);
     bench.executorStarted();
-    const told = events(bench.subscribe());
-    expect(told.map(({ type }) => type)).toEqual(["SUBSCRIBED", "LAUNCH", "LAUNCH"]);
-    expect(told[0]?.subscribed).toMatchObject({
+    const sent = events(bench.subscribe());
+    expect(sent.map(({ type }) => type)).toEqual(["SUBSCRIBED", "LAUNCH", "LAUNCH"]);
+    expect(sent[0]?.subscribed).toMatchObject({
       executor_info: info,
       framework_info: { id: { value: "f1" } },
       agent_info: { id: { value: AGENT_ID } },
       container_id: { value: bench.container },
     });
-    expect(told.map(({ launch }) => launch?.task.task_id.value)).toEqual([undefined, "t1", "t2"]);
+    expect(sent.map(({ launch }) => launch?.task.task_id.value)).toEqual([undefined, "t1", "t2"]);
     expect(names(bench.launch("t3"))).toEqual(["LAUNCH"]);
   });
 
@@ -104,7 +104,7 @@ describe("a custom executor", () => {
     expect(exits(effects)).toMatchObject([{ executor_id: { value: "e" }, status: 9 }]);
   });
 
-  test("that cannot be launched takes its tasks along, and its exit is told", () => {
+  test("that cannot be launched takes its tasks along, and its exit is reported", () => {
     const bench = new ExecutorBench();
     bench.launch("t1");
     bench.launch("t2");
@@ -115,7 +115,7 @@ describe("a custom executor", () => {
     expect(exits(effects)).toHaveLength(1);
   });
 
-  test("that ends by itself takes along what it had not told the end of", () => {
+  test("that ends by itself ends the tasks that have no terminal update", () => {
     const bench = withTask();
     bench.launch("t2");
     bench.update(bench.status("t2", "TASK_FINISHED"));
@@ -139,7 +139,7 @@ describe("a custom executor", () => {
     expect(named()).toBe(0);
   });
 
-  test("whose only task was killed before it subscribed is told to end", () => {
+  test("whose only task was killed before it subscribed is shut down", () => {
     const bench = new ExecutorBench();
     bench.launch("t1");
     bench.executorStarted();
@@ -159,7 +159,7 @@ describe("a custom executor", () => {
     expect(bench.executorRow()?.stage).toBe("RUNNING");
   });
 
-  test("whose tasks are all refused is not started, and its exit is told", () => {
+  test("whose tasks are all refused is not started, and its exit is reported", () => {
     const bench = new ExecutorBench();
     const effects = bench.launch("t1", { command: {} });
     expect(states(effects)).toEqual(["TASK_FAILED"]);
@@ -214,7 +214,7 @@ describe("updates of a custom executor", () => {
     ]);
   });
 
-  test("that come twice are told once and acknowledged twice, also when the master has them", () => {
+  test("that come twice are reported once and acknowledged twice, also when the master has them", () => {
     const bench = withTask();
     const status = bench.status("t1", "TASK_RUNNING");
     bench.update(status);
@@ -230,7 +230,7 @@ describe("updates of a custom executor", () => {
     expect(types(late)).not.toContain("REPORT");
   });
 
-  test("after a terminal one are acknowledged and not told", () => {
+  test("after a terminal one are acknowledged and not reported", () => {
     const bench = withTask();
     bench.update(bench.status("t1", "TASK_FINISHED"));
     bench.reportsDone();
@@ -297,7 +297,7 @@ describe("a kill of a custom executor's task", () => {
     expect(names(bench.subscribe())).toEqual(["SUBSCRIBED", "LAUNCH"]);
   });
 
-  test("by a drain gives the reason of the drain to what the executor tells", () => {
+  test("by a drain gives the reason of the drain to the executor's updates", () => {
     const bench = withTask();
     const config = { max_grace_period: { nanoseconds: 1_000_000_000n } };
     const effects = bench.commands({ type: "DRAIN", number: 100n, drain: { config } });
@@ -324,7 +324,7 @@ describe("the end of a custom executor", () => {
     expect(types(bench.pass(1))).toContain("DESTROY");
   });
 
-  test("with its framework tells nobody anything, and its container goes", () => {
+  test("with its framework reports nothing, and its container goes", () => {
     const bench = withTask();
     bench.reportsDone();
     const shutdown_framework = { framework_id: { value: "f1" } };

@@ -43,7 +43,7 @@ describe("the command", () => {
     return part.value.command;
   };
 
-  test("with a shell it is the shell's, which is where nobody says", () => {
+  test("with a shell it is the shell's, which is the default", () => {
     assert.deepEqual(commandOf({ value: "a b" }), { shell: true, value: "a b" });
     assert.deepEqual(commandOf({ value: "a b", shell: true }), { shell: true, value: "a b" });
   });
@@ -75,7 +75,7 @@ describe("the command", () => {
 describe("the network", () => {
   const mapping = (host_port: number, more = {}) => ({ host_port, container_port: 80, ...more });
 
-  test("it is the machine's where nobody says, without a hostname of its own", () => {
+  test("it is the machine's by default, without a hostname of its own", () => {
     assert.deepEqual(spec(taskOf({})).network, { mode: "host" });
     assert.match(refusal(taskOf({}, { hostname: "x" })), /on the network HOST has the machine's/);
     assert.equal(spec(taskOf({ network: "BRIDGE" }, { hostname: "x" })).hostname, "x");
@@ -160,7 +160,7 @@ describe("volumes", () => {
   });
 });
 
-test("what only containers of type MESOS have is refused by name", () => {
+test("features of MESOS containers are refused by name", () => {
   assert.match(refusal(taskOf({}, { linux_info: {} })), /no `linux_info`; use Docker parameters/);
   assert.match(refusal(taskOf({}, { rlimit_info: {} })), /no `rlimit_info`/);
   assert.match(refusal(taskOf({}, { tty_info: {} })), /no terminal/);
@@ -169,7 +169,7 @@ test("what only containers of type MESOS have is refused by name", () => {
   assert.deepEqual(part, { ok: false, error: "a container of type DOCKER needs `docker`" });
 });
 
-test("what docker stop would wait is the grace of a task that has no kill policy", () => {
+test("Docker's stop timeout is the grace of a task that has no kill policy", () => {
   const grace = (parameters: mesos.Parameter[], seconds?: number): number => {
     const kill_policy = { grace_period: { nanoseconds: BigInt(seconds ?? 0) * 1_000_000_000n } };
     const task = { ...taskOf({ parameters }), ...(seconds !== undefined && { kill_policy }) };
@@ -228,7 +228,7 @@ describe("parameters", () => {
     });
   });
 
-  test("what takes isolation away is named, what does not is not", () => {
+  test("only parameters that weaken isolation count as privileges", () => {
     const named = (key: string, value: string): boolean => {
       const done = read([key, value]);
       assert.ok(done.ok, `${key}=${value}`);
@@ -250,7 +250,7 @@ describe("parameters", () => {
     }
   });
 
-  test("one that the agent answers for is refused with what to do instead", () => {
+  test("a parameter that the agent controls is refused with advice", () => {
     assert.match(clause("name", "x"), /'name' is refused: the agent finds the container by it/);
     assert.match(clause("memory", "1g"), /comes from the task's resources/);
     assert.match(clause("restart", "always"), /its framework decides/);
@@ -258,7 +258,7 @@ describe("parameters", () => {
     assert.match(clause("privileged", "true"), /by `privileged`/);
   });
 
-  test("an unknown one and one that cannot be are refused by name", () => {
+  test("unknown and invalid parameters are refused by name", () => {
     for (const key of ["nonsense", "Env", "constructor", "__proto__", "toString"]) {
       assert.match(clause(key, "x"), new RegExp(`there is no Docker parameter '${key}'`));
     }

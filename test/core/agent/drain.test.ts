@@ -60,7 +60,7 @@ test("a kill that is under way is hastened by the longest grace, and says the dr
   ]);
 });
 
-test("before the agent is marked gone, those who know are told GONE_BY_OPERATOR, others KILLED", () => {
+test("a drain that marks the agent gone reports GONE_BY_OPERATOR where understood, else KILLED", () => {
   for (const [info, state] of [
     [aware, "TASK_GONE_BY_OPERATOR"],
     [framework("f1"), "TASK_KILLED"],
@@ -75,7 +75,7 @@ test("before the agent is marked gone, those who know are told GONE_BY_OPERATOR,
   }
 });
 
-test("a task that ends by itself meanwhile tells its own end", () => {
+test("a task that ends by itself meanwhile reports its own end", () => {
   const bench = running({ task: task("t1", { max_completion_time: seconds(5) }) });
   bench.pass(5_000);
   drain(bench, 2);

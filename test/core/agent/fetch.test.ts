@@ -14,7 +14,7 @@ test("a task with URIs is fetched for, then launched; nothing is said of it befo
   expect(types(effects)).toEqual(["FETCH", "POLL"]);
   expect(effects[0]).toMatchObject({ task: fetching, framework: { id: { value: "f1" } } });
   expect(types(fetched(bench))).toEqual(["LAUNCH"]);
-  expect(types(fetched(bench)), "told twice").toEqual([]);
+  expect(types(fetched(bench)), "sent twice").toEqual([]);
   expect(states(bench.started(1))).toEqual(["TASK_STARTING", "TASK_RUNNING"]);
 });
 
@@ -73,7 +73,7 @@ test("a crash during a fetch has it done again", () => {
 });
 
 test("a crash after the fetch is one during the launch: all is done again, or found running", () => {
-  for (const [container, told, next] of [
+  for (const [container, sent, next] of [
     [{ state: "RUNNING", pid: PID }, ["TASK_STARTING", "TASK_RUNNING"], ["REGISTER"]],
     [{ state: "ENDED", termination: NO_TRACE }, [], ["REMOVE", "FETCH", "REGISTER"]],
   ] as const) {
@@ -82,7 +82,7 @@ test("a crash after the fetch is one during the launch: all is done again, or fo
     fetched(bench);
     const effects = bench.crash([{ containerId: bench.containerOf(1), ...container }]);
     expect(types(effects)).toEqual(next);
-    expect(states(bench.register())).toEqual(told);
+    expect(states(bench.register())).toEqual(sent);
   }
 });
 

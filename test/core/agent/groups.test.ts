@@ -63,9 +63,9 @@ class GroupBench extends Bench {
   /** Everything that is reported is answered and acknowledged. */
   settle(): void {
     while (this.state.link.state === "REPORTING") {
-      const told = [...this.state.update.values()];
+      const sent = [...this.state.update.values()];
       this.reportDone();
-      for (const { uuid, taskId } of told) {
+      for (const { uuid, taskId } of sent) {
         const bytes = Uint8Array.from(Buffer.from(uuid, "base64"));
         this.acknowledge({ task_id: { value: taskId }, uuid: bytes, state: "TASK_RUNNING" });
       }
@@ -100,8 +100,8 @@ describe("a group", () => {
         expect(effect.executor).toEqual({ containerId: parent, info: executor });
     }
     bench.start("a", "b");
-    const told = [...bench.state.update.values()].map(({ status }) => JSON.parse(status));
-    expect(told.map(({ task_id, state }) => [task_id.value, state])).toEqual([
+    const sent = [...bench.state.update.values()].map(({ status }) => JSON.parse(status));
+    expect(sent.map(({ task_id, state }) => [task_id.value, state])).toEqual([
       ["a", "TASK_STARTING"],
       ["a", "TASK_RUNNING"],
       ["b", "TASK_STARTING"],
@@ -110,10 +110,10 @@ describe("a group", () => {
     const nameOf = (taskId: string) => ({
       container_id: { value: bench.container(taskId), parent: { value: parent } },
     });
-    for (const status of told) expect(status).toMatchObject({ executor_id: { value: "e" } });
-    expect(told[0].container_status).toEqual(nameOf("a"));
-    expect(told[1].container_status).toMatchObject({ ...nameOf("a"), executor_pid: PID });
-    expect(told[2].container_status).toMatchObject({ ...nameOf("b"), executor_pid: PID });
+    for (const status of sent) expect(status).toMatchObject({ executor_id: { value: "e" } });
+    expect(sent[0].container_status).toEqual(nameOf("a"));
+    expect(sent[1].container_status).toMatchObject({ ...nameOf("a"), executor_pid: PID });
+    expect(sent[2].container_status).toMatchObject({ ...nameOf("b"), executor_pid: PID });
     const tasks = registerRequest(bench.state).tasks?.map(({ task, run_number }) => [
       task.task_id.value,
       task.executor_id?.value,
@@ -208,7 +208,7 @@ describe("a group", () => {
     ]);
   });
 
-  test("with an id that is still running is dropped whole, and the executor's exit is told", () => {
+  test("with an id that is still running is dropped whole, and the executor's exit is reported", () => {
     const bench = new GroupBench();
     bench.run(1, task("a"));
     const effects = bench.runGroup(2, [task("a"), task("b")]);
@@ -244,14 +244,14 @@ describe("an executor", () => {
     bench.settle();
     const [last] = statuses(bench.end("b"));
     bench.reportDone();
-    const told = [{ framework_id: { value: "f1" }, executor_id: { value: "e" }, status: 0 }];
+    const sent = [{ framework_id: { value: "f1" }, executor_id: { value: "e" }, status: 0 }];
     bench.acknowledge(defined(last, "the end of b is reported"));
     expect(executors(bench)).toEqual(["e"]);
     expect(exits(bench.pass(999))).toEqual([]);
-    expect(exits(bench.pass(1))).toEqual(told);
+    expect(exits(bench.pass(1))).toEqual(sent);
     expect(executors(bench)).toEqual([]);
     bench.input({ type: "REPORT_FAILED", reportNumber: bench.state.lastReportNumber });
-    expect(exits(bench.pass(2_000))).toEqual(told);
+    expect(exits(bench.pass(2_000))).toEqual(sent);
     bench.reportDone();
     expect(bench.state.executor.size).toBe(0);
     expect(exits(bench.pass(3_600_000))).toEqual([]);
@@ -309,7 +309,7 @@ describe("an executor", () => {
     expect(exits(bench.register())).toHaveLength(1);
   });
 
-  test("that gets a new group before its exit was told lives on, in a new sandbox", () => {
+  test("that gets a new group before its exit was reported lives on, in a new sandbox", () => {
     const bench = runningGroup();
     const before = [...bench.state.executor.values()].map((row) => row.containerId);
     bench.end("a");

@@ -34,7 +34,7 @@ test("a killed task that exits with 0 ends KILLED", () => {
   expect(states(bench.ended(1, exited(0)))).toEqual(["TASK_KILLED"]);
 });
 
-test("a framework that says anew what it can take is told so from then on", () => {
+test("a framework's new capabilities apply to later updates", () => {
   const less = running({ framework: framework("f1", "TASK_KILLING_STATE") });
   less.commands(updateFramework(2, framework("f1")));
   expect(states(less.kill(3, 1))).toEqual([]);

@@ -18,7 +18,7 @@ function disk(value: number, more: Partial<mesos.Resource> = {}): mesos.Resource
 
 type Named = { readonly creates: string } | { readonly destroys: string } | undefined;
 
-/** APPLY_OPERATION of one that creates or destroys a volume, or else reserves. */
+/** APPLY_OPERATION that creates or destroys a volume, or else reserves. */
 function apply(bench: Bench, number: number, named: Named, resources: mesos.Resource[]): Effect[] {
   const apply_operation = {
     operation_uuid: new Uint8Array(16),

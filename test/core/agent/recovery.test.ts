@@ -14,7 +14,7 @@ import {
   types,
 } from "./bench.ts";
 
-test("a task that kept running is told nothing about, and its end is seen", () => {
+test("a task that kept running gets no update, and its end is seen", () => {
   const bench = running();
   const containerId = bench.containerOf(1);
   expect(bench.crash([{ containerId, state: "RUNNING", pid: PID }])).toEqual([
@@ -66,7 +66,7 @@ test("a task that was accepted and not launched before the crash is launched by 
   }
 });
 
-test("a launch that ends one process after the other is given up, and told as never launched", () => {
+test("a launch that keeps crashing the agent is given up, and reported as never launched", () => {
   for (const [info, state] of [
     [framework("f1"), "TASK_LOST"],
     [framework("f1", "PARTITION_AWARE"), "TASK_DROPPED"],
@@ -103,14 +103,14 @@ test("a task that began before the crash and was lost in it is not launched agai
   expect(states(bench.register())).toEqual(["TASK_STARTING", "TASK_RUNNING", "TASK_FAILED"]);
 });
 
-test("a container that started just before the crash is told of as if the agent had seen it start", () => {
+test("a container that started just before the crash is reported as if the agent had seen it start", () => {
   const bench = new Bench();
   bench.run(1);
   bench.crash([{ containerId: bench.containerOf(1), state: "RUNNING", pid: PID }]);
   expect(states(bench.register())).toEqual(["TASK_STARTING", "TASK_RUNNING"]);
 });
 
-test("a container that started and ended around the crash is told of in full", () => {
+test("a container that started and ended around the crash is reported in full", () => {
   const bench = new Bench();
   bench.run(1);
   const containerId = bench.containerOf(1);

@@ -69,17 +69,17 @@ describe("launch", () => {
     bench.ended(1, exited(0));
     expect(types(bench.run(2))).toContain("LAUNCH");
     bench.started(2);
-    const told = reported(bench.reportsDone());
-    expect(told.map(({ run_number, status }) => [run_number, status.state])).toEqual([
+    const sent = reported(bench.reportsDone());
+    expect(sent.map(({ run_number, status }) => [run_number, status.state])).toEqual([
       [2n, "TASK_STARTING"],
       [2n, "TASK_RUNNING"],
     ]);
-    for (const { status } of told) bench.acknowledge(status);
+    for (const { status } of sent) bench.acknowledge(status);
     expect(states(bench.pass(700_000))).toEqual([]);
     expect(bench.tasks().map(({ run_number }) => run_number)).toEqual([2n]);
   });
 
-  test("a launch that fails is told FAILED from the agent, without STARTING", () => {
+  test("a launch that fails is reported as FAILED by the agent, without STARTING", () => {
     const bench = new Bench();
     bench.run(1);
     const containerId = bench.containerOf(1);
@@ -118,7 +118,7 @@ describe("launch", () => {
       { container: { type: "MESOS", volumes: [{ mode: "RW", container_path: "/x" }] } },
       /volume at '\/x' has neither/,
     ],
-    ["an id that is no folder name", { task_id: { value: ".." } }, /folder/],
+    ["an id that is not a folder name", { task_id: { value: ".." } }, /folder/],
   ];
   test.each(unsupported)(
     "a task with %s is refused with a reason and no STARTING, not run without",
@@ -188,7 +188,7 @@ describe("ends", () => {
     expect(types(effects)).toContain("REMOVE");
   });
 
-  test("an end that is told twice is reported once", () => {
+  test("an end that arrives twice is reported once", () => {
     const bench = running();
     const containerId = bench.containerOf(1);
     bench.ended(1, exited(0));
@@ -324,11 +324,11 @@ describe("framework and agent shutdown", () => {
     bench.ended(2, signaled("SIGKILL", 9));
     expect(bench.effects).toContainEqual({ type: "EXIT", reason: { type: "PARENT_ENDED" } });
     bench.crash([]);
-    const told = statuses(bench.register());
-    expect(told.map(({ task_id, state, reason }) => [task_id.value, state, reason])).toEqual([
+    const sent = statuses(bench.register());
+    expect(sent.map(({ task_id, state, reason }) => [task_id.value, state, reason])).toEqual([
       ["t1", "TASK_FAILED", "REASON_EXECUTOR_TERMINATED"],
       ["t2", "TASK_FAILED", "REASON_EXECUTOR_TERMINATED"],
     ]);
-    expect(told[0]?.message).toMatch(/together with the process that started it/);
+    expect(sent[0]?.message).toMatch(/together with the process that started it/);
   });
 });

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { running, task } from "./bench.ts";
 
-test("what describes a task goes with it to the master, but for its secrets", () => {
+test("a task's description is sent to the master without its secrets", () => {
   const data = new TextEncoder().encode("swordfish");
   const secret = { type: "VALUE", value: { data } } as const;
   const variables = [{ name: "PASSWORD", type: "SECRET", secret } as const];
@@ -17,8 +17,8 @@ test("what describes a task goes with it to the master, but for its secrets", ()
     command: { value: "true", environment: { variables } },
   };
   const bench = running({ task: task("t1", { ...described, health_check }) });
-  const [told] = bench.tasks();
-  expect(told?.task).toMatchObject(described);
+  const [sent] = bench.tasks();
+  expect(sent?.task).toMatchObject(described);
   const shown = [{ name: "PASSWORD", type: "SECRET", secret: { type: "VALUE" } }];
-  expect(told?.task.health_check?.command?.environment?.variables).toEqual(shown);
+  expect(sent?.task.health_check?.command?.environment?.variables).toEqual(shown);
 });

@@ -33,7 +33,7 @@ describe("reports", () => {
     ]);
   });
 
-  test("an update tells the latest state of its run, also when repeated", () => {
+  test("an update reports the latest state of its run, also when repeated", () => {
     const bench = new Bench();
     bench.run(1);
     bench.started(1);
@@ -160,7 +160,7 @@ describe("reconciliation", () => {
     expect(states(bench.pass(10_000))).toEqual(["TASK_LOST"]);
   });
 
-  test("a partition-aware framework is told DROPPED", () => {
+  test("a partition-aware framework gets DROPPED", () => {
     const bench = new Bench();
     bench.run(4, task("t4"), framework("f1", "PARTITION_AWARE"));
     expect(states(bench.commands(reconcile(3)))).toEqual(["TASK_DROPPED"]);
@@ -213,7 +213,7 @@ describe("registration", () => {
     expect(types(bench.run(1))).toContain("LAUNCH");
   });
 
-  test("under another id nothing of the old life is told, its containers end, and numbers begin anew", () => {
+  test("under another id old runs are not reported, their containers end, and numbers restart", () => {
     const bench = running();
     bench.run(7, task("t7"));
     const containerId = bench.containerOf(1);

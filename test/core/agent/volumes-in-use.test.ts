@@ -1,4 +1,4 @@
-/** Whose a persistent volume is, is not changed while somebody else has it. */
+/** A persistent volume keeps its owner while another task uses it. */
 import { expect, test } from "vitest";
 import type { Effect } from "../../../agent/core/effect.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
