@@ -4,7 +4,7 @@
  */
 import { endEverything, startCluster } from "../e2e/harness.ts";
 import type { Benchmark, Figure, Measured } from "./figure.ts";
-import { PaperAgent } from "./paper-agent.ts";
+import { PaperFleet } from "./paper-agents/fleet.ts";
 import { RawFramework } from "./raw-framework.ts";
 
 const AGENTS = 1_000;
@@ -27,19 +27,14 @@ export const declines: Benchmark = {
     // The agents exist on paper only, and say nothing while this lasts.
     const env = { RIMROCK_AGENT_PING_TIMEOUT: "15mins" };
     const cluster = await startCluster({ agents: 0, env });
-    const agents = Array.from({ length: AGENTS }, () => {
-      return new PaperAgent(cluster.url, { cpus: 1, mem: 1_000, reservedTo: "bench" });
-    });
+    const fleet = new PaperFleet(cluster.url);
     try {
-      for (let at = 0; at < AGENTS; at += 50) {
-        const some = agents.slice(at, at + 50);
-        await Promise.all(some.map((agent) => agent.register({ polls: false })));
-      }
+      await fleet.add({ agents: AGENTS, resources: "cpus(bench):1;mem(bench):1000", polls: false });
       const one = await atConnections(cluster.url, 1, 600);
       const many = await atConnections(cluster.url, 32, 1_800);
       return [...one, ...many];
     } finally {
-      for (const agent of agents) agent.stop();
+      fleet.stop();
       await endEverything();
     }
   },

@@ -10,6 +10,7 @@ import { allocatorInWorkerd } from "./allocator-workerd.ts";
 import { codec } from "./codec.ts";
 import { declines } from "./decline.ts";
 import { type Benchmark, budgetText, keepsBudget, type Measured, median } from "./figure.ts";
+import { manyAgents } from "./many-agents.ts";
 import { memory } from "./memory.ts";
 import { offers } from "./offers.ts";
 import { reads } from "./reads.ts";
@@ -29,6 +30,7 @@ const benchmarks: readonly Benchmark[] = [
   declines,
   reads,
   why,
+  manyAgents,
 ];
 
 const { values, positionals } = parseArgs({

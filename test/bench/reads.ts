@@ -6,7 +6,7 @@ import { Agent, type IncomingMessage, request } from "node:http";
 import type * as master from "../../worker/protocol/v1/master.ts";
 import { endEverything, startCluster } from "../e2e/harness.ts";
 import type { Benchmark, Figure, Measured } from "./figure.ts";
-import { PaperAgent } from "./paper-agent.ts";
+import { PaperFleet } from "./paper-agents/fleet.ts";
 import { RawFramework } from "./raw-framework.ts";
 
 const AGENTS = 5_000;
@@ -79,13 +79,9 @@ export const reads: Benchmark = {
 };
 
 async function registerAgents(url: string): Promise<void> {
-  const agents = Array.from({ length: AGENTS }, () => {
-    return new PaperAgent(url, { cpus: TASKS_PER_AGENT, mem: 1_000 });
-  });
-  for (let at = 0; at < AGENTS; at += 50) {
-    const some = agents.slice(at, at + 50);
-    await Promise.all(some.map((agent) => agent.register({ polls: false })));
-  }
+  const fleet = new PaperFleet(url);
+  await fleet.add({ agents: AGENTS, resources: `cpus:${TASKS_PER_AGENT};mem:1000`, polls: false });
+  fleet.stop();
 }
 
 async function launchTasks(framework: RawFramework): Promise<void> {

@@ -5,7 +5,7 @@ import { encodeJson } from "../../worker/protocol/wire/json.ts";
 import { endEverything, startCluster, type TestCluster, until } from "../e2e/harness.ts";
 import { BenchFramework } from "./bench-framework.ts";
 import type { Benchmark, Figure, Measured } from "./figure.ts";
-import { PaperAgent } from "./paper-agent.ts";
+import { PaperFleet } from "./paper-agents/fleet.ts";
 
 const RUNNING_TASKS = 1_000;
 
@@ -25,9 +25,9 @@ export const restart: Benchmark = {
   name: "restart",
   async measure(): Promise<readonly Measured[]> {
     const cluster = await startCluster({ agents: 0 });
-    const agent = new PaperAgent(cluster.url, { cpus: 100, mem: 100_000 });
+    const fleet = new PaperFleet(cluster.url);
     try {
-      await agent.register();
+      await fleet.add({ agents: 1, resources: "cpus:100;mem:100000" });
       const framework = new BenchFramework(cluster.url);
       const perTask = await rowsPerTask(cluster, framework);
       await fill(framework);
@@ -38,7 +38,7 @@ export const restart: Benchmark = {
         { figure: rows, samples: perTask },
       ];
     } finally {
-      agent.stop();
+      fleet.stop();
       await endEverything();
     }
   },
@@ -52,7 +52,7 @@ async function rowsPerTask(cluster: TestCluster, framework: BenchFramework): Pro
     for (let n = 0; n < 25; n++) {
       const { offer } = await framework.offer(1);
       const id = `life-${round}-${n}`;
-      await framework.launch(offer, [{ id, command: "end" }]);
+      await framework.launch(offer, [{ id, command: "sleep 0" }]);
       await framework.reached(id, "TASK_FINISHED");
     }
     // The first round pays for blocks of numbers and the like.

@@ -1,0 +1,65 @@
+/** Thousands of paper agents register, poll and run short tasks against a local control plane. */
+import { endEverything, startCluster, startProcess, until } from "../e2e/harness.ts";
+import { BenchFramework } from "./bench-framework.ts";
+import type { Benchmark, Figure, Measured } from "./figure.ts";
+
+const AGENTS = 3_000;
+const TASKS_PER_LAUNCH = 2;
+const LAUNCHES_AT_ONCE = 50;
+const TASKS = AGENTS * TASKS_PER_LAUNCH;
+
+const registration: Figure = {
+  name: `${AGENTS} paper agents register`,
+  unit: "ms",
+  budget: undefined,
+};
+const throughput: Figure = {
+  name: `${TASKS} tasks on ${AGENTS} polling paper agents, from launch to TASK_FINISHED`,
+  unit: "tasks/s",
+  budget: undefined,
+};
+
+export const manyAgents: Benchmark = {
+  name: "many-agents",
+  async measure(): Promise<readonly Measured[]> {
+    try {
+      const { url } = await startCluster({ agents: 0 });
+      const args = ["bench/paper-agents", `--master=${url}`, `--agents=${AGENTS}`];
+      const agents = startProcess(process.execPath, ["test/support/run.mjs", ...args]);
+      const tookMs = await until(() => /registered in (\d+)/.exec(agents.out.join())?.[1], {
+        what: () => `the agents have registered: ${agents.err}`,
+        unless: () => agents.child.exitCode !== null,
+        withinMs: 300_000,
+      });
+      const rate = await tasksPerSecond(new BenchFramework(url));
+      agents.child.kill("SIGINT");
+      await agents.ended;
+      console.error(agents.out.at(-1));
+      return [
+        { figure: registration, samples: [Number(tookMs)] },
+        { figure: throughput, samples: [rate] },
+      ];
+    } finally {
+      await endEverything();
+    }
+  },
+};
+
+async function tasksPerSecond(framework: BenchFramework): Promise<number> {
+  const startMs = performance.now();
+  for (let launched = 0; launched < TASKS; ) {
+    const pending: Promise<unknown>[] = [];
+    for (let launch = 0; launch < LAUNCHES_AT_ONCE; launch++) {
+      const { offer } = await framework.offer(1);
+      const tasks = Array.from({ length: TASKS_PER_LAUNCH }, () => {
+        return { id: `task-${launched++}`, command: "sleep 0" };
+      });
+      pending.push(framework.launch(offer, tasks));
+      for (const { id } of tasks) pending.push(framework.reached(id, "TASK_FINISHED"));
+    }
+    await Promise.all(pending);
+  }
+  const seconds = (performance.now() - startMs) / 1_000;
+  await framework.end();
+  return TASKS / seconds;
+}
