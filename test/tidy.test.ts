@@ -213,8 +213,6 @@ const untangledLater = [
   "worker/core/operator/rimrock/why/explain.ts",
   "worker/core/allocator/engine/order-tree.ts",
   "worker/core/offer/refusals.ts",
-  "worker/durable/streams.ts",
-  "worker/relay/state.ts",
 ];
 
 const pureRooms: readonly Room[] = [
@@ -227,7 +225,15 @@ const pureRooms: readonly Room[] = [
 ];
 
 /** Pure beyond their room: the relay's decisions, which the simulator drives too. */
-const pureFiles = ["worker/relay/relay-core.ts", "worker/relay/state.ts"];
+const pureFiles = [
+  "relay-core",
+  "state",
+  "roster",
+  "delivery",
+  "poll",
+  "calls",
+  "master-queue",
+].map((name) => `worker/relay/${name}.ts`);
 
 const impure: readonly (readonly [RegExp, string])[] = [
   [/\bDate\.now\b/, "Date.now: time comes with the stamp"],

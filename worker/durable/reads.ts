@@ -22,7 +22,6 @@ import type { DocumentPath, OwnAnswer, RefusedRead } from "../ports.ts";
 import type * as own from "../protocol/rimrock/operator.ts";
 import type * as master from "../protocol/v1/master.ts";
 import type { MessageEncoding } from "../protocol/wire/encoding.ts";
-import { encodeJson } from "../protocol/wire/json.ts";
 import {
   jsonLength,
   jsonPieces,
@@ -30,10 +29,10 @@ import {
   protobufLengths,
   protobufPieces,
 } from "../protocol/wire/long-message.ts";
-import { encodeProtobuf } from "../protocol/wire/protobuf.ts";
 import { encodeUtf8 } from "../protocol/wire/utf8.ts";
 import { assert, unreachable } from "../std/assert.ts";
 import { err } from "../std/result.ts";
+import { encodeMessage } from "./encode-message.ts";
 import type { LongRead, LongReads } from "./long-reads.ts";
 import type { Piece } from "./slices.ts";
 
@@ -138,20 +137,8 @@ function metricsPieces(reading: Reading, encoding: MessageEncoding): Iterable<Pi
   const measuring = measure(reading);
   return (function* pieces(): Generator<Piece> {
     const response = metricsResponse(yield* pausing(measuring));
-    yield encoded(response, encoding);
+    yield encodeMessage("mesos.v1.master.Response", response, encoding);
   })();
-}
-
-function encoded(response: master.Response, encoding: MessageEncoding): Piece {
-  const name = "mesos.v1.master.Response";
-  switch (encoding) {
-    case "application/json":
-      return encodeJson(name, response);
-    case "application/x-protobuf":
-      return encodeProtobuf(name, response);
-    default:
-      return unreachable(encoding);
-  }
 }
 
 function* messagePieces(message: LongMessage, encoding: MessageEncoding): Generator<Piece> {

@@ -7,9 +7,10 @@
  * for a caller. 2. All callers together leave at most `ALL_CALLERS_QUEUED_BYTES` unread, ended
  * answers included: the one that leaves most is cut off first.
  */
+import type { CallRefusal } from "../ports.ts";
 import { AnswerBody } from "./answer-body.ts";
 import type { BodyPiece, CallBody } from "./call-body.ts";
-import type { CallFailure, CallHead, RelayEffect } from "./effect.ts";
+import type { CallHead, RelayEffect } from "./effect.ts";
 
 const CALLER_QUEUED_BYTES = 1024 * 1024;
 /** The object has 128 MB for everything. */
@@ -17,7 +18,7 @@ export const ALL_CALLERS_QUEUED_BYTES = 20 * 1024 * 1024;
 
 export type CallAnswer =
   | ({ readonly type: "ANSWERED"; readonly body: ReadableStream<Uint8Array> } & CallHead)
-  | { readonly type: "FAILED"; readonly reason: CallFailure };
+  | { readonly type: "FAILED"; readonly reason: CallRefusal };
 
 interface Caller {
   readonly answer: (answer: CallAnswer) => void;
@@ -45,13 +46,7 @@ export class Callers {
 
   park(callId: string, input?: CallBody): Promise<CallAnswer> {
     return new Promise((answer) => {
-      this.#callers.set(callId, {
-        answer,
-        input,
-        body: undefined,
-        hasRecords: false,
-        ready: [],
-      });
+      this.#callers.set(callId, { answer, input, body: undefined, hasRecords: false, ready: [] });
     });
   }
 
@@ -91,7 +86,7 @@ export class Callers {
     this.#onAbandoned(callId);
   }
 
-  fail(callId: string, reason: CallFailure): void {
+  fail(callId: string, reason: CallRefusal): void {
     const caller = this.#callers.get(callId);
     if (caller === undefined) return;
     breakOff(caller, `the agent's answer broke off: ${reason}`);

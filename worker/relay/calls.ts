@@ -9,13 +9,18 @@
  * 1. A caller gets the pieces in order, each once. 2. A caller never waits longer than
  * `CALL_TIMEOUT_MS` for a piece from an agent that has stopped asking.
  */
+
+import type { CallRefusal } from "../ports.ts";
 import type { AgentId } from "../protocol/ids.ts";
 import type * as link from "../protocol/link/messages.ts";
-import { CALL_TIMEOUT_MS, CALLS_PER_AGENT } from "./constants.ts";
-import type { CallFailure } from "./effect.ts";
+import { deliver, noteSignOfLife } from "./delivery.ts";
 import type { RelayInput } from "./input.ts";
-import { giveCommands, noteSignOfLife, refuse } from "./polls.ts";
-import type { RelayedAgent, RelayTurn } from "./state.ts";
+import { type RelayedAgent, type RelayTurn, refuse, sessionOf } from "./state.ts";
+
+/** How long a caller waits for the agent to send a piece of the answer or to ask for input. */
+const CALL_TIMEOUT_MS = 30_000;
+/** Each open call may hold `CALLER_QUEUED_BYTES`. */
+const CALLS_PER_AGENT = 64;
 
 type CallInput = RelayInput & { readonly type: "CALL" };
 
@@ -31,12 +36,7 @@ export function takeCall(turn: RelayTurn, { callId, agentId, call }: CallInput):
     turn.effects.push({ type: "FAIL_CALL", callId, reason: "TOO_MANY_CALLS" });
     return;
   }
-  state.calls.set(callId, {
-    agentId,
-    call,
-    inputRequestId: undefined,
-    nextSequence: undefined,
-  });
+  state.calls.set(callId, { agentId, call, inputRequestId: undefined, nextSequence: undefined });
   state.timers.set(`call|${callId}`, turn.nowMs + CALL_TIMEOUT_MS);
   if (agent !== undefined) attachCalls(turn, agent);
 }
@@ -47,7 +47,7 @@ export function attachCalls(turn: RelayTurn, agent: RelayedAgent): void {
     const { call } = parked;
     if (call === undefined || parked.agentId !== agent.agentId) continue;
     parked.call = undefined;
-    giveCommands(turn, agent, [{ type: "CALL", call: { call_id: callId, ...call } }]);
+    deliver(turn, agent, [{ type: "CALL", call: { call_id: callId, ...call } }]);
   }
 }
 
@@ -55,8 +55,7 @@ export function attachCalls(turn: RelayTurn, agent: RelayedAgent): void {
 export function takeCallReply(turn: RelayTurn, requestId: number, reply: link.CallReply): void {
   const { state, effects } = turn;
   const callId = reply.call_id;
-  const agent = state.agents.get(reply.agent_id.value as AgentId);
-  if (agent?.sessionId === reply.session_id) noteSignOfLife(turn, agent);
+  noteSignOfLife(turn, sessionOf(reply));
   const call = state.calls.get(callId);
   if (call === undefined || call.agentId !== reply.agent_id.value) {
     refuse(turn, requestId, "CALL_UNKNOWN");
@@ -97,8 +96,7 @@ export function takeCallInput(
 ): void {
   const { state, effects } = turn;
   const callId = request.call_id;
-  const agent = state.agents.get(request.agent_id.value as AgentId);
-  if (agent?.sessionId === request.session_id) noteSignOfLife(turn, agent);
+  noteSignOfLife(turn, sessionOf(request));
   const call = state.calls.get(callId);
   if (call === undefined || call.agentId !== request.agent_id.value) {
     refuse(turn, requestId, "CALL_UNKNOWN");
@@ -129,7 +127,7 @@ export function forgetCall(turn: RelayTurn, callId: string): void {
   turn.state.timers.delete(`call|${callId}`);
 }
 
-export function failCall(turn: RelayTurn, callId: string, reason: CallFailure): void {
+export function failCall(turn: RelayTurn, callId: string, reason: CallRefusal): void {
   if (!turn.state.calls.has(callId)) return;
   forgetCall(turn, callId);
   turn.effects.push({ type: "FAIL_CALL", callId, reason });

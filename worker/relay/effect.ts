@@ -3,6 +3,7 @@
  * again, the master keeps unacknowledged commands as rows, and an operator repeats a call.
  */
 import type { RelayMessage } from "../core/state/input.ts";
+import type { CallRefusal } from "../ports.ts";
 import type * as link from "../protocol/link/messages.ts";
 
 export type RelayEffect =
@@ -42,7 +43,7 @@ export type RelayEffect =
       readonly data: Uint8Array;
       readonly last: boolean;
     }
-  | { readonly type: "FAIL_CALL"; readonly callId: string; readonly reason: CallFailure }
+  | { readonly type: "FAIL_CALL"; readonly callId: string; readonly reason: CallRefusal }
   /** Another object has taken this one's place: it ends, and what it holds breaks. */
   | { readonly type: "RETIRE" }
   /** Replaces the timer set before; undefined: nothing is due any more. */
@@ -62,5 +63,3 @@ export interface CallHead {
   /** Of an answer in application/recordio: the type of its messages. */
   readonly messageContentType: string | undefined;
 }
-
-export type CallFailure = "AGENT_NOT_CONNECTED" | "AGENT_LOST" | "TIMED_OUT" | "TOO_MANY_CALLS";

@@ -7,45 +7,21 @@
  * other while they wait.
  */
 import type { RelayMessage } from "../core/state/input.ts";
-import {
-  ACKNOWLEDGE_DELAY_MS,
-  ALIVE_INTERVAL_MS,
-  BATCH_BYTES,
-  BATCH_MESSAGES,
-  RETRY_FIRST_MS,
-  RETRY_LAST_MS,
-  RETRY_OVERLOADED_MS,
-} from "./constants.ts";
 import type { BatchFailure } from "./input.ts";
-import type { RelayTurn } from "./state.ts";
+import type { Batch, MasterQueue, QueuedMessage, RelayTurn } from "./state.ts";
 
-export interface QueuedMessage {
-  readonly key: string;
-  readonly message: RelayMessage;
-  readonly bytes: number;
-  /** The report's request, which is answered with the batch. */
-  readonly requestId: number | undefined;
-}
-
-interface Batch {
-  readonly number: number;
-  readonly messages: readonly QueuedMessage[];
-  failures: number;
-}
-
-export interface MasterQueue {
-  readonly waiting: Map<string, QueuedMessage>;
-  inFlight: Batch | undefined;
-  /** Something waits that should not wait for company. */
-  urgent: boolean;
-  nextBatch: number;
-}
-
-export function createMasterQueue(): MasterQueue {
-  return { waiting: new Map(), inFlight: undefined, urgent: false, nextBatch: 1 };
-}
-
-/** Bytes of a message that is no report: a few ids. */
+/** A relay with agents contacts the master this often. The master wakes it after 75 s of silence. */
+export const ALIVE_INTERVAL_MS = 50_000;
+/** An acknowledgement waits for the report that follows it, which saves the master a turn. */
+const ACKNOWLEDGE_DELAY_MS = 100;
+/** The back-off of a failed batch doubles up to the last value. */
+const RETRY_FIRST_MS = 100;
+const RETRY_OVERLOADED_MS = 1_000;
+const RETRY_LAST_MS = 5_000;
+/** A batch fits one turn of the master, and stays well below the 32 MiB of an RPC. */
+const BATCH_MESSAGES = 1_000;
+const BATCH_BYTES = 8 * 1024 * 1024;
+/** The size of any message but a report: a few ids. */
 const SMALL_BYTES = 200;
 
 interface Options {

@@ -8,7 +8,7 @@
  * `silenceMs` is reported SILENT once.
  */
 
-import type { AgentId, SessionId } from "../protocol/ids.ts";
+import type { AgentId } from "../protocol/ids.ts";
 import { unreachable } from "../std/assert.ts";
 import {
   failCall,
@@ -19,11 +19,11 @@ import {
   takeCallInput,
   takeCallReply,
 } from "./calls.ts";
-import { REPORT_HOLD_MS } from "./constants.ts";
-import type { RelayEffect } from "./effect.ts";
+import { closeChannel, noteSignOfLife } from "./delivery.ts";
+import type { RefusalCode, RelayEffect } from "./effect.ts";
 import type { RelayInput } from "./input.ts";
 import { batchFailed, enqueue, retryBatch, sendBatch, takeAnswered } from "./master-queue.ts";
-import { noteSignOfLife, pollTimedOut, refuse, takePoll } from "./polls.ts";
+import { Poll } from "./poll.ts";
 import {
   agentLeaves,
   agentSilent,
@@ -33,10 +33,14 @@ import {
   endSession,
   forgetEarly,
   handleFromMaster,
-  holdStranger,
   noteLife,
+  openChannel,
+  takeStranger,
 } from "./roster.ts";
-import { type RelayState, type RelayTurn, sessionKey } from "./state.ts";
+import { type RelayState, type RelayTurn, refuse, sessionKey, sessionOf } from "./state.ts";
+
+/** How long a report waits for the master before the agent has to try again. */
+const REPORT_HOLD_MS = 25_000;
 
 /** One turn of the relay. `nowMs` never runs backwards. Throws only on a bug. */
 export function stepRelay(
@@ -62,7 +66,7 @@ function handle(turn: RelayTurn, input: RelayInput): void {
       askRoster(turn);
       return;
     case "POLL":
-      handlePoll(turn, input);
+      openChannel(turn, sessionOf(input.request), new Poll(input.requestId, input.request));
       return;
     case "REPORT":
       handleReport(turn, input);
@@ -86,9 +90,11 @@ function handle(turn: RelayTurn, input: RelayInput): void {
     case "MASTER_ANSWERED":
       handleAnswer(turn, input);
       return;
-    case "MASTER_FAILED":
-      handleFailure(turn, input);
+    case "MASTER_FAILED": {
+      const culprit = batchFailed(turn, input);
+      if (culprit?.requestId !== undefined) answerReport(turn, culprit.requestId, "TRY_AGAIN");
       return;
+    }
     case "TIMER":
       // What is due is done after every input; the timer that brought this one is spent.
       turn.state.timerSetMs = undefined;
@@ -98,32 +104,11 @@ function handle(turn: RelayTurn, input: RelayInput): void {
   }
 }
 
-function handlePoll(turn: RelayTurn, input: RelayInput & { readonly type: "POLL" }): void {
-  const { requestId, request } = input;
-  // Ids come from the wire as plain strings; here they become what they are used as.
-  const agentId = request.agent_id.value as AgentId;
-  const sessionId = request.session_id as SessionId;
-  const agent = turn.state.agents.get(agentId);
-  if (agent?.sessionId === sessionId) {
-    noteSignOfLife(turn, agent);
-    takePoll(turn, agent, { requestId, request });
-    return;
-  }
-  const holdUntilMs = turn.nowMs + turn.state.settings.pollHoldMs;
-  holdStranger(turn, { requestId, request, agentId, sessionId, holdUntilMs });
-}
-
-/**
- * Reports go to the master also from sessions that are not known here: it knows what they are
- * worth.
- */
+/** Reports of unknown sessions go to the master too, which decides whether they count. */
 function handleReport(turn: RelayTurn, input: RelayInput & { readonly type: "REPORT" }): void {
   const { requestId, report, bytes } = input;
-  const agent = turn.state.agents.get(report.agent_id.value as AgentId);
-  if (agent !== undefined && agent.sessionId === report.session_id) {
-    noteSignOfLife(turn, agent);
-    if (report.standing?.leaves === true) agentLeaves(turn, agent);
-  }
+  const agent = noteSignOfLife(turn, sessionOf(report));
+  if (agent !== undefined && report.standing?.leaves === true) agentLeaves(turn, agent);
   const key = `report|${requestId}`;
   enqueue(turn, key, { type: "REPORT", report }, { bytes, requestId });
   turn.state.reports.add(requestId);
@@ -152,7 +137,7 @@ function handleAnswer(
         turn.effects.push({ type: "RETIRE" });
         break;
       case "REGISTER_AGAIN":
-        ended.add(sessionKey(reply.agentId, reply.sessionId));
+        ended.add(sessionKey(reply));
         endSession(turn, reply);
         break;
       default:
@@ -161,30 +146,17 @@ function handleAnswer(
   }
   for (const { message, requestId } of answered) {
     if (message.type !== "REPORT" || requestId === undefined) continue;
-    const key = sessionKey(message.report.agent_id.value, message.report.session_id);
-    answerReport(turn, requestId, ended.has(key) ? "REGISTER_AGAIN" : "DURABLE");
+    const key = sessionKey(sessionOf(message.report));
+    answerReport(turn, requestId, ended.has(key) ? "REGISTER_AGAIN" : undefined);
   }
 }
 
-function handleFailure(
-  turn: RelayTurn,
-  failed: RelayInput & { readonly type: "MASTER_FAILED" },
-): void {
-  const culprit = batchFailed(turn, failed);
-  if (culprit?.requestId === undefined) return;
-  turn.state.timers.delete(culprit.key);
-  if (turn.state.reports.delete(culprit.requestId)) refuse(turn, culprit.requestId, "TRY_AGAIN");
-}
-
-function answerReport(
-  turn: RelayTurn,
-  requestId: number,
-  verdict: "DURABLE" | "REGISTER_AGAIN",
-): void {
+/** Without a refusal, the report is durable. */
+function answerReport(turn: RelayTurn, requestId: number, refusal?: RefusalCode): void {
   if (!turn.state.reports.delete(requestId)) return;
   turn.state.timers.delete(`report|${requestId}`);
-  if (verdict === "DURABLE") turn.effects.push({ type: "ANSWER_REPORT", requestId });
-  else refuse(turn, requestId, "REGISTER_AGAIN");
+  if (refusal === undefined) turn.effects.push({ type: "ANSWER_REPORT", requestId });
+  else refuse(turn, requestId, refusal);
 }
 
 /** Everything whose time has come, the earliest first. */
@@ -208,16 +180,15 @@ function runTimer(turn: RelayTurn, name: string): void {
 function runKeyedTimer(turn: RelayTurn, kind: string, key: string): void {
   const { state } = turn;
   if (kind === "life") agentSilent(turn, key as AgentId);
-  else if (kind === "poll") pollTimedOut(turn, key as AgentId);
+  else if (kind === "wait") takeStranger(turn, key)?.close(turn, "TRY_AGAIN");
   else if (kind === "call") failCall(turn, key, "TIMED_OUT");
   else if (kind === "input") releaseCallInput(turn, key);
   else if (kind === "report") {
     // Not on its way yet: the agent sends it again, and the master need not hear it twice.
     state.queue.waiting.delete(`report|${key}`);
-    if (state.reports.delete(Number(key))) refuse(turn, Number(key), "TRY_AGAIN");
-  } else if (kind === "wait") {
-    const held = state.strangers.get(key);
-    state.strangers.delete(key);
-    if (held !== undefined) refuse(turn, held.requestId, "TRY_AGAIN");
+    answerReport(turn, Number(key), "TRY_AGAIN");
+  } else if (kind === "channel") {
+    const agent = state.agents.get(key as AgentId);
+    if (agent !== undefined) closeChannel(turn, agent);
   }
 }

@@ -6,14 +6,19 @@
 
 import type { TurnMessage } from "../core/relay/exchange.ts";
 import type { RosterEntry } from "../core/state/effect.ts";
-import type { AgentId, SessionId } from "../protocol/ids.ts";
-import type * as link from "../protocol/link/messages.ts";
+import type { AgentId } from "../protocol/ids.ts";
 import { unreachable } from "../std/assert.ts";
 import { attachCalls, failCallsOf } from "./calls.ts";
-import { ALIVE_INTERVAL_MS } from "./constants.ts";
-import { enqueue, isAsked } from "./master-queue.ts";
-import { answerWaiting, giveCommands, type Poll, pollTimedOut, refuse, takePoll } from "./polls.ts";
-import { type FromMaster, type RelayedAgent, type RelayTurn, sessionKey } from "./state.ts";
+import { closeChannel, deliver, noteSignOfLife } from "./delivery.ts";
+import { ALIVE_INTERVAL_MS, enqueue, isAsked } from "./master-queue.ts";
+import {
+  type Channel,
+  liveAgent,
+  type RelayedAgent,
+  type RelayTurn,
+  type Session,
+  sessionKey,
+} from "./state.ts";
 
 export function askRoster(turn: RelayTurn): void {
   turn.state.rosterAsked = true;
@@ -44,7 +49,7 @@ export function handleFromMaster(
     case "SEND_COMMANDS": {
       const agent = liveAgent(turn, message);
       if (agent === undefined) remember(turn, { message, turn: masterTurn });
-      else giveCommands(turn, agent, message.commands);
+      else deliver(turn, agent, message.commands);
       return;
     }
     case "ADD_TO_RELAY":
@@ -52,8 +57,7 @@ export function handleFromMaster(
       return;
     case "REMOVE_FROM_RELAY":
       remember(turn, { message, turn: masterTurn });
-      if (liveAgent(turn, message) !== undefined) removeAgent(turn, message.agentId);
-      refuseStranger(turn, message);
+      endSession(turn, message);
       return;
     case "WAKE_RELAY":
       // The master believes that there are agents here; when there are none, one of us has missed
@@ -81,7 +85,7 @@ export function applyRoster(
   for (const entry of agents) applyEntry(turn, entry, asOfTurn);
   // Strangers that the roster does not name are asked about one by one: it may be older than their
   // registration.
-  for (const { request } of [...state.strangers.values()]) askWhoIs(turn, request);
+  for (const { session } of state.strangers.values()) askWhoIs(turn, session);
 }
 
 /**
@@ -98,17 +102,14 @@ export function applyEntry(turn: RelayTurn, entry: RosterEntry, asOfTurn: number
   }
   const agent = addAgent(turn, entry, asOfTurn);
   for (const { message } of newer) {
-    if (message.type === "SEND_COMMANDS") giveCommands(turn, agent, message.commands);
+    if (message.type === "SEND_COMMANDS") deliver(turn, agent, message.commands);
   }
 }
 
 /** The session is not (or no longer) the live one of its agent. */
-export function endSession(
-  turn: RelayTurn,
-  session: { readonly agentId: AgentId; readonly sessionId: SessionId },
-): void {
+export function endSession(turn: RelayTurn, session: Session): void {
   if (liveAgent(turn, session) !== undefined) removeAgent(turn, session.agentId);
-  refuseStranger(turn, session);
+  takeStranger(turn, sessionKey(session))?.close(turn, "REGISTER_AGAIN");
 }
 
 /**
@@ -120,7 +121,7 @@ export function agentSilent(turn: RelayTurn, agentId: AgentId): void {
   if (agent === undefined) return;
   const { sessionId } = agent;
   removeAgent(turn, agentId);
-  enqueue(turn, `silent|${sessionKey(agentId, sessionId)}`, { type: "SILENT", agentId, sessionId });
+  enqueue(turn, `silent|${sessionKey(agent)}`, { type: "SILENT", agentId, sessionId });
 }
 
 /**
@@ -129,7 +130,7 @@ export function agentSilent(turn: RelayTurn, agentId: AgentId): void {
  */
 export function agentLeaves(turn: RelayTurn, agent: RelayedAgent): void {
   agent.hasLeft = true;
-  pollTimedOut(turn, agent.agentId);
+  closeChannel(turn, agent);
   failCallsOf(turn, agent.agentId);
 }
 
@@ -138,34 +139,39 @@ export function forgetEarly(turn: RelayTurn): void {
   if (turn.state.early.length > 0 && !questionOpen(turn)) turn.state.early = [];
 }
 
-/** A poll of a session that is not known here: it is held until the master has said whose it is. */
-export function holdStranger(turn: RelayTurn, poll: Poll): void {
-  const { strangers } = turn.state;
-  const key = sessionKey(poll.agentId, poll.sessionId);
+/** The channel of an unknown session waits until the master has identified it. */
+export function openChannel(turn: RelayTurn, session: Session, channel: Channel): void {
+  const agent = noteSignOfLife(turn, session);
+  if (agent !== undefined) {
+    channel.attach(turn, agent);
+    return;
+  }
+  const { strangers, timers, settings, rosterAsked } = turn.state;
+  const key = sessionKey(session);
   const older = strangers.get(key);
-  if (older !== undefined) answerWaiting(turn, older.requestId);
-  strangers.set(key, { requestId: poll.requestId, request: poll.request });
-  turn.state.timers.set(`wait|${key}`, poll.holdUntilMs);
-  if (older === undefined && !turn.state.rosterAsked) askWhoIs(turn, poll.request);
+  older?.channel.close(turn);
+  strangers.set(key, { session, channel });
+  timers.set(`wait|${key}`, turn.nowMs + settings.pollHoldMs);
+  if (older === undefined && !rosterAsked) askWhoIs(turn, session);
 }
 
-function askWhoIs(turn: RelayTurn, request: link.PollRequest): void {
-  // Ids come from the wire as plain strings; here they become what they are used as.
-  const agentId = request.agent_id.value as AgentId;
-  const sessionId = request.session_id as SessionId;
-  const key = `who|${sessionKey(agentId, sessionId)}`;
-  enqueue(turn, key, { type: "WHO_IS", agentId, sessionId });
+export function takeStranger({ state }: RelayTurn, key: string): Channel | undefined {
+  const stranger = state.strangers.get(key);
+  state.strangers.delete(key);
+  state.timers.delete(`wait|${key}`);
+  return stranger?.channel;
+}
+
+function askWhoIs(turn: RelayTurn, session: Session): void {
+  enqueue(turn, `who|${sessionKey(session)}`, { type: "WHO_IS", ...session });
 }
 
 function addAgent(turn: RelayTurn, entry: RosterEntry, masterTurn: number): RelayedAgent {
   const { state, nowMs } = turn;
   const { agentId, sessionId } = entry;
-  let agent = state.agents.get(agentId);
-  if (agent !== undefined && agent.sessionId !== sessionId) {
-    removeAgent(turn, agentId);
-    agent = undefined;
-  }
+  let agent = liveAgent(turn, entry);
   if (agent === undefined) {
+    removeAgent(turn, agentId);
     agent = {
       agentId,
       sessionId,
@@ -173,23 +179,17 @@ function addAgent(turn: RelayTurn, entry: RosterEntry, masterTurn: number): Rela
       acknowledged: -1n,
       numbered: [],
       volatile: [],
-      poll: undefined,
+      channel: undefined,
       hasLeft: false,
     };
     state.agents.set(agentId, agent);
-    state.timers.set(`life|${agentId}`, nowMs + state.settings.silenceMs);
+    noteSignOfLife(turn, agent);
     if (state.agents.size === 1) state.timers.set("alive", nowMs + ALIVE_INTERVAL_MS);
   }
   agent.knownSinceTurn = Math.max(agent.knownSinceTurn, masterTurn);
-  giveCommands(turn, agent, entry.commands);
+  deliver(turn, agent, entry.commands);
   attachCalls(turn, agent);
-  const key = sessionKey(agentId, sessionId);
-  const held = state.strangers.get(key);
-  if (held !== undefined) {
-    state.strangers.delete(key);
-    state.timers.delete(`wait|${key}`);
-    takePoll(turn, agent, held);
-  }
+  takeStranger(turn, sessionKey(agent))?.attach(turn, agent);
   return agent;
 }
 
@@ -199,29 +199,8 @@ function removeAgent(turn: RelayTurn, agentId: AgentId): void {
   if (agent === undefined) return;
   state.agents.delete(agentId);
   state.timers.delete(`life|${agentId}`);
-  state.timers.delete(`poll|${agentId}`);
-  if (agent.poll !== undefined) refuse(turn, agent.poll.requestId, "REGISTER_AGAIN");
+  closeChannel(turn, agent, "REGISTER_AGAIN");
   failCallsOf(turn, agentId);
-}
-
-function refuseStranger(
-  turn: RelayTurn,
-  { agentId, sessionId }: { readonly agentId: AgentId; readonly sessionId: SessionId },
-): void {
-  const key = sessionKey(agentId, sessionId);
-  const held = turn.state.strangers.get(key);
-  if (held === undefined) return;
-  turn.state.strangers.delete(key);
-  turn.state.timers.delete(`wait|${key}`);
-  refuse(turn, held.requestId, "REGISTER_AGAIN");
-}
-
-function liveAgent(
-  turn: RelayTurn,
-  { agentId, sessionId }: { readonly agentId: AgentId; readonly sessionId: SessionId },
-): RelayedAgent | undefined {
-  const agent = turn.state.agents.get(agentId);
-  return agent?.sessionId === sessionId ? agent : undefined;
 }
 
 function remember(turn: RelayTurn, kept: TurnMessage): void {
@@ -234,7 +213,7 @@ function questionOpen(turn: RelayTurn): boolean {
   );
 }
 
-function isAbout(message: FromMaster, { agentId, sessionId }: RosterEntry): boolean {
+function isAbout(message: TurnMessage["message"], { agentId, sessionId }: RosterEntry): boolean {
   return (
     (message.type === "SEND_COMMANDS" || message.type === "REMOVE_FROM_RELAY") &&
     message.agentId === agentId &&

@@ -2,27 +2,32 @@
  * A relay's memory. It holds no truth: all of it is told again by the master (who belongs here,
  * which commands wait) and by the agents (that they are alive).
  */
-import type { RelayEffect as FromMaster, TurnMessage } from "../core/relay/exchange.ts";
+import type { TurnMessage } from "../core/relay/exchange.ts";
+import type { RelayMessage } from "../core/state/input.ts";
 import { agentSilenceMs, defaultSettings, type MasterSettings } from "../core/state/settings.ts";
 import { POLL_HOLD_MS, type RelayedCall } from "../ports.ts";
 import type { AgentId, SessionId } from "../protocol/ids.ts";
 import type * as link from "../protocol/link/messages.ts";
 import { TimerQueue } from "../std/timer-queue.ts";
-import type { RelayEffect } from "./effect.ts";
-import { createMasterQueue, type MasterQueue } from "./master-queue.ts";
+import type { RefusalCode, RelayEffect } from "./effect.ts";
 
-export type { FromMaster };
+/** An open path for commands to an agent. Each transport implements it. */
+export interface Channel {
+  /** The session is live: the channel may now become `agent.channel`. */
+  attach(turn: RelayTurn, agent: RelayedAgent): void;
+  /** Sends the queued commands, if there are any. */
+  flush(turn: RelayTurn, agent: RelayedAgent): void;
+  /** Without a code, the agent simply opens another channel. */
+  close(turn: RelayTurn, code?: RefusalCode): void;
+}
 
-/** A poll that is held until there are commands, a newer poll, or its time is up. */
-export interface HeldPoll {
-  readonly requestId: number;
-  readonly request: link.PollRequest;
+export interface Session {
+  readonly agentId: AgentId;
+  readonly sessionId: SessionId;
 }
 
 /** An agent in its live session. */
-export interface RelayedAgent {
-  readonly agentId: AgentId;
-  readonly sessionId: SessionId;
+export interface RelayedAgent extends Session {
   /** The master's turn that put it here: tells whether an answer that does not name it is older. */
   knownSinceTurn: number;
   /** All commands up to this number are safe with the agent. */
@@ -31,7 +36,7 @@ export interface RelayedAgent {
   numbered: link.Command[];
   /** Sent once. */
   volatile: link.Command[];
-  poll: HeldPoll | undefined;
+  channel: Channel | undefined;
   /** It said goodbye: its next process has a session of its own. */
   hasLeft: boolean;
 }
@@ -47,7 +52,28 @@ export interface ParkedCall {
   nextSequence: number | undefined;
 }
 
-/** What a deployment decides about its relays. */
+export interface QueuedMessage {
+  readonly key: string;
+  readonly message: RelayMessage;
+  readonly bytes: number;
+  /** The report's request, which is answered with the batch. */
+  readonly requestId: number | undefined;
+}
+
+export interface Batch {
+  readonly number: number;
+  readonly messages: readonly QueuedMessage[];
+  failures: number;
+}
+
+export interface MasterQueue {
+  readonly waiting: Map<string, QueuedMessage>;
+  inFlight: Batch | undefined;
+  /** Something waits that should not wait for company. */
+  urgent: boolean;
+  nextBatch: number;
+}
+
 export interface RelaySettings {
   /** An agent of which nothing is heard for so long is reported silent. */
   readonly silenceMs: number;
@@ -64,7 +90,7 @@ export interface RelayState {
   readonly settings: RelaySettings;
   readonly agents: Map<AgentId, RelayedAgent>;
   /** Polls of sessions that the master is asked about, by `sessionKey`. */
-  readonly strangers: Map<string, HeldPoll>;
+  readonly strangers: Map<string, { readonly session: Session; readonly channel: Channel }>;
   readonly calls: Map<string, ParkedCall>;
   /** Requests of the reports that wait for the master's word. */
   readonly reports: Set<number>;
@@ -94,7 +120,7 @@ export function createRelay(settings = relaySettings(defaultSettings)): RelaySta
     strangers: new Map(),
     calls: new Map(),
     reports: new Set(),
-    queue: createMasterQueue(),
+    queue: { waiting: new Map(), inFlight: undefined, urgent: false, nextBatch: 1 },
     timers: new TimerQueue(),
     life: undefined,
     rosterAsked: false,
@@ -103,6 +129,22 @@ export function createRelay(settings = relaySettings(defaultSettings)): RelaySta
   };
 }
 
-export function sessionKey(agentId: string, sessionId: string): string {
+type Sender = Pick<link.ReportRequest, "agent_id" | "session_id">;
+
+export function sessionOf({ agent_id, session_id }: Sender): Session {
+  // The casts brand ids that come from the wire as plain strings.
+  return { agentId: agent_id.value as AgentId, sessionId: session_id as SessionId };
+}
+
+export function sessionKey({ agentId, sessionId }: Session): string {
   return `${agentId}/${sessionId}`;
+}
+
+export function liveAgent({ state }: RelayTurn, session: Session): RelayedAgent | undefined {
+  const agent = state.agents.get(session.agentId);
+  return agent?.sessionId === session.sessionId ? agent : undefined;
+}
+
+export function refuse(turn: RelayTurn, requestId: number, code: RefusalCode): void {
+  turn.effects.push({ type: "REFUSE", requestId, code });
 }

@@ -1,0 +1,82 @@
+/**
+ * Delivers commands to an agent over any transport. A numbered command stays queued until the agent
+ * acknowledges it; a command without a number is sent once.
+ */
+import type * as link from "../protocol/link/messages.ts";
+import { withoutTaskText } from "../protocol/link/task-text.ts";
+import { firstPortion } from "../std/rough-length.ts";
+import type { RefusalCode } from "./effect.ts";
+import { enqueue } from "./master-queue.ts";
+import { liveAgent, type RelayedAgent, type RelayTurn, type Session } from "./state.ts";
+
+const COMMANDS_PER_MESSAGE = 200;
+/** In characters, roughly: an agent refuses a message of more than 64 MiB. */
+const MESSAGE_LENGTH = 8 * 1024 * 1024;
+
+/** Queues the commands, skipping duplicates, and sends them if the agent has an open channel. */
+export function deliver(
+  turn: RelayTurn,
+  agent: RelayedAgent,
+  commands: readonly link.Command[],
+): void {
+  for (const command of commands) {
+    const { number } = command;
+    if (number === undefined) agent.volatile.push(command);
+    else if (number > agent.acknowledged) insertNumbered(agent.numbered, command, number);
+    // The master has missed the acknowledgement: that turn failed, or has not come yet.
+    else reportAcknowledged(turn, agent);
+  }
+  agent.channel?.flush(turn, agent);
+}
+
+/** The commands for the next message. Acknowledging them makes room for the rest. */
+export function takeCommands(
+  agent: RelayedAgent,
+  { accepts_task_text }: { readonly accepts_task_text?: boolean },
+): readonly link.Command[] {
+  const numbered = firstPortion(agent.numbered.slice(0, COMMANDS_PER_MESSAGE), MESSAGE_LENGTH);
+  const readable = accepts_task_text ? numbered : numbered.map(withoutTaskText);
+  return [...readable, ...agent.volatile.splice(0)];
+}
+
+/** The agent has stored all commands up to `number`. */
+export function acknowledge(turn: RelayTurn, agent: RelayedAgent, number: bigint): void {
+  if (number <= agent.acknowledged) return;
+  agent.acknowledged = number;
+  const left = agent.numbered.findIndex((command) => (command.number ?? 0n) > number);
+  const done = left === -1 ? agent.numbered.splice(0) : agent.numbered.splice(0, left);
+  if (done.length === 0) return;
+  reportAcknowledged(turn, agent);
+  // No report follows an operation, so its framework waits for this acknowledgement alone.
+  if (done.some(({ type }) => type === "APPLY_OPERATION")) turn.state.queue.urgent = true;
+}
+
+export function closeChannel(turn: RelayTurn, agent: RelayedAgent, code?: RefusalCode): void {
+  agent.channel?.close(turn, code);
+  agent.channel = undefined;
+}
+
+/** Restarts the agent's silence timer and returns the agent, if this is its live session. */
+export function noteSignOfLife(turn: RelayTurn, session: Session): RelayedAgent | undefined {
+  const { timers, settings } = turn.state;
+  const agent = liveAgent(turn, session);
+  if (agent !== undefined) timers.set(`life|${agent.agentId}`, turn.nowMs + settings.silenceMs);
+  return agent;
+}
+
+function insertNumbered(numbered: link.Command[], command: link.Command, number: bigint): void {
+  let at = numbered.length;
+  while (at > 0 && (numbered[at - 1]?.number ?? 0n) > number) at--;
+  if (at > 0 && numbered[at - 1]?.number === number) return;
+  numbered.splice(at, 0, command);
+}
+
+function reportAcknowledged(turn: RelayTurn, agent: RelayedAgent): void {
+  const { agentId, sessionId, acknowledged } = agent;
+  enqueue(turn, `acknowledged|${agentId}/${sessionId}`, {
+    type: "ACKNOWLEDGED",
+    agentId,
+    sessionId,
+    commandNumber: Number(acknowledged),
+  });
+}
