@@ -1,7 +1,4 @@
-/**
- * The deployment's configuration as we want it, made from the bindings; every mistake in them is
- * told at once.
- */
+/** Parses the deployment's configuration from its bindings, and reports all mistakes at once. */
 import { buildFacts, type VersionMetadata } from "./build.ts";
 import { isPolicyName, policies } from "./core/allocator/policies/index.ts";
 import type { MasterSettings } from "./core/state/settings.ts";
@@ -13,7 +10,7 @@ import { err, ok, type Result } from "./std/result.ts";
 
 export interface Config {
   readonly master: MasterSettings;
-  /** What the local front door proves itself with; absent where there is none. */
+  /** The secret that authenticates the local front door, if there is one. */
   readonly frontDoorKey?: string;
 }
 
@@ -23,9 +20,9 @@ export interface ConfigError {
   readonly message: string;
 }
 
-/** As they are set: nothing here is checked yet. */
+/** The raw, unchecked variables. */
 export interface Variables {
-  /** Where clients reach this deployment, as told to frameworks. */
+  /** Where clients reach this deployment, as reported to frameworks. */
   readonly RIMROCK_HOSTNAME?: string;
   readonly RIMROCK_IP?: string;
   readonly RIMROCK_PORT?: string | number;
@@ -42,7 +39,7 @@ export interface Variables {
   readonly RIMROCK_FRONT_DOOR_KEY?: string;
   /** "REGION/ZONE" where the master counts as being; none = agents of all regions are alike. */
   readonly RIMROCK_DOMAIN?: string;
-  /** Not set by anybody: the platform says which version of the Worker this is. */
+  /** The Worker's version, set by the platform. */
   readonly RIMROCK_VERSION?: VersionMetadata;
 }
 
@@ -95,7 +92,7 @@ function readAddress(env: Variables, errors: ConfigError[]): MasterSettings["add
   return given;
 }
 
-/** Whether the deployment says where clients reach it. Else it is where each of them did. */
+/** Whether the address is configured. If not, each client sees the address that it used. */
 export function hasAddress(env: Variables): boolean {
   return [env.RIMROCK_HOSTNAME, env.RIMROCK_IP, env.RIMROCK_PORT].some((one) => one !== undefined);
 }
@@ -108,7 +105,7 @@ export function addressIn(url: string): MasterSettings["address"] | undefined {
   return { hostname, ip: isIpv4(hostname) ? hostname : "", port: Number(port || usual) };
 }
 
-/** Says that there is to be no bound, where leaving it out means the usual one. */
+/** The value that disables a limit. An unset variable means the default. */
 const NONE = "none";
 
 function readOfferTimeout(env: Variables, errors: ConfigError[]): number | undefined {

@@ -1,4 +1,4 @@
-/** The objects of a cluster as ports: how they are named, and what their stubs can do. */
+/** Implements the ports of a cluster on the stubs of its objects. */
 import { addressIn } from "./config.ts";
 import type { MasterCall, RelayBatch, RelayBatchAnswer } from "./core/relay/exchange.ts";
 import type { Principal } from "./core/state/input.ts";
@@ -55,7 +55,7 @@ export function clusterOf(stubs: Stubs, { hasAddress }: { readonly hasAddress: b
   return { ...cluster, reachedAt: (url) => ({ ...cluster, master: masterPort(stubs, url) }) };
 }
 
-/** `url`: of the request, where its client is to be told that this is the master's address. */
+/** If `url` is given, answers name it as the master's address. */
 function masterPort(stubs: Stubs, url?: string): MasterPort {
   const reader = (principal: Principal): Principal => {
     const address = url === undefined ? undefined : addressIn(url);
@@ -118,10 +118,7 @@ function relayPort(stubs: Stubs, relayId: RelayId): RelayPort {
   };
 }
 
-/**
- * A call that throws did not reach its object, or its answer did not reach us: objects answer
- * mistakes with values.
- */
+/** Objects return errors as values, so an exception means that the call or its answer was lost. */
 async function reach<T>(name: string, use: () => Promise<T>): Promise<T> {
   try {
     return await use();
@@ -131,9 +128,9 @@ async function reach<T>(name: string, use: () => Promise<T>): Promise<T> {
   }
 }
 
-/** Errors that come over RPC have lost all but their words. */
+/** RPC keeps only the message of an error. */
 function failureClass(message: string): typeof ObjectUnreached {
-  // An object whose writes fail ends, and SQLite's own words reach all who wait for it.
+  // A failed write aborts the object, and all its callers get SQLite's message.
   if (message.includes("SQLITE_FULL")) return DiskFull;
   return message.includes("does not implement the method") ? ObjectOlder : ObjectUnreached;
 }
@@ -174,10 +171,10 @@ export const NO_STREAM_HEADER = "Rimrock-No-Stream";
 /** On the answer of the master's object: the document is there already, as one piece. */
 export const WHOLE_HEADER = "Rimrock-Whole";
 
-/** Who is asked what, on a request to a relay's object whose body is the operator's own. */
+/** Carries the `RelayObjectCall` when the request's body is the operator's stream. */
 export const CALL_HEADER = "Rimrock-Call";
 
-/** What a relay's object is asked by `fetch`. */
+/** A `fetch` request to a relay's object. */
 export interface RelayObjectCall {
   readonly relayId: RelayId;
   readonly agentId: AgentId;
@@ -185,7 +182,7 @@ export interface RelayObjectCall {
   readonly call: string;
 }
 
-/** A streamed body leaves no room for the call: it goes in a header, for such calls are short. */
+/** With a streamed body the call travels in a header. Such calls are short. */
 function callRequest(asked: RelayObjectCall, body?: ReadableStream<Uint8Array>): RequestInit {
   const text = JSON.stringify(asked);
   if (body === undefined) return { method: "POST", body: text };

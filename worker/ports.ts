@@ -1,6 +1,5 @@
 /**
- * What the edge asks of the objects, and the objects of each other: the methods that are called
- * over RPC. Free of platform types, so that tests can stand in for either side.
+ * The edge's interface to the objects. It has no platform types, so tests can replace either side.
  */
 
 import type { CallError } from "./api/master-errors.ts";
@@ -16,12 +15,12 @@ import type * as master from "./protocol/v1/master.ts";
 import type * as scheduler from "./protocol/v1/scheduler.ts";
 import type { MessageEncoding } from "./protocol/wire/encoding.ts";
 
-/** What became of an input. FAILED: the turn met a bug; nothing of it was written or sent. */
+/** FAILED: the turn hit a bug, and wrote and sent nothing. */
 export type Applied =
   | { readonly type: "REPLIED"; readonly reply: Reply }
   | { readonly type: "FAILED" };
 
-/** BUSY: too many are reading just now. FAILED: it met a bug; nothing of it remains. */
+/** BUSY: too many reads are in progress. FAILED: the call hit a bug and left no trace. */
 export type OwnAnswer =
   | { readonly type: "ANSWERED"; readonly answer: RimrockFacts }
   | { readonly type: "REFUSED"; readonly error: CallError }
@@ -43,10 +42,7 @@ export interface RefusedRead {
 
 export interface MasterPort {
   apply(principal: Principal, input: EdgeInput): Promise<Applied>;
-  /**
-   * `encoding`: of the events. Answers with the open stream, or with what became of the input when
-   * there is none.
-   */
+  /** Returns the event stream in `encoding`, or the reason why there is none. */
   subscribe(
     principal: Principal,
     call: scheduler.Call,
@@ -56,15 +52,13 @@ export interface MasterPort {
   subscribeOperator(principal: Principal, encoding: MessageEncoding): Promise<Response | Applied>;
   /** A short call of the operator API that changes nothing; undefined: it is not served. */
   read(principal: Principal, call: master.Call): Promise<master.Response | RefusedRead | undefined>;
-  /** A long one: the answer's body, made while it is read; 503: too many are being read. */
+  /** A long read, whose body is generated on demand. 503: too many are in progress. */
   readLong(
     principal: Principal,
     call: master.Call,
     encoding: MessageEncoding,
   ): Promise<Response | RefusedRead>;
-  /**
-   * The document: its JSON text, or a body as of `readLong`. `query`: the request's parameters.
-   */
+  /** Returns the JSON text, or a body like that of `readLong`. */
   document(
     principal: Principal,
     path: DocumentPath,
@@ -77,10 +71,7 @@ export interface MasterPort {
     principal: Principal,
     setting: { readonly level: number; readonly durationMs: number },
   ): Promise<CallError | undefined>;
-  /**
-   * The relay of an agent, also of an unreachable one, for a call of this type to it; undefined for
-   * an agent that is not known.
-   */
+  /** Authorizes the call and finds the agent's relay, even if unreachable. Undefined: unknown. */
   relayOf(
     agentId: AgentId,
     principal: Principal,
@@ -99,13 +90,10 @@ export interface LinkRefusal {
   readonly code: "REGISTER_AGAIN" | "TRY_AGAIN" | "CALL_UNKNOWN";
 }
 
-/** What became of an operator's call to an agent before anything of the answer arrived. */
+/** Why an operator's call to an agent failed. */
 export type CallRefusal = "AGENT_NOT_CONNECTED" | "AGENT_LOST" | "TIMED_OUT" | "TOO_MANY_CALLS";
 
-/**
- * On an agent's answer: `<relay>/<call>`, by which the front door of the same machine tells that
- * the client has gone.
- */
+/** `<relay>/<call>` on an agent's answer. The local front door reports a hang-up by this name. */
 export const CALL_NAME_HEADER = "Rimrock-Call-Name";
 
 /** An operator's call as it goes to the agent. */
@@ -116,7 +104,7 @@ export interface RelayedCall {
   readonly message_accept?: string;
   /** The type of the records in `body`, which the agent decodes. */
   readonly records?: string;
-  /** Who asks, for the agent's authorizer. */
+  /** The caller, for the agent's authorizer. */
   readonly principal?: string;
 }
 
@@ -144,28 +132,25 @@ export interface RelayPort {
     call: RelayedCall,
     body?: ReadableStream<Uint8Array>,
   ): Promise<Response | CallRefusal>;
-  /** The operator of a call has gone; one that is not open changes nothing. */
+  /** The caller has gone. Ignored unless the call is open. */
   callerHungUp(relayId: RelayId, callId: string): Promise<void>;
 }
 
-/** An object did not answer: it restarts, it has too much to do, or the connection to it broke. */
+/** An object did not answer: it is restarting or overloaded, or the connection broke. */
 export class ObjectUnreached extends Error {
   override readonly name = "ObjectUnreached";
 }
 
-/** It could not write: the disk that its state is on has no room. */
+/** The object could not write because its disk is full. */
 export class DiskFull extends ObjectUnreached {}
 
-/** It does not know the call: for up to five minutes after a deployment it may be an older one. */
+/** The object does not know the call: old code may run for five minutes after a deployment. */
 export class ObjectOlder extends ObjectUnreached {}
 
 /** The objects of one cluster, as the edge reaches them. */
 export interface Cluster {
   readonly master: MasterPort;
-  /**
-   * The same for a client that reached it at `url`, which is told that this is where the master is.
-   * Absent: the deployment says where.
-   */
+  /** This cluster with `url` as the master's address. Absent if the address is configured. */
   readonly reachedAt?: (url: string) => Cluster;
   relay(relayId: RelayId): RelayPort;
 }

@@ -1,15 +1,15 @@
 /**
- * One reader of an event stream, as the platform shows it.
+ * Watches the reader of one event stream.
  *
- * 1. workerd buffers for a reader that has stopped without any bound; `desiredSize` tells the truth
- * about it. 2. A reader that takes nothing for `EVENTS_STALLED_MS` has stopped. It counts as taking
- * something as soon as it takes a piece of `PIECE_BYTES`, so a line may be slow. 3. A reader that
- * went away before its answer was on its way is found out by the events that it does not take: the
- * platform does not tell of it.
+ * 1. workerd buffers without limit for a stalled reader; only `desiredSize` shows the backlog.
+ * 2. A reader has stalled if it consumes nothing for `EVENTS_STALLED_MS`. One piece of
+ *    `PIECE_BYTES` counts as progress, so slow connections survive.
+ * 3. The platform does not report a client that left before the response started. Only its unread
+ *    events reveal it.
  */
 import type { Runtime } from "../runtime.ts";
 
-/** A reader that takes nothing for so long is cut off; it may have stopped for a moment. */
+/** Long enough for a reader to survive a short pause. */
 export const EVENTS_STALLED_MS = 75_000;
 
 const PIECE_BYTES = 32 * 1024;
@@ -34,10 +34,7 @@ export class EventReader {
     this.#options = options;
   }
 
-  /**
-   * What it reads; called once. Not kept here: the platform frees a stream that only its reader
-   * held.
-   */
+  /** Call once. Keeps no reference, so that the platform can free an abandoned stream. */
   open(): ReadableStream<Uint8Array> {
     return new ReadableStream<Uint8Array>(
       {
@@ -71,8 +68,8 @@ export class EventReader {
       }
     }
     const left = this.queuedBytes;
-    // What a reader does not wait for stays in the queue. workerd throws away the queue of a stream
-    // that nobody holds any more, and this is the only sign of it.
+    // Unread records stay queued. workerd discards the queue of an abandoned stream, and gives no
+    // other sign of it.
     if (before !== undefined && before.bytes > 0 && left === 0) {
       this.#options.onEnd("CLIENT_CLOSED");
       return false;

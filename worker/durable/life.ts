@@ -1,9 +1,8 @@
 /**
- * One life of the master's memory, from load to loss, and the turns that are taken in it.
+ * One life of the master's in-memory state, from load to loss.
  *
- * A turn is stamp, step, one transaction, with no `await` in between: so the input gate of the
- * object never lets another input see half of it. When it throws, nothing of it was written; the
- * memory is half changed and must be dropped.
+ * A turn stamps, steps and saves without an `await`, so no other input sees it half done. A turn
+ * that throws has written nothing, but leaves a half-changed state that must be dropped.
  */
 
 import { loadState } from "../core/load.ts";

@@ -1,11 +1,10 @@
 /**
- * Answers that are made while they are read: the state documents and the long calls of the operator
- * API.
+ * Generates long answers on demand: the state documents and the long operator calls.
  *
- * 1. An answer that is soon made and not long is sent in one piece, with its length. 2. At most
- * `READS_AT_ONCE` are being made; who comes later waits in line, and who finds the line full is
- * turned away. 3. A reader that takes nothing for `STALLED_MS` is cut off: what a snapshot refers
- * to stays in memory while it is open.
+ * 1. A short, quick answer is sent whole, with its length.
+ * 2. At most `READS_AT_ONCE` are in progress. Later reads queue, or are refused if the queue is
+ *    full.
+ * 3. A reader that stalls for `STALLED_MS` is cut off, because its snapshot pins memory.
  */
 
 import type { CancelTimer, Runtime } from "../runtime.ts";
@@ -14,17 +13,18 @@ import { joinBytes, type Piece, type Slice, type Slices } from "./slices.ts";
 const READS_AT_ONCE = 16;
 const READS_WAITING = 500;
 const STALLED_MS = 30_000;
-/** Beyond either an answer is sent as it is made: its first byte is wanted within 100 ms. */
+/** Beyond either limit the answer is streamed, so that its first byte leaves within 100 ms. */
 const WHOLE_LENGTH = 256 * 1024;
 const WHOLE_MS = 30;
-/** Below this there is more time: a small cluster's answers are whole while the code is cold. */
+/**
+ * Shorter answers get more time, so that a small cluster's are whole even while the code is cold.
+ */
 const SHORT_LENGTH = 16 * 1024;
 const SHORT_MS = 70;
 
-/** What is to be read. */
 export interface LongRead {
   readonly pieces: Iterable<Piece>;
-  /** Called once, when nobody reads on. */
+  /** Called once, when the read finishes or is abandoned. */
   close(): void;
 }
 
@@ -43,10 +43,7 @@ export class LongReads {
     this.#slices = slices;
   }
 
-  /**
-   * The body of an answer; `begin` is called when the read may begin, between two turns. Undefined:
-   * too many are waiting.
-   */
+  /** Calls `begin` between two turns, once the read is admitted. Undefined: the queue is full. */
   async body(begin: () => LongRead): Promise<Uint8Array | ReadableStream<Uint8Array> | undefined> {
     if (!(await this.enter())) return undefined;
     let read: LongRead | undefined;
@@ -67,7 +64,7 @@ export class LongReads {
     }
   }
 
-  /** What comes of the work, which is done in slices. Undefined: too many are waiting. */
+  /** Runs the work in slices and returns its result. Undefined: the queue is full. */
   async work<T>(begin: () => Generator<undefined, T>): Promise<{ readonly value: T } | undefined> {
     if (!(await this.enter())) return undefined;
     try {
@@ -83,7 +80,7 @@ export class LongReads {
     }
   }
 
-  /** Waits in line; false: the line is full. Whoever was let in has to `leave`, once. */
+  /** False: the queue is full. After true, call `leave` exactly once. */
   async enter(): Promise<boolean> {
     if (this.#reading < READS_AT_ONCE) {
       this.#reading++;
@@ -106,7 +103,7 @@ export class LongReads {
     for (const fail of [...this.#open]) fail(new LifeOver());
   }
 
-  /** The whole, or as much of it as is soon made. */
+  /** As much of the answer as the limits on length and time allow. */
   async #headOf(pieces: Iterator<Piece>): Promise<Slice> {
     const beganMs = this.#runtime.nowMs();
     const slices: Uint8Array[] = [];

@@ -114,7 +114,7 @@ export class MasterHost implements Served<MasterRpc> {
     this.#streams.hungUp(streamId);
   }
 
-  /** Edges of older releases do not say who asks, and for what. */
+  /** Edges of older releases send neither the principal nor the call type. */
   relayOf(
     agentId: AgentId,
     principal: Principal = self,
@@ -141,7 +141,7 @@ export class MasterHost implements Served<MasterRpc> {
   }
 
   serves(type: own.CallType): boolean {
-    // It may be a newer edge that asks.
+    // A newer edge may ask about a type that this release does not know.
     return Object.hasOwn(rimrockCalls, type) && rimrockCalls[type].kind !== "NOT_SERVED";
   }
 
@@ -173,7 +173,7 @@ export class MasterHost implements Served<MasterRpc> {
   }
 
   #subscribe({ principal, call: text, encoding }: AskedOf<"SUBSCRIBE">): Response {
-    // In JSON it may be longer than what the client had sent.
+    // As JSON the call may be longer than the client's original.
     const call = decodeJsonWithin("mesos.v1.scheduler.Call", text, ANSWER_JSON);
     assert(call.ok, "the edge has validated the call");
     const streamId = this.#runtime.uuid() as StreamId;
@@ -269,7 +269,7 @@ export class MasterHost implements Served<MasterRpc> {
     }
   }
 
-  /** The answer of the turn, when it has one; everything else waits in the outbox for its rows. */
+  /** Returns the turn's reply, if any. Other effects wait in the outbox until it is durable. */
   #perform(life: Life, { outcome }: TakenTurn): Reply | undefined {
     let reply: Reply | undefined;
     const deliveries: Delivery[] = [];
@@ -322,7 +322,7 @@ export class MasterHost implements Served<MasterRpc> {
     vitals.stored(this.#runtime.monotonicMs() - began, this.#runtime.nowMs());
   }
 
-  /** As the caller is to see it: with the address where it reached the master. */
+  /** The caller sees the address at which it reached the master. */
   #reading(principal: Principal): Reading {
     const { address } = principal;
     const { state: live, counters, vitals, nowMs: lastMs } = this.#current();

@@ -61,6 +61,7 @@ export class MasterObject extends DurableObject<Env> implements Served<MasterRpc
     return this.#host.setLoggingLevel(...args);
   }
 
+  /** RPC could return a stream too, but would not cancel it when the client has gone. */
   override fetch(request: Request): Promise<Response> {
     return this.#host.fetch(request);
   }

@@ -1,10 +1,9 @@
 /**
  * The event streams of operators.
  *
- * 1. A stream begins with the state, which is made while it is read; events that happen meanwhile
- * follow it. 2. Events are kept once for all readers, each of which takes them at its own pace. A
- * reader that is `BEHIND_BYTES` behind is cut off, the last one first. 3. `onEnd` hears of every
- * end that the owner did not ask for, once.
+ * 1. A stream starts with a snapshot, which is rendered on demand. Later events follow it.
+ * 2. All readers share one log of events, and each reads at its own pace. A reader that falls
+ *    `BEHIND_BYTES` behind is cut off, the slowest first.
  */
 import type { Snapshot } from "../core/operator/snapshot.ts";
 import type { StreamId } from "../protocol/ids.ts";
@@ -19,13 +18,13 @@ import type { LongRead } from "./long-reads.ts";
 import { readSubscribed } from "./reads.ts";
 import type { Piece, Slice, Slices } from "./slices.ts";
 
-/** What is kept of the last events for readers that are behind: the object has 128 MB in all. */
+/** The limit of the shared log. The object has 128 MB in all. */
 export const BEHIND_BYTES = 16 * 1024 * 1024;
 
-/** What is written ahead of one reader. */
+/** How far the stream writes ahead of its reader. */
 const AHEAD_BYTES = 64 * 1024;
 
-/** A reader of a beginning that takes nothing for so long is cut off. */
+/** A reader that stalls for this long during the snapshot is cut off. */
 const STALLED_MS = 30_000;
 
 export interface StreamOptions {

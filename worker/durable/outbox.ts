@@ -1,10 +1,9 @@
 /**
- * One FIFO for everything that a turn sends outside its own answer: events on streams, and words to
- * relays.
+ * One FIFO for all effects of a turn except its reply: stream events and messages to relays.
  *
- * 1. An effect leaves only after the rows of its turn are durable. workerd holds answers back until
- * then by itself, but not what is enqueued into a stream that is open already. 2. Effects leave in
- * the order of their turns, and in their order within a turn.
+ * 1. An effect leaves only after its turn is durable. workerd holds back responses until then, but
+ *    not writes to a stream that is already open.
+ * 2. Effects leave in the order in which the core produced them.
  */
 
 import type { Snapshot } from "../core/operator/snapshot.ts";
@@ -49,7 +48,7 @@ export class Outbox {
     }
   }
 
-  /** Forgets what has not left: the life whose turns made it is over. */
+  /** Drops the pending effects of a life that has ended. */
   clear(): void {
     this.#waiting = [];
     this.#generation++;
@@ -60,7 +59,7 @@ export class Outbox {
       const generation = this.#generation;
       const count = this.#waiting.length;
       await this.#options.sync();
-      // After `clear` what waits is of another life, and has not been synced.
+      // After `clear`, the waiting effects belong to a new life and need their own sync.
       if (this.#generation !== generation) continue;
       for (const { turn, delivery } of this.#waiting.splice(0, count)) {
         if (this.#generation !== generation) break;

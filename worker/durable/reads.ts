@@ -1,7 +1,4 @@
-/**
- * Reads of the master's state, between two turns: the operator API's read calls and the JSON
- * documents.
- */
+/** Reads the master's state between two turns, for operator calls and JSON documents. */
 import type { Identity } from "../api/authorizer.ts";
 import { masterCalls, rimrockCalls } from "../api/master-calls.ts";
 import { masterEndpoints } from "../api/master-endpoints.ts";
@@ -37,12 +34,11 @@ import type { LongRead, LongReads } from "./long-reads.ts";
 import type { Piece } from "./slices.ts";
 
 export interface Reading {
-  /** Who reads. */
   readonly principal: Identity;
   readonly state: MasterState;
   readonly counters: Counters;
   readonly nowMs: number;
-  /** What the object measures of itself. */
+  /** The host's own metrics. */
   readonly shell: Readonly<Record<string, number>>;
   readonly loggingLevel: number;
 }
@@ -125,7 +121,7 @@ function atOnce(text: string): LongText {
   return { pieces: [text], close: () => {} };
 }
 
-/** Begins to read at once, before anybody asks for the first piece. */
+/** Starts to measure at once, before the first piece is requested. */
 function snapshotPieces(reading: Reading): Iterable<string> {
   const measuring = measure(reading);
   return (function* pieces(): Generator<string> {
@@ -154,7 +150,7 @@ function* messagePieces(message: LongMessage, encoding: MessageEncoding): Genera
   }
 }
 
-/** A record has its length in front, so everything is made twice. */
+/** A record starts with its length, which takes a pass of its own. */
 function* recordPieces(message: LongMessage, encoding: MessageEncoding): Generator<Piece> {
   switch (encoding) {
     case "application/json":
@@ -172,7 +168,7 @@ function* recordPieces(message: LongMessage, encoding: MessageEncoding): Generat
   }
 }
 
-/** Work that brings nothing to send, in the form of pieces. */
+/** Turns each step of the work into an empty piece. */
 function* pausing<T>(work: Generator<undefined, T>): Generator<"", T> {
   for (;;) {
     const { done, value } = work.next();

@@ -1,10 +1,9 @@
 /**
- * The master's own words to its relays: for each relay one call in flight, and everything that
- * arrives meanwhile in the next.
+ * Batches the master's messages to its relays, with one call in flight per relay.
  *
- * 1. A relay hears the messages of one life in order, and all of them: a call that fails is made
- * again. 2. When too much waits for a relay that does not answer, it is dropped and the relay gets
- * to know a new life, so that it asks for everything afresh.
+ * 1. A relay receives all messages of one life, in order: a failed call is retried.
+ * 2. If the backlog of a relay grows too long, the master drops it and announces a new life, which
+ *    makes the relay ask for its roster again.
  */
 import type { MasterCall, RelayEffect, TurnMessage } from "../core/relay/exchange.ts";
 import type { RelayId } from "../protocol/ids.ts";
@@ -15,7 +14,7 @@ const RETRY_FIRST_MS = 100;
 const RETRY_LAST_MS = 5_000;
 const WAITING_MESSAGES = 10_000;
 const MESSAGES_PER_CALL = 1_000;
-/** Characters of them, roughly: a call between objects has at most 32 MiB. */
+/** In characters, roughly: an RPC carries at most 32 MiB. */
 const CALL_LENGTH = 8 * 1024 * 1024;
 
 interface Link {
@@ -43,7 +42,7 @@ export class RelayCalls {
     this.#life = ports.runtime.uuid();
   }
 
-  /** The name of the master's life as this relay is to know it. */
+  /** The name of the master's life that this relay sees. */
   lifeFor(relayId: RelayId): string {
     return `${this.#life}.${this.#links.get(relayId)?.epoch ?? 0}`;
   }
@@ -58,14 +57,12 @@ export class RelayCalls {
     this.#send(relayId, link);
   }
 
-  /**
-   * Tells a relay that there is a new life, so that it asks for what the old one may not have said.
-   */
+  /** Announces the new life, so that the relay asks for whatever the old one failed to send. */
   announce(relayId: RelayId): void {
     this.#send(relayId, this.#link(relayId));
   }
 
-  /** The life is over: nothing more is said in its name. */
+  /** Stops sending, because the life has ended. */
   close(): void {
     this.#closed = true;
   }
@@ -89,7 +86,7 @@ export class RelayCalls {
         if (link.waiting.length > 0) this.#send(relayId, link);
       },
       () => {
-        // The relay may have heard it or not; hearing it twice does no harm.
+        // The call may have arrived, but a duplicate is harmless.
         const delayMs = Math.min(RETRY_FIRST_MS * 2 ** link.failures++, RETRY_LAST_MS);
         this.#ports.runtime.after(delayMs, () => {
           link.busy = false;

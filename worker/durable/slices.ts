@@ -1,9 +1,8 @@
 /**
- * Long work of one object in short slices, so that nobody waits long for an answer: one slice at a
- * time, and between two of them the platform hands in what has arrived meanwhile.
+ * Runs long work in short slices, between which the platform delivers new requests.
  *
- * 1. However many readers there are, a call that arrives waits for one slice at most before it gets
- * its turn. 2. Readers take turns, in the order in which they ask.
+ * 1. A call waits for at most one slice, however many readers there are.
+ * 2. Readers take turns in the order in which they ask.
  */
 import { encodeUtf8 } from "../protocol/wire/utf8.ts";
 import type { Runtime } from "../runtime.ts";
@@ -12,15 +11,14 @@ import type { Runtime } from "../runtime.ts";
 const SLICE_MS = 1.5;
 const SLICE_LENGTH = 64 * 1024;
 /**
- * What a piece counts besides its characters: the work of looking at some rows, also when nothing
- * came of it. It bounds a slice where the clock stands still while code runs, as on the edge.
+ * The cost of a piece beyond its characters: visiting rows takes time even without output. This
+ * bounds a slice on the edge, where the clock stands still while code runs.
  */
 const PIECE_LENGTH = 64;
 const PAUSE_LENGTH = 512;
 
 export type Piece = string | Uint8Array;
 
-/** What one slice made. */
 export interface Slice {
   readonly bytes: Uint8Array;
   readonly isLast: boolean;
@@ -46,12 +44,11 @@ export function joinBytes(all: readonly Uint8Array[]): Uint8Array {
   return bytes;
 }
 
-/** Slices that are remembered, to say how long they are. */
+/** How many recent slices the metrics cover. */
 const SLICES_MEASURED = 1_000;
 
-/** Lets slices of different readers follow each other. */
 export class Slices {
-  /** How long the last ones were, ms; a ring. */
+  /** A ring of the latest durations. */
   readonly #tookMs: number[] = [];
   #taken = 0;
   readonly #waiting: (() => void)[] = [];
@@ -62,7 +59,7 @@ export class Slices {
     this.#runtime = runtime;
   }
 
-  /** Runs `work` when it is its turn; at once when nobody else has had one just now. */
+  /** Runs `work` after the waiting slices, or at once if there are none. */
   async next<T>(work: () => T): Promise<T> {
     if (this.#running) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     this.#running = true;
@@ -71,7 +68,7 @@ export class Slices {
       return work();
     } finally {
       this.#tookMs[this.#taken++ % SLICES_MEASURED] = this.#runtime.monotonicMs() - began;
-      // A timer, not a promise: promises would go on before anything from outside is looked at.
+      // A promise would resume before the platform delivers any request; a timer does not.
       this.#runtime.after(0, () => this.#pass());
     }
   }
@@ -91,7 +88,7 @@ export class Slices {
     return { bytes: join(taken), isLast: false };
   }
 
-  /** Steps of work that brings nothing to send before its end; as much as fits into a slice. */
+  /** Advances work without output for the length of one slice. */
   takeSteps<T>(work: Generator<undefined, T>): IteratorResult<undefined, T> {
     const endMs = this.#runtime.monotonicMs() + SLICE_MS;
     for (let length = 0; length < SLICE_LENGTH; length += PAUSE_LENGTH) {
@@ -101,7 +98,7 @@ export class Slices {
     return { done: false, value: undefined };
   }
 
-  /** How long the object answered nobody because of them, at most and in all but 1 of 100. */
+  /** How long slices have blocked the object. */
   metrics(): Readonly<Record<string, number>> {
     const sorted = this.#tookMs.toSorted((a, b) => a - b);
     return {

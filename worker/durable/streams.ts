@@ -1,10 +1,9 @@
 /**
- * The open event streams, of frameworks and of operators. One RecordIO record after the other.
+ * The open RecordIO event streams of frameworks and operators.
  *
- * 1. The core sends frameworks no more than their readers take (`core/state/outflow.ts`), so a
- * reader is cut off for one reason: it has stopped. 2. As a last resort, for events of a megabyte,
- * all frameworks' readers together leave at most `ALL_STREAMS_QUEUED_BYTES`: the one that leaves
- * most is cut first. 3. The owner hears of every end that it did not ask for, once.
+ * 1. The core sends a framework no more than it reads, so only a stalled reader is cut off.
+ * 2. As a last resort against huge events, all frameworks together may leave
+ *    `ALL_STREAMS_QUEUED_BYTES` unread. The reader with the largest backlog is cut off first.
  */
 import type { StreamId } from "../protocol/ids.ts";
 import type * as scheduler from "../protocol/v1/scheduler.ts";
@@ -20,7 +19,7 @@ export const ALL_STREAMS_QUEUED_BYTES = 32 * 1024 * 1024;
 interface FrameworkStream {
   readonly encoding: MessageEncoding;
   readonly reader: EventReader;
-  /** The core waits to hear that its reader has taken everything. */
+  /** The core waits for `onRead`. */
   isAwaited: boolean;
 }
 
@@ -33,7 +32,7 @@ export class Streams {
   readonly operators: OperatorStreams;
   readonly #open = new Map<StreamId, FrameworkStream>();
   readonly #options: Options;
-  /** At least what is queued in all streams together; counted again when it passes the limit. */
+  /** An upper bound on the bytes queued in all streams, recounted when it passes the limit. */
   #queuedAtMost = 0;
 
   constructor(options: Options) {
@@ -54,9 +53,7 @@ export class Streams {
     return reader.open();
   }
 
-  /**
-   * Sends to a stream that is gone go nowhere: its reader is told everything again when it returns.
-   */
+  /** Drops the event if the stream is gone: the framework catches up when it resubscribes. */
   send(streamId: StreamId, event: scheduler.Event): void {
     const stream = this.#open.get(streamId);
     if (stream === undefined) return;
@@ -66,7 +63,7 @@ export class Streams {
     if (this.#queuedAtMost > ALL_STREAMS_QUEUED_BYTES) this.#cutLargest();
   }
 
-  /** `onRead` is called as soon as the reader has taken everything: at once when it has. */
+  /** Calls `onRead` once the reader has consumed everything, which may be at once. */
   awaitReader(streamId: StreamId): void {
     const stream = this.#open.get(streamId);
     if (stream === undefined) return;
@@ -74,7 +71,7 @@ export class Streams {
     else stream.isAwaited = true;
   }
 
-  /** Somebody who knows says that the reader has gone. */
+  /** The front door reports that the client has gone. */
   hungUp(streamId: StreamId): void {
     this.operators.hungUp(streamId);
     this.#open.get(streamId)?.reader.hungUp();

@@ -1,24 +1,19 @@
 /**
- * Wakes the master when one of its rows is due. Timers are rows; these are only wake-ups, and one
- * too many does no harm.
+ * Wakes the master when a row is due. A spurious wake-up is harmless.
  *
- * While the object is awake a timeout is exact. The object's one alarm is the backstop for the time
- * when it is not, and each setting of it is billed as a row, so it is coarse: it is set only when
- * none is pending, or the pending one is too late.
+ * A timeout is exact while the object is awake; the alarm covers evictions. Setting the alarm is
+ * billed as a row, so it is set only when none is pending or the pending one is too late.
  *
- * It is also what an object finds out by that it was replaced. Its heartbeats would keep quiet
- * frameworks at streams of which the new one knows nothing; but its alarms come to the new one, so
- * it sets another, and an object that was replaced does not outlive a write.
+ * The alarm also ends a replaced instance, whose heartbeats would keep idle frameworks on streams
+ * that its successor does not know. The successor gets the alarm, so the old instance sets another,
+ * and that write aborts it.
  */
 import type { CancelTimer, ObjectPorts } from "../runtime.ts";
 
-/** The alarm comes this late after what is due at most, and no more often than this. */
+/** The alarm's longest delay after a due time, and its shortest interval. */
 const ALARM_GRAIN_MS = 60_000;
 
-/**
- * An alarm that is so late has gone off elsewhere, or will not: the platform may have started
- * another object in this one's place, which gets the alarms while this one runs on.
- */
+/** An alarm this late has probably fired in an instance that replaced this one. */
 const ALARM_OVERDUE_MS = 60_000;
 
 /** The longest delay that setTimeout takes: 2^31 - 1 ms. */
@@ -35,14 +30,13 @@ export class Timers {
     this.#onDue = onDue;
   }
 
-  /** Learns of the alarm that an earlier life has set. */
+  /** Reads the alarm that an earlier life has set. */
   async load(): Promise<void> {
     this.#alarmMs = (await this.#ports.alarm.getAlarm()) ?? undefined;
   }
 
   /**
-   * `dueMs`: when the earliest row is due; undefined = none is. A pending alarm is left alone: it
-   * does no harm.
+   * `dueMs`: when the earliest row is due, if any. A needless pending alarm is harmless and stays.
    */
   set(dueMs: number | undefined): void {
     this.#setTimeout(dueMs);

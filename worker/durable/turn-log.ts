@@ -30,7 +30,7 @@ function formatReproduction(stamped: StampedInput): string {
   });
 }
 
-/** Reads what `formatReproduction` wrote; for tests and for whoever looks into a failure. */
+/** Parses the output of `formatReproduction`, for tests and debugging. */
 export function parseReproduction(line: string): StampedInput {
   return JSON.parse(line, (_, value: unknown) => {
     if (typeof value !== "object" || value === null) return value;

@@ -1,7 +1,4 @@
-/**
- * An agent's answer on its way to the operator who asked: what has come and is unread. It keeps its
- * own queue, because that of a stream does not tell how much of a closed one is left.
- */
+/** Queues an agent's answer for its caller. A stream's own queue hides its size once closed. */
 export class AnswerBody {
   readonly stream: ReadableStream<Uint8Array>;
   readonly #onRead: () => void;
@@ -11,7 +8,7 @@ export class AnswerBody {
   /** The reader waits for more. */
   #wake: (() => void) | undefined;
 
-  /** `onRead`: some of it was taken. `onCancel`: nobody will read the rest. */
+  /** `onRead`: the caller has read a chunk. `onCancel`: it will not read the rest. */
   constructor({
     onRead,
     onCancel,
@@ -30,7 +27,7 @@ export class AnswerBody {
     );
   }
 
-  /** Come and not read, in bytes. */
+  /** In bytes. */
   get unread(): number {
     return this.#bytes;
   }
@@ -42,13 +39,13 @@ export class AnswerBody {
     this.#wake?.();
   }
 
-  /** Nothing follows what has come. */
+  /** Ends the stream after the queued chunks. */
   close(): void {
     this.#end ??= {};
     this.#wake?.();
   }
 
-  /** It ends here: what is unread is dropped. `lastWords`: read instead of it. */
+  /** Drops the unread chunks. Ends with `lastWords` if given, or else with the error. */
   breakOff(error: Error, lastWords?: Uint8Array): void {
     this.#chunks = lastWords === undefined ? [] : [lastWords];
     this.#bytes = lastWords?.byteLength ?? 0;

@@ -1,9 +1,8 @@
 /**
- * The body of an operator's call, read little faster than its agent asks for it.
+ * Reads the body of an operator's call, at most one piece ahead of the agent.
  *
- * 1. A piece has at most `CALL_REPLY_BYTES`, and is all that has come, for the transport hands over
- * a body in crumbs. 2. Held are one such piece that is yet to be asked for, and the one that was
- * answered last: the agent may ask for that again, when the answer was lost.
+ * 1. A piece joins all chunks that have arrived, up to `CALL_REPLY_BYTES`: chunks can be tiny.
+ * 2. The last piece sent is kept, because the agent asks for it again if the response is lost.
  */
 import { CALL_REPLY_BYTES } from "../protocol/limits.ts";
 
@@ -31,8 +30,8 @@ export class CallBody {
   }
 
   /**
-   * `sequence`: counts from 0. Replaces the request before. One beyond the next piece is never
-   * answered: by it an agent that has no room for more waits for the caller's end.
+   * `sequence` counts from 0. Replaces the previous request. A request beyond the next piece is
+   * never answered: an agent without room for more uses it to wait for the caller's end.
    */
   take(sequence: number, then: (piece: BodyPiece) => void): void {
     if (this.#answered?.sequence === sequence) {
@@ -46,7 +45,6 @@ export class CallBody {
     this.#answerWaiting();
   }
 
-  /** Nobody asks for more. */
   close(): void {
     this.#waiting = undefined;
     this.#hasEnded = true;
@@ -78,7 +76,7 @@ export class CallBody {
     return data;
   }
 
-  /** Until a piece is full. */
+  /** Reads until a piece is full. */
   async #read(): Promise<void> {
     if (this.#isReading) return;
     this.#isReading = true;

@@ -1,11 +1,10 @@
 /**
- * Operators that wait for an agent's answer: each gets a head, then a body that is streamed piece
- * by piece.
+ * The operators that wait for an agent's answer. Each gets a head, then a streamed body.
  *
- * 1. A caller that reads slowly slows the agent down: a piece is answered to the agent only when
- * there is room for the next, so a relay never holds more than `CALLER_QUEUED_BYTES` and one piece
- * for a caller. 2. All callers together leave at most `ALL_CALLERS_QUEUED_BYTES` unread, ended
- * answers included: the one that leaves most is cut off first.
+ * 1. A slow caller slows the agent down: the relay confirms a piece only when there is room for the
+ *    next, so it holds at most `CALLER_QUEUED_BYTES` plus one piece per caller.
+ * 2. All callers together leave at most `ALL_CALLERS_QUEUED_BYTES` unread, finished answers
+ *    included. The caller with the largest backlog is cut off first.
  */
 import type { CallRefusal } from "../ports.ts";
 import { AnswerBody } from "./answer-body.ts";
@@ -36,7 +35,7 @@ type Taken = "callId" | "sequence";
 
 export class Callers {
   readonly #callers = new Map<string, Caller>();
-  /** Of all answers that may have something unread, also when nothing follows. */
+  /** Every answer that may have unread bytes, finished answers included. */
   readonly #bodies = new Map<AnswerBody, { readonly callId: string; readonly caller: Caller }>();
   readonly #onAbandoned: (callId: string) => void;
 
@@ -50,10 +49,7 @@ export class Callers {
     });
   }
 
-  /**
-   * `then` gets the piece of the caller's body with this number, when it is there; never, when the
-   * caller sends none.
-   */
+  /** Calls `then` when this piece of the caller's body arrives; never if there is no body. */
   take(
     { callId, sequence }: Pick<RelayEffect & { readonly type: "TAKE_FROM_CALLER" }, Taken>,
     then: (piece: BodyPiece) => void,
@@ -95,10 +91,7 @@ export class Callers {
     caller.answer({ type: "FAILED", reason });
   }
 
-  /**
-   * Runs `then` as soon as the caller has room for another piece; at once when there is no caller
-   * any more.
-   */
+  /** Calls `then` once the caller has room for another piece, or has gone. */
   whenReady(callId: string, then: () => void): void {
     const caller = this.#callers.get(callId);
     if (caller === undefined || (caller.body?.unread ?? 0) < CALLER_QUEUED_BYTES) then();
@@ -129,7 +122,7 @@ export class Callers {
     return body;
   }
 
-  /** Nobody will read the rest. */
+  /** The caller will not read the rest. */
   #abandon(callId: string, caller: Caller): void {
     if (caller.body !== undefined) this.#bodies.delete(caller.body);
     if (this.#callers.get(callId) !== caller) return;
@@ -152,9 +145,9 @@ export class Callers {
 }
 
 /**
- * workerd ends an answer whose stream fails as if it were whole (also between objects, as of
- * 2026-04), so the records say it: the last one is announced and never comes. Readers of RecordIO
- * notice, and the local front door cuts the connection.
+ * workerd ends a failed stream as if it were complete (also between objects, as of 2026-04). So
+ * announce one more record and omit it: RecordIO readers notice, and the local front door cuts the
+ * connection.
  */
 function breakOff({ body, hasRecords }: Caller, why: string): void {
   body?.breakOff(new Error(why), hasRecords ? TORN_RECORD : undefined);

@@ -1,13 +1,12 @@
 /**
- * Operators' calls to an agent's own API: the caller is parked, the call goes to the agent as a
- * command without a number, and the agent posts the answer back in numbered pieces.
+ * Relays operators' calls to an agent's own API. The relay parks the caller and sends the call as
+ * an unnumbered command; the agent posts the answer back in numbered pieces.
  *
- * What the caller sends as a body the agent asks for, piece by piece, when it has room for it.
- * While a call goes on without a body the agent asks all the same: the request is held as long as
- * there is nothing, and refused as soon as the caller has gone.
+ * The agent pulls the caller's body piece by piece. It also asks when there is no body: the relay
+ * holds that request, and refuses it as soon as the caller has gone.
  *
- * 1. A caller gets the pieces in order, each once. 2. A caller never waits longer than
- * `CALL_TIMEOUT_MS` for a piece from an agent that has stopped asking.
+ * 1. A caller gets the pieces in order, each once.
+ * 2. A call fails when the agent has not mentioned it for `CALL_TIMEOUT_MS`.
  */
 
 import type { CallRefusal } from "../ports.ts";
@@ -69,7 +68,7 @@ export function takeCallReply(turn: RelayTurn, requestId: number, reply: link.Ca
     return;
   }
   if (reply.sequence < expected) {
-    // The caller has no room for more yet; the agent asks again, which is a sign of it.
+    // The agent repeats the piece while the caller has no room, so the call is still alive.
     state.timers.set(`call|${callId}`, turn.nowMs + CALL_TIMEOUT_MS);
     effects.push({ type: "ANSWER_CALL_REPLY", requestId, callId });
     return;
@@ -88,7 +87,7 @@ export function takeCallReply(turn: RelayTurn, requestId: number, reply: link.Ca
   else state.timers.set(`call|${callId}`, turn.nowMs + CALL_TIMEOUT_MS);
 }
 
-/** The agent wants a piece of a call's body, or to hear that nobody waits for the answer. */
+/** The agent asks for a piece of a call's body, and so learns whether the caller has gone. */
 export function takeCallInput(
   turn: RelayTurn,
   requestId: number,
@@ -109,16 +108,16 @@ export function takeCallInput(
   effects.push({ type: "TAKE_FROM_CALLER", requestId, callId, sequence: request.sequence });
 }
 
-/** The request was held as long as it may be, or a newer one has come. */
+/** The held request has timed out, or a newer one replaces it. */
 export function releaseCallInput(turn: RelayTurn, callId: string): void {
   const call = turn.state.calls.get(callId);
   if (call?.inputRequestId === undefined) return;
-  // It may have been answered with a piece meanwhile: then this does nothing.
+  // This does nothing if a piece has answered the request meanwhile.
   turn.effects.push({ type: "ANSWER_CALL_INPUT", requestId: call.inputRequestId });
   call.inputRequestId = undefined;
 }
 
-/** Nobody waits for the answer any more: the agent learns it with its next word about the call. */
+/** The agent finds out with its next request about the call. */
 export function forgetCall(turn: RelayTurn, callId: string): void {
   const inputRequestId = turn.state.calls.get(callId)?.inputRequestId;
   if (inputRequestId !== undefined) refuse(turn, inputRequestId, "CALL_UNKNOWN");

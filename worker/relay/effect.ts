@@ -12,14 +12,11 @@ export type RelayEffect =
       readonly requestId: number;
       readonly commands: readonly link.Command[];
     }
-  /** What was reported is durable. */
+  /** The report is durable. */
   | { readonly type: "ANSWER_REPORT"; readonly requestId: number }
-  /** The piece was taken; answered when the operator has room for more. */
+  /** Confirms the piece once the caller has room for more. */
   | { readonly type: "ANSWER_CALL_REPLY"; readonly requestId: number; readonly callId: string }
-  /**
-   * Answers with that piece of the body that the operator sends, as soon as it is there. Replaces
-   * the request of that call before.
-   */
+  /** Answers with this piece of the body when it arrives. Replaces the call's earlier request. */
   | {
       readonly type: "TAKE_FROM_CALLER";
       readonly requestId: number;
@@ -44,7 +41,7 @@ export type RelayEffect =
       readonly last: boolean;
     }
   | { readonly type: "FAIL_CALL"; readonly callId: string; readonly reason: CallRefusal }
-  /** Another object has taken this one's place: it ends, and what it holds breaks. */
+  /** Another instance has replaced this relay: abort, and break the held requests. */
   | { readonly type: "RETIRE" }
   /** Replaces the timer set before; undefined: nothing is due any more. */
   | { readonly type: "SET_TIMER"; readonly atMs: number | undefined };
@@ -54,7 +51,7 @@ export type RefusalCode =
   | "REGISTER_AGAIN"
   /** The master did not answer in time, or a piece came out of order. */
   | "TRY_AGAIN"
-  /** Nobody waits for this answer (any more). */
+  /** No caller is waiting for this answer. */
   | "CALL_UNKNOWN";
 
 export interface CallHead {

@@ -1,6 +1,6 @@
 /**
- * Everything that can reach a relay. A `requestId` is the shell's number of a request that it holds
- * until an effect answers it; a `callId` is the unique name of an operator's call to an agent.
+ * The inputs of a relay. A `requestId` identifies a request that the host holds until an effect
+ * answers it; a `callId` identifies an operator's call to an agent.
  */
 import type { RelayBatchAnswer, TurnMessage } from "../core/relay/exchange.ts";
 import type { RelayedCall } from "../ports.ts";
@@ -15,10 +15,10 @@ export type RelayInput =
       readonly type: "REPORT";
       readonly requestId: number;
       readonly report: link.ReportRequest;
-      /** Length of the report as it came: bounds the batch that it travels in. */
+      /** The report's size on the wire, which counts towards the size of its batch. */
       readonly bytes: number;
     }
-  /** An operator wants something of an agent's own API. */
+  /** An operator calls an agent's own API. */
   | {
       readonly type: "CALL";
       readonly callId: string;
@@ -26,10 +26,7 @@ export type RelayInput =
       readonly call: RelayedCall;
     }
   | { readonly type: "CALL_REPLY"; readonly requestId: number; readonly reply: link.CallReply }
-  /**
-   * The agent is at work on a call, and asks for the piece of its body with this number: for the
-   * next one, or, when the answer was lost, for the same again.
-   */
+  /** The agent asks for the next piece of a call's body, or for the last piece again. */
   | {
       readonly type: "CALL_INPUT";
       readonly requestId: number;
@@ -48,13 +45,13 @@ export type RelayInput =
       readonly answer: RelayBatchAnswer;
     }
   | { readonly type: "MASTER_FAILED"; readonly batch: number; readonly cause: BatchFailure }
-  /** Something may be due; too early does nothing. */
+  /** A timer may be due. Firing early is harmless. */
   | { readonly type: "TIMER" };
 
 export type BatchFailure =
   /** The batch may or may not have reached the master. */
   | "UNREACHED"
-  /** The same, and the master has more to do than it can. */
+  /** As UNREACHED, and the master is overloaded. */
   | "OVERLOADED"
-  /** One of the messages meets a bug in the master; nothing of the batch was done. */
+  /** A message triggered a bug in the master, which applied none of the batch. */
   | "TURN_FAILED";

@@ -1,16 +1,15 @@
 /**
- * Messages to the master, in batches: one call in flight, and everything that arrives meanwhile
- * goes with the next one. So latency is low when little happens, and the master's request rate does
- * not depend on the number of agents.
+ * Batches messages to the master, with one call in flight. Latency stays low under light load, and
+ * the master's request rate does not depend on the number of agents.
  *
- * 1. A batch is sent again, unchanged, until it is answered. 2. Messages of one key replace each
- * other while they wait.
+ * 1. A batch is repeated, unchanged, until the master answers it.
+ * 2. A waiting message is replaced by a newer one with the same key.
  */
 import type { RelayMessage } from "../core/state/input.ts";
 import type { BatchFailure } from "./input.ts";
 import type { Batch, MasterQueue, QueuedMessage, RelayTurn } from "./state.ts";
 
-/** A relay with agents contacts the master this often. The master wakes it after 75 s of silence. */
+/** A relay with agents contacts the master this often. After 75 s of silence it is woken. */
 export const ALIVE_INTERVAL_MS = 50_000;
 /** An acknowledgement waits for the report that follows it, which saves the master a turn. */
 const ACKNOWLEDGE_DELAY_MS = 100;
@@ -29,7 +28,7 @@ interface Options {
   readonly requestId?: number;
 }
 
-/** Puts a message behind those that wait. Call `sendBatch` when the turn is over. */
+/** Call `sendBatch` at the end of the turn. */
 export function enqueue(
   turn: RelayTurn,
   key: string,
@@ -42,7 +41,7 @@ export function enqueue(
   else if (queue.waiting.size === 1) timers.set("lazy", turn.nowMs + ACKNOWLEDGE_DELAY_MS);
 }
 
-/** Sends what waits, unless a batch is on its way. */
+/** Sends the waiting messages, unless a batch is in flight. */
 export function sendBatch(turn: RelayTurn): void {
   const { queue, timers } = turn.state;
   if (queue.inFlight !== undefined || !queue.urgent || queue.waiting.size === 0) return;
@@ -61,9 +60,7 @@ export function sendBatch(turn: RelayTurn): void {
   pushBatch(turn, queue.inFlight);
 }
 
-/**
- * The messages of the batch that is now answered; undefined for an answer that nobody waits for.
- */
+/** Returns the messages of the answered batch, or undefined for a stale answer. */
 export function takeAnswered(turn: RelayTurn, batch: number): readonly QueuedMessage[] | undefined {
   const { queue, timers } = turn.state;
   const answered = queue.inFlight;
@@ -74,11 +71,8 @@ export function takeAnswered(turn: RelayTurn, batch: number): readonly QueuedMes
 }
 
 /**
- * The batch did not reach the master, or its answer did not reach us: it goes again after a while.
- *
- * When a message of it makes the master fail, halves of it are tried, so that one such message does
- * not hold up all agents of the relay for ever. The message that is found is returned, and
- * forgotten.
+ * Schedules a retry. If the batch made the master's turn fail, bisects it, so that one bad message
+ * cannot block all agents of the relay. Drops and returns that message once it is isolated.
  */
 export function batchFailed(
   turn: RelayTurn,
@@ -104,7 +98,7 @@ export function batchFailed(
   return undefined;
 }
 
-/** Before everything that waits; what waits under the same key is newer and stays. */
+/** Requeues at the front. A waiting message with the same key is newer and wins. */
 function putBack(queue: MasterQueue, messages: readonly QueuedMessage[]): void {
   const newer = [...queue.waiting];
   queue.waiting.clear();
@@ -121,7 +115,7 @@ export function retryBatch(turn: RelayTurn): void {
   if (inFlight !== undefined) pushBatch(turn, inFlight);
 }
 
-/** Whether a question of this kind (and of this key, where there is one) waits for its answer. */
+/** Whether a matching message is waiting or in flight. */
 export function isAsked(turn: RelayTurn, matches: (message: RelayMessage) => boolean): boolean {
   const { waiting, inFlight } = turn.state.queue;
   for (const { message } of waiting.values()) if (matches(message)) return true;

@@ -1,6 +1,6 @@
 /**
  * The long-poll transport. The relay holds a poll until there are commands, a newer poll arrives or
- * the time is up. A held poll is not a sign of life: workerd never reports that its client has gone.
+ * the time is up. A held poll is not a sign of life: workerd never reports a closed connection.
  */
 import type * as link from "../protocol/link/messages.ts";
 import { acknowledge, closeChannel, takeCommands } from "./delivery.ts";

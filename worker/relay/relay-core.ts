@@ -1,11 +1,11 @@
 /**
- * The relay: holds the agents' long polls and counts their signs of life, so that the master does
- * not have to. Pure: one `stepRelay` per input, effects out, time from the stamp.
+ * The relay holds the agents' connections and tracks their liveness on the master's behalf. It is
+ * pure: one `stepRelay` per input, effects out, time from the stamp.
  *
- * 1. A poll is answered within `pollHoldMs` or refused. 2. A numbered command goes with every
- * answer until the agent has acknowledged it; one without a number goes once. 3. A report is
- * answered only when the master has said that it is durable. 4. An agent that sends nothing for
- * `silenceMs` is reported SILENT once.
+ * 1. It answers or refuses a poll within `pollHoldMs`.
+ * 2. It repeats a numbered command until the agent acknowledges it.
+ * 3. It confirms a report only after the master has made it durable.
+ * 4. It reports an agent as SILENT once, after `silenceMs` without a message.
  */
 
 import type { AgentId } from "../protocol/ids.ts";
@@ -96,7 +96,7 @@ function handle(turn: RelayTurn, input: RelayInput): void {
       return;
     }
     case "TIMER":
-      // What is due is done after every input; the timer that brought this one is spent.
+      // `runDue` follows every input, so just note that the host's timer is spent.
       turn.state.timerSetMs = undefined;
       return;
     default:
@@ -159,7 +159,7 @@ function answerReport(turn: RelayTurn, requestId: number, refusal?: RefusalCode)
   else refuse(turn, requestId, refusal);
 }
 
-/** Everything whose time has come, the earliest first. */
+/** Runs the due timers, earliest first. */
 function runDue(turn: RelayTurn): void {
   for (;;) {
     const name = turn.state.timers.takeDue(turn.nowMs);
@@ -184,7 +184,7 @@ function runKeyedTimer(turn: RelayTurn, kind: string, key: string): void {
   else if (kind === "call") failCall(turn, key, "TIMED_OUT");
   else if (kind === "input") releaseCallInput(turn, key);
   else if (kind === "report") {
-    // Not on its way yet: the agent sends it again, and the master need not hear it twice.
+    // Drop the report if it is still queued: the agent will send it again.
     state.queue.waiting.delete(`report|${key}`);
     answerReport(turn, Number(key), "TRY_AGAIN");
   } else if (kind === "channel") {

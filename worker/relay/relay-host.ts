@@ -117,7 +117,7 @@ export class RelayHost implements Served<RelayRpc> {
     const text = header === null ? await request.text() : decodeURIComponent(header);
     const asked: RelayObjectCall = JSON.parse(text);
     const { relayId, agentId } = asked;
-    // In JSON it may be longer than what the client had sent.
+    // As JSON the call may be longer than the client's original.
     const decoded = decodeJsonWithin("rimrock.link.Command.Call", asked.call, ANSWER_JSON);
     assert(decoded.ok, "the edge has decoded the call");
     this.#identify(relayId);
@@ -142,7 +142,7 @@ export class RelayHost implements Served<RelayRpc> {
     if (this.#relayId !== undefined) this.#step({ type: "TIMER" });
   }
 
-  /** Idempotent. The first call of a life says which relay this is, unless the disk does. */
+  /** Idempotent. The id comes from the store, or else from the first call. */
   #identify(relayId: RelayId): void {
     if (this.#relayId !== undefined) return;
     this.#relayId = relayId;
@@ -165,7 +165,7 @@ export class RelayHost implements Served<RelayRpc> {
     this.#ports.observe?.(input, effects);
   }
 
-  /** A relay holds no truth, so when its core meets a bug the cure is a new life. */
+  /** A relay can rebuild its whole state, so it recovers from a bug by restarting. */
   #stepSafely(input: RelayInput): readonly RelayEffect[] {
     try {
       return stepRelay(this.#state, { nowMs: this.#nowMs, input });
@@ -251,10 +251,7 @@ export class RelayHost implements Served<RelayRpc> {
     this.#cancelTimer = this.#ports.runtime.after(delayMs, () => this.#step({ type: "TIMER" }));
   }
 
-  /**
-   * With agents: an alarm within a minute, and a name to wake up with. Without: the object may
-   * sleep.
-   */
+  /** While the relay has agents, keeps an alarm set and its id stored. Otherwise it may sleep. */
   #keepAwake(): void {
     if (this.#state.agents.size === 0) return;
     if (!this.#isNameStored) {
@@ -276,7 +273,7 @@ function linkAnswer(answer: Answer): LinkAnswer {
   return answer;
 }
 
-/** `name`: by which the front door of the same machine tells that the caller has gone. */
+/** The local front door uses `name` to report that the caller has gone. */
 function answered(answer: CallAnswer & { readonly type: "ANSWERED" }, name: string): Response {
   const { status, contentType, messageContentType, body } = answer;
   const headers = new Headers({
@@ -290,7 +287,7 @@ function answered(answer: CallAnswer & { readonly type: "ANSWERED" }, name: stri
   return new Response(body, { status, headers });
 }
 
-/** The platform marks the errors of an object that has more to do than it can. */
+/** The platform marks the errors of an overloaded object. */
 function failureOf(error: unknown): BatchFailure {
   const isOverloaded = error instanceof Error && "overloaded" in error && error.overloaded === true;
   return isOverloaded ? "OVERLOADED" : "UNREACHED";

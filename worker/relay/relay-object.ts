@@ -48,6 +48,7 @@ export class RelayObject extends DurableObject<Env> implements Served<RelayRpc> 
     return this.#host.callerHungUp(...args);
   }
 
+  /** RPC could return a stream too, but would not cancel it when the client has gone. */
   override fetch(request: Request): Promise<Response> {
     return this.#host.fetch(request);
   }

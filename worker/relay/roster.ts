@@ -1,7 +1,7 @@
 /**
- * Who belongs to this relay. The master says it on two channels that do not keep order with each
- * other: in answers (a snapshot as of its turn) and by its own messages (each with its turn). So
- * what arrives while a question is open is kept and laid over a snapshot that is older.
+ * Tracks which agents belong to this relay. The master's answers (snapshots as of a turn) and its
+ * own messages (each with its turn) can overtake each other. So the relay keeps the messages that
+ * arrive while a question is open, and replays them over an older snapshot.
  */
 
 import type { TurnMessage } from "../core/relay/exchange.ts";
@@ -25,7 +25,7 @@ export function askRoster(turn: RelayTurn): void {
   enqueue(turn, "started", { type: "STARTED", acceptsTaskText: true });
 }
 
-/** Another life of the master: effects of the old one may be lost, so everything is asked again. */
+/** A restarted master may have lost effects, so the relay asks for the roster again. */
 export function noteLife(
   turn: RelayTurn,
   { life, bringsRoster }: { readonly life: string; readonly bringsRoster: boolean },
@@ -35,7 +35,7 @@ export function noteLife(
   const known = state.life !== undefined;
   state.life = life;
   state.early = [];
-  // Turns are counted anew: whatever was known is older than any answer of this life.
+  // Turn numbers restart, so every answer of this life is newer than the current roster.
   for (const agent of state.agents.values()) agent.knownSinceTurn = -1;
   if (known && !bringsRoster) askRoster(turn);
 }
@@ -60,8 +60,7 @@ export function handleFromMaster(
       endSession(turn, message);
       return;
     case "WAKE_RELAY":
-      // The master believes that there are agents here; when there are none, one of us has missed
-      // something.
+      // The master expects agents here. If there are none, a message was lost.
       if (state.agents.size > 0) enqueue(turn, "alive", { type: "ALIVE" });
       else if (!state.rosterAsked) askRoster(turn);
       return;
@@ -83,15 +82,11 @@ export function applyRoster(
     if (gone) removeAgent(turn, agent.agentId);
   }
   for (const entry of agents) applyEntry(turn, entry, asOfTurn);
-  // Strangers that the roster does not name are asked about one by one: it may be older than their
-  // registration.
+  // Ask about each remaining stranger: the roster may predate its registration.
   for (const { session } of state.strangers.values()) askWhoIs(turn, session);
 }
 
-/**
- * One agent as of the master's `asOfTurn`: an answer's word, which may be older than what was heard
- * since.
- */
+/** Applies one agent as of `asOfTurn`, unless a newer message overrides it. */
 export function applyEntry(turn: RelayTurn, entry: RosterEntry, asOfTurn: number): void {
   const { state } = turn;
   const newer = state.early.filter((kept) => kept.turn > asOfTurn && isAbout(kept.message, entry));
@@ -112,10 +107,7 @@ export function endSession(turn: RelayTurn, session: Session): void {
   takeStranger(turn, sessionKey(session))?.close(turn, "REGISTER_AGAIN");
 }
 
-/**
- * No sign of life for too long: the master is told once, and if the agent comes back it is asked
- * about it.
- */
+/** Reports the silence once. If the agent returns, it counts as a stranger. */
 export function agentSilent(turn: RelayTurn, agentId: AgentId): void {
   const agent = turn.state.agents.get(agentId);
   if (agent === undefined) return;
@@ -124,17 +116,14 @@ export function agentSilent(turn: RelayTurn, agentId: AgentId): void {
   enqueue(turn, `silent|${sessionKey(agent)}`, { type: "SILENT", agentId, sessionId });
 }
 
-/**
- * It was stopped on purpose. Its time to come back runs from now; nobody waits for its answers any
- * more, and its poll is answered to nobody.
- */
+/** The agent is shutting down. It stays on the roster until its silence timer fires. */
 export function agentLeaves(turn: RelayTurn, agent: RelayedAgent): void {
   agent.hasLeft = true;
   closeChannel(turn, agent);
   failCallsOf(turn, agent.agentId);
 }
 
-/** Forgets what only an open question needed. */
+/** Drops the early messages once no question is open. */
 export function forgetEarly(turn: RelayTurn): void {
   if (turn.state.early.length > 0 && !questionOpen(turn)) turn.state.early = [];
 }

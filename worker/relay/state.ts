@@ -1,7 +1,4 @@
-/**
- * A relay's memory. It holds no truth: all of it is told again by the master (who belongs here,
- * which commands wait) and by the agents (that they are alive).
- */
+/** A relay's memory. The master's roster and the agents' next messages rebuild all of it. */
 import type { TurnMessage } from "../core/relay/exchange.ts";
 import type { RelayMessage } from "../core/state/input.ts";
 import { agentSilenceMs, defaultSettings, type MasterSettings } from "../core/state/settings.ts";
@@ -28,16 +25,16 @@ export interface Session {
 
 /** An agent in its live session. */
 export interface RelayedAgent extends Session {
-  /** The master's turn that put it here: tells whether an answer that does not name it is older. */
+  /** The master's turn that added the agent. An older roster cannot remove it. */
   knownSinceTurn: number;
-  /** All commands up to this number are safe with the agent. */
+  /** The agent has stored all commands up to this number. */
   acknowledged: bigint;
   /** Not acknowledged, by rising number. */
   numbered: link.Command[];
   /** Sent once. */
   volatile: link.Command[];
   channel: Channel | undefined;
-  /** It said goodbye: its next process has a session of its own. */
+  /** The agent has announced its shutdown. Its next process starts a new session. */
   hasLeft: boolean;
 }
 
@@ -69,13 +66,13 @@ export interface Batch {
 export interface MasterQueue {
   readonly waiting: Map<string, QueuedMessage>;
   inFlight: Batch | undefined;
-  /** Something waits that should not wait for company. */
+  /** A waiting message must not be delayed. */
   urgent: boolean;
   nextBatch: number;
 }
 
 export interface RelaySettings {
-  /** An agent of which nothing is heard for so long is reported silent. */
+  /** An agent that sends nothing for this long is reported silent. */
   readonly silenceMs: number;
   /** How long a poll is held: an agent has to poll often enough not to seem silent. */
   readonly pollHoldMs: number;
@@ -89,20 +86,18 @@ export function relaySettings(settings: Pick<MasterSettings, "agentPing">): Rela
 export interface RelayState {
   readonly settings: RelaySettings;
   readonly agents: Map<AgentId, RelayedAgent>;
-  /** Polls of sessions that the master is asked about, by `sessionKey`. */
+  /** Channels of sessions that the master has yet to identify, by `sessionKey`. */
   readonly strangers: Map<string, { readonly session: Session; readonly channel: Channel }>;
   readonly calls: Map<string, ParkedCall>;
-  /** Requests of the reports that wait for the master's word. */
+  /** Requests of the reports that wait for the master's answer. */
   readonly reports: Set<number>;
   readonly queue: MasterQueue;
   readonly timers: TimerQueue<string>;
-  /** The life of the master that was last heard of. */
+  /** The master's latest known life. */
   life: string | undefined;
   /** The master has been asked for the roster and has not answered. */
   rosterAsked: boolean;
-  /**
-   * What the master said while a question to it was open, and which its answer may not know of yet.
-   */
+  /** Messages that arrived while a question to the master was open. Its answer may be older. */
   early: TurnMessage[];
   timerSetMs: number | undefined;
 }

@@ -1,9 +1,8 @@
 /**
- * Texts that have no room in one value of SQLite: their table has the beginning, `long_text` the
- * rest, in parts.
+ * Splits texts that exceed one SQLite value: their table keeps the start, `long_text` the rest.
  *
- * 1. A text that fits is never cut, so nearly every row costs one row written. 2. Which texts have
- * parts is in memory, and read again after a transaction that was undone.
+ * 1. A text that fits is never split, so nearly every row costs one write.
+ * 2. The set of split texts is cached, and reloaded after a rollback.
  */
 import { utf8Length } from "../../protocol/wire/utf8.ts";
 
@@ -29,7 +28,7 @@ export class LongTexts {
     this.#run = run;
   }
 
-  /** Takes the rest of a text to its place; returns what goes into the table itself. */
+  /** Stores the overflow, and returns the part for the text's own table. */
   put(table: string, number: number, text: string): string {
     this.delete(table, [number]);
     if (fits(text)) return text;
@@ -51,7 +50,7 @@ export class LongTexts {
     return first + rest.map(({ text }) => text).join("");
   }
 
-  /** What replaces or deletes a text calls this first. */
+  /** Call this before replacing or deleting a text. */
   delete(table: string, numbers: readonly number[]): void {
     const names = this.#names();
     if (names.size === 0) return;
@@ -80,7 +79,7 @@ function fits(text: string): boolean {
   return text.length <= VALUE_BYTES && utf8Length(text) <= VALUE_BYTES;
 }
 
-/** Between characters: half a surrogate pair would not survive. */
+/** Splits between characters: half a surrogate pair would not survive. */
 function cut(text: string): readonly string[] {
   const parts: string[] = [];
   for (let from = 0; from < text.length; ) {

@@ -1,15 +1,12 @@
 /**
- * What one turn leaves to be written: the last value of each key, whatever happened to it in
- * between.
- *
- * Pure, and the only place that knows that a row may become durable or cease to be (`durable` in
- * the core's rows).
+ * Reduces a turn's Changes to the last value of each key. Only this file knows that a row may
+ * become durable or stop being so (`durable` in the core's rows).
  */
 import type { ColdChange } from "../../core/state/cold.ts";
 import { type ColdTableName, durable, type Rows, type TableName } from "../../core/state/rows.ts";
 import type { Change, Row } from "../../std/table.ts";
 
-/** What becomes of one table: rows to insert or replace, and numbers of rows to delete. */
+/** The writes to one table: rows to insert or replace, and numbers of rows to delete. */
 export interface RowWrites {
   readonly puts: Row[];
   readonly deletes: number[];

@@ -1,12 +1,11 @@
 /**
- * The master's rows in the SQLite of its Durable Object: saved turn by turn, loaded once per life.
+ * Stores the master's rows in its object's SQLite: saved each turn, loaded once per life.
  *
- * 1. What `save` was given is on disk whole or not at all. 2. `load` gives back the rows that
- * `durable` marks, as they were last saved. 3. The core knows nothing of this, and this knows
- * nothing of what is in a row.
+ * 1. `save` writes everything or nothing.
+ * 2. `load` returns the rows that `durable` marks, as last saved. Their content is opaque here.
  *
- * Plain on purpose: one table per core table, one row per Change. Rows written are what a cluster
- * pays for, so they are counted here, and nothing has a secondary index.
+ * There is one table per core table and one row per Change. The platform bills written rows, so the
+ * store counts them and has no secondary index.
  */
 import { getTableName, type Table } from "drizzle-orm";
 import { drizzle } from "drizzle-orm/durable-sqlite";
