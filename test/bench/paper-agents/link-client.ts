@@ -14,7 +14,7 @@ export class Refused extends Error {
   readonly code: string | undefined;
 
   constructor(status: number | undefined, body: string) {
-    super(`status ${status}: ${body.slice(0, 200)}`);
+    super(`status ${status}: ${body.trim().slice(0, 200)}`);
     const refusal = decodeJson("rimrock.link.ErrorResponse", body);
     this.code = refusal.ok ? refusal.value.code : undefined;
   }
