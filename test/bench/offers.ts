@@ -81,7 +81,7 @@ class Cluster {
     while (this.#state.tables.offer.size < AGENTS) this.#apply({ type: "TIMER_DUE" });
   }
 
-  /** The event again that tells of every offer there is. */
+  /** Rebuilds the event that lists all offers. */
   offersEvent(): scheduler.Event {
     const { tables } = this.#state;
     const made: mesos.Offer[] = [];

@@ -1,5 +1,5 @@
 /**
- * Reads of a big cluster's state: when their first byte comes, and how long everybody else waits
+ * Reads of a big cluster's state: when their first byte comes, and how long other clients wait
  * meanwhile.
  */
 import { Agent, type IncomingMessage, request } from "node:http";
@@ -112,7 +112,7 @@ async function launchTasks(framework: RawFramework): Promise<void> {
   await Promise.all(Array.from({ length: 8 }, launch));
 }
 
-/** One reader, nobody else. */
+/** A single reader. */
 async function firstBytes(url: string): Promise<Measured[]> {
   const measured: Measured[] = [];
   const whole: number[] = [];

@@ -77,7 +77,7 @@ async function oneAfterTheOther(framework: BenchFramework): Promise<Measured[]> 
     offer = next.offer;
     if (n >= warmUp) {
       running?.push(runningMs - acceptMs);
-      // The offer may come before the update that tells of the end: then it cost nothing.
+      // The offer may come before the update that reports the end: then it cost nothing.
       offered?.push(Math.max(0, next.atMs - finishedMs));
       if ((n - warmUp + 1) % perRound === 0) {
         perSecond?.push((perRound * 1_000) / (performance.now() - roundStartMs));

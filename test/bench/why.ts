@@ -6,7 +6,7 @@ import { BenchCluster } from "./allocator-cluster.ts";
 import type { Benchmark, Measured } from "./figure.ts";
 
 const RUNS = 15;
-/** A trial is made while nobody else is served. */
+/** A trial blocks all other calls. */
 const TURN_MS = 10;
 
 const trials: readonly { readonly what: string; readonly trial: own.WhatIf }[] = [
@@ -43,7 +43,7 @@ export const why: Benchmark = {
   },
 };
 
-/** Every agent is with somebody, in an offer. */
+/** Every agent is on offer to a framework. */
 function offered(agents: number, frameworks: number): MasterState {
   const cluster = new BenchCluster({ agents, frameworks });
   cluster.wantOffers();

@@ -16,7 +16,7 @@ import { type FuzzRequest, platformRequest } from "./request.ts";
 
 export interface Failure {
   readonly fact: string;
-  /** Up to the one that failed. */
+  /** Ends with the request that failed. */
   readonly requests: readonly FuzzRequest[];
 }
 
@@ -27,7 +27,7 @@ interface Answered {
 
 /** Turns of the event loop after which an answer that is not there waits for something. */
 const TICKS = 30;
-/** A single request may not take longer, ms: nobody else is served meanwhile. */
+/** The limit for one request, which blocks all others. */
 const SLOW_MS = 5_000;
 /** Of the virtual clock between two requests: what is held is answered after some hundred. */
 const PACE_MS = 100;
@@ -78,7 +78,7 @@ export class Episode {
     return await this.#end();
   }
 
-  /** Whoever still waits gets an answer, and what is stored is what is there. */
+  /** Checks that every held request gets an answer, and that the store matches the state. */
   async #end(): Promise<Failure | undefined> {
     for (let times = 0; times < 3; times++) {
       await this.#plane.advance(40_000);
@@ -105,7 +105,7 @@ export class Episode {
     return { ...said, advanceMs, seed: dice.below(2 ** 31) };
   }
 
-  /** What must not have happened. */
+  /** Returns the first violation, if any. */
   async #send(sent: FuzzRequest): Promise<string | undefined> {
     const plane = this.#plane;
     const request = platformRequest(sent);

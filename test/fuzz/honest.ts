@@ -52,7 +52,7 @@ const reactivate = ({ id }: AgentRow): NamedCall => ({
   message: { type: "REACTIVATE_AGENT", reactivate_agent: { agent_id: { value: id } } },
 });
 
-/** One that is away, if there is one. */
+/** Prefers a row that is not connected. */
 function pickAway<R extends AgentRow | FrameworkRow>(
   dice: Dice,
   rows: IterableIterator<R>,
@@ -327,7 +327,7 @@ const simple: Honest = ({ dice, state }) => {
 const operate: Honest = ({ dice, state, maker }) => {
   if (dice.chance(0.7)) return operatorCall(dice, state);
   const message = maker.message("mesos.v1.master.Call");
-  // An operator's TEARDOWN of everybody would leave little to attack.
+  // An operator's TEARDOWN of every framework would leave little to attack.
   if (message.type === "TEARDOWN" && dice.chance(0.9)) return undefined;
   return { path: "/api/v1", name: "mesos.v1.master.Call", message };
 };

@@ -30,7 +30,7 @@ export function knowledgeOf({ tables }: MasterState): Knowledge {
   const agents = [...tables.agent.values()];
   const tasks = take(tables.task.values());
   const frameworkIds = [
-    // Most often one that is there.
+    // Usually returns a value that exists.
     ...[1, 2, 3, 4].flatMap(() => frameworks.map(({ id }) => id)),
     ...take(tables.completedFramework.values(), 3).map(({ id }) => id),
   ];

@@ -10,7 +10,7 @@ export interface FuzzRequest {
   readonly advanceMs: number;
   /** Of the cluster's turns, and of nothing else. */
   readonly seed: number;
-  /** The body comes in pieces and does not tell its length. */
+  /** The body comes in pieces and does not declare its length. */
   readonly isChunked: boolean;
 }
 
@@ -69,7 +69,7 @@ function bodyText(body: Uint8Array): string {
     if (![...text].some((character) => character < " " && !"\t\r\n".includes(character)))
       return text;
   } catch {
-    // It is no UTF-8.
+    // It is not UTF-8.
   }
   return `base64 ${Buffer.from(body).toString("base64")}`;
 }

@@ -142,7 +142,7 @@ test("an agent that is added while the roster is on its way stays", () => {
   expect(relay.takeLog()).toEqual(["poll 1: 3"]);
 });
 
-test("a new session that is told before an older roster is not replaced by it", () => {
+test("an older roster does not replace a session that overtook it", () => {
   const relay = new TestRelay();
   relay.step({ type: "STARTED" });
   relay.turn = 5;
@@ -182,7 +182,7 @@ test("polls that come before the roster are answered by it, without asking one b
   expect(relay.takeLog()).toEqual(["poll 1: 1", "poll 2: 2"]);
 });
 
-test("a relay that hears that another object has taken its place retires", () => {
+test("a relay retires when it learns that it was replaced", () => {
   const relay = TestRelay.started(entry("a1"));
   relay.report("a1");
   relay.takeLog();

@@ -35,7 +35,7 @@ test("a piece whose answer was lost is given again, and nothing is left out", as
   expect(text(await next)).toBe("b");
 });
 
-test("a request that nobody waits for any more loses nothing", async () => {
+test("an abandoned request loses nothing", async () => {
   const { body, take, writer } = open();
   const forgotten: BodyPiece[] = [];
   body.take(0, (piece) => forgotten.push(piece));
@@ -72,7 +72,7 @@ test("crumbs are put together, and what is larger than a piece goes in several",
   expect(Buffer.concat(pieces).equals(whole)).toBe(true);
 });
 
-test("no more is read than one piece that nobody has asked for", async () => {
+test("the body is read at most one piece ahead", async () => {
   const { take, writer } = open();
   const chunk = new Uint8Array(CALL_REPLY_BYTES);
   let written = 0;
@@ -87,7 +87,7 @@ test("no more is read than one piece that nobody has asked for", async () => {
   expect(written).toBeLessThanOrEqual(3);
 });
 
-test("a caller that breaks off is told", async () => {
+test("a caller that breaks off is reported", async () => {
   const { body, broken, writer } = open();
   body.take(0, () => {});
   await writer.abort(new Error("gone"));

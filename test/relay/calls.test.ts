@@ -114,7 +114,7 @@ test("a request for a piece is held no longer than a poll, and keeps its call al
   expect(relay.takeLog()).toContain("c1: TIMED_OUT");
 });
 
-test("an agent that asks for a piece hears at once that the caller has gone, or the call is over", () => {
+test("an agent that asks for a piece learns at once that the caller has gone, or the call is over", () => {
   const relay = TestRelay.started(entry("a1"));
   relay.call("c1", "a1");
   relay.callInput("c1", 0);
@@ -161,7 +161,7 @@ test("an agent has a bounded number of callers, others are refused until one is 
   expect(relay.takeLog()).toEqual([]);
 });
 
-test("when the operator has gone away the agent is told to stop", () => {
+test("when the operator has gone away the agent is asked to stop", () => {
   const relay = TestRelay.started(entry("a1"));
   relay.call("c1", "a1");
   relay.callReply("c1", { sequence: 0, status: 200, text: "a" });

@@ -61,7 +61,7 @@ test("an acknowledgement travels with the report that follows it", () => {
   expect(relay.takeLog()).toEqual(["master: ACKNOWLEDGED a1 3, REPORT a1/s1"]);
 });
 
-test("the same acknowledgement is not told twice", () => {
+test("the same acknowledgement is not reported twice", () => {
   const relay = TestRelay.started(entry("a1", [3]));
   relay.poll("a1", { acknowledged: 3 });
   relay.pass(100);
@@ -90,7 +90,7 @@ test("a poll that was overtaken on its way does not free the newer one", () => {
   expect(relay.takeLog()).toEqual(["poll 1: 7"]);
 });
 
-test("commands arrive in the order of their numbers, each once, however often they are told", () => {
+test("commands arrive in the order of their numbers, each once, however often they are sent", () => {
   const relay = TestRelay.started(entry("a1", [4]));
   relay.commands("a1", [6]);
   relay.commands("a1", [4, 5, 6]);

@@ -1,6 +1,4 @@
-/**
- * A relay's core under a clock of the test's own, with a master that answers when it is told to.
- */
+/** A relay's core on virtual time. The test decides when the master answers. */
 
 import type { RelayEffect as MasterWord } from "../../worker/core/relay/exchange.ts";
 import type { RelayReply, RosterEntry } from "../../worker/core/state/effect.ts";
@@ -23,7 +21,7 @@ export interface PollOptions {
 export class TestRelay {
   readonly #state = createRelay();
   nowMs = 1_000_000;
-  /** Turn of the master that its next word or answer is of. */
+  /** The turn number of the master's next message or answer. */
   turn = 1;
   life = "life-1";
   #requestId = 0;
@@ -34,7 +32,7 @@ export class TestRelay {
   /** What happened, in words. */
   #log: string[] = [];
 
-  /** A relay whose master has told it its agents. */
+  /** A relay that has received its roster. */
   static started(...agents: RosterEntry[]): TestRelay {
     const relay = new TestRelay();
     relay.step({ type: "STARTED" });

@@ -79,7 +79,7 @@ test("without agents a relay says nothing and sets no timer", () => {
   expect(passAnswering(relay, 300_000)).toEqual([]);
 });
 
-test("a relay without agents that is woken asks who should be there", () => {
+test("a relay without agents that is woken asks for its roster", () => {
   const relay = TestRelay.started();
   relay.fromMaster({ type: "WAKE_RELAY", relayId: "relay-1" as never });
   expect(relay.takeLog()).toEqual(["master: STARTED"]);
@@ -91,7 +91,7 @@ test("a deployment that allows less silence holds polls for less: an agent that 
   expect(relaySettings(defaultSettings)).toEqual({ silenceMs: 75_000, pollHoldMs: 25_000 });
 });
 
-test("an agent that says goodbye has its time to come back; nobody waits for its answers", () => {
+test("an agent that says goodbye has its time to come back; its open calls fail", () => {
   const relay = TestRelay.started(entry("a1"));
   relay.poll("a1");
   relay.call("c1", "a1");

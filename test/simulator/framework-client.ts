@@ -108,7 +108,7 @@ export class FrameworkClient {
     this.#stream?.stall(forMs);
   }
 
-  /** `onAnswer` hears whether the master took it; undefined: nobody knows. */
+  /** `onAnswer` receives whether the master accepted the call, or undefined if that is unknown. */
   call(call: scheduler.Call, onAnswer: (answer: Applied | undefined) => void = () => {}): void {
     const streamId = this.#stream?.id;
     if (this.#id === undefined || streamId === undefined || this.#isOver) return;

@@ -180,7 +180,7 @@ export class FrameworkScript {
     return [grouped ?? { type: "LAUNCH", launch: { task_infos: tasks } }];
   }
 
-  /** Until the master has heard it: an offer that it believes to be out is nobody else's. */
+  /** Repeats until the master gets it: an outstanding offer blocks other frameworks. */
   #decline(offer_ids: readonly mesos.OfferID[]): void {
     const filters = { refuse_seconds: this.#refuseSeconds() };
     this.client.call({ type: "DECLINE", decline: { offer_ids, filters } }, (answer) => {

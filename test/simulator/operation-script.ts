@@ -156,7 +156,7 @@ export class OperationScript {
     return { ...resource, scalar, role, reservation: {} };
   }
 
-  /** Most want to hear of their end. */
+  /** Most operations ask for feedback. */
   #id(): mesos.OperationID | undefined {
     return this.#below(4) === 0 ? undefined : { value: `${this.#name}op${++this.#made}` };
   }

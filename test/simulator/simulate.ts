@@ -39,7 +39,7 @@ export type Simulated =
   | { readonly ok: true; readonly value: Finished }
   | { readonly ok: false; readonly failure: Failure };
 
-/** `onTrace`: told of every line. */
+/** `onTrace` receives every line. */
 export async function simulate(
   options: Options,
   how: { readonly checked: boolean; readonly onTrace?: (line: TraceLine) => void },

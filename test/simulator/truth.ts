@@ -41,7 +41,7 @@ export interface Run {
   readonly updates: { readonly uuid: string; readonly state: mesos.TaskState }[];
   /** How many of them its framework has seen. */
   seen: number;
-  /** The terminal state that its framework was told. */
+  /** The terminal state that its framework received. */
   told: mesos.TaskState | undefined;
   /** The master has let go of it. */
   completed: boolean;
@@ -53,13 +53,13 @@ export class Truth {
   /** Operations whose framework has not heard of their end yet, by uuid. */
   readonly #unheard = new Map<string, OperationRow>();
   readonly removedFrameworks = new Set<string>();
-  /** Tasks whose framework was told that their agent is unreachable, by task key. */
+  /** Tasks whose framework has learned that their agent is unreachable, by task key. */
   readonly toldUnreachable = new Set<string>();
   /** KILL calls that were made, by task key. */
   readonly killsAsked = new Set<string>();
   /** How often an agent became unreachable. */
   unreachable = 0;
-  /** Thrown as a Violation by whoever told us. */
+  /** Thrown as a Violation by the caller. */
   readonly problems: string[] = [];
   readonly #runOfUpdate = new Map<string, string>();
   readonly #intents = new Set<number>();
@@ -104,7 +104,7 @@ export class Truth {
     } else if (run.completed && !this.removedFrameworks.has(run.frameworkId)) {
       this.problems.push(`${name(run)} is launched after it was completed`);
     }
-    // Of a failure that no process of the agent has noted nobody knows.
+    // A failure stays unknown unless a process of the agent has recorded it.
     if (run?.end?.type === "LAUNCH_FAILED") run.end = undefined;
   }
 
@@ -168,7 +168,7 @@ export class Truth {
   /**
    * Every run whose framework is still there has ended as its container did, and its framework
    * knows. `isGhost`: whether an agent never learned of its own id (it crashed right after its
-   * first registration), so that nobody can tell.
+   * first registration), so that it cannot report.
    */
   finalProblems(isGhost: (agentId: string) => boolean): string[] {
     const problems: string[] = [];

@@ -53,7 +53,7 @@ export class OperatorReader {
       }
     }
     const unknown = [...this.#frameworks].find((id) => !tables.framework.has(id));
-    if (unknown !== undefined) return `operators reconcileRun in framework ${unknown}`;
+    if (unknown !== undefined) return `operators believe in framework ${unknown}`;
     for (const framework of tables.framework.values()) {
       if (!this.#frameworks.has(framework.id)) return `operators do not know ${framework.id}`;
     }
@@ -69,12 +69,12 @@ export class OperatorReader {
       const isUnderWay = !isTerminal(task.state) && task.state !== "TASK_UNREACHABLE";
       const isOld = known === task.statusState || this.#begunWith.has(key);
       if (isUnderWay && isOld && known !== undefined && !isTerminal(known)) continue;
-      return `operators reconcileRun task ${task.id} is ${known}, not ${task.state}`;
+      return `operators believe task ${task.id} is ${known}, not ${task.state}`;
     }
     const alive = [...this.#tasks].find(
       ([key, state]) => !isTerminal(state) && !tables.task.has(key),
     );
-    return alive && `operators reconcileRun task ${alive[0]} is ${alive[1]}`;
+    return alive && `operators believe task ${alive[0]} is ${alive[1]}`;
   }
 
   #begin(state: MasterState): void {

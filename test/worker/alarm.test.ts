@@ -1,4 +1,4 @@
-/** What must happen happens, also when nobody calls: alarms are the backstop of every timer row. */
+/** Timers fire even without incoming calls: the alarm backs up every timer row. */
 import {
   abortAllDurableObjects,
   reset,
@@ -78,7 +78,7 @@ test("agents that vanish together with their relay become unreachable", async ()
   for (const agent of agents) void agent.poll();
   await sleep(50);
   await abortAllDurableObjects();
-  // Nobody calls the relay any more: only the master's watch, by its own alarm, wakes it.
+  // The relay gets no more calls: only the master's watch, by its own alarm, wakes it.
   passTime(80_000);
   await runDurableObjectAlarm(masterStub());
   passTime(80_000);
@@ -91,7 +91,7 @@ test("agents that vanish together with their relay become unreachable", async ()
   expect(await unreachableAgents()).toBe(3);
 });
 
-test("an agent that was unreachable and comes back is told to register again", async () => {
+test("an agent that was unreachable and comes back has to register again", async () => {
   const agent = await TestAgent.register();
   void agent.poll();
   await sleep(50);

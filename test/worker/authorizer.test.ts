@@ -239,7 +239,7 @@ const asks: { readonly [P in Walked]: readonly Ask[] } = {
   "/audit/*": [get("/audit")],
 };
 
-/** Who names an agent but not its session. */
+/** A request that names an agent but not its session. */
 const stranger = () => ({ agent_id: { value: agent.id }, session_id: "another" });
 
 const allCalls: { readonly [T in string]?: CallEntry<never> } = { ...masterCalls, ...rimrockCalls };
@@ -324,7 +324,7 @@ describe("with everything denied", () => {
     }
   });
 
-  // What an agent shows of itself, and to whom, is the agent's to say.
+  // The agent's own authorizer decides what the agent shows.
   const byMaster = Object.entries(agentCalls).filter(([, { permission }]) =>
     ["DOOR", "CONTAINER"].includes(permission.kind),
   );
@@ -337,7 +337,7 @@ describe("with everything denied", () => {
     ]);
   });
 
-  test("a framework is not let in, and one that is can do nothing", async () => {
+  test("a new framework is refused, and a subscribed framework can do nothing", async () => {
     const info = { framework_info: { user: "u", name: "other" } };
     const answer = await post("/api/v1/scheduler", { type: "SUBSCRIBE", subscribe: info });
     expect(await answer.text()).toMatch(/^\d+\n\{"type":"ERROR"/);

@@ -121,7 +121,7 @@ test("a relay knows its name and its agents again after it was evicted", async (
   expect((await agent.commands())[0]?.type).toBe("RUN_TASK");
 });
 
-test("a poll of an older session is told to register again", async () => {
+test("a poll of an older session is asked to register again", async () => {
   const old = await TestAgent.register();
   await TestAgent.register({ id: old.id });
   const response = await old.poll();

@@ -74,7 +74,7 @@ test.each(Object.entries(long))(
       if (part > 1) {
         expect(await answer.text()).toMatch(/longer than \d+ bytes, mostly its '[\w.[\]]+'/);
         expect(answer.status).toBe(400);
-        // Nobody else has felt it.
+        // Other clients are unaffected.
         expect((await framework.launch(offer, "t1")).status).toBe(202);
         return;
       }

@@ -39,7 +39,7 @@ test("it begins with the state and a HEARTBEAT, and has no stream id", async () 
   expect(await events.nextEvent()).toEqual({ type: "HEARTBEAT" });
 });
 
-test("events follow in their order, and every operator hears them", async () => {
+test("events follow in their order, and every operator receives them", async () => {
   const operators = [new TestFramework(await subscribe()), new TestFramework(await subscribe())];
   const framework = await TestFramework.subscribe();
   const agent = await TestAgent.register();
@@ -98,7 +98,7 @@ test("no byte leaves before its rows are durable, and what came after the state 
   expect((await operator.nextEvent())?.type).toBe("AGENT_ADDED");
 });
 
-test("events are kept for a reader that is behind, up to 16 MB, and one that reads takes them all", async () => {
+test("events are kept for a reader that is behind, up to 16 MB, and an active reader gets them all", async () => {
   const log = await runInDurableObject(masterStub(), async () => {
     const ended: string[] = [];
     const onEnd = (streamId: StreamId): void => void ended.push(streamId);
@@ -133,7 +133,7 @@ test("events are kept for a reader that is behind, up to 16 MB, and one that rea
     } as const;
     const task_updated = { framework_id: { value: "f" }, status, state: status.state };
     const event = { type: "TASK_UPDATED", task_updated } as const;
-    // In one turn, which nobody can have read.
+    // All in one turn, so no reader can keep up.
     for (let sent = 0; sent < 7; sent++) streams.publish(event);
     await sleep(50);
     ended.push(bytesRead > (7 * BEHIND_BYTES) / 8 ? "all read" : `${bytesRead} read`);

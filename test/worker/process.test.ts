@@ -1,4 +1,4 @@
-/** What the master's object tells of itself: its log and its own measurements. */
+/** The master's log and its own metrics. */
 import { reset } from "cloudflare:test";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { post, request, TestAgent, TestFramework } from "./cluster.ts";

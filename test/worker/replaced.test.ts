@@ -23,7 +23,7 @@ async function unreachableAgents(): Promise<number> {
     .unreachable_slaves;
 }
 
-test("a relay that was replaced declares nobody unreachable who speaks to the new one", async () => {
+test("a replaced relay does not declare the agents of its successor unreachable", async () => {
   const agent = await TestAgent.register();
   void agent.poll().catch(() => {});
   await sleep(50);

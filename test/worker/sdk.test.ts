@@ -146,7 +146,7 @@ test("a SUBSCRIBE that a proxy sends twice is not another instance", async () =>
     const copy = request.clone();
     const response = await edge(request);
     setTimeout(async () => {
-      // Nobody reads this answer, and the front door says so.
+      // The client never reads this answer, and the front door says so.
       const second = await edge(copy);
       await masterStub().hungUp(second.headers.get("Mesos-Stream-Id") as StreamId);
     }, 50);
@@ -162,7 +162,7 @@ test("a scheduler that another instance has replaced gives way", async () => {
   const first = new Subscribed(options);
   await first.seen("SUBSCRIBED");
   const second = new Subscribed(options, async (request) => {
-    // Nobody can say who it is: it is believed.
+    // The claim cannot be checked, so it is accepted.
     const isQuestion = (await request.clone().text()).includes("GET_FRAMEWORKS");
     return isQuestion ? new Response(null, { status: 403 }) : edge(request);
   });

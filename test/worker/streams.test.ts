@@ -39,7 +39,7 @@ test("a reader that stops costs the messages of executors beyond a megabyte, not
   if (offer === undefined) throw new Error("an offer is expected");
   await framework.launch(offer, "t1");
   await agent.commands();
-  // Nobody reads the stream from here on.
+  // The client stops reading here.
   const data = btoa("x".repeat(600_000));
   for (let sent = 0; sent < 12; sent++) {
     const message = {
@@ -163,7 +163,7 @@ test("a reader is awaited until it has taken everything, however long that takes
   expect(log).toEqual(["slow has read", "slow has read"]);
 });
 
-test("a reader that takes nothing for 75 s is cut at the next event, one that takes a little is not", async () => {
+test("a reader that takes nothing for 75 s is cut at the next event, a slow reader is not", async () => {
   let nowMs = 0;
   const names = ["gone", "left", "slow", "waits"];
   const log = await inObject(
@@ -188,7 +188,7 @@ test("a reader that takes nothing for 75 s is cut at the next event, one that ta
       }
       streams.close("waits" as StreamId);
       await reading;
-      // Held until here: of a stream that nobody holds the platform throws the queue away.
+      // Held until here: the platform discards the queue of an abandoned stream.
       expect(bodies).toHaveLength(names.length);
     },
     () => nowMs,
@@ -196,7 +196,7 @@ test("a reader that takes nothing for 75 s is cut at the next event, one that ta
   expect(log).toEqual(["gone READ_TOO_SLOWLY", "left READ_TOO_SLOWLY"]);
 });
 
-test("a stream that nobody holds any more has lost its client", async () => {
+test("an abandoned stream has lost its client", async () => {
   const log = await inObject(async (ends, streams) => {
     streams.open("gone" as StreamId, "application/json");
     streams.send("gone" as StreamId, heartbeat);
@@ -210,10 +210,10 @@ test("a stream that nobody holds any more has lost its client", async () => {
   expect(log).toEqual(["gone CLIENT_CLOSED"]);
 });
 
-test("when all readers together leave 32 MB unread, the one that leaves most is cut", async () => {
+test("when all readers together leave 32 MB unread, the largest backlog is cut", async () => {
   const log = await inObject((_, streams) => {
     const ids = Array.from({ length: 40 }, (_, at) => `s${at}` as StreamId);
-    // Kept: workerd frees a stream that nobody holds, with all that is queued in it.
+    // Keep a reference: workerd frees an abandoned stream with its queue.
     const bodies = ids.map((id) => streams.open(id, "application/json"));
     const each = (ALL_STREAMS_QUEUED_BYTES * 3) / 4 / ids.length;
     for (const id of ids) streams.send(id, message(id === "s7" ? 1.2 * each : each));
