@@ -3,10 +3,10 @@ import { endEverything, startCluster, startProcess, until } from "../e2e/harness
 import { BenchFramework } from "./bench-framework.ts";
 import type { Benchmark, Figure, Measured } from "./figure.ts";
 
-const AGENTS = 3_000;
+const AGENTS = 2_000;
 const TASKS_PER_LAUNCH = 2;
 const LAUNCHES_AT_ONCE = 50;
-const TASKS = AGENTS * TASKS_PER_LAUNCH;
+const TASKS = 2_000;
 
 const registration: Figure = {
   name: `${AGENTS} paper agents register`,
@@ -26,6 +26,7 @@ export const manyAgents: Benchmark = {
       const { url } = await startCluster({ agents: 0 });
       const args = ["bench/paper-agents", `--master=${url}`, `--agents=${AGENTS}`];
       const agents = startProcess(process.execPath, ["test/support/run.mjs", ...args]);
+      agents.child.stdout?.pipe(process.stderr);
       const tookMs = await until(() => /registered in (\d+)/.exec(agents.out.join())?.[1], {
         what: () => `the agents have registered: ${agents.err}`,
         unless: () => agents.child.exitCode !== null,
@@ -34,7 +35,6 @@ export const manyAgents: Benchmark = {
       const rate = await tasksPerSecond(new BenchFramework(url));
       agents.child.kill("SIGINT");
       await agents.ended;
-      console.error(agents.out.at(-1));
       return [
         { figure: registration, samples: [Number(tookMs)] },
         { figure: throughput, samples: [rate] },
