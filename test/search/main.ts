@@ -57,8 +57,9 @@ function search(seconds: number, from: number): number {
     const left = (endMs - performance.now()) / 1_000;
     process.stdout.write(`round ${round}: seeds from ${seed}, ${factor} times as many as usual\n`);
     // A round takes about as long as there are seeds in it.
-    const next = Math.floor((factor * Math.min(ROUND, left)) / took);
-    if (next === 0) return 0;
+    const secondsPerFactor = took / factor;
+    if (left < secondsPerFactor) return 0;
+    const next = Math.max(Math.floor(Math.min(ROUND, left) / secondsPerFactor), 1);
     seed += 1_000 * factor;
     factor = next;
   }
