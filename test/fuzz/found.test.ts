@@ -1,9 +1,11 @@
 /** What the fuzzer found, one test each, so that it stays fixed whatever the seeds are. */
 import { expect, test } from "vitest";
+import { createApp } from "../../worker/http/app.ts";
 import type { StreamId } from "../../worker/protocol/ids.ts";
 import { EXECUTOR_INFO_BYTES, TASK_INFO_BYTES } from "../../worker/protocol/limits.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
+import { ControlPlane } from "../control-plane/control-plane.ts";
 import { MasterHost } from "../support/master-host.ts";
 
 const cpus: mesos.Resource = { name: "cpus", type: "SCALAR", scalar: { value: 4 } };
@@ -116,4 +118,22 @@ test("an agent that registers twice with one session but another name is not ask
   const renamed = registration({ agent_info: { hostname: "other", resources: [cpus] } });
   host.apply({ type: "AGENT_REGISTER", request: renamed });
   expect(host.state.tables.inverseOffer.size).toBe(0);
+});
+
+test("the share of a role with the smallest weight is valid JSON", async () => {
+  const { cluster, clock } = new ControlPlane();
+  const app = createApp(cluster);
+  const post = async (path: string, call: object): Promise<Response> => {
+    const headers = { "Content-Type": "application/json" };
+    return app.request(path, { method: "POST", headers, body: JSON.stringify(call) });
+  };
+  await cluster.master.apply({}, { type: "AGENT_REGISTER", request: registration() });
+  const framework_info = { user: "root", name: "framework", role: "web" };
+  await post("/api/v1/scheduler", { type: "SUBSCRIBE", subscribe: { framework_info } });
+  const weight_infos = [{ role: "web", weight: Number.MIN_VALUE }];
+  await post("/api/v1", { type: "UPDATE_WEIGHTS", update_weights: { weight_infos } });
+  await clock.runUntil(clock.nowMs + 2_000);
+  const response = await post("/api/v1", { type: "GET_ROLES" });
+  const { roles } = JSON.parse(await response.text()).get_roles;
+  expect(roles.at(-1).rimrock.share).toBeGreaterThan(1e308);
 });

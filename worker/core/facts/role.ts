@@ -59,5 +59,6 @@ export function dominantShare(has: Quantities, total: Quantities, weight = 1): D
     const share = all > 0 ? quantityOf(has, kind) / (all * weight) : 0;
     if (share > found.share) found = { share, dominant: kind };
   }
-  return found;
+  // A tiny weight overflows the share, and JSON cannot express infinity.
+  return Number.isFinite(found.share) ? found : { ...found, share: Number.MAX_VALUE };
 }
