@@ -1,20 +1,19 @@
 /**
  * Takes the master's turns one by one, for tests that supply every input and read the effects
- * themselves. It uses the production turn and checks every invariant after each one.
+ * themselves. It runs the production `Life` with the store and checks of the in-memory control
+ * plane, but without its streams, relays and timers, which would supply inputs of their own.
  */
 import { expect } from "vitest";
 import { auditAllocation } from "../../worker/core/allocator/audit.ts";
-import { checkInvariants, overcommitted, reload } from "../../worker/core/invariants.ts";
+import { overcommitted } from "../../worker/core/invariants.ts";
 import { nextDueMs, type Outcome } from "../../worker/core/master.ts";
 import type { Counters } from "../../worker/core/state/counters.ts";
 import type { Input, Principal } from "../../worker/core/state/input.ts";
-import { durable } from "../../worker/core/state/rows.ts";
 import { defaultSettings, type MasterSettings } from "../../worker/core/state/settings.ts";
 import type { MasterState } from "../../worker/core/state/state.ts";
-import { tableNames } from "../../worker/core/state/tables.ts";
 import { Life, type LifePorts } from "../../worker/durable/life.ts";
 import { systemRuntime } from "../../worker/runtime.ts";
-import type { Row } from "../../worker/std/table.ts";
+import { brokenRule } from "../control-plane/checks.ts";
 import { MemoryStore } from "../control-plane/store.ts";
 
 export class MasterHost {
@@ -61,17 +60,8 @@ export class MasterHost {
   }
 
   #check(input: Input, excessBefore: ReadonlySet<string>): void {
-    expect(checkInvariants(this.state), `after ${input.type}`).toEqual([]);
+    const checked = { input, excessBefore, wrote: true, agentsChange: true };
+    expect(brokenRule(this.state, checked), `after ${input.type}`).toBeUndefined();
     expect(auditAllocation(this.state), `after ${input.type}`).toEqual([]);
-    const fromOutside = input.type === "AGENT_REGISTER" || input.type === "RELAY_BATCH";
-    const excess = [...overcommitted(this.state)].filter((id) => !excessBefore.has(id));
-    if (!fromOutside) expect(excess, `over-committed by ${input.type}`).toEqual([]);
-    const again = reload(this.state);
-    for (const name of tableNames) {
-      const isKept = durable[name] as (row: Row) => boolean;
-      const kept = [...this.state.tables[name].values()].filter(isKept);
-      const found = [...again.tables[name].values()].filter(isKept);
-      expect(found, `reloaded ${name}`).toEqual(kept);
-    }
   }
 }
