@@ -10,7 +10,7 @@ import { questions } from "../../worker/core/questions.ts";
 import type { MasterState } from "../../worker/core/state/state.ts";
 import type * as own from "../../worker/protocol/rimrock/operator.ts";
 import { type Prng, prng } from "../../worker/std/prng.ts";
-import { seeds } from "../support/search.ts";
+import { demandsCoverage, seeds } from "../support/search.ts";
 import { happen } from "./allocator/happenings.ts";
 import { History } from "./allocator/history.ts";
 
@@ -39,6 +39,7 @@ test.each(["drf", "priority", "random"])("the policy %s", { timeout: 600_000 }, 
     expect(auditAllocation(asked.state), `seed ${seed}`).toEqual([]);
   }
   // Trials that are all refused would prove nothing.
+  if (!demandsCoverage) return;
   expect(answered).toBeGreaterThan(HISTORIES.length * 10);
 });
 

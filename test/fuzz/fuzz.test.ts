@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { searched, firstSeed as seed } from "../support/search.ts";
+import { demandsCoverage, searched, firstSeed as seed } from "../support/search.ts";
 import { report } from "./report.ts";
 import { fuzz } from "./run.ts";
 
@@ -9,6 +9,7 @@ test(`whatever is sent, nothing breaks and nothing refused changes anything (see
   const fuzzed = await fuzz({ seed, count });
   console.log(report(fuzzed));
   if (fuzzed.failure !== undefined) expect.fail(fuzzed.failure);
+  if (!demandsCoverage) return;
   // A fuzzer whose every call is refused at the door says nothing.
   const answered = (status: number): number => fuzzed.statuses.get(status) ?? 0;
   expect(answered(202)).toBeGreaterThan(count / 20);

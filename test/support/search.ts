@@ -9,6 +9,12 @@ import fc from "fast-check";
 export const firstSeed = Number(process.env.RIMROCK_SEED ?? 1);
 const factor = Number(process.env.RIMROCK_SEARCH ?? 1);
 
+/**
+ * Whether a test may demand that its seeds reached the interesting cases. A few new seeds can miss
+ * them by chance; the fixed seeds and large samples must not.
+ */
+export const demandsCoverage = process.env.RIMROCK_SEED === undefined || factor >= 10;
+
 /** `few`: how many `npm test` looks at. */
 export function searched(few: number): number {
   return Math.ceil(few * factor);

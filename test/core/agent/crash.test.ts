@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { type FaultRates, faultKinds, optionsOf } from "../../simulator/options.ts";
 import { traceText, World } from "../../simulator/world.ts";
-import { seeds } from "../../support/search.ts";
+import { demandsCoverage, seeds } from "../../support/search.ts";
 import { framework } from "./bench.ts";
 import { ScriptedMaster } from "./scripted-master.ts";
 
@@ -69,6 +69,7 @@ test("despite crashes and losses, every run ends once, is reported in order, and
       if (state === "TASK_KILLED") killed++;
     }
   }
+  if (!demandsCoverage) return;
   // The faults are frequent enough to mean something.
   expect(crashes).toBeGreaterThan(all.length);
   expect(killed).toBeGreaterThan(all.length);
@@ -95,6 +96,7 @@ test("despite crashes and broken streams, acknowledged updates of custom executo
     crashes += master.agent.crashes;
     ends.push(...lastStates(master));
   }
+  if (!demandsCoverage) return;
   expect(crashes).toBeGreaterThan(10);
   for (const end of ["FINISHED", "DROPPED", "FAILED", "KILLED", "GONE"]) {
     expect(ends.filter((state) => state === `TASK_${end}`).length, end).toBeGreaterThan(10);

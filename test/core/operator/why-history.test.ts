@@ -7,7 +7,7 @@ import type { WhyFacts } from "../../../worker/core/operator/rimrock/why/why.ts"
 import { questions } from "../../../worker/core/questions.ts";
 import type { MasterState } from "../../../worker/core/state/state.ts";
 import { prng } from "../../../worker/std/prng.ts";
-import { seeds } from "../../support/search.ts";
+import { demandsCoverage, seeds } from "../../support/search.ts";
 import { happen } from "../allocator/happenings.ts";
 import { History } from "../allocator/history.ts";
 
@@ -35,6 +35,7 @@ test.each(["drf", "priority", "random"])("the policy %s", { timeout: 600_000 }, 
       }
     }
   }
+  if (!demandsCoverage) return;
   const lost = policy === "random" ? "DRAWN" : "LOWER_SHARE";
   // All of these come up, or little is proved.
   const common = ["OFFERED", "REFUSED", "IN_USE", "QUOTA_LIMIT", lost];
