@@ -14,6 +14,8 @@ const USAGE = `npm run search -- [--minutes N] [--seed S] [TEXT ...]
 /** Of one round, in seconds: long enough that starting the tests costs little beside it. */
 const ROUND = 60;
 const CONFIG = "test/vitest.config.ts";
+/** Some seeds cost many times the average, so the timeout only catches hangs. */
+const FLAGS = ["--maxWorkers=100%", "--reporter=dot", "--testTimeout=600000"];
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -43,7 +45,7 @@ function search(seconds: number, from: number): number {
   for (let round = 1; ; round++) {
     const startMs = performance.now();
     const env = { RIMROCK_SEED: String(seed), RIMROCK_SEARCH: String(factor) };
-    const argv = ["run", "--config", CONFIG, "--maxWorkers=100%", "--reporter=dot", ...files];
+    const argv = ["run", "--config", CONFIG, ...FLAGS, ...files];
     const { status } = spawnSync("node_modules/.bin/vitest", argv, {
       env: { ...process.env, ...env },
       stdio: "inherit",
