@@ -209,10 +209,8 @@ const layers: Readonly<Record<string, readonly (readonly string[])[]>> = {
 
 /** Files and folders that still break the rules on layers and circles. Only ever shorten this. */
 const untangledLater = [
-  "worker/core/state/state.ts",
   "worker/core/operator/rimrock/why/explain.ts",
   "worker/core/allocator/engine/order-tree.ts",
-  "worker/core/offer/refusals.ts",
 ];
 
 const pureRooms: readonly Room[] = [

@@ -5,9 +5,8 @@
 
 import { createState } from "../../worker/core/load.ts";
 import { step } from "../../worker/core/master.ts";
-import { writeRefused } from "../../worker/core/offer/refused.ts";
 import type { Input } from "../../worker/core/state/input.ts";
-import type { FilterRow, FrameworkRow, TaskRow } from "../../worker/core/state/rows.ts";
+import type { FrameworkRow, TaskRow } from "../../worker/core/state/rows.ts";
 import { defaultSettings } from "../../worker/core/state/settings.ts";
 import { type MasterState, newSeq } from "../../worker/core/state/state.ts";
 import type { StreamId, TaskId } from "../../worker/protocol/ids.ts";
@@ -77,26 +76,6 @@ export class BenchCluster {
       turnsMs.push(performance.now() - startMs);
     }
     return { totalMs: turnsMs.reduce((sum, tookMs) => sum + tookMs, 0), turnsMs };
-  }
-
-  /** Every framework has refused all of every agent, for long. */
-  filterEverything(): void {
-    const { state } = this;
-    const all = state.tables.agent.rows().map(({ number, total }) => [number, total] as const);
-    const refused = writeRefused(all.toSorted(([a], [b]) => a - b));
-    for (const { id: frameworkId, roles } of this.frameworks()) {
-      const filter: FilterRow = {
-        seq: newSeq(state),
-        frameworkId,
-        role: roles[0] ?? "",
-        ...refused,
-        cause: "DECLINED",
-        createdMs: 1_000,
-        expiresAtMs: 1_000_000_000,
-        blocksAll: false,
-      };
-      state.tables.filter.put(filter);
-    }
   }
 
   #useHalf(): void {

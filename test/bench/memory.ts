@@ -7,7 +7,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { createState } from "../../worker/core/load.ts";
 import { type Outcome, step } from "../../worker/core/master.ts";
-import { addFilters } from "../../worker/core/offer/filter.ts";
+import { addFilter } from "../../worker/core/offer/refuse.ts";
 import { slavesDocument } from "../../worker/core/operator/documents/agents.ts";
 import { wholeText } from "../../worker/core/operator/documents/long-text.ts";
 import type { Input } from "../../worker/core/state/input.ts";
@@ -124,7 +124,9 @@ class Cluster {
     });
     const state = this.#state;
     const turn: Turn = { state, nowMs: this.#nowMs, random: prng(0), principal: {}, effects: [] };
-    addFilters(turn, frameworkId, offers, { cause: "DECLINED", durationMs: REFUSED_MS });
+    for (const { offer, refused } of offers) {
+      addFilter(turn, offer, { refused, cause: "DECLINED", durationMs: REFUSED_MS });
+    }
     this.#state.changes = [];
     this.#nowMs += CALL_EVERY_MS;
   }

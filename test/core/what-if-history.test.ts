@@ -13,6 +13,7 @@ import { type Prng, prng } from "../../worker/std/prng.ts";
 import { demandsCoverage, seeds } from "../support/search.ts";
 import { happen } from "./allocator/happenings.ts";
 import { History } from "./allocator/history.ts";
+import { filtersIn } from "./allocator/reference.ts";
 
 const HISTORIES = seeds(2);
 const STEPS = 60;
@@ -59,6 +60,7 @@ function kept(state: MasterState): unknown {
     lastOffers: lastOffers.marks(),
     next: [...next],
     dueMs: index.due.nextDueMs(),
+    filters: [filtersIn(state), state.filters.nextExpiryMs()],
     startedMs,
   };
 }

@@ -1,11 +1,13 @@
 /** The store alone, inside workerd's own SQLite. */
 import { reset, runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
+import { drizzle } from "drizzle-orm/durable-sqlite";
+import { migrate } from "drizzle-orm/durable-sqlite/migrator";
 import { afterEach, expect, test } from "vitest";
 import migrations from "../../migrations/master/migrations.js";
-import { agentInfo } from "../../worker/core/facts/agent.ts";
-import { readRefused } from "../../worker/core/offer/refused.ts";
+import { agentInfo, infoTexts } from "../../worker/core/facts/agent.ts";
 import type { RoleRow } from "../../worker/core/state/rows.ts";
+import { LongTexts } from "../../worker/durable/store/long-texts.ts";
 import { Store } from "../../worker/durable/store/store.ts";
 import type { Change } from "../../worker/std/table.ts";
 import { masterStub } from "./cluster.ts";
@@ -84,88 +86,79 @@ test("a key that is deleted and made again in one turn leaves one row, the new o
   expect(loaded).toEqual([role(7, 2, "x")]);
 });
 
-test("a store in which every offer had its own refusal is read, and written anew once", async () => {
-  const cpus = (thousandths: number) =>
-    [{ name: "cpus", reservations: [], kind: "SCALAR", thousandths }] as const;
-  const agent = (seq: number, id: string) => {
-    const hostname = `${id}.example.org`;
-    const attributes = [{ name: "rack", type: "TEXT", text: { value: "r1" } }];
-    return { seq, id, hostname, info: JSON.stringify({ id: { value: id }, hostname, attributes }) };
-  };
-  const filter = (seq: number, agentId: string, thousandths: number) => ({
-    seq,
-    frameworkId: "f",
-    role: "web",
-    agentId,
-    refused: cpus(thousandths),
-    cause: "DECLINED",
-    createdMs: 1_000,
-    expiresAtMs: 100_000,
-    blocksAll: false,
+/** Loads a database that `fill` wrote when only the first `count` migrations existed. */
+function migrated(count: number, fill: (sql: SqlStorage) => void) {
+  return runInDurableObject(env.RELAY.get(env.RELAY.idFromName("old")), async (_, { storage }) => {
+    const journal = { entries: migrations.journal.entries.slice(0, count) };
+    await migrate(drizzle(storage), { ...migrations, journal });
+    fill(storage.sql);
+    const store = new Store(storage);
+    await store.migrate();
+    const leftovers = `SELECT name FROM sqlite_master WHERE name = 'filter'
+      UNION SELECT owner FROM long_text WHERE owner = 'filter'`;
+    expect(storage.sql.exec(leftovers).toArray()).toEqual([]);
+    return store.load();
   });
-  const old = [
-    ["agent", agent(5, "a5")],
-    ["agent", agent(9, "a9")],
-    ["filter", filter(20, "a9", 4_000)],
-    ["filter", filter(21, "a5", 2_000)],
-    ["filter", filter(22, "gone", 1_000)],
-  ] as const;
-  const [first, again, writes] = await inStore((store, reopen) => {
-    store.save(
-      old.map(([table, row]) => ({ table, key: String(row.seq), before: undefined, after: row })),
-      [],
-    );
-    const opened = reopen();
-    const loaded = opened.load();
-    const second = reopen();
-    return [loaded, second.load(), [opened.rowsWritten, second.rowsWritten]] as const;
+}
+
+test.each([
+  [1, 4],
+  [2, 5],
+])("a database of format %i loses its filters and nothing else", async (_, count) => {
+  const agent = { seq: 5, id: "a", number: 0, info: '{"hostname":""}', attributes: "{}" };
+  const loaded = await migrated(count, (sql) => {
+    sql.exec("INSERT INTO agent VALUES (5, ?)", JSON.stringify(agent));
+    sql.exec("INSERT INTO role VALUES (6, ?)", JSON.stringify(role(6, 2)));
+    sql.exec(`INSERT INTO filter VALUES (7, '{"seq":7,"agents":"#"}')`);
   });
-  const numbers = first.agent?.map(({ id, number }) => [id, number]);
-  expect(numbers).toEqual([
-    ["a5", 0],
-    ["a9", 1],
-  ]);
-  const infos = first.agent?.map((row) => agentInfo(row));
-  expect(infos?.map(({ id, hostname, attributes }) => [id?.value, hostname, attributes])).toEqual(
-    ["a5", "a9"].map((id) => [
-      id,
-      `${id}.example.org`,
-      [{ name: "rack", type: "TEXT", text: { value: "r1" } }],
-    ]),
-  );
-  expect(first.agent?.[0]?.attributes).toBe(first.agent?.[1]?.attributes);
-  expect(first.filter?.map((row) => [row.seq, row.expiresAtMs, readRefused(row)])).toEqual([
-    [20, 100_000, [[1, cpus(4_000)]]],
-    [21, 100_000, [[0, cpus(2_000)]]],
-  ]);
-  expect(again).toEqual(first);
-  // Two agents, two refusals, and the one of an agent that is gone; and nothing any more.
-  expect(writes).toEqual([5, 0]);
+  expect(Object.values(loaded).flat()).toEqual([agent, role(6, 2)]);
 });
 
-test("a short filter is not worth a row, and one that becomes short loses its row", async () => {
-  const filter = (seq: number, lastsMs: number) => ({
-    seq,
-    frameworkId: "f",
-    role: "*",
-    agents: "#",
-    refused: [],
-    createdMs: 0,
-    expiresAtMs: lastsMs,
-    blocksAll: false,
+test("the migration drops the parts of long filters, and keeps a long agent whole", async () => {
+  const agent = { seq: 5, id: "a", number: 0, info: "x".repeat(2_400_000) };
+  const loaded = await migrated(5, (sql) => {
+    const texts = new LongTexts(sql, (statement, ...values) => sql.exec(statement, ...values));
+    for (const table of ["agent", "filter"]) {
+      sql.exec(`INSERT INTO ${table} VALUES (5, ?)`, texts.put(table, 5, JSON.stringify(agent)));
+    }
   });
-  const put = (before: object | undefined, after: object | undefined): Change =>
-    ({ table: "filter", key: "k", before, after }) as Change;
-  const [rows, written] = await inStore((store) => {
-    store.save([put(undefined, filter(1, 5_000))], []);
-    const short = store.rowsWritten;
-    store.save([put(filter(1, 5_000), filter(1, 60_000))], []);
-    const long = store.load().filter?.length;
-    store.save([put(filter(1, 60_000), filter(1, 5_000))], []);
-    return [[long, store.load().filter?.length], short] as const;
+  expect(loaded.agent?.[0]?.info === agent.info).toBe(true);
+});
+
+test("the migration splits the AgentInfo of the earliest agent rows", async () => {
+  const attributes = [{ name: "rack", type: "TEXT", text: { value: "r1" } }] as const;
+  const infos = [
+    { id: { value: "a5" }, hostname: "five", port: 5051, attributes },
+    { id: { value: "a9" }, hostname: "nine", port: 6000 },
+  ];
+  const { agent = [] } = await migrated(4, (sql) => {
+    for (const [seq, info] of infos.entries()) {
+      const row = { seq, id: info.id.value, hostname: info.hostname, info: JSON.stringify(info) };
+      sql.exec("INSERT INTO agent VALUES (?, ?)", seq, JSON.stringify(row));
+    }
   });
-  expect(rows).toEqual([1, 0]);
-  expect(written).toBe(0);
+  expect(agent.map(agentInfo)).toMatchObject(infos);
+  const texts = agent.map((row) => ({ info: row.info, attributes: row.attributes }));
+  expect(texts).toEqual(infos.map(infoTexts));
+});
+
+test("a volatile row is not written, and a row that becomes volatile is deleted", async () => {
+  const command = (type: string) => ({ seq: 1, agentId: "a", command: { type } });
+  const put = (before: Change["before"], after: Change["after"]): Change => ({
+    table: "command",
+    key: "1",
+    before,
+    after,
+  });
+  const counts = await inStore((store) => {
+    store.save([put(undefined, command("RUN_TASK"))], []);
+    const written = store.rowsWritten;
+    store.save([put(command("RUN_TASK"), command("KILL_TASK"))], []);
+    const stored = store.load().command?.length;
+    store.save([put(command("KILL_TASK"), command("RUN_TASK"))], []);
+    return [written, stored, store.load().command?.length];
+  });
+  expect(counts).toEqual([0, 1, 0]);
 });
 
 test("more than one statement can take is split, up to 1.9 million characters a value", async () => {

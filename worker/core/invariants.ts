@@ -25,8 +25,7 @@ import { isInService, machineOf } from "./facts/agent.ts";
 import { consumptionOf } from "./facts/role.ts";
 import { holdsResources } from "./facts/task.ts";
 import { loadState } from "./load.ts";
-import { Refusals } from "./offer/refusals.ts";
-import { durable, type TableName } from "./state/rows.ts";
+import { durable, type FrameworkRow, type TableName } from "./state/rows.ts";
 import type { MasterState, StoredRows } from "./state/state.ts";
 import { tableNames } from "./state/tables.ts";
 
@@ -44,7 +43,7 @@ export function checkInvariants(state: MasterState): readonly Violation[] {
     ...checkTasks(state),
     ...checkUpdates(state),
     ...checkStreams(state),
-    ...checkRefusals(state),
+    ...checkFilters(state),
   ];
 }
 
@@ -193,28 +192,12 @@ function* checkStreams(state: MasterState): Generator<Violation> {
   }
 }
 
-function* checkRefusals({ tables, refusals }: MasterState): Generator<Violation> {
-  const fresh = new Refusals(tables);
-  for (const table of ["agent", "filter"] as const) {
-    for (const after of tables[table].values()) {
-      fresh.follow({ table, key: "", before: undefined, after });
-    }
-  }
-  const numbers = new Set([...tables.agent.values()].map(({ number }) => number));
-  if (numbers.size < tables.agent.size || refusals.freeNumber() !== fresh.freeNumber()) {
-    yield { invariant: 7, fact: "agents' numbers are not what is noted" };
-  }
-  for (const row of tables.filter.values()) {
-    const { frameworkId, role } = row;
-    for (const agentId of fresh.agentsOf(row)) {
-      const seqs = (of: Refusals): string =>
-        of
-          .of({ frameworkId, role, agentId })
-          .map((each) => each.row.seq)
-          .join();
-      if (seqs(fresh) === seqs(refusals)) continue;
-      const fact = `what ${frameworkId} refused of ${agentId} is not what is noted`;
-      yield { invariant: 7, fact };
+function* checkFilters({ tables, filters }: MasterState): Generator<Violation> {
+  for (const role of filters.countByRole().keys()) {
+    const isOwner = ({ id: frameworkId, roles }: FrameworkRow): boolean =>
+      roles.includes(role) && filters.agentsOf({ frameworkId, role }).length > 0;
+    if (!tables.framework.rows().some(isOwner)) {
+      yield { invariant: 7, fact: `filters of ${role} have outlived their framework` };
     }
   }
 }

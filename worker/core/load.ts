@@ -1,8 +1,8 @@
 import { isTerminal } from "../protocol/task-state.ts";
 import { type Change, Table } from "../std/table.ts";
 import { Allocation } from "./allocator/allocation.ts";
-import { Refusals } from "./offer/refusals.ts";
 import { type ColdReader, ColdStore } from "./state/cold.ts";
+import { Filters } from "./state/filters.ts";
 import { Index } from "./state/index.ts";
 import { LastOffers } from "./state/last-offers.ts";
 import { Outflow } from "./state/outflow.ts";
@@ -46,7 +46,6 @@ export function loadState(rows: StoredRows, options: StateOptions): MasterState 
     operation: table("operation"),
     update: table("update"),
     command: table("command"),
-    filter: table("filter"),
     role: table("role"),
     audit: table("audit"),
     machine: table("machine"),
@@ -56,16 +55,17 @@ export function loadState(rows: StoredRows, options: StateOptions): MasterState 
     relay: table("relay"),
     relayWatch: table("relayWatch"),
   };
-  const refusals = new Refusals(tables);
   const settings = options.settings ?? defaultSettings;
+  const filters = new Filters((client, agent) => allocation.filtersChanged(client, agent));
+  const allocation: Allocation = new Allocation(tables, filters, settings);
   const state: MasterState = {
     settings,
     tables,
     cold: new ColdStore(options.cold),
     index: new Index(tables),
-    refusals,
+    filters,
     shared: new SharedValues(),
-    allocation: new Allocation(tables, refusals, settings),
+    allocation,
     lastOffers: new LastOffers(),
     outflow: new Outflow(settings.outflow),
     changes,
@@ -76,26 +76,14 @@ export function loadState(rows: StoredRows, options: StateOptions): MasterState 
     completedCounts: new Map(),
   };
   const commands = [...(rows.command ?? []), ...launchCommands(rows)];
-  const loaded: StoredRows = { ...rows, command: commands, ...sharedRows(rows, state.shared) };
+  // Parsing JSON has duplicated the values that agents share.
+  const agents = rows.agent?.map((row) => leanAgentRow(row, state.shared));
+  const loaded: StoredRows = { ...rows, command: commands, agent: agents };
   for (const name of tableNames) loadTable(state, name, loaded[name] ?? []);
   for (const name of counterNames) {
     state.next.set(name, tables.counter.get(name)?.reserved ?? firstNumber(name));
   }
   return state;
-}
-
-/** Interns the values that parsing JSON has duplicated. */
-function sharedRows(
-  { agent = [], filter = [] }: StoredRows,
-  shared: SharedValues,
-): Pick<StoredRows, "agent" | "filter"> {
-  return {
-    agent: agent.map((row) => leanAgentRow(row, shared)),
-    filter: filter.map((row) => ({
-      ...row,
-      refused: row.refused.map((each) => shared.resources(each)),
-    })),
-  };
 }
 
 function loadTable<T extends TableName>(
@@ -113,7 +101,6 @@ function loadTable<T extends TableName>(
 /** The order matters: the allocation reads the indexes that are updated before it. */
 function follow(state: MasterState, change: Change): void {
   state.index.follow(change);
-  state.refusals.follow(change);
   state.allocation.follow(change);
   state.lastOffers.follow(change);
   state.outflow.follow(change);

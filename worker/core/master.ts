@@ -21,7 +21,7 @@ import { heartbeat, recoverAll, sendBacklogs, streamClosed } from "./framework/c
 import { removeFramework } from "./framework/remove.ts";
 import { subscribe } from "./framework/subscribe.ts";
 import { inverseFilterEnded, settleInverseOffers } from "./maintenance/inverse-offer.ts";
-import { offerTimedOut } from "./offer/timed-out.ts";
+import { offerTimedOut } from "./offer/refuse.ts";
 import { resendStatus } from "./operation/feedback.ts";
 import { operatorHeartbeat, publishEvents, subscribeOperator } from "./operator/events.ts";
 import { operatorCall } from "./operator/index.ts";
@@ -62,6 +62,7 @@ export function step(state: MasterState, stamped: StampedInput, probe?: Probe): 
   };
   state.changes = [];
   handle(turn, stamped.input);
+  state.filters.expire(turn.nowMs);
   handleDueRows(turn);
   settleDrains(turn);
   sendBacklogs(turn);
@@ -77,10 +78,10 @@ export function step(state: MasterState, stamped: StampedInput, probe?: Probe): 
 /** When to send TIMER_DUE next: at once if in the past, never if undefined. */
 export function nextDueMs(state: MasterState): number | undefined {
   if (state.allocation.hasWork() || state.outflow.hasWork) return 0;
-  const [wakeAtMs, dueMs] = [state.allocation.wakeAtMs(), state.index.due.nextDueMs()];
-  return wakeAtMs === undefined || dueMs === undefined
-    ? (wakeAtMs ?? dueMs)
-    : Math.min(wakeAtMs, dueMs);
+  const { allocation, filters, index } = state;
+  const times = [allocation.wakeAtMs(), filters.nextExpiryMs(), index.due.nextDueMs()];
+  const pending = times.filter((ms) => ms !== undefined);
+  return pending.length === 0 ? undefined : Math.min(...pending);
 }
 
 function handle(turn: Turn, input: Input): void {
@@ -151,7 +152,6 @@ const whenDue: { readonly [T in TableName]?: (turn: Turn, row: Rows[T]) => void 
   framework: removeFramework,
   agent: forgetAgent,
   goneAgent: ({ state }, { id }) => state.tables.goneAgent.delete(id),
-  filter: ({ state }, { seq }) => state.tables.filter.delete(String(seq)),
   stream: heartbeat,
   subscriber: operatorHeartbeat,
   offer: offerTimedOut,

@@ -68,6 +68,7 @@ type Marks = ReturnType<typeof marksOf>;
 
 function marksOf(state: MasterState) {
   return {
+    undoFilters: state.filters.record(),
     next: new Map(state.next),
     allocation: allocationOf(state).marks(),
     lastOffers: state.lastOffers.marks(),
@@ -80,6 +81,7 @@ function restore(state: MasterState, marks: Marks): void {
   state.changes = [];
   for (const [name, next] of marks.next) state.next.set(name, next);
   state.completedCounts.clear();
+  marks.undoFilters();
   allocationOf(state).restore(marks.allocation);
   state.lastOffers.restore(marks.lastOffers);
   state.outflow.restore(marks.outflow);

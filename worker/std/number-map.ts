@@ -27,6 +27,17 @@ export class NumberMap {
     return (this.#hashed === undefined ? this.#elements[key] : this.#hashed.get(key)) ?? 0;
   }
 
+  /** The keys whose value passes the test, ascending. */
+  keysWhere(passes: (value: number) => boolean): number[] {
+    const keys: number[] = [];
+    for (const [key, value] of this.#hashed ?? []) if (passes(value)) keys.push(key);
+    for (let key = 0; key < this.#elements.length; key++) {
+      const value = this.#elements[key] ?? 0;
+      if (value !== 0 && passes(value)) keys.push(key);
+    }
+    return keys.sort((a, b) => a - b);
+  }
+
   set(key: number, value: number): void {
     const before = this.get(key);
     if (before === value) return;

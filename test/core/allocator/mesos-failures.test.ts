@@ -4,7 +4,7 @@
  */
 import { expect, test } from "vitest";
 import { World } from "../../scenarios/world.ts";
-import { after, inHand, offered, say } from "./words.ts";
+import { after, filterCount, inHand, offered, say } from "./words.ts";
 
 const updateFramework = (name: string, roles: readonly string[], suppressed: readonly string[]) =>
   `scheduler ${name} ${JSON.stringify({
@@ -54,8 +54,7 @@ test("MESOS-4302: a refusal ends on time, not early and not late, also when the 
 
 test("MESOS-251, 9852: of a refusal that has ended nothing is left, however it ended", () => {
   const world = after(World, "framework f1 --roles=web", "agent a1 cpus=4 mem=1024");
-  const { tables } = world.host.state;
-  const filters = () => tables.filter.size;
+  const filters = () => filterCount(world);
   say(world, "decline f1 o1 --refuse=5");
   expect(filters()).toBe(1);
   say(world, "tick 5001ms");
@@ -94,7 +93,7 @@ test("MESOS-251: a refusal that covers an older one takes its place", () => {
     say(world, `update a1 busy t${n} TASK_FINISHED`);
     expect(offered(world, "f1")).toBe(3 + n);
     say(world, `decline f1 ${inHand(world, "f1")[0]} --refuse=3600`);
-    expect(world.host.state.tables.filter.size).toBe(2);
+    expect(filterCount(world)).toBe(2);
     say(world, "tick 2000ms");
   }
 });

@@ -7,7 +7,6 @@
  * verdict on offer constraints, which have tests of their own, and nothing of the allocator.
  */
 import { admits, constraintsOf } from "../../../worker/core/facts/offer-constraints.ts";
-import { readRefused } from "../../../worker/core/offer/refused.ts";
 import type * as rows from "../../../worker/core/state/rows.ts";
 import type { MasterState } from "../../../worker/core/state/state.ts";
 import { add, contains, resourcesFor, subtract } from "../../../worker/resources/algebra.ts";
@@ -25,9 +24,10 @@ export interface Given {
   readonly resources: Resources;
 }
 
-/** One agent in a row of refusals. */
 interface Refused extends Given {
   readonly blocksAll: boolean;
+  readonly createdMs: number;
+  readonly expiresAtMs: number;
 }
 
 /** The rows that decisions depend on, as they are at one moment. */
@@ -46,7 +46,8 @@ export interface Snapshot {
   readonly holds: readonly Given[];
 }
 
-export function snapshotOf({ tables, settings }: MasterState): Snapshot {
+export function snapshotOf(state: MasterState): Snapshot {
+  const { tables, settings } = state;
   const isThere = ({ state }: rows.TaskRow): boolean =>
     !ENDED.includes(state) && state !== "TASK_UNREACHABLE";
   return {
@@ -57,7 +58,7 @@ export function snapshotOf({ tables, settings }: MasterState): Snapshot {
     agents: [...tables.agent.values()],
     frameworks: [...tables.framework.values()],
     roles: [...tables.role.values()],
-    refusals: [...tables.filter.values()].flatMap((row) => refusedBy(row, tables)),
+    refusals: filtersIn(state),
     holds: [
       ...[...tables.task.values()].filter(isThere),
       ...tables.executor.values(),
@@ -66,13 +67,18 @@ export function snapshotOf({ tables, settings }: MasterState): Snapshot {
   };
 }
 
-/** Agents that have gone are named by a number that nobody has. */
-function refusedBy(row: rows.FilterRow, { agent }: MasterState["tables"]): Refused[] {
-  const { frameworkId, role, blocksAll } = row;
-  return readRefused(row).flatMap(([number, resources]) =>
-    [...agent.values()]
-      .filter((each) => each.number === number)
-      .map(({ id: agentId }) => ({ frameworkId, role, agentId, resources, blocksAll })),
+/** Every filter of every client on every agent. */
+export function filtersIn({ tables, filters, allocation }: MasterState): Refused[] {
+  const clients = tables.framework
+    .rows()
+    .flatMap(({ id: frameworkId, roles }) => roles.map((role) => ({ frameworkId, role })));
+  return clients.flatMap((client) =>
+    tables.agent.rows().flatMap(({ id: agentId }) =>
+      filters.of(client, allocation.slotOf(agentId)).map(({ terms, refused: resources }) => {
+        const { blocksAll, createdMs, expiresAtMs } = terms;
+        return { ...client, agentId, resources, blocksAll, createdMs, expiresAtMs };
+      }),
+    ),
   );
 }
 

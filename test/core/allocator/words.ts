@@ -68,3 +68,8 @@ export function quota(role: string, { guarantees, limits }: QuotaWords): string 
   const call = { type: "UPDATE_QUOTA", update_quota: { force: true, quota_configs: [config] } };
   return `operator ${JSON.stringify(call)}`;
 }
+
+/** Filters that were installed together count as one. */
+export function filterCount(world: World): number {
+  return [...world.host.state.filters.countByRole().values()].reduce((sum, n) => sum + n, 0);
+}

@@ -21,7 +21,6 @@ function resourcesOf(text: string): OfferRow["resources"] {
 }
 
 const agent: AgentRow = {
-  number: 0,
   seq: 1,
   id: "S0" as AgentId,
   ...infoTexts({

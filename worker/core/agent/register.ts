@@ -18,7 +18,6 @@ import { assert } from "../../std/assert.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import { agentInfo, infoTexts, isInService } from "../facts/agent.ts";
 import { rescindOffersOfAgent } from "../offer/offer.ts";
-import { forgetRefusalsOf } from "../offer/refuse.ts";
 import { operationsReturned } from "../operation/feedback.ts";
 import { assignRelay, removeFromRelay } from "../relay/assign.ts";
 import { pendingCommands } from "../relay/commands.ts";
@@ -29,7 +28,6 @@ import { leanAgentRow } from "../state/shared-values.ts";
 import { clusterId, countAbove, newSeq, takeNumber } from "../state/state.ts";
 import { refuse, reply, type Turn } from "../state/turn.ts";
 import { checkAdmission, outOfBounds } from "./admission.ts";
-import { newAgentNumber } from "./number.ts";
 import { reconcileRuns } from "./reconcile-runs.ts";
 import { connectionAtRegistration } from "./service.ts";
 
@@ -52,8 +50,9 @@ export function registerAgent(turn: Turn, request: link.RegisterRequest): void {
   if (known !== undefined) {
     const replaced = known.sessionId !== agent.sessionId || known.relayId !== agent.relayId;
     if (replaced) removeFromRelay(turn, known);
-    const isOffered = agent.number === known.number && isInService(agent);
-    if (!isOffered) rescindOffersOfAgent(turn, agent.id);
+    const isSame = sameOffer(known, agent);
+    if (!isSame) turn.state.filters.removeAgent(turn.state.allocation.slotOf(agent.id));
+    if (!isSame || !isInService(agent)) rescindOffersOfAgent(turn, agent.id);
   }
   reply(turn, { type: "REGISTERED", agentId: agent.id, relayId: agent.relayId });
   reconcileRuns(turn, agent, request, known);
@@ -135,7 +134,6 @@ function newAgent(turn: Turn, request: link.RegisterRequest, total: Resources): 
   const row: AgentRow = {
     seq: newSeq(state),
     id,
-    number: newAgentNumber(turn),
     ...agentFacts(request, total),
     relayId: assignRelay(turn),
     registeredMs: nowMs,
@@ -162,13 +160,9 @@ function returned(
   total: Resources,
 ): AgentRow {
   const facts = agentFacts(request, total);
-  const isSame = sameOffer(known, facts);
-  if (!isSame) forgetRefusalsOf(turn.state, known);
   const row: AgentRow = {
     ...known,
     ...facts,
-    // What was refused of the agent as it was, was refused under its old number.
-    number: isSame ? known.number : newAgentNumber(turn),
     reregisteredMs: turn.nowMs,
     connection: connectionAtRegistration(
       turn,
@@ -181,7 +175,7 @@ function returned(
 
 type AgentFacts = Omit<
   AgentRow,
-  "seq" | "id" | "number" | "relayId" | "registeredMs" | "reregisteredMs" | "connection" | "service"
+  "seq" | "id" | "relayId" | "registeredMs" | "reregisteredMs" | "connection" | "service"
 >;
 
 function agentFacts(request: link.RegisterRequest, total: Resources): AgentFacts {

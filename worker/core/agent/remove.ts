@@ -7,7 +7,6 @@ import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { defined } from "../../std/assert.ts";
 import { rescindOffersOfAgent } from "../offer/offer.ts";
-import { forgetRefusalsOf } from "../offer/refuse.ts";
 import { operationsGone } from "../operation/feedback.ts";
 import { removeFromRelay } from "../relay/assign.ts";
 import { GONE_AGENTS_MAX } from "../state/constants.ts";
@@ -63,7 +62,7 @@ function forget(turn: Turn, agent: AgentRow): void {
   for (const { frameworkId, id } of index.executorsOfAgent(agent.id)) {
     tables.executor.delete(executorKey(agent.id, frameworkId, id));
   }
-  forgetRefusalsOf(turn.state, agent);
+  turn.state.filters.removeAgent(turn.state.allocation.slotOf(agent.id));
   turn.state.withheldCommands.delete(agent.id);
   tables.agent.delete(agent.id);
 }

@@ -15,11 +15,10 @@ import { covers, leftOf } from "../../resources/shared.ts";
 import { assert, defined } from "../../std/assert.ts";
 import type { Prng } from "../../std/prng.ts";
 import type { Change } from "../../std/table.ts";
-import type { Refusals } from "../offer/refusals.ts";
+import type { Filters } from "../state/filters.ts";
 import type {
   AgentRow,
   ExecutorRow,
-  FilterRow,
   FrameworkRow,
   OfferRow,
   RoleRow,
@@ -63,7 +62,7 @@ export function allocationOf({ allocation }: MasterState): Allocation {
 
 export class Allocation implements Allocator {
   readonly #tables: Tables;
-  readonly #refusals: Refusals;
+  readonly #filters: Filters;
   readonly #held = new Map<AgentId, Resources>();
   readonly #agents: AgentSlots;
   readonly #dirt = new Dirt();
@@ -79,12 +78,12 @@ export class Allocation implements Allocator {
 
   constructor(
     tables: Tables,
-    refusals: Refusals,
+    filters: Filters,
     settings: Pick<MasterSettings, "maxOffersPerFramework" | "domain">,
   ) {
     this.#tables = tables;
     this.#agents = new AgentSlots(settings, (id) => this.held(id));
-    this.#refusals = refusals;
+    this.#filters = filters;
     this.#offerCaps = new OfferCaps(settings.maxOffersPerFramework);
   }
 
@@ -296,9 +295,6 @@ export class Allocation implements Allocator {
           executorHold(change.after as ExecutorRow),
         );
         return;
-      case "filter":
-        this.#followRefusal(change.before as FilterRow, change.after as FilterRow);
-        return;
       case "framework":
         this.#followFramework(change.before as FrameworkRow, change.after as FrameworkRow);
         return;
@@ -328,11 +324,7 @@ export class Allocation implements Allocator {
   #putAgent(row: AgentRow, before: AgentRow | undefined): void {
     const slot = this.#agents.put(row);
     this.#dirt.add(slot);
-    if (before?.number !== row.number) {
-      // Under another number other refusals name it, mostly none.
-      this.#engine?.refusals.forgetAgent(slot);
-      for (const refusal of this.#refusals.rowsNaming(row.id)) this.#noteRefusal(refusal, slot);
-    } else if (before.total !== row.total) this.#engine?.refusals.uncoverAgent(slot);
+    if (before?.total !== row.total) this.#engine?.refusals.uncoverAgent(slot);
   }
 
   #removeAgent(id: AgentId): void {
@@ -345,26 +337,13 @@ export class Allocation implements Allocator {
     this.#offerCaps.forgetAgent(id);
   }
 
-  #followRefusal(before: FilterRow | undefined, after: FilterRow | undefined): void {
-    const { frameworkId, role } = after ?? (before as FilterRow);
-    const client = this.#standing?.numberOf({ frameworkId, role });
-    for (const agentId of before === undefined ? [] : this.#refusals.agentsOf(before, after)) {
-      const slot = this.#agents.of(agentId);
-      if (slot === undefined) continue;
-      if (after === undefined) this.#dirt.add(slot);
-      if (client === undefined) continue;
-      const hasOthers = this.#refusals.has({ frameworkId, role, agentId });
-      this.#engine?.refusals.remove(slot, client, hasOthers);
-    }
-    for (const agentId of after === undefined ? [] : this.#refusals.agentsOf(after, before)) {
-      const slot = this.#agents.of(agentId);
-      if (slot !== undefined && client !== undefined) this.#engine?.refusals.add(slot, client);
-    }
-  }
-
-  #noteRefusal({ frameworkId, role }: FilterRow, slot: number): void {
-    const client = this.#standing?.numberOf({ frameworkId, role });
-    if (client !== undefined) this.#engine?.refusals.add(slot, client);
+  filtersChanged(client: Client, slot: number): void {
+    this.#dirt.add(slot);
+    const number = this.#standing?.numberOf(client);
+    if (number === undefined) return;
+    const hasFilters = this.#filters.of(client, slot).length > 0;
+    this.#engine?.refusals.remove(slot, number, hasFilters);
+    if (hasFilters) this.#engine?.refusals.add(slot, number);
   }
 
   #followHold(before: Hold | undefined, after: Hold | undefined): void {
@@ -454,11 +433,7 @@ export class Allocation implements Allocator {
       added: (number, client) => {
         const framework = this.#tables.framework.get(client.frameworkId);
         engine.addClient(number, factsOf(framework, client.role));
-        for (const row of this.#refusals.rowsOf(client.frameworkId, client.role)) {
-          for (const slot of this.#slotsOf([...this.#refusals.agentsOf(row)])) {
-            engine.refusals.add(slot, number);
-          }
-        }
+        for (const slot of this.#filters.agentsOf(client)) engine.refusals.add(slot, number);
       },
       wants: (number, wants) => engine.clients.setWanting(number, wants),
       removed: (number) => engine.removeClient(number),

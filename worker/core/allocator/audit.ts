@@ -32,8 +32,8 @@ export function auditAllocation(state: MasterState): readonly string[] {
   ];
 }
 
-function begunAnew({ tables, refusals, settings }: MasterState): Allocation {
-  const fresh = new Allocation(tables, refusals, settings);
+function begunAnew({ tables, filters, settings }: MasterState): Allocation {
+  const fresh = new Allocation(tables, filters, settings);
   for (const table of tableNames) {
     for (const row of tables[table].values()) {
       fresh.follow({ table, key: "", before: undefined, after: row });
@@ -136,7 +136,7 @@ function quotaDifferences(kept: Allocation, fresh: Allocation): readonly string[
 
 /** A bit that is set for nothing keeps something from somebody for ever. */
 function refusalDifferences(state: MasterState, engine: Engine) {
-  const [allocation, { refusals }] = [allocationOf(state), state];
+  const [allocation, { filters }] = [allocationOf(state), state];
   const differences: string[] = [];
   for (const slot of allocation.agents.slots()) {
     const row = allocation.agents.rowAt(slot);
@@ -146,10 +146,10 @@ function refusalDifferences(state: MasterState, engine: Engine) {
       const name = `${client.frameworkId} in ${client.role} on ${row.id}`;
       const isCovered = engine.refusals.isCovered(slot, number);
       const isNoted = isCovered || engine.refusals.isAsked(slot, number);
-      if (isNoted !== refusals.of(client).length > 0) {
+      if (isNoted !== filters.of(client, slot).length > 0) {
         differences.push(`refusals of ${name} are ${isNoted ? "" : "not "}noted`);
       }
-      if (isCovered && free !== undefined && !refusals.keeps(client, free)) {
+      if (isCovered && free !== undefined && !filters.matching(client, slot, free)) {
         differences.push(`refusals of ${name} do not cover what is free`);
       }
     }

@@ -45,8 +45,9 @@ export function candidateFor(
   const { framework, role, agent } = request;
   const candidate = unansweredFor(state, request, withheld);
   if (typeof candidate === "string") return candidate;
-  const client = { frameworkId: framework.id, role, agentId: agent.id, number: agent.number };
-  if (state.refusals.keeps(client, candidate)) return "REFUSED";
+  const client = { frameworkId: framework.id, role };
+  if (state.filters.matching(client, state.allocation.slotOf(agent.id), candidate))
+    return "REFUSED";
   return allocationOf(state).isAtOfferCap(framework.id) ? "AT_OFFER_CAP" : candidate;
 }
 

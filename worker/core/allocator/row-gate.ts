@@ -68,10 +68,8 @@ export class RowGate implements Gate {
   }
 
   refuses(client: number, agent: number, given: Given): boolean {
-    const { framework, role } = this.#client(client);
-    const { id: agentId, number } = this.#agent(agent);
-    const asked = { frameworkId: framework.id, role, agentId, number };
-    return this.#turn.state.refusals.keeps(asked, this.#resources(agent, given));
+    const { filters } = this.#turn.state;
+    return filters.matching(this.#name(client), agent, this.#resources(agent, given)) !== undefined;
   }
 
   isAtCap(client: number, agent: number): boolean {

@@ -3,8 +3,8 @@
 import type { OfferId, StreamId } from "../../protocol/ids.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { unreachable } from "../../std/assert.ts";
-import { forgetAllFilters } from "../offer/filter.ts";
 import { withdrawOffers } from "../offer/offer.ts";
+import { dropAllFilters } from "../offer/refuse.ts";
 import {
   HEARTBEAT_INTERVAL_MS,
   OUTAGE_MS,
@@ -41,7 +41,7 @@ function disconnect(turn: Turn, framework: FrameworkRow): void {
   }
   const removeAtMs = turn.nowMs + framework.failoverTimeoutMs;
   deactivate(turn, framework, { state: "DISCONNECTED", sinceMs: turn.nowMs, removeAtMs });
-  forgetAllFilters(turn, framework.id);
+  dropAllFilters(turn, framework);
 }
 
 function recover(turn: Turn, framework: FrameworkRow): void {

@@ -11,15 +11,14 @@ import { common } from "../../resources/algebra.ts";
 import { pooled } from "../../resources/shared.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import { hasCapability } from "../facts/framework.ts";
+import type { Pool } from "../offer/offer.ts";
 import {
   addFilter,
-  addFilters,
-  forgetInverseFilters,
+  brakeInvalidAccept,
+  dropInverseFilters,
   liftFilters,
   refuseMs,
-} from "../offer/filter.ts";
-import type { Pool } from "../offer/offer.ts";
-import { brakeInvalidAccept, type RefusedOffer } from "../offer/refuse.ts";
+} from "../offer/refuse.ts";
 import { malformedOperation, performOperation, refuseOperation } from "../operation/perform.ts";
 import { count, countFor } from "../state/counters.ts";
 import type { AgentRow, FrameworkRow, OfferRow } from "../state/rows.ts";
@@ -153,7 +152,7 @@ export function takeOffers(
   const agent = first === undefined ? undefined : tables.agent.get(first.agentId);
   const failure = failures[0];
   if (failure !== undefined) {
-    brakeInvalidAccept(turn, offers);
+    for (const offer of offers) brakeInvalidAccept(turn, offer);
     return err(failure);
   }
   // Offers end with their agent, and an accepted offer is outstanding until now.
@@ -164,25 +163,23 @@ export function takeOffers(
 
 /** DECLINE ends the offers and filters their resources. Unknown and foreign ids are ignored. */
 export function decline(turn: Turn, framework: FrameworkRow, call: scheduler.CallDecline): void {
-  const offers: RefusedOffer[] = [];
+  const durationMs = refuseMs(call.filters);
   for (const { value: id } of call.offer_ids ?? []) {
     const offer = turn.state.tables.offer.get(id);
     if (offer === undefined || offer.frameworkId !== framework.id) continue;
     turn.state.tables.offer.delete(offer.id);
     countFor(turn, framework.id, "offers", "declined");
-    offers.push({ offer, refused: offer.resources });
+    addFilter(turn, offer, { refused: offer.resources, durationMs, cause: "DECLINED" });
   }
-  const durationMs = refuseMs(call.filters);
-  addFilters(turn, framework.id, offers, { cause: "DECLINED", durationMs });
 }
 
 /** Unsuppresses these roles (none = all) and lifts their filters, except the one-second brakes. */
 export function revive(turn: Turn, framework: FrameworkRow, named: readonly string[]): void {
   const roles = affectedRoles(framework, named);
   if (roles === undefined) return;
-  liftFilters(turn, framework.id, (role) => roles.includes(role));
+  liftFilters(turn, framework.id, roles);
   // Inverse offer filters have no role, so any REVIVE clears them all, as in Mesos.
-  forgetInverseFilters(turn, framework.id);
+  dropInverseFilters(turn, framework.id);
   const suppressedRoles = framework.suppressedRoles.filter((role) => !roles.includes(role));
   // Without filters or suppressed roles the framework has been offered everything that is free, so
   // no allocation is needed. A shared volume, though, can always be offered again.

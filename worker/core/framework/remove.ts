@@ -3,8 +3,8 @@
 import type { FrameworkId } from "../../protocol/ids.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import { endExecutors } from "../agent/executors.ts";
-import { forgetFilters } from "../offer/filter.ts";
 import { withdrawOffers } from "../offer/offer.ts";
+import { dropFilters } from "../offer/refuse.ts";
 import { endOperations } from "../operation/feedback.ts";
 import { enqueueCommand } from "../relay/commands.ts";
 import { COMPLETED_FRAMEWORKS_MAX } from "../state/constants.ts";
@@ -20,7 +20,7 @@ import { completeTask, forgetCompleted, ringOf, withStatus } from "../task/compl
 export function removeFramework(turn: Turn, framework: FrameworkRow): void {
   const { tables } = turn.state;
   withdrawOffers(turn, framework.id);
-  forgetFilters(turn, framework.id);
+  dropFilters(turn, framework.id, framework.roles);
   endTasks(turn, framework);
   endOperations(turn, framework);
   endExecutors(turn, framework);

@@ -11,8 +11,8 @@ import {
   rolesOf,
 } from "../facts/framework.ts";
 import { masterInfo } from "../facts/master-info.ts";
-import { forgetAllFilters, forgetFilters, liftFilters } from "../offer/filter.ts";
 import { rescindOffer, withdrawOffers } from "../offer/offer.ts";
+import { dropAllFilters, dropFilters, liftFilters } from "../offer/refuse.ts";
 import { resendOperations } from "../operation/feedback.ts";
 import { enqueueCommand } from "../relay/commands.ts";
 import { HEARTBEAT_INTERVAL_MS } from "../state/constants.ts";
@@ -102,7 +102,7 @@ function resubscribe(
     sendEvent(turn, known, errorEvent("Framework failed over"));
     turn.effects.push({ type: "CLOSE_STREAM", streamId: known.connection.streamId });
     tables.stream.delete(known.connection.streamId);
-    forgetAllFilters(turn, known.id);
+    dropAllFilters(turn, known);
   }
   withdrawOffers(turn, known.id);
   return replaceFacts(turn, known, call, {
@@ -153,8 +153,9 @@ export function replaceFacts(
     if (!roles.has(offer.role)) rescindOffer(turn, offer);
   }
   const unsuppressed = known.suppressedRoles.filter((role) => !now.suppressedRoles.includes(role));
-  forgetFilters(turn, known.id, (role) => !roles.has(role));
-  liftFilters(turn, known.id, (role) => unsuppressed.includes(role));
+  const left = known.roles.filter((role) => !roles.has(role));
+  dropFilters(turn, known.id, left);
+  liftFilters(turn, known.id, unsuppressed);
   // New capabilities or looser constraints may allow new offers for the same roles.
   state.allocation.queueAll();
   const framework = state.tables.framework.put(now);

@@ -10,7 +10,7 @@ import type { OfferId } from "../../protocol/ids.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { machineOf, unavailabilityMessage } from "../facts/agent.ts";
 import { holdsResources } from "../facts/task.ts";
-import { refuseMs } from "../offer/filter.ts";
+import { refuseMs } from "../offer/refuse.ts";
 import type {
   AgentRow,
   ExecutorRow,

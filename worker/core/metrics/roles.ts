@@ -23,7 +23,7 @@ export class RoleSums {
 
   constructor(state: MasterState) {
     const { framework, executor, offer, role } = state.tables;
-    this.#filters = filtersByRole(state);
+    this.#filters = state.filters.countByRole();
     this.#set = [...role.values()];
     for (const { name } of this.#set) this.#named(name);
     for (const { id, roles } of framework.values()) {
@@ -161,14 +161,6 @@ function withDescendants(own: ReadonlyMap<string, RoleAmounts>): ReadonlyMap<str
     }
   }
   return all;
-}
-
-function filtersByRole(state: MasterState): ReadonlyMap<string, number> {
-  const filters = new Map<string, number>();
-  for (const { role } of state.tables.filter.values()) {
-    filters.set(role, (filters.get(role) ?? 0) + 1);
-  }
-  return filters;
 }
 
 /** The largest fraction of any one resource that is allocated or offered to the role. */

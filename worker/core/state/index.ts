@@ -21,7 +21,6 @@ const dueMs: { readonly [T in TableName]?: (row: Rows[T]) => number | undefined 
   goneAgent: (row) => row.goneMs + AGENT_MEMORY_MS,
   stream: (row) => row.heartbeatDueMs,
   offer: (row) => row.timeoutAtMs,
-  filter: (row) => row.expiresAtMs,
   operation: (row) => row.resend?.dueMs,
   inverseAnswer: (row) => row.askAgainMs,
   subscriber: (row) => row.heartbeatDueMs,

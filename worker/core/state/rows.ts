@@ -127,8 +127,6 @@ export interface DrainConfig {
 
 export interface AgentRow extends Row {
   readonly id: AgentId;
-  /** What refusals name it by; another one when what is offered of it is no longer the same. */
-  readonly number: number;
   /** AgentInfo as wire JSON without id, host name and attributes; see `agentInfo(row)`. */
   readonly info: string;
   /** An AgentInfo with only the attributes, as wire JSON; absent if there are none. */
@@ -290,27 +288,10 @@ export interface RunKey {
   readonly run: number;
 }
 
-/**
- * What one call refused: until then the framework is not offered these (or fewer) resources of the
- * agents for the role.
- */
-export interface FilterRow extends Row {
-  readonly frameworkId: FrameworkId;
+/** A framework in one of its roles: what the allocator makes offers to. */
+export interface Client {
   readonly role: string;
-  /** Their numbers as a text, ascending: see `offer/refused.ts`. */
-  readonly agents: string;
-  /** What was refused, every amount once. */
-  readonly refused: readonly Resources[];
-  /** Which of `refused` it is of each agent in turn, as a text; absent: there is but one. */
-  readonly which?: string;
-  readonly cause: "DECLINED" | "LEFT_OVER" | "INVALID_ACCEPT" | "TIMED_OUT";
-  readonly createdMs: number;
-  readonly expiresAtMs: number;
-  /**
-   * True: nothing at all of the agents is offered until then (the framework declines faster than
-   * once a second).
-   */
-  readonly blocksAll: boolean;
+  readonly frameworkId: FrameworkId;
 }
 
 /** An operator's settings for a role. */
@@ -409,7 +390,6 @@ export interface Rows {
   operation: OperationRow;
   update: UpdateRow;
   command: CommandRow;
-  filter: FilterRow;
   role: RoleRow;
   audit: AuditRow;
   machine: MachineRow;
@@ -428,9 +408,6 @@ export type ColdTableName =
   /** A number followed by a Task as wire JSON: see `task/complete.ts`. */
   | "completedTask";
 
-/** A filter that does not outlive a restart and re-subscription is not worth a row. */
-export const FILTER_DURABLE_MS = 10_000;
-
 /** Whether a row is written to disk. */
 export const durable: { readonly [T in TableName]: (row: Rows[T]) => boolean } = {
   cluster: () => true,
@@ -447,7 +424,6 @@ export const durable: { readonly [T in TableName]: (row: Rows[T]) => boolean } =
   update: () => false,
   // `launchCommands` rebuilds launches from the task rows.
   command: ({ command }) => command.type !== "RUN_TASK" && command.type !== "RUN_TASK_GROUP",
-  filter: (row) => row.expiresAtMs - row.createdMs > FILTER_DURABLE_MS,
   role: () => true,
   audit: () => true,
   machine: () => true,

@@ -105,7 +105,6 @@ export function leanAgentRow(row: AgentRow, shared: SharedValues): AgentRow {
   return {
     seq: row.seq,
     id: row.id,
-    number: row.number,
     info: shared.text(row.info),
     attributes: row.attributes === undefined ? undefined : shared.text(row.attributes),
     hostname: row.hostname,

@@ -7,8 +7,8 @@ import type { AgentId, ClusterId, RelayId } from "../../protocol/ids.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { assert, defined } from "../../std/assert.ts";
 import type { Change } from "../../std/table.ts";
-import type { Refusals } from "../offer/refusals.ts";
 import type { ColdStore } from "./cold.ts";
+import type { Filters } from "./filters.ts";
 import type { Index } from "./index.ts";
 import type { LastOffers } from "./last-offers.ts";
 import type { Outflow } from "./outflow.ts";
@@ -26,7 +26,7 @@ export interface Allocator {
   held(agentId: AgentId): Resources;
   /** Undefined while more is held than the agent has: it shrank, or lost tasks came back. */
   free(agent: Rows["agent"]): Resources | undefined;
-  /** The small number that indexes the agent in arrays. */
+  /** The small number that indexes the agent in arrays. Undoing its removal restores it. */
   slotOf(agentId: AgentId): number;
   /** Queues every agent. Any number of calls in one turn cost one pass. */
   queueAll(): void;
@@ -40,7 +40,7 @@ export interface MasterState {
   readonly tables: Tables;
   readonly cold: ColdStore;
   readonly index: Index;
-  readonly refusals: Refusals;
+  readonly filters: Filters;
   readonly allocation: Allocator;
   readonly shared: SharedValues;
   readonly lastOffers: LastOffers;

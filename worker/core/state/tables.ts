@@ -25,7 +25,6 @@ export const keyOf: { readonly [T in TableName]: (row: Rows[T]) => string } = {
   operation: (row) => row.uuid,
   update: (row) => String(row.seq),
   command: (row) => String(row.seq),
-  filter: (row) => String(row.seq),
   offer: (row) => row.id,
   inverseOffer: (row) => row.id,
   inverseAnswer: (row) => inverseKey(row.frameworkId, row.agentId),

@@ -31,7 +31,6 @@ export const task = rows("task");
 export const executor = rows("executor");
 export const operation = rows("operation");
 export const command = rows("command");
-export const filter = rows("filter");
 export const role = rows("role");
 export const audit = rows("audit");
 export const machine = rows("machine");

@@ -20,7 +20,6 @@ import type { MasterStore } from "../life.ts";
 import { ALWAYS_FITTING_LENGTH, LongTexts } from "./long-texts.ts";
 import { pendingWrites, type RowWrites, type TextWrites } from "./pending-writes.ts";
 import * as schema from "./schema.ts";
-import { upgrades } from "./upgrade.ts";
 
 /** Tables of which `durable` marks no row have no place on disk. */
 const rowTables: { readonly [T in TableName]: Table | undefined } = {
@@ -37,7 +36,6 @@ const rowTables: { readonly [T in TableName]: Table | undefined } = {
   operation: schema.operation,
   update: undefined,
   command: schema.command,
-  filter: schema.filter,
   role: schema.role,
   audit: schema.audit,
   machine: schema.machine,
@@ -83,16 +81,7 @@ export class Store implements MasterStore {
     await migrate(drizzle(this.#storage), migrations);
   }
 
-  /** Every stored row, by table; those of earlier versions are brought up to date on disk first. */
   load(): StoredRows {
-    const stored = this.#loadAll();
-    const changes = upgrades(stored);
-    if (changes.length === 0) return stored;
-    this.save(changes, []);
-    return this.#loadAll();
-  }
-
-  #loadAll(): StoredRows {
     const rows: { [T in TableName]?: Row[] } = {};
     for (const [name, table] of Object.entries(rowTables) as [TableName, Table | undefined][]) {
       if (table !== undefined) rows[name] = this.#loadTable(table);

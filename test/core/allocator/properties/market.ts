@@ -144,8 +144,12 @@ export class Market {
         const offers = state.index.offersOfFramework(framework.id);
         const most = state.settings.maxOffersPerFramework ?? Number.POSITIVE_INFINITY;
         if (offers.filter((one) => !later.has(one)).length >= most) return false;
-        const client = { frameworkId: framework.id, role, agentId: offer.agentId };
-        return !state.refusals.keeps(client, offer.resources);
+        const client = { frameworkId: framework.id, role };
+        return !state.filters.matching(
+          client,
+          state.allocation.slotOf(offer.agentId),
+          offer.resources,
+        );
       };
       return {
         framework: this.world.nameOf(offer.frameworkId),

@@ -18,7 +18,7 @@ import { obstacleTo, type QuotaObstacle } from "../../../allocator/quota-obstacl
 import { agentInfo } from "../../../facts/agent.ts";
 import { hasCapability, offerConstraintsOf } from "../../../facts/framework.ts";
 import { constraintsOf, failing } from "../../../facts/offer-constraints.ts";
-import type { Refusal } from "../../../offer/refusals.ts";
+import type { FilterTerms } from "../../../state/filters.ts";
 import type { AgentRow, AgentStanding, FrameworkRow, OfferRow } from "../../../state/rows.ts";
 import type { MasterState } from "../../../state/state.ts";
 import { constraintText } from "./constraint-text.ts";
@@ -264,7 +264,7 @@ function obstacleFinding(
 
 const GUARANTEES_NAMED = 5;
 
-const CALLS: { readonly [C in Refusal["row"]["cause"]]: RefusingCall } = {
+const CALLS: { readonly [C in FilterTerms["cause"]]: RefusingCall } = {
   DECLINED: "DECLINE",
   LEFT_OVER: "ACCEPT",
   INVALID_ACCEPT: "INVALID_ACCEPT",
@@ -274,11 +274,13 @@ const CALLS: { readonly [C in Refusal["row"]["cause"]]: RefusingCall } = {
 function refused({ state, nowMs }: Scene, asker: Asker, request: CandidateRequest): Verdict {
   const { framework, role } = asker;
   const candidate = unansweredFor(state, request, nobody);
-  const client = { frameworkId: framework.id, role, agentId: request.agent.id };
+  const client = { frameworkId: framework.id, role };
   const refusal =
-    typeof candidate === "string" ? undefined : state.refusals.keeping(client, candidate);
+    typeof candidate === "string"
+      ? undefined
+      : state.filters.matching(client, state.allocation.slotOf(request.agent.id), candidate);
   if (refusal === undefined) return { reason: "AVAILABLE" };
-  const { cause, expiresAtMs, blocksAll } = refusal.row;
+  const { cause, expiresAtMs, blocksAll } = refusal.terms;
   const untilMs = Math.max(0, expiresAtMs - nowMs);
   const facts = { call: CALLS[cause], until_seconds: untilMs / 1_000 };
   return { reason: blocksAll ? "BRAKED" : "REFUSED", ...facts };
