@@ -207,12 +207,6 @@ const layers: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ],
 };
 
-/** Files and folders that still break the rules on layers and circles. Only ever shorten this. */
-const untangledLater = [
-  "worker/core/operator/rimrock/why/explain.ts",
-  "worker/core/allocator/engine/order-tree.ts",
-];
-
 const pureRooms: readonly Room[] = [
   "worker/std",
   "worker/protocol",
@@ -308,8 +302,7 @@ type Import = readonly [from: string, to: string];
 /** Includes type imports. Generated files mirror wire messages, which may refer to each other. */
 const imports: readonly Import[] = all
   .filter((file) => !file.path.startsWith("test/") && !isGenerated(file))
-  .flatMap((file) => importsOf(file).map((target) => [file.path, target] as const))
-  .filter(([from]) => !untangledLater.includes(from));
+  .flatMap((file) => importsOf(file).map((target) => [file.path, target] as const));
 
 function importsWithin(folder: string): Import[] {
   return imports.filter((ends) => ends.every((path) => path.startsWith(folder)));

@@ -22,7 +22,7 @@ export interface Workload {
 function offerAll(cycle: EngineCycle): number {
   const tookMs = cycle.askAll();
   cycle.takeBack({ isRefused: false });
-  cycle.forgetDirt();
+  cycle.clearQueue();
   return tookMs;
 }
 

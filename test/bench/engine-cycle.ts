@@ -3,11 +3,9 @@
  * offer rows: from the trigger to the complete list of who is given what, which can be taken back.
  */
 
+import { AgentQueue } from "../../worker/core/allocator/agent-queue.ts";
 import { allocationOf } from "../../worker/core/allocator/allocation.ts";
-import { Dirt } from "../../worker/core/allocator/dirt.ts";
-import type { Engine } from "../../worker/core/allocator/engine/engine.ts";
-import { type Gate, type Given, NO_END } from "../../worker/core/allocator/engine/gate.ts";
-import { defined } from "../../worker/std/assert.ts";
+import type { Engine, Grant, OfferMaker } from "../../worker/core/allocator/engine/engine.ts";
 import { prng } from "../../worker/std/prng.ts";
 import type { BenchCluster } from "./allocator-cluster.ts";
 
@@ -18,14 +16,16 @@ interface Decision {
   readonly thousandths: Float64Array;
 }
 
+const NO_END = { offers: Number.POSITIVE_INFINITY, work: Number.POSITIVE_INFINITY };
 const random = prng(1);
 
 export class EngineCycle {
   readonly #engine: Engine;
   readonly #allAgents: readonly number[];
-  readonly #dirt = new Dirt();
+  readonly #clientCount: number;
+  readonly #queue = new AgentQueue();
   /** Of each agent with nothing offered, to be put back. */
-  readonly #rest: Int32Array;
+  readonly #ranges: Int32Array;
   /** Columns of the list of decisions: it is complete, and does not cost an object for each. */
   #clients = new Int32Array(1_024);
   #agents = new Int32Array(1_024);
@@ -38,9 +38,10 @@ export class EngineCycle {
   #kinds = 4;
 
   constructor({ state }: BenchCluster) {
-    this.#engine = defined(allocationOf(state).engine(), "the policy has a tree");
+    this.#engine = allocationOf(state).engine();
+    this.#clientCount = state.tables.framework.size;
     this.#allAgents = [...allocationOf(state).agents.slots()];
-    this.#rest = this.#engine.agents.rest.slice();
+    this.#ranges = this.#engine.agents.ranges.slice();
   }
 
   get count(): number {
@@ -49,7 +50,7 @@ export class EngineCycle {
 
   /** Every agent is worth looking at: ms until the list is complete. */
   askAll(): number {
-    return this.#timed(() => this.#dirt.addAll(this.#allAgents));
+    return this.#timed(() => this.#queue.addAll(this.#allAgents));
   }
 
   /** One agent's offer ends: ms until it is offered again. */
@@ -59,7 +60,7 @@ export class EngineCycle {
     if (first === undefined) throw new Error("something is offered");
     const holder = this.#holders.get(first.agent) ?? first.client;
     this.#release({ ...first, client: holder });
-    const tookMs = this.#timed(() => this.#dirt.add(first.agent));
+    const tookMs = this.#timed(() => this.#queue.add(first.agent));
     this.#holders.set(first.agent, this.#clients[0] ?? 0);
     if (this.#count !== 1) throw new Error("what is freed is offered once");
     return tookMs;
@@ -67,7 +68,7 @@ export class EngineCycle {
 
   /** All that was given is taken back, and refused for long if `isRefused`. */
   takeBack({ isRefused }: { readonly isRefused: boolean }): void {
-    const { refusals } = this.#engine;
+    const { filters } = this.#engine;
     const thousandths = new Float64Array(this.#kinds);
     for (let at = 0; at < this.#count; at++) {
       const agent = this.#agents[at] ?? 0;
@@ -76,10 +77,10 @@ export class EngineCycle {
         thousandths[kind] = this.#thousandths[at * this.#kinds + kind] ?? 0;
       }
       this.#release({ client, agent, thousandths });
-      this.#dirt.add(agent);
+      this.#queue.add(agent);
       if (!isRefused) continue;
-      refusals.add(agent, client);
-      refusals.cover(agent, client);
+      filters.add(agent, client);
+      filters.cover(agent, client);
     }
   }
 
@@ -90,28 +91,28 @@ export class EngineCycle {
 
   /** Everybody refuses all of every agent, for long. */
   refuseAll(): void {
-    const { refusals, tree } = this.#engine;
+    const { filters } = this.#engine;
     for (const agent of this.#allAgents) {
-      for (let client = 0; client < tree.clientsEnd; client++) {
-        refusals.add(agent, client);
-        refusals.cover(agent, client);
+      for (let client = 0; client < this.#clientCount; client++) {
+        filters.add(agent, client);
+        filters.cover(agent, client);
       }
     }
   }
 
   /** Nobody refuses anything any more. */
   forgetRefusals(): void {
-    const { refusals, tree } = this.#engine;
+    const { filters } = this.#engine;
     for (const agent of this.#allAgents) {
-      for (let client = 0; client < tree.clientsEnd; client++) {
-        refusals.remove(agent, client, false);
+      for (let client = 0; client < this.#clientCount; client++) {
+        filters.remove(agent, client);
       }
     }
   }
 
   /** Agents of which something was taken back are not to be looked at. */
-  forgetDirt(): void {
-    this.#dirt.clear();
+  clearQueue(): void {
+    this.#queue.restore(new AgentQueue().marks());
   }
 
   *decisions(): Generator<Decision, void, undefined> {
@@ -119,33 +120,33 @@ export class EngineCycle {
   }
 
   #timed(trigger: () => void): number {
-    const gate = this.#gate();
+    const maker = this.#maker();
     const startMs = performance.now();
     this.#count = 0;
     trigger();
-    const agents = this.#dirt.take(this.#dirt.size, random);
-    this.#engine.decide({ agents, gate, random, budget: { ...NO_END } });
+    const agents = this.#queue.take(this.#queue.size, random);
+    this.#engine.decide({ agents, maker, random, budget: { ...NO_END } });
     return performance.now() - startMs;
   }
 
-  #gate(): Gate {
+  #maker(): OfferMaker {
     const unasked = (): never => {
       throw new Error("a benchmark's clients and agents are plain");
     };
     return {
-      admits: unasked,
-      isEnough: unasked,
-      refuses: unasked,
-      lookAtRows: unasked,
-      isAtCap: () => false,
-      passedOver: () => undefined,
-      offer: (client, agent, given) => this.#offer(client, agent, given),
+      allocateAgent: unasked,
+      offerByRules: unasked,
+      isFiltered: unasked,
+      waitForQuota: () => undefined,
+      offer: (client, agent, grant) => this.#offer(client, agent, grant),
     };
   }
 
-  #offer(client: number, agent: number, given: Given): void {
-    this.#note(client, agent, given.thousandths);
-    this.#engine.hold(client, agent, given);
+  #offer(client: number, agent: number, grant: Grant): boolean {
+    this.#note(client, agent, grant.thousandths);
+    this.#engine.transfer(client, agent, grant.thousandths, 1);
+    this.#engine.agents.ranges[agent] = 0;
+    return true;
   }
 
   #note(client: number, agent: number, thousandths: Float64Array): void {
@@ -180,7 +181,7 @@ export class EngineCycle {
   }
 
   #release({ client, agent, thousandths }: Decision): void {
-    const rest = this.#rest[agent] ?? 0;
-    this.#engine.release(client, agent, { thousandths, rest });
+    this.#engine.transfer(client, agent, thousandths, -1);
+    this.#engine.agents.ranges[agent] = this.#ranges[agent] ?? 0;
   }
 }

@@ -4,12 +4,12 @@
  */
 import { expect, test } from "vitest";
 import { allocationOf } from "../../worker/core/allocator/allocation.ts";
-import { auditAllocation } from "../../worker/core/allocator/audit.ts";
 import type { RimrockFacts } from "../../worker/core/operator/rimrock/reads.ts";
 import { questions } from "../../worker/core/questions.ts";
 import type { MasterState } from "../../worker/core/state/state.ts";
 import type * as own from "../../worker/protocol/rimrock/operator.ts";
 import { type Prng, prng } from "../../worker/std/prng.ts";
+import { auditAllocation } from "../support/audit-allocation.ts";
 import { demandsCoverage, seeds } from "../support/search.ts";
 import { happen } from "./allocator/happenings.ts";
 import { History } from "./allocator/history.ts";
@@ -48,15 +48,10 @@ test.each(["drf", "priority", "random"])("the policy %s", { timeout: 600_000 }, 
 function kept(state: MasterState): unknown {
   const { tables, lastOffers, next, index, startedMs } = state;
   const allocation = allocationOf(state);
-  const { dirty, caps, quota, idle, turns } = allocation.marks();
   return {
     offers: tables.offer.rows(),
     agents: tables.agent.rows().map((row) => [row, allocation.held(row.id), allocation.free(row)]),
-    dirty,
-    caps: [...caps],
-    quota,
-    idle: idle.map(({ frameworkId, role }) => `${frameworkId}/${role}`).sort(),
-    turns: turns && [...turns].sort(),
+    allocation: allocation.marks(),
     lastOffers: lastOffers.marks(),
     next: [...next],
     dueMs: index.due.nextDueMs(),

@@ -1,5 +1,5 @@
 /** The in-memory control plane with the simulator's faults, checks, trace and audit. */
-import { auditAllocation } from "../../worker/core/allocator/audit.ts";
+
 import { overcommitted } from "../../worker/core/invariants.ts";
 import type { Outcome } from "../../worker/core/master.ts";
 import type { Input } from "../../worker/core/state/input.ts";
@@ -7,6 +7,7 @@ import type { MasterState } from "../../worker/core/state/state.ts";
 import { brokenRestart, brokenRule, unequalDisk } from "../control-plane/checks.ts";
 import { ControlPlane } from "../control-plane/control-plane.ts";
 import type { StoreFaults } from "../control-plane/store.ts";
+import { auditAllocation } from "../support/audit-allocation.ts";
 import { effectText } from "../support/effects-text.ts";
 import { OperatorReader } from "../support/operator-reader.ts";
 import { inputText, relayInputText } from "./input-text.ts";

@@ -4,7 +4,6 @@
  * plane, but without its streams, relays and timers, which would supply inputs of their own.
  */
 import { expect } from "vitest";
-import { auditAllocation } from "../../worker/core/allocator/audit.ts";
 import { overcommitted } from "../../worker/core/invariants.ts";
 import { nextDueMs, type Outcome } from "../../worker/core/master.ts";
 import type { Counters } from "../../worker/core/state/counters.ts";
@@ -15,6 +14,7 @@ import { Life, type LifePorts } from "../../worker/durable/life.ts";
 import { systemRuntime } from "../../worker/runtime.ts";
 import { brokenRule } from "../control-plane/checks.ts";
 import { MemoryStore } from "../control-plane/store.ts";
+import { auditAllocation } from "./audit-allocation.ts";
 
 export class MasterHost {
   readonly #store = new MemoryStore();

@@ -103,7 +103,7 @@ function* checkOffers(state: MasterState): Generator<Violation> {
     const framework = state.tables.framework.get(offer.frameworkId);
     const agent = state.tables.agent.get(offer.agentId);
     if (framework?.connection.state !== "CONNECTED" || !framework.roles.includes(offer.role)) {
-      yield { invariant: 2, fact: `offer ${offer.id} is with nobody who wants it` };
+      yield { invariant: 2, fact: `offer ${offer.id} has no connected framework in its role` };
     }
     if (agent?.connection.state !== "CONNECTED") {
       yield { invariant: 2, fact: `offer ${offer.id} is of an agent that is away` };

@@ -1,10 +1,8 @@
 /**
- * Steps on approval: carries out inputs, shows what would come of them, and puts everything back.
+ * Runs inputs on the live state, lets the caller inspect the result, and undoes everything.
  *
- * Rows are put back by their Changes in reverse order; cold texts were only in the overlay; numbers
- * taken from counters are given back, because nobody has seen them; what is kept beside the rows
- * (agents that wait, whose turn it was, when offers were made) is put back from marks. Effects go
- * nowhere: they are the shell's to perform, and it is not told of them.
+ * Rows are restored from their Changes, and other state from marks taken beforehand. Effects and
+ * cold texts never reach the shell, so the numbers taken from counters can be reused.
  */
 
 import { allocationOf } from "./allocator/allocation.ts";
@@ -23,11 +21,11 @@ export function whatIf<T>(
   return rehearse(state, stamp, (play) => inspect(play(input)));
 }
 
-/** Carries out one input more, after those before it, at the same moment. */
+/** Runs one more input, at the same time stamp. */
 export type Play = (input: Input) => Outcome;
 
 /**
- * As many steps as `work` plays; what it returns must not refer to the state. Throws `Unfinished`
+ * Undoes all steps that `work` plays. Its result must not refer to the state. Throws `Unfinished`
  * when a step throws: the state is then half changed, and must be dropped.
  */
 export function rehearse<T>(
@@ -58,7 +56,7 @@ export function rehearse<T>(
   return seen;
 }
 
-/** The state is half changed: whoever holds it reads it again from its rows. */
+/** The state is half changed: the host must load it again. */
 export class Unfinished extends Error {
   override readonly name = "Unfinished";
 }

@@ -2,8 +2,10 @@
  * WHY in words: of every reason what it is, and what would have to change, with the call or the
  * command that changes it.
  */
+
+import type { RefusingCall } from "../core/allocator/rules.ts";
 import type { WhatIfFacts } from "../core/operator/rimrock/what-if/what-if.ts";
-import type { Explained, Finding, RefusingCall } from "../core/operator/rimrock/why/finding.ts";
+import type { Explained, Finding } from "../core/operator/rimrock/why/finding.ts";
 import type { WhyFacts } from "../core/operator/rimrock/why/why.ts";
 import type * as own from "../protocol/rimrock/operator.ts";
 import { unreachable } from "../std/assert.ts";

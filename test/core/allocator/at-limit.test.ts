@@ -17,7 +17,7 @@ function subscription(name: string, sets: readonly Readonly<Record<string, numbe
   return `subscribe ${name} ${JSON.stringify({ framework_info })}`;
 }
 
-test("who takes a disk alone is offered it, though its role has no CPU and no memory left", () => {
+test("a client that takes a disk alone is offered it, though its role has no CPU and no memory left", () => {
   const world = after(World, quota("eng", { limits: { cpus: 0, mem: 0 } }));
   say(world, "framework f1 --roles=eng");
   say(world, "agent a1 cpus=4 mem=1024 disk=500");
@@ -26,7 +26,7 @@ test("who takes a disk alone is offered it, though its role has no CPU and no me
   expect([offered(world, "f2", { kind: "disk" }), offered(world, "f2")]).toEqual([500, 0]);
 });
 
-test("who takes anything is offered the ports, but not a port-less nothing", () => {
+test("a client that takes anything is offered the ports, but not a port-less nothing", () => {
   const world = after(World, quota("eng", { limits: { cpus: 0, mem: 0 } }), subscription("f1", []));
   say(world, "agent a1 cpus=4 mem=1024");
   expect(world.host.state.tables.offer.size).toBe(0);
@@ -89,7 +89,7 @@ test("a mounted disk is offered whole or not at all, any other in part", () => {
   expect(mounted(1_500)).toEqual([1_000, 500]);
 });
 
-test("who refused a disk is offered the mounted one that others leave of the same kind", () => {
+test("a client that refused a disk is offered the mounted one that others leave of the same kind", () => {
   // Guaranteed either disk, and allowed no more than one of them.
   const world = after(
     World,

@@ -33,7 +33,7 @@ function pass(world: World, ms: number, each: (atMs: number) => void): void {
   }
 }
 
-test("who declines everything with refuse_seconds 0 makes at most two calls a second and agent", () => {
+test("a client that declines everything with refuse_seconds 0 makes at most two calls a second and agent", () => {
   const world = new World();
   run(world, "framework picky --roles=a");
   run(world, "agent a1 cpus=4 mem=1024");

@@ -28,7 +28,7 @@ function fill(world: World, demands: Readonly<Record<string, Demand>>): Record<s
 }
 
 /**
- * Who launches leaves the rest to others for a second, though he may still be the one with the
+ * Who launches leaves the rest to others for a second, though it may still be the one with the
  * smallest share. So nobody is offered it until that second is over.
  */
 function passOneSecond(world: World): void {

@@ -6,7 +6,7 @@
 import { allocationOf } from "../../../worker/core/allocator/allocation.ts";
 import { loadState } from "../../../worker/core/load.ts";
 import { nextDueMs, step } from "../../../worker/core/master.ts";
-import type { Input } from "../../../worker/core/state/input.ts";
+import type { Input, StampedInput } from "../../../worker/core/state/input.ts";
 import { defaultSettings } from "../../../worker/core/state/settings.ts";
 import type { MasterState } from "../../../worker/core/state/state.ts";
 import type { AgentId } from "../../../worker/protocol/ids.ts";
@@ -32,6 +32,7 @@ export class History {
   readonly #settings: typeof defaultSettings;
   state: MasterState;
   nowMs = 1_000_000;
+  beforeStep: ((stamped: StampedInput) => void) | undefined;
   #turn = 0;
   #turns = new Turns();
   /** Of this turn, as far as it has come. */
@@ -57,11 +58,12 @@ export class History {
 
   apply(input: Input): Decision {
     this.#turn++;
+    const seed = (this.#seed * 1_000_003 + this.#turn) | 0;
+    const stamp = { turn: this.#turn, nowMs: this.nowMs, seed, principal: {} };
+    this.beforeStep?.({ ...stamp, input });
     this.#before = undefined;
     this.#made = [];
     this.#expected = [];
-    const seed = (this.#seed * 1_000_003 + this.#turn) | 0;
-    const stamp = { turn: this.#turn, nowMs: this.nowMs, seed, principal: {} };
     this.disk.write(step(this.state, { ...stamp, input }));
     return { input, ...this.#compare() };
   }
@@ -76,12 +78,13 @@ export class History {
   #load(): MasterState {
     const state = loadState(this.disk.rows(), { cold: this.disk.cold, settings: this.#settings });
     const allocation = allocationOf(state);
-    const takeDirty = allocation.takeDirty.bind(allocation);
-    allocation.takeDirty = (count, random) => {
+    const takeAgents = allocation.takeAgents.bind(allocation);
+    allocation.takeAgents = (count, random) => {
       this.#compareBatch();
-      const agentIds = takeDirty(count, random);
+      const slots = takeAgents(count, random);
+      const agentIds = slots.map((slot) => allocation.agents.rowAt(slot).id);
       this.#before = { snapshot: snapshotOf(state), agentIds };
-      return agentIds;
+      return slots;
     };
     return state;
   }

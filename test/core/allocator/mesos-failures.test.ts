@@ -217,7 +217,7 @@ test("MESOS-7197: a task that wants less than a thousandth of a CPU does no harm
   expect(offered(world, "f1")).toBe(1);
 });
 
-test("MESOS-5279, 6308, 7566: who comes twice is there once, and goes once", () => {
+test("MESOS-5279, 6308, 7566: a client that comes twice is there once, and goes once", () => {
   const world = after(World, "framework f1 --roles=a,b", "agent a1 cpus=4 mem=1024");
   for (const line of ["framework f1 --roles=b,a", "repeat a1", "revive f1", "revive f1 a"]) {
     say(world, line);

@@ -58,7 +58,7 @@ test("MESOS-8339: what a role has reserved beyond its guarantee is not what anot
   expect(offered(world, "f1")).toBe(1);
 });
 
-test("MESOS-8352: who is offered his guarantee gets no more of it than leaves others theirs", () => {
+test("MESOS-8352: a client that is offered its guarantee gets no more of it than leaves others theirs", () => {
   const world = after(World, quota("a", { guarantees: { cpus: 1 } }));
   say(world, quota("b", { guarantees: { cpus: 3, mem: 512 } }));
   for (const name of ["f1 --roles=a", "f2 --roles=b"]) say(world, `framework ${name}`);

@@ -26,7 +26,7 @@ test.each<[string, Resources, boolean]>([
   expect(isAllocatable(framework(), "web", resources)).toBe(expected);
 });
 
-test("who takes anything is offered the smallest thing, but not nothing at all", () => {
+test("a client that takes anything is offered the smallest thing, but not nothing at all", () => {
   const modest = framework({ role: "web", anyOf: [] });
   expect(isAllocatable(modest, "web", [scalar("disk", 1)])).toBe(true);
   expect(isAllocatable(modest, "web", [])).toBe(false);

@@ -1,20 +1,21 @@
 /** No framework has more offers in hand than its cap, and what waits for it comes when it may. */
 import { expect, test } from "vitest";
+import { AgentQueue } from "../../../worker/core/allocator/agent-queue.ts";
 import { allocationOf } from "../../../worker/core/allocator/allocation.ts";
-import { OfferCaps } from "../../../worker/core/allocator/offer-caps.ts";
 import { whatIf } from "../../../worker/core/what-if.ts";
-import type { AgentId, FrameworkId } from "../../../worker/protocol/ids.ts";
+import type { FrameworkId } from "../../../worker/protocol/ids.ts";
+import { prng } from "../../../worker/std/prng.ts";
 import { World } from "../../scenarios/world.ts";
 import { inHand, say } from "./words.ts";
 
 const f1 = "f1" as FrameworkId;
-const agent = (n: number): AgentId => `a${n}` as AgentId;
+const woke = (queue: AgentQueue) => queue.take(10_000, prng(1)).toSorted((a, b) => a - b);
 
 /** f1 has `most` offers, and so many agents wait for it. */
-function full(most: number, waiting: number): OfferCaps {
-  const caps = new OfferCaps(most);
-  for (let n = 0; n < most; n++) caps.began(f1);
-  for (let n = 0; n < waiting; n++) caps.passedOver(f1, agent(n));
+function full(most: number, waiting: number): AgentQueue {
+  const caps = new AgentQueue(most);
+  for (let n = 0; n < most; n++) caps.countOffer(f1, 1);
+  for (let n = 0; n < waiting; n++) caps.waitForCap(f1, n);
   return caps;
 }
 
@@ -26,41 +27,41 @@ function cluster(agents: number): World {
   return world;
 }
 
-test("at its cap a framework is woken for by nobody", () => {
+test("no agent wakes for a framework at its cap", () => {
   const caps = full(2, 5);
-  expect([caps.isAtCap(f1), caps.isDue(), caps.takeDue()]).toEqual([true, false, []]);
+  expect([caps.isAtCap(f1), caps.hasWork(), woke(caps)]).toEqual([true, false, []]);
 });
 
 test("as many agents as it may have offers of are woken, and more when these were not it", () => {
   const caps = full(2, 20);
-  caps.ended(f1);
-  expect(caps.takeDue()).toEqual([agent(0)]);
-  expect(caps.takeDue()).toEqual([agent(1), agent(2)]);
-  expect(caps.takeDue()).toHaveLength(4);
-  caps.began(f1);
-  caps.passedOver(f1, agent(3));
-  caps.ended(f1);
-  expect(caps.takeDue()).toHaveLength(1);
+  caps.countOffer(f1, -1);
+  expect(woke(caps)).toEqual([0]);
+  expect(woke(caps)).toEqual([1, 2]);
+  expect(woke(caps)).toHaveLength(4);
+  caps.countOffer(f1, 1);
+  caps.waitForCap(f1, 3);
+  caps.countOffer(f1, -1);
+  expect(woke(caps)).toHaveLength(1);
 });
 
 test("every agent that waits is woken in the end, and then nothing is due", () => {
   const caps = full(1, 2_000);
-  caps.ended(f1);
-  const woken = new Set<AgentId>();
+  caps.countOffer(f1, -1);
+  const woken = new Set<number>();
   let times = 0;
-  for (; caps.isDue(); times++) for (const id of caps.takeDue()) woken.add(id);
+  for (; caps.hasWork(); times++) for (const id of woke(caps)) woken.add(id);
   expect(woken.size).toBe(2_000);
   expect(times).toBeLessThan(15);
 });
 
 test("an agent that is gone and a framework that is gone are waited for no more", () => {
   const caps = full(1, 2);
-  caps.ended(f1);
-  caps.forgetAgent(agent(0));
-  expect(caps.takeDue()).toEqual([agent(1)]);
-  caps.passedOver(f1, agent(1));
+  caps.countOffer(f1, -1);
+  caps.remove(0);
+  expect(woke(caps)).toEqual([1]);
+  caps.waitForCap(f1, 1);
   caps.forgetFramework(f1);
-  expect(caps.isDue()).toBe(false);
+  expect(caps.hasWork()).toBe(false);
 });
 
 test("without a cap a framework is offered everything at once", () => {
@@ -111,15 +112,17 @@ test("a step on approval leaves what waits as it was", () => {
   } as const;
   const streamId = world.frameworks.get("f1")?.streamId;
   const input = { type: "SCHEDULER_CALL", streamId, call } as const;
-  const before = [...allocationOf(state).capMarks().values()].map(({ agents }) => [...agents]);
+  const before = [...allocationOf(state).queue.marks().capped.values()].map(({ agents }) => [
+    ...agents,
+  ]);
   whatIf(state, { turn: 99, nowMs, seed: 1, principal: {}, input }, () => undefined);
-  expect([...allocationOf(state).capMarks().values()].map(({ agents }) => [...agents])).toEqual(
-    before,
-  );
+  expect(
+    [...allocationOf(state).queue.marks().capped.values()].map(({ agents }) => [...agents]),
+  ).toEqual(before);
   expect(before.flat()).toHaveLength(2);
 });
 
-test("who lets an offer lie until it is taken back is not offered the same at once", () => {
+test("a client that lets an offer lie until it is taken back is not offered the same at once", () => {
   const world = new World({ offerTimeoutMs: 30_000 });
   for (const line of ["framework f1 --roles=web", "agent a1 cpus=4 mem=64"]) say(world, line);
   say(world, "tick 30secs");

@@ -1,9 +1,10 @@
 /** Limits and guarantees under random use, and what quota costs who has none. */
 import { expect, test } from "vitest";
+import { AgentQueue } from "../../../worker/core/allocator/agent-queue.ts";
+import { AgentTable } from "../../../worker/core/allocator/agent-table.ts";
 import { allocationOf } from "../../../worker/core/allocator/allocation.ts";
 import { QuotaLedger } from "../../../worker/core/allocator/quota.ts";
 import { consumptionOf } from "../../../worker/core/facts/role.ts";
-import type { AgentId } from "../../../worker/protocol/ids.ts";
 import { meteredIn, quantityOf } from "../../../worker/resources/quantities.ts";
 import { type Prng, prng } from "../../../worker/std/prng.ts";
 import { commands } from "../../scenarios/commands.ts";
@@ -132,35 +133,43 @@ test("without a quota the allocator keeps no books", () => {
   expect(allocationOf(world.host.state).quota()).toBe(undefined);
 });
 
-test("agents that were passed over are looked at when something was freed, once a second at most", () => {
-  const ledger = new QuotaLedger([]);
-  const agentId = "a1" as AgentId;
-  ledger.passedOver(agentId);
-  expect([ledger.wakeAtMs(), ledger.takePassedOver(4_000)]).toEqual([undefined, []]);
-  ledger.noteFreed();
-  expect(ledger.takePassedOver(5_000)).toEqual([agentId]);
-  ledger.passedOver(agentId);
-  ledger.noteFreed();
-  expect([ledger.wakeAtMs(), ledger.takePassedOver(5_999)]).toEqual([6_000, []]);
-  expect(ledger.takePassedOver(6_000)).toEqual([agentId]);
-  expect(ledger.wakeAtMs()).toBe(undefined);
+function woken(queue: AgentQueue, nowMs: number): readonly number[] {
+  queue.wakeWithheld(nowMs);
+  return queue.take(10, prng(1));
+}
+
+test("withheld agents wake when resources are freed, once a second at most", () => {
+  const queue = new AgentQueue();
+  const agent = 1;
+  queue.waitForQuota(agent);
+  expect([queue.wakeAtMs(), woken(queue, 4_000)]).toEqual([undefined, []]);
+  queue.noteFreed();
+  expect(woken(queue, 5_000)).toEqual([agent]);
+  queue.waitForQuota(agent);
+  queue.noteFreed();
+  expect([queue.wakeAtMs(), woken(queue, 5_999)]).toEqual([6_000, []]);
+  expect(woken(queue, 6_000)).toEqual([agent]);
+  expect(queue.wakeAtMs()).toBe(undefined);
 });
 
-test("what was freed before anybody was passed over wakes nobody", () => {
-  const ledger = new QuotaLedger([]);
-  ledger.noteFreed();
-  expect(ledger.takePassedOver(5_000)).toEqual([]);
-  ledger.passedOver("a1" as AgentId);
-  expect(ledger.wakeAtMs()).toBe(undefined);
+test("resources freed before an agent is withheld do not wake it", () => {
+  const queue = new AgentQueue();
+  queue.noteFreed();
+  expect(woken(queue, 5_000)).toEqual([]);
+  queue.waitForQuota(1);
+  expect(queue.wakeAtMs()).toBe(undefined);
 });
 
 test("a role lacks its guarantee until it has it, and again when it has given some back", () => {
   const web = { guarantees: { cpus: 1_000 }, limits: {} };
-  const ledger = new QuotaLedger([{ seq: 1, name: "web", quota: web }]);
+  const ledger = new QuotaLedger(
+    [{ seq: 1, name: "web", quota: web }],
+    new AgentTable({}, () => []),
+  );
   const cpus = [{ name: "cpus", reservations: [], kind: "SCALAR", thousandths: 1_000 }] as const;
   expect([ledger.hasUnmetGuarantees(), ledger.lacksGuarantee("web/api")]).toEqual([true, true]);
-  ledger.held("web/api", cpus, 1);
+  ledger.countHeld("web/api", cpus, 1);
   expect([ledger.hasUnmetGuarantees(), ledger.lacksGuarantee("web/api")]).toEqual([false, false]);
-  ledger.held("web/api", cpus, -1);
+  ledger.countHeld("web/api", cpus, -1);
   expect([ledger.hasUnmetGuarantees(), ledger.lacksGuarantee("web/api")]).toEqual([true, true]);
 });

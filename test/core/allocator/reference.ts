@@ -97,7 +97,7 @@ const ENDED: readonly string[] = [
 export type Order = (books: Snapshot, turns: Turns, agentId: string) => ReturnType<typeof inOrder>;
 
 /**
- * One cycle over these agents, in this order. First everybody is offered what he is guaranteed and
+ * One cycle over these agents, in this order. First everybody is offered what it is guaranteed and
  * lacks, then the rest is given away. `turns` is told of every offer.
  */
 export function allocateByHand(

@@ -3,8 +3,8 @@
  * policy `random`, offers that the reference can give in some order of the clients.
  */
 import { expect, test } from "vitest";
-import { auditAllocation } from "../../../worker/core/allocator/audit.ts";
 import { prng } from "../../../worker/std/prng.ts";
+import { auditAllocation } from "../../support/audit-allocation.ts";
 import { seeds } from "../../support/search.ts";
 import { happen } from "./happenings.ts";
 import { History, isSame } from "./history.ts";

@@ -66,7 +66,7 @@ test("in a later cycle the volume is there for others as well", () => {
   expect(holders(world)).toEqual(["f1", "f2"]);
 });
 
-test("REVIVE brings another copy also to who has refused nothing", () => {
+test("REVIVE brings another copy also to a client that has refused nothing", () => {
   const world = cluster();
   for (const name of ["f1", "f2"]) subscribe(world, name);
   for (const name of ["f1", "f2"]) say(world, `revive ${name}`);

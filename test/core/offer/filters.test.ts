@@ -1,10 +1,10 @@
 /** Offer filters: what they share, when they end, and what becomes of them with their agents. */
 import { expect, test } from "vitest";
-import { auditAllocation } from "../../../worker/core/allocator/audit.ts";
 import { rehearse, whatIf } from "../../../worker/core/what-if.ts";
 import type { AgentId } from "../../../worker/protocol/ids.ts";
 import { quantitiesOf } from "../../../worker/resources/quantities.ts";
 import { World } from "../../scenarios/world.ts";
+import { auditAllocation } from "../../support/audit-allocation.ts";
 import { filtersIn } from "../allocator/reference.ts";
 import { after, filterCount, inHand, offered, say } from "../allocator/words.ts";
 

@@ -68,7 +68,7 @@ function offer(id: string, resources: OfferRow["resources"], role = "web"): Offe
   };
 }
 
-test("a framework of one role is told nothing of allocation, one of several roles is", () => {
+test("only a multi-role framework gets allocation info", () => {
   const resources = resourcesOf("cpus:1");
   const plain = offerMessage(offer("O1", resources), framework(), agent);
   expect(plain.allocation_info).toBeUndefined();
@@ -88,7 +88,7 @@ test("a framework of one role is told nothing of allocation, one of several role
   });
 });
 
-test("reservations are a stack only for those who know of refinement", () => {
+test("reservations are a stack only for frameworks that support refinement", () => {
   const resources = resourcesOf("cpus(web):1");
   const old = offerMessage(offer("O1", resources), framework(), agent).resources?.[0];
   expect([old?.role, old?.reservations]).toEqual(["web", undefined]);
@@ -118,7 +118,7 @@ test("the same resources of the same agent are written once, others anew", () =>
   ]);
 });
 
-test("many roles at one agent are all told right", () => {
+test("many roles at one agent all get the right message", () => {
   const multi = framework("MULTI_ROLE");
   const resources = resourcesOf("cpus:1");
   for (let round = 0; round < 2; round++) {

@@ -2,18 +2,12 @@
  * A policy with short names for what it is told: clients are "role:framework", quantities whole
  * units.
  */
-import type {
-  Client,
-  Policy,
-  PolicyState,
-  RoleSettings,
-} from "../../../worker/core/allocator/policy.ts";
-import type { AgentId, FrameworkId } from "../../../worker/protocol/ids.ts";
+import type { Policy, RoleSettings } from "../../../worker/core/allocator/policy.ts";
+import { Sorter } from "../../../worker/core/allocator/sorter/sorter.ts";
+import type { Client } from "../../../worker/core/state/rows.ts";
+import type { FrameworkId } from "../../../worker/protocol/ids.ts";
 import type { Quantities } from "../../../worker/resources/resource.ts";
 import { prng } from "../../../worker/std/prng.ts";
-
-// Branded strings are made where ids are made; in tests that is here.
-export const agentId = "S0" as AgentId;
 
 /** "eng/web:f1" → the client of framework f1 in role eng/web. */
 export function client(text: string): Client {
@@ -22,20 +16,23 @@ export function client(text: string): Client {
 }
 
 export class Cluster {
-  readonly state: PolicyState;
+  readonly state: Sorter;
 
   constructor(policy: Policy, total: Record<string, number> = { cpus: 100, mem: 100 }) {
-    this.state = policy.create();
+    this.state = new Sorter(policy);
     this.state.setTotal(thousandths(total));
   }
 
   add(...clients: readonly string[]): this {
-    for (const text of clients) this.state.add(client(text));
+    for (const text of clients) {
+      this.state.add(client(text));
+      this.state.activate(client(text));
+    }
     return this;
   }
 
   remove(text: string): this {
-    this.state.remove(client(text));
+    this.state.remove(this.state.slotOf(client(text)));
     return this;
   }
 
@@ -44,22 +41,16 @@ export class Cluster {
     return this;
   }
 
-  give(text: string, quantities: Record<string, number>): this {
-    this.state.allocated({
-      client: client(text),
-      agentId,
-      quantities: thousandths(quantities),
-    });
+  give(text: string, quantities: Record<string, number>, sign = 1): this {
+    const slot = this.state.slotOf(client(text));
+    for (const [name, amount] of Object.entries(thousandths(quantities))) {
+      this.state.addAmount(slot, name, sign * amount);
+    }
     return this;
   }
 
   take(text: string, quantities: Record<string, number>): this {
-    this.state.unallocated({
-      client: client(text),
-      agentId,
-      quantities: thousandths(quantities),
-    });
-    return this;
+    return this.give(text, quantities, -1);
   }
 
   turn(text: string): this {

@@ -100,7 +100,7 @@ describe.each([...Object.entries(policies), ...Object.entries(own)])(
   (_name, policy) => {
     const history = fc.array(event, { maxLength: 60 });
 
-    test("gives every active client exactly once, and nobody else", () => {
+    test("gives every active client exactly once, and no other", () => {
       fc.assert(
         fc.property(history, fc.nat(), (events, seed) => {
           const { cluster, book } = play(policy, events);
@@ -121,7 +121,7 @@ describe.each([...Object.entries(policies), ...Object.entries(own)])(
       );
     });
 
-    test("gives the same order in whatever order it was told", () => {
+    test("gives the same order however the clients were added", () => {
       fc.assert(
         fc.property(fc.shuffledSubarray([...ALL]), fc.nat(), (told, seed) => {
           const build = (clients: readonly string[], roleFirst: boolean): Cluster => {

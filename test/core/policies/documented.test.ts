@@ -19,7 +19,7 @@ test("the page names every policy that there is", () => {
   for (const name of Object.keys(policies)) expect(page).toContain(`| \`${name}\``);
 });
 
-test("by memory, who has the least of it by his weight comes first, whatever else he has", () => {
+test("by memory, a client that has the least of it by its weight comes first, whatever else it has", () => {
   const cluster = new Cluster(memory).add("a:f1", "b:f2", "c:f3").role("c", { weight: 4 });
   cluster.give("a:f1", { cpus: 50, mem: 1 });
   cluster.give("b:f2", { cpus: 1, mem: 2 });

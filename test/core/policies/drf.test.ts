@@ -56,7 +56,7 @@ describe("shares", () => {
     expect(cluster.order()).toEqual(["a:f", "b:f"]);
   });
 
-  test("a kind that the total does not have counts for nobody", () => {
+  test("a kind that the total does not have counts for no share", () => {
     const cluster = new Cluster(drf, { cpus: 10 }).add("a:f", "b:f");
     cluster.give("a:f", { gpus: 8 }).give("b:f", { cpus: 1 });
     expect(cluster.order()).toEqual(["a:f", "b:f"]);

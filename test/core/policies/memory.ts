@@ -1,5 +1,5 @@
 /**
- * Fair shares of memory alone: for a cluster in which memory is what everybody waits for. At every
+ * Fair shares of memory alone: for a cluster in which memory is the scarce resource. At every
  * level of the tree, the sibling that has the least of it by its weight comes first.
  */
 

@@ -9,7 +9,7 @@ test("a role of higher priority comes first, whatever it has already", () => {
   expect(cluster.order()).toEqual(["high:f2", "high:f1", "other:f4", "low:f3"]);
 });
 
-test("a role of negative priority comes after those that nobody gave one", () => {
+test("a role of negative priority comes after roles without a priority", () => {
   const cluster = new Cluster(priority).role("batch", { priority: -1 }).add("batch:f1", "web:f2");
   expect(cluster.give("web:f2", { cpus: 90 }).order()).toEqual(["web:f2", "batch:f1"]);
 });
@@ -30,7 +30,7 @@ test("a priority counts among siblings only, and a role's own frameworks have th
   expect(cluster.order()).toEqual(["b:f4", "a/top:f1", "a:f2", "a/last:f3"]);
 });
 
-test("a role of higher priority without anybody who wants offers holds nobody up", () => {
+test("a role of higher priority without an active client blocks no other role", () => {
   const cluster = new Cluster(priority).role("high", { priority: 1 }).add("high:f1", "low:f2");
   cluster.give("high:f1", { cpus: 1 });
   cluster.state.deactivate(client("high:f1"));

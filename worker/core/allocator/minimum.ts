@@ -1,4 +1,4 @@
-/** Whether there is enough in it to make an offer of it (http-semantics 12.3, `allocatable`). */
+/** Whether resources are worth an offer (http-semantics 12.3, `allocatable`). */
 
 import { isEmpty } from "../../resources/algebra.ts";
 import type { Resource, Resources } from "../../resources/resource.ts";
@@ -6,15 +6,22 @@ import { unreachable } from "../../std/assert.ts";
 import type { FrameworkRow, OfferMinimum } from "../state/rows.ts";
 
 /** Mesos' default `min_allocatable_resources`: 0.01 cpus or 32 MB; either suffices. */
-export const DEFAULT_MINIMUM: OfferMinimum["anyOf"] = [{ cpus: 10 }, { mem: 32_000 }];
+const LEAST_CPUS = 10;
+const LEAST_MEM = 32_000;
+export const DEFAULT_MINIMUM: OfferMinimum["anyOf"] = [{ cpus: LEAST_CPUS }, { mem: LEAST_MEM }];
 
-/** One of these sets has to be in an offer; none: anything will do. */
+/** The default minimum for the engine: one bit for each amount that reaches it. */
+export function minimumBits(cpus: number, mem: number): number {
+  return (cpus >= LEAST_CPUS ? 1 : 0) | (mem >= LEAST_MEM ? 2 : 0);
+}
+
+/** An offer must contain one of these sets. If there are none, anything will do. */
 export function minimumOf(framework: FrameworkRow, role: string): OfferMinimum["anyOf"] {
   const own = framework.offerMinimums?.find((minimum) => minimum.role === role);
   return own === undefined ? DEFAULT_MINIMUM : own.anyOf;
 }
 
-/** Nothing at all is no offer, whatever the framework takes. */
+/** An empty offer is never made, whatever the framework's minimum. */
 export function isAllocatable(
   framework: FrameworkRow,
   role: string,
@@ -29,13 +36,12 @@ function hasAtLeast(resources: Resources, least: readonly [string, number][]): b
   return least.every(([name, thousandths]) => amountIn(resources, name) >= thousandths);
 }
 
-/** As a minimum counts it: see `amountOf`. */
+/** In thousandths; each member of a range or set counts as 1. */
 export function amountIn(resources: Resources, name: string): number {
   const amounts = resources.map((r) => (r.name === name ? amountOf(r) : 0));
   return amounts.reduce((sum, amount) => sum + amount, 0);
 }
 
-/** Thousandths; of ranges and sets every member counts one. */
 function amountOf(resource: Resource): number {
   switch (resource.kind) {
     case "SCALAR":

@@ -1,106 +1,67 @@
 /**
- * The contract of an allocation policy: who is offered an agent's free resources first.
+ * An allocation policy decides which client is offered an agent's free resources first. Whether and
+ * how much a client may have is up to the rules (`rules.ts`).
  *
- * A policy is told what the allocator knows (the notifications) and asked for an order. It never
- * decides how much somebody gets or whether he may have it: filters, quota, capabilities and
- * minimums are the allocator's. Everything in it is derived from rows: after a reload it is built
- * again by the same notifications.
- *
- * Rules that the caller keeps, and a policy may assert:
- * 1. A client is added before its first allocation and removed after its last one; `unallocated`
- * takes back
- *    only what was `allocated`.
- * 2. While the caller goes through an order, it notifies only of the client it was given last.
- *
- * Rules that every policy keeps (the contract suite runs over the table in `policies/index.ts`):
- * 3. An order has every active client exactly once, the best one first, and no other. It is that of
- * the
- *    moment at which the first one is taken, and lazy: a caller that stops early does not pay for
- *    the rest.
- * 4. The same clients, settings, allocations and turns with the same randomness give the same
- * order, in whatever
- *    order the notifications came. `unallocated` undoes `allocated` exactly.
+ * A policy orders the siblings at one level of the role tree; the sorter keeps the tree. It must
+ * return every sibling exactly once, keep no state, and draw only from the randomness it is given.
  */
-import type { AgentId, FrameworkId } from "../../protocol/ids.ts";
-import type { Quantities } from "../../resources/resource.ts";
 import type { Prng } from "../../std/prng.ts";
-import type { Kinds } from "./engine/kinds.ts";
+import type { Client, RoleRow } from "../state/rows.ts";
 
-/** A framework in one of its roles. */
-export interface Client {
-  readonly role: string;
-  readonly frameworkId: FrameworkId;
+export type Policy = ({ readonly compare: Compare } | { readonly arrange: Arrange }) & {
+  /** Lets `why` explain the order. Without it, `why` only names the client that has the offer. */
+  readonly decidesBy?: "SHARE" | "PRIORITY" | "LOT";
+};
+
+/** Negative if sibling `a` comes first, and never 0. */
+export type Compare = (columns: Columns, a: number, b: number) => number;
+
+/** Indexed by node. `rank` is its position among its siblings by name; see also `TreeNode`. */
+export type Columns = Readonly<
+  Record<"share" | "turns" | "rank" | "weight" | "priority", ArrayLike<number>>
+>;
+
+/**
+ * Orders two or more siblings that want offers, best first; they come sorted by name. Shares and
+ * turns must be read at the call, because they change as offers are made.
+ */
+export type Arrange = (
+  siblings: readonly TreeNode[],
+  context: ArrangeContext,
+) => Iterable<TreeNode>;
+
+export interface ArrangeContext {
+  readonly random: Prng;
 }
 
-/** Something of an agent that is a client's: offered to it, or used by its tasks and executors. */
-export interface Allocation {
-  readonly client: Client;
-  readonly agentId: AgentId;
-  /** Reserved scalars included. */
-  readonly quantities: Quantities;
+export interface TreeNode {
+  /** A component of a role's name, "." for a role's own frameworks, or a framework's id. */
+  readonly name: string;
+  /** Set on leaves. */
+  readonly client: Client | undefined;
+  /** The full name of the role that the node is, or belongs to. */
+  readonly role: string;
+  readonly settings: RoleSettings;
+  /** Offers made to the clients below. As a tie-breaker it keeps a decliner from staying first. */
+  readonly turns: number;
+  /** Dominant share of the clients below, divided by the weight. */
+  readonly share: number;
+  /** Thousandths that the clients below use or are offered, without kinds that are 0. */
+  readonly allocated: ReadonlyMap<string, number>;
+  /** For the sorter only. */
+  readonly node: number;
 }
 
 export interface RoleSettings {
-  /** A role with weight 2 is due twice as much as one with weight 1. Above 0. */
+  /** A role with weight 2 is due twice as much as a role with weight 1. Above 0. */
   readonly weight: number;
-  /** Higher first. Policies without priorities do not look at it. */
+  /** Higher first, under policies that use priorities. */
   readonly priority: number;
 }
 
-/** What holds for a role, and for an inner node of the tree, until `setRole` says otherwise. */
 export const DEFAULT_ROLE_SETTINGS: RoleSettings = { weight: 1, priority: 0 };
 
-export interface OrderRequest {
-  readonly random: Prng;
-  /**
-   * Leaves out a top-level role with all that is below it, without looking into it; asked when its
-   * turn comes. Absent: none.
-   */
-  readonly skipsTree?: (topRole: string) => boolean;
-}
-
-export interface Policy {
-  /**
-   * An empty one: no clients, a total of nothing, default settings. `kinds`: the numbers that the
-   * allocator has for kinds of resources, for policies that are told amounts by number.
-   */
-  create(kinds?: Kinds): PolicyState;
-  /**
-   * By what it tells who comes first, for who is asked why: dominant shares by weight, priorities
-   * and then those, or lots. Absent = by something of its own, which is not told.
-   */
-  readonly decidesBy?: "SHARE" | "PRIORITY" | "LOT";
-}
-
-export interface PolicyState {
-  /**
-   * All agents together; a kind that is left out does not count for anybody's share. 0 is possible.
-   */
-  setTotal(total: Quantities): void;
-  /** May come before the role has a client, and stays when it has none any more. */
-  setRole(role: string, settings: RoleSettings): void;
-
-  /** The client is active from now on. Asserts that it is not there yet. */
-  add(client: Client): void;
-  /** Asserts that nothing is allocated to it any more. */
-  remove(client: Client): void;
-  /**
-   * Active = wants offers. What is allocated to an inactive client still counts for its role. Both
-   * may repeat.
-   */
-  activate(client: Client): void;
-  deactivate(client: Client): void;
-
-  allocated(allocation: Allocation): void;
-  unallocated(allocation: Allocation): void;
-  /**
-   * The client had its turn: an offer was made to it. Among those with equal claims it comes after
-   * those with fewer turns. Apart from `allocated`, because taking an allocation back does not take
-   * the turn back: who declines everything must not stay first for ever. Turns are not kept over a
-   * restart.
-   */
-  tookTurn(client: Client): void;
-
-  /** The clients to offer one agent to, best first. */
-  order(request: OrderRequest): Iterable<Client>;
+export function roleSettings(role: RoleRow | undefined): RoleSettings {
+  const { weight, priority } = DEFAULT_ROLE_SETTINGS;
+  return { weight: role?.weight ?? weight, priority: role?.priority ?? priority };
 }

@@ -1,235 +1,216 @@
 /**
- * Quota in the allocator: what every role with a quota has, what is free for those that lack some
- * of their guarantee, and what of a candidate may be offered (http-semantics 12.3).
- *
- * Exists only while a role has a quota. Derived: told of every row again it is the same again, but
- * for the agents that were passed over; after a restart all agents are looked at anyway.
+ * The quota ledger: what each top-level role with a quota consumes, and how much more a role may be
+ * offered (http-semantics 12.3). Amounts are thousandths, and kinds are numbers from `Kinds`.
  */
-import type { AgentId } from "../../protocol/ids.ts";
 import { reservedRole } from "../../resources/algebra.ts";
 import { isIndivisible } from "../../resources/compare.ts";
 import { isMetered, meteredIn } from "../../resources/quantities.ts";
 import type { Quantities, Resource, Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
-import { MIN_REFUSE_MS } from "../state/constants.ts";
 import type { AgentRow, RoleRow } from "../state/rows.ts";
-import { AgentColumns } from "./engine/agent-columns.ts";
-import { minimumIn, QuotaBooks } from "./engine/quota-books.ts";
+import type { AgentTable } from "./agent-table.ts";
+import { COLUMNS_MAX, CPUS, type Kinds, MEM } from "./arrays.ts";
+import { minimumBits } from "./minimum.ts";
 
-/** First everybody is offered what he is guaranteed and lacks, then the rest is given away. */
+/** The first stage serves unmet guarantees, the second gives away the rest. */
 export type QuotaStage = "GUARANTEED" | "REST";
 
-/** Thousandths per kind. */
-type Sums = Map<string, number>;
+/**
+ * Per stage, one bit for each kind for which a role may get an offer: first the kinds with an unmet
+ * guarantee, then the `minimumBits` of what its limits leave. Kinds without a column share a bit.
+ */
+export type QuotaBits = Readonly<Record<QuotaStage, number>>;
 
-/** Tells what nobody has of the agents in service. */
-interface AgentsInService {
-  readonly columns: AgentColumns;
-  /** Brings the columns up to date. */
-  settle?(): void;
-}
+const UNLIMITED = Number.POSITIVE_INFINITY;
+const NO_QUOTA: QuotaBits = { GUARANTEED: 0, REST: minimumBits(UNLIMITED, UNLIMITED) };
 
-export interface QuotaMarks {
-  readonly passedOver: readonly AgentId[];
-  readonly isFreed: boolean;
-  readonly wokenMs: number;
+interface Account {
+  readonly guarantees: readonly (readonly [kind: number, thousandths: number])[];
+  readonly limits: ReadonlyMap<number, number>;
+  /** Reservations, tasks, executors and outstanding offers. */
+  readonly consumed: number[];
+  bits: QuotaBits;
 }
 
 export class QuotaLedger {
-  /** Who has how much, by numbers: what the engine asks. */
-  readonly books: QuotaBooks;
-  /** What is reserved to roles with a quota, per connected agent that has such a thing. */
-  readonly #reserved = new Map<AgentId, readonly Resource[]>();
-  /** Agents of which something was withheld because of a quota. */
-  readonly #passedOver = new Set<AgentId>();
-  #isFreed = false;
-  /** When they were looked at last. */
-  #wokenMs = 0;
-  /** Something has grown since no role was over its limit. */
-  #hasGrown = true;
+  readonly kinds: Kinds;
+  readonly #agents: AgentTable;
+  readonly #accounts = new Map<string, Account>();
+  /** The sum of all unmet guarantees, by kind. */
+  readonly #headroom: number[] = [];
+  #rolesLacking = 0;
+  #mayBeOverLimit = true;
+  onBitsChanged: (top: string) => void = () => undefined;
 
-  constructor(roles: Iterable<RoleRow>, agents: AgentsInService = { columns: new AgentColumns() }) {
-    const { kinds } = agents.columns;
-    const offeredOf = (kind: number): number => {
-      agents.settle?.();
-      return agents.columns.offeredOf(kind);
-    };
-    this.books = new QuotaBooks({ kinds, offeredOf, minimum: minimumIn(kinds) });
+  constructor(roles: Iterable<RoleRow>, agents: AgentTable) {
+    const { kinds } = agents;
+    this.kinds = kinds;
+    this.#agents = agents;
+    const numbered = (quantities: Quantities) =>
+      Object.entries(quantities).map(([kind, amount]) => [kinds.numberOf(kind), amount] as const);
     for (const { name, quota } of roles) {
-      if (quota !== undefined) this.books.add(name, quota);
+      if (quota === undefined) continue;
+      const guarantees = numbered(quota.guarantees);
+      const limits = new Map(numbered(quota.limits));
+      const account = { guarantees, limits, consumed: [], bits: NO_QUOTA };
+      this.#accounts.set(name, account);
+      for (const [kind, amount] of guarantees)
+        this.#headroom[kind] = this.headroomOf(kind) + amount;
+      this.#updateBits(name, account);
     }
   }
 
-  /** The agent is as `agent` says now; undefined: not there. */
-  agentIs(id: AgentId, agent: AgentRow | undefined): void {
-    const before = this.#reserved.get(id) ?? [];
-    for (const resource of before) this.#consumeReserved(resource, -1);
-    this.#reserved.delete(id);
-    if (agent?.connection.state !== "CONNECTED") return;
-    const reserved = agent.total.filter((resource) => {
+  /** Reservations on a connected agent count as consumed, used or not. */
+  countReserved({ connection, total }: AgentRow, sign: 1 | -1): void {
+    if (connection.state !== "CONNECTED") return;
+    for (const resource of total) {
       const role = reservedRole(resource);
-      return role !== undefined && resource.kind === "SCALAR" && this.books.has(topRole(role));
-    });
-    if (reserved.length > 0) this.#reserved.set(id, reserved);
-    for (const resource of reserved) this.#consumeReserved(resource, 1);
-  }
-
-  /** Somebody in the role got the resources (`sign` 1), or gave them back (-1). */
-  held(role: string, resources: Resources, sign: 1 | -1): void {
-    const top = topRole(role);
-    if (!this.books.has(top)) return;
-    for (const resource of resources) {
-      if (isMetered(resource)) this.#consume(top, resource, sign);
+      if (role !== undefined) this.#count(topRole(role), resource, sign);
     }
   }
 
-  /** Something was freed: somebody who was passed over may now get something. */
-  noteFreed(): void {
-    this.#isFreed = true;
-  }
-
-  /** When agents that were passed over are to be looked at again, ms; undefined: they are not. */
-  wakeAtMs(): number | undefined {
-    if (!this.#isFreed || this.#passedOver.size === 0) return undefined;
-    return this.#wokenMs + MIN_REFUSE_MS;
-  }
-
-  /** They are looked at once a second at most: what is freed may be small, and they many. */
-  takePassedOver(nowMs: number): readonly AgentId[] {
-    const atMs = this.wakeAtMs();
-    if (atMs !== undefined && nowMs < atMs) return [];
-    // What was freed before anybody is passed over is nothing to wait for.
-    this.#isFreed = false;
-    if (atMs === undefined) return [];
-    const agents = [...this.#passedOver];
-    this.#passedOver.clear();
-    this.#wokenMs = nowMs;
-    return agents;
-  }
-
-  /** For what-if: what does not follow from rows, to be put back after an undo. */
-  marks(): QuotaMarks {
-    const passedOver = [...this.#passedOver];
-    return { passedOver, isFreed: this.#isFreed, wokenMs: this.#wokenMs };
-  }
-
-  restore({ passedOver, isFreed, wokenMs }: QuotaMarks): void {
-    this.#passedOver.clear();
-    for (const id of passedOver) this.#passedOver.add(id);
-    this.#isFreed = isFreed;
-    this.#wokenMs = wokenMs;
-  }
-
-  rolesOverLimit(): readonly string[] {
-    if (!this.#hasGrown) return [];
-    const over = [...this.books.names()].filter((role) => this.books.isOverLimit(role));
-    this.#hasGrown = over.length > 0;
-    return over;
-  }
-
-  isOverLimit(top: string, kind: string): boolean {
-    return this.books.leftOf(top, this.#kind(kind)) < 0;
-  }
-
-  isAboveGuarantee(top: string, kind: string): boolean {
-    const { books } = this;
-    const number = this.#kind(kind);
-    return !books.has(top) || books.consumedBy(top, number) > books.guaranteedTo(top, number);
-  }
-
-  /** Whether a role lacks some of its guarantee. */
-  hasUnmetGuarantees(): boolean {
-    return this.books.hasLacking();
-  }
-
-  lacksGuarantee(role: string): boolean {
-    return this.books.factsOf(topRole(role)).lacks !== 0;
-  }
-
-  /** Kinds of which less is free than is guaranteed and lacking. */
-  shortfall(): readonly string[] {
-    const { books } = this;
-    const short = books.guaranteedKinds().filter((kind) => {
-      return books.requiredOf(kind) > 0 && books.surplusOf(kind) < 0;
-    });
-    return short.map((kind) => books.kinds.nameOf(kind));
-  }
-
-  /**
-   * Whether the role is left too little for each of the sets, of whatever agent; for those of which
-   * everything is metered, which is quicker than `within`.
-   */
-  isExhausted(role: string, anyOf: readonly Quantities[]): boolean {
+  countHeld(role: string, resources: Resources, sign: 1 | -1): void {
     const top = topRole(role);
-    const isLeft = ([name, amount]: readonly [string, number]): boolean => {
-      const kind = this.#kind(name);
-      return Math.min(this.books.leftOf(top, kind), this.books.surplusOf(kind)) >= amount;
-    };
-    return anyOf.length > 0 && !anyOf.some((least) => Object.entries(least).every(isLeft));
+    for (const resource of resources) if (isMetered(resource)) this.#count(top, resource, sign);
   }
 
-  /** The agent has something that a role was not offered because of a quota. */
-  passedOver(agentId: AgentId): void {
-    this.#passedOver.add(agentId);
+  consume(top: string, kind: number, thousandths: number): void {
+    const account = this.#accounts.get(top);
+    if (account === undefined || thousandths === 0) return;
+    const before = unmetOf(account, kind);
+    account.consumed[kind] = (account.consumed[kind] ?? 0) + thousandths;
+    const change = unmetOf(account, kind) - before;
+    if (change !== 0) this.#headroom[kind] = this.headroomOf(kind) + change;
+    if (thousandths > 0) this.#mayBeOverLimit = true;
+    this.#updateBits(top, account);
   }
 
   /**
-   * What of `candidate` the role may be offered of an agent at this stage; `candidate` itself when
-   * that is all of it. Reserved, revocable and uncountable resources are not metered; scalars
-   * are cut to what is left of the limit and of what nobody else is guaranteed, and in the first
-   * stage to what is guaranteed, plus that.
+   * How much of `free` the role may be offered: in the first stage its unmet guarantee, and in both
+   * stages whatever its limit and the headroom allow beyond that.
    */
-  within(role: string, candidate: Resources, stage: QuotaStage): Resources {
+  allowance(top: string, kind: number, free: number, stage: QuotaStage): number {
+    const account = this.#accounts.get(top);
+    const needed = stage === "REST" ? 0 : Math.min(free, unmetOf(account, kind));
+    const more = Math.min(leftOf(account, kind) - needed, this.surplusOf(kind));
+    return Math.min(free, needed + Math.max(0, more));
+  }
+
+  /** Cuts the resources down to the role's allowance; returns the same array if nothing is cut. */
+  within(role: string, resources: Resources, stage: QuotaStage): Resources {
     const top = topRole(role);
     const left = new Map<string, number>();
     let isNeeded = stage === "REST";
-    for (const [name, amount] of Object.entries(meteredIn(candidate))) {
-      const kind = this.#kind(name);
-      const needed = stage === "REST" ? 0 : Math.min(amount, this.books.unmetOf(top, kind));
-      if (needed > 0) isNeeded = true;
-      const more = Math.min(this.books.leftOf(top, kind) - needed, this.books.surplusOf(kind));
-      left.set(name, needed + Math.max(0, more));
+    for (const [name, free] of Object.entries(meteredIn(resources))) {
+      const kind = this.kinds.numberOf(name);
+      isNeeded ||= this.unmetOf(top, kind) > 0;
+      left.set(name, this.allowance(top, kind, free, stage));
     }
-    // What it lacks is not here.
     if (!isNeeded) return [];
-    const cut: Resource[] = [];
-    let isWhole = true;
-    for (const resource of candidate) {
-      const given = isMetered(resource)
-        ? take(resource, left)
-        : isGiven(resource, role, stage)
-          ? resource
-          : undefined;
-      if (given !== undefined) cut.push(given);
-      if (given !== resource) isWhole = false;
-    }
-    return isWhole ? candidate : cut;
+    const cut = resources.map((resource) => {
+      if (isMetered(resource)) return take(resource, left);
+      return isOfferedIn(stage, resource, role) ? resource : undefined;
+    });
+    const isWhole = cut.every((resource, at) => resource === resources[at]);
+    return isWhole ? resources : cut.filter((resource) => resource !== undefined);
   }
 
-  #kind(name: string): number {
-    return this.books.kinds.numberOf(name);
+  names(): Iterable<string> {
+    return this.#accounts.keys();
   }
 
-  #consumeReserved(resource: Resource, sign: 1 | -1): void {
-    const role = reservedRole(resource);
-    if (role !== undefined) this.#consume(topRole(role), resource, sign);
+  bitsOf(top: string): QuotaBits {
+    return this.#accounts.get(top)?.bits ?? NO_QUOTA;
   }
 
-  #consume(top: string, resource: Resource, sign: 1 | -1): void {
+  consumedBy(top: string, kind: number): number {
+    return this.#accounts.get(top)?.consumed[kind] ?? 0;
+  }
+
+  /** What the limit leaves; negative if the role is over it. */
+  leftOf(top: string, kind: number): number {
+    return leftOf(this.#accounts.get(top), kind);
+  }
+
+  unmetOf(top: string, kind: number): number {
+    return unmetOf(this.#accounts.get(top), kind);
+  }
+
+  headroomOf(kind: number): number {
+    return this.#headroom[kind] ?? 0;
+  }
+
+  /** What is free beyond the headroom. */
+  surplusOf(kind: number): number {
+    const headroom = this.headroomOf(kind);
+    return headroom === 0 ? UNLIMITED : this.#agents.totalFree(kind) - headroom;
+  }
+
+  hasUnmetGuarantees(): boolean {
+    return this.#rolesLacking > 0;
+  }
+
+  lacksGuarantee(role: string): boolean {
+    return this.bitsOf(topRole(role)).GUARANTEED !== 0;
+  }
+
+  isAboveGuarantee(top: string, kind: number): boolean {
+    const account = this.#accounts.get(top);
+    return account === undefined || this.consumedBy(top, kind) > guaranteeOf(account, kind);
+  }
+
+  isAnyOverLimit(): boolean {
+    this.#mayBeOverLimit &&= [...this.#accounts.values()].some((account) =>
+      [...account.limits.keys()].some((kind) => leftOf(account, kind) < 0),
+    );
+    return this.#mayBeOverLimit;
+  }
+
+  isShortOfHeadroom(): boolean {
+    return this.#headroom.some((_, kind) => this.surplusOf(kind) < 0);
+  }
+
+  #count(top: string, resource: Resource, sign: 1 | -1): void {
     if (resource.kind !== "SCALAR") return;
-    this.books.consume(top, this.#kind(resource.name), sign * resource.thousandths);
-    if (sign > 0) this.#hasGrown = true;
+    this.consume(top, this.kinds.numberOf(resource.name), sign * resource.thousandths);
+  }
+
+  #updateBits(top: string, account: Account): void {
+    let lacking = 0;
+    for (const [kind] of account.guarantees) {
+      if (unmetOf(account, kind) > 0) lacking |= 1 << Math.min(kind, COLUMNS_MAX);
+    }
+    const room = minimumBits(leftOf(account, CPUS), leftOf(account, MEM));
+    const { bits } = account;
+    if (bits.GUARANTEED === lacking && bits.REST === room) return;
+    this.#rolesLacking += Number(lacking !== 0) - Number(bits.GUARANTEED !== 0);
+    account.bits = { GUARANTEED: lacking, REST: room };
+    this.onBitsChanged(top);
   }
 }
 
-/** In the first stage what is reserved to a role above waits for the second, as in Mesos. */
-function isGiven(resource: Resource, role: string, stage: QuotaStage): boolean {
+function leftOf(account: Account | undefined, kind: number): number {
+  return (account?.limits.get(kind) ?? UNLIMITED) - (account?.consumed[kind] ?? 0);
+}
+
+function unmetOf(account: Account | undefined, kind: number): number {
+  if (account === undefined) return 0;
+  return Math.max(0, guaranteeOf(account, kind) - (account.consumed[kind] ?? 0));
+}
+
+function guaranteeOf({ guarantees }: Account, kind: number): number {
+  for (const [each, guarantee] of guarantees) if (each === kind) return guarantee;
+  return 0;
+}
+
+/** Resources reserved for an ancestor role wait for the second stage, as in Mesos. */
+function isOfferedIn(stage: QuotaStage, resource: Resource, role: string): boolean {
   if (stage === "REST" || resource.kind !== "SCALAR" || resource.revocable) return true;
   return reservedRole(resource) === role;
 }
 
-/** As much of the scalar as is left of its kind; a mounted disk whole or not at all. */
-function take(resource: Resource, left: Sums): Resource | undefined {
+/** Takes as much of the scalar as is left of its kind; a mounted disk whole or not at all. */
+function take(resource: Resource, left: Map<string, number>): Resource | undefined {
   if (resource.kind !== "SCALAR") return resource;
   const budget = left.get(resource.name) ?? 0;
   const taken = Math.min(resource.thousandths, budget);

@@ -1,62 +1,39 @@
 /**
- * Offers that the allocator takes back: those that stand against a quota, the youngest first, and
- * those of agents of which more is held than they have.
- *
- * Both come from outside: a limit was lowered, or a task that was thought lost runs after all, on
- * resources that have been offered meanwhile.
+ * Rescinds offers that conflict with a quota or with an agent's total. The cause is always outside
+ * the allocator: a new limit, a reservation, or a lost task that turns out to be running.
  */
-
 import type { AgentId } from "../../protocol/ids.ts";
-import { meteredIn, quantityOf } from "../../resources/quantities.ts";
+import { meteredIn } from "../../resources/quantities.ts";
 import { topRole } from "../../resources/roles.ts";
 import { rescindOffer, rescindOffersOfAgent } from "../offer/offer.ts";
-import type { AgentRow, ExecutorRow, OfferRow, TaskRow } from "../state/rows.ts";
-import type { MasterState } from "../state/state.ts";
+import type { AgentRow, ExecutorRow, TaskRow } from "../state/rows.ts";
 import type { Turn } from "../state/turn.ts";
 import { allocationOf } from "./allocation.ts";
 
-/**
- * A role over its limit keeps no offer that adds to it. An excess comes from outside: a limit was
- * lowered, an agent came back with tasks, an operator reserved something.
- */
+/** A role over its limit keeps no offer that adds to the excess. */
 export function rescindOverLimits(turn: Turn): void {
   const quota = allocationOf(turn.state).quota();
-  const roles = quota?.rolesOverLimit() ?? [];
-  if (quota === undefined || roles.length === 0) return;
-  for (const offer of youngestFirst(turn.state)) {
-    const top = topRole(offer.role);
-    if (!roles.includes(top)) continue;
-    const adds = Object.entries(meteredIn(offer.resources));
-    if (adds.some(([kind, amount]) => amount > 0 && quota.isOverLimit(top, kind))) {
-      rescindOffer(turn, offer);
-    }
-  }
+  if (quota?.isAnyOverLimit()) rescindWhere(turn, (top, kind) => quota.leftOf(top, kind) < 0);
 }
 
-/**
- * Until as much is free as is guaranteed and not yet had: offers of roles that have more than they
- * are guaranteed.
- */
+/** Frees the headroom for unmet guarantees, at the expense of roles above their own guarantee. */
 export function rescindForGuarantees(turn: Turn): void {
   const quota = allocationOf(turn.state).quota();
-  if (quota === undefined) return;
-  for (const offer of youngestFirst(turn.state)) {
-    const short = quota.shortfall();
-    if (short.length === 0) return;
+  if (!quota?.isShortOfHeadroom()) return;
+  rescindWhere(turn, (top, kind) => quota.surplusOf(kind) < 0 && quota.isAboveGuarantee(top, kind));
+}
+
+/** Rescinds, newest first, the offers with a kind of which their top-level role has too much. */
+function rescindWhere(turn: Turn, isExcess: (top: string, kind: number) => boolean): void {
+  const { kinds } = allocationOf(turn.state).agents;
+  for (const offer of turn.state.tables.offer.rows().toReversed()) {
     const top = topRole(offer.role);
-    const metered = meteredIn(offer.resources);
-    const helps = short.some(
-      (kind) => quantityOf(metered, kind) > 0 && quota.isAboveGuarantee(top, kind),
-    );
-    if (helps) rescindOffer(turn, offer);
+    const names = Object.keys(meteredIn(offer.resources));
+    if (names.some((name) => isExcess(top, kinds.numberOf(name)))) rescindOffer(turn, offer);
   }
 }
 
-function youngestFirst({ tables }: MasterState): readonly OfferRow[] {
-  return [...tables.offer.values()].reverse();
-}
-
-/** Looks at the agents that the turn touched; what is left of them can be offered again. */
+/** Checks the agents that the turn touched. What is left of them is then offered again. */
 export function rescindOverCommitted(turn: Turn): void {
   const allocation = allocationOf(turn.state);
   const { index, tables } = turn.state;
@@ -71,7 +48,7 @@ function touchedAgents({ state }: Turn): ReadonlySet<AgentId> {
   const ids = new Set<AgentId>();
   for (const { table, after } of state.changes) {
     if (after === undefined) continue;
-    // A change's row is one of its table.
+    // The table name determines the row type.
     if (table === "agent") ids.add((after as AgentRow).id);
     else if (table === "task" || table === "executor") {
       ids.add((after as TaskRow | ExecutorRow).agentId);

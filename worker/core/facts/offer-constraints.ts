@@ -17,6 +17,7 @@ import {
   type ExpressionError,
   expressionErrors,
 } from "./expression.ts";
+import { offerConstraintsOf } from "./framework.ts";
 
 export interface ConstraintSet {
   /** By role; a role without an entry accepts every agent. */
@@ -62,14 +63,29 @@ export function admits(constraints: ConstraintSet, role: string, agent: AgentRow
   return verdict;
 }
 
-/** For an excluded agent, the index of the first failing constraint in each group. */
-export function failing(
-  constraints: ConstraintSet,
-  role: string,
-  agent: AgentRow,
-): readonly number[] {
-  const groups = constraints.groups.get(role) ?? [];
-  return groups.map((group) => group.findIndex((constraint) => !constraint(agent)));
+/** For an excluded agent, the first failing constraint of each group: "rack = r1 or gpu exists". */
+export function failingText(framework: FrameworkRow, role: string, agent: AgentRow): string {
+  const written = offerConstraintsOf(framework).role_constraints?.[role]?.groups ?? [];
+  const texts = constraintsOf(framework)
+    ?.groups.get(role)
+    ?.map((group, at) => {
+      const failing =
+        written[at]?.attribute_constraints?.[group.findIndex((holds) => !holds(agent))];
+      return failing === undefined ? "" : constraintText(failing);
+    });
+  return [...new Set(texts)].join(" or ");
+}
+
+function constraintText({ selector, predicate }: scheduler.AttributeConstraint): string {
+  const of = selector.attribute_name ?? selector.pseudoattribute_type ?? "?";
+  const { exists, not_exists, text_equals, text_not_equals } = predicate;
+  if (exists !== undefined) return `${of} exists`;
+  if (not_exists !== undefined) return `${of} does not exist`;
+  if (text_equals !== undefined) return `${of} = ${text_equals.value}`;
+  if (text_not_equals !== undefined) return `${of} != ${text_not_equals.value}`;
+  const { text_matches, text_not_matches } = predicate;
+  if (text_matches !== undefined) return `${of} matches ${text_matches.regex}`;
+  return `${of} does not match ${text_not_matches?.regex ?? ""}`;
 }
 
 /** An LRU cache of compiled sets by text, large enough for all sets in use. */

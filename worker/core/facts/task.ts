@@ -1,9 +1,12 @@
 /** A task's executor, resources, and state as its framework sees it (http-semantics 6). */
 
-import type { ExecutorId } from "../../protocol/ids.ts";
+import type { AgentId, ExecutorId } from "../../protocol/ids.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
-import { expectsTaskLost, type FrameworkRow, type TaskRow } from "../state/rows.ts";
+import type { Resources } from "../../resources/resource.ts";
+import type { Row } from "../../std/table.ts";
+import { type Client, expectsTaskLost, type FrameworkRow, type TaskRow } from "../state/rows.ts";
+import type { Tables } from "../state/tables.ts";
 
 /** Frameworks that are not partition-aware get TASK_LOST instead. */
 const PARTITION_AWARE_ONLY: ReadonlySet<mesos.TaskState> = new Set([
@@ -31,4 +34,22 @@ export function executorOf(task: TaskRow): ExecutorId | undefined {
 
 export function holdsResources(task: TaskRow): boolean {
   return !isTerminal(task.state) && task.state !== "TASK_UNREACHABLE";
+}
+
+/** A task, executor or offer that holds resources of an agent. */
+export interface Holder extends Client {
+  readonly agentId: AgentId;
+  readonly resources: Resources;
+}
+
+export function holdersIn({ task, offer, executor }: Tables): readonly Holder[] {
+  return [...[...task.values()].filter(holdsResources), ...offer.values(), ...executor.values()];
+}
+
+/** The row of a Change, if it holds resources. */
+export function holderOf(table: string, row: Row | undefined): Holder | undefined {
+  // The table name determines the row type.
+  const isLiveTask = table === "task" && row !== undefined && holdsResources(row as TaskRow);
+  const holds = isLiveTask || table === "offer" || table === "executor";
+  return holds ? (row as Holder | undefined) : undefined;
 }

@@ -1,7 +1,6 @@
 /**
- * Offers as their frameworks see them. An event has a thousand of them about the same agents again
- * and again, so what does not change is kept together with its encoding: parts of an agent for as
- * long as its row is the same, and its resources while the same ones are offered.
+ * Builds Offer messages. The same agents are offered again and again, so their parts and resources
+ * are cached together with their encoding for as long as they do not change.
  */
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { keepEncoded } from "../../protocol/wire/kept.ts";
@@ -13,7 +12,7 @@ import { hasCapability } from "../facts/framework.ts";
 import type { AgentRow, FrameworkRow, OfferRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 
-/** Its framework's capabilities decide the form (http-semantics 5.1). */
+/** The framework's capabilities decide the form (http-semantics 5.1). */
 export function offerMessage(
   offer: OfferRow,
   framework: FrameworkRow,
@@ -34,7 +33,7 @@ export function offerMessage(
   };
 }
 
-/** With what is so at the moment of sending: executors on the agent, maintenance to come. */
+/** Adds the agent's current executors and scheduled maintenance. */
 export function offerToSend(
   state: MasterState,
   offer: OfferRow,
@@ -75,7 +74,7 @@ function formOf(framework: FrameworkRow): Form {
   return form;
 }
 
-/** As many as the framework has roles. */
+/** One entry per role of the framework. */
 function allocationTo({ allocations }: Form, role: string): mesos.ResourceAllocationInfo {
   let allocation = allocations.get(role);
   if (allocation === undefined) {
@@ -85,7 +84,7 @@ function allocationTo({ allocations }: Form, role: string): mesos.ResourceAlloca
   return allocation;
 }
 
-/** Resources as they were offered last, in one of the ways to write them. */
+/** The resources offered last, rendered in one format. */
 interface Rendered {
   readonly role: string | undefined;
   readonly refined: boolean;
@@ -93,12 +92,12 @@ interface Rendered {
   readonly as: mesos.Resource[];
 }
 
-/** What an offer says of its agent. */
+/** The fields of an offer that describe its agent. */
 interface Parts extends Pick<mesos.Offer, "agent_id" | "url" | "domain" | "attributes"> {
   readonly rendered: Rendered[];
 }
 
-/** Agents whose parts are kept at least: those of a few events in a row. */
+/** The cache holds at least this many agents: enough for a few events in a row. */
 const KEPT_AGENTS = 1_000;
 const partsOfAgents = new Recent<AgentRow, Parts>(KEPT_AGENTS);
 
@@ -119,7 +118,7 @@ function makeParts(agent: AgentRow): Parts {
   };
 }
 
-/** Renderings kept of one agent: one for each role that is offered it now and then. */
+/** Renderings cached per agent; each role needs its own. */
 const RENDERED_MAX = 8;
 
 function renderedOf({ rendered }: Parts, offer: OfferRow, form: Form): mesos.Resource[] {
@@ -139,7 +138,7 @@ function renderedOf({ rendered }: Parts, offer: OfferRow, form: Form): mesos.Res
   return as;
 }
 
-/** Entry by entry: arithmetic hands on the entries that it does not change. */
+/** Compares entries by identity: the algebra reuses those that it does not change. */
 function isSame(a: Resources, b: Resources): boolean {
   return a.length === b.length && a.every((entry, at) => entry === b[at]);
 }

@@ -11,8 +11,8 @@ import { clusterId, newSeq, takeNumber } from "../state/state.ts";
 import { sendEvent, type Turn } from "../state/turn.ts";
 
 /**
- * What is left of accepted offers while their operations are carried out, and the one agent and
- * role that all of them are of. A shared volume is in it once, and stays there when a task uses it.
+ * What is left of accepted offers while their operations are carried out, with their common agent
+ * and role. A shared volume appears once, and stays in the pool when a task uses it.
  */
 export interface Pool {
   readonly agent: AgentRow;
@@ -32,7 +32,7 @@ export function makeOffer(
   countFor(turn, framework.id, "offers", "sent");
   return state.tables.offer.put({
     seq: newSeq(state),
-    // Joined it is one string; put together it would be kept with its two halves beside it.
+    // `join` makes a flat string; concatenation would keep the parts in memory.
     id: [clusterId(state), "-O", takeNumber(state, "offer")].join("") as OfferId,
     frameworkId: framework.id,
     role,
@@ -55,7 +55,7 @@ export function rescindOffersOfAgent(turn: Turn, agentId: AgentId): void {
   for (const offer of turn.state.index.offersOfAgent(agentId)) rescindOffer(turn, offer);
 }
 
-/** Ends a framework's offers without a word: whoever would be told is gone. */
+/** Ends a framework's offers without RESCIND, because its stream is gone. */
 export function withdrawOffers(turn: Turn, frameworkId: FrameworkId): void {
   for (const offer of turn.state.index.offersOfFramework(frameworkId)) {
     turn.state.tables.offer.delete(offer.id);

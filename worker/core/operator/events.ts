@@ -127,7 +127,9 @@ class Events {
   #delivered(before: TaskRow, after: TaskRow): void {
     const rows = this.#turn.state.index.updatesOfTask(taskKey(after.frameworkId, after.id));
     const text = rows.find((row) => row.uuid === after.statusUuid)?.status;
-    const status = decodeStatus(defined(text ?? after.statuses.at(-1), "a told status is kept"));
+    const status = decodeStatus(
+      defined(text ?? after.statuses.at(-1), "a reported status is kept"),
+    );
     if (status.state === before.statusState && !CHECK_REASONS.has(status.reason)) return;
     this.#taskUpdated(after, status, status.state);
   }

@@ -1,7 +1,7 @@
 /** A cycle that is too long for one turn, and what becomes of those it has not come to. */
 import { expect, test } from "vitest";
 import { allocationOf } from "../../../../worker/core/allocator/allocation.ts";
-import type { Budget, Gate } from "../../../../worker/core/allocator/engine/gate.ts";
+import type { Budget, OfferMaker } from "../../../../worker/core/allocator/engine/engine.ts";
 import { nextDueMs } from "../../../../worker/core/master.ts";
 import { OFFERS_PER_TURN } from "../../../../worker/core/state/constants.ts";
 import { defined } from "../../../../worker/std/assert.ts";
@@ -31,7 +31,7 @@ test("a turn makes so many offers at most, and the next one is wanted at once", 
   expect(counts).toEqual([OFFERS_PER_TURN, 2 * OFFERS_PER_TURN, AGENTS]);
 });
 
-test("nobody is better off in one half of a cut cycle than in the other", () => {
+test("no framework is better off in one half of a cut cycle than in the other", () => {
   const made = cluster();
   while (made.state.allocation.hasWork()) {
     made.apply({ type: "TIMER_DUE" });
@@ -58,27 +58,27 @@ test("an agent that is freed again and again waits for those that the cycle has 
 
 /** What the engine decides of all agents, in the order of their slots. */
 function decided({ state }: BenchCluster, budgets: () => Budget): readonly string[] {
-  const engine = defined(allocationOf(state).engine(), "the policy has a tree");
+  const engine = allocationOf(state).engine();
   const decisions: string[] = [];
   const unasked = (): never => {
     throw new Error("clients and agents are plain here");
   };
-  const gate: Gate = {
-    admits: unasked,
-    isEnough: unasked,
-    refuses: unasked,
-    lookAtRows: unasked,
-    isAtCap: () => false,
-    passedOver: () => undefined,
-    offer: (client, agent, given) => {
-      decisions.push(`${engine.tree.clientAt(client).frameworkId} ${agent} ${given.thousandths}`);
-      engine.hold(client, agent, given);
+  const maker: OfferMaker = {
+    allocateAgent: unasked,
+    offerByRules: unasked,
+    isFiltered: unasked,
+    waitForQuota: () => undefined,
+    offer: (client, agent, grant) => {
+      decisions.push(`${engine.sorter.clientAt(client).frameworkId} ${agent} ${grant.thousandths}`);
+      engine.transfer(client, agent, grant.thousandths, 1);
+      engine.agents.ranges[agent] = 0;
+      return true;
     },
   };
   let agents: readonly number[] = [...allocationOf(state).agents.slots()];
   for (let cycle = 0; agents.length > 0; cycle++) {
     if (cycle > 10 * AGENTS) throw new Error("a cycle that is cut makes no headway");
-    agents = engine.decide({ agents, gate, random: prng(1), budget: budgets() });
+    agents = engine.decide({ agents, maker, random: prng(1), budget: budgets() });
   }
   return decisions;
 }

@@ -36,7 +36,7 @@ test("envy-freeness: with what f1 was offered f2 would run two tasks more than i
   expect([takeAll(world, "f1"), takeAll(world, "f2")]).toEqual([3, 1]);
 });
 
-test("strategy-proofness: who says that his task does not fit the small agent gets the large one", () => {
+test("strategy-proofness: a client that says that its task does not fit the small agent gets the large one", () => {
   const honest = after(World, "framework f1 --roles=a", "framework f2 --roles=b", agent("a1", 1));
   const first = takeAll(honest, "f1");
   say(honest, agent("a2", 3));

@@ -1,6 +1,6 @@
 /**
  * What holds on many agents that are offered whole, whatever frameworks do: nothing is given twice,
- * the next offer goes to the lowest share that may have it, everybody has his turn, priorities and
+ * the next offer goes to the lowest share that may have it, everybody has its turn, priorities and
  * limits are kept at every single decision, and guarantees are met in the end.
  *
  * Each is tried with something that breaks it, too: a test that cannot fail proves nothing.
@@ -133,7 +133,7 @@ test.each([2, 3, 7])("bounded waiting: each of %i frameworks has its turn", (fra
   expect(counterexample(isBounded("drf", frameworks))).toBe(NONE);
 });
 
-test("bounded waiting does not hold when nobody is passed over", () => {
+test("bounded waiting does not hold when no client is passed over", () => {
   instead(treePolicy((siblings) => siblings.slice(0, 1)));
   expect(counterexample(isBounded("random", 3))).not.toBe(NONE);
 });
@@ -156,7 +156,7 @@ function isBoundedUnderCaps(seed: number): boolean {
   return [...seen.values()].every((agents) => agents.size === 4);
 }
 
-test("bounded waiting: also under caps everybody comes to see every agent", () => {
+test("bounded waiting: even under caps every client sees every agent", () => {
   expect(counterexample(isBoundedUnderCaps)).toBe(NONE);
 });
 

@@ -134,7 +134,7 @@ const winnerTakesAll = comparedPolicy(
   ({ share, rank }, a, b) => (share[b] ?? 0) - (share[a] ?? 0) || (rank[a] ?? 0) - (rank[b] ?? 0),
 );
 
-/** Nobody's turn comes before his whose turn it is, whether he can use it or not. */
+/** Nobody's turn comes before its whose turn it is, whether it can use it or not. */
 const headOfLine = treePolicy((siblings) =>
   [...siblings].sort((a, b) => a.share - b.share || (a.name < b.name ? -1 : 1)).slice(0, 1),
 );

@@ -6,8 +6,10 @@
  * Shares here are dominant shares counted by hand from the tasks, not the policy's.
  */
 
-import type { Client, Policy } from "../../../../worker/core/allocator/policy.ts";
-import type { AgentId, FrameworkId } from "../../../../worker/protocol/ids.ts";
+import type { Policy } from "../../../../worker/core/allocator/policy.ts";
+import { Sorter } from "../../../../worker/core/allocator/sorter/sorter.ts";
+import type { Client } from "../../../../worker/core/state/rows.ts";
+import type { FrameworkId } from "../../../../worker/protocol/ids.ts";
 import { defined } from "../../../../worker/std/assert.ts";
 import { prng } from "../../../../worker/std/prng.ts";
 import { fc } from "../../../support/search.ts";
@@ -28,15 +30,13 @@ export interface Filling {
   readonly atEnd: readonly number[];
 }
 
-const agentId = "S0" as AgentId;
-
 /** `tasks`: of each framework, each in a role of its own; `weights`: of the roles, else 1. */
 export function fill(
   policy: Policy,
   tasks: readonly Units[],
   weights: readonly number[] = [],
 ): Filling {
-  const state = policy.create();
+  const state = new Sorter(policy);
   state.setTotal(quantities(POOL));
   const clients = tasks.map((_, at): Client => ({ role: `r${at}`, frameworkId: frameworkId(at) }));
   for (const [at, client] of clients.entries()) {
@@ -53,7 +53,9 @@ export function fill(
     if (at === undefined) return { whenFull: whenFull ?? counts, atEnd: counts };
     const task = tasks[at] ?? [];
     const client = defined(clients[at], `f${at} is a client`);
-    state.allocated({ client, agentId, quantities: quantities(task) });
+    for (const [name, amount] of Object.entries(quantities(task))) {
+      state.addAmount(state.slotOf(client), name, amount);
+    }
     state.tookTurn(client);
     counts[at] = (counts[at] ?? 0) + 1;
     for (const [kind, units] of task.entries()) free[kind] = (free[kind] ?? 0) - units;

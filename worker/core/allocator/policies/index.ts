@@ -1,7 +1,4 @@
-/**
- * Every allocation policy by the name that a cluster's settings give it. A new one is a file and a
- * line here.
- */
+/** The allocation policies by name. A new one needs a file and a line here. */
 import type { Policy } from "../policy.ts";
 import { drf } from "./drf.ts";
 import { priority } from "./priority.ts";

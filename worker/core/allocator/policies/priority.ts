@@ -2,12 +2,11 @@
  * Strict priorities between roles, dominant resource fairness among equals: at every level of the
  * tree, a sibling of lower priority comes after all others.
  *
- * A role is offered of an agent only what every sibling of higher priority was passed over with:
- * because it wants no offers, refused it, may not use it, or is at a limit. The frameworks of a
- * role itself have the default priority among its subroles.
+ * A role gets only what all siblings of higher priority have passed up: they are suppressed,
+ * have declined it, may not use it, or are at a limit. A role's own frameworks have the default
+ * priority among its subroles.
  */
-import type { TreeColumns } from "../engine/tree-columns.ts";
-import type { Policy } from "../policy.ts";
+import type { Columns, Policy } from "../policy.ts";
 import { compareByShare } from "./drf.ts";
 import { comparedPolicy } from "./role-tree.ts";
 
@@ -18,6 +17,6 @@ export const priority: Policy = {
   decidesBy: "PRIORITY",
 };
 
-function compareByPriority({ priority: priorities }: TreeColumns, a: number, b: number): number {
+function compareByPriority({ priority: priorities }: Columns, a: number, b: number): number {
   return (priorities[b] ?? 0) - (priorities[a] ?? 0);
 }

@@ -2,7 +2,7 @@
  * A weighted lottery: at every level of the tree, each sibling's chance to come next is its weight
  * among those that are left. Shares do not matter.
  *
- * The smallest policy there is; copy it to begin another one.
+ * Copy this file to start a new policy.
  */
 import type { Policy } from "../policy.ts";
 import { type ArrangeContext, type TreeNode, treePolicy } from "./role-tree.ts";

@@ -1,8 +1,4 @@
-/**
- * Who is meant by what an operator wrote: an id, or a name as people have it in their heads (the
- * framework's own name, the agent's host, `S1`).
- */
-
+/** Resolves what an operator typed: an id, a framework's name, a host name, or `S1`. */
 import type { CallError } from "../../../api/master-errors.ts";
 import type { AgentId, FrameworkId } from "../../../protocol/ids.ts";
 import type { Quantities } from "../../../resources/resource.ts";
@@ -18,16 +14,15 @@ import type { MasterState } from "../../state/state.ts";
 /** A read that yields after every few rows, so that other turns can run in between. */
 export type Steps<T> = Generator<undefined, Result<T, CallError>>;
 
-/** Frameworks and agents that are looked through for one that may have been meant. */
+/** How many frameworks or agents are searched for a suggestion. */
 const COMPARED = 500;
-/** Longer than names are: an id was meant. */
+/** A longer text is taken for an id. */
 const ID_LENGTH = 25;
 const IDS_NAMED = 5;
 
 /**
- * By id, by the id's last part (`0003`), by name, or by how only its id begins; among several of
- * one name the one that is connected. Yields where the reader may pause: names are read off what
- * frameworks said of themselves.
+ * Matches the id, its last part (`0003`), the name, or a unique id prefix; prefers the connected
+ * framework among namesakes. Yields where the reader may pause, because names have to be decoded.
  */
 export function* frameworkNamed(state: MasterState, name: string): Steps<FrameworkRow> {
   const { framework, completedFramework } = state.tables;
@@ -60,7 +55,7 @@ function beginningWith<R extends { readonly id: string }>(rows: readonly R[], na
   return name === "" ? [] : rows.filter(({ id }) => id.startsWith(name));
 }
 
-/** By id, by the id's last part (`S1`), by host name, or by how only its id begins. */
+/** Matches the id, its last part (`S1`), the host name, or a unique id prefix. */
 export function agentNamed(state: MasterState, name: string): Result<AgentRow, CallError> {
   const { agent, goneAgent } = state.tables;
   const known = agent.get(name as AgentId);
@@ -84,7 +79,7 @@ export function agentNamed(state: MasterState, name: string): Result<AgentRow, C
   return err({ code: "AGENT_NAME_UNKNOWN", name, meant: nearest(name, names) });
 }
 
-/** A role that somebody subscribes to or that an operator set something of, or one above such. */
+/** Matches a role that has a framework or settings, or an ancestor of such a role. */
 export function roleNamed(state: MasterState, role: string): Result<string, CallError> {
   const problem = checkRole(role);
   if (problem !== undefined) return err({ code: "ROLE_INVALID", role, problem });
@@ -98,10 +93,7 @@ export function roleNamed(state: MasterState, role: string): Result<string, Call
   return err({ code: "ROLE_NAME_UNKNOWN", name: role, meant: nearest(role, known) });
 }
 
-/**
- * What one task wants, by kind: thousandths of a scalar, and of ranges and sets a thousand for each
- * member, as the allocator counts them.
- */
+/** One task's resources by kind, counted as the allocator's minimum counts them. */
 export function shapeOf(text: string): Result<Quantities, CallError> {
   const parsed = parseResourcesText(text);
   if (!parsed.ok) return err({ code: "SHAPE_UNREADABLE", text, error: parsed.error });

@@ -1,11 +1,8 @@
-/**
- * Who has how much, by client: made once of the tables, and kept in step with Changes from then on,
- * so that what comes of a rehearsal is known without counting everything again. Thousandths.
- */
+/** Sums up what each client uses and is offered, in thousandths, and follows a trial's Changes. */
 import type { Resources } from "../../../../resources/resource.ts";
-import type { Change } from "../../../../std/table.ts";
-import { holdsResources } from "../../../facts/task.ts";
-import type { AgentRow, ExecutorRow, OfferRow, TaskRow } from "../../../state/rows.ts";
+import type { Change, Row } from "../../../../std/table.ts";
+import { holderOf } from "../../../facts/task.ts";
+import type { AgentRow, Client } from "../../../state/rows.ts";
 import type { Tables } from "../../../state/tables.ts";
 
 export type Sums = Map<string, number>;
@@ -18,7 +15,7 @@ export interface ClientBooks {
   readonly offered: Sums;
 }
 
-/** Who had what at a moment, of a cluster that had so much. */
+/** The sums at one moment, with the cluster's total. */
 export interface Picture {
   readonly total: ReadonlyMap<string, number>;
   readonly clients: readonly ClientBooks[];
@@ -33,20 +30,17 @@ export class Books {
   readonly total: Sums = new Map();
   readonly #clients = new Map<string, ClientBooks>();
 
-  constructor({ agent, task, executor, offer }: Tables) {
-    for (const row of agent.values()) this.#agent(row, 1);
-    for (const row of task.values()) this.#task(row, 1);
-    for (const row of executor.values()) this.#use(row, 1);
-    for (const row of offer.values()) this.#offer(row, 1);
+  constructor(tables: Tables) {
+    for (const table of ["agent", "task", "executor", "offer"] as const) {
+      for (const row of tables[table].values()) this.#count(table, row, 1);
+    }
   }
 
   follow({ table, before, after }: Change): void {
-    // A change's row is one of its table.
-    if (before !== undefined) this.#count(table, before as AgentRow & TaskRow & OfferRow, -1);
-    if (after !== undefined) this.#count(table, after as AgentRow & TaskRow & OfferRow, 1);
+    this.#count(table, before, -1);
+    this.#count(table, after, 1);
   }
 
-  /** As it is now: a copy. */
   picture(): Picture {
     const clients = [...this.#clients.values()].map((client) => ({
       ...client,
@@ -56,30 +50,17 @@ export class Books {
     return { total: new Map(this.total), clients };
   }
 
-  #count(table: string, row: AgentRow & TaskRow & OfferRow & ExecutorRow, sign: 1 | -1): void {
-    if (table === "agent") this.#agent(row, sign);
-    else if (table === "task") this.#task(row, sign);
-    else if (table === "executor") this.#use(row, sign);
-    else if (table === "offer") this.#offer(row, sign);
+  #count(table: string, row: Row | undefined, sign: 1 | -1): void {
+    // The table name determines the row type.
+    const agent = table === "agent" ? (row as AgentRow | undefined) : undefined;
+    if (agent?.connection.state === "CONNECTED") addTo(this.total, agent.total, sign);
+    const holder = holderOf(table, row);
+    if (holder === undefined) return;
+    const { used, offered } = this.#of(holder);
+    addTo(table === "offer" ? offered : used, holder.resources, sign);
   }
 
-  #agent({ connection, total }: AgentRow, sign: 1 | -1): void {
-    if (connection.state === "CONNECTED") addTo(this.total, total, sign);
-  }
-
-  #task(row: TaskRow, sign: 1 | -1): void {
-    if (holdsResources(row)) this.#use(row, sign);
-  }
-
-  #use(row: TaskRow | ExecutorRow, sign: 1 | -1): void {
-    addTo(this.#of(row).used, row.resources, sign);
-  }
-
-  #offer(row: OfferRow, sign: 1 | -1): void {
-    addTo(this.#of(row).offered, row.resources, sign);
-  }
-
-  #of({ frameworkId, role }: { readonly frameworkId: string; readonly role: string }): ClientBooks {
+  #of({ frameworkId, role }: Client): ClientBooks {
     const key = `${frameworkId}/${role}`;
     let client = this.#clients.get(key);
     if (client === undefined) {

@@ -1,9 +1,9 @@
-/** Cutting tasks out of what is offered: of each kind so much, from whatever there is of it. */
+/** Cuts the resources of tasks out of an offer. */
 import { subtract } from "../../../../resources/algebra.ts";
 import type { Quantities, Resource, Resources } from "../../../../resources/resource.ts";
 import { unreachable } from "../../../../std/assert.ts";
 
-/** As many tasks of the shape as there is enough for, at most `most`; and what is left over. */
+/** Returns up to `most` tasks of the shape, and what is left over. */
 export function carve(
   offered: Resources,
   shape: Quantities,
@@ -35,7 +35,7 @@ function carveOne(offered: Resources, shape: Quantities): Resources | undefined 
   return [...short.values()].every((amount) => amount === 0) ? task : undefined;
 }
 
-/** At most so much of it, in thousandths; a member of ranges and sets counts a thousand. */
+/** Takes up to that many thousandths; each member of a range or set counts as 1,000. */
 function partOf(
   resource: Resource,
   wanted: number,

@@ -1,4 +1,4 @@
-/** Two pictures of who has what, side by side: only what differs, or what the trial named. */
+/** Compares allocations before and after a trial, listing what differs or what the trial names. */
 import type * as own from "../../../../protocol/rimrock/operator.ts";
 import { isStrictlyBelow } from "../../../../resources/roles.ts";
 import { DEFAULT_ROLE_SETTINGS } from "../../../allocator/policy.ts";
@@ -9,7 +9,7 @@ import type { MasterState } from "../../../state/state.ts";
 import type { Picture, Pictures, Sums } from "./books.ts";
 import type { Trial } from "./question.ts";
 
-/** Rows of an answer; what differs beyond them is in the sums of the roles. */
+/** Rows per answer; further clients show only in their roles' sums. */
 const ROWS_MOST = 200;
 
 interface RoleSettings {
@@ -17,7 +17,7 @@ interface RoleSettings {
   readonly quota: RoleRow["quota"];
 }
 
-/** With everything below it. `settingsBefore`: of roles, as they were before the trial. */
+/** Each role includes the roles below it. */
 export function compareRoles(
   state: MasterState,
   {

@@ -1,7 +1,4 @@
-/**
- * Launching what is wished for, the way a scheduler does: from the offers it gets, as many tasks as
- * each has room for, until all run or no offer has room any more.
- */
+/** Launches a trial's tasks as a scheduler would: as many per offer as fit, while any fit. */
 import type { FrameworkId, StreamId } from "../../../../protocol/ids.ts";
 import type * as own from "../../../../protocol/rimrock/operator.ts";
 import { renderResources } from "../../../../resources/render.ts";
@@ -22,12 +19,12 @@ export interface Placed {
   readonly agents: readonly own.WhatIfPlace[];
 }
 
-/** Far beyond the moment that is tried: who has what it wants is not asked again. */
+/** Long enough that refused resources do not return during the trial. */
 const REFUSE_SECONDS = 3_600;
-/** Answers to offers in a row that bring nothing: then there is no room. */
+/** Rounds of offers after which the remaining tasks count as unplaced. */
 const ROUNDS_MOST = 20;
 
-/** `number`: of the wish among all of the trial. Undefined: its framework was refused. */
+/** `number` is the wish's index in the trial. Returns undefined if its framework was refused. */
 export function placeTasks(
   state: MasterState,
   play: Play,
@@ -47,7 +44,7 @@ export function placeTasks(
       if (tasks.length > 0) {
         const count = state.tables.task.size;
         accept(play, framework, { offer, tasks, name: `what-if-${number}-${left}` });
-        // What the master refuses for a reason of its own does not run.
+        // The master may reject some of the tasks.
         const launched = state.tables.task.size - count;
         note(state, places, offer, launched);
         left -= launched;

@@ -1,4 +1,4 @@
-/** What is to be tried: names become rows, texts amounts, and what is too much is refused. */
+/** Parses a trial: resolves names, reads amounts, and refuses trials that are too large. */
 
 import type { CallError } from "../../../../api/master-errors.ts";
 import type * as own from "../../../../protocol/rimrock/operator.ts";
@@ -14,7 +14,7 @@ export interface TasksWish {
   readonly shape: Quantities;
   readonly count: number;
   readonly role: string;
-  /** Undefined: a new one, that wants nothing else. */
+  /** Undefined stands for a new framework that wants only these tasks. */
   readonly framework: FrameworkRow | undefined;
 }
 
@@ -28,12 +28,12 @@ export interface Trial {
   readonly drained: readonly AgentRow[];
 }
 
-/** Everything happens in one turn of the master, and is undone in it: others wait meanwhile. */
+/** A trial runs and is undone within one turn, which blocks all other calls. */
 const AGENTS_MOST = 200;
 const TASKS_MOST = 500;
 const CHANGES_MOST = 100;
 const ROWS_MOST = 20_000;
-/** What operators set for roles takes back all offers that there are. */
+/** Changing a quota, weight or priority can rescind every outstanding offer. */
 const OFFERS_MOST = 1_000;
 
 /** Yields where the reader may pause. */

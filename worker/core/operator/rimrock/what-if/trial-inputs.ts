@@ -1,4 +1,4 @@
-/** A trial as the inputs that would bring it about: it goes the way of the real thing. */
+/** Turns a trial into ordinary inputs, so that it runs through the real handlers. */
 import type { StreamId } from "../../../../protocol/ids.ts";
 import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import type { Change } from "../../../../std/table.ts";
@@ -11,10 +11,7 @@ import type { TasksWish, Trial } from "./question.ts";
 /** Steps the master with one more input of the trial. */
 export type Play = (input: Input) => { changes: readonly Change[]; effects: readonly Effect[] };
 
-/**
- * Frameworks first, so that they are there when something is to be had; quotas last, because what
- * is guaranteed may be the new agents' to give.
- */
+/** Frameworks come first, to compete for new agents; quotas last, as they may rely on those. */
 export function* trialInputs(trial: Trial): Generator<Input> {
   for (const [nth, wish] of trial.tasks.entries()) {
     if (wish.framework === undefined) yield frameworkInput(wish, nth);
@@ -47,12 +44,12 @@ export function* trialInputs(trial: Trial): Generator<Input> {
     guarantees: scalars(guarantees),
     limits: scalars(limits),
   }));
-  // Also what the cluster cannot keep to now: that is one of the things to find out.
+  // Force the update: a trial may ask about guarantees that the cluster cannot meet.
   const update_quota = { force: true, quota_configs };
   yield { type: "OPERATOR_CALL", call: { type: "UPDATE_QUOTA", update_quota } };
 }
 
-/** One more of the same sort, on a machine of its own. */
+/** Registers a copy of an agent on a new machine. */
 function agentInput(like: AgentRow, number: number): Input {
   const { id: _id, ...info } = agentInfo(like);
   const name = `what-if-${number}`;
@@ -69,12 +66,12 @@ function agentInput(like: AgentRow, number: number): Input {
   };
 }
 
-/** The stream of a framework that is only tried. */
+/** The stream of a framework that exists only in the trial. */
 export function trialStream(number: number): StreamId {
   return `what-if-${number}` as StreamId;
 }
 
-/** A framework that understands everything and has nothing yet. */
+/** A framework that has every capability and holds nothing. */
 function frameworkInput({ role }: TasksWish, number: number): Input {
   const capabilities: mesos.FrameworkInfoCapabilityType[] = [
     "GPU_RESOURCES",

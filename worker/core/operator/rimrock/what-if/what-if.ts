@@ -1,9 +1,8 @@
 /**
- * WHAT_IF: what would be allocated to whom if something were otherwise, and what that changes.
+ * WHAT_IF: how a change would alter the allocation.
  *
- * The trial is made of the inputs that would bring it about, carried out by the master itself, and
- * undone (`core/what-if.ts`); nothing of it is stored or sent. Agents are looked at in random
- * order, so with several of them it is one of the outcomes that there may be.
+ * The master runs the inputs that would bring the change about, then undoes them
+ * (`core/what-if.ts`). Agents are allocated in random order, so other outcomes may be possible.
  */
 
 import type { CallError } from "../../../../api/master-errors.ts";
@@ -22,9 +21,9 @@ import type { Play } from "./trial-inputs.ts";
 import { trialInputs } from "./trial-inputs.ts";
 import { type Unplaced, unplaced } from "./unplaced.ts";
 
-/** Turns in which offers are made, before and after; each makes at most so many. */
+/** Turns allowed for allocation to finish, before and after the change. */
 const TURNS_MOST = 5;
-/** The same question of the same state has the same answer. */
+/** Fixed, so that the same question about the same state gets the same answer. */
 const SEED = 1;
 
 export interface WhatIfFacts extends own.WhatIfAnswer {
@@ -57,7 +56,7 @@ export function* whatIfCall(
   return answer.ok ? ok({ what_if: answer.value }) : answer;
 }
 
-/** What came of the inputs so far. */
+/** Plays inputs and tallies their results. */
 class Course {
   readonly #state: MasterState;
   readonly #play: Play;
@@ -84,7 +83,7 @@ class Course {
     return outcome;
   };
 
-  /** Goes on until nothing waits to be allocated; false: more turns than are taken for it. */
+  /** Allocates until no agent is queued; false if that takes too many turns. */
   settle(): boolean {
     for (let turn = 0; turn < TURNS_MOST; turn++) {
       if (!this.#state.allocation.hasWork()) return true;
@@ -117,7 +116,7 @@ function tried(
   { play, trial }: { readonly play: Play; readonly trial: Trial },
 ): Result<WhatIfFacts, CallError> {
   const course = new Course(state, play);
-  // What waits to be offered now is no part of the difference.
+  // Offers that are already due must not count as a result of the change.
   let isComplete = course.settle();
   const before = course.books.picture();
   const settingsBefore = settingsOf(state);
@@ -150,7 +149,7 @@ function tried(
   });
 }
 
-/** Tasks that end with the agents that go. */
+/** Counts the tasks on the agents that the trial removes or drains. */
 function tasksOn({ index }: MasterState, { gone, drained }: Trial): number {
   const ids = new Set([...gone, ...drained].map(({ id }) => id));
   let count = 0;

@@ -1,37 +1,37 @@
+/**
+ * Explains one client on one agent by asking the allocator's rules: about what is free, and if that
+ * is too little, about what would be free without the outstanding offers.
+ */
 import type * as own from "../../../../protocol/rimrock/operator.ts";
-import type * as scheduler from "../../../../protocol/v1/scheduler.ts";
 import { add, reservedRole, resourcesFor } from "../../../../resources/algebra.ts";
-import { isMetered } from "../../../../resources/quantities.ts";
+import { quantitiesOf } from "../../../../resources/quantities.ts";
 import type { Quantities, Resources } from "../../../../resources/resource.ts";
 import { notShared } from "../../../../resources/shared.ts";
 import { defined, unreachable } from "../../../../std/assert.ts";
 import { allocationOf } from "../../../allocator/allocation.ts";
-import {
-  type CandidateRequest,
-  candidateFor,
-  type NoCandidate,
-  unansweredFor,
-} from "../../../allocator/candidate.ts";
-import { strip } from "../../../allocator/eligible.ts";
+import { strip } from "../../../allocator/capabilities.ts";
 import { amountIn, isAllocatable, minimumOf } from "../../../allocator/minimum.ts";
-import { obstacleTo, type QuotaObstacle } from "../../../allocator/quota-obstacle.ts";
-import { agentInfo } from "../../../facts/agent.ts";
-import { hasCapability, offerConstraintsOf } from "../../../facts/framework.ts";
-import { constraintsOf, failing } from "../../../facts/offer-constraints.ts";
-import type { FilterTerms } from "../../../state/filters.ts";
-import type { AgentRow, AgentStanding, FrameworkRow, OfferRow } from "../../../state/rows.ts";
+import { isPolicyName, policies } from "../../../allocator/policies/index.ts";
+import { applyRules, type Candidate, type Rejection } from "../../../allocator/rules.ts";
+import { frameworkInfo, hasCapability } from "../../../facts/framework.ts";
+import { dominantShare } from "../../../facts/role.ts";
+import { holdsResources } from "../../../facts/task.ts";
+import type {
+  AgentRow,
+  AgentStanding,
+  Client,
+  FrameworkRow,
+  OfferRow,
+} from "../../../state/rows.ts";
 import type { MasterState } from "../../../state/state.ts";
-import { constraintText } from "./constraint-text.ts";
-import type { Finding, Problem, RefusingCall } from "./finding.ts";
-import { mainHolder } from "./holders.ts";
-import { lostTo } from "./lost.ts";
-import type { Standings } from "./standings.ts";
+import { ANY_FRAMEWORK, type Finding, type Problem } from "./finding.ts";
+import { Standings } from "./standings.ts";
 
-/** A framework in a role; with a wish its minimum is the wish. */
+/** The client in question. If the question names resources, they replace its minimum. */
 export interface Asker {
   readonly framework: FrameworkRow;
   readonly role: string;
-  /** What stands against every offer to it. */
+  /** What prevents all offers to the client. */
   readonly problem: Problem | undefined;
 }
 
@@ -42,13 +42,26 @@ export interface Scene {
   nameOf(client: { readonly frameworkId: string; readonly role: string }): own.ClientName;
 }
 
-/** What is the same for everybody who asks for the agent. */
+/** Yields where the reader may pause. */
+export function* sceneOf(state: MasterState, nowMs: number): Generator<undefined, Scene> {
+  // A name has to be decoded from the FrameworkInfo, so cache it.
+  const names = new Map<string, string>();
+  const nameOf: Scene["nameOf"] = ({ frameworkId, role }) => {
+    const row = state.tables.framework.get(frameworkId);
+    const name = names.get(frameworkId) ?? (row === undefined ? "" : frameworkInfo(row).name);
+    names.set(frameworkId, name);
+    return { framework_id: frameworkId, framework_name: name, role };
+  };
+  return { state, nowMs, standings: yield* Standings.read(state), nameOf };
+}
+
+/** The facts about an agent that are the same for all clients. */
 export interface AgentScene {
   readonly agent: AgentRow;
   readonly offers: readonly OfferRow[];
-  /** Undefined: more is held than there is. */
+  /** Undefined if the agent is over-committed. */
   readonly free: Resources | undefined;
-  /** Nobody is offered anything of it. */
+  /** What prevents all offers of the agent. */
   readonly finding: Finding | undefined;
 }
 
@@ -82,7 +95,7 @@ function agentFinding(
   }
 }
 
-/** What the agent says of itself. */
+/** What the agent has reported about itself. */
 function standingFinding(standing: AgentStanding | undefined, nowMs: number): Finding | undefined {
   if (standing === undefined || standing.state === "READY") return undefined;
   const since_seconds = secondsSince(standing.sinceMs, nowMs);
@@ -96,10 +109,10 @@ export function explain(scene: Scene, asker: Asker, place: AgentScene): Finding 
   const offered = own.find(({ resources }) => isAllocatable(framework, role, resources));
   if (offered !== undefined) return offeredSince(offered, scene.nowMs);
   if (place.finding !== undefined) return place.finding;
-  const free = defined(place.free, "an agent without a finding has something free or nothing");
-  const verdict = verdictOn(scene, asker, place.agent, free);
-  if (verdict.reason !== "BELOW_MINIMUM") return verdict;
-  return explainLack(scene, asker, place, free);
+  const free = defined(place.free, "an agent without a finding is not over-committed");
+  const rejection = rejectionOf(scene, asker, place.agent, free);
+  if (rejection?.reason === "BELOW_MINIMUM") return explainLack(scene, asker, place);
+  return rejection ?? { reason: "AVAILABLE" };
 }
 
 function isOf({ framework, role }: Asker, offer: OfferRow): boolean {
@@ -110,30 +123,29 @@ function offeredSince({ createdMs }: OfferRow, nowMs: number): Finding {
   return { reason: "OFFERED", since_seconds: secondsSince(createdMs, nowMs) };
 }
 
-/** With what is free there is too little: where is the rest? */
-function explainLack(
-  scene: Scene,
-  asker: Asker,
-  { agent, offers }: AgentScene,
-  free: Resources,
-): Finding {
+/** What would be free if the outstanding offers were declined. */
+export function freeWithoutOffers({ offers, free = [] }: AgentScene): Resources {
+  return offers.reduce((sum, { resources }) => add(sum, notShared(resources)), free);
+}
+
+/** Too little is free: finds out where the rest is. */
+function explainLack(scene: Scene, asker: Asker, place: AgentScene): Finding {
+  const { agent, offers } = place;
   const { framework, role } = asker;
   const amount = amountText(minimumOf(framework, role));
   const whole = wholeFinding(asker, agent, amount);
   if (whole !== undefined) return whole;
-  const returned = offers.reduce((sum, { resources }) => add(sum, notShared(resources)), free);
-  const verdict = verdictOn(scene, asker, agent, returned);
-  if (verdict.reason === "AVAILABLE") {
-    // It would be a matter of whose turn it is, if the offers had not been made.
+  const rejection = rejectionOf(scene, asker, agent, freeWithoutOffers(place));
+  if (rejection === undefined) {
     const other = offers.find((offer) => !isOf(asker, offer));
     if (other !== undefined) return lostTo(scene, asker, other);
     const [own] = offers;
     if (own !== undefined) return offeredSince(own, scene.nowMs);
-  } else if (verdict.reason !== "BELOW_MINIMUM") return verdict;
+  } else if (rejection.reason !== "BELOW_MINIMUM") return rejection;
   return { reason: "IN_USE", amount, holder: mainHolder(scene, agent) };
 }
 
-/** Why not even the whole agent would do; undefined: it would. */
+/** Why even the whole agent would not suffice; undefined if it would. */
 function wholeFinding(
   { framework, role }: Asker,
   agent: AgentRow,
@@ -152,138 +164,57 @@ function wholeFinding(
   return { reason: "TOO_SMALL", amount, ...facts };
 }
 
-type Verdict = Finding | { readonly reason: "BELOW_MINIMUM" };
-
-/** What the allocator would say of so much. */
-function verdictOn(scene: Scene, asker: Asker, agent: AgentRow, free: Resources): Verdict {
-  const { state } = scene;
-  const { framework, role } = asker;
-  const request = { framework, role, agent, free };
-  const quota = allocationOf(state).quota();
-  if (quota?.lacksGuarantee(role)) {
-    const first = candidateFor(state, { ...request, stage: "GUARANTEED" }, nobody);
-    if (typeof first !== "string") return { reason: "AVAILABLE" };
+/** Undefined if the rules allow an offer in either stage. */
+function rejectionOf(
+  { state, nowMs }: Scene,
+  { framework, role }: Asker,
+  agent: AgentRow,
+  free: Resources,
+): Rejection | undefined {
+  const candidate: Candidate = { state, nowMs, framework, role, agent, stage: "REST" };
+  if (allocationOf(state).quota()?.lacksGuarantee(role)) {
+    const first = applyRules({ ...candidate, stage: "GUARANTEED" }, free);
+    if (first.rejectedBy === undefined) return undefined;
   }
-  const rest: CandidateRequest = { ...request, stage: "REST" };
-  const candidate = candidateFor(state, rest, nobody);
-  if (typeof candidate !== "string") return { reason: "AVAILABLE" };
-  return withFacts(scene, asker, rest, candidate);
+  const { rejectedBy, resources } = applyRules(candidate, free);
+  return rejectedBy?.explain(candidate, resources);
 }
 
-function nobody(): void {}
-
-function withFacts(
-  scene: Scene,
-  asker: Asker,
-  request: CandidateRequest,
-  reason: NoCandidate,
-): Verdict {
-  const { agent } = request;
-  switch (reason) {
-    case "BELOW_MINIMUM":
-    case "AGENT_NOT_MULTI_ROLE":
-    case "AGENT_NOT_HIERARCHICAL":
-    case "FRAMEWORK_NOT_GPU_AWARE":
-      return { reason };
-    case "FRAMEWORK_NOT_REGION_AWARE": {
-      const region = agentInfo(agent).domain?.fault_domain?.region.name ?? "";
-      const home = scene.state.settings.domain?.fault_domain?.region.name ?? "";
-      return { reason, region, home_region: home };
-    }
-    case "CONSTRAINED":
-      return constrained(asker, agent);
-    case "WITHHELD_BY_QUOTA":
-      return withheld(scene, asker, request);
-    case "REFUSED":
-      return refused(scene, asker, request);
-    case "AT_OFFER_CAP": {
-      const { id } = asker.framework;
-      const offers = scene.state.index.offersOfFramework(id);
-      return { reason, outstanding_offers: offers.length };
-    }
-    default:
-      return unreachable(reason);
+/** Why another client has the offer, by the policy's measure at the time of the offer. */
+function lostTo(scene: Scene, { framework, role, problem }: Asker, offer: OfferRow): Finding {
+  const { state, nowMs, standings, nameOf } = scene;
+  const facts = { holder: nameOf(offer), since_seconds: secondsSince(offer.createdMs, nowMs) };
+  const unexplained = { reason: "OFFERED_TO_OTHER", ...facts } as const;
+  if (framework.id === ANY_FRAMEWORK) return unexplained;
+  if (framework.reregisteredMs > offer.createdMs) return { reason: "CAME_LATER", ...facts };
+  const name = state.tables.cluster.get("cluster")?.policy ?? "";
+  const decidesBy = isPolicyName(name) ? policies[name].decidesBy : undefined;
+  // An inactive client was not in the order at all.
+  if (problem !== undefined || decidesBy === undefined) return unexplained;
+  if (decidesBy === "LOT") return { reason: "DRAWN", ...facts };
+  const compared = standings.compare({ frameworkId: framework.id, role }, offer, offer.seq);
+  const { share, otherShare, priority, otherPriority } = compared;
+  if (decidesBy === "PRIORITY" && otherPriority !== priority) {
+    if (otherPriority < priority) return unexplained;
+    return { reason: "HIGHER_PRIORITY", ...facts, priority, other_priority: otherPriority };
   }
+  if (otherShare > share) return unexplained;
+  const reason = otherShare < share ? "LOWER_SHARE" : "EQUAL_SHARE";
+  return { reason, ...facts, share, other_share: otherShare, difference: share - otherShare };
 }
 
-function constrained({ framework, role }: Asker, agent: AgentRow): Finding {
-  const constraints = constraintsOf(framework);
-  const places = constraints === undefined ? [] : failing(constraints, role, agent);
-  const message: scheduler.OfferConstraints = offerConstraintsOf(framework);
-  const groups = message.role_constraints?.[role]?.groups ?? [];
-  const texts = places.map((place, group) => {
-    const constraint = groups[group]?.attribute_constraints?.[place];
-    return constraint === undefined ? "" : constraintText(constraint);
-  });
-  return { reason: "CONSTRAINED", role, constraint: [...new Set(texts)].join(" or ") };
-}
-
-/** The kind that is short, of the set that comes nearest. */
-function withheld({ state }: Scene, asker: Asker, { free }: CandidateRequest): Verdict {
-  const quota = defined(allocationOf(state).quota(), "a quota withholds it");
-  const { framework, role } = asker;
-  const wanted = resourcesFor(free, role);
-  for (const least of minimumOf(framework, role)) {
-    for (const [kind, amount] of Object.entries(least)) {
-      // What is reserved or revocable is given whatever the quota.
-      const metered =
-        amount -
-        amountIn(
-          wanted.filter((one) => !isMetered(one)),
-          kind,
-        );
-      const wish = { kind, thousandths: metered };
-      const obstacle = metered > 0 ? obstacleTo(quota, role, wish) : undefined;
-      if (obstacle !== undefined) return obstacleFinding(obstacle, wish);
-    }
+/** The client whose tasks and executors hold the largest part of the agent. */
+function mainHolder({ state, nameOf }: Scene, agent: AgentRow): own.ClientName | undefined {
+  const total = quantitiesOf(agent.total);
+  const tasks = state.index.tasksOfAgent(agent.id).filter(holdsResources);
+  const parts = new Map<string, { readonly client: Client; readonly part: number }>();
+  for (const row of [...tasks, ...state.index.executorsOfAgent(agent.id)]) {
+    const key = `${row.frameworkId}/${row.role}`;
+    const { share } = dominantShare(quantitiesOf(row.resources), total);
+    parts.set(key, { client: row, part: (parts.get(key)?.part ?? 0) + share });
   }
-  return { reason: "BELOW_MINIMUM" };
-}
-
-function obstacleFinding(
-  obstacle: QuotaObstacle,
-  { kind, thousandths }: { readonly kind: string; readonly thousandths: number },
-): Finding {
-  const facts = { kind, wanted: thousandths / 1_000 };
-  switch (obstacle.type) {
-    case "LIMIT": {
-      const { role, limit, consumed } = obstacle;
-      const amounts = { limit: limit / 1_000, consumed: consumed / 1_000 };
-      return { reason: "QUOTA_LIMIT", role, ...facts, ...amounts };
-    }
-    case "HEADROOM": {
-      const guaranteed = obstacle.lacking
-        .slice(0, GUARANTEES_NAMED)
-        .map((owed) => ({ role: owed.role, kind, lacking: owed.thousandths / 1_000 }));
-      return { reason: "QUOTA_HEADROOM", ...facts, free: obstacle.free / 1_000, guaranteed };
-    }
-    default:
-      return unreachable(obstacle);
-  }
-}
-
-const GUARANTEES_NAMED = 5;
-
-const CALLS: { readonly [C in FilterTerms["cause"]]: RefusingCall } = {
-  DECLINED: "DECLINE",
-  LEFT_OVER: "ACCEPT",
-  INVALID_ACCEPT: "INVALID_ACCEPT",
-  TIMED_OUT: "TIMEOUT",
-};
-
-function refused({ state, nowMs }: Scene, asker: Asker, request: CandidateRequest): Verdict {
-  const { framework, role } = asker;
-  const candidate = unansweredFor(state, request, nobody);
-  const client = { frameworkId: framework.id, role };
-  const refusal =
-    typeof candidate === "string"
-      ? undefined
-      : state.filters.matching(client, state.allocation.slotOf(request.agent.id), candidate);
-  if (refusal === undefined) return { reason: "AVAILABLE" };
-  const { cause, expiresAtMs, blocksAll } = refusal.terms;
-  const untilMs = Math.max(0, expiresAtMs - nowMs);
-  const facts = { call: CALLS[cause], until_seconds: untilMs / 1_000 };
-  return { reason: blocksAll ? "BRAKED" : "REFUSED", ...facts };
+  const [most] = [...parts.values()].sort((a, b) => b.part - a.part);
+  return most && nameOf(most.client);
 }
 
 function lackedCapability(framework: FrameworkRow, usable: Resources): string {
@@ -296,7 +227,7 @@ function lackedCapability(framework: FrameworkRow, usable: Resources): string {
   return "RESERVATION_REFINEMENT";
 }
 
-/** The role that most entries of what is not for everybody are reserved to. */
+/** The role for which most of the unusable entries are reserved. */
 function mostReservedTo(total: Resources, usable: Resources): string {
   const counts = new Map<string, number>();
   for (const resource of total) {
@@ -307,7 +238,7 @@ function mostReservedTo(total: Resources, usable: Resources): string {
   return most?.[0] ?? "";
 }
 
-/** The kind that there is too little of, in the first set. */
+/** The first kind of the first set that falls short. */
 function shortest(
   anyOf: readonly Quantities[],
   has: Resources,
@@ -318,7 +249,7 @@ function shortest(
   return { kind, wanted };
 }
 
-/** "cpus:2; mem:512", and what else would do. */
+/** For example "cpus:2; mem:512 or gpus:1". */
 function amountText(anyOf: readonly Quantities[]): string {
   if (anyOf.length === 0) return "anything";
   const textOf = (least: Quantities): string =>

@@ -1,11 +1,8 @@
-/**
- * Findings by reason: how many agents and clients each is true of, and the first of them by name.
- * Bounded, whatever the size of the cluster.
- */
+/** Groups findings by reason, counting agents and clients and naming the first few. */
 import type * as own from "../../../../protocol/rimrock/operator.ts";
 import { type Explained, type Finding, keyOf, merged } from "./finding.ts";
 
-/** Reasons told apart; those that come later are counted only. */
+/** Further groups are only counted. */
 const GROUPS_MAX = 60;
 /** Agents and clients named in each. */
 const NAMED = 5;
@@ -19,7 +16,6 @@ interface Group {
   readonly clients: own.ClientName[];
 }
 
-/** A framework in a role, by what tells it from others. */
 interface ClientId {
   readonly frameworkId: string;
   readonly role: string;
@@ -30,12 +26,12 @@ export class Groups {
   readonly #groups = new Map<string, Group>();
   readonly #leftOut = new Set<string>();
 
-  /** `nameOf` is asked for the few clients that are named. */
+  /** `nameOf` is called only for the few clients that are named. */
   constructor(nameOf: (client: ClientId) => own.ClientName) {
     this.#nameOf = nameOf;
   }
 
-  /** All clients of an agent come before the next agent. `agent` undefined: true of every one. */
+  /** Findings must come agent by agent. Without `agent`, the finding applies to all. */
   add(finding: Finding, agent: own.AgentName | undefined, client: ClientId): void {
     const key = keyOf(finding);
     let group = this.#groups.get(key);
@@ -58,7 +54,7 @@ export class Groups {
     if (group.clients.length < NAMED) group.clients.push(this.#nameOf(client));
   }
 
-  /** Those of the most agents first, and among equal ones in the order in which they were found. */
+  /** Groups with more agents come first; ties stay in the order in which they were found. */
   list(): readonly Explained[] {
     return [...this.#groups.values()]
       .map(({ finding, agentCount, agents, clients, clientKeys }) => ({

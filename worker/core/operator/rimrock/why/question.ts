@@ -1,4 +1,4 @@
-/** Who asks for what, and of which agents: what an operator's question comes down to. */
+/** Resolves an operator's question to the clients and agents that it is about. */
 import type * as own from "../../../../protocol/rimrock/operator.ts";
 import { ANY_ROLE, checkRole, isStrictlyBelow } from "../../../../resources/roles.ts";
 import { err, ok } from "../../../../std/result.ts";
@@ -6,14 +6,13 @@ import type { AgentRow, FrameworkRow } from "../../../state/rows.ts";
 import type { MasterState } from "../../../state/state.ts";
 import { agentNamed, frameworkNamed, roleNamed, type Steps, shapeOf } from "../names.ts";
 import type { Asker } from "./explain.ts";
-import type { Problem } from "./finding.ts";
-import { ANYBODY } from "./finding.ts";
+import { ANY_FRAMEWORK, type Problem } from "./finding.ts";
 
 export interface Question {
   readonly askers: readonly Asker[];
   /** Undefined: all agents. */
   readonly agent: AgentRow | undefined;
-  /** One framework is asked about: what could serve it is told also while it wants nothing. */
+  /** The question names one framework, which is then examined even if it is inactive. */
   readonly isOfOne: boolean;
 }
 
@@ -52,7 +51,7 @@ export function* questionOf(state: MasterState, nowMs: number, asked: own.Why): 
   return ok({ askers, agent: place, isOfOne: false });
 }
 
-/** Everybody who subscribes to the role or to one below it; undefined: to any. */
+/** The clients in the role and below it; all clients if `role` is undefined. */
 function subscribersIn(
   { tables }: MasterState,
   role: string | undefined,
@@ -69,7 +68,6 @@ function askerOf(framework: FrameworkRow, role: string, nowMs: number): Asker {
   return { framework, role, problem: problemOf(framework, role, nowMs) };
 }
 
-/** What stands against every offer to it. */
 export function problemOf(
   framework: FrameworkRow,
   role: string,
@@ -86,11 +84,11 @@ export function problemOf(
   return suppressedRoles.includes(role) ? { reason: "SUPPRESSED", role } : undefined;
 }
 
-/** One that understands everything and has nothing yet: whoever would run the task. */
+/** An imaginary framework that has every capability and holds nothing. */
 function anyFramework(role: string, nowMs: number): FrameworkRow {
   return {
     seq: Number.MAX_SAFE_INTEGER,
-    id: ANYBODY,
+    id: ANY_FRAMEWORK,
     info: "{}",
     roles: [role],
     suppressedRoles: [],

@@ -1,21 +1,13 @@
 /**
- * Who has what share: of the roles and frameworks between which the next offer is decided, now and
- * as it was when an offer was made.
- *
- * Read off the tables when somebody asks; the allocator's own order is not touched by it. "When an
- * offer was made" leaves out that offer and all that were made after it; tasks that were launched
- * or have ended since are not told apart from those of before.
+ * The shares of roles and frameworks, now and just before a given offer, read from the tables.
+ * "Before" leaves out that offer and all later ones; tasks always count as they are now.
  */
 import { addQuantities, quantitiesOf } from "../../../../resources/quantities.ts";
 import type { Quantities, Resources } from "../../../../resources/resource.ts";
-import {
-  type Client,
-  DEFAULT_ROLE_SETTINGS,
-  type RoleSettings,
-} from "../../../allocator/policy.ts";
+import { type RoleSettings, roleSettings } from "../../../allocator/policy.ts";
 import { dominantShare } from "../../../facts/role.ts";
 import { holdsResources } from "../../../facts/task.ts";
-import type { OfferRow } from "../../../state/rows.ts";
+import type { Client, OfferRow } from "../../../state/rows.ts";
 import type { MasterState } from "../../../state/state.ts";
 
 interface Holdings {
@@ -27,13 +19,13 @@ interface Holdings {
   readonly offers: OfferRow[];
 }
 
-/** A node's share as its offers came: `shares[n]` is that with the first `n` of them. */
+/** A node's share over time: `shares[n]` includes its first `n` offers. */
 interface Growth {
   readonly seqs: readonly number[];
   readonly shares: readonly number[];
 }
 
-/** Two clients where their ways down the tree part: one node of each, which are siblings. */
+/** Compares the two siblings at which the paths of two clients diverge. */
 export interface Comparison {
   readonly share: number;
   readonly otherShare: number;
@@ -41,7 +33,7 @@ export interface Comparison {
   readonly otherPriority: number;
 }
 
-/** Rows gone through between two pauses. */
+/** Rows read between two pauses. */
 const ROWS_AT_ONCE = 16;
 
 export class Standings {
@@ -75,13 +67,13 @@ export class Standings {
     return this.#holdings.get(keyOf(client))?.offers.length ?? 0;
   }
 
-  /** Of the client among those of its role, and of its top-level role among all. */
+  /** The shares of the client and of its top-level role. */
   sharesOf(client: Client): { readonly share: number; readonly roleShare: number } {
     const path = pathOf(client);
     return { share: this.#share(path, path.length), roleShare: this.#share(path, 1) };
   }
 
-  /** `beforeSeq`: as it was before that offer was made. */
+  /** Compares the clients as they stood before the offer with that seq. */
   compare(client: Client, other: Client, beforeSeq: number): Comparison {
     const [path, otherPath] = [pathOf(client), pathOf(other)];
     const same = path.findIndex((node, at) => node !== otherPath[at]);
@@ -95,9 +87,7 @@ export class Standings {
   }
 
   settingsOf(node: string): RoleSettings {
-    const row = this.#state.tables.role.get(node);
-    const { weight, priority } = DEFAULT_ROLE_SETTINGS;
-    return { weight: row?.weight ?? weight, priority: row?.priority ?? priority };
+    return roleSettings(this.#state.tables.role.get(node));
   }
 
   #share(path: readonly string[], depth: number, beforeSeq = Number.POSITIVE_INFINITY): number {
@@ -111,7 +101,7 @@ export class Standings {
     return shares[low] ?? 0;
   }
 
-  /** Counted once: whoever lost many agents to somebody asks for each of them. */
+  /** Cached, because a client may have lost many agents to the same rival. */
   #growthOf(node: string, depth: number): Growth {
     const known = this.#growths.get(node);
     if (known !== undefined) return known;
@@ -149,7 +139,7 @@ export class Standings {
   }
 }
 
-/** "eng", "eng/web", "eng/web/." (its own frameworks), "eng/web/./F": each a name of its own. */
+/** "eng", "eng/web", "eng/web/." (its own frameworks), "eng/web/./F". */
 function pathOf({ role, frameworkId }: Client): readonly string[] {
   const components = role.split("/");
   const roles = components.map((_, at) => components.slice(0, at + 1).join("/"));

@@ -1,24 +1,27 @@
 /**
- * WHY: which agents could serve whom, which not, and the reason of each.
+ * WHY: which agents could serve which clients, and why the others cannot.
  *
- * Asked of the state as it is while the answer is made: a large one takes a few turns of others.
- * Looks at no more than `PAIRS_MAX` pairs of client and agent; who is not looked at is counted.
+ * Reads the live state, so other turns may run while a large answer is made. Examines at most
+ * `PAIRS_MAX` pairs of client and agent, and only counts the remaining clients.
  */
 import type * as own from "../../../../protocol/rimrock/operator.ts";
 import { formatResources } from "../../../../resources/text.ts";
 import { ok } from "../../../../std/result.ts";
-import type { Client } from "../../../allocator/policy.ts";
 import { unavailabilityOf } from "../../../facts/agent.ts";
-import type { AgentRow } from "../../../state/rows.ts";
+import type { AgentRow, Client } from "../../../state/rows.ts";
 import type { MasterState } from "../../../state/state.ts";
 import type { Steps } from "../names.ts";
-import { type AgentScene, type Asker, agentScene, explain, type Scene } from "./explain.ts";
-import type { Explained, Problem } from "./finding.ts";
-import { ANYBODY } from "./finding.ts";
+import {
+  type AgentScene,
+  type Asker,
+  agentScene,
+  explain,
+  type Scene,
+  sceneOf,
+} from "./explain.ts";
+import { ANY_FRAMEWORK, type Explained, type Problem } from "./finding.ts";
 import { Groups } from "./groups.ts";
-import { namer } from "./namer.ts";
 import { questionOf } from "./question.ts";
-import { Standings } from "./standings.ts";
 
 const PAIRS_MAX = 100_000;
 const STANDINGS_MAX = 50;
@@ -36,8 +39,7 @@ export function* why(state: MasterState, nowMs: number, call: own.Call): Steps<{
   const question = yield* questionOf(state, nowMs, call.why ?? {});
   if (!question.ok) return question;
   const { askers, agent, isOfOne } = question.value;
-  const standings = yield* Standings.read(state);
-  const scene: Scene = { state, nowMs, standings, nameOf: namer(state) };
+  const scene = yield* sceneOf(state, nowMs);
   const agents = agent === undefined ? state.tables.agent.rows() : [agent];
   const examined = askers.slice(0, Math.max(1, Math.floor(PAIRS_MAX / Math.max(1, agents.length))));
   const groups = yield* grouped(scene, examined, { agents, isOfOne });
@@ -47,7 +49,7 @@ export function* why(state: MasterState, nowMs: number, call: own.Call): Steps<{
     clients: askers.length,
     clients_examined: examined.length,
     standings: askers
-      .filter(({ framework }) => framework.id !== ANYBODY)
+      .filter(({ framework }) => framework.id !== ANY_FRAMEWORK)
       .slice(0, STANDINGS_MAX)
       .map((asker) => standingOf(scene, asker)),
     groups: groups.list(),
@@ -58,7 +60,7 @@ export function* why(state: MasterState, nowMs: number, call: own.Call): Steps<{
   return ok({ why: answer });
 }
 
-/** Every client on every agent; who wants nothing at all is looked at only when asked about. */
+/** Explains every client on every agent; an inactive client only if the question names it. */
 function* grouped(
   scene: Scene,
   askers: readonly Asker[],
@@ -71,7 +73,7 @@ function* grouped(
   }
   if (wanting.length === 0) return groups;
   for (const { id } of agents) {
-    // As it is by now: others have had their turns since the list was taken.
+    // Read the row again: other turns may have changed it.
     const agent = scene.state.tables.agent.get(id);
     if (agent === undefined) continue;
     const place = agentScene(scene, agent);

@@ -19,14 +19,14 @@ function subscription(name: string): string {
   return `subscribe ${name} ${JSON.stringify({ framework_info, offer_constraints, suppressed_roles })}`;
 }
 
-test("who rules an agent out is not offered it in that role, and in another one he is", () => {
+test("a client that rules an agent out is not offered it in that role, but is in another", () => {
   const world = after(World, subscription("f1"), "agent a1 cpus=4 mem=1024");
   expect(inHand(world, "f1")).toEqual([]);
   say(world, "revive f1 web");
   expect(offered(world, "f1", { role: "web" })).toBe(4);
 });
 
-test("who rules an agent out does not stand in the way of the next one", () => {
+test("a client that rules an agent out does not stand in the way of the next one", () => {
   const world = after(World, subscription("f1"), "framework f2 --roles=eng");
   say(world, "agent a1 cpus=4 mem=1024");
   expect([offered(world, "f1"), offered(world, "f2")]).toEqual([0, 4]);

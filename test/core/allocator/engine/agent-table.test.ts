@@ -1,9 +1,9 @@
 /** Agents by numbers: in which order they come, and what is known of them. */
 import { describe, expect, test } from "vitest";
-import { AgentSlots } from "../../../../worker/core/allocator/agent-slots.ts";
+import { AgentTable, Mode } from "../../../../worker/core/allocator/agent-table.ts";
 import { allocationOf } from "../../../../worker/core/allocator/allocation.ts";
-import { Look, Trait } from "../../../../worker/core/allocator/engine/agent-columns.ts";
-import { COLUMNS_MAX } from "../../../../worker/core/allocator/engine/amounts.ts";
+import { COLUMNS_MAX } from "../../../../worker/core/allocator/arrays.ts";
+import { mismatchBits } from "../../../../worker/core/allocator/capabilities.ts";
 import type { AgentRow } from "../../../../worker/core/state/rows.ts";
 import type { AgentId } from "../../../../worker/protocol/ids.ts";
 import type { Resource, Resources } from "../../../../worker/resources/resource.ts";
@@ -32,18 +32,18 @@ function lookAt(world: World): number | undefined {
   const allocation = allocationOf(world.host.state);
   allocation.engine();
   const [slot = 0] = allocation.agents.slots();
-  return allocation.agents.columns.look[slot];
+  return allocation.agents.mode[slot];
 }
 
-test("an agent is looked at by numbers until something on it is reserved, and by rows from then on", () => {
+test("an agent goes through the engine until something on it is reserved, then through the rules", () => {
   const world = after(World, "agent a1 cpus=4 mem=1024", "framework f1 --roles=eng");
-  expect(lookAt(world)).toBe(Look.PLAIN);
+  expect(lookAt(world)).toBe(Mode.BY_ENGINE);
   const reservations = [{ type: "DYNAMIC", role: "eng" }];
   const resources = [{ name: "cpus", type: "SCALAR", scalar: { value: 1 }, reservations }];
   const operations = [{ type: "RESERVE", reserve: { resources } }];
   const accept = { offer_ids: [{ value: "$o1" }], operations };
   say(world, `scheduler f1 ${JSON.stringify({ type: "ACCEPT", accept })}`);
-  expect(lookAt(world)).toBe(Look.EXACT);
+  expect(lookAt(world)).toBe(Mode.BY_RULES);
 });
 
 test("an agent with more kinds than there are columns is offered all of them all the same", () => {
@@ -81,47 +81,48 @@ function agentRow(): AgentRow {
 }
 
 /** What the engine knows of the agent with this total, of which so much is held. */
-function known(facts: Partial<AgentRow>, held: Resources = []): AgentSlots {
-  const slots = new AgentSlots({}, () => held);
+function known(facts: Partial<AgentRow>, held: Resources = []): AgentTable {
+  const slots = new AgentTable({}, () => held);
   slots.put({ ...agentRow(), ...facts });
   slots.settle();
   return slots;
 }
 
-describe("an agent is looked at", () => {
+describe("an agent is allocated", () => {
   const look = (total: Resources, held?: Resources): number | undefined =>
-    known({ total }, held).columns.look[0];
+    known({ total }, held).mode[0];
 
-  test("by numbers when all it has can be cut and is for everybody", () => {
-    expect(look([CPUS])).toBe(Look.PLAIN);
+  test("by the engine if all its resources are divisible and unreserved", () => {
+    expect(look([CPUS])).toBe(Mode.BY_ENGINE);
   });
 
-  test("by its rows when a disk is mounted or something is reserved", () => {
-    expect([look([CPUS, MOUNT]), look([CPUS, FOR_ENG])]).toEqual([Look.EXACT, Look.EXACT]);
+  test("by the rules if a disk is mounted or something is reserved", () => {
+    expect([look([CPUS, MOUNT]), look([CPUS, FOR_ENG])]).toEqual([Mode.BY_RULES, Mode.BY_RULES]);
   });
 
   test("not at all while more is held than it has", () => {
-    expect(look([CPUS], [{ ...CPUS, thousandths: 4_001 }])).toBe(Look.NONE);
-    expect(look([CPUS], [CPUS])).toBe(Look.PLAIN);
+    expect(look([CPUS], [{ ...CPUS, thousandths: 4_001 }])).toBe(Mode.NONE);
+    expect(look([CPUS], [CPUS])).toBe(Mode.BY_ENGINE);
   });
 });
 
 test("an agent that comes back with other capabilities is known by those", () => {
   const slots = known({ capabilities: ["MULTI_ROLE", "HIERARCHICAL_ROLE"] });
-  expect(slots.columns.traits[0]).toBe(0);
+  expect(slots.mismatches[0]).toBe(0);
   slots.put({ ...slots.rowAt(0), capabilities: ["MULTI_ROLE"] });
-  expect(slots.columns.traits[0]).toBe(Trait.NOT_HIERARCHICAL);
+  expect(slots.mismatches[0]).toBe(
+    mismatchBits(({ reason }) => reason === "AGENT_NOT_HIERARCHICAL"),
+  );
 });
 
 test("what an agent had that is gone counts for nothing, nor for the next one in its slot", () => {
   const slots = known({ total: [CPUS] });
-  const { columns } = slots;
-  const cpus = columns.kinds.numberOf("cpus");
-  expect(columns.offeredOf(cpus)).toBe(4_000);
+  const cpus = slots.kinds.numberOf("cpus");
+  expect(slots.totalFree(cpus)).toBe(4_000);
   const row = slots.rowAt(0);
-  slots.remove(row.id);
-  expect([columns.offeredOf(cpus), columns.free.isZero(0)]).toEqual([0, true]);
+  slots.remove(0);
+  expect([slots.totalFree(cpus), slots.free.isZero(0)]).toEqual([0, true]);
   expect(slots.put({ ...row, id: "S9" as AgentId, total: [] })).toBe(0);
   slots.settle();
-  expect([columns.offeredOf(cpus), columns.look[0]]).toEqual([0, Look.PLAIN]);
+  expect([slots.totalFree(cpus), slots.mode[0]]).toEqual([0, Mode.BY_ENGINE]);
 });

@@ -16,20 +16,20 @@ test("a thousand frameworks that want offers at once cost one look at each agent
   expect(allocation.hasWork()).toBe(false);
   for (let n = 0; n < 1_000; n++) allocation.queueAll();
   expect(allocation.hasWork()).toBe(true);
-  expect(new Set(allocation.takeDirty(500, prng(1))).size).toBe(3);
+  expect(new Set(allocation.takeAgents(500, prng(1))).size).toBe(3);
   expect(allocation.hasWork()).toBe(false);
 });
 
 test("agents that are not taken at once stay for the next time", () => {
   const allocation = allocationOf(cluster().host.state);
   allocation.queueAll();
-  const first = allocation.takeDirty(2, prng(1));
-  const rest = allocation.takeDirty(2, prng(2));
+  const first = allocation.takeAgents(2, prng(1));
+  const rest = allocation.takeAgents(2, prng(2));
   expect([first.length, rest.length]).toEqual([2, 1]);
   expect(new Set([...first, ...rest]).size).toBe(3);
 });
 
-test("who wants offers of no agents leaves nothing to do", () => {
+test("a client that wants offers of no agents leaves nothing to do", () => {
   const allocation = allocationOf(new World().host.state);
   allocation.queueAll();
   expect(allocation.hasWork()).toBe(false);
@@ -38,12 +38,13 @@ test("who wants offers of no agents leaves nothing to do", () => {
 test("what waited is put back as it was", () => {
   const world = cluster();
   const allocation = allocationOf(world.host.state);
-  allocation.restoreDirty([world.idOf("a2") as AgentId]);
-  const waiting = allocation.dirtyAgents();
+  const slot = allocation.slotOf(world.idOf("a2") as AgentId);
+  allocation.queue.add(slot);
+  const marks = allocation.marks();
   allocation.queueAll();
-  expect(allocation.dirtyAgents().length).toBe(3);
-  allocation.restoreDirty(waiting);
-  expect(allocation.takeDirty(500, prng(1))).toEqual([world.idOf("a2")]);
+  expect(allocation.takeAgents(2, prng(1))).toHaveLength(2);
+  allocation.restore(marks);
+  expect(allocation.takeAgents(500, prng(1))).toEqual([slot]);
 });
 
 /** A turn as it is outside of tests: without a look at everything behind it. */
@@ -58,19 +59,19 @@ function revive(world: World, name: string): void {
 /** How many agents are looked at while `act` goes on. */
 function looks(world: World, act: () => void): number {
   const allocation = allocationOf(world.host.state);
-  const takeDirty = allocation.takeDirty.bind(allocation);
+  const takeAgents = allocation.takeAgents.bind(allocation);
   let count = 0;
-  allocation.takeDirty = (...asked) => {
-    const agents = takeDirty(...asked);
+  allocation.takeAgents = (...asked) => {
+    const agents = takeAgents(...asked);
     count += agents.length;
     return agents;
   };
   act();
-  allocation.takeDirty = takeDirty;
+  allocation.takeAgents = takeAgents;
   return count;
 }
 
-test("a thousand REVIVEs of who has refused and suppressed nothing cost no look at any agent", () => {
+test("a thousand REVIVEs of a client that has refused and suppressed nothing cost no look at any agent", () => {
   const world = after(World, "framework f1 --roles=web", "framework f2 --roles=b");
   for (const name of ["a1", "a2", "a3"]) say(world, `agent ${name} cpus=1`);
   const count = looks(world, () => {

@@ -1,6 +1,6 @@
 /** Which agents, and what of them, the capabilities of both sides leave. */
 import { expect, test } from "vitest";
-import { barrierOf, strip } from "../../../worker/core/allocator/eligible.ts";
+import { mismatchOf, strip } from "../../../worker/core/allocator/capabilities.ts";
 import { infoTexts } from "../../../worker/core/facts/agent.ts";
 import type { AgentRow, FrameworkRow } from "../../../worker/core/state/rows.ts";
 import { defaultSettings } from "../../../worker/core/state/settings.ts";
@@ -34,32 +34,32 @@ const settings = { ...defaultSettings, domain: domainMessage("eu/eu-1") };
 
 test("several roles need an agent that knows them", () => {
   const old = agent({ capabilities: [] });
-  expect(barrierOf(settings, framework("MULTI_ROLE"), "web", old)).toBe("AGENT_NOT_MULTI_ROLE");
-  expect(barrierOf(settings, framework(), "web", old)).toBeUndefined();
-  expect(barrierOf(settings, framework("MULTI_ROLE"), "web", agent())).toBeUndefined();
+  expect(mismatchOf(settings, framework("MULTI_ROLE"), "web", old)).toBe("AGENT_NOT_MULTI_ROLE");
+  expect(mismatchOf(settings, framework(), "web", old)).toBeUndefined();
+  expect(mismatchOf(settings, framework("MULTI_ROLE"), "web", agent())).toBeUndefined();
 });
 
 test("a role below another needs an agent that knows of trees", () => {
   const old = agent({ capabilities: ["MULTI_ROLE"] });
-  expect(barrierOf(settings, framework(), "web/blue", old)).toBe("AGENT_NOT_HIERARCHICAL");
-  expect(barrierOf(settings, framework(), "web", old)).toBeUndefined();
-  expect(barrierOf(settings, framework(), "web/blue", agent())).toBeUndefined();
+  expect(mismatchOf(settings, framework(), "web/blue", old)).toBe("AGENT_NOT_HIERARCHICAL");
+  expect(mismatchOf(settings, framework(), "web", old)).toBeUndefined();
+  expect(mismatchOf(settings, framework(), "web/blue", agent())).toBeUndefined();
 });
 
 test("an agent with GPUs, also used ones, is for those that want GPUs", () => {
   const withGpu = agent({ total: [scalar("cpus"), scalar("gpus")] });
-  expect(barrierOf(settings, framework(), "web", withGpu)).toBe("FRAMEWORK_NOT_GPU_AWARE");
-  expect(barrierOf(settings, framework("GPU_RESOURCES"), "web", withGpu)).toBeUndefined();
+  expect(mismatchOf(settings, framework(), "web", withGpu)).toBe("FRAMEWORK_NOT_GPU_AWARE");
+  expect(mismatchOf(settings, framework("GPU_RESOURCES"), "web", withGpu)).toBeUndefined();
 });
 
 test("another region is for those that know regions, as long as the master has one itself", () => {
   const far = agent({ domain: domainMessage("us/us-1") });
   const near = agent({ domain: domainMessage("eu/eu-2") });
-  expect(barrierOf(settings, framework(), "web", far)).toBe("FRAMEWORK_NOT_REGION_AWARE");
-  expect(barrierOf(settings, framework("REGION_AWARE"), "web", far)).toBeUndefined();
-  expect(barrierOf(settings, framework(), "web", near)).toBeUndefined();
-  expect(barrierOf(settings, framework(), "web", agent())).toBeUndefined();
-  expect(barrierOf(defaultSettings, framework(), "web", far)).toBeUndefined();
+  expect(mismatchOf(settings, framework(), "web", far)).toBe("FRAMEWORK_NOT_REGION_AWARE");
+  expect(mismatchOf(settings, framework("REGION_AWARE"), "web", far)).toBeUndefined();
+  expect(mismatchOf(settings, framework(), "web", near)).toBeUndefined();
+  expect(mismatchOf(settings, framework(), "web", agent())).toBeUndefined();
+  expect(mismatchOf(defaultSettings, framework(), "web", far)).toBeUndefined();
 });
 
 test("what a framework does not understand is left out of its offers", () => {

@@ -1,36 +1,28 @@
 /**
- * The children of one inner node: all of them by name, and those that want offers in the order of
- * a comparison. The order is kept: only who has changed since it was asked for last is moved.
- *
- * 1. `named` and `byName` have the same nodes. 2. Between two `settle`s, `ordered` is as the last
- * one left it, but for nodes that are gone: who goes through it may be told of changes meanwhile.
+ * The children of one node: all of them by name, and the active ones in the policy's order. Only
+ * `settle` reorders them, so a walk is not disturbed by the offers that it leads to.
  */
 import { assert } from "../../../std/assert.ts";
-import { grown, grownLength } from "./slots.ts";
-import type { TreeColumns } from "./tree-columns.ts";
+import { withRoom } from "../arrays.ts";
+import type { Compare } from "../policy.ts";
+import type { TreeColumns } from "./columns.ts";
 
-/**
- * Who of two siblings comes first, by what the columns say of them: below 0 = `a`. Total: never 0
- * for two siblings. What it looks at may only change by notifications of the tree.
- */
-export type Compare = (columns: TreeColumns, a: number, b: number) => number;
-
-/** So many are moved one by one also among few. */
+/** Up to this many changed nodes are always moved one by one instead of sorting all. */
 const MOVED_AT_LEAST = 4;
 
 export class Siblings {
   readonly byName = new Map<string, number>();
-  /** By name, which is their rank. */
+  /** Sorted by name; the index is the rank. */
   readonly named: number[] = [];
   readonly #names: string[] = [];
-  /** Those that want offers, best first: the first `count` of it. */
+  /** The first `count` elements are the active nodes, best first. */
   ordered = new Int32Array(4);
   count = 0;
-  /** The first `#changes` of it have changed since the last `settle`. */
+  /** The first `#changes` elements have changed since the last `settle`. */
   readonly #changed: number[] = [];
   #changes = 0;
   #totalVersion = -1;
-  /** There is nobody to compare it with: its share need not be known. */
+  /** The share of an only child is not computed. */
   #isAlone = false;
 
   add(columns: TreeColumns, name: string, node: number): void {
@@ -50,7 +42,7 @@ export class Siblings {
     this.named.splice(at, 1);
     this.#names.splice(at, 1);
     this.#rankFrom(columns, at);
-    // Its slot may soon be another's, so that it must not be left lying anywhere.
+    // The number will be reused, so leave no reference to it.
     this.#takeOut(node);
     const changed = this.#changed.indexOf(node);
     if (changed < 0 || changed >= this.#changes) return;
@@ -64,19 +56,24 @@ export class Siblings {
     this.#changed[this.#changes++] = node;
   }
 
-  /** From the next `settle` on all are in order anew. */
+  /** Makes the next `settle` sort all nodes. */
   forgetOrder(): void {
     this.#totalVersion = -1;
+  }
+
+  /** Sorted by name. */
+  active(columns: TreeColumns): number[] {
+    return this.named.filter((node) => (columns.active[node] ?? 0) > 0);
   }
 
   isSettled(totalVersion: number): boolean {
     return this.#changes === 0 && this.#totalVersion === totalVersion;
   }
 
-  /** Puts who has changed where he belongs; everybody when the total is another one. */
+  /** Moves the changed nodes into place, or sorts all if the cluster's total has changed. */
   settle(by: SettleBy): void {
     const isSameTotal = this.#totalVersion === by.totalVersion;
-    // Each that is moved costs a move of all that come after it.
+    // Moving a node shifts all nodes behind it.
     const isFew = this.#changes <= Math.max(MOVED_AT_LEAST, this.count >> 3);
     this.#isAlone = this.named.length === 1;
     if (this.#isAlone) this.#putAlone(by);
@@ -90,18 +87,15 @@ export class Siblings {
   #putAlone({ columns }: SettleBy): void {
     const node = this.named[0] ?? 0;
     this.ordered[0] = node;
-    this.count = (columns.wanting[node] ?? 0) > 0 ? 1 : 0;
+    this.count = (columns.active[node] ?? 0) > 0 ? 1 : 0;
   }
 
-  /**
-   * What an offer does: one that is in order already goes some places back, most often from the
-   * front. False: that is not what has happened, and nothing was done.
-   */
+  /** The fast path after an offer: one node moves towards the end. False if that is not so. */
   #moveBack({ columns, compare, measure }: SettleBy, node: number): boolean {
     const { ordered } = this;
     let at = 0;
     while (at < this.count && ordered[at] !== node) at++;
-    if (at === this.count || (columns.wanting[node] ?? 0) === 0) return false;
+    if (at === this.count || (columns.active[node] ?? 0) === 0) return false;
     measure(node);
     if (at > 0 && compare(columns, node, ordered[at - 1] ?? 0) < 0) return false;
     let [low, high] = [at, this.count - 1];
@@ -120,7 +114,7 @@ export class Siblings {
     const changed = this.#changed.slice(0, this.#changes);
     for (const node of changed) this.#takeOut(node);
     for (const node of changed) {
-      if ((columns.wanting[node] ?? 0) === 0) continue;
+      if ((columns.active[node] ?? 0) === 0) continue;
       by.measure(node);
       this.#putIn(by, node);
     }
@@ -128,11 +122,11 @@ export class Siblings {
 
   #sort(by: SettleBy): void {
     const { columns } = by;
-    const wanting = this.named.filter((node) => (columns.wanting[node] ?? 0) > 0);
-    for (const node of wanting) by.measure(node);
-    this.#reserve(wanting.length);
-    this.ordered.set(wanting);
-    this.count = wanting.length;
+    const active = this.active(columns);
+    for (const node of active) by.measure(node);
+    this.ordered = withRoom(this.ordered, active.length);
+    this.ordered.set(active);
+    this.count = active.length;
     this.ordered.subarray(0, this.count).sort((a, b) => by.compare(columns, a, b));
   }
 
@@ -150,15 +144,10 @@ export class Siblings {
       if (compare(columns, this.ordered[middle] ?? 0, node) < 0) low = middle + 1;
       else high = middle;
     }
-    this.#reserve(this.count + 1);
+    this.ordered = withRoom(this.ordered, this.count + 1);
     this.ordered.copyWithin(low + 1, low, this.count);
     this.ordered[low] = node;
     this.count++;
-  }
-
-  #reserve(count: number): void {
-    if (count <= this.ordered.length) return;
-    this.ordered = grown(this.ordered, grownLength(this.ordered.length, count));
   }
 
   #placeOf(name: string): number {

@@ -1,0 +1,204 @@
+/**
+ * Gives each agent a small number, its slot, and keeps its free resources in arrays by slot.
+ * A change only marks the agent and `settle` recomputes it, because a launch changes it twice.
+ */
+import type { AgentId } from "../../protocol/ids.ts";
+import { isIndivisible } from "../../resources/compare.ts";
+import { isMetered } from "../../resources/quantities.ts";
+import type { Resources } from "../../resources/resource.ts";
+import { covers, leftOf } from "../../resources/shared.ts";
+import { defined } from "../../std/assert.ts";
+import { isInService } from "../facts/agent.ts";
+import type { AgentRow } from "../state/rows.ts";
+import { Amounts, COLUMNS_MAX, Kinds, Slots, withRoom } from "./arrays.ts";
+import { type MasterDomain, mismatchBits } from "./capabilities.ts";
+
+/** How an agent is allocated. `NONE`: it is out of service or over-committed. */
+export const Mode = { NONE: 0, BY_ENGINE: 1, BY_RULES: 2 } as const;
+
+export const NO_RANGES = 0;
+
+/** Forgetting the ids only makes the engine look up some filters once more. */
+const RANGE_IDS_MAX = 100_000;
+
+/** A row, with what follows from its total. */
+interface Entry {
+  readonly row: AgentRow;
+  readonly isPlain: boolean;
+  readonly ranges: number;
+}
+
+export class AgentTable {
+  readonly kinds = new Kinds();
+  /** Free scalars that are neither reserved nor revocable; none on an agent out of service. */
+  readonly free = new Amounts();
+  mode = new Uint8Array(16);
+  /** See `mismatchBits`. */
+  mismatches = new Uint8Array(16);
+  /** An id for the free ranges and sets: equal ids mean equal contents. */
+  ranges = new Int32Array(16);
+  readonly #master: MasterDomain;
+  readonly #heldOf: (id: AgentId) => Resources;
+  readonly #numbers = new Slots();
+  #slots = new Map<AgentId, number>();
+  readonly #entries: (Entry | undefined)[] = [];
+  readonly #stale = new Set<number>();
+  /** The sum of `free`, by kind. */
+  readonly #totalFree: number[] = [];
+  readonly #rangeIds = new Map<string, number>();
+  #lastRangeId = NO_RANGES;
+  #lastSeq = -1;
+  #isInOrder = true;
+
+  constructor(master: MasterDomain, heldOf: (id: AgentId) => Resources) {
+    this.#master = master;
+    this.#heldOf = heldOf;
+  }
+
+  /** All slots in use are below this. */
+  get end(): number {
+    return this.#numbers.end;
+  }
+
+  slotOf(id: AgentId): number | undefined {
+    return this.#slots.get(id);
+  }
+
+  rowAt(slot: number): AgentRow {
+    return defined(this.#entries[slot], "the slot has an agent").row;
+  }
+
+  /** In creation order, even after what-if has removed and restored an agent. */
+  slots(): Iterable<number> {
+    if (!this.#isInOrder) {
+      const sorted = [...this.#slots].sort((a, b) => this.rowAt(a[1]).seq - this.rowAt(b[1]).seq);
+      this.#slots = new Map(sorted);
+      this.#isInOrder = true;
+    }
+    return this.#slots.values();
+  }
+
+  totalFree(kind: number): number {
+    this.settle();
+    return this.#totalFree[kind] ?? 0;
+  }
+
+  /** Adds or updates the agent, and returns its slot. */
+  put(row: AgentRow): number {
+    const slot = this.#slots.get(row.id) ?? this.#add(row);
+    const before = this.#entries[slot];
+    const isSame = before?.row.total === row.total;
+    this.#entries[slot] = {
+      row,
+      isPlain: isSame ? before.isPlain : isPlain(row.total, this.kinds),
+      ranges: isSame ? before.ranges : this.#rangeIdOf(row.total),
+    };
+    this.#clear(slot);
+    this.mismatches[slot] = mismatchBits((each) => each.agent(row, this.#master));
+    this.#stale.add(slot);
+    return slot;
+  }
+
+  remove(slot: number): void {
+    this.#slots.delete(this.rowAt(slot).id);
+    this.#entries[slot] = undefined;
+    this.#stale.delete(slot);
+    this.#clear(slot);
+    this.#numbers.giveBack(slot);
+  }
+
+  markStale(slot: number): void {
+    this.#stale.add(slot);
+  }
+
+  settle(): void {
+    if (this.#stale.size === 0) return;
+    for (const slot of this.#stale) this.#refresh(slot);
+    this.#stale.clear();
+  }
+
+  /** See `Engine.transfer`. */
+  deduct(slot: number, thousandths: Float64Array, sign: 1 | -1): void {
+    const { columns, stride } = this.free;
+    for (let kind = 0; kind < thousandths.length; kind++) {
+      const amount = sign * (thousandths[kind] ?? 0);
+      if (amount === 0) continue;
+      columns[slot * stride + kind] = (columns[slot * stride + kind] ?? 0) - amount;
+      this.#totalFree[kind] = (this.#totalFree[kind] ?? 0) - amount;
+    }
+  }
+
+  #add(row: AgentRow): number {
+    const slot = this.#numbers.take();
+    this.mode = withRoom(this.mode, slot + 1);
+    this.mismatches = withRoom(this.mismatches, slot + 1);
+    this.ranges = withRoom(this.ranges, slot + 1);
+    this.free.reserve(slot);
+    this.#slots.set(row.id, slot);
+    if (row.seq < this.#lastSeq) this.#isInOrder = false;
+    this.#lastSeq = Math.max(this.#lastSeq, row.seq);
+    return slot;
+  }
+
+  #clear(slot: number): void {
+    for (const [kind] of this.free.entries(slot)) this.#setFree(slot, kind, 0);
+    this.mode[slot] = Mode.NONE;
+    this.ranges[slot] = NO_RANGES;
+  }
+
+  #refresh(slot: number): void {
+    const entry = defined(this.#entries[slot], "a stale slot has an agent");
+    if (!isInService(entry.row)) return;
+    const { id, total } = entry.row;
+    const held = this.#heldOf(id);
+    const sums = new Map<number, number>();
+    this.#sumUp(sums, total, 1);
+    this.#sumUp(sums, held, -1);
+    for (const [kind, left] of sums) this.#setFree(slot, kind, Math.max(0, left));
+    this.mode[slot] = Mode.NONE;
+    this.ranges[slot] = NO_RANGES;
+    if (!covers(total, held)) return;
+    this.mode[slot] = entry.isPlain ? Mode.BY_ENGINE : Mode.BY_RULES;
+    const holdsRanges = held.some(({ kind }) => kind !== "SCALAR");
+    this.ranges[slot] = holdsRanges ? this.#rangeIdOf(leftOf(total, held)) : entry.ranges;
+  }
+
+  #sumUp(sums: Map<number, number>, resources: Resources, sign: 1 | -1): void {
+    for (const resource of resources) {
+      if (!isMetered(resource) || resource.kind !== "SCALAR") continue;
+      const kind = this.kinds.numberOf(resource.name);
+      sums.set(kind, (sums.get(kind) ?? 0) + sign * resource.thousandths);
+    }
+  }
+
+  #setFree(slot: number, kind: number, thousandths: number): void {
+    const change = thousandths - this.free.get(slot, kind);
+    if (change === 0) return;
+    this.free.set(slot, kind, thousandths);
+    this.#totalFree[kind] = (this.#totalFree[kind] ?? 0) + change;
+  }
+
+  #rangeIdOf(resources: Resources): number {
+    const ranges = resources.filter(({ kind }) => kind !== "SCALAR");
+    if (ranges.length === 0) return NO_RANGES;
+    const text = JSON.stringify(ranges);
+    const known = this.#rangeIds.get(text);
+    if (known !== undefined) return known;
+    if (this.#rangeIds.size >= RANGE_IDS_MAX) this.#rangeIds.clear();
+    // Ids are never reused, because the filter masks may still hold an old one.
+    this.#rangeIds.set(text, ++this.#lastRangeId);
+    return this.#lastRangeId;
+  }
+}
+
+/** Whether any role may use all of it, and each scalar is one divisible amount with a column. */
+function isPlain(total: Resources, kinds: Kinds): boolean {
+  const scalars = new Set<string>();
+  return total.every((resource) => {
+    if (resource.reservations.length > 0 || resource.revocable || resource.shared) return false;
+    if (resource.kind !== "SCALAR") return true;
+    const isSecond = scalars.has(resource.name);
+    scalars.add(resource.name);
+    return !isSecond && !isIndivisible(resource) && kinds.numberOf(resource.name) < COLUMNS_MAX;
+  });
+}

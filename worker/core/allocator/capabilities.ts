@@ -1,0 +1,77 @@
+/** What capabilities rule out: whole agents, or some resources (http-semantics 10.5, 12.4). */
+import { withoutRefinements } from "../../resources/algebra.ts";
+import type { Resources } from "../../resources/resource.ts";
+import { agentDomain } from "../facts/agent.ts";
+import { hasCapability } from "../facts/framework.ts";
+import type { AgentRow, FrameworkRow } from "../state/rows.ts";
+import type { MasterSettings } from "../state/settings.ts";
+
+export type MasterDomain = Pick<MasterSettings, "domain">;
+
+/** A client may not use an agent if both `agent` and `client` hold. */
+interface Mismatch {
+  readonly reason:
+    | "AGENT_NOT_MULTI_ROLE"
+    | "AGENT_NOT_HIERARCHICAL"
+    | "FRAMEWORK_NOT_GPU_AWARE"
+    | "FRAMEWORK_NOT_REGION_AWARE";
+  agent(agent: AgentRow, master: MasterDomain): boolean;
+  client(framework: FrameworkRow, role: string): boolean;
+}
+export type MismatchReason = Mismatch["reason"];
+
+const mismatches: readonly Mismatch[] = [
+  {
+    reason: "AGENT_NOT_MULTI_ROLE",
+    agent: ({ capabilities }) => !capabilities.includes("MULTI_ROLE"),
+    client: (framework) => hasCapability(framework, "MULTI_ROLE"),
+  },
+  {
+    reason: "AGENT_NOT_HIERARCHICAL",
+    agent: ({ capabilities }) => !capabilities.includes("HIERARCHICAL_ROLE"),
+    client: (_, role) => role.includes("/"),
+  },
+  {
+    reason: "FRAMEWORK_NOT_GPU_AWARE",
+    agent: ({ total }) => total.some(({ name }) => name === "gpus"),
+    client: (framework) => !hasCapability(framework, "GPU_RESOURCES"),
+  },
+  {
+    reason: "FRAMEWORK_NOT_REGION_AWARE",
+    agent: isRemote,
+    client: (framework) => !hasCapability(framework, "REGION_AWARE"),
+  },
+];
+
+export function mismatchOf(
+  master: MasterDomain,
+  framework: FrameworkRow,
+  role: string,
+  agent: AgentRow,
+): MismatchReason | undefined {
+  return mismatches.find((each) => each.client(framework, role) && each.agent(agent, master))
+    ?.reason;
+}
+
+/** The same table for the engine: one bit for each entry that `holds`. */
+export function mismatchBits(holds: (mismatch: Mismatch) => boolean): number {
+  return mismatches.reduce((bits, each, at) => (holds(each) ? bits | (1 << at) : bits), 0);
+}
+export const MISMATCH_COMBINATIONS = 2 ** mismatches.length;
+
+/** An agent without a fault domain counts as local. */
+function isRemote(agent: AgentRow, master: MasterDomain): boolean {
+  const home = master.domain?.fault_domain?.region.name;
+  if (home === undefined) return false;
+  const region = agentDomain(agent)?.fault_domain?.region.name;
+  return region !== undefined && region !== home;
+}
+
+/** Leaves out what the framework's capabilities do not cover. */
+export function strip(framework: FrameworkRow, resources: Resources): Resources {
+  const refined = hasCapability(framework, "RESERVATION_REFINEMENT");
+  const revocable = hasCapability(framework, "REVOCABLE_RESOURCES");
+  const shared = hasCapability(framework, "SHARED_RESOURCES");
+  const kept = refined ? resources : withoutRefinements(resources);
+  return kept.filter((r) => (revocable || !r.revocable) && (shared || !r.shared));
+}

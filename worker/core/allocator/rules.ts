@@ -1,0 +1,189 @@
+/**
+ * The rules of allocation: what a client may be offered of an agent, or why nothing
+ * (http-semantics 12.3, 12.4). Each rule decides and explains, so `why` cannot drift from the
+ * allocator. Asking changes nothing.
+ *
+ * The engine is a shortcut through these rules for the common case. A new rule must be taught to
+ * it, or the agents or clients concerned must be marked `BY_RULES` or `needsRules`.
+ */
+import type * as own from "../../protocol/rimrock/operator.ts";
+import { resourcesFor } from "../../resources/algebra.ts";
+import { isMetered } from "../../resources/quantities.ts";
+import type { Resources } from "../../resources/resource.ts";
+import { topRole } from "../../resources/roles.ts";
+import { defined } from "../../std/assert.ts";
+import { agentDomain } from "../facts/agent.ts";
+import { admits, constraintsOf, failingText } from "../facts/offer-constraints.ts";
+import type { Filter } from "../state/filters.ts";
+import type { AgentRow, FrameworkRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { allocationOf } from "./allocation.ts";
+import { type MismatchReason, mismatchOf, strip } from "./capabilities.ts";
+import { amountIn, isAllocatable, minimumOf } from "./minimum.ts";
+import type { QuotaLedger, QuotaStage } from "./quota.ts";
+
+/** An offer under consideration. */
+export interface Candidate {
+  readonly state: MasterState;
+  readonly nowMs: number;
+  readonly framework: FrameworkRow;
+  readonly role: string;
+  readonly agent: AgentRow;
+  readonly stage: QuotaStage;
+}
+
+interface Rule {
+  /** The part of `resources` that the client may have; undefined rejects the offer. */
+  allow(candidate: Candidate, resources: Resources): Resources | undefined;
+  /** Why `allow` rejects the same arguments. */
+  explain(candidate: Candidate, resources: Resources): Rejection;
+}
+
+/** A reason, with its facts under the names and in the units of the wire. */
+export type Because<Reason, Facts extends keyof own.WhyGroup = never> = Reason extends string
+  ? { readonly reason: Reason } & { readonly [F in Facts]: NonNullable<own.WhyGroup[F]> }
+  : never;
+
+export type Rejection =
+  | Because<Exclude<MismatchReason, "FRAMEWORK_NOT_REGION_AWARE">>
+  | Because<"FRAMEWORK_NOT_REGION_AWARE", "region" | "home_region">
+  | Because<"CONSTRAINED", "role" | "constraint">
+  | Because<"BELOW_MINIMUM">
+  /** `role` is the top-level role, which has the limit. */
+  | Because<"QUOTA_LIMIT", "role" | "kind" | "wanted" | "limit" | "consumed">
+  /** What is free is held back for the unmet guarantees of other roles. */
+  | Because<"QUOTA_HEADROOM", "kind" | "wanted" | "free" | "guaranteed">
+  | (Because<"REFUSED" | "BRAKED", "until_seconds"> & { readonly call: RefusingCall })
+  | Because<"AT_OFFER_CAP", "outstanding_offers">;
+
+const CALLS = {
+  DECLINED: "DECLINE",
+  LEFT_OVER: "ACCEPT",
+  INVALID_ACCEPT: "INVALID_ACCEPT",
+  TIMED_OUT: "TIMEOUT",
+} as const;
+export type RefusingCall = (typeof CALLS)[keyof typeof CALLS];
+
+const capabilityRule: Rule = {
+  allow: ({ state, framework, role, agent }, resources) =>
+    mismatchOf(state.settings, framework, role, agent) ? undefined : resources,
+  explain({ state: { settings }, framework, role, agent }) {
+    const reason = defined(mismatchOf(settings, framework, role, agent), "there is a mismatch");
+    if (reason !== "FRAMEWORK_NOT_REGION_AWARE") return { reason };
+    const region = agentDomain(agent)?.fault_domain?.region.name ?? "";
+    return { reason, region, home_region: settings.domain?.fault_domain?.region.name ?? "" };
+  },
+};
+
+const constraintRule: Rule = {
+  allow({ framework, role, agent }, resources) {
+    const constraints = constraintsOf(framework);
+    return constraints === undefined || admits(constraints, role, agent) ? resources : undefined;
+  },
+  explain({ framework, role, agent }) {
+    return { reason: "CONSTRAINED", role, constraint: failingText(framework, role, agent) };
+  },
+};
+
+/** Keeps what the role may use and the framework understands, if that is worth an offer. */
+const minimumRule: Rule = {
+  allow({ framework, role }, resources) {
+    const usable = strip(framework, resourcesFor(resources, role));
+    return isAllocatable(framework, role, usable) ? usable : undefined;
+  },
+  explain: () => ({ reason: "BELOW_MINIMUM" }),
+};
+
+const quotaRule: Rule = {
+  allow({ state, framework, role, stage }, resources) {
+    const cut = allocationOf(state).quota()?.within(role, resources, stage) ?? resources;
+    return cut === resources || isAllocatable(framework, role, cut) ? cut : undefined;
+  },
+  explain({ state, framework, role }, resources) {
+    const quota = defined(allocationOf(state).quota(), "a role has a quota");
+    // Quota does not withhold reserved or revocable resources.
+    const exempt = resources.filter((resource) => !isMetered(resource));
+    for (const [kind, least] of minimumOf(framework, role).flatMap((set) => Object.entries(set))) {
+      const wanted = least - amountIn(exempt, kind);
+      const shortage = wanted > 0 && quotaShortage(quota, topRole(role), kind, wanted);
+      if (shortage) return shortage;
+    }
+    return { reason: "BELOW_MINIMUM" };
+  },
+};
+
+const filterRule: Rule = {
+  allow: (candidate, resources) => (filterOf(candidate, resources) ? undefined : resources),
+  explain(candidate, resources) {
+    const { terms } = defined(filterOf(candidate, resources), "a filter matches");
+    const reason = terms.blocksAll ? "BRAKED" : "REFUSED";
+    const until_seconds = Math.max(0, terms.expiresAtMs - candidate.nowMs) / 1_000;
+    return { reason, call: CALLS[terms.cause], until_seconds };
+  },
+};
+
+export const offerCapRule: Rule = {
+  allow: ({ state, framework }, resources) =>
+    allocationOf(state).queue.isAtCap(framework.id) ? undefined : resources,
+  explain: ({ state, framework }) => ({
+    reason: "AT_OFFER_CAP",
+    outstanding_offers: allocationOf(state).queue.offersOf(framework.id),
+  }),
+};
+
+/** Each rule gets what the rules before it have left. */
+const rules = [capabilityRule, constraintRule, minimumRule, quotaRule, filterRule, offerCapRule];
+
+interface Verdict {
+  readonly rejectedBy: Rule | undefined;
+  /** What to offer, or else what `rejectedBy` rejected. */
+  readonly resources: Resources;
+  readonly isCutByQuota: boolean;
+}
+
+export function applyRules(candidate: Candidate, free: Resources): Verdict {
+  let resources = free;
+  let isCutByQuota = false;
+  for (const rule of rules) {
+    const allowed = rule.allow(candidate, resources);
+    if (rule === quotaRule) isCutByQuota = allowed !== resources;
+    if (allowed === undefined) return { rejectedBy: rule, resources, isCutByQuota };
+    resources = allowed;
+  }
+  return { rejectedBy: undefined, resources, isCutByQuota };
+}
+
+function filterOf(
+  { state, framework, role, agent }: Candidate,
+  resources: Resources,
+): Filter | undefined {
+  const client = { frameworkId: framework.id, role };
+  return state.filters.matching(client, state.allocation.slotOf(agent.id), resources);
+}
+
+const GUARANTEES_NAMED = 5;
+
+/** Why the top-level role cannot have `wanted` more thousandths of the kind, if it cannot. */
+function quotaShortage(
+  quota: QuotaLedger,
+  top: string,
+  kind: string,
+  wanted: number,
+): Rejection | undefined {
+  const number = quota.kinds.numberOf(kind);
+  const facts = { kind, wanted: wanted / 1_000 };
+  const left = quota.leftOf(top, number);
+  if (left < wanted) {
+    const consumed = quota.consumedBy(top, number);
+    const limit = (left + consumed) / 1_000;
+    return { reason: "QUOTA_LIMIT", role: top, ...facts, limit, consumed: consumed / 1_000 };
+  }
+  const surplus = quota.surplusOf(number);
+  if (Math.max(surplus, quota.unmetOf(top, number)) >= wanted) return undefined;
+  const guaranteed = [...quota.names()]
+    .map((role) => ({ role, kind, lacking: quota.unmetOf(role, number) / 1_000 }))
+    .filter(({ role, lacking }) => lacking > 0 && role !== top)
+    .slice(0, GUARANTEES_NAMED);
+  const free = (surplus + quota.headroomOf(number)) / 1_000;
+  return { reason: "QUOTA_HEADROOM", ...facts, free, guaranteed };
+}
