@@ -24,9 +24,9 @@ import { writeWholeFile } from "../shell/whole-file.ts";
 import { type AgentView, filesRoot, userOf } from "./view.ts";
 
 export interface Access {
-  /** Hosts that the agent goes by, with its port, in small letters. */
+  /** The agent's host names with its port, in lower case. */
   readonly hosts: ReadonlySet<string>;
-  /** Undefined: whoever is on this machine may ask. */
+  /** Undefined if every local caller is allowed. */
   readonly token: Token | undefined;
 }
 
@@ -37,7 +37,7 @@ export interface Token {
 
 export function hostsOf(port: number, names: readonly string[]): ReadonlySet<string> {
   const all = [...names, "localhost", "127.0.0.1", "[::1]"];
-  // A port of 80 is left out by clients.
+  // Clients omit port 80.
   const texts = all.flatMap((name) => [`${name}:${port}`, ...(port === 80 ? [name] : [])]);
   return new Set(texts.map((text) => text.toLowerCase()));
 }
@@ -70,7 +70,7 @@ function isCrossSite(hosts: ReadonlySet<string>, request: IncomingMessage): bool
   return page !== undefined && !hosts.has(page);
 }
 
-/** The token of this work directory; made with the first start. The error is a sentence. */
+/** Reads the work directory's token, creating it at the first start. The error is a sentence. */
 export function readToken(workDirectory: string): Result<Token, string> {
   const path = join(workDirectory, "api-token");
   try {

@@ -1,4 +1,4 @@
-/** What of a container's figures its resources say, and not the kernel, as in Mesos. */
+/** The statistics that come from a container's resources instead of the kernel, as in Mesos. */
 import { totalmem } from "node:os";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { amountOf } from "../core/amount.ts";
@@ -7,10 +7,7 @@ const BYTES_PER_MEGABYTE = 1024 * 1024;
 
 type Allocated = Pick<mesos.TaskInfo, "resources" | "limits">;
 
-/**
- * With what the container may use where others want it, too (its request), and at most. The
- * kernel's own word on the latter counts: it is what holds.
- */
+/** Adds requests and limits. A limit that the kernel reports wins, because it is enforced. */
 export function withAllocation(
   statistics: mesos.ResourceStatistics,
   { resources, limits }: Allocated,
@@ -30,7 +27,7 @@ export function withAllocation(
   };
 }
 
-/** Without a bound it is the machine's. */
+/** An unlimited container may use all of the machine's memory. */
 function limitOf(megabytes: number): bigint {
   return Number.isFinite(megabytes) ? bytesOf(megabytes) : BigInt(totalmem());
 }

@@ -54,7 +54,7 @@ export const handlers: CallHandlers = {
     type: "GET_TASKS",
     get_tasks: getTasks(await shownFrameworks(view)),
   }),
-  // An operation is carried out in the step that it comes in: none is ever under way.
+  // The agent applies an operation on arrival, so none is ever pending.
   GET_OPERATIONS: () => ({ type: "GET_OPERATIONS", get_operations: {} }),
   GET_AGENT: (_call, view) => ({
     type: "GET_AGENT",
@@ -101,7 +101,7 @@ function getTasks(frameworks: readonly ShownFramework[]): agent.ResponseGetTasks
       .filter((task) => task.stage === stage)
       .map(({ run, pending }) => taskWithHistory(run, pending));
   return {
-    // Nothing is asked of anybody before a task is queued, so none is pending.
+    // The agent queues a task on arrival, so none is ever pending.
     pending_tasks: [],
     queued_tasks: of("QUEUED"),
     launched_tasks: of("LAUNCHED"),

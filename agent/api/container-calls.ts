@@ -175,7 +175,7 @@ function endOf(ended: ContainerTermination): agent.ResponseWaitContainer {
   }
 }
 
-/** Of a task that is over, what its last status says: its exit status is not kept. */
+/** An ended task's exit status is not kept, so use its last status update. */
 async function endOfTask(
   { state, history }: AgentView,
   chain: ContainerChain,

@@ -1,4 +1,4 @@
-/** The containers that live here, and what they use. */
+/** The agent's live containers and their resource usage. */
 import type * as agent from "../../worker/protocol/v1/agent.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { customExecutor, mayHaveContainer } from "../core/facts.ts";
@@ -16,7 +16,7 @@ export interface ShownContainer {
   readonly statistics: mesos.ResourceStatistics | undefined;
 }
 
-/** One for each executor; those of a group's tasks, which are nested in it, when they are asked. */
+/** One container per executor, plus the nested ones of group tasks if requested. */
 export async function shownContainers(
   view: AgentView,
   { withNested }: { readonly withNested: boolean },
@@ -37,7 +37,7 @@ export async function getContainers(
 ): Promise<agent.ResponseGetContainers | undefined> {
   const containers = await shownContainers(view, { withNested: call.show_nested ?? false });
   const ofClients = await clientContainers(view, call);
-  // Without a container Mesos leaves the part out.
+  // Mesos omits the field if there are no containers.
   if (containers.length + ofClients.length === 0) return undefined;
   const ofTasks = containers.map(({ executor, id, status, statistics }) => ({
     framework_id: { value: executor.frameworkId },
@@ -50,7 +50,7 @@ export async function getContainers(
   return { containers: [...ofTasks, ...ofClients] };
 }
 
-/** Those that clients launched, beside the others or inside of them. */
+/** The standalone and nested containers that clients launched. */
 async function clientContainers(
   { containers, containerizer, state, sees }: AgentView,
   { show_nested = false, show_standalone = false }: agent.CallGetContainers,
@@ -81,7 +81,7 @@ async function clientContainers(
   );
 }
 
-/** Of a group's executor, which is no process of its own, the sum of its tasks. */
+/** A group's executor has no process, so its usage is the sum of its tasks'. */
 async function ownContainer(view: AgentView, executor: ShownExecutor): Promise<ShownContainer> {
   const id = { value: executor.containerId };
   const custom = customExecutor(view.state, executor.containerId);
@@ -93,7 +93,7 @@ async function ownContainer(view: AgentView, executor: ShownExecutor): Promise<S
   return { executor, id, status, statistics: sum(used.flatMap((each) => each ?? [])) };
 }
 
-/** Its tasks are in it. */
+/** A custom executor's container includes its tasks. */
 async function customContainer(
   { state, containerizer }: AgentView,
   executor: ShownExecutor,
@@ -126,13 +126,13 @@ function nestedContainers(
 
 type Run = ShownExecutor["tasks"][number]["run"];
 
-/** As the newest status of the task tells it. */
+/** The container status in the task's latest update. */
 function statusOf({ status }: Run): mesos.ContainerStatus | undefined {
   if (status === undefined) return undefined;
   return decodeStored("mesos.v1.TaskStatus", status).container_status;
 }
 
-/** Undefined: there is no container, or it ends at this moment. */
+/** Undefined if the container is missing or just ending. */
 async function usage(view: AgentView, run: Run): Promise<mesos.ResourceStatistics | undefined> {
   if (!mayHaveContainer(run)) return undefined;
   const used = await view.containerizer.usage(run.containerId);
@@ -140,7 +140,7 @@ async function usage(view: AgentView, run: Run): Promise<mesos.ResourceStatistic
   return withAllocation(used.value, decodeStored("mesos.v1.TaskInfo", run.info));
 }
 
-/** Every figure added up; the time is the latest one. */
+/** Sums every figure and keeps the latest timestamp. */
 function sum(all: readonly mesos.ResourceStatistics[]): mesos.ResourceStatistics | undefined {
   const [first, ...rest] = all;
   if (first === undefined || rest.length === 0) return first;

@@ -1,4 +1,4 @@
-/** What has happened since this process began: the counters among the metrics. */
+/** The counters among the metrics. They start at 0 with the process. */
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { Distribution } from "../../worker/std/distribution.ts";
 import type { Change } from "../../worker/std/table.ts";
@@ -35,17 +35,17 @@ export class Counters {
   launchErrors = 0;
   fetchesSucceeded = 0;
   fetchesFailed = 0;
-  /** By who pulled it: how long each image took, in ms. */
+  /** The duration of image pulls in ms, by puller. */
   readonly imagePulls: { readonly [P in ImagePuller]: Distribution } = {
     DOCKER: new Distribution({ windowMs: PULLS_WINDOW_MS }),
     MESOS: new Distribution({ windowMs: PULLS_WINDOW_MS }),
   };
-  /** Undefined while the agent looks for what its last process left. */
+  /** Undefined while the agent recovers. */
   recoverySeconds: number | undefined;
 
   count(changes: readonly Change[]): void {
     for (const { table, before, after } of changes) {
-      // The row of a table is one of that table's rows.
+      // The table name determines the row type.
       if (table === "update" && before === undefined) this.#update(after as UpdateRow);
       if (table === "run") this.#run(before as RunRow | undefined, after as RunRow | undefined);
       if (table === "executor" && (after as ExecutorRow | undefined)?.stage === "EXITED") {

@@ -214,7 +214,7 @@ function executorText({ config }: AgentView, executor: ShownExecutor): JsonText 
   });
 }
 
-/** Its own, and those of its tasks that have not ended. */
+/** The executor's resources plus those of its live tasks. */
 function executorResources({ info, tasks }: ShownExecutor): Resources {
   const active = tasks.filter(({ stage }) => stage === "QUEUED" || stage === "LAUNCHED");
   const ofTasks = active.map(({ run }) => decodeStored("mesos.v1.TaskInfo", run.info).resources);
@@ -224,7 +224,7 @@ function executorResources({ info, tasks }: ShownExecutor): Resources {
   );
 }
 
-/** What a framework named was checked when it came; what does not parse is not counted. */
+/** Resources were validated on arrival; any that do not parse are not counted. */
 function parsed(resources: readonly mesos.Resource[]): Resources {
   const result = parseResources(resources);
   return result.ok ? result.value : [];

@@ -24,13 +24,12 @@ import type { ExecutorClaims, ExecutorTokens } from "../shell/executor-tokens.ts
 import { bearerToken } from "./access.ts";
 import { type AgentAnswer, type AgentRequest, recordOf, type StreamAnswer } from "./exchange.ts";
 
-/** What the executor API works with. */
 export interface ExecutorDoor {
-  /** Only read here. */
+  /** The API never changes it. */
   readonly state: AgentState;
   readonly streams: ExecutorStreams;
   readonly tokens: ExecutorTokens;
-  /** Whoever sends no token is believed. */
+  /** Whether to trust a caller that sends no token. */
   readonly isTokenOptional: boolean;
   readonly submit: (input: Input) => void;
 }
@@ -158,14 +157,14 @@ function findCaller(
   return matches ? ok(found.containerId) : err(executorErrors.WRONG_TOKEN(executorId));
 }
 
-/** Whether it has ever; and if it outlived the last agent process, to this one. */
+/** An executor that outlived the previous agent process must subscribe again. */
 function hasSubscribed(state: AgentState, containerId: ContainerId): boolean {
   const { process } = state.executor.get(containerId) ?? {};
   if (process === undefined || state.executorReturns.has(containerId)) return false;
   return ["SUBSCRIBED", "TERMINATING", "DESTROYING"].includes(process.state);
 }
 
-/** An executor speaks of the tasks that it was given, and under uuids of its own. */
+/** An executor may update only its own tasks, and may not reuse another task's uuid. */
 function checkUpdate(
   state: AgentState,
   containerId: ContainerId,

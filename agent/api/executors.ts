@@ -1,8 +1,8 @@
 /**
  * The agent's runs as Mesos shows them: frameworks, their executors, and those executors' tasks.
  *
- * The agent is the executor of command tasks itself, and of task groups too; towards clients each
- * command task has an executor of its own, and each group's executor is what its framework named.
+ * The agent runs command tasks and task groups itself. Clients see one executor per command task,
+ * and for a group the executor that its framework named.
  */
 import type { FrameworkId } from "../../worker/protocol/ids.ts";
 import { executorWithoutSecrets } from "../../worker/protocol/secrets.ts";
@@ -21,7 +21,7 @@ import type { AgentState } from "../core/state.ts";
 import { decodeStored } from "../core/stored.ts";
 import type { AgentView } from "./view.ts";
 
-/** A task by how far it is. TERMINATED: it has ended, and nobody has acknowledged that. */
+/** A TERMINATED task has ended, but its last update is not acknowledged yet. */
 export type TaskStage = "QUEUED" | "LAUNCHED" | "TERMINATED" | "COMPLETED";
 
 export interface ShownTask {
@@ -41,12 +41,12 @@ export interface ShownExecutor {
 
 export interface ShownFramework {
   readonly info: mesos.FrameworkInfo;
-  /** Nothing of it lives here any more. */
+  /** No part of it runs here any more. */
   readonly isCompleted: boolean;
   readonly executors: readonly ShownExecutor[];
 }
 
-/** What lives, and what is remembered of what has ended; in the order in which it came. */
+/** Live and remembered frameworks, in order of arrival. */
 export async function shownFrameworks(view: AgentView): Promise<readonly ShownFramework[]> {
   const executors = await shownExecutors(view);
   const byFramework = grouped(executors, ({ frameworkId }) => frameworkId);
@@ -74,7 +74,6 @@ function seenExecutors(
   return sees({ type: "VIEW_TASK", user }) ? all : all.map((each) => ({ ...each, tasks: [] }));
 }
 
-/** Those that live; of a completed executor nothing runs. */
 export function liveExecutors({ state }: AgentView): readonly ShownExecutor[] {
   const runs = grouped(state.run.values(), executorContainer);
   const groups = [...state.executor.values()].map((row) =>
@@ -90,7 +89,7 @@ export function liveExecutors({ state }: AgentView): readonly ShownExecutor[] {
 }
 
 async function shownExecutors(view: AgentView): Promise<readonly ShownExecutor[]> {
-  // All of it is of one moment: what is read from disk is about rows that are known now.
+  // Capture the rows before reading from disk, so that the answer shows one moment.
   const lives = new Map(liveExecutors(view).map((each) => [each.containerId, each]));
   const ending = endingTasks(view.state, lives);
   const completed = [...view.state.completedRun.values()];
@@ -112,7 +111,7 @@ async function shownExecutors(view: AgentView): Promise<readonly ShownExecutor[]
   return [...shown, ...lives.values()];
 }
 
-/** Of task groups whose framework is gone: the executor's row went with it, its tasks still end. */
+/** Group tasks that are still ending after their framework and executor rows were removed. */
 function endingTasks(
   state: AgentState,
   lives: ReadonlyMap<ContainerId, ShownExecutor>,
@@ -121,7 +120,7 @@ function endingTasks(
   return runs.map((run) => live(state, run));
 }
 
-/** Undefined: its file was lost with the machine. */
+/** Undefined if the task's file was lost in a machine crash. */
 async function completedTask(
   view: AgentView,
   { containerId, isUnacknowledged, pending }: CompletedRunRow,
@@ -130,7 +129,7 @@ async function completedTask(
   return run && { run, pending, stage: isUnacknowledged ? "TERMINATED" : "COMPLETED" };
 }
 
-/** One that has no row any more. */
+/** An executor whose row has been removed. */
 async function leftExecutor(
   { history }: AgentView,
   containerId: ContainerId,
@@ -165,7 +164,7 @@ function commandExecutor(run: RunRow, facts: Facts): ShownExecutor {
   return { containerId, agentId, frameworkId, info: commandExecutorInfo(run), ...facts };
 }
 
-/** As Mesos makes one for a command task; its resources are Mesos' overhead for it (17.2). */
+/** The executor that Mesos generates for a command task, with Mesos' resource overhead (17.2). */
 function commandExecutorInfo({ taskId, frameworkId, info }: RunRow): mesos.ExecutorInfo {
   const task = decodeStored("mesos.v1.TaskInfo", info);
   const { command, resources, labels, discovery, container, kill_policy } = task;
@@ -197,12 +196,12 @@ function commandExecutorInfo({ taskId, frameworkId, info }: RunRow): mesos.Execu
   };
 }
 
-/** What the task may take to end, and what its executor needs besides. */
+/** The task's grace period plus the time that its executor needs. */
 function shutdownGrace({ nanoseconds }: mesos.DurationInfo): mesos.DurationInfo {
   return { nanoseconds: nanoseconds + BigInt(EXECUTOR_SHUTDOWN_KEPT_MS) * 1_000_000n };
 }
 
-/** Longer ones are cut, as in Mesos. */
+/** Longer commands are truncated, as in Mesos. */
 const COMMAND_CHARACTERS = 15;
 
 function commandWords({ shell, value, arguments: argv }: mesos.CommandInfo): string {

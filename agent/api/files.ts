@@ -41,10 +41,7 @@ export async function browse(view: AgentView, { path = "" }: Query) {
   return listed.ok ? list(listed.value.map(fileText)) : errorAnswer(fileErrors, listed.error);
 }
 
-/**
- * `offset` -1, or none, asks for the size. The data is text with the file's own bytes, whatever
- * they are: the answer is bytes too.
- */
+/** An `offset` of -1, or none, asks for the size. Returns bytes: the file need not be UTF-8. */
 export async function read(view: AgentView, query: Query): Promise<Uint8Array | ErrorAnswer> {
   for (const name of ["offset", "length"]) {
     const text = query[name];
@@ -62,14 +59,14 @@ export async function read(view: AgentView, query: Query): Promise<Uint8Array | 
   if (!file.ok) return errorAnswer(fileErrors, file.error);
   const { size, data } = file.value;
   const at = Number(offset < 0n ? size : offset);
-  // One character for each byte: the bytes come out as they went in.
+  // Map each byte to one character, so that the bytes pass through unchanged.
   const text = object({ data: string(Buffer.from(data).toString("latin1")), offset: integer(at) });
   return Buffer.from(text, "latin1");
 }
 
 export type Download = OpenFile & Pick<Answer, "headers">;
 
-/** The whole file; who gets it closes it. */
+/** Opens the file; the caller must close it. */
 export async function download(view: AgentView, { path = "" }: Query) {
   const open = await openSandboxFile(filesRoot(view), path);
   if (!open.ok) {
@@ -101,12 +98,12 @@ const types: { readonly [extension: string]: string | undefined } = {
   ".zip": "application/zip",
 };
 
-/** A task names its files as it likes: nothing of that may end the header. */
+/** Tasks choose their file names, so a name must not be able to break out of the header. */
 function headerWord(name: string): string {
   return /^[\w.+-]+$/.test(name) ? name : `"${name.replace(/[^\x20-\x7e]|["\\]/g, "_")}"`;
 }
 
-/** Every virtual path, and the real one that it stands for. */
+/** Maps every virtual path to its real path. */
 export async function virtualPaths(view: AgentView): Promise<JsonText> {
   const members: Record<string, JsonText> = {};
   const own = agentId(view.state);
@@ -135,7 +132,7 @@ function fileText({ path, nlink, size, mtime, mode, uid, gid }: mesos.FileInfo):
   });
 }
 
-/** A listing of no more is one message at once. */
+/** Listings up to this size are sent in one piece. */
 const WHOLE_ENTRIES = 500;
 const CHUNK_BYTES = 256 * 1024;
 const FILE_TYPE = "application/octet-stream";
@@ -176,19 +173,19 @@ async function* protobufListing(listing: Listing): AsyncGenerator<Uint8Array, vo
   }
 }
 
-/** Whether a client names the type, and not only everything. */
+/** The client must name the type; a wildcard does not count. */
 export function acceptsRawFile(accept: string | undefined): boolean {
   return accept?.split(",").some((range) => range.trim().toLowerCase() === FILE_TYPE) ?? false;
 }
 
-/** As long as the file is now: one that grows would have no end. */
+/** Stops at the file's current size, because a growing file would never end. */
 export async function rawFile(view: AgentView, call: agent.CallReadFile): Promise<AgentAnswer> {
   const { path, offset, length } = call;
   const root = filesRoot(view);
   const opened = await openSandboxFile(root, path);
   if (!opened.ok) return errorAnswer(fileErrors, opened.error);
   const { file, size } = opened.value;
-  // Nobody may ever ask for the pieces.
+  // The client may never read the answer, so do not hold the file open for it.
   await file.close();
   const end = length === undefined || offset + length > size ? size : offset + length;
   const range = { from: Number(offset), to: Number(end) };
@@ -202,7 +199,7 @@ async function* filePieces(
   { from, to }: { from: number; to: number },
 ) {
   const opened = await openSandboxFile(root, path);
-  // Removed in between: the client sees that something is missing.
+  // The file was removed meanwhile; the client sees a short answer.
   if (!opened.ok) return;
   const { file } = opened.value;
   try {

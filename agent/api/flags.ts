@@ -1,9 +1,6 @@
 /**
- * The flags of the agent, as Mesos names them: one table for `/flags`, `/state` and GET_FLAGS.
- *
- * A flag of Mesos that has a meaning here has its true value. One that stands for something this
- * agent does not have says so in the way Mesos prints it: a switch is "false", a name is "none", a
- * wait that nobody keeps is "0ns", and one that never ends is the longest time Mesos knows.
+ * The agent's flags, for `/flags`, `/state` and GET_FLAGS. A Mesos flag that applies here has its
+ * real value; the others have Mesos' notation for off, none, no wait or forever.
  */
 import { encodeJson } from "../../worker/protocol/wire/json.ts";
 import { formatBytes } from "../../worker/std/bytes.ts";
@@ -20,7 +17,7 @@ export interface Flag {
   readonly value: string;
 }
 
-/** In the order of their names; those that are not set are left out. */
+/** Sorted by name; omits unset flags. */
 export function flagsOf(view: AgentView): readonly Flag[] {
   return Object.entries(flags).flatMap(([name, given]) => {
     const value = typeof given === "string" ? given : given(view);
@@ -28,7 +25,7 @@ export function flagsOf(view: AgentView): readonly Flag[] {
   });
 }
 
-/** What a flag of Mesos says of something that is not there. */
+/** Values for features that this agent lacks. */
 const OFF = "false";
 const NONE = "none";
 const NOT_AWAITED = "0ns";
@@ -45,7 +42,7 @@ function registryOf(source: ImageSource): string {
   return source.kind === "FOLDER" ? source.path : (source.url?.href ?? DEFAULT_REGISTRY);
 }
 
-/** Undefined: there are none, as Mesos shows a flag that is not set. */
+/** Undefined if there are no variables, because Mesos omits an unset flag. */
 const variablesOf = (environment: Readonly<Record<string, string>>): string | undefined =>
   Object.keys(environment).length === 0 ? undefined : JSON.stringify(environment);
 

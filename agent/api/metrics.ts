@@ -1,4 +1,4 @@
-/** The agent's metrics by their Mesos names. What is not there is 0, as Mesos has it. */
+/** The agent's metrics by their Mesos names. Those of missing features are 0, as in Mesos. */
 import { availableParallelism, freemem, loadavg, totalmem } from "node:os";
 import { quantitiesOf, quantityOf } from "../../worker/resources/quantities.ts";
 import { customExecutor, isEnding } from "../core/facts.ts";
@@ -58,7 +58,7 @@ function resourceMetrics({ state }: AgentView): Record<string, number> {
     metrics[`slave/${kind}_total`] = most ?? 0;
     metrics[`slave/${kind}_used`] = taken ?? 0;
     metrics[`slave/${kind}_percent`] = most ? (taken ?? 0) / most : 0;
-    // Nothing is lent that its owner is not using: there are no revocable resources.
+    // The agent does not oversubscribe, so it has no revocable resources.
     for (const figure of ["total", "used", "percent"]) {
       metrics[`slave/${kind}_revocable_${figure}`] = 0;
     }

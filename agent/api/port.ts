@@ -1,7 +1,6 @@
 /**
- * Which port the API gets. One that was asked for, or none; else the one that this agent had the
- * last time, because executors that outlived it may look for it there; else the usual one; else,
- * where another agent of this machine has that, any.
+ * Chooses the API's port. A configured port must be free. Otherwise the agent tries its previous
+ * port, where surviving executors look for it, then the default, then any free port.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -34,7 +33,7 @@ function lastPort(path: string): readonly number[] {
     const port = /^\d{1,5}$/.test(text) ? Number(text) : 0;
     return port >= 1 && port <= 65_535 ? [port] : [];
   } catch {
-    // The first start, or one that will choose again.
+    // No port is recorded, so choose a new one.
     return [];
   }
 }

@@ -1,4 +1,4 @@
-/** What this agent has, and how much of it is taken. */
+/** The agent's total and allocated resources. */
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { add } from "../../worker/resources/algebra.ts";
 import { parseResources } from "../../worker/resources/parse.ts";
@@ -13,7 +13,7 @@ export function total(state: AgentState): Resources {
   return parsed(totalResources(state) ?? state.facts.agentInfo.resources);
 }
 
-/** Of tasks that have not ended, and of the executors of task groups. */
+/** The resources of live tasks and of task group executors. */
 export function allocated(state: AgentState): Resources {
   let sum: Resources = [];
   for (const run of state.run.values()) {

@@ -1,7 +1,4 @@
-/**
- * How much is logged: at level 0 what happens to tasks, from level 1 on every request to the API
- * as well. A raised level falls back after its time.
- */
+/** Level 0 logs task events; level 1 adds API requests. A raised level expires. */
 const TIMER_MAX_MS = 2 ** 31 - 1;
 
 export class Verbosity {
@@ -12,7 +9,7 @@ export class Verbosity {
     return this.#level;
   }
 
-  /** A later call replaces an earlier one, its time included. */
+  /** A later call replaces both level and duration. */
   raise({ level, durationMs }: { readonly level: number; readonly durationMs: number }): void {
     clearTimeout(this.#timer);
     this.#level = level;

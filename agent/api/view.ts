@@ -1,6 +1,6 @@
 /**
- * What the agent's own API looks at. It changes how much is logged, and runs the containers that
- * clients launch; tasks are the master's affair.
+ * The parts of the agent that its API uses. The API sets the logging level and runs clients'
+ * containers; only the master launches tasks.
  */
 import type { Sight } from "../../worker/api/authorizer.ts";
 import type { VersionFacts } from "../../worker/protocol/build-facts.ts";
@@ -20,17 +20,17 @@ import type { Counters } from "./counters.ts";
 import type { Verbosity } from "./verbosity.ts";
 
 export interface AgentView {
-  /** Only read here. */
+  /** The API never changes it. */
   readonly state: AgentState;
   readonly history: History;
   readonly containerizer: Containerizer & Pick<ComposingContainerizer, "pruneImages">;
-  /** Those that clients launch; here alone the API does something. */
+  /** The containers that clients launch. */
   readonly containers: ClientContainers;
   readonly inputs: ContainerInputs;
   readonly config: Config;
-  /** What containers are isolated by on this machine, beside Docker's. */
+  /** The isolators in use, except Docker's. */
   readonly isolators: readonly Isolator[];
-  /** Where the API listens, which is what the agent advertises. */
+  /** The port that the API listens on and the agent advertises. */
   readonly port: number;
   readonly version: VersionFacts;
   readonly counters: Counters;
@@ -39,11 +39,11 @@ export interface AgentView {
   readonly fetchCache: FetchCache;
   readonly verbosity: Verbosity;
   readonly startedMs: number;
-  /** What whoever asks may see; absent: everything. */
+  /** What the caller may see; absent if it sees everything. */
   readonly sees?: Sight | undefined;
 }
 
-/** The user of a framework; undefined: nothing of it is here. */
+/** The framework's user; undefined if the agent does not know the framework. */
 export function userOf({ framework }: AgentState, id: string | undefined): string | undefined {
   const row = id === undefined ? undefined : framework.get(id);
   return row && decodeStored("mesos.v1.FrameworkInfo", row.info).user;

@@ -1,7 +1,4 @@
-/**
- * `known-failures.txt`: what a client cannot do, with its reason. Read strictly, so that a line
- * that says nothing is a mistake.
- */
+/** Reads `known-failures.txt`: what a client cannot do, and why. A malformed line is an error. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "../e2e/harness.ts";
@@ -9,7 +6,7 @@ import { ROOT } from "../e2e/harness.ts";
 export interface KnownFailure {
   readonly encoding: string;
   readonly name: string;
-  /** Part of what the client says. */
+  /** Part of the client's output. */
   readonly says: string;
 }
 

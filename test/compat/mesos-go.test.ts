@@ -34,7 +34,7 @@ const cases: readonly string[] = readdirSync(sources).flatMap((file) =>
 
 const failures = knownFailures("mesos-go");
 
-test("every known failure of mesos-go is about a case that there is", () => {
+test("every known failure of mesos-go names an existing case", () => {
   const known = encodings.flatMap((encoding) => cases.map((name) => `${encoding} ${name}`));
   expect(failures.map(({ encoding, name }) => `${encoding} ${name}`)).toSatisfy(
     (named: readonly string[]) => named.every((name) => known.includes(name)),

@@ -1,6 +1,6 @@
 /**
- * Release 570e928 and today's code: agents and control planes of the one work with those of the
- * other, and what it stored opens whole. `releases/README.md` says what is in the files.
+ * Agents and control planes of release 570e928 work with the current ones, and its stored data
+ * opens completely. `releases/README.md` describes the files.
  */
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -26,7 +26,7 @@ const stored = (name: string): Buffer =>
     readFileSync(fileURLToPath(new URL(`releases/570e928-${name}.br`, import.meta.url))),
   );
 
-/** A folder with the file of that release in it; the file's path. */
+/** Unpacks a file of that release into a new folder, and returns its path. */
 function unpacked(name: "agent.mjs" | "worker.mjs"): string {
   const path = join(newFolder(), name);
   writeFileSync(path, stored(name));
@@ -105,7 +105,7 @@ test("a cluster that was stored by that release opens whole", async () => {
   ]);
   const volume = join(dataDir, "agents/1/volumes/roles/web/data/file");
   expect(readFileSync(volume, "utf8")).toBe("kept\n");
-  // What ran on another machine, long ago, has ended; the agent knew of it and says so.
+  // The stored tasks ran on another machine, so the agent reports that they have ended.
   await until(
     async () => {
       const all = (await state(cluster.url, "/tasks?order=asc")).tasks as { state: string }[];

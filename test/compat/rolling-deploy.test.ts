@@ -104,7 +104,7 @@ test.each(["edge", "object"] as const)(
     if (newer === "object") expect(killed.status).toBe(404);
     else {
       expect([killed.status, said]).toEqual([503, expect.stringContaining("within five minutes")]);
-      // A call that the objects do not know harms nobody: the framework's stream is still there.
+      // A call that the objects do not know leaves the framework's stream open.
       expect(batch.updates.get("long")?.at(-1)?.state).toBe("TASK_RUNNING");
     }
     await batch.end();

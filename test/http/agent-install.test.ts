@@ -53,7 +53,7 @@ test("no host name becomes code in the script", async () => {
   expect(await six.text()).toContain("\ncontrol_plane='http://[::1]:5050'\n");
 });
 
-test("they are read, and nothing else", async () => {
+test("the script and the bundle are read-only", async () => {
   const [status] = await outcome(ask("/agent/install", { init: { method: "POST" } }));
   expect(status).toBe(405);
   const head = await ask("/agent/install", { init: { method: "HEAD" } });

@@ -30,7 +30,7 @@ test("a registration is answered with the agent's id and its relay", async () =>
   });
 });
 
-test("an agent of another version of the link is told to install the same release", async () => {
+test("an agent of another version of the link is asked to install the same release", async () => {
   const other = { ...registration, protocol_version: 2 };
   const response = await edge().post("/agent-link/v1/register", other);
   expect(response.status).toBe(400);

@@ -1,4 +1,4 @@
-/** Bounds of calls, each at its border: what fits passes, one more is refused with a sentence. */
+/** Each limit of a call: the largest value passes, and one more is refused with a sentence. */
 import { expect, test } from "vitest";
 import {
   EXECUTOR_INFO_BYTES,
@@ -192,7 +192,7 @@ test("an operator's operation that is too long to be kept is refused, as a call 
 
 const NINE_MB = 9 * 1024 * 1024;
 
-/** Zeros in pieces, and at the end what a connection that breaks looks like. */
+/** A body of zeros in pieces, which may end like a broken connection. */
 function zeros(bytes: number, end: "CLOSED" | "BROKEN"): ReadableStream<Uint8Array> {
   let left = bytes;
   return new ReadableStream({

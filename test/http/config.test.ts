@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { describeConfigErrors, readConfig, type Variables } from "../../worker/config.ts";
 
-test("without variables the master is where Mesos' masters are", () => {
+test("without variables the master has Mesos' default address", () => {
   const config = readConfig({});
   expect(config.ok && config.value.master.address).toEqual({
     hostname: "localhost",
@@ -32,7 +32,7 @@ test("variables are taken as text or number", () => {
   });
 });
 
-test("what bounds hoarding is there unless it is said to be none", () => {
+test("the limits on hoarding apply unless they are set to none", () => {
   const offers = (env: Variables): unknown => {
     const config = readConfig(env);
     if (!config.ok) return config.error;
@@ -44,7 +44,7 @@ test("what bounds hoarding is there unless it is said to be none", () => {
   expect(offers(none)).toEqual([undefined, undefined]);
 });
 
-test("every mistake is told at once, by the variable's name", () => {
+test("every mistake is reported at once, by the variable's name", () => {
   const config = readConfig({
     RIMROCK_HOSTNAME: "a b",
     RIMROCK_IP: "300.1.1.1",
@@ -71,7 +71,7 @@ test("every mistake is told at once, by the variable's name", () => {
   ]);
 });
 
-test("the platform's word on the deployed version is what is known of an unbundled build", () => {
+test("an unbundled build takes its version from the platform", () => {
   const timestamp = "2026-11-21T08:00:00.500Z";
   const build = (tag: string): unknown => {
     const config = readConfig({ RIMROCK_VERSION: { tag, timestamp } });

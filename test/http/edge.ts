@@ -1,4 +1,4 @@
-/** The edge in front of a cluster that does what a test says, and that notes what it was asked. */
+/** The edge in front of a fake cluster that gives a test's answers and records its calls. */
 import { createApp } from "../../worker/http/app.ts";
 import type { Cluster, MasterPort, RelayPort } from "../../worker/ports.ts";
 

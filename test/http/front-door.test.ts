@@ -11,7 +11,7 @@ function app(asked: string[]) {
   return createApp(cluster, { frontDoorKey: "the key" });
 }
 
-test("the front door, and nobody else, says that a client hung up", async () => {
+test("only the front door may report that a client hung up", async () => {
   const asked: string[] = [];
   const stream = { "Mesos-Stream-Id": "s1" };
   const told = (headers: Record<string, string>, method = "POST"): Promise<[number, string]> =>
@@ -23,7 +23,7 @@ test("the front door, and nobody else, says that a client hung up", async () => 
   expect(asked).toEqual(["s1"]);
 });
 
-test("the client of an agent's answer is told to its relay, by a name that is one", async () => {
+test("a hang-up on a relayed call reaches the relay if the call's name is valid", async () => {
   const asked: string[] = [];
   const told = (name: string): Promise<[number, string]> => {
     const headers = { "Rimrock-Front-Door": "the key", "Rimrock-Call-Name": name };

@@ -1,4 +1,4 @@
-/** The endpoints of quota, weights and maintenance: each says the same as an operator call. */
+/** The endpoints of quota, weights and maintenance, each equivalent to an operator call. */
 import { expect, test } from "vitest";
 import type * as master from "../../worker/protocol/v1/master.ts";
 import { edge, outcome } from "./edge.ts";
@@ -85,7 +85,7 @@ const reads: readonly (readonly [string, master.Response, string])[] = [
   ],
 ];
 
-test.each(reads)("GET %s is the answer's part of its own", async (path, response, json) => {
+test.each(reads)("GET %s returns its part of the call's response", async (path, response, json) => {
   const { request } = edge({ master: { read: async () => response } });
   expect(await outcome(request(path))).toEqual([200, json]);
   expect(await outcome(request(`${path}?jsonp=cb`))).toEqual([200, `cb(${json})`]);

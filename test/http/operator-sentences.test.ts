@@ -91,7 +91,7 @@ const samples: {
   AGENT_STILL_DRAINING: [{ code: "AGENT_STILL_DRAINING", agentId }, [agentId, "DRAINED"]],
 };
 
-test.each(Object.values(samples))("$code is told in a sentence", (error, words) => {
+test.each(Object.values(samples))("$code has a sentence", (error, words) => {
   expect([400, 403, 404, 409]).toContain(errors.refusedCall(error).status);
   const sentence = errors.refusedCall(error).body;
   expect(sentence).toMatch(/^[A-Z'].*\.$/);

@@ -99,7 +99,7 @@ test("jsonp wraps a document in a call of the named function, and of nothing els
   expect((await edge(document).request(`/state?jsonp=${script}`)).status).toBe(400);
 });
 
-test("who finds the line of readers full is told to come again", async () => {
+test("a read is asked to retry when the queue of readers is full", async () => {
   const full = async (): Promise<Response> => new Response(null, { status: 503 });
   const { request, post } = edge({ master: { document: full, readLong: full } });
   for (const answer of [request("/state"), post("/api/v1", { type: "GET_STATE" })]) {
@@ -116,7 +116,7 @@ test("the operators' SUBSCRIBE is answered with the master's stream", async () =
   expect(asked).toEqual([["master.subscribeOperator", {}, "application/x-protobuf"]]);
 });
 
-test("/health is empty, asks nobody, and takes GET and HEAD only", async () => {
+test("/health is empty, calls no object, and takes GET and HEAD only", async () => {
   expect(await outcome(edge().request("/health"))).toEqual([200, ""]);
   expect(await outcome(edge().request("/master/health", { method: "HEAD" }))).toEqual([200, ""]);
   expect((await edge().request("/health", { method: "POST" })).status).toBe(405);
@@ -141,7 +141,7 @@ test.each(["/redirect/x", "/nosuch", "/master/nosuch", "/", "/statex"])(
 test.each([
   ["GET_VERSIONS", "; did you mean 'GET_VERSION'?"],
   ["DANCE_AND_SING", ""],
-])("a call that there is not (%s) is named, with the nearest one", async (type, hint) => {
+])("an unknown call (%s) is named, with the nearest one", async (type, hint) => {
   const { post } = edge({});
   const [status, sentence] = await outcome(post("/api/v1", { type }));
   expect([status, sentence]).toEqual([

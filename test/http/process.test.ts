@@ -43,7 +43,7 @@ describe("the logging level", () => {
     master: { read: async () => answer, setLoggingLevel: async () => undefined },
   };
 
-  test("is told as text, and in the operator API", async () => {
+  test("is shown as text, and in the operator API", async () => {
     const { request, post } = edge(logging);
     const told = await request("/logging/toggle");
     expect(told.headers.get("Content-Type")).toBe("text/plain; charset=utf-8");

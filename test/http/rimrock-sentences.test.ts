@@ -1,4 +1,4 @@
-/** Refused calls of Rimrock's own: each says what happened, to what, and what to do. */
+/** The errors of Rimrock's calls: each says what happened, to what, and what to do. */
 import { expect, test } from "vitest";
 import { type CallError, refusedCall } from "../../worker/api/master-errors.ts";
 

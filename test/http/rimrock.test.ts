@@ -1,4 +1,4 @@
-/** Rimrock's own endpoints: which call a request is, and what becomes of its answer. */
+/** Rimrock's endpoints: how requests become calls, and how answers are rendered. */
 import { expect, test } from "vitest";
 import type { MasterPort } from "../../worker/ports.ts";
 import type * as own from "../../worker/protocol/rimrock/operator.ts";
@@ -12,7 +12,7 @@ const answering: Pick<MasterPort, "ask"> = {
   }),
 };
 
-test("parameters are the question, and empty ones are none", async () => {
+test("parameters are the question, and empty ones are ignored", async () => {
   const { request, asked } = edge({ master: answering });
   const answer = await request("/why?framework=web&role=&resources=cpus%3A1");
   expect(await answer.json()).toEqual(empty);
@@ -52,7 +52,7 @@ test.each([
   expect(asked).toEqual([]);
 });
 
-test("a body that is no question is refused before anybody is asked", async () => {
+test("a body that is not a question never reaches the master", async () => {
   const { post, asked } = edge({ master: answering });
   const [status, sentence] = await outcome(post("/what-if", { gone: [1] }));
   expect(status).toBe(400);
@@ -60,7 +60,7 @@ test("a body that is no question is refused before anybody is asked", async () =
   expect(asked).toEqual([]);
 });
 
-test("who asks while too many are reading is told to try again", async () => {
+test("a question must be retried while too many clients are reading", async () => {
   const { request } = edge({ master: { ask: async () => ({ type: "BUSY" }) } });
   const answer = await request("/why");
   expect(answer.status).toBe(503);
@@ -98,7 +98,7 @@ test("POST /kill-task is a turn of the master, too", async () => {
   expect((await post("/kill-task", { task_id: "t1" })).status).toBe(400);
 });
 
-test("PUT with a body that is no such message is refused before anybody is asked", async () => {
+test("PUT with a malformed body never reaches the master", async () => {
   const { request, asked } = edge({ master: done });
   const [status, sentence] = await outcome(
     request("/priorities", { method: "PUT", body: JSON.stringify({ priorities: [{ role: 1 }] }) }),

@@ -14,7 +14,7 @@ const framework_info = { user: "u", name: "n" };
 const subscribe = { type: "SUBSCRIBE", subscribe: { framework_info } };
 const revive = { type: "REVIVE", framework_id };
 const uuid = btoa("0123456789abcdef");
-/** More than anybody's are. */
+/** Larger than any real framework's constraints. */
 const constraints = {
   role_constraints: Object.fromEntries(Array.from({ length: 10_000 }, (_, i) => [`role-${i}`, {}])),
 };
@@ -52,7 +52,7 @@ test.each(["/api/v1/scheduler/", "/master/api/v1/scheduler", "/api/v1/scheduler/
   },
 );
 
-test("any method but POST is refused first, and told what is allowed", async () => {
+test("any method but POST is refused first, with the allowed method", async () => {
   const response = await edge().request(path, { method: "PUT", body: "x" });
   expect(response.status).toBe(405);
   expect(response.headers.get("Allow")).toBe("POST");

@@ -1,12 +1,12 @@
 /**
- * The one place that master and agent ask whether a principal may do something. It allows
- * everything until access lists exist.
+ * Master and agent ask here who a caller is and what it may do. Everything is allowed until access
+ * lists exist.
  *
- * Actions have the names of Mesos' authorizer, and beside them the object that access lists are
- * about. Most refuse a call (403); a `View` leaves single objects out of an answer instead.
+ * An action has Mesos' name and carries the object that access lists match on. A denied action
+ * refuses the call (403); a denied `View` omits one object from the answer.
  */
 
-/** Who asks; without a value nobody has said who it is. */
+/** The caller; anonymous if it has no value. */
 export interface Identity {
   readonly value?: string;
 }
@@ -29,12 +29,12 @@ export type Action =
   | ContainerAction
   | PlainAction;
 
-/** About a container, or the sandbox of one. */
+/** An action on a container or its sandbox. */
 export interface ContainerAction {
   readonly type: ContainerActionType;
   /**
-   * Of the framework whose container it is. Absent: a client's own; and the master, which passes
-   * calls on and knows no containers, asks whether the principal may do it to any at all.
+   * The user of the container's framework. Absent for a standalone container, and on the master,
+   * which knows no containers and asks whether the action is allowed on any.
    */
   readonly user?: string | undefined;
 }
@@ -46,15 +46,15 @@ export type ContainerActionType =
   | "LAUNCH_NESTED_CONTAINER_SESSION"
   | `${"LAUNCH" | "WAIT" | "KILL" | "REMOVE"}_${"NESTED" | "STANDALONE"}_CONTAINER`;
 
-/** What an access list allows for everything or for nothing. */
+/** Actions that do not depend on the cluster's objects. */
 export type PlainAction =
-  /** Whatever has no action of its own goes by the path of an endpoint that says the same. */
+  /** A call without an action of its own uses the path of the equivalent endpoint. */
   | { readonly type: "GET_ENDPOINT_WITH_PATH"; readonly path: string }
   | {
       readonly type:
         | "VIEW_FLAGS"
         | "SET_LOG_LEVEL"
-        /** Ours: Mesos keeps its policy for good. */
+        /** Ours: Mesos cannot change its policy at run time. */
         | "UPDATE_POLICY"
         | "PRUNE_IMAGES"
         | "UPDATE_MAINTENANCE_SCHEDULE"
@@ -68,7 +68,7 @@ export type PlainAction =
 
 /** Whether an object is shown. */
 export type View =
-  /** By the user of the framework that it is or belongs to. */
+  /** `user` is the user of the object's framework. */
   | {
       readonly type: "VIEW_FRAMEWORK" | "VIEW_TASK" | "VIEW_EXECUTOR" | "VIEW_CONTAINER";
       readonly user: string;
@@ -79,7 +79,7 @@ export type View =
       readonly machine: string;
     }
   | { readonly type: "VIEW_STANDALONE_CONTAINER" | "VIEW_FLAGS" }
-  /** Ours: Mesos shows agents to everybody that it lets in. */
+  /** Ours: Mesos shows agents to every authenticated caller. */
   | { readonly type: "VIEW_AGENT" };
 
 /** What one principal sees. */
@@ -89,7 +89,7 @@ export function isAuthorized(_identity: Identity, _action: Action): boolean {
   return true;
 }
 
-/** Undefined: the principal sees everything, so that nothing has to be gone through. */
+/** Undefined if the principal sees everything, so that reads can skip filtering. */
 export function sightOf(_identity: Identity): Sight | undefined {
   return undefined;
 }

@@ -1,4 +1,4 @@
-/** What the authorizer is asked before a call is served: a column of the API's tables. */
+/** The permission column of the call tables: what to ask the authorizer, and when. */
 import {
   type Action,
   type ContainerActionType,
@@ -9,17 +9,17 @@ import {
 } from "./authorizer.ts";
 
 export type Permission =
-  /** Nothing: it says the same to everybody, on purpose. */
+  /** No check: the answer reveals nothing about the cluster. */
   | { readonly kind: "PUBLIC" }
-  /** Once, before anything is looked at; who may not gets a 403. */
+  /** Checked once, before the handler runs. */
   | { readonly kind: "DOOR"; readonly action: PlainAction }
-  /** By whoever carries the call out, as soon as the objects are known that it is about; 403. */
+  /** The handler checks it once it has found the objects that the call affects. */
   | { readonly kind: "OBJECTS"; readonly action: Action["type"] }
-  /** Once the agent knows whose container, or sandbox, it is about; 403. */
+  /** The agent checks it for the user of the container or sandbox. */
   | { readonly kind: "CONTAINER"; readonly action: ContainerActionType }
-  /** For every object in the answer: those that the caller may not see are left out. */
+  /** Checked for each object in the answer, which omits the denied ones. */
   | { readonly kind: "VIEW"; readonly views: readonly View["type"][] }
-  /** Nothing: the request carries a secret, which was only given to somebody permitted. */
+  /** The request carries a secret that only an authorized caller has received. */
   | { readonly kind: "SECRET" };
 
 export const PUBLIC: Permission = { kind: "PUBLIC" };
@@ -29,7 +29,7 @@ export const may = (type: Exclude<PlainAction["type"], "GET_ENDPOINT_WITH_PATH">
   action: { type },
 });
 
-/** For what has no action of its own in Mesos. */
+/** For calls that have no action in Mesos. */
 export const mayGet = (path: string): Permission => ({
   kind: "DOOR",
   action: { type: "GET_ENDPOINT_WITH_PATH", path },
@@ -43,7 +43,7 @@ export const sees = (...views: readonly View["type"][]): Permission => ({ kind: 
 
 export const SECRET: Permission = { kind: "SECRET" };
 
-/** Calls that take containers of both kinds ask for the kind that it is. */
+/** Calls that take both kinds of container need these actions for a nested one. */
 const ifNested: { readonly [A in ContainerActionType]?: ContainerActionType } = {
   LAUNCH_STANDALONE_CONTAINER: "LAUNCH_NESTED_CONTAINER",
   WAIT_STANDALONE_CONTAINER: "WAIT_NESTED_CONTAINER",
@@ -51,14 +51,14 @@ const ifNested: { readonly [A in ContainerActionType]?: ContainerActionType } = 
   REMOVE_STANDALONE_CONTAINER: "REMOVE_NESTED_CONTAINER",
 };
 
-/** What is known of the container, or the sandbox, that a call is about. */
+/** The container or sandbox that a call names. */
 export interface Place {
   readonly isNested?: boolean;
-  /** Of its framework. */
+  /** The user of its framework. */
   readonly user?: string | undefined;
 }
 
-/** The action that the caller may not take. */
+/** Checks ACTION and CONTAINER permissions; returns the action if it is denied. */
 export function refusedAtDoor(
   identity: Identity,
   permission: Permission,

@@ -1,19 +1,19 @@
 /**
- * The script behind `curl -fsSL https://<control plane>/agent/install | sh -s -- --name rack1-07`: POSIX
- * sh, run as root, on machines with systemd or without.
+ * The script behind `curl -fsSL https://<control plane>/agent/install | sh -s -- --name rack1-07`:
+ * POSIX sh, run as root, with or without systemd.
  *
- * 1. Nothing is run before all of it has arrived: everything is in functions, called by its last
- * line. 2. Nothing on the machine changes before the agent's file is here, has the digest that this
- * script was made with, starts, and finds nothing FAILED in its own check. 3. Run again, it
- * upgrades: tasks go on, for systemd ends the agent alone, and the configuration stays unless
- * options are given. 4. What it would do is written once, in `apply`, which either says it or does
- * it.
+ * 1. A partial download runs nothing: only the last line calls a function.
+ * 2. The script changes nothing until the agent's bundle has arrived, matches the digest, starts,
+ *    and passes its own check.
+ * 3. A second run upgrades. Tasks keep running, because systemd stops only the agent, and the
+ *    configuration stays unless options are given.
+ * 4. `apply` lists the steps once, and either prints or runs them.
  */
 
 export interface InstallFacts {
-  /** As this control plane was reached, without a slash at its end. */
+  /** The origin that the caller used, without a trailing slash. */
   readonly controlPlane: string;
-  /** Of the agent's file: hexadecimal SHA-256. */
+  /** The SHA-256 of the agent's bundle, in hexadecimal. */
   readonly digest: string;
 }
 
@@ -21,7 +21,7 @@ export function installScript({ controlPlane, digest }: InstallFacts): string {
   return SCRIPT.replace("@CONTROL_PLANE@", () => quoted(controlPlane)).replace("@DIGEST@", digest);
 }
 
-/** One word of sh. */
+/** Quotes the text as one shell word. */
 function quoted(text: string): string {
   return `'${text.replaceAll("'", `'\\''`)}'`;
 }

@@ -1,8 +1,4 @@
-/**
- * WHY in words: of every reason what it is, and what would have to change, with the call or the
- * command that changes it.
- */
-
+/** The sentences of WHY: each reason, and the call or command that would remove it. */
 import type { RefusingCall } from "../core/allocator/rules.ts";
 import type { WhatIfFacts } from "../core/operator/rimrock/what-if/what-if.ts";
 import type { Explained, Finding } from "../core/operator/rimrock/why/finding.ts";
@@ -21,7 +17,7 @@ export function whyInWords(facts: WhyFacts): own.WhyAnswer {
   };
 }
 
-/** The reasons why tasks have no room. */
+/** Explains why a trial's tasks do not fit. */
 export function whatIfInWords(facts: WhatIfFacts): own.WhatIfAnswer {
   return {
     ...facts,
@@ -38,7 +34,7 @@ interface Words {
   readonly help: string;
 }
 
-/** For a command: the one agent's id, or a word for several. */
+/** The agent's id for a suggested command, or a placeholder if there are several. */
 function agentName({ agents = [], agent_count }: Explained): string {
   const [agent] = agents;
   return agent !== undefined && agent_count === 1 ? agent.id : "AGENT";
@@ -391,14 +387,14 @@ const UNITS = [
   [1, "s"],
 ] as const;
 
-/** In the largest unit of which there are two, or the first that there is one of: "90 min". */
+/** Formats a duration in the largest unit that fits twice: "90 min". */
 function span(seconds: number): string {
   const [size, unit] = UNITS.find(([length]) => seconds >= 2 * length) ?? ([1, "s"] as const);
   const amount = size === 1 ? Math.round(seconds * 10) / 10 : Math.round(seconds / size);
   return `${amount} ${unit}`;
 }
 
-/** Of several agents or clients from the least to the most. */
+/** The range of shares among several agents or clients. */
 function between(share: number, most = share): string {
   const [from, to] = [percent(share), percent(most)];
   return from === to ? from : `${from} to ${to}`;

@@ -24,7 +24,7 @@ export function normalize(entries: readonly Resource[]): Resources {
   return merged;
 }
 
-/** Union, for scalars the sum. */
+/** The union; scalars are summed. */
 export function add(a: Resources, b: Resources): Resources {
   if (a.length === 0) return b;
   if (b.length === 0) return a;

@@ -18,7 +18,7 @@ export function isPersistentVolume(resource: Resource): boolean {
   return resource.disk?.persistence !== undefined;
 }
 
-/** Without the most refined reservation. Asserts that there is one. */
+/** Removes the most refined reservation. Asserts that there is one. */
 export function withoutLastReservation(resources: Resources): Resources {
   return normalize(
     resources.map((resource) => {
@@ -28,7 +28,7 @@ export function withoutLastReservation(resources: Resources): Resources {
   );
 }
 
-/** As the agent was configured: without dynamic reservations and without volumes. */
+/** Removes dynamic reservations and volumes, leaving the agent's configured resources. */
 export function asConfigured(resources: Resources): Resources {
   return normalize(
     resources.map((resource) => {

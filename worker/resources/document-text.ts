@@ -45,7 +45,7 @@ export function resourceMessagesText(messages: readonly mesos.Resource[]): JsonT
   return resourcesText(resources.value);
 }
 
-/** By the role they are reserved to: `{"web":{"disk":64.0,...}}`. */
+/** Groups reservations by role: `{"web":{"disk":64.0,...}}`. */
 export function reservedText(
   total: Resources,
   textOf: (resources: Resources) => JsonText,

@@ -3,7 +3,7 @@
 export type Range = readonly [begin: number, end: number];
 export type Ranges = readonly Range[];
 
-/** Any ranges (begin ≤ end) → normal form. */
+/** Converts any ranges with begin ≤ end to normal form. */
 export function normalizeRanges(ranges: Ranges): Ranges {
   if (ranges.length < 2) return ranges;
   const sorted = ranges.toSorted((a, b) => a[0] - b[0]);

@@ -33,8 +33,8 @@ export type ResourceValue =
   | { readonly kind: "SET"; readonly items: readonly string[] };
 
 /**
- * In normal form: nothing empty, nothing that could be merged, sorted by name and then by the other
- * facts (`compare.ts`). Volumes and whole disks are never merged: equal ones stay side by side.
+ * In normal form: entries are not empty, merged where possible, and sorted by name and metadata
+ * (`compare.ts`). Volumes and whole disks are never merged, even if they are equal.
  */
 export type Resources = readonly Resource[];
 

@@ -1,9 +1,9 @@
 /**
  * Resources and attributes as people write and read them.
  *
- * `cpus:4;mem:1024;ports:[31000-32000,40000-40010];zones:{a,b}`, with a static reservation
- * `cpus(role):1`; memory and disk are in MB or have a unit (`mem:8GB`). Resources also as a JSON
- * list of `mesos.v1.Resource`. Attributes: `rack:r1;level:10;ports:[1-2]`; what is neither number
+ * Resources: `cpus:4;mem:1024;ports:[31000-32000,40000-40010];zones:{a,b}`, or a JSON list of
+ * `mesos.v1.Resource`. `cpus(role):1` is a static reservation. Memory and disk are in MB or have a
+ * unit (`mem:8GB`). Attributes: `rack:r1;level:10;ports:[1-2]`; a value that is neither a number
  * nor ranges is text.
  */
 

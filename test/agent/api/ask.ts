@@ -1,4 +1,4 @@
-/** Calls of an agent's own API over HTTP, streams included, as the tests make them. */
+/** A test client for the agent's HTTP API, including streams. */
 import { randomUUID } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { type IncomingMessage, request } from "node:http";
@@ -17,11 +17,11 @@ export interface Reply {
   readonly status: number;
   readonly headers: IncomingMessage["headers"];
   readonly text: string;
-  /** Of a 200 with something in it. */
+  /** The decoded body of a non-empty 200. */
   readonly message: agent.Response | undefined;
 }
 
-/** One call, whose answer is no stream. */
+/** Sends a call whose answer is not a stream. */
 export async function callAgent(
   port: number,
   call: agent.Call | object,
@@ -38,11 +38,11 @@ export async function callAgent(
   return { status, headers: response.headers, text, message };
 }
 
-/** An answer that goes on. */
+/** A streamed answer. */
 export interface Stream {
   readonly headers: IncomingMessage["headers"];
   readonly status: number;
-  /** All of it so far. */
+  /** The output received so far. */
   out(): Buffer;
   err(): Buffer;
   heartbeats(): number;
@@ -101,7 +101,7 @@ export interface Input {
   sendRaw(bytes: Uint8Array): void;
   end(): void;
   hangUp(): void;
-  /** What it was answered with, in the end. */
+  /** The final answer. */
   readonly answer: Promise<{ readonly status: number; readonly text: string }>;
 }
 
@@ -132,7 +132,7 @@ export function attachInput(port: number, id: mesos.ContainerID | undefined): In
   };
 }
 
-/** Waits until something is found; `what` says it in the failure. */
+/** Waits until `find` returns a value; `what` describes it in the failure. */
 export async function until<T>(
   what: string,
   find: () => T | undefined | false | Promise<T | undefined | false>,
@@ -146,7 +146,7 @@ export async function until<T>(
   }
 }
 
-/** The names of the containers, tasks' and their own. */
+/** The ids of all containers, including nested ones. */
 export async function containersOf(port: number): Promise<readonly mesos.ContainerID[]> {
   const call = { type: "GET_CONTAINERS", get_containers: { show_nested: true } };
   const { message } = await callAgent(port, call);
@@ -197,7 +197,7 @@ export function processesWith(text: string): readonly number[] {
     .filter((name) => /^\d+$/.test(name))
     .filter((name) => {
       try {
-        // That of a zombie is empty.
+        // A zombie's command line is empty.
         return readFileSync(`/proc/${name}/cmdline`, "latin1").includes(text);
       } catch {
         return false;

@@ -1,4 +1,4 @@
-/** Which runs that are over an agent remembers, and for how long. */
+/** Which completed runs an agent remembers, and for how long. */
 import { expect, test } from "vitest";
 import { type ContainerId, containerId } from "../../../agent/containerizer/containerizer.ts";
 import { complete } from "../../../agent/core/completed.ts";
@@ -33,7 +33,7 @@ function emptyAgent(): AgentState {
 interface RunFacts {
   readonly framework: string;
   readonly name: string;
-  /** Of a task group. */
+  /** The executor of a task group. */
   readonly executor?: string;
 }
 
@@ -129,7 +129,7 @@ test("all frameworks together have a bound as well", () => {
   expect(remembered(state)).not.toContain("f0/t0");
 });
 
-test("a run whose end is acknowledged is told apart from one whose end nobody heard", () => {
+test("the history records whether a run's end was acknowledged", () => {
   const state = emptyAgent();
   const heard = ended(state, { framework: "f", name: "heard" });
   const unheard = ended(state, { framework: "f", name: "unheard" });

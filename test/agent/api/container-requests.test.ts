@@ -1,4 +1,4 @@
-/** What clients ask of the containers they launch: of cgroups, where all of it is to be had. */
+/** The options of containers that clients launch, on cgroups, which supports them all. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -13,7 +13,7 @@ import { type AgentProcess, cleanUp, startAgent } from "../shell/agent-process.t
 import { callAgent, childOf, containersOf, onlyContainer, present, until } from "./ask.ts";
 
 const cgroups = requirement("cgroups");
-/** For the busybox of which the image is made. */
+/** Docker supplies the busybox for the image. */
 const docker = requirement("docker");
 
 const scalar = (name: string, value: number): mesos.Resource => ({
@@ -45,7 +45,7 @@ const launch = (container_id: mesos.ContainerID, { container, ...rest }: Asked) 
   },
 });
 
-/** One that answers nobody; it ends with the test. */
+/** A server that never answers; it closes when the test ends. */
 async function silentServer(): Promise<{ uri: string; held: readonly ServerResponse[] }> {
   const held: ServerResponse[] = [];
   const server = createServer((_, response) => void held.push(response)).listen(0, "127.0.0.1");
@@ -79,7 +79,7 @@ describe.skipIf(cgroups.missing)(cgroups.title("a container that a client launch
 
   const sandboxOf = (name: string): string => join(lab.workDirectory, "containers", name);
   let count = 0;
-  /** Beside all others: its output, once it has exited with 0. */
+  /** Runs a standalone container, expects exit code 0, and returns its output. */
   async function outputOf(asked: Asked): Promise<string> {
     const name = `alone${count++}`;
     const answer = await callAgent(port, launch({ value: name }, { resources: little, ...asked }));
@@ -167,7 +167,7 @@ describe.skipIf(cgroups.missing)(cgroups.title("a container that a client launch
     await outputOf({ command: { value }, limits: { mem: { value: 256 } } });
   });
 
-  test("that asks for what it cannot have is refused by name", async () => {
+  test("is refused with the name of an unsupported field", async () => {
     const command = { value: "true" };
     const refused = async (container: Partial<mesos.ContainerInfo>, type?: string) =>
       refusalOf({
@@ -199,7 +199,7 @@ describe.skipIf(cgroups.missing)(cgroups.title("a container that a client launch
         rlimit_info: { rlimits: [{ type: "RLMT_NOFILE", soft: 77, hard: 77 }] },
       };
       const id = childOf(task, "c1");
-      // Numbers on the wire are no bigints.
+      // JSON cannot carry bigints.
       const asked = { command: { value, uris: [{ value: file }] }, container } as unknown as Asked;
       expect((await callAgent(port, launch(id, asked))).text).toBe("");
       expect((await waitFor(port, id)).message?.wait_container).toEqual({ exit_status: 0 });
@@ -218,13 +218,13 @@ describe.skipIf(cgroups.missing)(cgroups.title("a container that a client launch
         "container.linux_info.share_cgroups",
         { container: { linux_info: { share_cgroups: false } } },
       ],
-    ])("shares what that has: %s is refused", async (what, more) => {
+    ])("shares the task's isolation: %s is refused", async (what, more) => {
       const text = await refusalOf({ command: { value: "true" }, ...more }, childOf(task, "c2"));
       expect(text).toContain(`shares the limits, mounts and namespaces of`);
       expect(text).toContain(`leave '${what}' out`);
     });
 
-    test("and of one that is killed, nothing is fetched any more", async () => {
+    test("stops fetching when it is killed", async () => {
       const { uri, held } = await silentServer();
       const id = childOf(task, "c3");
       const launching = callAgent(
@@ -254,7 +254,7 @@ describe.skipIf(cgroups.missing)(cgroups.title("a container that a client launch
     });
     afterAll(() => registry.close());
 
-    test("has its files, its variables and, where it says nothing, its command", async () => {
+    test("gets the image's files, variables and default command", async () => {
       const launched = async (id: mesos.ContainerID, asked: Partial<Asked>): Promise<string> => {
         const call = launch(id, { command: {}, container: image, ...asked });
         expect((await callAgent(port, call)).text).toBe("");
@@ -268,7 +268,7 @@ describe.skipIf(cgroups.missing)(cgroups.title("a container that a client launch
       expect(await launched({ value: "img2" }, { resources: little })).toBe("of the image\n");
     });
 
-    test("is not launched when it cannot be had, nor waited for when it is killed", async () => {
+    test("fails if the pull fails, and does not wait for the pull when killed", async () => {
       const docker = { name: `${registry.host}/public/missing:1` };
       const missing = { mesos: { image: { type: "DOCKER", docker } } } as const;
       const asked = { command: { value: "true" }, resources: little };
@@ -328,7 +328,7 @@ describe("of the process containerizer", () => {
     await cleanUp();
   });
 
-  test("what a container was fetched for when its agent was killed is told, and can be removed", async () => {
+  test("a container whose agent died during the fetch is reported, and can be removed", async () => {
     const { uri, held } = await silentServer();
     const { agent, args } = await joined("--insecure-local");
     const id = { value: "torn" };

@@ -78,7 +78,7 @@ async function killTask(master: FakeMaster): Promise<void> {
 const none: Requirement = { missing: false, title: (text) => text };
 const kinds = { process: none, cgroups: requirement("cgroups") };
 
-describe.each(Object.entries(kinds))("a container in a task's of %s", (name, need) => {
+describe.each(Object.entries(kinds))("a container nested in a task on %s", (name, need) => {
   const test = vitestTest.skipIf(need.missing);
   beforeAll(() => {
     kind = name;
@@ -87,7 +87,7 @@ describe.each(Object.entries(kinds))("a container in a task's of %s", (name, nee
     kind = "process";
   });
 
-  test("has a sandbox of its own; its end is told, remembered, and forgotten when asked", async () => {
+  test("has a sandbox of its own; its end is reported, remembered, and forgotten when asked", async () => {
     const { port, task } = await withTask();
     const id = childOf(task, "c1");
     expect((await callAgent(port, launch(id, 'echo "$MESOS_SANDBOX"; pwd; exit 3'))).status).toBe(
@@ -133,7 +133,7 @@ describe.each(Object.entries(kinds))("a container in a task's of %s", (name, nee
     expect((await kill(port, other)).status).toBe(404);
   });
 
-  test("ends with its task, as does what is in it", async () => {
+  test("ends with its task, as do its children", async () => {
     const { master, port, task } = await withTask();
     const outer = childOf(task, "outer");
     await callAgent(port, launch(outer, "trap '' TERM; sleep 1000 & wait; wait"));
@@ -143,12 +143,12 @@ describe.each(Object.entries(kinds))("a container in a task's of %s", (name, nee
     await until("it runs", () => processesWith(mark).length > 0);
     await killTask(master);
     await until("it is gone", () => processesWith(mark).length === 0);
-    // In cgroups the task's own SIGTERM is for everything in it.
+    // With cgroups, the task's SIGTERM reaches its nested containers too.
     expect([9, 15]).toContain(await exitOf(port, childOf(outer, "inner")));
     expect((await callAgent(port, launch(childOf(task, "late"), "true"))).status).toBe(400);
   });
 
-  test("outlives the agent, and its end is told by the next one", async () => {
+  test("outlives the agent, and the next agent reports its end", async () => {
     const { agent, args, port, task } = await withTask();
     const [running, ended] = [childOf(task, "running"), childOf(task, "ended")];
     await callAgent(port, launch(running, "until [ -e go ]; do sleep 0.05; done; exit 6"));
@@ -178,7 +178,7 @@ describe.each(Object.entries(kinds))("a container in a task's of %s", (name, nee
 });
 
 describe("in a task group", () => {
-  test("clients launch beside each task and in the executor, and all of it ends with that", async () => {
+  test("clients launch beside each task and in the executor, and all end with the executor", async () => {
     const { master, agent } = await joined("--insecure-local");
     const port = await portIn(agent.log);
     master.runGroup("e1", { a: "exec sleep 1000", b: "exec sleep 1000" });
@@ -205,7 +205,7 @@ describe("in a task group", () => {
   });
 });
 
-describe("a container of its own", () => {
+describe("a standalone container", () => {
   test("needs resources, is listed on demand, and outlives every task", async () => {
     const { master, port, task } = await withTask();
     const id = { value: "alone" };

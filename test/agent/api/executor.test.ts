@@ -17,7 +17,7 @@ afterAll(() => cleanUp());
 
 let master: FakeMaster;
 let port: number;
-/** Of executor `e`, which never speaks itself: the tests do. */
+/** The token of executor `e`. The tests send its calls for it. */
 let token: string;
 
 const ids = { framework_id: { value: "f1" }, executor_id: { value: "e" } };
@@ -100,7 +100,7 @@ const update = (more?: Partial<mesos.TaskStatus>): Partial<executor.Call> => ({
   update: { status: status(more) },
 });
 
-/** Subscribes, in protobuf; the events that came so far. */
+/** Subscribes in protobuf, and collects the events. */
 async function subscribe(): Promise<{ events: executor.Event[]; close(): void }> {
   const events: executor.Event[] = [];
   const decoder = new RecordDecoder(1024 * 1024);
@@ -140,7 +140,7 @@ describe("the executor API refuses", () => {
     ["other methods", { method: "GET" }, 405, /POST/],
     ["a body without a type", { headers: { "Content-Type": "" } }, 415, /Content-Type/],
     ["other bodies", { headers: { "Content-Type": "text/plain" } }, 415, /text\/plain/],
-    ["what is no JSON", { body: "{" }, 400, /JSON/],
+    ["a body that is not JSON", { body: "{" }, 400, /JSON/],
     ["a call without ids", { body: '{"type": "SUBSCRIBE"}' }, 400, /executor_id/],
     ["a stranger's Host", { headers: { Host: "evil.example" }, body: "{}" }, 403, /evil\.example/],
   ];
@@ -156,7 +156,7 @@ describe("the executor API refuses", () => {
     ["SUBSCRIBE without its part", { type: "SUBSCRIBE" }, 400, /'subscribe' is missing/],
     ["UPDATE without its part", { type: "UPDATE" }, 400, /'update' is missing/],
     ["MESSAGE without its part", { type: "MESSAGE" }, 400, /'message' is missing/],
-    ["a uuid that is none", update({ uuid: new Uint8Array(15) }), 400, /15 bytes/],
+    ["a malformed uuid", update({ uuid: new Uint8Array(15) }), 400, /15 bytes/],
     ["another executor's status", update({ executor_id: { value: "x" } }), 400, /'x'/],
     ["a status of the agent's", update({ source: "SOURCE_AGENT" }), 400, /SOURCE_AGENT/],
     ["TASK_STAGING", update({ state: "TASK_STAGING" }), 400, /TASK_STAGING/],
@@ -185,7 +185,7 @@ describe("the executor API refuses", () => {
     expect(answer.status).toBe(406);
   });
 
-  test("who has no token, or one that was tampered with, before anything else", async () => {
+  test("a missing or altered token, before anything else", async () => {
     const [header, claims = "", signature] = token.split(".");
     const other = Buffer.from(claims, "base64url").toString().replace('"e"', '"x"');
     const forged = [header, Buffer.from(other).toString("base64url"), signature].join(".");
@@ -202,11 +202,11 @@ describe("the executor API refuses", () => {
 });
 
 describe("the executor API", () => {
-  test("takes a HEARTBEAT of anybody who has a token", async () => {
+  test("accepts a HEARTBEAT with any valid token", async () => {
     expect(await send({ type: "HEARTBEAT" })).toMatchObject({ status: 202, body: "" });
   });
 
-  test("is counted: who has not subscribed registers, who has runs, who is told to end ends", async () => {
+  test("counts executors as registering, running and terminating", async () => {
     const counts = async (): Promise<readonly number[]> => {
       const { body } = await master.call({ type: "GET_METRICS", get_metrics: {} });
       const all: { name: string; value: number }[] = JSON.parse(body).get_metrics.metrics;
@@ -248,7 +248,7 @@ describe("the executor API", () => {
     second.close();
   });
 
-  test("lets an executor speak of no task but its own, under no uuid of others", async () => {
+  test("refuses updates for another executor's task or with another task's uuid", async () => {
     const stream = await subscribe();
     await master.until("LAUNCH", () => stream.events[1]);
     master.run("t2", "sleep 1000");

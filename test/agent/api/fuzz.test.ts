@@ -25,9 +25,9 @@ afterAll(async () => {
 
 const count = searched(500);
 
-/** What is left over after many requests is noise of the engine. */
+/** Growth below this is noise from the JavaScript engine. */
 const GROWTH_MOST = 64 * 1024 * 1024;
-/** An answer that goes on is not waited for; one that never begins is a failure. */
+/** An answer must begin within this time; a stream need not end. */
 const PATIENCE_MS = 10_000;
 
 const CALL = "mesos.v1.agent.Call";
@@ -70,7 +70,7 @@ class Requests {
       ]),
       fields: new Map([
         ["path", VALUES],
-        // What is launched is to end by itself.
+        // Launched commands must exit by themselves.
         ["value", ["true", "exit 3", "echo x", "/no/such/program"]],
         ["user", ["root", "nobody", "no-such-user", "-u", ""]],
       ]),
@@ -101,7 +101,7 @@ class Requests {
     return { method, path, headers: {}, body: new Uint8Array() };
   }
 
-  /** ATTACH_CONTAINER_INPUT, or what looks like it from afar. */
+  /** An ATTACH_CONTAINER_INPUT stream, possibly damaged. */
   #records(): Sent {
     const dice = this.#dice;
     const parts = Array.from({ length: 1 + dice.below(4) }, (_, at) => {
@@ -121,7 +121,7 @@ class Requests {
     const dice = this.#dice;
     const type = as ?? (dice.chance(0.5) ? JSON_TYPE : PROTOBUF_TYPE);
     const isDamaged = dice.chance(0.4);
-    // The message is of that name; the maker's type does not say so.
+    // The message has the named type, which the maker's signature cannot express.
     if (type === JSON_TYPE) {
       const text = encodeJson(name as typeof CALL, message as never);
       return { type, bytes: Buffer.from(isDamaged ? mutateJson(dice, text) : text) };
@@ -133,7 +133,7 @@ class Requests {
 
 const connections = new Agent({ keepAlive: true, maxSockets: 8 });
 
-/** The status; of an answer that goes on, too. */
+/** Returns the status without waiting for a stream to end. */
 function ask(port: number, { method, path, headers, body }: Sent): Promise<number> {
   return new Promise((resolve, reject) => {
     const options = { host: "127.0.0.1", port, method, path, agent: connections };
@@ -194,7 +194,7 @@ test(`an agent answers whatever it is asked, and fails at nothing (seed ${seed})
   expect(agent.child.exitCode).toBe(null);
   expect(agent.log()).not.toMatch(/failed at/);
   expect(residentBytes(pid) - quarter).toBeLessThan(GROWTH_MOST);
-  // A fuzzer whose every call is refused at the door says nothing.
+  // The fuzzer proves nothing if validation rejects every call.
   for (const status of [200, 202, 400])
     expect(statuses.get(status) ?? 0).toBeGreaterThan(count / 50);
 });

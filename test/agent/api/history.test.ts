@@ -1,4 +1,4 @@
-/** What is kept of rows that left the checkpoint. */
+/** The history keeps rows that have left the checkpoint. */
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -111,7 +111,7 @@ test("a framework that goes before anything of it ran leaves nothing", () => {
   expect(readdirSync(directory)).toEqual([]);
 });
 
-test("what a crash left is removed at the start, and a torn file is no file", async () => {
+test("leftovers of a crash are removed at the start, and a torn file is ignored", async () => {
   const row = run("c1");
   commit(() => complete(state, row, 2));
   writeFileSync(join(directory, "run-never-committed"), "{}");
@@ -121,7 +121,7 @@ test("what a crash left is removed at the start, and a torn file is no file", as
   expect(await history.run(row.containerId)).toBeUndefined();
 });
 
-test("a directory that cannot be written is told, and stops nothing", () => {
+test("a directory that cannot be written is reported, and stops nothing", () => {
   rmSync(directory, { recursive: true });
   const row = run("c1");
   state.changes = [];

@@ -1,4 +1,4 @@
-/** Clients of the agent's API that do not behave, and tasks that change a file under it. */
+/** Misbehaving clients of the agent's API, and tasks that change a file while it is read. */
 import { truncateSync, writeFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
@@ -35,7 +35,7 @@ async function isServing(port: number): Promise<boolean> {
   return (await fetch(`http://127.0.0.1:${port}/health`)).status === 200;
 }
 
-test("bytes that are no request are refused, and nobody else notices", async () => {
+test("a malformed request is refused without affecting other clients", async () => {
   const { port } = await open();
   const head = `Host: 127.0.0.1:${port}\r\n`;
   const refused = async (text: string): Promise<string> =>
@@ -47,7 +47,7 @@ test("bytes that are no request are refused, and nobody else notices", async () 
   expect(await isServing(port)).toBe(true);
 });
 
-test("a client that leaves in the middle of its request leaves no word in the log", async () => {
+test("a client that leaves in the middle of its request is not logged", async () => {
   const { port, agent } = await open();
   const head = `Host: 127.0.0.1:${port}\r\nContent-Type: application/json\r\nContent-Length: 100\r\n`;
   const { socket, whole } = conversation(port, `POST /api/v1 HTTP/1.1\r\n${head}\r\n{"type":`);
@@ -68,7 +68,7 @@ test("a body that is too long is refused before its end, and the connection with
   expect((await whole).split("\r\n")[0]).toContain(" 413 ");
 });
 
-test("a file that its task cuts during a download ends the connection, not the client's time", async () => {
+test("a file truncated during a download closes the connection instead of hanging", async () => {
   const { port, master, workDirectory } = await open();
   master.run("t1", "exec sleep 1000");
   await master.state("t1", "TASK_RUNNING");

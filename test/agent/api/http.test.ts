@@ -1,4 +1,4 @@
-/** The agent's own API over HTTP, of a real agent that joined a fake master. */
+/** The HTTP API of a real agent that has joined a fake master. */
 import { mkdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { Agent, type IncomingHttpHeaders, request } from "node:http";
 import { join } from "node:path";
@@ -89,8 +89,8 @@ async function until(isSo: () => Promise<boolean>): Promise<void> {
   }
 }
 
-describe("who may ask", () => {
-  test("without the token nobody but a probe, with it everybody on the machine", async () => {
+describe("access", () => {
+  test("probes need no token, and every other request does", async () => {
     const { agent: started, workDirectory } = await joined();
     const port = await portOf(started);
     const file = join(workDirectory, "api-token");
@@ -138,7 +138,7 @@ describe("who may ask", () => {
     expect(await status({ Origin: `http://localhost:${port}` })).toBe(200);
   });
 
-  test("a script of another page is refused where only Referer tells, or nothing does", async () => {
+  test("a script of another page is refused even with only a Referer, or none", async () => {
     const { port } = await open("--hostname", "rack1-07");
     const status = async (headers: Record<string, string>): Promise<number> => {
       const browser = { Host: `rack1-07:${port}`, "User-Agent": "Mozilla/5.0", Accept: "*/*" };
@@ -154,7 +154,7 @@ describe("who may ask", () => {
 });
 
 describe("HTTP", () => {
-  test("paths are found by their longest beginning, below the actor's name too", async () => {
+  test("paths are found by their longest prefix, below the actor's name too", async () => {
     const { port } = await open();
     for (const path of [
       "/flags",
@@ -182,7 +182,7 @@ describe("HTTP", () => {
     expect((await ask(port, "/health", { method: "HEAD" })).status).toBe(200);
   });
 
-  test("a document may be a callback's argument, and a long one is gzipped for who takes it", async () => {
+  test("a document may be a callback's argument, and a long one is gzipped on request", async () => {
     const { port } = await open();
     const wrapped = await ask(port, "/version?jsonp=app.cb");
     expect(wrapped.headers["content-type"]).toBe("text/javascript");
@@ -258,7 +258,7 @@ describe("HTTP", () => {
   });
 });
 
-describe("what it tells", () => {
+describe("the API shows", () => {
   test("a running task, its container and what it uses", async () => {
     const { master, port, workDirectory } = await open();
     const file = join(workDirectory, "pid");
@@ -338,7 +338,7 @@ describe("what it tells", () => {
     expect(parents).toEqual([undefined, executor.container, executor.container]);
   });
 
-  test("files of a sandbox, byte by byte, and none of anywhere else", async () => {
+  test("files of a sandbox, byte by byte, and no others", async () => {
     const { master, port, workDirectory } = await open();
     const outside = join(workDirectory, "outside");
     mkdirSync(outside);
@@ -393,7 +393,7 @@ describe("what it tells", () => {
     expect((await ask(port, "/files/read")).status).toBe(400);
   });
 
-  test("how much is logged, for as long as it is asked for", async () => {
+  test("the logging level, which stays raised for the given duration", async () => {
     const { agent: started, port } = await open();
     const set = async (level: number, nanoseconds: number) =>
       await call(port, {
@@ -420,7 +420,7 @@ describe("what it tells", () => {
   });
 });
 
-test("two agents of one machine have a port each, and one that is asked for is had or refused", async () => {
+test("two agents of one machine have a port each, and a configured port must be free", async () => {
   const one = await open();
   const two = await open();
   expect(one.port).not.toBe(two.port);

@@ -18,7 +18,7 @@ afterEach(() => {
 
 const host = "127.0.0.1";
 
-/** Of somebody else. */
+/** A port that another server holds. */
 async function takenPort(): Promise<number> {
   const listener = await listen({ host, port: 0 });
   if (!listener.ok) throw new Error(listener.error);
@@ -33,14 +33,14 @@ async function take(port: number, isPortGiven: boolean): Promise<number | string
   return taken.value.port;
 }
 
-test("a port that was asked for and is taken is refused, and said", async () => {
+test("a configured port that is taken is an error", async () => {
   const port = await takenPort();
   expect(await take(port, true)).toBe(
     `the API cannot listen at 127.0.0.1:${port}: EADDRINUSE; see --port`,
   );
 });
 
-test("the usual port that is taken gives way to a free one, which is had again the next time", async () => {
+test("if the default port is taken, the agent picks a free one and reuses it", async () => {
   const usual = await takenPort();
   const first = await take(usual, false);
   expect(first).not.toBe(usual);
@@ -49,7 +49,7 @@ test("the usual port that is taken gives way to a free one, which is had again t
   expect(await take(usual, false)).toBe(first);
 });
 
-test("a last port that is taken, or that nobody can read, is not insisted on", async () => {
+test("a previous port that is taken or unreadable is skipped", async () => {
   const last = await takenPort();
   writeFileSync(join(meta, "api-port"), `${last}\n`);
   expect(await take(last, false)).toEqual(expect.any(Number));
@@ -57,7 +57,7 @@ test("a last port that is taken, or that nobody can read, is not insisted on", a
   expect(await take(last, false)).toEqual(expect.any(Number));
 });
 
-test("an address that is not this machine's is refused, whoever chose the port", async () => {
+test("an address that is not this machine's is refused, with any port", async () => {
   const taken = await takePort({ listen: "192.0.2.1", port: 5051, isPortGiven: false }, meta);
   expect(taken).toMatchObject({ ok: false, error: expect.stringContaining("EADDRNOTAVAIL") });
 });

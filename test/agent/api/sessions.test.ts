@@ -71,7 +71,7 @@ describe.each(Object.entries(kinds))("a session beside a task of %s", (kind, nee
   const started = (): ReturnType<typeof withTask> =>
     withTask("exec sleep 1000", "--containerizer", kind);
 
-  test("tells what its command writes, then how it ended", async () => {
+  test("sends what its command writes, then how it ended", async () => {
     const { port, task } = await started();
     const id = childOf(task, "s1");
     const stream = await openStream(
@@ -205,7 +205,7 @@ describe.each(Object.entries(kinds))("a session beside a task of %s", (kind, nee
 });
 
 describe("refused", () => {
-  test("what no session can be", async () => {
+  test("an invalid session", async () => {
     const { port, task } = await withTask();
     const ask = async (call: object, headers = records) => {
       const { status, text } = await callAgent(port, call, headers);
@@ -233,7 +233,7 @@ describe("refused", () => {
     expect((await ask(session(id, shell("true")), other))[0]).toBe(406);
   });
 
-  test("an input that is no stream of records of one container", async () => {
+  test("an input that is not a stream of records for one container", async () => {
     const { port, task } = await withTask();
     const id = childOf(task, "s");
     await openStream(port, session(id, shell("sleep 1000")), records);
@@ -326,7 +326,7 @@ describe("attached to the output", () => {
     await Promise.all([stream.ended, other.ended]);
   });
 
-  test("of a task at a terminal, its output is told, also after it was rotated", async () => {
+  test("a task on a terminal streams its output, even after rotation", async () => {
     const command =
       "echo before; until [ -e go ]; do sleep 0.05; done; echo out; echo err >&2; sleep 0.2; " +
       "mv stdout stdout.1; exec >stdout; echo rotated";
@@ -342,7 +342,7 @@ describe("attached to the output", () => {
     expect(stream.out().toString()).toBe("out\r\nerr\r\nrotated\n");
   });
 
-  test("of a task without a terminal, it is refused in Mesos' words", async () => {
+  test("a task without a terminal is refused in Mesos' words", async () => {
     const { port, task } = await withTask();
     const id = childOf(task, "beside");
     const launch = { container_id: id, command: shell("exec sleep 1000") };

@@ -1,6 +1,6 @@
 /**
- * HTTP answers as bytes: what a recording holds and what the live master sends are read by the same
- * code. Knows chunks, because event streams promise one record a chunk.
+ * Parses recorded and live HTTP answers with the same code. Keeps chunk boundaries, because event
+ * streams promise one record per chunk.
  */
 import { gunzipSync } from "node:zlib";
 
@@ -14,9 +14,9 @@ export interface AnswerHead {
 /** Reads one answer from bytes that come in pieces. */
 export class AnswerReader {
   head: AnswerHead | undefined;
-  /** Of a chunked body: its chunks. Of another: one, as far as it came. */
+  /** The chunks received so far; a body that is not chunked counts as one. */
   readonly chunks: Buffer[] = [];
-  /** The whole answer is there, so far as it says how long it is. */
+  /** The answer has reached its declared end. */
   isComplete = false;
   readonly #isHead: boolean;
   #rest = Buffer.alloc(0);

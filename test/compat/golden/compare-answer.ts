@@ -13,9 +13,7 @@ import type { Recording } from "./recording.ts";
 /** Texts that clients match on: they have to be the same. */
 const SAME_SENTENCES = ["Framework cannot be found", "Framework is not subscribed"];
 
-/**
- * `replayed`: what of the recorded cluster was there in the live one, too.
- */
+/** `replayed`: the parts of the recorded cluster that the live one had too. */
 export function compareAnswer(
   recording: Recording,
   live: AnswerReader,
@@ -54,7 +52,7 @@ function compareHeaders(recording: Recording, live: AnswerReader): readonly Diff
     differ(name, (value) => value);
   }
   differ("Location", comparable);
-  // The answer says that its body is as it is, which is the same as not saying anything.
+  // The encoding "identity" is the same as none.
   differ("Content-Encoding", (value) => (value === "identity" ? "absent" : value));
   for (const name of ["Mesos-Stream-Id", "Transfer-Encoding", "Content-Length"]) {
     differ(name, () => "present");
@@ -110,7 +108,7 @@ function compareDocuments(
   return compareJson(withoutStrangers(first, replayed), second);
 }
 
-/** Our sentences are our own, but they name what Mesos' name: the field, the id, the value. */
+/** Our sentences differ from Mesos', but must name the same field, id and value. */
 function compareSentences(
   recording: Recording,
   recorded: string,

@@ -1,13 +1,12 @@
 /**
- * Two event streams. When offers come and how often they are made anew is Mesos' tick, and so are
- * heartbeats; so offers are compared by what they look like, and the other events each with its
- * like.
+ * Compares two event streams. The timing of offers and heartbeats depends on Mesos' tick, so offers
+ * are compared by shape, and other events with their counterparts.
  */
 import { type AnswerReader, splitRecords } from "./answer.ts";
 import { compareJson, type Difference } from "./compare.ts";
 import { type JsonText, parseJsonText } from "./json-text.ts";
 
-/** Events whose number and place depend on the moment. */
+/** Events whose number and order depend on timing. */
 const OF_THE_MOMENT = new Set(["HEARTBEAT", "OFFERS", "INVERSE_OFFERS", "RESCIND"]);
 /**
  * States that a real agent may pass so fast that an acknowledgement decides whether they are seen.
@@ -57,7 +56,7 @@ function compareOfType(
   return named(compareJson({ kind: "array", items: expected }, { kind: "array", items: got }));
 }
 
-/** Updates belong together by task and by what they say of it. */
+/** Pairs updates by task and content. */
 function compareUpdates(
   recorded: readonly JsonText[],
   live: readonly JsonText[],
@@ -83,8 +82,7 @@ function updateSignature(event: JsonText): string {
 }
 
 /**
- * All offers in one event, each kind of resource once: what of an agent is free varies with the
- * moment.
+ * Merges all offers into one event with each kind of resource once: free amounts depend on timing.
  */
 function merged(events: readonly JsonText[]): readonly JsonText[] {
   return events.slice(0, 1).map((event) => {

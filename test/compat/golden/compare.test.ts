@@ -1,4 +1,4 @@
-/** The golden runner's comparison sees what it has to see, and nothing else. */
+/** The golden runner's comparison finds real differences and ignores the rest. */
 import { expect, test } from "vitest";
 import { compareJson } from "./compare.ts";
 import { type JsonText, parseJsonText } from "./json-text.ts";
@@ -45,7 +45,7 @@ test("a list has no order, its elements go by their names", () => {
   expect(differences(`[${a}]`, `[${a},${b}]`)).toEqual(["body [] ports: not in Mesos' answer"]);
 });
 
-test("frameworks and tasks that nobody replays are taken out of what was recorded", () => {
+test("frameworks and tasks that are not replayed are removed from the recording", () => {
   const frameworks = `[{"id":"${MASTER}-0000"},{"id":"${MASTER}-0001"}]`;
   const tasks = '[{"task_id":{"value":"a"},"state":"S"},{"task_id":{"value":"b"},"state":"S"}]';
   const pruned = withoutStrangers(json(`{"frameworks":${frameworks},"tasks":${tasks}}`), {

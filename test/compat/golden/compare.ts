@@ -5,7 +5,7 @@
  */
 import { type JsonText, shortJson } from "./json-text.ts";
 
-/** One difference in plain words, which begin with where it is. */
+/** One difference in plain words, starting with its location. */
 export type Difference = string;
 
 /** Sentences, builds, machines, and ids that each run makes anew. */
@@ -13,7 +13,7 @@ const FREE_TEXT =
   /(^|\.)(message|hostname|ip|ip_address|pid|uuid|status_uuid|status_update_uuid|data|directory|version|build_date|build_user|git_sha|leader|path|value|container|cluster|email|flags\.[^.]*|flags\[\]\.value)$/;
 /** A value where every text is one that the request or the wire names. */
 const NAMED_VALUE = /(task_id|executor_id|operation_id|role|attributes\[\]\.text)\.value$/;
-/** They say what happens to be on offer at this moment, which Mesos decides once a second. */
+/** These show the outstanding offers, which depend on Mesos' one-second tick. */
 const OF_THE_MOMENT =
   /(^|\.)(offered|offered_resources|offered_resources_full|allocated_resources|(frameworks\[\]\.|^)offers|frameworks\[\]\.resources|offers\[\]\.resources)$/;
 
@@ -93,7 +93,7 @@ function isOptionalNow(path: string): boolean {
   return path.startsWith("get_") && OF_THE_MOMENT.test(path);
 }
 
-/** Elements are matched by their names; how many there are of one name is open. */
+/** Matches elements by name, regardless of how many share a name. */
 function compareItems(
   recorded: readonly JsonText[],
   live: readonly JsonText[],
@@ -132,7 +132,7 @@ const NAMES = [
 ];
 const KINDS = ["type", "state", "role", "protocol"];
 
-/** What an element of a list is called, as far as that is the same in every run. */
+/** The part of an element's name that is the same in every run. */
 function identity(json: JsonText): string {
   if (json.kind !== "object") return json.kind;
   const texts = (keys: readonly string[]): string =>
@@ -150,7 +150,7 @@ function nameIn(json: JsonText | undefined): string {
   return nameIn(json.members.get("value") ?? json.members.get("name") ?? json.members.get("id"));
 }
 
-/** Of a list of words: which are missing, which are too many. */
+/** Reports missing and extra words. */
 function compareWords(
   recorded: readonly JsonText[],
   live: readonly JsonText[],
@@ -167,7 +167,7 @@ function compareWords(
   ];
 }
 
-/** The least that differs between `each` and one of `others`. */
+/** The smallest difference between `each` and any of `others`. */
 function closest(
   each: JsonText,
   others: readonly JsonText[],
@@ -205,7 +205,7 @@ function compareTexts(recorded: string, live: string, path: string): readonly Di
   return [`${at(path)}: ${JSON.stringify(expected)} is ${JSON.stringify(got)}`];
 }
 
-/** A text with what each run makes anew replaced by what it is. */
+/** Replaces the parts that differ in every run with placeholders. */
 export function comparable(text: string): string {
   return text
     .replaceAll(/[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}/g, "<uuid>")

@@ -40,7 +40,7 @@ function toText(json: JsonText): string {
 
 const TOKEN = /\s*("(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*|true|false|null|[{}[\]:,])/y;
 
-/** Of text that `JSON.parse` has accepted. */
+/** Parses text that `JSON.parse` has accepted. */
 class Parser {
   readonly #text: string;
   #at = 0;

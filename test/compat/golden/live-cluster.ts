@@ -14,7 +14,7 @@ import {
 const RESOURCES = "cpus:4;mem:4096;disk:10000;ports:[31000-32000]";
 const ATTRIBUTES = "rack:r1;zone:z1";
 
-/** What masters were recorded with, by family, where it is not the default (golden/INDEX.md). */
+/** The non-default settings of the recorded masters, by family (golden/INDEX.md). */
 const RECORDED_WITH: { readonly [family: string]: Readonly<Record<string, string>> | undefined } = {
   H: {
     RIMROCK_AGENT_PING_TIMEOUT: "1secs",
@@ -23,7 +23,7 @@ const RECORDED_WITH: { readonly [family: string]: Readonly<Record<string, string
   },
 };
 
-/** No family's Mesos takes offers back by itself, unless it says so. */
+/** Recorded masters had no offer timeout unless their family sets one. */
 const RECORDED_WITH_ALL = { RIMROCK_OFFER_TIMEOUT: "none" };
 
 export interface LiveAgent {
@@ -48,7 +48,7 @@ export class LiveCluster {
     this.#process = started.process;
   }
 
-  /** Like the one that the families were recorded with. */
+  /** Starts a cluster like the one that the families were recorded with. */
   static async start(families: readonly string[]): Promise<LiveCluster> {
     const given = families.map((family) => RECORDED_WITH[family]).find((env) => env);
     const env = { ...RECORDED_WITH_ALL, ...given };
@@ -105,7 +105,7 @@ interface StartedAgent {
 }
 
 function startGoldenAgent(url: string, workDir: string, port: number): TestProcess {
-  // An agent tells its master's name as it was told it: the recorded one's was "localhost".
+  // An agent reports its master's name as configured, which was "localhost" in the recordings.
   return startAgent(url.replace("127.0.0.1", "localhost"), join(workDir, "agent"), [
     ...["--resources", RESOURCES, "--attributes", ATTRIBUTES],
     ...["--hostname", "localhost", "--ip", "127.0.0.1", "--port", String(port)],

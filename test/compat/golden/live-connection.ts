@@ -4,7 +4,7 @@ import { AnswerReader } from "./answer.ts";
 
 /** How long an answer may take; a stream's head too. */
 const ANSWER_MS = 10_000;
-/** What a server that sends a body after HEAD needs for it. */
+/** The time to wait for a body that a server sends after HEAD. */
 const AFTER_HEAD_MS = 100;
 
 export interface LiveExchange {

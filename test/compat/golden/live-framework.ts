@@ -1,6 +1,6 @@
 /**
- * A framework as it goes in the live cluster: which offers it holds, which updates came. Does what
- * the recorder did without recording it: it acknowledges updates and gives back offers.
+ * A framework in the live cluster, with its offers and updates. It acknowledges updates and
+ * declines offers, which the recorder did without recording it.
  */
 import { type AnswerReader, splitRecords } from "./answer.ts";
 
@@ -90,7 +90,7 @@ export class LiveFramework {
   }
 }
 
-/** `AMOUNTS`: whatever of it is reserved or a volume. */
+/** `AMOUNTS` ignores reservations and volumes. */
 export type Likeness = "RESERVATIONS" | "AMOUNTS";
 
 function covers(offer: LiveOffer, wanted: LiveOffer, likeness: Likeness): boolean {

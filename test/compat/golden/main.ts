@@ -114,7 +114,7 @@ function printSummary(): void {
   }
 }
 
-/** Without what differs between failures of one cause: names of keys, paths, ids, tasks. */
+/** Strips what differs between failures of one cause: keys, paths, ids, tasks. */
 function causeOf(difference: string): string {
   return difference
     .replace(/There is nothing at \S+/, "There is nothing at *")

@@ -15,9 +15,7 @@ export type Step =
 /** Clusters to start, one for each master that was recorded, and what is done with it. */
 export interface Replay {
   readonly families: readonly string[];
-  /**
-   * What the recorded master had lived through before, as another family shows it; not compared.
-   */
+  /** The recorded master's earlier requests, taken from another family; not compared. */
   readonly prelude: readonly Step[];
   readonly steps: readonly Step[];
 }
@@ -224,13 +222,13 @@ function compareSteps(a: Recording, b: Recording, times: ReadonlyMap<Recording, 
   return rank(a) - rank(b) || (a.name < b.name ? -1 : 1);
 }
 
-/** Of one moment: first who subscribes, then who looks, then who changes. */
+/** At equal times, subscriptions come first, then reads, then changes. */
 function rank(recording: Recording): number {
   if (recording.isStream) return 0;
   return isRead(recording) ? 1 : 2;
 }
 
-/** It looks and changes nothing, so it causes no event. */
+/** A read changes nothing, so it causes no event. */
 export function isRead({ request }: Recording): boolean {
   return request.method === "GET" || /"type": ?"GET_/.test(request.body);
 }

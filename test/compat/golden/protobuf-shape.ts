@@ -15,7 +15,7 @@ export function compareProtobuf(recorded: Buffer, live: Buffer): readonly Differ
   ];
 }
 
-/** Paths of field numbers with their wire types; undefined when `bytes` are no message. */
+/** Paths of field numbers with their wire types; undefined if `bytes` is not a message. */
 function fieldsOf(bytes: Buffer, path: string): Set<string> | undefined {
   const fields = new Set<string>();
   let at = 0;

@@ -1,10 +1,10 @@
 /**
- * Frameworks that came and went before a recording began are in its documents, with their tasks.
- * What nobody replays cannot be there now, so it is taken out of the recorded document.
+ * Recorded documents list frameworks and tasks from before the recording began. The replay cannot
+ * recreate those, so they are removed before the comparison.
  */
 import type { JsonText } from "./json-text.ts";
 
-/** What of a recording was there in the live cluster, too; by recorded id. */
+/** The recorded ids that the replay has recreated. */
 export interface Replayed {
   framework(id: string): boolean;
   task(id: string): boolean;

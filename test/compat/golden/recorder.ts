@@ -6,10 +6,10 @@ import { sleep, until } from "./waiting.ts";
 const OFFER_MS = 8_000;
 /** After this long with offers that do not fit, they are given back, to come again as one. */
 const MERGE_MS = 400;
-/** For so long another framework does not get what it gave back. */
+/** How long another framework filters the offers that it declines. */
 const REFUSE_SECONDS = 5;
 const STARTED_MS = 4_000;
-/** A heartbeat's interval, and a bit: the longest that a master needs to see that nobody reads. */
+/** Just over a heartbeat interval, within which a master notices a closed stream. */
 const HANG_UP_MS = 17_000;
 
 export class Recorder {
@@ -107,8 +107,8 @@ export class Recorder {
   }
 
   /**
-   * Closes the connection and waits until the master knows. workerd tells it when it writes to the
-   * stream the next time: so it is asked for an update that it has to write.
+   * Closes the connection and waits until the master knows. workerd only notices at the next write,
+   * so this requests an update.
    */
   async hangUp(live: LiveExchange, framework: LiveFramework | undefined): Promise<void> {
     live.socket.destroy();

@@ -278,7 +278,7 @@ export class Replayer {
     if (verb === "wait") await sleep(Number(what) * 1_000);
     else if (verb === "hang up") {
       const stream = this.#streams.find(({ recording }) => recording.name === `${family}_${what}`);
-      // What is unacknowledged when a framework leaves is told it again when it returns.
+      // A returning framework gets its unacknowledged updates again.
       await this.#acknowledging;
       if (stream) await this.#recorder.hangUp(stream.live, stream.framework);
     } else if (verb === "launch") await this.#launchLast(what);
@@ -344,7 +344,7 @@ export class Replayer {
     this.#takeEvents(stream);
   }
 
-  /** Of a stream that this program cannot read. */
+  /** For a stream that this program cannot decode. */
   async #newestFrameworkId(): Promise<string | undefined> {
     const known = this.#frameworks;
     return (await this.#recorder.frameworks()).find(({ id }) => !known.has(id))?.id;
@@ -405,13 +405,10 @@ export class Replayer {
     await this.#recorder.hangUp(stream.live, stream.framework);
   }
 
-  /**
-   * What the recorded streams had said before this request was sent, the live ones have to say
-   * first.
-   */
+  /** Waits for the events that the recorded streams had received before this request. */
   async #awaitEventsBefore(seconds: number, asking: Recording): Promise<void> {
     const { family } = asking;
-    // What the request uses was said in the same millisecond, and so may be what it caused.
+    // The events that the request uses and those that it caused may share a millisecond.
     const lastSeconds = isRead(asking) ? seconds : seconds - 0.001;
     for (const { recording, live } of this.#streams) {
       if (recording.family !== family || live.isClosed) continue;
@@ -431,7 +428,7 @@ export class Replayer {
     }
   }
 
-  /** Streams are judged when all has been said. */
+  /** Compares the streams after the last request. */
   async #finish(): Promise<void> {
     await sleep(1_000);
     for (const { recording, live } of this.#streams) {
@@ -445,7 +442,7 @@ function eventsText({ events }: Recording): string {
   return (events ?? []).map(({ json }) => json).join("\n");
 }
 
-/** What an update is about; undefined for events whose moment is open. */
+/** The subject of an update; undefined for events whose timing varies. */
 function signOf(event: LiveEvent): string | undefined {
   const status = event.update?.status;
   if (status) return `${status.task_id.value} ${status.state} ${status.reason ?? ""}`;

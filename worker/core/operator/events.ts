@@ -220,7 +220,7 @@ function frameworkMessage(row: FrameworkRow): master.ResponseGetFrameworksFramew
   return { ...frameworkBasics(row), unregistered_time: nanoseconds(0) };
 }
 
-/** Tasks, executors, frameworks and agents of one moment. */
+/** Tasks, executors, frameworks and agents, all from one snapshot. */
 export function getState(snapshot: Snapshot): LongMessage<"mesos.v1.master.Response.GetState"> {
   return longMessage("mesos.v1.master.Response.GetState", (of) => [
     of.message("get_tasks", getTasks(snapshot)),
