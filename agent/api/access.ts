@@ -11,9 +11,8 @@ import type { AgentEndpoint } from "../../worker/api/agent-calls.ts";
 import { agentErrors } from "../../worker/api/agent-errors.ts";
 import type { ErrorAnswer } from "../../worker/api/answer.ts";
 import { type Identity, sightOf } from "../../worker/api/authorizer.ts";
-import { type Permission, type Place, refusedAtDoor } from "../../worker/api/permission.ts";
+import { checkPermission, type Permission, type Place } from "../../worker/api/permission.ts";
 import type { Checked } from "../../worker/api/request.ts";
-import { requestErrors } from "../../worker/api/request-errors.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { chainOf } from "../shell/containers/client-container.ts";
@@ -104,8 +103,8 @@ export function authorize(
   part: object = {},
 ): Checked<AgentView> {
   const place = permission.kind === "CONTAINER" ? placeOf(view, part) : {};
-  const action = refusedAtDoor(caller, permission, place);
-  if (action !== undefined) return err(requestErrors.NOT_AUTHORIZED({ action }));
+  const denied = checkPermission(caller, permission, place);
+  if (denied !== undefined) return err(denied);
   const sees = sightOf(caller);
   return ok(sees === undefined ? view : { ...view, sees });
 }

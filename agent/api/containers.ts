@@ -25,7 +25,7 @@ export async function shownContainers(
   const shown = liveExecutors(view).flatMap((executor) => {
     const user = userOf(state, executor.frameworkId) ?? "";
     if (sees?.({ type: "VIEW_CONTAINER", user }) === false) return [];
-    const own = ownContainer(view, executor);
+    const own = executorContainer(view, executor);
     return withNested ? [own, ...nestedContainers(view, executor)] : [own];
   });
   return await Promise.all(shown);
@@ -82,7 +82,10 @@ async function clientContainers(
 }
 
 /** A group's executor has no process, so its usage is the sum of its tasks'. */
-async function ownContainer(view: AgentView, executor: ShownExecutor): Promise<ShownContainer> {
+async function executorContainer(
+  view: AgentView,
+  executor: ShownExecutor,
+): Promise<ShownContainer> {
   const id = { value: executor.containerId };
   const custom = customExecutor(view.state, executor.containerId);
   if (custom !== undefined) return await customContainer(view, executor, custom);

@@ -49,7 +49,7 @@ export async function stateDocument(view: AgentView): Promise<JsonText> {
   return object({
     ...versionMembers(view),
     start_time: seconds(startedMs),
-    ...(sees?.({ type: "VIEW_AGENT" }) === false ? {} : ownMembers(view)),
+    ...(sees?.({ type: "VIEW_AGENT" }) === false ? {} : agentMembers(view)),
     flags: sees?.({ type: "VIEW_FLAGS" }) === false ? undefined : flagsText(view),
     frameworks: list(
       frameworks.filter((each) => !each.isCompleted).map((each) => frameworkText(view, each)),
@@ -60,7 +60,7 @@ export async function stateDocument(view: AgentView): Promise<JsonText> {
   });
 }
 
-function ownMembers(view: AgentView): Members {
+function agentMembers(view: AgentView): Members {
   const { state, config } = view;
   const { agentInfo, capabilities } = state.facts;
   const drain = state.drain.get("drain");

@@ -24,7 +24,7 @@ import type { ExecutorClaims, ExecutorTokens } from "../shell/executor-tokens.ts
 import { bearerToken } from "./access.ts";
 import { type AgentAnswer, type AgentRequest, recordOf, type StreamAnswer } from "./exchange.ts";
 
-export interface ExecutorDoor {
+export interface ExecutorApiPorts {
   /** The API never changes it. */
   readonly state: AgentState;
   readonly streams: ExecutorStreams;
@@ -35,12 +35,12 @@ export interface ExecutorDoor {
 }
 
 export async function answerExecutor(
-  door: ExecutorDoor,
+  ports: ExecutorApiPorts,
   request: AgentRequest,
 ): Promise<AgentAnswer> {
   const token = bearerToken(request.header("authorization"));
-  if (token === undefined && !door.isTokenOptional) return executorErrors.TOKEN_MISSING();
-  const claims = token === undefined ? undefined : door.tokens.read(token);
+  if (token === undefined && !ports.isTokenOptional) return executorErrors.TOKEN_MISSING();
+  const claims = token === undefined ? undefined : ports.tokens.read(token);
   if (token !== undefined && claims === undefined) return executorErrors.TOKEN_INVALID();
   const posted = await readPost(request, "mesos.v1.executor.Call");
   if (!posted.ok) return posted.error;
@@ -52,27 +52,32 @@ export async function answerExecutor(
   const accept = answerType(request.header("accept"), ENCODINGS);
   if (call.type === "SUBSCRIBE" && !accept.ok) return accept.error;
   if (call.type === "HEARTBEAT") return ACCEPTED;
-  const caller = findCaller(door.state, call, claims);
+  const caller = findCaller(ports.state, call, claims);
   if (!caller.ok) return caller.error;
   const containerId = caller.value;
   if (call.type === "SUBSCRIBE" && call.subscribe !== undefined && accept.ok) {
-    return subscribe(door, call.subscribe, { containerId, encoding: accept.value }, request.signal);
+    return subscribe(
+      ports,
+      call.subscribe,
+      { containerId, encoding: accept.value },
+      request.signal,
+    );
   }
   const executorId = call.executor_id.value;
-  if (!hasSubscribed(door.state, containerId)) return executorErrors.NOT_SUBSCRIBED(executorId);
+  if (!hasSubscribed(ports.state, containerId)) return executorErrors.NOT_SUBSCRIBED(executorId);
   if (call.type === "UPDATE" && call.update !== undefined) {
     const { status } = call.update;
-    const refused = checkUpdate(door.state, containerId, call, status);
+    const refused = checkUpdate(ports.state, containerId, call, status);
     if (refused !== undefined) return refused;
-    door.submit({ type: "EXECUTOR_UPDATE", containerId, status });
+    ports.submit({ type: "EXECUTOR_UPDATE", containerId, status });
   } else if (call.type === "MESSAGE" && call.message !== undefined) {
-    door.submit({ type: "EXECUTOR_MESSAGE", containerId, data: call.message.data });
+    ports.submit({ type: "EXECUTOR_MESSAGE", containerId, data: call.message.data });
   }
   return ACCEPTED;
 }
 
 function subscribe(
-  { streams, submit }: ExecutorDoor,
+  { streams, submit }: ExecutorApiPorts,
   { unacknowledged_tasks, unacknowledged_updates }: executor.CallSubscribe,
   { containerId, encoding }: { containerId: ContainerId; encoding: MessageEncoding },
   signal: AbortSignal,

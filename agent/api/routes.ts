@@ -22,13 +22,13 @@ import { authorize } from "./access.ts";
 import { answerCall } from "./call-request.ts";
 import * as documents from "./documents.ts";
 import type { AgentAnswer, AgentRequest } from "./exchange.ts";
-import { answerExecutor, type ExecutorDoor } from "./executor-request.ts";
+import { answerExecutor, type ExecutorApiPorts } from "./executor-request.ts";
 import * as files from "./files.ts";
 import type { AgentView } from "./view.ts";
 
 export interface HttpRequest extends AgentRequest {
   readonly query: Query;
-  readonly executors: ExecutorDoor;
+  readonly executors: ExecutorApiPorts;
 }
 
 export type HttpAnswer = AgentAnswer | files.Download;

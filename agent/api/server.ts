@@ -11,6 +11,7 @@ import { gzip } from "node:zlib";
 import { type AgentEndpoint, agentEndpoints } from "../../worker/api/agent-calls.ts";
 import { agentErrors } from "../../worker/api/agent-errors.ts";
 import type { Answer } from "../../worker/api/answer.ts";
+import { authenticate } from "../../worker/api/authorizer.ts";
 import type { Query } from "../../worker/api/request.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { acceptsGzip, GZIP_LEAST_BYTES } from "../shell/accepts-gzip.ts";
@@ -18,7 +19,7 @@ import { errnoOf } from "../shell/errno.ts";
 import type { Log } from "../shell/log.ts";
 import { type Access, authorize, checkAccess } from "./access.ts";
 import { agentRequest, type StreamAnswer } from "./exchange.ts";
-import type { ExecutorDoor } from "./executor-request.ts";
+import type { ExecutorApiPorts } from "./executor-request.ts";
 import type { Download } from "./files.ts";
 import { type HttpAnswer, routedPath, routes } from "./routes.ts";
 import type { AgentView } from "./view.ts";
@@ -33,7 +34,7 @@ export interface Listener {
 interface ServeOptions {
   readonly access: Access;
   readonly log: Log;
-  readonly executors: ExecutorDoor;
+  readonly executors: ExecutorApiPorts;
 }
 
 /** Port 0 picks a free one. The error is the errno. */
@@ -102,8 +103,7 @@ async function answerTo(
   const { permission, isProbe }: AgentEndpoint = agentEndpoints[path];
   if (view.counters.recoverySeconds === undefined && !isProbe) return agentErrors.RECOVERING();
   const query: Query = Object.fromEntries([...new URLSearchParams(search)].reverse());
-  // The token grants access but identifies no principal.
-  const caller = {};
+  const caller = authenticate(headers.authorization);
   const seen = authorize(view, caller, permission, { path: query.path });
   if (!seen.ok) return seen.error;
   // Keep the socket when reading stops early: the answer still has to go out.

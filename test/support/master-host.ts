@@ -15,6 +15,7 @@ import { systemRuntime } from "../../worker/runtime.ts";
 import { brokenRule } from "../control-plane/checks.ts";
 import { MemoryStore } from "../control-plane/store.ts";
 import { auditAllocation } from "./audit-allocation.ts";
+import { expectDeclaredErrors } from "./declared-errors.ts";
 
 export class MasterHost {
   readonly #store = new MemoryStore();
@@ -46,6 +47,7 @@ export class MasterHost {
     const turn = this.#life.takeTurn(principal, input);
     if (!turn.ok) throw turn.error.thrown;
     this.#check(input, excessBefore);
+    expectDeclaredErrors(input, turn.value.outcome.effects);
     return turn.value.outcome;
   }
 

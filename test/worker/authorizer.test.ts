@@ -1,7 +1,7 @@
 /**
- * An authorizer that denies everything: nothing of a real cluster gets past it, whatever is asked,
- * and nothing in it changes. The requests are complete by their types: a call or an endpoint that
- * is added to the tables does not compile without one here.
+ * With an authorizer that denies everything, no request reveals or changes anything in a real
+ * cluster. Each request must also put the question that its row names, with the caller's identity.
+ * A call or endpoint that is added to the tables does not compile without a request here.
  */
 import { reset } from "cloudflare:test";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
@@ -15,31 +15,49 @@ import {
 } from "../../worker/api/master-endpoints.ts";
 import type { Permission } from "../../worker/api/permission.ts";
 import type * as agentApi from "../../worker/protocol/v1/agent.ts";
-import { post, request, scalar, TestAgent, TestFramework } from "./cluster.ts";
+import { post, request, scalar, TestAgent, type TestCommand, TestFramework } from "./cluster.ts";
 
-const rules = vi.hoisted(() => ({ deniesAll: false }));
-vi.mock("../../worker/api/authorizer.ts", () => ({
-  isAuthorized: () => !rules.deniesAll,
-  sightOf: () => (rules.deniesAll ? () => false : undefined),
+const rules = vi.hoisted(() => ({
+  deniesAll: false,
+  deniesViews: false,
+  asked: [] as { identity: unknown; type: string }[],
 }));
+vi.mock("../../worker/api/authorizer.ts", () => {
+  const allows = (identity: unknown, { type }: { type: string }) => {
+    rules.asked.push({ identity, type });
+    return !rules.deniesAll;
+  };
+  return {
+    authenticate: () => ({ value: "caller" }),
+    isAuthorized: allows,
+    sightOf: (identity: unknown) => (view: { type: string }) =>
+      allows(identity, view) && !rules.deniesViews,
+  };
+});
 
-/** In the names of everything that there is to see. */
+/** Every name in the cluster contains this word. */
 const MARK = "hidden";
 const role = `${MARK}-role`;
 const machines = [{ hostname: `${MARK}-host`, ip: "10.0.0.9" }];
 const schedule = {
   windows: [{ machine_ids: machines, unavailability: { start: { nanoseconds: 0 } } }],
 };
-const reservations = [{ type: "DYNAMIC", role }];
+const reservations = [{ type: "DYNAMIC", role, principal: "caller" }];
 const reserved = { ...scalar("disk", 8), reservations };
 const volume = (id: string) => ({
   ...reserved,
-  disk: { persistence: { id }, volume: { mode: "RW", container_path: "data" } },
+  disk: {
+    persistence: { id, principal: "caller" },
+    volume: { mode: "RW", container_path: "data" },
+  },
 });
 
 const capabilities = [
-  ...["MULTI_ROLE", "HIERARCHICAL_ROLE", "RESERVATION_REFINEMENT"],
-  ...["RESIZE_VOLUME", "AGENT_DRAINING"],
+  "MULTI_ROLE",
+  "HIERARCHICAL_ROLE",
+  "RESERVATION_REFINEMENT",
+  "RESIZE_VOLUME",
+  "AGENT_DRAINING",
 ];
 
 let agent: TestAgent;
@@ -49,7 +67,7 @@ type Needy<Calls> = {
   [T in keyof Calls]: Calls[T] extends { readonly needs: string } ? T : never;
 }[keyof Calls];
 
-/** The part of each call that has one; all of them would be carried out. */
+/** The required field of each call. */
 const parts: { readonly [T in Needy<typeof masterCalls>]: () => object } = {
   GET_METRICS: () => ({}),
   SET_LOGGING_LEVEL: () => ({ level: 1, duration: { nanoseconds: 1_000_000_000 } }),
@@ -107,14 +125,15 @@ const agentParts: { readonly [P in keyof agentApi.Call]?: object } = {
   read_file: { path: "/", offset: 0 },
 };
 
-/** Those of all scheduler calls at once: each looks at its own. */
+/** The fields of all scheduler calls; each call reads only its own. */
 const schedulerParts = {
   accept: {},
   decline: {},
   kill: { task_id: { value: "t" } },
   shutdown: { executor_id: { value: "e" }, agent_id: { value: "a" } },
   acknowledge: {
-    ...{ agent_id: { value: "a" }, task_id: { value: "t" } },
+    agent_id: { value: "a" },
+    task_id: { value: "t" },
     uuid: "AAAAAAAAAAAAAAAAAAAAAA==",
   },
   reconcile: {},
@@ -123,7 +142,8 @@ const schedulerParts = {
   accept_inverse_offers: {},
   decline_inverse_offers: {},
   acknowledge_operation_status: {
-    ...{ agent_id: { value: "a" }, operation_id: { value: "o" } },
+    agent_id: { value: "a" },
+    operation_id: { value: "o" },
     uuid: "AAAAAAAAAAAAAAAAAAAAAA==",
   },
   reconcile_operations: {},
@@ -131,12 +151,12 @@ const schedulerParts = {
 
 type Ask = () => Promise<Response>;
 
-/** Endpoints that take all calls of an API are walked over by the calls. */
+/** The endpoints of whole APIs are tested call by call instead. */
 type Walked = {
   [P in MasterPath]: (typeof masterEndpoints)[P] extends { readonly api: string } ? never : P;
 }[MasterPath];
 
-/** What every endpoint is asked: one request for each of its calls, in their order. */
+/** One request for each call of an endpoint, in the order of the table. */
 const asks: { readonly [P in Walked]: readonly Ask[] } = {
   "/front-door/v1/hang-up": [send("POST", "/front-door/v1/hang-up", () => ({}))],
   "/agent/install": [get("/agent/install")],
@@ -239,7 +259,7 @@ const asks: { readonly [P in Walked]: readonly Ask[] } = {
   "/audit/*": [get("/audit")],
 };
 
-/** A request that names an agent but not its session. */
+/** A caller that knows an agent's id but not its session. */
 const stranger = () => ({ agent_id: { value: agent.id }, session_id: "another" });
 
 const allCalls: { readonly [T in string]?: CallEntry<never> } = { ...masterCalls, ...rimrockCalls };
@@ -251,20 +271,38 @@ function permissionsOf(endpoint: Endpoint): readonly Permission[] {
   return calls.flatMap((of) => allCalls[of]?.permission ?? []);
 }
 
-/** What an answer may be, by what its permission says. */
-async function expectNothing(answer: Response, { kind }: Permission): Promise<void> {
+/** Sends the request, and checks who was asked about and for which action. */
+async function authorized(ask: Ask, permission: Permission): Promise<[number, string]> {
+  rules.asked.length = 0;
+  const answer = await ask();
   const text = await firstText(answer);
-  // What the caller may not see is not there, by the name that was asked for.
-  if (kind === "VIEW" && answer.status === 400) return;
-  expect(text).not.toContain(MARK);
-  expect(text).not.toContain(agent.id);
-  expect(text).not.toContain(framework.id);
-  if (kind === "DOOR" || kind === "OBJECTS") expect([answer.status, text]).toEqual([403, text]);
-  else if (kind === "SECRET") expect(answer.status).toBeGreaterThanOrEqual(400);
-  else expect(answer.status).not.toBe(403);
+  for (const { identity } of rules.asked) expect(identity).toMatchObject({ value: "caller" });
+  const asked = rules.asked.map(({ type }) => type);
+  if ("action" in permission) {
+    const { action } = permission;
+    expect(asked).toEqual([typeof action === "string" ? action : action.type]);
+  } else if (permission.kind === "VIEW") {
+    expect(asked).not.toEqual([]);
+    expect(permission.views).toEqual(expect.arrayContaining(asked));
+  }
+  return [answer.status, text];
 }
 
-/** All of it, or the first records of a stream. */
+const secrets = () => new RegExp([MARK, agent.id, framework.id].join("|"));
+
+async function expectNothing(ask: Ask, permission: Permission): Promise<void> {
+  const [status, text] = await authorized(ask, permission);
+  // A hidden task looks like a missing one, and the error repeats the ids in the request.
+  const missingTask = `The framework ${framework.id} has no task '${MARK}-task' that is alive.`;
+  if (text !== missingTask) expect(text).not.toMatch(secrets());
+  if ("action" in permission) {
+    expect([status, text]).toEqual([403, expect.stringContaining("is not authorized to")]);
+  } else if (permission.kind === "SECRET") expect([404, 409, 410]).toContain(status);
+  else if (permission.kind === "VIEW") expect(status).toBe(text === missingTask ? 400 : 200);
+  else expect(status).not.toBe(403);
+}
+
+/** The whole body, or the first records of a stream. */
 async function firstText(answer: Response): Promise<string> {
   if (answer.headers.get("Cache-Control") !== "no-transform") return await answer.text();
   const reader = answer.body?.pipeThrough(new TextDecoderStream()).getReader();
@@ -281,12 +319,25 @@ beforeAll(async () => {
   await post("/api/v1", { type: "CREATE_VOLUMES", create_volumes });
   framework = await TestFramework.subscribe({
     name: `${MARK}-framework`,
+    principal: "caller",
     roles: [role],
     capabilities: [{ type: "MULTI_ROLE" }],
   });
   const offer = (await framework.next("OFFERS")).offers?.offers[0];
   if (offer === undefined) throw new Error("an offer is expected");
-  await framework.launch(offer, `${MARK}-task`);
+  const executor = {
+    executor_id: { value: `${MARK}-executor` },
+    command: { value: MARK },
+    resources: [scalar("cpus", 0.1), scalar("mem", 32)],
+  };
+  await framework.launch(offer, `${MARK}-task`, { command: undefined, executor });
+  await send("PUT", "/priorities", () => ({ priorities: [{ role, priority: 2 }] }))();
+  await post(`/agent-link/v1/relay/${agent.relayId}/report`, {
+    agent_id: { value: agent.id },
+    session_id: agent.sessionId,
+    report_number: 1,
+    standing: { number: 1, obstacle: `${MARK}-obstacle` },
+  });
   await post("/api/v1", { type: "UPDATE_QUOTA", update_quota: UPDATE_QUOTA() });
   await post("/api/v1", { type: "UPDATE_WEIGHTS", update_weights: UPDATE_WEIGHTS() });
   const update_maintenance_schedule = { schedule };
@@ -294,11 +345,43 @@ beforeAll(async () => {
 });
 afterAll(reset);
 
+test("with nothing denied, every filtered read has something to hide", async () => {
+  for (const type of Object.keys(masterCalls) as (keyof typeof masterCalls)[]) {
+    if (masterCalls[type].permission.kind !== "VIEW") continue;
+    expect(await firstText(await call(type)), type).toMatch(secrets());
+  }
+  for (const path of Object.keys(asks) as Walked[]) {
+    for (const [at, ask] of asks[path].entries()) {
+      if (permissionsOf(masterEndpoints[path])[at]?.kind !== "VIEW") continue;
+      const answer = await ask();
+      expect([answer.status, await answer.text()], path).toEqual([
+        200,
+        expect.stringMatching(secrets()),
+      ]);
+    }
+  }
+});
+
+test("the endpoints cover all of Rimrock's calls", () => {
+  const covered: string[] = Object.values(masterEndpoints).flatMap((endpoint) =>
+    "methods" in endpoint ? Object.values(endpoint.methods) : [],
+  );
+  expect(Object.keys(rimrockCalls).filter((type) => !covered.includes(type))).toEqual(["UNKNOWN"]);
+});
+
 describe("with everything denied", () => {
   let before: readonly string[];
   const stateNow = () =>
     Promise.all(
-      ["/state", "/tasks", "/audit", "/weights", "/quota", "/maintenance/schedule"].map(textAt),
+      [
+        "/state",
+        "/tasks",
+        "/audit",
+        "/weights",
+        "/quota",
+        "/priorities",
+        "/maintenance/schedule",
+      ].map(textAt),
     );
   const textAt = async (path: string) => await (await request(path)).text();
 
@@ -313,41 +396,82 @@ describe("with everything denied", () => {
   });
 
   test.each(Object.keys(masterCalls) as (keyof typeof masterCalls)[])("%s", async (type) => {
-    await expectNothing(await call(type), masterCalls[type].permission);
+    await expectNothing(() => call(type), masterCalls[type].permission);
   });
 
   test.each(Object.keys(asks) as Walked[])("%s", async (path) => {
     const permissions = permissionsOf(masterEndpoints[path]);
     expect(asks[path]).toHaveLength(permissions.length);
     for (const [at, ask] of asks[path].entries()) {
-      await expectNothing(await ask(), permissions[at] ?? { kind: "PUBLIC" });
+      await expectNothing(ask, permissions[at] ?? { kind: "PUBLIC" });
     }
   });
 
-  // The agent's own authorizer decides what the agent shows.
-  const byMaster = Object.entries(agentCalls).filter(([, { permission }]) =>
-    ["DOOR", "CONTAINER"].includes(permission.kind),
+  const relayed = Object.entries<CallEntry<agentApi.Call>>(agentCalls);
+  const agentPath = () => `/agent/${agent.id}/api/v1`;
+
+  test.each(relayed.filter(([, { permission }]) => "action" in permission))(
+    "%s reaches no agent",
+    async (type, { needs, permission }) => {
+      const body = { type, ...(needs && { [needs]: agentParts[needs] ?? id }) };
+      await expectNothing(() => post(agentPath(), body), permission);
+    },
   );
-  test.each(byMaster)("%s reaches no agent", async (type, { needs }: CallEntry<agentApi.Call>) => {
-    const path = `/agent/${agent.id}/api/v1`;
-    const answer = await post(path, { type, ...(needs && { [needs]: agentParts[needs] ?? id }) });
-    expect([answer.status, await answer.text()]).toEqual([
-      403,
-      expect.stringContaining("The caller is not authorized to"),
-    ]);
+
+  test("a stream of input reaches no agent", async () => {
+    const ask = () => post(agentPath(), {}, { "Content-Type": "application/recordio" });
+    await expectNothing(ask, agentCalls.ATTACH_CONTAINER_INPUT.permission);
   });
 
-  test("a new framework is refused, and a subscribed framework can do nothing", async () => {
-    const info = { framework_info: { user: "u", name: "other" } };
-    const answer = await post("/api/v1/scheduler", { type: "SUBSCRIBE", subscribe: info });
-    expect(await answer.text()).toMatch(/^\d+\n\{"type":"ERROR"/);
-    for (const type of Object.keys(schedulerCalls)) {
-      if (type === "UNKNOWN" || type === "SUBSCRIBE") continue;
-      const update_framework = {
-        framework_info: { user: "u", name: "n", id: { value: framework.id } },
-      };
-      const answer = await framework.call(type, { ...schedulerParts, update_framework });
-      expect([type, answer.status]).toEqual([type, 403]);
-    }
+  test.each(relayed.filter(([, { permission }]) => permission.kind === "VIEW"))(
+    "%s reaches the agent with the caller's identity, so that the agent can filter it",
+    async (type) => {
+      const answered = post(agentPath(), { type });
+      let sent: TestCommand["call"];
+      while (sent === undefined) sent = (await agent.commands()).find((one) => one.call)?.call;
+      expect(sent).toMatchObject({ call: { type }, principal: "caller" });
+      await post(`/agent-link/v1/relay/${agent.relayId}/call-reply`, {
+        agent_id: { value: agent.id },
+        session_id: agent.sessionId,
+        call_id: sent.call_id,
+        sequence: 0,
+        status: 200,
+        content_type: "application/json",
+        last: true,
+      });
+      expect(await (await answered).text()).toBe("");
+    },
+  );
+
+  test("a framework cannot subscribe", async () => {
+    const subscribe = { framework_info: { user: "u", name: "other" } };
+    const ask = () => post("/api/v1/scheduler", { type: "SUBSCRIBE", subscribe });
+    const [, text] = await authorized(ask, schedulerCalls.SUBSCRIBE.permission);
+    expect(text).toMatch(/^\d+\n\{"type":"ERROR"/);
   });
+
+  test.each(Object.entries(schedulerCalls).filter(([, { kind }]) => kind === "CHANGE"))(
+    "a subscribed framework cannot send %s",
+    async (type, { permission }) => {
+      const framework_info = { user: "u", name: "n", id: { value: framework.id } };
+      const body = { ...schedulerParts, update_framework: { framework_info } };
+      await expectNothing(() => framework.call(type, body), permission);
+    },
+  );
+});
+
+test("an event stream omits the events that its reader may not see", async () => {
+  const stream = new TestFramework(await call("SUBSCRIBE"));
+  await stream.next("SUBSCRIBED");
+  rules.deniesViews = true;
+  await TestAgent.register();
+  await TestFramework.subscribe({ name: `${MARK}-second` });
+  expect((await call("TEARDOWN")).status).toBe(200);
+  expect((await call("MARK_AGENT_GONE")).status).toBe(200);
+  rules.deniesViews = false;
+  await TestFramework.subscribe({ name: "visible" });
+  let event = await stream.nextEvent();
+  while (event?.type === "HEARTBEAT") event = await stream.nextEvent();
+  expect(JSON.stringify(event)).toContain('"name":"visible"');
+  await stream.close();
 });

@@ -6,7 +6,7 @@ import type * as agent from "../protocol/v1/agent.ts";
 import type * as executor from "../protocol/v1/executor.ts";
 import { containerErrors, executorErrors, fileErrors, malformed } from "./agent-errors.ts";
 import type { ContainerActionType, View } from "./authorizer.ts";
-import { type CallEntry, type CallTable, NOT_SERVED } from "./call.ts";
+import { type CallTable, type EndpointEntry, NOT_SERVED } from "./call.ts";
 import { may, mayGet, mayOn, type Permission, PUBLIC, SECRET, sees } from "./permission.ts";
 
 const read = (permission: Permission) => ({ kind: "READ", permission }) as const;
@@ -38,14 +38,14 @@ export const agentCalls = {
   LIST_FILES: on("list_files", "ACCESS_SANDBOX", "READ"),
   READ_FILE: on("read_file", "ACCESS_SANDBOX", "READ"),
   GET_STATE: shows("VIEW_TASK", "VIEW_EXECUTOR"),
-  GET_CONTAINERS: shows("VIEW_CONTAINER", "VIEW_STANDALONE_CONTAINER"),
+  GET_CONTAINERS: read(sees("VIEW_CONTAINER", "VIEW_STANDALONE_CONTAINER")),
   GET_FRAMEWORKS: shows(),
   GET_EXECUTORS: shows("VIEW_EXECUTOR"),
   GET_TASKS: shows("VIEW_TASK"),
   GET_AGENT: read(sees("VIEW_AGENT")),
   // Both lists are always empty.
-  GET_OPERATIONS: read(PUBLIC),
-  GET_RESOURCE_PROVIDERS: read(PUBLIC),
+  GET_OPERATIONS: shows("VIEW_AGENT"),
+  GET_RESOURCE_PROVIDERS: read(sees("VIEW_AGENT")),
   ATTACH_CONTAINER_INPUT: {
     kind: "CHANGE",
     permission: mayOn("ATTACH_CONTAINER_INPUT"),
@@ -94,37 +94,35 @@ export const executorCalls: CallTable<executor.Call> = {
   HEARTBEAT: { ...byToken, kind: "READ" },
 };
 
-export interface AgentEndpoint extends Pick<CallEntry<unknown>, "permission" | "errors"> {
+export interface AgentEndpoint extends EndpointEntry {
   /** Answers without a token and during recovery, as in Mesos. */
   readonly isProbe?: true;
 }
 
-const open = { permission: PUBLIC };
-const files = { permission: mayOn("ACCESS_SANDBOX"), errors: [fileErrors] };
-const mayGetIt = (path: string) => ({ permission: mayGet(path) });
+const probe = { ...read(PUBLIC), isProbe: true } as const;
+const files = { ...read(mayOn("ACCESS_SANDBOX")), errors: [fileErrors] };
 
 /** Each entry also covers the paths below it. */
 export const agentEndpoints = {
   // Each call has its own permission.
-  "/api/v1": open,
-  "/api/v1/executor": { permission: SECRET },
-  "/api/v1/resource_provider": open,
-  "/health": { ...open, isProbe: true },
-  "/version": { ...open, isProbe: true },
-  "/containerizer/debug": mayGetIt("/containerizer/debug"),
-  "/containers": { permission: agentCalls.GET_CONTAINERS.permission },
-  "/flags": { permission: agentCalls.GET_FLAGS.permission },
-  "/monitor/statistics": mayGetIt("/monitor/statistics"),
-  "/state": {
-    permission: sees("VIEW_AGENT", "VIEW_FLAGS", "VIEW_FRAMEWORK", "VIEW_TASK", "VIEW_EXECUTOR"),
-  },
+  "/api/v1": { kind: "CHANGE", permission: PUBLIC },
+  "/api/v1/executor": byToken,
+  "/api/v1/resource_provider": NOT_SERVED,
+  "/health": probe,
+  "/version": probe,
+  "/containerizer/debug": read(mayGet("/containerizer/debug")),
+  "/containers": agentCalls.GET_CONTAINERS,
+  "/flags": agentCalls.GET_FLAGS,
+  "/monitor/statistics": read(mayGet("/monitor/statistics")),
+  "/state": shows("VIEW_TASK", "VIEW_EXECUTOR", "VIEW_AGENT", "VIEW_FLAGS"),
   "/files/browse": files,
-  "/files/debug": mayGetIt("/files/debug"),
+  "/files/debug": read(mayGet("/files/debug")),
   "/files/download": files,
   "/files/read": files,
-  "/logging/toggle": mayGetIt("/logging/toggle"),
-  "/metrics/snapshot": mayGetIt("/metrics/snapshot"),
-  "/system/stats.json": mayGetIt("/system/stats.json"),
+  // Setting the level also needs the permission of SET_LOGGING_LEVEL.
+  "/logging/toggle": read(mayGet("/logging/toggle")),
+  "/metrics/snapshot": read(mayGet("/metrics/snapshot")),
+  "/system/stats.json": read(mayGet("/system/stats.json")),
 } as const satisfies Readonly<Record<string, AgentEndpoint>>;
 
 export type AgentPath = keyof typeof agentEndpoints;

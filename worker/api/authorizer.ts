@@ -54,6 +54,7 @@ export type PlainAction =
       readonly type:
         | "VIEW_FLAGS"
         | "SET_LOG_LEVEL"
+        | "ACCESS_MESOS_LOG"
         /** Ours: Mesos cannot change its policy at run time. */
         | "UPDATE_POLICY"
         | "PRUNE_IMAGES"
@@ -84,6 +85,14 @@ export type View =
 
 /** What one principal sees. */
 export type Sight = (view: View) => boolean;
+
+/**
+ * Every caller is anonymous until credentials can be configured. The Authorization header is
+ * ignored, not rejected, because some clients always send one, even an empty one.
+ */
+export function authenticate(_authorization: string | undefined): Identity {
+  return {};
+}
 
 export function isAuthorized(_identity: Identity, _action: Action): boolean {
   return true;

@@ -12,8 +12,9 @@ type CallKind =
   | "CHANGE"
   /** Subscribes to a stream of events. */
   | "STREAM"
-  /** About the master's process, not the cluster, so the core never sees it. */
-  | "SHELL"
+  /** These two concern the master's process, not the cluster, so the core never sees them. */
+  | "SHELL_READ"
+  | "SHELL_CHANGE"
   | "NOT_SERVED";
 
 export interface CallEntry<Call> {
@@ -28,6 +29,8 @@ export interface CallEntry<Call> {
   /** The size limit, as JSON, of a call that the master stores as it came. */
   readonly bytesMax?: number;
 }
+
+export type EndpointEntry = Pick<CallEntry<unknown>, "kind" | "permission" | "errors">;
 
 export type CallTable<Call extends { readonly type?: string }> = {
   readonly [T in NonNullable<Call["type"]>]: CallEntry<Call>;

@@ -40,7 +40,7 @@ const row =
   });
 const read = row("READ");
 const change = row("CHANGE");
-const shell = row("SHELL");
+const shellRead = row("SHELL_READ");
 
 /** A call that becomes an operation on one agent. */
 const operation = <Field extends string>(needs: Field, action: Action["type"]) => ({
@@ -53,15 +53,14 @@ export const masterCalls = {
   UNKNOWN: NOT_SERVED,
   GET_HEALTH: { kind: "READ", permission: PUBLIC },
   GET_VERSION: { kind: "READ", permission: PUBLIC },
-  // The caller already knows where the master is.
-  GET_MASTER: { kind: "READ", permission: PUBLIC },
+  GET_MASTER: { kind: "READ", permission: mayGet("/master") },
   GET_FLAGS: { kind: "READ", permission: may("VIEW_FLAGS") },
-  GET_METRICS: shell("get_metrics", mayGet("/metrics/snapshot")),
-  GET_LOGGING_LEVEL: { kind: "SHELL", permission: mayGet("/logging/toggle") },
-  SET_LOGGING_LEVEL: shell("set_logging_level", may("SET_LOG_LEVEL")),
+  GET_METRICS: shellRead("get_metrics", mayGet("/metrics/snapshot")),
+  GET_LOGGING_LEVEL: { kind: "SHELL_READ", permission: mayGet("/logging/toggle") },
+  SET_LOGGING_LEVEL: row("SHELL_CHANGE")("set_logging_level", may("SET_LOG_LEVEL")),
   // There are no files: the master's log goes to the platform.
-  LIST_FILES: shell("list_files", PUBLIC),
-  READ_FILE: shell("read_file", PUBLIC),
+  LIST_FILES: shellRead("list_files", may("ACCESS_MESOS_LOG")),
+  READ_FILE: shellRead("read_file", may("ACCESS_MESOS_LOG")),
   SUBSCRIBE: { kind: "STREAM", permission: WHOLE_STATE },
   GET_STATE: { kind: "LONG_READ", permission: WHOLE_STATE },
   GET_AGENTS: { kind: "LONG_READ", permission: sees("VIEW_AGENT", "VIEW_ROLE") },

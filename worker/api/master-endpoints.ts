@@ -3,16 +3,16 @@
  * in a star also matches the path without it.
  */
 import type { ErrorTable } from "./answer.ts";
-import type { CallEntry } from "./call.ts";
+import type { EndpointEntry } from "./call.ts";
 import { linkErrors, relayErrors } from "./edge-errors.ts";
 import { type masterCalls, type rimrockCalls, WHOLE_STATE } from "./master-calls.ts";
 import { registrationErrors } from "./master-errors.ts";
-import { may, mayGet, mayWith, PUBLIC, SECRET, sees } from "./permission.ts";
+import { may, mayGet, mayWith, type Permission, PUBLIC, SECRET, sees } from "./permission.ts";
 
 type CallName = keyof typeof masterCalls | keyof typeof rimrockCalls;
 
 export type Endpoint =
-  | Pick<CallEntry<unknown>, "permission" | "errors">
+  | (EndpointEntry & { readonly isAtEdge?: true })
   /** Each method stands for a call, with that call's permission and errors. */
   | { readonly methods: Readonly<Record<string, CallName>> }
   /** Likewise, but the query chooses the call. */
@@ -21,18 +21,22 @@ export type Endpoint =
   | { readonly api: "SCHEDULER" | "OPERATOR" | "AGENT"; readonly errors?: readonly ErrorTable[] };
 
 /** A registered agent's secret is its session id. */
-const bySession = { permission: SECRET, errors: [linkErrors] };
-const open = { permission: PUBLIC };
+const bySession = { kind: "CHANGE", permission: SECRET, errors: [linkErrors] } as const;
+const document = (permission: Permission) => ({ kind: "LONG_READ", permission }) as const;
+/** The edge answers without calling the master. */
+const atEdge = (permission: Permission) => ({ kind: "READ", permission, isAtEdge: true }) as const;
+const open = atEdge(PUBLIC);
 
 export const masterEndpoints = {
   "/api/v1/scheduler/*": { api: "SCHEDULER" },
   "/api/v1/*": { api: "OPERATOR" },
   // The local front door has a key.
-  "/front-door/v1/hang-up": { permission: SECRET },
+  "/front-door/v1/hang-up": { kind: "CHANGE", permission: SECRET },
   "/agent/install": open,
   "/agent/rimrock-agent.mjs": open,
   "/agent/:agent/api/v1/*": { api: "AGENT", errors: [relayErrors] },
   "/agent-link/v1/register": {
+    kind: "CHANGE",
     permission: mayWith("REGISTER_AGENT"),
     errors: [linkErrors, registrationErrors],
   },
@@ -44,17 +48,15 @@ export const masterEndpoints = {
   "/health/*": open,
   "/redirect/*": open,
   "/teardown/*": { methods: { POST: "TEARDOWN" } },
-  "/version/*": open,
-  "/state/*": { permission: WHOLE_STATE },
-  "/state-summary/*": { permission: WHOLE_STATE },
-  "/slaves/*": { permission: sees("VIEW_AGENT", "VIEW_ROLE") },
-  "/frameworks/*": { permission: sees("VIEW_FRAMEWORK", "VIEW_TASK", "VIEW_EXECUTOR") },
-  "/tasks/*": { permission: sees("VIEW_FRAMEWORK", "VIEW_TASK") },
-  "/roles/*": { permission: sees("VIEW_ROLE") },
-  "/registrar(1)/registry/*": { permission: mayGet("/registrar(1)/registry") },
-  "/allocator/offer_constraints_debug/*": {
-    permission: mayGet("/allocator/offer_constraints_debug"),
-  },
+  "/version/*": document(PUBLIC),
+  "/state/*": document(WHOLE_STATE),
+  "/state-summary/*": document(WHOLE_STATE),
+  "/slaves/*": document(sees("VIEW_AGENT", "VIEW_ROLE")),
+  "/frameworks/*": document(sees("VIEW_FRAMEWORK", "VIEW_TASK", "VIEW_EXECUTOR")),
+  "/tasks/*": document(sees("VIEW_FRAMEWORK", "VIEW_TASK")),
+  "/roles/*": document(sees("VIEW_ROLE")),
+  "/registrar(1)/registry/*": document(mayGet("/registrar(1)/registry")),
+  "/allocator/offer_constraints_debug/*": document(mayGet("/allocator/offer_constraints_debug")),
   "/quota/*": { methods: { GET: "GET_QUOTA", POST: "SET_QUOTA", DELETE: "REMOVE_QUOTA" } },
   "/weights/*": { methods: { GET: "GET_WEIGHTS", PUT: "UPDATE_WEIGHTS" } },
   "/maintenance/schedule/*": {
@@ -64,23 +66,22 @@ export const masterEndpoints = {
   "/machine/down/*": { methods: { POST: "START_MAINTENANCE" } },
   "/machine/up/*": { methods: { POST: "STOP_MAINTENANCE" } },
   "/help/*": open,
-  "/__processes__/*": open,
-  "/flags/*": { permission: may("VIEW_FLAGS") },
-  "/metrics/snapshot/*": { permission: mayGet("/metrics/snapshot") },
-  "/system/stats.json/*": { permission: mayGet("/system/stats.json") },
+  "/__processes__/*": atEdge(mayGet("/__processes__")),
+  "/flags/*": document(may("VIEW_FLAGS")),
+  "/metrics/snapshot/*": document(mayGet("/metrics/snapshot")),
+  "/system/stats.json/*": document(mayGet("/system/stats.json")),
   "/logging/toggle/*": { calls: ["GET_LOGGING_LEVEL", "SET_LOGGING_LEVEL"] },
-  // The master has no files and no profiler, so these reveal nothing.
-  "/files/debug/*": open,
-  "/files/browse/*": open,
-  "/files/download/*": open,
-  "/files/read/*": open,
-  "/profiler/start/*": open,
-  "/profiler/stop/*": open,
-  "/memory-profiler/start/*": open,
-  "/memory-profiler/stop/*": open,
-  "/memory-profiler/statistics/*": open,
-  "/memory-profiler/state/*": open,
-  "/memory-profiler/download/*": open,
+  "/files/debug/*": atEdge(mayGet("/files/debug")),
+  "/files/browse/*": atEdge(may("ACCESS_MESOS_LOG")),
+  "/files/download/*": atEdge(may("ACCESS_MESOS_LOG")),
+  "/files/read/*": atEdge(may("ACCESS_MESOS_LOG")),
+  "/profiler/start/*": atEdge(mayGet("/profiler/start")),
+  "/profiler/stop/*": atEdge(mayGet("/profiler/stop")),
+  "/memory-profiler/start/*": atEdge(mayGet("/memory-profiler/start")),
+  "/memory-profiler/stop/*": atEdge(mayGet("/memory-profiler/stop")),
+  "/memory-profiler/statistics/*": atEdge(mayGet("/memory-profiler/statistics")),
+  "/memory-profiler/state/*": atEdge(mayGet("/memory-profiler/state")),
+  "/memory-profiler/download/*": atEdge(mayGet("/memory-profiler/download")),
   "/reserve/*": { methods: { POST: "RESERVE_RESOURCES" } },
   "/unreserve/*": { methods: { POST: "UNRESERVE_RESOURCES" } },
   "/create-volumes/*": { methods: { POST: "CREATE_VOLUMES" } },

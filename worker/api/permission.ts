@@ -1,4 +1,5 @@
 /** The permission column of the call tables: what to ask the authorizer, and when. */
+import type { ErrorAnswer } from "./answer.ts";
 import {
   type Action,
   type ContainerActionType,
@@ -7,12 +8,13 @@ import {
   type PlainAction,
   type View,
 } from "./authorizer.ts";
+import { requestErrors } from "./request-errors.ts";
 
 export type Permission =
   /** No check: the answer reveals nothing about the cluster. */
   | { readonly kind: "PUBLIC" }
   /** Checked once, before the handler runs. */
-  | { readonly kind: "DOOR"; readonly action: PlainAction }
+  | { readonly kind: "ACTION"; readonly action: PlainAction }
   /** The handler checks it once it has found the objects that the call affects. */
   | { readonly kind: "OBJECTS"; readonly action: Action["type"] }
   /** The agent checks it for the user of the container or sandbox. */
@@ -25,13 +27,13 @@ export type Permission =
 export const PUBLIC: Permission = { kind: "PUBLIC" };
 
 export const may = (type: Exclude<PlainAction["type"], "GET_ENDPOINT_WITH_PATH">): Permission => ({
-  kind: "DOOR",
+  kind: "ACTION",
   action: { type },
 });
 
 /** For calls that have no action in Mesos. */
 export const mayGet = (path: string): Permission => ({
-  kind: "DOOR",
+  kind: "ACTION",
   action: { type: "GET_ENDPOINT_WITH_PATH", path },
 });
 
@@ -59,17 +61,27 @@ export interface Place {
 }
 
 /** Checks ACTION and CONTAINER permissions; returns the action if it is denied. */
-export function refusedAtDoor(
+export function deniedAction(
   identity: Identity,
   permission: Permission,
   place: Place = {},
 ): Action["type"] | undefined {
-  const action = atDoor(permission, place);
+  const action = actionOf(permission, place);
   return action === undefined || isAuthorized(identity, action) ? undefined : action.type;
 }
 
-function atDoor(permission: Permission, { isNested, user }: Place): Action | undefined {
-  if (permission.kind === "DOOR") return permission.action;
+/** The 403 for a denied action. */
+export function checkPermission(
+  identity: Identity,
+  permission: Permission,
+  place?: Place,
+): ErrorAnswer | undefined {
+  const action = deniedAction(identity, permission, place);
+  return action && requestErrors.NOT_AUTHORIZED({ action });
+}
+
+function actionOf(permission: Permission, { isNested, user }: Place): Action | undefined {
+  if (permission.kind === "ACTION") return permission.action;
   if (permission.kind !== "CONTAINER") return undefined;
   const { action } = permission;
   return { type: (isNested === true && ifNested[action]) || action, user };

@@ -6,8 +6,10 @@
  */
 import { Hono } from "hono";
 import type { Answer } from "../api/answer.ts";
+import { authenticate } from "../api/authorizer.ts";
 import { edgeErrors, linkErrors } from "../api/edge-errors.ts";
 import { masterEndpoints, type RoutedPath } from "../api/master-endpoints.ts";
+import { checkPermission, PUBLIC } from "../api/permission.ts";
 import { type Cluster, DiskFull, ObjectOlder, ObjectUnreached } from "../ports.ts";
 import { defined } from "../std/assert.ts";
 import { type EdgeContext, type EdgeEnv, type Route, toResponse } from "./context.ts";
@@ -32,9 +34,7 @@ export function createApp(cluster: Cluster, options: AppOptions = {}): Hono<Edge
   app.use(async (context, next) => {
     context.set("cluster", cluster.reachedAt?.(context.req.url) ?? cluster);
     context.set("disk", disk);
-    // Every caller is anonymous until credentials can be configured. An Authorization header is
-    // ignored, because some clients always send one, even an empty one.
-    context.set("principal", {});
+    context.set("principal", authenticate(context.req.header("authorization")));
     await next();
     if (context.req.method === "HEAD") context.res = await headOnly(context.res);
   });
@@ -44,7 +44,11 @@ export function createApp(cluster: Cluster, options: AppOptions = {}): Hono<Edge
       "methods" in endpoint
         ? callRoute(endpoint.methods)
         : defined(routes[path], `${path} is routed`);
-    app.all(path, async (context) => toResponse(await route(context)));
+    // The master authorizes what reaches it, and the edge what it answers alone.
+    const permission = "isAtEdge" in endpoint ? endpoint.permission : PUBLIC;
+    app.all(path, async (context) =>
+      toResponse(checkPermission(context.get("principal"), permission) ?? (await route(context))),
+    );
   }
   app.notFound((context) => toResponse(edgeErrors.NOT_FOUND(context.req.path)));
   app.onError((error, context) => toResponse(failed(error, context)));

@@ -1,17 +1,17 @@
 /**
- * An authorizer that denies everything, in front of an agent that has something to hide: nothing
- * gets past it over HTTP or through the link. The agent here has no containerizer: a call that were
- * let through would find nothing behind it, and fail.
+ * With an authorizer that denies everything, no request reveals or changes anything on an agent,
+ * over HTTP or through the link. This agent has no containerizer, so a call that got past the
+ * authorizer would fail with a 500.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, beforeEach, expect, test, vi } from "vitest";
 import { hostsOf } from "../../../agent/api/access.ts";
 import { answerLinkedCall } from "../../../agent/api/call-request.ts";
 import { Counters } from "../../../agent/api/counters.ts";
-import type { ExecutorDoor } from "../../../agent/api/executor-request.ts";
+import type { ExecutorApiPorts } from "../../../agent/api/executor-request.ts";
 import { type Listener, listen } from "../../../agent/api/server.ts";
 import { Verbosity } from "../../../agent/api/verbosity.ts";
 import type { AgentView } from "../../../agent/api/view.ts";
@@ -20,7 +20,12 @@ import { containerId } from "../../../agent/containerizer/containerizer.ts";
 import { defaultExecutorTimes } from "../../../agent/core/limits.ts";
 import { newSeq, newState, noRows } from "../../../agent/core/state.ts";
 import { History } from "../../../agent/shell/history.ts";
-import { type AgentPath, agentCalls, agentEndpoints } from "../../../worker/api/agent-calls.ts";
+import {
+  type AgentPath,
+  agentCalls,
+  agentEndpoints,
+  executorCalls,
+} from "../../../worker/api/agent-calls.ts";
 import type { CallEntry } from "../../../worker/api/call.ts";
 import type { AgentId, ExecutorId, FrameworkId, TaskId } from "../../../worker/protocol/ids.ts";
 import type * as agent from "../../../worker/protocol/v1/agent.ts";
@@ -37,6 +42,7 @@ const rules = vi.hoisted(() => ({
   asked: [] as unknown[],
 }));
 vi.mock("../../../worker/api/authorizer.ts", () => ({
+  authenticate: () => ({ value: "p" }),
   isAuthorized: (identity: unknown, action: Question) => {
     rules.asked.push(identity);
     return !rules.deniesAll && !rules.denies(action);
@@ -47,7 +53,7 @@ vi.mock("../../../worker/api/authorizer.ts", () => ({
   },
 }));
 
-/** In the names of everything that there is to see. */
+/** Every name on the agent contains this word. */
 const MARK = "hidden";
 
 const directory = mkdtempSync(join(tmpdir(), "rimrock-authorizer-"));
@@ -95,7 +101,7 @@ beforeAll(async () => {
   const opened = await listen({ host: "127.0.0.1", port: 0 });
   if (!opened.ok) throw new Error(opened.error);
   listener = opened.value;
-  // What is missing is what no call may reach.
+  // The view omits the parts that no denied call may reach.
   view = {
     state,
     config,
@@ -112,7 +118,10 @@ beforeAll(async () => {
     verbosity: new Verbosity(),
   } as unknown as AgentView;
   const access = { hosts: hostsOf(listener.port, []), token: undefined };
-  listener.serve(view, { access, log: () => {}, executors: {} as ExecutorDoor });
+  listener.serve(view, { access, log: () => {}, executors: {} as ExecutorApiPorts });
+});
+beforeEach(() => {
+  rules.asked.length = 0;
 });
 afterAll(() => {
   listener.close();
@@ -148,9 +157,22 @@ async function get(path: string, init?: RequestInit): Promise<[number, string]> 
   return [answer.status, await answer.text()];
 }
 
+function expectCallerWasAuthorized(): void {
+  expect(rules.asked).not.toEqual([]);
+  for (const identity of rules.asked) expect(identity).toEqual({ value: "p" });
+}
+
 test("while nothing is denied there is something to see", async () => {
   rules.deniesAll = false;
-  for (const type of ["GET_STATE", "GET_CONTAINERS", "GET_AGENT", "GET_FLAGS"] as const) {
+  for (const type of [
+    "GET_STATE",
+    "GET_FRAMEWORKS",
+    "GET_EXECUTORS",
+    "GET_TASKS",
+    "GET_CONTAINERS",
+    "GET_AGENT",
+    "GET_FLAGS",
+  ] as const) {
     expect(await linked(type)).toEqual([200, expect.stringContaining(MARK)]);
   }
   for (const path of ["/state", "/containers", "/flags", "/files/debug"]) {
@@ -164,17 +186,14 @@ const served = (Object.keys(agentCalls) as agent.CallType[]).filter(
 
 test.each(served)("with everything denied, %s shows and does nothing", async (type) => {
   rules.deniesAll = true;
-  rules.asked.length = 0;
   const [status, text] = await linked(type);
   expect(text).not.toContain(MARK);
   const { kind } = agentCalls[type].permission;
-  expect([status, text]).toEqual([kind === "DOOR" || kind === "CONTAINER" ? 403 : 200, text]);
-  // The relay has passed the principal on.
-  expect(rules.asked).not.toEqual([]);
-  expect(rules.asked.every((identity) => JSON.stringify(identity) === '{"value":"p"}')).toBe(true);
+  expect([status, text]).toEqual([kind === "ACTION" || kind === "CONTAINER" ? 403 : 200, text]);
+  expectCallerWasAuthorized();
 });
 
-test("a file as it is, and input for a container, are denied like messages", async () => {
+test("raw files and container input are denied like messages", async () => {
   rules.deniesAll = true;
   expect((await linked("READ_FILE", { accept: "application/octet-stream" }))[0]).toBe(403);
   const type = "ATTACH_CONTAINER_INPUT";
@@ -186,6 +205,7 @@ test("a file as it is, and input for a container, are denied like messages", asy
   };
   const body = Buffer.from(encodeRecord(Buffer.from(JSON.stringify(record))));
   expect((await get("/api/v1", { method: "POST", headers, body }))[0]).toBe(403);
+  expectCallerWasAuthorized();
 });
 
 test.each(Object.keys(agentEndpoints) as AgentPath[])(
@@ -195,7 +215,9 @@ test.each(Object.keys(agentEndpoints) as AgentPath[])(
     const { kind } = agentEndpoints[path].permission;
     const [status, text] = await get(`${path}?path=/frameworks/${MARK}-framework`);
     expect(text).not.toContain(MARK);
-    if (kind === "DOOR" || kind === "CONTAINER") expect([status, text]).toEqual([403, text]);
+    if (kind === "ACTION" || kind === "CONTAINER") expect([status, text]).toEqual([403, text]);
+    if (kind === "VIEW") expect(status).toBe(200);
+    expectCallerWasAuthorized();
   },
 );
 
@@ -206,6 +228,13 @@ test.each(served)("with everything denied, %s gets the same answer over HTTP", a
   const body = encodeJson("mesos.v1.agent.Call", { type, ...part });
   const headers = { "Content-Type": "application/json" };
   expect(await get("/api/v1", { method: "POST", headers, body })).toEqual(await linked(type));
+  expectCallerWasAuthorized();
+});
+
+test.each(Object.keys(executorCalls))("an executor's %s needs its token", async (type) => {
+  const body = JSON.stringify({ type, framework_id: { value: "f" }, executor_id: { value: "e" } });
+  const headers = { "Content-Type": "application/json" };
+  expect((await get("/api/v1/executor", { method: "POST", headers, body }))[0]).toBe(401);
 });
 
 test("reading the logging level does not permit setting it", async () => {

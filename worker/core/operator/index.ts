@@ -62,12 +62,12 @@ export type OperatorCall =
   /** SUBSCRIBE: answered with a stream of events. */
   | { readonly kind: "STREAM" }
   /** Concerns the object rather than the cluster, so the shell answers it. */
-  | { readonly kind: "SHELL" }
+  | { readonly kind: "SHELL_READ" | "SHELL_CHANGE" }
   | { readonly kind: "NOT_SERVED" };
 
 const read = (call: OperatorRead) => ({ kind: "READ", read: call }) as const;
 const change = (call: OperatorChange) => ({ kind: "CHANGE", change: call }) as const;
-const shell = { kind: "SHELL" } as const;
+const shell = { kind: "SHELL_READ" } as const;
 const longRead = (
   type: master.CallType & master.ResponseType,
   field: keyof master.Response,
@@ -99,7 +99,7 @@ export const operatorCalls: {
   GET_FLAGS: read(getFlags),
   GET_METRICS: shell,
   GET_LOGGING_LEVEL: shell,
-  SET_LOGGING_LEVEL: shell,
+  SET_LOGGING_LEVEL: { kind: "SHELL_CHANGE" },
   LIST_FILES: shell,
   READ_FILE: shell,
   GET_WEIGHTS: read(getWeights),

@@ -1,7 +1,7 @@
 /** Filters the state by what a principal may see. A principal who sees everything costs nothing. */
 import { type Identity, type Sight, sightOf, type View } from "../../api/authorizer.ts";
 import type { CallError } from "../../api/master-errors.ts";
-import { type Permission, refusedAtDoor } from "../../api/permission.ts";
+import { deniedAction, type Permission } from "../../api/permission.ts";
 import type * as master from "../../protocol/v1/master.ts";
 import { Table } from "../../std/table.ts";
 import { frameworkInfo } from "../facts/framework.ts";
@@ -11,7 +11,7 @@ import { keyOf, type Tables } from "../state/tables.ts";
 
 /** Checks the part of a permission that does not depend on the state. */
 export function refusalAtDoor(identity: Identity, permission: Permission): CallError | undefined {
-  const action = refusedAtDoor(identity, permission);
+  const action = deniedAction(identity, permission);
   return action === undefined ? undefined : { code: "NOT_AUTHORIZED", action };
 }
 

@@ -76,7 +76,7 @@ function document(path: DocumentPath): Route {
 async function health(context: EdgeContext): Promise<Answer> {
   const disk = context.get("disk");
   // This throws while the disk is still full.
-  if (disk.isFull) await context.get("cluster").master.read({}, { type: "GET_HEALTH" });
+  if (disk.isFull) await readShort(context, { type: "GET_HEALTH" });
   disk.isFull = false;
   return DONE;
 }

@@ -8,6 +8,7 @@ import type { CallEntry } from "../../api/call.ts";
 import { edgeErrors } from "../../api/edge-errors.ts";
 import { masterCalls } from "../../api/master-calls.ts";
 import { refusedCall } from "../../api/master-errors.ts";
+import { checkPermission } from "../../api/permission.ts";
 import {
   answerType,
   type Checked,
@@ -62,7 +63,7 @@ async function serve(
   encoding: MessageEncoding,
 ): Promise<EdgeAnswer> {
   const { type = "UNKNOWN" } = call;
-  const { kind } = masterCalls[type];
+  const { kind, permission } = masterCalls[type];
   const { master } = context.get("cluster");
   const principal = context.get("principal");
   if (kind === "CHANGE") return change(context, call);
@@ -81,8 +82,8 @@ async function serve(
     const { level, duration } = call.set_logging_level;
     return setLoggingLevel(context, { level, durationMs: Number(duration.nanoseconds) / 1e6 });
   }
-  if (type === "LIST_FILES" || type === "READ_FILE") return edgeErrors.FILE_NOT_FOUND();
-  return notServed(type);
+  if (type !== "LIST_FILES" && type !== "READ_FILE") return notServed(type);
+  return checkPermission(principal, permission) ?? edgeErrors.FILE_NOT_FOUND();
 }
 
 export function notServed(callType = "UNKNOWN"): ErrorAnswer {

@@ -1,0 +1,44 @@
+/** Rules that hold for all tables of calls and endpoints. */
+import { expect, expectTypeOf, test } from "vitest";
+import {
+  type AgentEndpoint,
+  agentCalls,
+  agentEndpoints,
+  executorCalls,
+} from "../../worker/api/agent-calls.ts";
+import type { CallEntry } from "../../worker/api/call.ts";
+import { masterCalls, rimrockCalls, schedulerCalls } from "../../worker/api/master-calls.ts";
+import { type Endpoint, masterEndpoints } from "../../worker/api/master-endpoints.ts";
+import type { Permission } from "../../worker/api/permission.ts";
+
+test("a row without a permission does not compile", () => {
+  type Row = CallEntry<unknown> | Endpoint | AgentEndpoint;
+  expectTypeOf<{ kind: "READ"; permission: Permission }>().toExtend<Row>();
+  expectTypeOf<{ kind: "READ" }>().not.toExtend<Row>();
+});
+
+function publicRows(table: Readonly<Record<string, Endpoint>>): string[] {
+  return Object.entries(table)
+    .filter(
+      ([, row]) => "kind" in row && row.kind !== "NOT_SERVED" && row.permission.kind === "PUBLIC",
+    )
+    .map(([name]) => name);
+}
+
+test("only probes, help and the agent's installer are public", () => {
+  expect([schedulerCalls, rimrockCalls, executorCalls].flatMap(publicRows)).toEqual([]);
+  expect(publicRows(masterCalls)).toEqual(["GET_HEALTH", "GET_VERSION"]);
+  expect(publicRows(agentCalls)).toEqual(["GET_HEALTH", "GET_VERSION"]);
+  // Each call to /api/v1 has a permission of its own.
+  expect(publicRows(agentEndpoints)).toEqual(["/api/v1", "/health", "/version"]);
+  expect(publicRows(masterEndpoints)).toEqual([
+    "/agent/install",
+    "/agent/rimrock-agent.mjs",
+    // Always a 404.
+    "/agent-link/*",
+    "/health/*",
+    "/redirect/*",
+    "/version/*",
+    "/help/*",
+  ]);
+});
