@@ -15,7 +15,7 @@ import {
   type RelayPort,
 } from "./ports.ts";
 import type { AgentId, RelayId } from "./protocol/ids.ts";
-import type * as own from "./protocol/rimrock/operator.ts";
+import type * as rimrock from "./protocol/rimrock/operator.ts";
 import type { MessageEncoding } from "./protocol/wire/encoding.ts";
 import { encodeJson } from "./protocol/wire/json.ts";
 
@@ -23,7 +23,7 @@ import { encodeJson } from "./protocol/wire/json.ts";
 export interface MasterRpc
   extends Omit<MasterPort, "subscribe" | "subscribeOperator" | "readLong" | "document"> {
   /** The edge asks this before it makes a call that objects of the first release do not know. */
-  serves(type: own.CallType): Promise<boolean>;
+  serves(type: rimrock.CallType): Promise<boolean>;
   /** Undefined: the turn failed, and no part of the batch was applied. */
   relayBatch(batch: RelayBatch): Promise<RelayBatchAnswer | undefined>;
 }
@@ -136,13 +136,13 @@ function failureClass(message: string): typeof ObjectUnreached {
 }
 
 /** Calls of Rimrock's own that every released object knows. */
-const ALWAYS_SERVED: ReadonlySet<own.CallType> = new Set<own.CallType>([
+const ALWAYS_SERVED: ReadonlySet<rimrock.CallType> = new Set<rimrock.CallType>([
   ...(["WHY", "WHAT_IF", "GET_POLICY", "SET_POLICY"] as const),
   ...(["GET_PRIORITIES", "SET_PRIORITIES", "GET_AUDIT"] as const),
 ]);
 
 /** Objects of the first release fail on calls that they do not know, and drop every stream. */
-async function assertServed(master: MasterStub, { type }: own.Call): Promise<void> {
+async function assertServed(master: MasterStub, { type }: rimrock.Call): Promise<void> {
   if (ALWAYS_SERVED.has(type) || (await master.serves(type))) return;
   throw new Error(`the object does not implement the method of ${type}`);
 }

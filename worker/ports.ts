@@ -9,7 +9,7 @@ import type { Reply } from "./core/state/effect.ts";
 import type { Input, Principal } from "./core/state/input.ts";
 import type { AgentId, RelayId, StreamId } from "./protocol/ids.ts";
 import type * as link from "./protocol/link/messages.ts";
-import type * as own from "./protocol/rimrock/operator.ts";
+import type * as rimrock from "./protocol/rimrock/operator.ts";
 import type * as agent from "./protocol/v1/agent.ts";
 import type * as master from "./protocol/v1/master.ts";
 import type * as scheduler from "./protocol/v1/scheduler.ts";
@@ -21,7 +21,7 @@ export type Applied =
   | { readonly type: "FAILED" };
 
 /** BUSY: too many reads are in progress. FAILED: the call hit a bug and left no trace. */
-export type OwnAnswer =
+export type RimrockAnswer =
   | { readonly type: "ANSWERED"; readonly answer: RimrockFacts }
   | { readonly type: "REFUSED"; readonly error: CallError }
   | { readonly type: "BUSY" | "FAILED" };
@@ -65,7 +65,7 @@ export interface MasterPort {
     query: Readonly<Record<string, string>>,
   ): Promise<Response | RefusedRead | string>;
   /** One of Rimrock's own calls that changes nothing. */
-  ask(principal: Principal, call: own.Call): Promise<OwnAnswer>;
+  ask(principal: Principal, call: rimrock.Call): Promise<RimrockAnswer>;
   /** How much the master logs, for a while; see GET_LOGGING_LEVEL. Undefined: done. */
   setLoggingLevel(
     principal: Principal,

@@ -1,7 +1,7 @@
 /** What `why` and `what-if` cost: the turn of a trial, and all the slices of an answer. */
 import { questions } from "../../worker/core/questions.ts";
 import type { MasterState } from "../../worker/core/state/state.ts";
-import type * as own from "../../worker/protocol/rimrock/operator.ts";
+import type * as rimrock from "../../worker/protocol/rimrock/operator.ts";
 import { BenchCluster } from "./allocator-cluster.ts";
 import type { Benchmark, Measured } from "./figure.ts";
 
@@ -9,7 +9,7 @@ const RUNS = 15;
 /** A trial blocks all other calls. */
 const TURN_MS = 10;
 
-const trials: readonly { readonly what: string; readonly trial: own.WhatIf }[] = [
+const trials: readonly { readonly what: string; readonly trial: rimrock.WhatIf }[] = [
   { what: "a limit", trial: { quotas: [{ role: "web", limits: { cpus: 1_000 } }] } },
   {
     what: "5 agents and 20 tasks",
@@ -63,7 +63,7 @@ function measured(name: string, atMost: number | undefined, run: () => void): Me
   return { figure: { name, unit: "ms", budget }, samples };
 }
 
-function ask(state: MasterState, call: own.Call): void {
+function ask(state: MasterState, call: rimrock.Call): void {
   const served = questions[call.type];
   if (served === undefined) throw new Error(`${call.type} is a read`);
   const reading = served(state, 2_000, call);

@@ -7,7 +7,7 @@ import { allocationOf } from "../../worker/core/allocator/allocation.ts";
 import type { RimrockFacts } from "../../worker/core/operator/rimrock/reads.ts";
 import { questions } from "../../worker/core/questions.ts";
 import type { MasterState } from "../../worker/core/state/state.ts";
-import type * as own from "../../worker/protocol/rimrock/operator.ts";
+import type * as rimrock from "../../worker/protocol/rimrock/operator.ts";
 import { type Prng, prng } from "../../worker/std/prng.ts";
 import { auditAllocation } from "../support/audit-allocation.ts";
 import { demandsCoverage, seeds } from "../support/search.ts";
@@ -60,7 +60,7 @@ function kept(state: MasterState): unknown {
   };
 }
 
-function ask({ state }: History, what_if: own.WhatIf, nowMs: number): boolean {
+function ask({ state }: History, what_if: rimrock.WhatIf, nowMs: number): boolean {
   const served = questions.WHAT_IF;
   if (served === undefined) throw new Error("WHAT_IF is a read");
   const reading = served(state, nowMs, { type: "WHAT_IF", what_if });
@@ -74,7 +74,7 @@ function isAnswer({ what_if }: RimrockFacts): boolean {
   return what_if?.is_complete === true;
 }
 
-function trialOf({ tables }: MasterState, random: Prng): own.WhatIf {
+function trialOf({ tables }: MasterState, random: Prng): rimrock.WhatIf {
   const roles = ["*", "eng", "eng/web", "ops", "new"];
   const some = <T>(items: readonly T[]): T | undefined => items[random.below(items.length || 1)];
   const role = some(roles) ?? "*";

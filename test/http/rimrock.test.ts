@@ -1,7 +1,7 @@
 /** Rimrock's endpoints: how requests become calls, and how answers are rendered. */
 import { expect, test } from "vitest";
 import type { MasterPort } from "../../worker/ports.ts";
-import type * as own from "../../worker/protocol/rimrock/operator.ts";
+import type * as rimrock from "../../worker/protocol/rimrock/operator.ts";
 import { edge, outcome } from "./edge.ts";
 
 const empty = { policy: "drf", agents: 0, clients: 0, clients_examined: 0, master_up_seconds: 1 };
@@ -71,7 +71,7 @@ const done: Pick<MasterPort, "apply"> = {
   apply: async () => ({ type: "REPLIED", reply: { type: "DONE" } }),
 };
 
-test.each<readonly [string, unknown, own.Call]>([
+test.each<readonly [string, unknown, rimrock.Call]>([
   ["/policy", { policy: "priority" }, { type: "SET_POLICY", set_policy: { policy: "priority" } }],
   [
     "/priorities",

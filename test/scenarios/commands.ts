@@ -9,8 +9,8 @@ import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { parseDurationMs } from "../../worker/std/duration.ts";
 import { exited, operatorOperations, registeredBooks, says } from "./executor-words.ts";
 import { audit, own, unwatch, watch } from "./operator-words.ts";
-import { whatIf, why } from "./own-words.ts";
 import { operator, scheduler, subscribe, subscribeAs } from "./raw-calls.ts";
+import { whatIf, why } from "./rimrock-words.ts";
 import { attributeMessages, type NamedAgent, resourceMessages, type World } from "./world.ts";
 
 export interface Words {

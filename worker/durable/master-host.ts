@@ -12,17 +12,17 @@ import { masterCalls, rimrockCalls } from "../api/master-calls.ts";
 import type { CallError } from "../api/master-errors.ts";
 import { nextDueMs } from "../core/master.ts";
 import { snapshotFor } from "../core/operator/events.ts";
-import { refusalAtDoor } from "../core/operator/sight.ts";
+import { permissionError } from "../core/operator/sight.ts";
 import type { RelayBatch, RelayBatchAnswer } from "../core/relay/exchange.ts";
 import type { Reply } from "../core/state/effect.ts";
 import type { Input, Principal } from "../core/state/input.ts";
 import type { MasterSettings } from "../core/state/settings.ts";
 import { Unfinished } from "../core/what-if.ts";
 import { type MasterRpc, NO_STREAM_HEADER, type ObjectRequest, WHOLE_HEADER } from "../objects.ts";
-import type { Applied, EdgeInput, OwnAnswer, RefusedRead, Served } from "../ports.ts";
+import type { Applied, EdgeInput, RefusedRead, RimrockAnswer, Served } from "../ports.ts";
 import type { AgentId, RelayId, StreamId } from "../protocol/ids.ts";
 import { ANSWER_JSON } from "../protocol/limits.ts";
-import type * as own from "../protocol/rimrock/operator.ts";
+import type * as rimrock from "../protocol/rimrock/operator.ts";
 import type * as agent from "../protocol/v1/agent.ts";
 import type * as master from "../protocol/v1/master.ts";
 import type { MessageEncoding } from "../protocol/wire/encoding.ts";
@@ -33,7 +33,7 @@ import { Life, type LifePorts, type TakenTurn } from "./life.ts";
 import { LongReads } from "./long-reads.ts";
 import { type Delivery, Outbox } from "./outbox.ts";
 import {
-  askOwn,
+  askRimrock,
   documentPermission,
   type Reading,
   readCall,
@@ -120,7 +120,7 @@ export class MasterHost implements Served<MasterRpc> {
     principal: Principal = self,
     type: agent.CallType = "UNKNOWN",
   ): RelayId | RefusedRead | undefined {
-    const refused = refusalAtDoor(principal, agentCalls[type].permission);
+    const refused = permissionError(principal, agentCalls[type].permission);
     if (refused !== undefined) return { refused };
     return this.#current().state.tables.agent.get(agentId)?.relayId;
   }
@@ -129,9 +129,9 @@ export class MasterHost implements Served<MasterRpc> {
     return readCall(this.#reading(principal), call);
   }
 
-  async ask(principal: Principal, call: own.Call): Promise<OwnAnswer> {
+  async ask(principal: Principal, call: rimrock.Call): Promise<RimrockAnswer> {
     try {
-      return await askOwn(this.#longReads, () => this.#reading(principal), call);
+      return await askRimrock(this.#longReads, () => this.#reading(principal), call);
     } catch (error) {
       if (!(error instanceof Unfinished)) throw error;
       this.#runtime.logError(`${call.type} failed: ${stackOf(error.cause)}`);
@@ -140,7 +140,7 @@ export class MasterHost implements Served<MasterRpc> {
     }
   }
 
-  serves(type: own.CallType): boolean {
+  serves(type: rimrock.CallType): boolean {
     // A newer edge may ask about a type that this release does not know.
     return Object.hasOwn(rimrockCalls, type) && rimrockCalls[type].kind !== "NOT_SERVED";
   }
@@ -149,7 +149,7 @@ export class MasterHost implements Served<MasterRpc> {
     principal: Principal,
     setting: { level: number; durationMs: number },
   ): CallError | undefined {
-    const refused = refusalAtDoor(principal, masterCalls.SET_LOGGING_LEVEL.permission);
+    const refused = permissionError(principal, masterCalls.SET_LOGGING_LEVEL.permission);
     if (refused !== undefined) return refused;
     this.#logging = { level: setting.level, untilMs: this.#runtime.nowMs() + setting.durationMs };
     return undefined;
@@ -203,7 +203,7 @@ export class MasterHost implements Served<MasterRpc> {
   }
 
   async #readDocument({ principal, path, query }: AskedOf<"DOCUMENT">): Promise<Response> {
-    const refused = refusalAtDoor(principal, documentPermission(path));
+    const refused = permissionError(principal, documentPermission(path));
     if (refused !== undefined) return refusedAnswer(refused);
     const body = await this.#longReads.body(() =>
       readLongDocument(this.#reading(principal), path, query),
@@ -217,7 +217,7 @@ export class MasterHost implements Served<MasterRpc> {
     const call = decodeJsonWithin("mesos.v1.master.Call", text, ANSWER_JSON);
     assert(call.ok, "the edge has decoded the call");
     const { permission } = masterCalls[call.value.type ?? "UNKNOWN"];
-    const refused = refusalAtDoor(principal, permission);
+    const refused = permissionError(principal, permission);
     if (refused !== undefined) return refusedAnswer(refused);
     const body = await this.#longReads.body(() =>
       readLong(this.#reading(principal), call.value, encoding),

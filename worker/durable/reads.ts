@@ -10,13 +10,13 @@ import type { LongText } from "../core/operator/documents/long-text.ts";
 import { subscribedEvent } from "../core/operator/events.ts";
 import { operatorCalls } from "../core/operator/index.ts";
 import type { RimrockReading } from "../core/operator/rimrock/reads.ts";
-import { refusalAtDoor, stateSeenBy } from "../core/operator/sight.ts";
+import { permissionError, stateSeenBy } from "../core/operator/sight.ts";
 import { type Snapshot, takeSnapshot } from "../core/operator/snapshot.ts";
 import { questions } from "../core/questions.ts";
 import type { Counters } from "../core/state/counters.ts";
 import type { MasterState } from "../core/state/state.ts";
-import type { DocumentPath, OwnAnswer, RefusedRead } from "../ports.ts";
-import type * as own from "../protocol/rimrock/operator.ts";
+import type { DocumentPath, RefusedRead, RimrockAnswer } from "../ports.ts";
+import type * as rimrock from "../protocol/rimrock/operator.ts";
 import type * as master from "../protocol/v1/master.ts";
 import type { MessageEncoding } from "../protocol/wire/encoding.ts";
 import {
@@ -49,7 +49,7 @@ export function readCall(
 ): master.Response | RefusedRead | undefined {
   const type = call.type ?? "UNKNOWN";
   const { permission } = masterCalls[type];
-  const refused = refusalAtDoor(reading.principal, permission);
+  const refused = permissionError(reading.principal, permission);
   if (refused !== undefined) return { refused };
   const served = operatorCalls[type];
   if (served.kind === "READ") return served.read(seen(reading, permission), reading.nowMs, call);
@@ -62,21 +62,21 @@ function seen({ state, principal }: Reading, permission: Permission): MasterStat
 }
 
 /** One of Rimrock's own calls, answered in slices: it may look at every agent. */
-export async function askOwn(
+export async function askRimrock(
   reads: LongReads,
   reading: () => Reading,
-  call: own.Call,
-): Promise<OwnAnswer> {
-  const done = await reads.work(() => readOwn(reading(), call));
+  call: rimrock.Call,
+): Promise<RimrockAnswer> {
+  const done = await reads.work(() => readRimrock(reading(), call));
   if (done === undefined) return { type: "BUSY" };
   const { value: read } = done;
   if (!read.ok) return { type: "REFUSED", error: read.error };
   return { type: "ANSWERED", answer: read.value };
 }
 
-function* readOwn(reading: Reading, call: own.Call): RimrockReading {
+function* readRimrock(reading: Reading, call: rimrock.Call): RimrockReading {
   const { permission } = rimrockCalls[call.type];
-  const refused = refusalAtDoor(reading.principal, permission);
+  const refused = permissionError(reading.principal, permission);
   if (refused !== undefined) return err(refused);
   const question = questions[call.type];
   if (question) return yield* question(seen(reading, permission), reading.nowMs, call);

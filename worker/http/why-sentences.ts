@@ -3,10 +3,10 @@ import type { RefusingCall } from "../core/allocator/rules.ts";
 import type { WhatIfFacts } from "../core/operator/rimrock/what-if/what-if.ts";
 import type { Explained, Finding } from "../core/operator/rimrock/why/finding.ts";
 import type { WhyFacts } from "../core/operator/rimrock/why/why.ts";
-import type * as own from "../protocol/rimrock/operator.ts";
+import type * as rimrock from "../protocol/rimrock/operator.ts";
 import { unreachable } from "../std/assert.ts";
 
-export function whyInWords(facts: WhyFacts): own.WhyAnswer {
+export function whyInWords(facts: WhyFacts): rimrock.WhyAnswer {
   return {
     ...facts,
     groups: facts.groups.map(inWords),
@@ -18,14 +18,14 @@ export function whyInWords(facts: WhyFacts): own.WhyAnswer {
 }
 
 /** Explains why a trial's tasks do not fit. */
-export function whatIfInWords(facts: WhatIfFacts): own.WhatIfAnswer {
+export function whatIfInWords(facts: WhatIfFacts): rimrock.WhatIfAnswer {
   return {
     ...facts,
     tasks: facts.tasks.map((tasks) => ({ ...tasks, groups: tasks.groups.map(inWords) })),
   };
 }
 
-function inWords(group: Explained): own.WhyGroup {
+function inWords(group: Explained): rimrock.WhyGroup {
   return { ...group, ...wordsOf(group, agentName(group), group) };
 }
 
@@ -40,7 +40,7 @@ function agentName({ agents = [], agent_count }: Explained): string {
   return agent !== undefined && agent_count === 1 ? agent.id : "AGENT";
 }
 
-function wordsOf(finding: Finding, agent: string, latest: own.WhyGroup): Words {
+function wordsOf(finding: Finding, agent: string, latest: rimrock.WhyGroup): Words {
   switch (finding.reason) {
     case "OFFERED":
       return {
@@ -260,7 +260,7 @@ function lostWords(
   finding: Of<
     "LOWER_SHARE" | "EQUAL_SHARE" | "HIGHER_PRIORITY" | "CAME_LATER" | "DRAWN" | "OFFERED_TO_OTHER"
   >,
-  latest: own.WhyGroup,
+  latest: rimrock.WhyGroup,
 ): Words {
   const other = client(finding.holder);
   const offered = `Offered to ${other} ${ago(finding.since_seconds)}`;
@@ -372,7 +372,7 @@ function refusalWords(finding: Of<"REFUSED" | "BRAKED">, latest: number): Words 
   }
 }
 
-function client({ framework_name, framework_id, role }: own.ClientName): string {
+function client({ framework_name, framework_id, role }: rimrock.ClientName): string {
   return `'${framework_name}' (${framework_id}) in '${role}'`;
 }
 

@@ -3,15 +3,18 @@ import { expect, test } from "vitest";
 import { step } from "../../../worker/core/master.ts";
 import { getAudit } from "../../../worker/core/operator/rimrock/reads.ts";
 import { whatIf } from "../../../worker/core/what-if.ts";
-import type * as own from "../../../worker/protocol/rimrock/operator.ts";
+import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
 import { MasterHost } from "../../support/master-host.ts";
 
-function setPriority(role: string, priority: number): own.Call {
+function setPriority(role: string, priority: number): rimrock.Call {
   return { type: "SET_PRIORITIES", set_priorities: { priorities: [{ role, priority }] } };
 }
 
 /** The log as an operator reads it. */
-function read({ state, nowMs }: MasterHost, get_audit?: own.GetAudit): readonly own.AuditEntry[] {
+function read(
+  { state, nowMs }: MasterHost,
+  get_audit?: rimrock.GetAudit,
+): readonly rimrock.AuditEntry[] {
   const reading = getAudit(state, nowMs, { type: "GET_AUDIT", get_audit });
   for (;;) {
     const { done, value } = reading.next();

@@ -3,17 +3,17 @@ import { expect, test } from "vitest";
 import { dominantShare } from "../../../worker/core/facts/role.ts";
 import { wholeText } from "../../../worker/core/operator/documents/long-text.ts";
 import { rolesDocument } from "../../../worker/core/operator/documents/roles.ts";
-import type * as own from "../../../worker/protocol/rimrock/operator.ts";
+import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
 import { World } from "../../scenarios/world.ts";
 import { after, inHand, quota, say } from "../allocator/words.ts";
 
 interface Role {
   readonly name: string;
-  readonly rimrock: own.RoleStanding;
+  readonly rimrock: rimrock.RoleStanding;
 }
 
 /** By name. */
-function standings({ host }: World): ReadonlyMap<string, own.RoleStanding> {
+function standings({ host }: World): ReadonlyMap<string, rimrock.RoleStanding> {
   const { roles } = JSON.parse(wholeText(rolesDocument(host.state))) as { roles: readonly Role[] };
   return new Map(roles.map(({ name, rimrock }) => [name, rimrock]));
 }

@@ -1,11 +1,11 @@
 /** The agents that Mesos' lists leave out: which, since when, and what runs on them. */
 import { expect, test } from "vitest";
 import { getUnavailableAgents } from "../../../worker/core/operator/rimrock/reads.ts";
-import type * as own from "../../../worker/protocol/rimrock/operator.ts";
+import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
 import { play } from "../../scenarios/play.ts";
 import { World } from "../../scenarios/world.ts";
 
-function read({ host }: World): own.UnavailableAgents {
+function read({ host }: World): rimrock.UnavailableAgents {
   const reading = getUnavailableAgents(host.state);
   for (;;) {
     const { done, value } = reading.next();

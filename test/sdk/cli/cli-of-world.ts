@@ -1,7 +1,7 @@
 /** The command line on a real master in this process, after the lines of a transcript. */
 import { createCounters } from "../../../worker/core/state/counters.ts";
 import { LongReads } from "../../../worker/durable/long-reads.ts";
-import { askOwn } from "../../../worker/durable/reads.ts";
+import { askRimrock } from "../../../worker/durable/reads.ts";
 import { Slices } from "../../../worker/durable/slices.ts";
 import { systemRuntime } from "../../../worker/runtime.ts";
 import { edge } from "../../http/edge.ts";
@@ -21,7 +21,7 @@ export function cliOf(...lines: readonly string[]): {
       ask: (_principal, call) => {
         const { state, nowMs } = world.host;
         const reading = { principal: {}, state, nowMs, counters: createCounters() };
-        return askOwn(reads, () => ({ ...reading, shell: {}, loggingLevel: 0 }), call);
+        return askRimrock(reads, () => ({ ...reading, shell: {}, loggingLevel: 0 }), call);
       },
     },
   });

@@ -6,7 +6,7 @@
  * The engine is a shortcut through these rules for the common case. A new rule must be taught to
  * it, or the agents or clients concerned must be marked `BY_RULES` or `needsRules`.
  */
-import type * as own from "../../protocol/rimrock/operator.ts";
+import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { resourcesFor } from "../../resources/algebra.ts";
 import { isMetered } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
@@ -40,8 +40,8 @@ interface Rule {
 }
 
 /** A reason, with its facts under the names and in the units of the wire. */
-export type Because<Reason, Facts extends keyof own.WhyGroup = never> = Reason extends string
-  ? { readonly reason: Reason } & { readonly [F in Facts]: NonNullable<own.WhyGroup[F]> }
+export type Because<Reason, Facts extends keyof rimrock.WhyGroup = never> = Reason extends string
+  ? { readonly reason: Reason } & { readonly [F in Facts]: NonNullable<rimrock.WhyGroup[F]> }
   : never;
 
 export type Rejection =

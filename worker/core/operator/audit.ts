@@ -18,7 +18,7 @@ import { AUDIT_ENTRIES_MAX } from "../state/constants.ts";
 import type { AuditChange, RoleRow, Rows, TableName } from "../state/rows.ts";
 import { newSeq } from "../state/state.ts";
 import { refuse, type Turn } from "../state/turn.ts";
-import { refusalAtDoor } from "./sight.ts";
+import { permissionError } from "./sight.ts";
 
 /** Characters per entry, and per text in it. */
 const ENTRY_LENGTH = 4_000;
@@ -30,7 +30,7 @@ export function audited(
   { call, permission }: { readonly call: string; readonly permission: Permission },
   change: () => void,
 ): void {
-  const refused = refusalAtDoor(turn.principal, permission);
+  const refused = permissionError(turn.principal, permission);
   if (refused !== undefined) {
     refuse(turn, refused);
     return;

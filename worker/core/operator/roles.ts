@@ -3,7 +3,7 @@
  * reservations or operator settings. Amounts include its descendants, as quota does.
  */
 
-import type * as own from "../../protocol/rimrock/operator.ts";
+import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { type LongMessage, longMessage } from "../../protocol/wire/long-message.ts";
 import { add } from "../../resources/algebra.ts";
@@ -29,7 +29,7 @@ export interface RoleOverview {
   /** The weighted share of allocated and offered resources. */
   readonly share: DominantShare;
   /** In the order of `frameworkIds`: scalars of exactly this role, shares of the whole cluster. */
-  readonly frameworks: readonly own.FrameworkStanding[];
+  readonly frameworks: readonly rimrock.FrameworkStanding[];
   /** Frameworks that subscribe to exactly this role, or hold resources for it. */
   readonly frameworkIds: readonly string[];
   readonly allocated: Amounts;
@@ -84,7 +84,7 @@ function frameworkStanding(
   frameworkId: string,
   { used, offered, offers }: Holding,
   total: Quantities,
-): own.FrameworkStanding {
+): rimrock.FrameworkStanding {
   const share = dominantShare(addQuantities(used, offered), total);
   return {
     framework_id: frameworkId,
@@ -237,7 +237,7 @@ function scalarMessages(amounts: Amounts): readonly mesos.Resource[] {
 }
 
 /** Rimrock's additions to a role: its share, quota, usage and frameworks. */
-export function roleStanding(role: RoleOverview): own.RoleStanding {
+export function roleStanding(role: RoleOverview): rimrock.RoleStanding {
   const { priority, share, guarantees, limits, consumed, allocated, offered, reserved } = role;
   return {
     priority,

@@ -10,7 +10,7 @@ import type { MasterState } from "../state/state.ts";
 import { keyOf, type Tables } from "../state/tables.ts";
 
 /** Checks the part of a permission that does not depend on the state. */
-export function refusalAtDoor(identity: Identity, permission: Permission): CallError | undefined {
+export function permissionError(identity: Identity, permission: Permission): CallError | undefined {
   const action = deniedAction(identity, permission);
   return action === undefined ? undefined : { code: "NOT_AUTHORIZED", action };
 }

@@ -5,7 +5,7 @@
 
 import { rimrockCalls } from "../../../api/master-calls.ts";
 import type { CallError } from "../../../api/master-errors.ts";
-import type * as own from "../../../protocol/rimrock/operator.ts";
+import type * as rimrock from "../../../protocol/rimrock/operator.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import { assert } from "../../../std/assert.ts";
 import { nearest } from "../../../std/nearest.ts";
@@ -20,15 +20,15 @@ import { audited } from "../audit.ts";
 import { type PriorityUpdate, parsePriorities, setPriorities } from "../weights.ts";
 import type { CallsOfKind } from "./reads.ts";
 
-type Handler = (turn: Turn, call: own.Call) => void;
+type Handler = (turn: Turn, call: rimrock.Call) => void;
 
-const changes: Partial<Record<own.CallType, Handler>> = {
+const changes: Partial<Record<rimrock.CallType, Handler>> = {
   SET_POLICY: setPolicy,
   SET_PRIORITIES: setPrioritiesCall,
   KILL_TASK: killTask,
 } satisfies Record<CallsOfKind<"CHANGE">, Handler>;
 
-export function rimrockChange(turn: Turn, call: own.Call): void {
+export function rimrockChange(turn: Turn, call: rimrock.Call): void {
   const { type } = call;
   const change = changes[type];
   if (change !== undefined) {
@@ -37,7 +37,7 @@ export function rimrockChange(turn: Turn, call: own.Call): void {
   } else reply(turn, { type: "REFUSED", error: { code: "CALL_NOT_SERVED", callType: type } });
 }
 
-function setPolicy(turn: Turn, { set_policy: call }: own.Call): void {
+function setPolicy(turn: Turn, { set_policy: call }: rimrock.Call): void {
   carryOut(turn, checkPolicy(call?.policy ?? ""), (policy) => changePolicy(turn, policy));
 }
 
@@ -57,13 +57,13 @@ function changePolicy(turn: Turn, policy: PolicyName): void {
   for (const outstanding of [...offer.values()]) rescindOffer(turn, outstanding);
 }
 
-function setPrioritiesCall(turn: Turn, { set_priorities: call }: own.Call): void {
+function setPrioritiesCall(turn: Turn, { set_priorities: call }: rimrock.Call): void {
   carryOut(turn, checkPriorities(turn, call ?? {}), (update) => setPriorities(turn, update));
 }
 
 function checkPriorities(
   turn: Turn,
-  { priorities }: own.Priorities,
+  { priorities }: rimrock.Priorities,
 ): Result<PriorityUpdate, CallError> {
   const parsed = parsePriorities(priorities ?? []);
   if (!parsed.ok) return parsed;
@@ -75,7 +75,7 @@ function checkPriorities(
 }
 
 /** The framework gets TASK_KILLED with the operator's name, and may launch the task again. */
-function killTask(turn: Turn, { kill_task: call }: own.Call): void {
+function killTask(turn: Turn, { kill_task: call }: rimrock.Call): void {
   const { framework_id = "", task_id = "", kill_policy } = call ?? {};
   carryOut(turn, checkKill(turn, framework_id, task_id), (task) => {
     const { task: tasks } = turn.state.tables;

@@ -1,7 +1,7 @@
 /** Rimrock's own calls that read, apart from the two large ones: `why/` and `what-if/`. */
 
 import type { rimrockCalls } from "../../../api/master-calls.ts";
-import type * as own from "../../../protocol/rimrock/operator.ts";
+import type * as rimrock from "../../../protocol/rimrock/operator.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import { renderForDocuments } from "../../../resources/render.ts";
 import { err, ok } from "../../../std/result.ts";
@@ -17,11 +17,11 @@ import type { WhatIfFacts } from "./what-if/what-if.ts";
 import type { WhyFacts } from "./why/why.ts";
 
 export type CallsOfKind<K> = {
-  [T in own.CallType]: (typeof rimrockCalls)[T]["kind"] extends K ? T : never;
-}[own.CallType];
+  [T in rimrock.CallType]: (typeof rimrockCalls)[T]["kind"] extends K ? T : never;
+}[rimrock.CallType];
 
 /** An answer before the edge adds its sentences. */
-export interface RimrockFacts extends own.Answer {
+export interface RimrockFacts extends rimrock.Answer {
   readonly why?: WhyFacts;
   readonly what_if?: WhatIfFacts;
 }
@@ -36,7 +36,7 @@ export function* getPolicy({ tables }: MasterState): RimrockReading {
 
 /** Lists the roles whose priority is not 0. */
 export function* getPriorities({ tables }: MasterState): RimrockReading {
-  const priorities: own.RolePriority[] = [];
+  const priorities: rimrock.RolePriority[] = [];
   for (const { name: role, priority } of tables.role.values()) {
     if (priority !== undefined) priorities.push({ role, priority });
   }
@@ -51,7 +51,7 @@ const ENTRIES = 100;
 export function* getAudit(
   { tables }: MasterState,
   _nowMs: number,
-  { get_audit: asked = {} }: own.Call,
+  { get_audit: asked = {} }: rimrock.Call,
 ): RimrockReading {
   const { limit = ENTRIES, before } = asked;
   const known = tables.audit
@@ -63,7 +63,14 @@ export function* getAudit(
   return ok({ audit: { entries, kept_most: AUDIT_ENTRIES_MAX } });
 }
 
-function entryMessage({ seq, atMs, principal, call, changes, leftOut }: AuditRow): own.AuditEntry {
+function entryMessage({
+  seq,
+  atMs,
+  principal,
+  call,
+  changes,
+  leftOut,
+}: AuditRow): rimrock.AuditEntry {
   return {
     number: BigInt(seq),
     time: atMs / 1_000,
@@ -78,7 +85,7 @@ function entryMessage({ seq, atMs, principal, call, changes, leftOut }: AuditRow
 export function* getTaskCommand(
   { tables, cold }: MasterState,
   _nowMs: number,
-  { get_task_command: asked }: own.Call,
+  { get_task_command: asked }: rimrock.Call,
 ): RimrockReading {
   const { framework_id: frameworkId = "", task_id: taskId = "" } = asked ?? {};
   const task = tables.task.get(taskKey(frameworkId, taskId));
@@ -105,7 +112,7 @@ export function* getUnavailableAgents(state: MasterState): RimrockReading {
     if (++passed % ROWS_AT_ONCE === 0) yield;
   }
   found.sort((a, b) => b.absence.sinceMs - a.absence.sinceMs);
-  const agents: own.UnavailableAgent[] = [];
+  const agents: rimrock.UnavailableAgent[] = [];
   for (const { agent, absence } of found.slice(0, LISTED_MAX)) {
     agents.push(unavailableAgent(state, agent, absence));
     yield;
@@ -114,7 +121,7 @@ export function* getUnavailableAgents(state: MasterState): RimrockReading {
 }
 
 interface Absence {
-  readonly state: own.AgentAbsence;
+  readonly state: rimrock.AgentAbsence;
   readonly sinceMs: number;
   readonly why?: string;
 }
@@ -135,7 +142,7 @@ function unavailableAgent(
   { index }: MasterState,
   agent: AgentRow,
   { state, sinceMs, why }: Absence,
-): own.UnavailableAgent {
+): rimrock.UnavailableAgent {
   const { id, hostname, ip, service, version, registeredMs, total } = agent;
   const tasks = index.tasksOfAgent(id).filter((task) => !isTerminal(task.state));
   return {

@@ -1,5 +1,5 @@
 /** Compares allocations before and after a trial, listing what differs or what the trial names. */
-import type * as own from "../../../../protocol/rimrock/operator.ts";
+import type * as rimrock from "../../../../protocol/rimrock/operator.ts";
 import { isStrictlyBelow } from "../../../../resources/roles.ts";
 import { DEFAULT_ROLE_SETTINGS } from "../../../allocator/policy.ts";
 import { frameworkInfo } from "../../../facts/framework.ts";
@@ -29,7 +29,7 @@ export function compareRoles(
     readonly pictures: Pictures;
     readonly settingsBefore: ReadonlyMap<string, RoleSettings>;
   },
-): readonly own.WhatIfRole[] {
+): readonly rimrock.WhatIfRole[] {
   const named = [...trial.quotas, ...trial.weights, ...trial.priorities, ...trial.tasks];
   const isNamed = new Set(named.flatMap(({ role }) => role ?? []));
   const roles = new Set(isNamed);
@@ -61,11 +61,11 @@ export function compareClients(
     /** Frameworks that the trial made up. */
     readonly madeUp: ReadonlySet<string>;
   },
-): readonly own.WhatIfFramework[] {
+): readonly rimrock.WhatIfFramework[] {
   const keyOf = ({ frameworkId, role }: { frameworkId: string; role: string }): string =>
     `${frameworkId}/${role}`;
   const old = new Map(before.clients.map((client) => [keyOf(client), client]));
-  const rows: own.WhatIfFramework[] = [];
+  const rows: rimrock.WhatIfFramework[] = [];
   for (const client of after.clients) {
     const { frameworkId, role } = client;
     const row = state.tables.framework.get(frameworkId);
@@ -91,7 +91,7 @@ function roleHoldings(
   { total, clients }: Picture,
   role: string,
   settings: RoleSettings | undefined,
-): own.WhatIfHoldings {
+): rimrock.WhatIfHoldings {
   const used: Sums = new Map();
   const offered: Sums = new Map();
   for (const client of clients) {
@@ -115,7 +115,7 @@ function holdings(
   { used, offered }: { readonly used: Sums; readonly offered: Sums },
   total: ReadonlyMap<string, number>,
   weight: number,
-): own.WhatIfHoldings {
+): rimrock.WhatIfHoldings {
   const has = new Map(used);
   for (const [kind, amount] of offered) has.set(kind, (has.get(kind) ?? 0) + amount);
   const { share } = dominantShare(Object.fromEntries(has), Object.fromEntries(total), weight);
@@ -126,6 +126,6 @@ function units(sums: Sums): Readonly<Record<string, number>> {
   return Object.fromEntries([...sums].map(([kind, thousandths]) => [kind, thousandths / 1_000]));
 }
 
-function differ(before: own.WhatIfHoldings, after: own.WhatIfHoldings): boolean {
+function differ(before: rimrock.WhatIfHoldings, after: rimrock.WhatIfHoldings): boolean {
   return JSON.stringify(before) !== JSON.stringify(after);
 }

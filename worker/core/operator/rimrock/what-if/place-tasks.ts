@@ -1,6 +1,6 @@
 /** Launches a trial's tasks as a scheduler would: as many per offer as fit, while any fit. */
 import type { FrameworkId, StreamId } from "../../../../protocol/ids.ts";
-import type * as own from "../../../../protocol/rimrock/operator.ts";
+import type * as rimrock from "../../../../protocol/rimrock/operator.ts";
 import { renderResources } from "../../../../resources/render.ts";
 import type { Resources } from "../../../../resources/resource.ts";
 import { hasCapability } from "../../../facts/framework.ts";
@@ -16,7 +16,7 @@ export interface Placed {
   readonly wish: TasksWish;
   readonly frameworkId: FrameworkId;
   readonly count: number;
-  readonly agents: readonly own.WhatIfPlace[];
+  readonly agents: readonly rimrock.WhatIfPlace[];
 }
 
 /** Long enough that refused resources do not return during the trial. */
@@ -32,7 +32,7 @@ export function placeTasks(
 ): Placed | undefined {
   const frameworkId = wish.framework?.id ?? newFramework(state, trialStream(number));
   if (frameworkId === undefined) return undefined;
-  const places = new Map<string, { agent: own.AgentName; count: number }>();
+  const places = new Map<string, { agent: rimrock.AgentName; count: number }>();
   let left = wish.count;
   for (let round = 0; round < ROUNDS_MOST && left > 0; round++) {
     const before = left;
@@ -111,7 +111,7 @@ function call(
 
 function note(
   { tables }: MasterState,
-  places: Map<string, { agent: own.AgentName; count: number }>,
+  places: Map<string, { agent: rimrock.AgentName; count: number }>,
   { agentId }: OfferRow,
   count: number,
 ): void {

@@ -1,7 +1,7 @@
 /** Parses a trial: resolves names, reads amounts, and refuses trials that are too large. */
 
 import type { CallError } from "../../../../api/master-errors.ts";
-import type * as own from "../../../../protocol/rimrock/operator.ts";
+import type * as rimrock from "../../../../protocol/rimrock/operator.ts";
 import type { Quantities } from "../../../../resources/resource.ts";
 import { ANY_ROLE, checkRole } from "../../../../resources/roles.ts";
 import { err, ok, type Result } from "../../../../std/result.ts";
@@ -19,9 +19,9 @@ export interface TasksWish {
 }
 
 export interface Trial {
-  readonly quotas: readonly own.WhatIfQuota[];
-  readonly weights: NonNullable<own.WhatIf["weights"]>;
-  readonly priorities: readonly own.RolePriority[];
+  readonly quotas: readonly rimrock.WhatIfQuota[];
+  readonly weights: NonNullable<rimrock.WhatIf["weights"]>;
+  readonly priorities: readonly rimrock.RolePriority[];
   readonly agents: readonly { readonly like: AgentRow; readonly count: number }[];
   readonly tasks: readonly TasksWish[];
   readonly gone: readonly AgentRow[];
@@ -37,7 +37,7 @@ const ROWS_MOST = 20_000;
 const OFFERS_MOST = 1_000;
 
 /** Yields where the reader may pause. */
-export function* trialOf(state: MasterState, asked: own.WhatIf): Steps<Trial> {
+export function* trialOf(state: MasterState, asked: rimrock.WhatIf): Steps<Trial> {
   const tooLarge = tooLargeFor(state, asked);
   if (tooLarge !== undefined) return err(tooLarge);
   const agents: Trial["agents"][number][] = [];
@@ -76,7 +76,7 @@ function agentsNamed(
 
 function* tasksOf(
   state: MasterState,
-  { resources: text, count = 1, role, framework: name }: own.WhatIfTasks,
+  { resources: text, count = 1, role, framework: name }: rimrock.WhatIfTasks,
 ): Steps<TasksWish> {
   const shape = shapeOf(text);
   if (!shape.ok) return shape;
@@ -95,7 +95,7 @@ function* tasksOf(
   return ok({ text, shape: shape.value, count, role: wished, framework: row });
 }
 
-function tooLargeFor({ tables }: MasterState, asked: own.WhatIf): CallError | undefined {
+function tooLargeFor({ tables }: MasterState, asked: rimrock.WhatIf): CallError | undefined {
   const { quotas = [], weights = [], priorities = [], gone = [], drained = [] } = asked;
   const { agents = [], tasks = [] } = asked;
   const setsRoles = quotas.length + weights.length + priorities.length > 0;

@@ -6,7 +6,7 @@
  */
 
 import type { CallError } from "../../../../api/master-errors.ts";
-import type * as own from "../../../../protocol/rimrock/operator.ts";
+import type * as rimrock from "../../../../protocol/rimrock/operator.ts";
 import { assert } from "../../../../std/assert.ts";
 import { err, ok, type Result } from "../../../../std/result.ts";
 import type { StampedInput } from "../../../state/input.ts";
@@ -26,11 +26,11 @@ const TURNS_MOST = 5;
 /** Fixed, so that the same question about the same state gets the same answer. */
 const SEED = 1;
 
-export interface WhatIfFacts extends own.WhatIfAnswer {
+export interface WhatIfFacts extends rimrock.WhatIfAnswer {
   readonly tasks: readonly PlacedFacts[];
 }
 
-interface PlacedFacts extends own.WhatIfPlaced {
+interface PlacedFacts extends rimrock.WhatIfPlaced {
   readonly groups: readonly Explained[];
 }
 
@@ -44,7 +44,7 @@ type Rehearse = <T>(
 export function* whatIfCall(
   state: MasterState,
   nowMs: number,
-  call: own.Call,
+  call: rimrock.Call,
   rehearse: Rehearse,
 ): Steps<{ what_if: WhatIfFacts }> {
   const trial = yield* trialOf(state, call.what_if ?? {});

@@ -2,7 +2,7 @@
  * Explains one client on one agent by asking the allocator's rules: about what is free, and if that
  * is too little, about what would be free without the outstanding offers.
  */
-import type * as own from "../../../../protocol/rimrock/operator.ts";
+import type * as rimrock from "../../../../protocol/rimrock/operator.ts";
 import { add, reservedRole, resourcesFor } from "../../../../resources/algebra.ts";
 import { quantitiesOf } from "../../../../resources/quantities.ts";
 import type { Quantities, Resources } from "../../../../resources/resource.ts";
@@ -39,7 +39,7 @@ export interface Scene {
   readonly state: MasterState;
   readonly nowMs: number;
   readonly standings: Standings;
-  nameOf(client: { readonly frameworkId: string; readonly role: string }): own.ClientName;
+  nameOf(client: { readonly frameworkId: string; readonly role: string }): rimrock.ClientName;
 }
 
 /** Yields where the reader may pause. */
@@ -204,7 +204,7 @@ function lostTo(scene: Scene, { framework, role, problem }: Asker, offer: OfferR
 }
 
 /** The client whose tasks and executors hold the largest part of the agent. */
-function mainHolder({ state, nameOf }: Scene, agent: AgentRow): own.ClientName | undefined {
+function mainHolder({ state, nameOf }: Scene, agent: AgentRow): rimrock.ClientName | undefined {
   const total = quantitiesOf(agent.total);
   const tasks = state.index.tasksOfAgent(agent.id).filter(holdsResources);
   const parts = new Map<string, { readonly client: Client; readonly part: number }>();

@@ -1,6 +1,6 @@
 /** What stands between a client and an agent: a reason, with the facts needed to act on it. */
 import type { FrameworkId } from "../../../../protocol/ids.ts";
-import type * as own from "../../../../protocol/rimrock/operator.ts";
+import type * as rimrock from "../../../../protocol/rimrock/operator.ts";
 import type { Because, Rejection } from "../../../allocator/rules.ts";
 
 /** The id of the imaginary framework that stands in when a question names only resources. */
@@ -20,7 +20,7 @@ export type Finding =
   | Because<"TOO_SMALL", "amount" | "kind" | "wanted" | "free">
   | Because<"RESERVED", "amount" | "role">
   | Because<"NOT_UNDERSTOOD", "amount" | "capability">
-  | (Because<"IN_USE", "amount"> & Pick<own.WhyGroup, "holder">)
+  | (Because<"IN_USE", "amount"> & Pick<rimrock.WhyGroup, "holder">)
   /** Another client has the offer. The shares are those of `Standings.compare`. */
   | Because<"LOWER_SHARE" | "EQUAL_SHARE", Lost | "share" | "other_share" | "difference">
   | Because<"HIGHER_PRIORITY", Lost | "priority" | "other_priority">
@@ -39,7 +39,7 @@ export type Problem =
 
 /** A finding with the agents and clients that it applies to. */
 export type Explained = Finding &
-  Pick<own.WhyGroup, "agent_count" | "client_count" | "agents" | "clients">;
+  Pick<rimrock.WhyGroup, "agent_count" | "client_count" | "agents" | "clients">;
 
 /** Findings with the same key form one group. */
 export function keyOf(finding: Finding): string {
@@ -67,8 +67,8 @@ export function merged(a: Finding, b: Finding): Finding {
 }
 
 type Amounts = Pick<
-  own.WhyGroup,
-  | Extract<keyof own.WhyGroup, `${string}_${"seconds" | "most"}`>
+  rimrock.WhyGroup,
+  | Extract<keyof rimrock.WhyGroup, `${string}_${"seconds" | "most"}`>
   | "free"
   | "share"
   | "other_share"

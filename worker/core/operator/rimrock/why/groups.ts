@@ -1,5 +1,5 @@
 /** Groups findings by reason, counting agents and clients and naming the first few. */
-import type * as own from "../../../../protocol/rimrock/operator.ts";
+import type * as rimrock from "../../../../protocol/rimrock/operator.ts";
 import { type Explained, type Finding, keyOf, merged } from "./finding.ts";
 
 /** Further groups are only counted. */
@@ -11,9 +11,9 @@ interface Group {
   finding: Finding;
   agentCount: number;
   lastAgent: string | undefined;
-  readonly agents: own.AgentName[];
+  readonly agents: rimrock.AgentName[];
   readonly clientKeys: Set<string>;
-  readonly clients: own.ClientName[];
+  readonly clients: rimrock.ClientName[];
 }
 
 interface ClientId {
@@ -22,17 +22,17 @@ interface ClientId {
 }
 
 export class Groups {
-  readonly #nameOf: (client: ClientId) => own.ClientName;
+  readonly #nameOf: (client: ClientId) => rimrock.ClientName;
   readonly #groups = new Map<string, Group>();
   readonly #leftOut = new Set<string>();
 
   /** `nameOf` is called only for the few clients that are named. */
-  constructor(nameOf: (client: ClientId) => own.ClientName) {
+  constructor(nameOf: (client: ClientId) => rimrock.ClientName) {
     this.#nameOf = nameOf;
   }
 
   /** Findings must come agent by agent. Without `agent`, the finding applies to all. */
-  add(finding: Finding, agent: own.AgentName | undefined, client: ClientId): void {
+  add(finding: Finding, agent: rimrock.AgentName | undefined, client: ClientId): void {
     const key = keyOf(finding);
     let group = this.#groups.get(key);
     if (group === undefined) {

@@ -1,5 +1,5 @@
 /** Resolves an operator's question to the clients and agents that it is about. */
-import type * as own from "../../../../protocol/rimrock/operator.ts";
+import type * as rimrock from "../../../../protocol/rimrock/operator.ts";
 import { ANY_ROLE, checkRole, isStrictlyBelow } from "../../../../resources/roles.ts";
 import { err, ok } from "../../../../std/result.ts";
 import type { AgentRow, FrameworkRow } from "../../../state/rows.ts";
@@ -17,7 +17,11 @@ export interface Question {
 }
 
 /** Yields where the reader may pause. */
-export function* questionOf(state: MasterState, nowMs: number, asked: own.Why): Steps<Question> {
+export function* questionOf(
+  state: MasterState,
+  nowMs: number,
+  asked: rimrock.Why,
+): Steps<Question> {
   const agent = asked.agent === undefined ? undefined : agentNamed(state, asked.agent);
   if (agent !== undefined && !agent.ok) return agent;
   const shape = asked.resources === undefined ? undefined : shapeOf(asked.resources);

@@ -4,7 +4,7 @@
  * Reads the live state, so other turns may run while a large answer is made. Examines at most
  * `PAIRS_MAX` pairs of client and agent, and only counts the remaining clients.
  */
-import type * as own from "../../../../protocol/rimrock/operator.ts";
+import type * as rimrock from "../../../../protocol/rimrock/operator.ts";
 import { formatResources } from "../../../../resources/text.ts";
 import { ok } from "../../../../std/result.ts";
 import { unavailabilityOf } from "../../../facts/agent.ts";
@@ -26,16 +26,20 @@ import { questionOf } from "./question.ts";
 const PAIRS_MAX = 100_000;
 const STANDINGS_MAX = 50;
 
-export interface WhyFacts extends own.WhyAnswer {
+export interface WhyFacts extends rimrock.WhyAnswer {
   readonly standings: readonly StandingFacts[];
   readonly groups: readonly Explained[];
 }
 
-interface StandingFacts extends own.WhyStanding {
+interface StandingFacts extends rimrock.WhyStanding {
   readonly problem?: Problem & Pick<Explained, "agent_count" | "client_count">;
 }
 
-export function* why(state: MasterState, nowMs: number, call: own.Call): Steps<{ why: WhyFacts }> {
+export function* why(
+  state: MasterState,
+  nowMs: number,
+  call: rimrock.Call,
+): Steps<{ why: WhyFacts }> {
   const question = yield* questionOf(state, nowMs, call.why ?? {});
   if (!question.ok) return question;
   const { askers, agent, isOfOne } = question.value;
@@ -104,7 +108,7 @@ function standingOf(scene: Scene, asker: Asker): StandingFacts {
   };
 }
 
-function agentFacts({ state, nowMs }: Scene, { agent, free }: AgentScene): own.WhyAgent {
+function agentFacts({ state, nowMs }: Scene, { agent, free }: AgentScene): rimrock.WhyAgent {
   const start = unavailabilityOf(state, agent)?.start;
   const startMs = start === undefined ? undefined : Number(start.nanoseconds / 1_000_000n);
   return {

@@ -9,7 +9,7 @@ import {
 import type { RimrockFacts } from "../../worker/core/operator/rimrock/reads.ts";
 import { questions } from "../../worker/core/questions.ts";
 import { whatIfInWords, whyInWords } from "../../worker/http/why-sentences.ts";
-import type * as own from "../../worker/protocol/rimrock/operator.ts";
+import type * as rimrock from "../../worker/protocol/rimrock/operator.ts";
 import { decodeJson, describeDecodeError } from "../../worker/protocol/wire/json.ts";
 import type { Words } from "./commands.ts";
 import type { World } from "./world.ts";
@@ -19,7 +19,7 @@ import type { World } from "./world.ts";
  * agents it is true of; `--help` with what would have to change.
  */
 export function why(world: World, { args, options }: Words): string[] {
-  const question: own.Why = Object.fromEntries(
+  const question: rimrock.Why = Object.fromEntries(
     args.map((arg) => {
       const [name = "", value = ""] = split(arg);
       if (name === "framework") return [name, world.frameworkId(value)];
@@ -83,7 +83,7 @@ function idOf(world: World, name: string): string {
   return framework === name ? world.idOf(name) : framework;
 }
 
-function holdingsText({ used, offered, share, unmet }: own.WhatIfHoldings): string {
+function holdingsText({ used, offered, share, unmet }: rimrock.WhatIfHoldings): string {
   const text = (amounts: Readonly<Record<string, number>> = {}): string =>
     Object.entries(amounts)
       .map(([kind, amount]) => `${kind}=${amount}`)
@@ -93,7 +93,7 @@ function holdingsText({ used, offered, share, unmet }: own.WhatIfHoldings): stri
   return `used ${text(used)}, offered ${text(offered)}, ${percent} %${lacks}`;
 }
 
-function ask(world: World, call: own.Call): RimrockFacts | string {
+function ask(world: World, call: rimrock.Call): RimrockFacts | string {
   const served = questions[call.type];
   if (served === undefined) return "not served";
   const { state, nowMs } = world.host;
@@ -107,7 +107,7 @@ function ask(world: World, call: own.Call): RimrockFacts | string {
   }
 }
 
-function standingLines(standing: own.WhyStanding): string[] {
+function standingLines(standing: rimrock.WhyStanding): string[] {
   const { client, last_offer_seconds: last, outstanding_offers: offers, problem } = standing;
   const lastText = last === undefined ? "no offer in this life" : `last offer ${last} s ago`;
   const share = Math.round(standing.share * 1_000) / 1_000;
@@ -115,7 +115,7 @@ function standingLines(standing: own.WhyStanding): string[] {
   return problem === undefined ? [line] : [line, `  ${problem.reason} ${problem.text}`];
 }
 
-function clientText({ framework_id, role }: own.ClientName): string {
+function clientText({ framework_id, role }: rimrock.ClientName): string {
   return `${framework_id === "" ? "anybody" : framework_id}/${role}`;
 }
 
