@@ -1,4 +1,4 @@
-/** Keeps the `errors` column of the call tables true: every refusal in a test must be in its row. */
+/** Checks the `errors` column of the call tables: a call's row must list each refusal. */
 import { expect } from "vitest";
 import type { EndpointEntry } from "../../worker/api/call.ts";
 import { masterCalls, rimrockCalls, schedulerCalls } from "../../worker/api/master-calls.ts";

@@ -171,7 +171,11 @@ const asks: { readonly [P in Walked]: readonly Ask[] } = {
     })),
   ],
   "/agent-link/v1/relay/:relay/poll": [
-    send("POST", "/agent-link/v1/relay/relay-1/poll", () => ({ ...stranger(), poll_number: 1 })),
+    send("POST", "/agent-link/v1/relay/relay-1/poll", () => ({
+      ...stranger(),
+      poll_number: 1,
+      acknowledged_command: 0,
+    })),
   ],
   "/agent-link/v1/relay/:relay/report": [
     send("POST", "/agent-link/v1/relay/relay-1/report", () => ({
@@ -302,13 +306,13 @@ async function expectNothing(ask: Ask, permission: Permission): Promise<void> {
   else expect(status).not.toBe(403);
 }
 
-/** The whole body, or the first records of a stream. */
+/** The whole body, or the first event of a stream. */
 async function firstText(answer: Response): Promise<string> {
   if (answer.headers.get("Cache-Control") !== "no-transform") return await answer.text();
-  const reader = answer.body?.pipeThrough(new TextDecoderStream()).getReader();
-  const text = (await reader?.read())?.value ?? "";
-  await reader?.cancel();
-  return text;
+  const stream = new TestFramework(answer);
+  const event = await stream.nextEvent();
+  await stream.close();
+  return JSON.stringify(event);
 }
 
 beforeAll(async () => {
@@ -447,7 +451,7 @@ describe("with everything denied", () => {
     const subscribe = { framework_info: { user: "u", name: "other" } };
     const ask = () => post("/api/v1/scheduler", { type: "SUBSCRIBE", subscribe });
     const [, text] = await authorized(ask, schedulerCalls.SUBSCRIBE.permission);
-    expect(text).toMatch(/^\d+\n\{"type":"ERROR"/);
+    expect(text).toMatch(/^\{"type":"ERROR"/);
   });
 
   test.each(Object.entries(schedulerCalls).filter(([, { kind }]) => kind === "CHANGE"))(
