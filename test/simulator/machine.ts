@@ -54,6 +54,7 @@ export class Machine {
   readonly #name: string;
   readonly #containers = new Map<ContainerId, Container>();
   readonly #fetching = new Set<ContainerId>();
+  readonly #removals: Input[] = [];
   /** Rows as JSON, by table and key. */
   readonly #disk = new Map<string, Map<string, string>>(
     tableNames.map((name) => [name, new Map()]),
@@ -83,6 +84,7 @@ export class Machine {
   detach(): void {
     this.#agent = undefined;
     this.#fetching.clear();
+    this.#removals.length = 0;
     for (const { program } of this.#containers.values()) program?.connect(undefined);
   }
 
@@ -144,9 +146,8 @@ export class Machine {
       }
       case "REMOVE_VOLUME":
         this.volumes.delete(effect.volume.persistenceId);
-        return this.#later(({ submit }) =>
-          submit({ type: "VOLUME_REMOVED", volume: effect.volume }),
-        );
+        this.#removals.push({ type: "VOLUME_REMOVED", volume: effect.volume });
+        return this.#later(() => this.#reportRemovals());
       case "CHECK": {
         const { containerId, kind } = effect;
         const result = { kind: "EXIT_CODE", code: this.#world.dice("check").below(2) } as const;
@@ -224,11 +225,17 @@ export class Machine {
         : this.#startExecutor(containerId);
       this.#containers.set(containerId, container);
       this.#later(() => {
+        // The real shell removes a volume synchronously, so no later start is reported first.
+        this.#reportRemovals();
         submit({ type: "CONTAINER_STARTED", containerId, pid: PID });
         container.isWatched = true;
         this.#reportEnd(containerId, container);
       });
     });
+  }
+
+  #reportRemovals(): void {
+    for (const input of this.#removals.splice(0)) this.#agent?.submit(input);
   }
 
   #fails(containerId: ContainerId, run: string | undefined): boolean {

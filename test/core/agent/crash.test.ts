@@ -78,7 +78,9 @@ test("despite crashes and losses, every run ends once, is reported in order, and
 test("despite crashes and broken streams, acknowledged updates of custom executors are reported", async () => {
   const ends: (string | undefined)[] = [];
   let crashes = 0;
-  for (const seed of seeds(20)) {
+  // The fixed seeds reach every kind of end below, which a few new seeds may miss by chance.
+  const fixed = Array.from({ length: 20 }, (_, index) => index + 1);
+  for (const seed of new Set([...fixed, ...seeds(20)])) {
     const master = await run(seed, {
       capability: "PARTITION_AWARE",
       faults: { requestLost: 0.03, answerLost: 0.03, executorDied: 0.02, executorCutOff: 0.1 },

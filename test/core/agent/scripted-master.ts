@@ -165,9 +165,11 @@ export class ScriptedMaster implements ControlPlane {
   }
 
   #answerPoll(poll: link.PollRequest, { respond }: Answering<LinkAnswer<"poll">>): void {
+    // Some answers repeat commands that the agent has acknowledged.
+    const from = Math.max(Number(poll.acknowledged_command) - this.#below(3), 0);
     // As from the real master, a total includes the operations that are still on their way.
     const resources = [...this.#volumes.keys()].map((id) => volume(id));
-    const numbered = this.#commands.slice(Number(poll.acknowledged_command)).map((command) => ({
+    const numbered = this.#commands.slice(from).map((command) => ({
       ...command,
       apply_operation: command.apply_operation && { ...command.apply_operation, resources },
     }));
