@@ -1,6 +1,6 @@
 /**
- * The agent's options → one typed configuration. Every mistake is reported at once, each with what
- * to do. Does not touch the network, and of the disk only the files that options name.
+ * Turns the agent's options into a typed configuration, and reports all mistakes together. Uses no
+ * network, and reads only the files that options name.
  */
 import { homedir, hostname } from "node:os";
 import { isAbsolute, join } from "node:path";
@@ -26,7 +26,7 @@ export type CommandLine =
   | { readonly type: "RUN"; readonly config: Config }
   /** `mistakes`: what is wrong with the options; `config` holds the defaults in their place. */
   | { readonly type: "CHECK"; readonly config: Config; readonly mistakes: readonly string[] }
-  /** `workDirectory`: of the agent that is to end. */
+  /** `workDirectory` identifies the agent to stop. */
   | { readonly type: "SHUT_DOWN"; readonly workDirectory: string }
   | { readonly type: "HELP" }
   | { readonly type: "VERSION" };
@@ -129,7 +129,7 @@ function readMaster(given: GivenOptions): URL | undefined {
 function readListen(given: GivenOptions): string | undefined {
   const address = given.value("listen");
   if (!given.has("insecure-local") || address.startsWith("127.")) return address;
-  const problem = "lets other machines in and --insecure-local asks nobody for a token";
+  const problem = "lets other machines in and --insecure-local requires no token";
   return given.refuse("listen", `${address} ${problem}; leave one out`);
 }
 
@@ -156,7 +156,7 @@ function defaultWorkDirectory(env: Readonly<Record<string, string | undefined>>)
   return join(base, "rimrock-agent");
 }
 
-/** Beside a master on this machine everything is local. */
+/** With a local master, advertise the loopback address. */
 function defaultIp(master: URL): string {
   const local = ["localhost", "127.0.0.1", "[::1]"].includes(master.hostname);
   return local ? "127.0.0.1" : outwardAddress();

@@ -19,9 +19,9 @@ import { allTasks, longName } from "./task-place.ts";
 
 const agentList = defineCommand({
   name: "agent list",
-  summary: "List the agents, what they have and how much of it is used",
-  description: `Agents that are away are listed, too, with how long they have been: their tasks may still run, and
-are known again when they come back.`,
+  summary: "List the agents with their resources and usage",
+  description: `Also lists agents that are away, and for how long. Their tasks may still be running, and
+reappear when the agents return.`,
   examples: ["rimrock agent list", "rimrock agent list --json"],
   run: async (_values, context) => {
     const { url } = context.master;
@@ -35,7 +35,7 @@ are known again when they come back.`,
         "CPUS (USED)": (agent) => usage(agent, "cpus"),
         "MEM MB (USED)": (agent) => usage(agent, "mem"),
         ATTRIBUTES: attributesText,
-        // Only when there is something to say: else the columns are those of healthy agents.
+        // Add this column only if an agent has a problem.
         ...(agents.some(({ since }) => since !== undefined) && { SINCE: sinceText }),
       },
       empty: `no agent has joined ${url}: start one with: rimrock-agent --master ${url}`,
@@ -67,8 +67,8 @@ function usage({ resources, allocated }: PlainAgent, name: string): string {
 
 const agentShow = defineCommand({
   name: "agent show",
-  summary: "Show one agent: how it is, what it has, and what runs on it",
-  description: `AGENT is an id, how it ends (S1) or begins, or a host name.`,
+  summary: "Show one agent: its state, resources and tasks",
+  description: `AGENT is an id, its last part (S1), an id prefix, or a host name.`,
   operands: { kind: "words", placeholder: "AGENT" },
   examples: ["rimrock agent show S1", "rimrock agent show node-7.example --json"],
   run: async (_values, context) => {
@@ -120,7 +120,7 @@ function nextOf({ id, state, service }: KnownAgent): readonly Next[] {
     return [[`agent gone ${name}`, "if it never comes back: its tasks count as lost"]];
   }
   if (state === "LEFT") return [["task list", "what may still run there"]];
-  const drain: Next = [`agent drain ${name}`, "end its tasks, and offer nothing more of it"];
+  const drain: Next = [`agent drain ${name}`, "kill its tasks and stop offering it"];
   const reactivate: Next = [`agent reactivate ${name}`, "offer it again"];
   const why: Next = [`why agent ${name}`, "who is offered it, and who is not"];
   return service === "ACTIVE" ? [why, drain] : [why, reactivate];
@@ -128,7 +128,7 @@ function nextOf({ id, state, service }: KnownAgent): readonly Next[] {
 
 const agentDeactivate = defineCommand({
   name: "agent deactivate",
-  summary: "Offer nothing more of agents; their tasks stay",
+  summary: "Stop offering agents; their tasks keep running",
   operands: { kind: "words", placeholder: "AGENT..." },
   examples: ["rimrock agent deactivate S1"],
   run: (_values, context) =>
@@ -142,17 +142,17 @@ const agentDeactivate = defineCommand({
 
 const agentDrain = defineCommand({
   name: "agent drain",
-  summary: "Kill the tasks of agents and offer nothing more of them",
+  summary: "Stop offering agents and kill their tasks",
   description: `An agent is DRAINED when its last task has ended and its framework knows: see
 "rimrock agent list". Then it can be maintained, and "rimrock agent reactivate" brings it back.`,
   flags: {
     "max-grace": {
       kind: "duration",
       placeholder: "TIME",
-      help: "what a task gets to end by itself at most, such as 30s; else what it asked for",
+      help: "upper limit on each task's grace period, such as 30s",
       minimum: 0,
     },
-    "mark-gone": { kind: "switch", help: "the agent is never to come back once it is drained" },
+    "mark-gone": { kind: "switch", help: "mark the agent as gone once it is drained" },
     ...yesFlag,
   },
   operands: { kind: "words", placeholder: "AGENT..." },
@@ -187,7 +187,7 @@ function durationMessage(ms: number): { seconds: bigint; nanos: number } {
 
 const agentReactivate = defineCommand({
   name: "agent reactivate",
-  summary: "Offer agents again that were deactivated or drained",
+  summary: "Resume offering deactivated or drained agents",
   operands: { kind: "words", placeholder: "AGENT..." },
   examples: ["rimrock agent reactivate S1"],
   run: (_values, context) =>
@@ -202,7 +202,7 @@ const agentReactivate = defineCommand({
 const agentGone = defineCommand({
   name: "agent gone",
   summary: "Declare that agents will never come back; this cannot be undone",
-  description: `Their tasks count as gone. An agent that is there is told to end; one that comes back later
+  description: `Their tasks count as gone. A connected agent shuts down, and an agent that returns later
 is refused.`,
   flags: yesFlag,
   operands: { kind: "words", placeholder: "AGENT..." },

@@ -1,13 +1,12 @@
 /**
- * What the hands of somebody write who knows docker, kubectl or nomad, as the commands here have
- * it: "ps", "agents", "get tasks", "describe task web", "list agents". Pure.
+ * Maps docker, kubectl and nomad habits ("ps", "get tasks", "describe task web") to our commands.
  *
- * Only what is no command is looked at, and it becomes a command or stays as it is. Nothing that
- * cannot be undone goes by another name than its own, but for the order of its words.
+ * Real command names are never rewritten. Irreversible commands have no aliases, except that their
+ * words may come in either order.
  */
 import { commandStart } from "./parse.ts";
 
-/** Nouns as others call them, and several of them. */
+/** Plurals, and other tools' names for our nouns. */
 const NOUNS: Readonly<Record<string, string>> = {
   agents: "agent",
   slave: "agent",
@@ -30,14 +29,14 @@ const VERBS: Readonly<Record<string, readonly string[]>> = {
   ls: ["list"],
   ps: ["list"],
   get: ["list", "show"],
-  // Of one thing, or of all.
+  // Applies to one item or to all.
   status: ["list", "show"],
   describe: ["show"],
   inspect: ["show"],
   info: ["show"],
 };
 
-/** Commands of one word that others have, and some of ours without their noun. */
+/** Other tools' one-word commands, and some of ours without their noun. */
 const WHOLE: Readonly<Record<string, string>> = {
   ps: "task list",
   ls: "task list",
@@ -48,7 +47,7 @@ const WHOLE: Readonly<Record<string, string>> = {
   policy: "policy show",
 };
 
-/** The command line with the name of a command in front, where its first words mean one. */
+/** Replaces a leading alias with the command's name. */
 export function expandAliases(
   line: readonly string[],
   names: readonly string[],
@@ -69,7 +68,7 @@ function expandWords(
 ): readonly string[] | undefined {
   const [first = "", second = "", ...rest] = words;
   const isKnown = (name: string): boolean => names.includes(name);
-  // "task list web" asks for one of them.
+  // "task list web" means "task show web".
   if (second === "list" && rest.length > 0 && isKnown(`${noun(first)} show`)) {
     return [noun(first), "show", ...rest];
   }
@@ -80,10 +79,10 @@ function expandWords(
   ] as const;
   for (const [thing, verb] of second === "" ? [] : orders) {
     const meant = lookUp(VERBS, verb) ?? [verb];
-    // One that is named is shown, all others are listed.
+    // With a name it means "show", without one "list".
     for (const name of rest.length > 0 ? meant.toReversed() : meant) {
       if (isKnown(`${thing} ${name}`)) return [thing, name, ...rest];
-      // "task logs web" is a command of one word here.
+      // "task logs web" means "logs web".
       if (thing === "task" && isKnown(name)) return [name, ...rest];
     }
   }
@@ -98,7 +97,7 @@ function expandWords(
   return whole === undefined ? undefined : [...whole.split(" "), ...words.slice(1)];
 }
 
-/** What others call the end of a thing, which here has a name for each. */
+/** Other tools' verbs for removal. We have a different verb for each noun. */
 const REMOVE_VERBS = ["delete", "rm", "remove", "stop", "cancel", "terminate", "destroy", "purge"];
 
 const REMOVE_COMMANDS: Readonly<Record<string, string>> = {
@@ -108,10 +107,7 @@ const REMOVE_COMMANDS: Readonly<Record<string, string>> = {
   quota: "quota remove",
 };
 
-/**
- * The command that ends what the words would end, or the only one with this verb: it is named, and
- * not carried out.
- */
+/** The command that the user probably meant. It is only suggested, never run. */
 export function suggestCommand(
   words: readonly string[],
   names: readonly string[],

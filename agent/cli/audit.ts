@@ -4,7 +4,7 @@ import { printJson, printListing } from "./print.ts";
 
 export const audit = defineCommand({
   name: "audit",
-  summary: "List what operators have changed: when, who, and what was so before and after",
+  summary: "List operators' changes, with time, author, and old and new values",
   description: `The newest first. A cluster remembers the last thousand calls that changed something: quotas,
 weights, priorities, the policy, reservations and volumes, maintenance, agents that are drained or
 gone, tasks that are killed, frameworks that are torn down.`,
@@ -50,7 +50,7 @@ function plainEntry(entry: rimrock.AuditEntry) {
   };
 }
 
-/** One for each change; what is the same as on the line above is left out. */
+/** One line per change, without the cells that repeat the line above. */
 function lines({
   time,
   principal,

@@ -1,7 +1,4 @@
-/**
- * What the commands share that change the cluster: they take names, ask before what cannot be
- * undone, and say what they did.
- */
+/** Shared by the commands that change the cluster: resolve names, confirm, and report. */
 import type * as master from "../../worker/protocol/v1/master.ts";
 import type { Operator } from "../../worker/sdk/operator.ts";
 import type { CommandContext, Flags } from "./command.ts";
@@ -23,8 +20,8 @@ interface NamedChange {
 }
 
 /**
- * One call for each word of the line, in order, when all of them name somebody. What is refused
- * ends the command; what was done before it stays done, and was said.
+ * Resolves all operands, then makes one call for each, in order. A refusal ends the command;
+ * earlier changes stay and have been reported.
  */
 export async function changeEach(context: CommandContext, change: NamedChange): Promise<number> {
   const { noun, call, idOf, question, yes, done } = change;
@@ -46,18 +43,15 @@ export function printDone(context: CommandContext, sentence: string, value: unkn
   return 0;
 }
 
-/** Of every command that asks. */
+/** For every command that asks for confirmation. */
 export const yesFlag = {
   yes: { kind: "switch", short: "y", help: "do it without asking" },
 } as const satisfies Flags;
 
-/**
- * Only somebody at a terminal is asked; a program that runs this is taken to mean it. Says so when
- * nothing is to be done.
- */
+/** Asks for confirmation at a terminal, and ends the command on a no. Scripts are not asked. */
 export async function confirmOrFail(context: CommandContext, question: string): Promise<void> {
   const { terminal, keyboard } = context;
-  // Without a window the output goes to a program: a script that is started by hand.
+  // Without a window, a script is reading the output, even if a user started it.
   if (!keyboard.isTerminal || keyboard.size() === undefined) return;
   terminal.err(`${printable(question)} [y/N] `);
   const answer = await firstLine(keyboard.bytes());

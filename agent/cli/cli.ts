@@ -1,6 +1,6 @@
 /**
- * From a command line to an exit code: parse, help or run. Everything of the process comes in as
- * `host`. What goes wrong is one line: what happened, where, and what to do next.
+ * Turns a command line into an exit code. All access to the process goes through `host`. An error
+ * is one line: what happened, where, and what to do next.
  */
 
 import { version } from "../../package.json";
@@ -62,7 +62,7 @@ export async function runCli(
       return error.exitCode;
     }
     terminal.err(`${errorLine(error)}\n`);
-    // A bug of ours, unlike a failure that somebody wrote a sentence for, is told with its place.
+    // Print a stack trace for bugs, but not for expected failures.
     const isBug =
       error instanceof TypeError || (error instanceof Error && error.name === "AssertionError");
     if (isBug) terminal.err(`${error.stack}\n`);
@@ -70,11 +70,11 @@ export async function runCli(
   }
 }
 
-/** What helps, per code; the error's own message says what happened and where. */
+/** The next step for each code. The error's message says what happened and where. */
 const HINTS: { readonly [C in SchedulerErrorCode]: string } = {
   INVALID_CALL: "",
-  UNAUTHENTICATED: "this cluster wants credentials",
-  FORBIDDEN: "ask the cluster's operator for the right",
+  UNAUTHENTICATED: "this cluster requires credentials",
+  FORBIDDEN: "ask the cluster's operator for permission",
   NOT_SUBSCRIBED: "",
   FRAMEWORK_UNKNOWN: "it may have been torn down; start again",
   REFUSED: "",
@@ -83,16 +83,13 @@ const HINTS: { readonly [C in SchedulerErrorCode]: string } = {
   NOT_FOUND: "is it a Mesos v1 master? check --master",
   UNSUPPORTED: "is it a Mesos v1 master of a version that serves this? check --master",
   UNAVAILABLE: "is it running? start one with: rimrock start",
-  HEARTBEAT_LOST: "is the master, or a proxy before it, hanging?",
-  STREAM_ENDED: "does a proxy before the master cut long answers?",
+  HEARTBEAT_LOST: "is the master, or a proxy in front of it, hanging?",
+  STREAM_ENDED: "does a proxy in front of the master cut off long responses?",
   PROTOCOL: "is it a Mesos v1 master? check --master",
   ABORTED: "",
 };
 
-/**
- * What a master advises to whoever writes calls, as whoever types commands would do it: its own
- * sentences serve both.
- */
+/** Translates the API calls named in the master's advice into commands. */
 const COMMANDS: readonly (readonly [advice: RegExp, command: string])[] = [
   [/'(rimrock [a-z ]+)' \([A-Z_]+\)/g, "$1"],
   [/\bset 'force'/g, "give --force"],
@@ -104,7 +101,7 @@ const COMMANDS: readonly (readonly [advice: RegExp, command: string])[] = [
   [/\bSTOP_MAINTENANCE\b/g, "rimrock maintenance stop"],
 ];
 
-/** Without the line's end. */
+/** Has no trailing newline. */
 export function errorLine(error: unknown): string {
   const message = (error instanceof Error ? error.message : String(error)).trim();
   const oneLine = message.replaceAll(/\s*\n\s*/g, " ");
@@ -115,10 +112,7 @@ export function errorLine(error: unknown): string {
   return hint === "" ? `rimrock: ${oneLine}` : `rimrock: ${oneLine}: ${hint}`;
 }
 
-/**
- * The sentence with which a master refuses a call: it says itself what helps. What answers 404
- * without one may be no master at all.
- */
+/** The master's own message, if it sent one. A bare 404 may come from any server. */
 function refusalIn({ status }: SchedulerError, line: string): string | undefined {
   const [, sentence = ""] = /^\S+ answered 4\d\d: (.+)$/.exec(line) ?? [];
   const isNothing = sentence === "" || sentence.startsWith("There is nothing at ");
@@ -126,12 +120,12 @@ function refusalIn({ status }: SchedulerError, line: string): string | undefined
   return COMMANDS.reduce((text, [advice, command]) => text.replace(advice, command), sentence);
 }
 
-/** As masters write them; what other servers say is a page, or a few words. */
+/** Masters answer with a sentence; other servers send a page or a few words. */
 function isSentence(text: string): boolean {
   return /^['A-Z][^<]*[.?]$/.test(text);
 }
 
-/** What answers in a sentence is there, and says itself what helps. */
+/** A master that answers with a sentence is running and gives its own advice. */
 function hintFor({ code, status, message }: SchedulerError): string {
   const isOurs = /\/(kill-task|policy|priorities|audit|why|what-if)\b\S* answered (404|501)/.test(
     message,

@@ -1,10 +1,9 @@
 /**
- * What a command of `rimrock` is: data, from which routing, parsing and help are made, and one
- * function.
+ * A `rimrock` command: one function, plus the data that drives routing, parsing and help.
  *
- * A command file exports one value made by `defineCommand`; `index.ts` lists them. A command writes
- * through its context only, so that a test can run it without a process, and it answers with an
- * exit code: 0 done, 1 failed (one line on stderr says what to do), 2 wrong usage.
+ * `defineCommand` makes a command, and `index.ts` lists them all. A command writes through its
+ * context only, so that a test can run it without a process, and it returns an exit code: 0 done, 1
+ * failed (one line on stderr says what to do), 2 wrong usage.
  */
 import type { Operator } from "../../worker/sdk/operator.ts";
 import type { Transport } from "../../worker/sdk/transport.ts";
@@ -57,17 +56,17 @@ export type FlagValue = boolean | string | number | readonly string[] | undefine
 /** What may follow the flags. */
 export type Operands =
   | { readonly kind: "none" }
-  /** One word or more, given as they are to a program; after `--` nothing is taken as a flag. */
+  /** One or more words, passed unchanged to a program. Flags end at `--`. */
   | { readonly kind: "argv"; readonly placeholder: string }
   /** One word, then `--` and what to run on it. */
   | { readonly kind: "targetArgv"; readonly placeholder: string }
   /** Any number of plain words, such as the name of another command. */
   | { readonly kind: "words"; readonly placeholder: string };
 
-/** The words of a command line after the flags, and whether a `--` stood before them. */
+/** The words after the flags, and whether `--` preceded them. */
 export interface OperandValues {
   readonly words: readonly string[];
-  /** What stood after the `--` beside a target; else nothing. */
+  /** The words after `--`, for commands that also take a target. */
   readonly argv?: readonly string[];
   readonly afterDashes: boolean;
 }
@@ -81,17 +80,17 @@ export interface Terminal {
   err(text: string | Uint8Array): void;
 }
 
-/** What somebody types, or a program writes, into a command; and the window it is typed in. */
+/** A command's standard input and terminal window. */
 export interface Keyboard {
   /** False: it is a file or a pipe. */
   readonly isTerminal: boolean;
-  /** Undefined: what is written goes to no window. */
+  /** Undefined if the output is not a terminal. */
   size(): WindowSize | undefined;
-  /** Returns what takes it back. */
+  /** Returns a function that removes the listener. */
   onResize(listener: () => void): () => void;
-  /** To its end. Called once. */
+  /** Reads to the end of the input. Call it only once. */
   bytes(): AsyncIterable<Uint8Array>;
-  /** From now on every key arrives at once and as it is, Ctrl-C too; returns what takes it back. */
+  /** Enters raw mode, where even Ctrl-C is input. Returns a function that leaves it. */
   raw(): () => void;
 }
 
@@ -103,20 +102,20 @@ export interface WindowSize {
 export interface CommandContext {
   readonly terminal: Terminal;
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** The cluster to talk to; `source` tells a user's choice from the default. */
+  /** The cluster to talk to, and where its URL came from. */
   readonly master: { readonly url: string; readonly source: "flag" | "environment" | "default" };
   readonly json: boolean;
   readonly operands: OperandValues;
   readonly transport: Transport;
   readonly operator: Operator;
   readonly keyboard: Keyboard;
-  /** Every command there is, for those that speak about the others. */
+  /** All commands, for the help. */
   readonly commands: readonly Command[];
-  /** Calls `listener` at each Ctrl-C (or SIGTERM) instead of ending; returns what takes it back. */
+  /** Calls `listener` on Ctrl-C or SIGTERM instead of exiting. Returns its remover. */
   onInterrupt(listener: () => void): () => void;
   /**
-   * Calls `listener` when nobody reads the output any more, as behind `| head`, instead of ending
-   * there and then: for commands that would leave something running.
+   * Calls `listener` instead of exiting when the output's reader closes the pipe (`| head`), so
+   * that the command can stop what it started.
    */
   onReaderGone(listener: () => void): void;
 }
@@ -126,16 +125,16 @@ export interface CommandDefinition<F extends Flags> {
   readonly name: string;
   /** One line of the list of commands, without a full stop. */
   readonly summary: string;
-  /** More of the command's own help; plain paragraphs of at most 90 columns. */
+  /** The body of the help: plain paragraphs of at most 90 columns. */
   readonly description?: string;
   readonly flags?: F;
   readonly operands?: Operands;
   readonly examples: readonly string[];
-  /** Answers with the exit code. What it throws is shown as one line and gives 1. */
+  /** Returns the exit code. A thrown error is printed as one line and exits with 1. */
   run(values: FlagValues<F>, context: CommandContext): Promise<number>;
 }
 
-/** A command whose flags' types are behind it: what the table holds. */
+/** A command with its flag types erased, as the table stores it. */
 export interface Command extends Omit<CommandDefinition<Flags>, "run"> {
   readonly flags: Flags;
   readonly operands: Operands;
@@ -147,7 +146,7 @@ export function defineCommand<const F extends Flags>(definition: CommandDefiniti
     flags: {},
     operands: { kind: "none" },
     ...definition,
-    // The parser builds `values` from this very `flags` table, so that they have the types it says.
+    // The parser builds `values` from this same `flags` table, so the types match.
     run: (values, context) => definition.run(values as FlagValues<F>, context),
   };
 }

@@ -1,7 +1,4 @@
-/**
- * `rimrock demo`: a cluster of its own, 20 tasks on it, and a table of how they ended; checked, not
- * just shown.
- */
+/** `rimrock demo`: runs 20 tasks on a temporary cluster, then shows and checks the results. */
 
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -21,7 +18,7 @@ import { textSink } from "./task-place.ts";
 
 const AGENTS = 2;
 const TASKS = 20;
-/** The whole demo takes a few seconds; one that is not done by then never will be. */
+/** The demo takes a few seconds, so after this long it is stuck. */
 const LIMIT_MS = 60_000;
 const POLL_MS = { initial: 50, max: 500 };
 /** How long to wait for an agent that stops answering after its task has ended. */
@@ -46,10 +43,10 @@ interface DemoEnd {
 
 export const demo = defineCommand({
   name: "demo",
-  summary: `See it work: a cluster of its own and ${TASKS} tasks on it`,
+  summary: `Run ${TASKS} example tasks on a temporary cluster`,
   description: `Starts a cluster in a temporary folder, launches ${TASKS} tasks spread over its agents (one
 fails, one is killed, one prints for a while), shows how each ended, and removes everything.
-With --master it uses a cluster that is there already.`,
+With --master it uses an existing cluster.`,
   examples: ["rimrock demo", "rimrock demo --master http://127.0.0.1:5050 --json"],
   run: async (_values, context) => {
     const abort = new AbortController();
@@ -62,7 +59,7 @@ With --master it uses a cluster that is there already.`,
       }
       return await withCluster(context, (url) => onCluster(url, context, abort.signal));
     } catch (error) {
-      // What was on its way when the user left has nobody to tell.
+      // Ignore errors of calls that were in flight when the user interrupted.
       if (abort.signal.reason === "INTERRUPTED") return EXIT_INTERRUPTED;
       throw error;
     } finally {
@@ -185,7 +182,7 @@ function stopped({ reason }: AbortSignal): number {
   fail(`the ${TASKS} tasks had not all ended after ${LIMIT_MS / 1_000} s`);
 }
 
-/** What each task must come to; one sentence for each that did not. */
+/** One sentence for each task that did not end as expected. */
 function problemsOf(ends: readonly DemoEnd[], agentCount: number): readonly string[] {
   const problems: string[] = [];
   for (const { task, status, output } of ends) {
@@ -236,13 +233,13 @@ function exitCode(message: string | undefined): number | null {
   return commandExitCode(message ?? "") ?? null;
 }
 
-/** The last line, from its end. */
+/** The end of the last line. */
 function tail(output: string): string {
   const last = output.trimEnd().split("\n").at(-1) ?? "";
   return last.length > TAIL_LENGTH ? `…${last.slice(-TAIL_LENGTH)}` : last;
 }
 
-/** Progress: for people only. */
+/** Prints progress, except with `--json`. */
 function say({ terminal, json }: CommandContext, line: string): void {
   if (!json) terminal.out(`${line}\n`);
 }

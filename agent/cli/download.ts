@@ -1,7 +1,6 @@
 /**
- * The folder on this machine that files are fetched into. What the other side calls its files is
- * not to be trusted: nothing is written outside of it, nor through a link that lies in it. A name
- * that is no UTF-8 there is the same bytes here.
+ * Downloads files into a local folder. Remote names are untrusted: nothing is written outside the
+ * folder or through a link inside it. Names that are not UTF-8 keep their bytes.
  */
 import * as fs from "node:fs";
 import { join } from "node:path";
@@ -16,10 +15,10 @@ function onDisk(path: string): Buffer {
   return Buffer.from(fileNameBytes(path));
 }
 
-/** What a file is called until all of it is there. */
+/** Marks an incomplete download. */
 export const PART_SUFFIX = ".rimrock-part";
 
-/** What is there under this name, the link itself where it is one; undefined: nothing. */
+/** Does not follow links. Undefined if the path does not exist. */
 function localStat(path: string): fs.Stats | undefined {
   return fs.lstatSync(onDisk(path), { throwIfNoEntry: false });
 }
@@ -32,43 +31,43 @@ export function pathIn(folder: string, name: string): Result<string, string> {
   return ok(join(folder, name));
 }
 
-/** Makes the folder unless it is there. */
+/** Creates the folder unless it exists. */
 export function makeFolder(path: string): Result<void, string> {
   const facts = localStat(path);
   if (facts === undefined) fs.mkdirSync(onDisk(path), { recursive: true });
   else if (facts.isSymbolicLink())
     return err(`${path} is a link, which is not followed; remove it`);
-  else if (!facts.isDirectory()) return err(`${path} is there and is no folder; move it away`);
+  else if (!facts.isDirectory()) return err(`${path} exists and is not a folder; move it away`);
   return ok(undefined);
 }
 
-/** Opens a file that is being fetched, for reading what is there and writing on. */
+/** Opens a partial download for reading and appending. */
 function openPart(path: string): Result<number, string> {
   const { O_CREAT, O_NOFOLLOW, O_RDWR } = fs.constants;
   const facts = localStat(path);
-  if (facts !== undefined && !facts.isFile()) return err(`${path} is no file; move it away`);
+  if (facts !== undefined && !facts.isFile()) return err(`${path} is not a file; move it away`);
   return ok(fs.openSync(onDisk(path), O_RDWR | O_CREAT | O_NOFOLLOW, 0o600));
 }
 
-/** How much of what is here already is compared with what is there. */
+/** How much of a partial download is compared with the remote file. */
 const COMPARED_BYTES = 64 * 1024;
 
-/** One file from an agent to this machine, going on where it was broken off. */
+/** One resumable download from an agent. */
 interface Fetch {
   readonly agentId: string;
   readonly file: mesos.FileInfo;
   readonly to: string;
-  /** Replace one that is here and differs. */
+  /** Replace a local file that differs. */
   readonly force: boolean;
 }
 
 interface Fetched {
-  /** That came over now. */
+  /** Transferred by this call. */
   readonly bytes: number;
   readonly wasHere: boolean;
 }
 
-/** The error is a sentence. `onProgress`: bytes here, of so many. */
+/** The error is a sentence. `onProgress` gets the bytes so far and the total. */
 export async function fetchFile(
   operator: Operator,
   { agentId, file, to, force }: Fetch,
@@ -100,10 +99,10 @@ export async function fetchFile(
       bytes += data.length;
       onProgress(at, size);
     }
-    // Never more than others may do here anyway, and no set-user-id.
+    // Grant no more than a local file would get, and drop set-user-id.
     fs.fchmodSync(descriptor, (file.mode ?? 0o600) & 0o777 & ~process.umask());
   } catch (error) {
-    // Nothing came: there is nothing to go on with.
+    // An empty part is of no use for resuming.
     if (fs.fstatSync(descriptor).size === 0) fs.unlinkSync(onDisk(part));
     throw error;
   } finally {
@@ -116,7 +115,7 @@ export async function fetchFile(
   return ok({ bytes, wasHere: false });
 }
 
-/** Where to go on: 0, unless what is here is how the file there begins. */
+/** The offset to resume at; 0 unless the local part matches the remote file. */
 async function resumeAt(
   operator: Operator,
   { agentId, path }: AgentPlace,

@@ -22,17 +22,17 @@ import { containerOf, findTask } from "./task-place.ts";
 export const exec = defineCommand({
   name: "exec",
   summary: "Run a command beside a task, in its sandbox, limits and namespaces",
-  description: `The command's output comes here, and its exit code becomes this one's (128 and the
-signal's number when a signal ended it, 125 when nobody can tell). With -i it reads what is typed
-here; with -t it gets a terminal, which follows the size of this window. It ends with this program,
-and with the task at the latest. TASK is a task's id, its name, or how its id begins.`,
+  description: `Shows the command's output and exits with its exit code (128 + n after
+signal n, 125 if the code is unknown). With -i the command reads this program's standard
+input; with -t it gets a terminal, which follows the size of this window. It ends with this program,
+and with the task at the latest. TASK is a task's id, its name, or an id prefix.`,
   flags: {
-    interactive: { kind: "switch", short: "i", help: "let it read what is typed here" },
+    interactive: { kind: "switch", short: "i", help: "pass standard input to the command" },
     tty: { kind: "switch", short: "t", help: "give it a terminal" },
     env: {
       kind: "texts",
       placeholder: "NAME=VALUE",
-      help: "a variable for it, besides those of the task",
+      help: "environment variable to add to the task's",
     },
     user: { kind: "text", placeholder: "NAME", help: "run it as this account, not the task's" },
   },
@@ -69,7 +69,7 @@ and with the task at the latest. TASK is a task's id, its name, or how its id be
 
 interface Place {
   readonly agentId: string;
-  /** Of the task. */
+  /** The task's container. */
   readonly container: mesos.ContainerID;
 }
 
@@ -89,11 +89,11 @@ function placeOf(task: mesos.Task): Place {
 interface ExecRequest extends Place {
   readonly command: mesos.CommandInfo;
   readonly isInteractive: boolean;
-  /** Of its terminal; undefined: it gets none. */
+  /** The terminal's size; undefined for no terminal. */
   readonly size: WindowSize | undefined;
 }
 
-/** How long the end of the output may take after its command took no more input, ms. */
+/** How long to wait for the output to end once the command refuses input. */
 const OUTPUT_ENDS_MS = 3_000;
 
 class ExecSession {
@@ -101,10 +101,10 @@ class ExecSession {
   readonly #request: ExecRequest;
   readonly #id: mesos.ContainerID;
   readonly #leave = new AbortController();
-  /** What is typed ends with the output. */
+  /** Stops sending input when the output ends. */
   readonly #outputEnded = new AbortController();
   #interrupts = 0;
-  /** Why what is typed does not arrive. */
+  /** Why sending the input failed. */
   #inputError: unknown;
 
   constructor(context: CommandContext, request: ExecRequest) {
@@ -152,7 +152,7 @@ class ExecSession {
     return this.#context.operator.openAgentStream(agentId, call, this.#leave.signal);
   }
 
-  /** Resolves when the output has ended: input that cannot be passed on ends nothing. */
+  /** Resolves when the output ends. A failure to send input does not end the session. */
   async #type(): Promise<void> {
     const { agentId, isInteractive, size } = this.#request;
     const { signal } = this.#outputEnded;
@@ -169,8 +169,8 @@ class ExecSession {
       // A command that has closed its input, or is just ending, takes no more of it.
       const isClosed = SchedulerError.is(error) && (error.status === 404 || error.status === 500);
       if (isClosed) return;
-      // Who closes a connection on which input still comes may cut off his own answer: whether the
-      // command has ended, its output tells.
+      // An agent that closes the connection during an upload may lose its own response, so wait for
+      // the output to show whether the command has ended.
       await pause(OUTPUT_ENDS_MS, signal);
       if (signal.aborted) return;
       this.#inputError = error;
@@ -185,7 +185,7 @@ class ExecSession {
     else terminal.out(data.data);
   }
 
-  /** Ctrl-C where no terminal passes it on: the first goes to the command, the second leaves. */
+  /** Without a terminal, the first Ctrl-C goes to the command and the second exits. */
   #interrupt(): void {
     this.#interrupts++;
     if (this.#interrupts > 1) {
@@ -196,7 +196,7 @@ class ExecSession {
     const kill_container = { container_id: this.#id, signal };
     const call: agent.Call = { type: "KILL_CONTAINER", kill_container };
     this.#context.operator.askAgent(this.#request.agentId, call).catch(() => {
-      // It does not run yet, or not any more.
+      // The command has not started yet, or has already ended.
     });
   }
 
@@ -215,25 +215,23 @@ class ExecSession {
       const signal = ended.exit_status & 127;
       return signal === 0 ? ended.exit_status >> 8 : 128 + signal;
     }
-    const why = ended?.message ?? "nobody knows how";
+    const why = ended?.message ?? "the cause is unknown";
     warn(this.#context, `the command ended without an exit status: ${why}`);
     return EXIT_NO_STATUS;
   }
 }
 
-/** A connection on which nothing goes for long may be cut on its way. */
+/** Proxies may close an idle connection. */
 const HEARTBEAT_MS = 15_000;
 
-/**
- * What somebody types into a command on an agent, as the records of one ATTACH_CONTAINER_INPUT.
- */
+/** Turns the user's input into the records of one ATTACH_CONTAINER_INPUT. */
 interface TypedInputOptions {
   readonly container: mesos.ContainerID;
   /** False: the command reads the end of its input at once. */
   readonly isInteractive: boolean;
-  /** It follows the size of the window. */
+  /** If true, window size changes are sent too. */
   readonly hasTerminal: boolean;
-  /** Aborts when nobody reads any more. */
+  /** Aborts when the records are no longer read. */
   readonly signal: AbortSignal;
 }
 
@@ -273,7 +271,7 @@ const HEARTBEAT: Part = {
 };
 const END_OF_INPUT = dataPart(new Uint8Array());
 
-/** Bytes of one record: a read of a file is larger than what a pipe takes. */
+/** Bytes per record. One read from a file can exceed a pipe's capacity. */
 const PIECE_BYTES = 64 * 1024;
 
 /** `staysOpen`: at a terminal the size of the window still matters after the last key. */
@@ -290,7 +288,7 @@ async function readKeys(
       }
     }
   } catch {
-    // An input that cannot be read (any more) has ended.
+    // Treat a read error as the end of the input.
   }
   parts.put(END_OF_INPUT);
   if (!staysOpen) parts.end();

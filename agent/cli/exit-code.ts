@@ -2,14 +2,11 @@
 import { constants } from "node:os";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 
-/**
- * The task ended without an exit code of its own: lost, refused, never launched. As `docker run`
- * has it.
- */
+/** The task has no exit code (lost, refused, never launched). Same as `docker run`. */
 export const EXIT_NO_STATUS = 125;
-/** `--timeout` was reached. As timeout(1) has it. */
+/** `--timeout` was reached. Same as timeout(1). */
 export const EXIT_TIMEOUT = 124;
-/** Ctrl-C. As shells have it: 128 + SIGINT. */
+/** Ctrl-C: 128 + SIGINT, as in shells. */
 export const EXIT_INTERRUPTED = 130;
 
 /** Signals as Mesos writes them, in the words of strsignal(3) of Linux. */
@@ -46,10 +43,7 @@ function signalNumber(text: string): number | undefined {
   return numbers[WORDS[text] ?? text];
 }
 
-/**
- * The code that the command itself ended with, as a shell would give it; undefined when it is not
- * known.
- */
+/** The command's exit code as a shell would report it; undefined if unknown. */
 export function commandExitCode(message: string): number | undefined {
   const exited = /\bexited with status (\d+)/.exec(message);
   if (exited !== null) return Number(exited[1]);
@@ -59,10 +53,10 @@ export function commandExitCode(message: string): number | undefined {
   return number === undefined ? undefined : 128 + number;
 }
 
-/** Of a task in its terminal state. */
+/** The exit code for a task's terminal status. */
 export function exitCodeOf(status: mesos.TaskStatus): number {
   if (status.state === "TASK_FINISHED") return 0;
   const code = commandExitCode(status.message ?? "");
-  // A task that was killed and ended with 0 on its way out has not done what it was started for.
+  // A killed task has not done its job, even if it exited with 0.
   return code === undefined || code === 0 ? EXIT_NO_STATUS : code;
 }

@@ -15,8 +15,8 @@ import { findTask, sandboxOf } from "./task-place.ts";
 
 const filesLs = defineCommand({
   name: "files ls",
-  summary: "List what is in a task's sandbox",
-  description: `TASK is a task's id, its name, or how its id begins; also of one that is over. A
+  summary: "List the files in a task's sandbox",
+  description: `TASK is a task's id, its name, or an id prefix; the task may have ended. A
 path on an agent begins with a slash: /frameworks/F/executors/E/runs/latest.`,
   operands: { kind: "words", placeholder: "TASK [PATH] | AGENT /PATH" },
   examples: ["rimrock files ls web", "rimrock files ls web logs --json"],
@@ -53,7 +53,7 @@ function plainFile({ path, mode, uid, gid, size, mtime }: mesos.FileInfo) {
 const filesCat = defineCommand({
   name: "files cat",
   summary: "Write a file of a task's sandbox to stdout, as it is",
-  description: `TASK is a task's id, its name, or how its id begins; also of one that is over. A
+  description: `TASK is a task's id, its name, or an id prefix; the task may have ended. A
 path on an agent begins with a slash: /frameworks/F/executors/E/runs/latest/stdout.`,
   operands: { kind: "words", placeholder: "TASK PATH | AGENT /PATH" },
   examples: ["rimrock files cat web result.json | jq ."],
@@ -70,13 +70,13 @@ path on an agent begins with a slash: /frameworks/F/executors/E/runs/latest/stdo
 
 const filesGet = defineCommand({
   name: "files get",
-  summary: "Fetch a file, or a folder with all that is in it, from a task's sandbox",
-  description: `Without a TARGET it gets the name that it has there, in this folder. What was
-broken off goes on where it stopped when it is asked for again; a file that is here already and has
-another size or time is replaced with --force only. Links, pipes and devices are left out. Nothing
-is written outside of TARGET. TASK is a task's id, its name, or how its id begins.`,
+  summary: "Download a file or a whole folder from a task's sandbox",
+  description: `TARGET defaults to the same name in the current folder. Run the command
+again to resume an interrupted download. An existing local file with a different
+size or time is replaced only with --force. Links, pipes and devices are left out. Nothing
+is written outside of TARGET. TASK is a task's id, its name, or an id prefix.`,
   flags: {
-    force: { kind: "switch", help: "replace files that are here and differ" },
+    force: { kind: "switch", help: "replace local files that differ" },
   },
   operands: { kind: "words", placeholder: "TASK PATH [TARGET] | AGENT /PATH [TARGET]" },
   examples: ["rimrock files get web result.json", "rimrock files get web logs ./web-logs"],
@@ -96,13 +96,13 @@ is written outside of TARGET. TASK is a task's id, its name, or how its id begin
 });
 
 const PROGRESS_MS = 200;
-/** Folders within each other: a sandbox may be bound into itself. */
+/** Bounds the recursion: a sandbox may be bind-mounted into itself. */
 const DEPTH_MAX = 64;
 
 interface Summary {
   files: number;
   bytes: number;
-  /** Were here already. */
+  /** Files that were already up to date. */
   same: number;
   readonly skipped: string[];
   readonly problems: string[];
@@ -129,23 +129,23 @@ class Download {
     const folder = posix.dirname(path);
     const siblings = (await this.#list(folder).catch(() => undefined)) ?? [];
     const found = siblings.find((file) => file.path === path);
-    // What a link tells of itself is not what it leads to.
+    // A link's metadata does not describe its target.
     const isRegular = found !== undefined && kindOf(found.mode ?? 0) === "-";
     await this.#getFile(isRegular ? found : { path }, to);
   }
 
-  /** The last word of all, for people. */
+  /** Prints the summary. */
   done(): void {
     const { files, bytes, same, skipped } = this.summary;
     this.#clearProgress();
     if (this.#context.json) return;
     const parts = [`${counted(files, "file")}, ${bytes} bytes`];
     if (same > 0) parts.push(`${same} were here already`);
-    if (skipped.length > 0) parts.push(`${skipped.length} that are no files were left out`);
+    if (skipped.length > 0) parts.push(`${skipped.length} skipped (not regular files)`);
     warn(this.#context, parts.join("; "));
   }
 
-  /** Undefined: it is no folder. */
+  /** Undefined if the path is not a folder. */
   async #list(path: string): Promise<readonly mesos.FileInfo[] | undefined> {
     try {
       return await listFolder(this.#context.operator, { agentId: this.#options.agentId, path });
@@ -190,7 +190,7 @@ class Download {
     }
   }
 
-  /** Of one file of several: the others are fetched all the same. */
+  /** Records one file's failure; the other downloads continue. */
   #failed(error: unknown): undefined {
     const isOurs = error instanceof Error && ("code" in error || SchedulerError.is(error));
     if (!isOurs) throw error;
@@ -204,7 +204,7 @@ class Download {
     warn(this.#context, printable(sentence));
   }
 
-  /** On one line that is written over and over, for somebody who looks. */
+  /** Updates a single progress line, at a terminal only. */
   #progress(path: string, bytes: number, size: number): void {
     const { terminal, keyboard } = this.#context;
     const width = keyboard.size()?.columns;
@@ -222,7 +222,7 @@ class Download {
   }
 }
 
-/** The path of an agent begins with a slash, and is what its API shows. The error is a sentence. */
+/** A path on an agent starts with a slash, as in the agent's API. */
 async function findFile(
   context: CommandContext,
   verb: string,
@@ -243,7 +243,7 @@ async function findFile(
   return { agentId: task.agent_id.value, path: trimmed(sandboxOf(task) + suffix) };
 }
 
-/** A missing file as a sentence that says what is there instead; any other error as it is. */
+/** Adds a suggestion to the error for a missing file. Other errors pass unchanged. */
 function explainMissing(operator: Operator, { agentId, path }: AgentPlace) {
   return async (error: unknown): Promise<never> => {
     if (!SchedulerError.is(error, "NOT_FOUND")) throw error;

@@ -71,7 +71,7 @@ const frameworkTeardown = defineCommand({
   name: "framework teardown",
   summary: "End a framework and all its tasks; this cannot be undone",
   description: `Its tasks are killed, its executors too, and its id is refused from now on: its scheduler has to
-subscribe as a new framework. FRAMEWORK is an id, how it ends (0003) or begins, or a name.`,
+subscribe as a new framework. FRAMEWORK is an id, its last part (0003), an id prefix, or a name.`,
   flags: yesFlag,
   operands: { kind: "words", placeholder: "FRAMEWORK" },
   examples: ["rimrock framework teardown marathon", "rimrock framework teardown 0003 --yes"],
@@ -110,7 +110,7 @@ function frameworkId({ framework }: KnownFramework): string {
   return framework.framework_info.id?.value ?? "";
 }
 
-/** By id or by name; one that is completed only when no other is meant. Errors are sentences. */
+/** Finds a framework by id or name, and prefers active ones to completed ones. */
 async function findFramework(operator: Operator, word: string): Promise<KnownFramework> {
   const found = orFail(matching(word, await knownFrameworks(operator), frameworks));
   const alive = found.filter(({ isCompleted }) => !isCompleted);
@@ -125,15 +125,15 @@ async function knownFrameworks(operator: Operator): Promise<readonly KnownFramew
   ];
 }
 
-/** A whole id is one, also when nobody knows it any more. */
+/** Accepts a full id even if the master no longer knows it. */
 export async function frameworkIdOf(operator: Operator, word: string): Promise<string> {
   return /.-\d{4,}$/.test(word) ? word : frameworkId(await findFramework(operator, word));
 }
 
 const frameworkShow = defineCommand({
   name: "framework show",
-  summary: "Show one framework: whether it is there, what it has, and its tasks",
-  description: `FRAMEWORK is an id, how it ends (0003) or begins, or a name.`,
+  summary: "Show one framework: its state, resources and tasks",
+  description: `FRAMEWORK is an id, its last part (0003), an id prefix, or a name.`,
   operands: { kind: "words", placeholder: "FRAMEWORK" },
   examples: ["rimrock framework show marathon", "rimrock framework show 0003 --json"],
   run: async (_values, context) => {

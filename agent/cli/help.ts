@@ -8,7 +8,7 @@ import { alignColumns } from "./print.ts";
 
 export const help = defineCommand({
   name: "help",
-  summary: "Show help, of all commands, of several or of one",
+  summary: "Show help for all commands, a group or one command",
   operands: { kind: "words", placeholder: "[command]" },
   examples: ["rimrock help", "rimrock help agent", "rimrock help agent list"],
   run: async (_values, { terminal, commands, operands: { words } }) => {
@@ -84,7 +84,7 @@ function helpText(flag: Flag): string {
   return `${flag.help}${choices}${fallback}`;
 }
 
-/** As it would be typed. */
+/** A flag's default, as a user would type it. */
 function fallbackText({ kind, fallback }: Exclude<Flag, { kind: "switch" | "texts" }>): string {
   if (typeof fallback !== "number") return String(fallback);
   if (kind === "duration") return formatDuration(fallback);

@@ -1,6 +1,4 @@
-/**
- * Every agent that a cluster knows, also those that Mesos' lists leave out; which one a word means.
- */
+/** Lists and looks up a cluster's agents, including those that Mesos' lists omit. */
 import type * as rimrock from "../../worker/protocol/rimrock/operator.ts";
 import type * as master from "../../worker/protocol/v1/master.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
@@ -14,11 +12,11 @@ export interface KnownAgent {
   readonly id: string;
   readonly hostname: string;
   readonly ip: string | undefined;
-  /** What is the matter with it counts before what an operator set. */
+  /** A fault takes precedence over the state that an operator set. */
   readonly state: string;
   /** What an operator set. */
   readonly service: string;
-  /** Of a state that came by itself: since when, and why if it says so. */
+  /** For a fault: when it began, and the reason if known. */
   readonly since: string | undefined;
   readonly why: string | undefined;
   readonly version: string;
@@ -29,7 +27,7 @@ export interface KnownAgent {
   readonly registered_at: string | null;
 }
 
-/** Those that are away come last. `tell` hears of those that the master only counts. */
+/** Unavailable agents come last. `report` is called if the list is incomplete. */
 export async function knownAgents(
   operator: Operator,
   report: (sentence: string) => void = () => {},
@@ -39,7 +37,7 @@ export async function knownAgents(
     operator.ask({ type: "GET_AGENTS" }),
     unavailableAgents(operator, (problem) => problems.push(problem)),
   ]);
-  // A master that does not answer at all is the only thing to be said then.
+  // Warn only now: if the master does not answer at all, that is the only error to print.
   problems.forEach(report);
   if (more > 0) report(`${more} more agents are away, for longer than those in the list`);
   const outages = new Map(unavailable.map((agent) => [agent.id, agent]));
@@ -52,10 +50,10 @@ export async function knownAgents(
   return [...listed, ...[...outages.values()].map(awayAgent)];
 }
 
-/** Statuses of a master that is asked too much: the others say that it does not know the call. */
+/** Statuses of an overloaded master. Any other means that it does not know the call. */
 const BUSY: ReadonlySet<number> = new Set([429, 503]);
 
-/** None of a master of Mesos' or an older one of ours; for the minutes of a deploy it is one. */
+/** Empty for a Mesos master or an older Rimrock, which also answers during a deploy. */
 export async function unavailableAgents(
   operator: Operator,
   report: (sentence: string) => void,
@@ -129,8 +127,8 @@ export async function findAgent(operator: Operator, word: string): Promise<Known
 }
 
 /**
- * The id of the agent that is meant. A word that names nobody, and nobody nearly, stays as it is:
- * the master may still know it as one that is gone, and says so. The error is a sentence.
+ * Resolves a word to an agent id. A word that resembles no agent passes unchanged, because the
+ * master may know it as a gone agent and report that.
  */
 export async function agentIdOf(operator: Operator, word: string): Promise<string> {
   if (/.-S\d+$/.test(word)) return word;

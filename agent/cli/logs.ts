@@ -19,21 +19,21 @@ import {
 } from "./task-place.ts";
 
 const POLL_MS = { initial: 100, max: 1_000 };
-/** How long an agent that cannot be reached is waited for, when its task is over. */
+/** How long to wait for an unreachable agent after the task has ended. */
 const GRACE_MS = 15_000;
-/** How often the master is asked whether a task that is followed still lives. */
+/** How often to ask the master whether a followed task still runs. */
 const STATE_POLL_MS = 2_000;
 
 export const logs = defineCommand({
   name: "logs",
-  summary: "Show what a task has written, also of one that is over",
-  description: `Shows the stdout that is in the task's sandbox; with -f also what comes, until the
-task ends, also when the agent rotates the file meanwhile. TASK is a task's id, its name, or how its
-id begins. The exit code is 0 when all of it was shown, 1 when not, 130 after Ctrl-C.`,
+  summary: "Show the output of a running or ended task",
+  description: `Shows the stdout file in the task's sandbox. With -f, follows it until the
+task ends, even if the agent rotates the file. TASK is a task's id, its name, or an id
+prefix. The exit code is 0 when all of it was shown, 1 when not, 130 after Ctrl-C.`,
   flags: {
-    follow: { kind: "switch", short: "f", help: "go on until the task ends" },
+    follow: { kind: "switch", short: "f", help: "follow the output until the task ends" },
     stderr: { kind: "switch", help: "its stderr instead" },
-    all: { kind: "switch", help: "both: stdout here and stderr there" },
+    all: { kind: "switch", help: "show both stdout and stderr, each on its own stream" },
     tail: {
       kind: "integer",
       placeholder: "N",
@@ -84,7 +84,7 @@ async function show(context: CommandContext, wanted: Wanted): Promise<number> {
   }
 }
 
-/** Undefined: all of it was shown. */
+/** Returns the problem, or undefined if the whole stream was shown. */
 async function showStream(
   context: CommandContext,
   wanted: Wanted,
@@ -128,7 +128,7 @@ async function showStream(
   }
 }
 
-/** Resolves when the task is over, or nobody knows it any more. */
+/** Resolves when the task has ended or the master no longer knows it. */
 async function endOf(
   { operator }: CommandContext,
   task: mesos.Task,
@@ -138,7 +138,7 @@ async function endOf(
   while (!signal.aborted) {
     await pause(STATE_POLL_MS, signal);
     const now = await allTasks(operator).catch(() => undefined);
-    // A master that cannot be asked has not said that it is over.
+    // An unreachable master does not mean that the task has ended.
     if (now === undefined) continue;
     const same = now.filter((other) => isSame(other, task));
     if (!same.some(({ state }) => !isTerminal(state))) return;
@@ -151,11 +151,11 @@ const LINE_FEED = 0x0a;
 interface Tail {
   /** Bytes before the last lines. */
   readonly offset: number;
-  /** Of the file, when they were looked for. */
+  /** The file's size at the time of the search. */
   readonly size: number;
 }
 
-/** The last `lines` lines. A last line without its end counts as one. */
+/** Finds the last `lines` lines. An unterminated last line counts too. */
 export async function findTail(
   operator: Operator,
   { agentId, path }: AgentPlace,
@@ -163,7 +163,7 @@ export async function findTail(
 ): Promise<Tail> {
   const { size } = await operator.readFile(agentId, { path, offset: 0, length: 0 });
   let left = lines;
-  // The file's last byte ends a line, and begins none.
+  // A newline in the last byte does not start another line.
   let end = size - 1;
   if (lines === 0) return { offset: size, size };
   while (end > 0) {

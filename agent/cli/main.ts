@@ -39,7 +39,7 @@ const exitCode = await runCli(process.argv.slice(2), commands, {
     };
   },
 });
-// Connections that are kept alive must not keep the process.
+// Exit explicitly, or keep-alive connections would keep the process running.
 process.exit(isReaderGone ? 0 : exitCode);
 
 function processKeyboard(): Keyboard {
@@ -53,7 +53,7 @@ function processKeyboard(): Keyboard {
       stdout.on("resize", listener);
       return () => stdout.off("resize", listener);
     },
-    // Without an encoding set it gives bytes.
+    // stdin yields bytes because no encoding is set.
     bytes: () => stdin as AsyncIterable<Uint8Array>,
     raw: () => {
       if (!stdin.isTTY) return () => {};
@@ -63,7 +63,7 @@ function processKeyboard(): Keyboard {
   };
 }
 
-/** Coloured only for somebody who looks: both streams are a terminal, and NO_COLOR is not set. */
+/** Uses colour only if both streams are terminals and NO_COLOR is not set. */
 function processTerminal(onReaderGone: () => void): Terminal {
   const isSeen = process.stdout.isTTY === true && process.stderr.isTTY === true;
   const colour = isSeen && !process.env.NO_COLOR && process.env.TERM !== "dumb";
@@ -75,9 +75,8 @@ function processTerminal(onReaderGone: () => void): Terminal {
 }
 
 /**
- * Synchronous, so that what was written is out when the process exits. A full pipe answers EAGAIN:
- * its reader is slow, and waiting for it is right. What a reader that is gone (EPIPE) would have
- * got is dropped.
+ * Writes synchronously, so that no output is lost at exit. Waits for a slow reader (EAGAIN), and
+ * drops the output if the reader is gone (EPIPE).
  */
 function writeAll(descriptor: 1 | 2, text: string | Uint8Array, onReaderGone: () => void): void {
   const bytes = typeof text === "string" ? Buffer.from(text) : text;

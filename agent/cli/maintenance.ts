@@ -1,7 +1,4 @@
-/**
- * Maintenance of machines. They are named by HOSTNAME/IP, as their agents registered them, or by
- * whatever names an agent on them.
- */
+/** Maintenance commands. A machine is named by HOSTNAME/IP, or by any name of an agent on it. */
 import type * as maintenance from "../../worker/protocol/v1/maintenance.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { Operator } from "../../worker/sdk/operator.ts";
@@ -17,7 +14,7 @@ const MACHINE_HELP = `MACHINE is a host name, an agent on it (S1), or HOSTNAME/I
 
 const maintenanceStatus = defineCommand({
   name: "maintenance status",
-  summary: "List the machines whose maintenance is scheduled, and what frameworks say to it",
+  summary: "List the machines scheduled for maintenance, and the frameworks' responses",
   examples: ["rimrock maintenance status", "rimrock maintenance status --json"],
   run: async (_values, context) => {
     const { operator } = context;
@@ -69,7 +66,7 @@ A machine without an agent is named in full.`,
       kind: "duration",
       placeholder: "TIME",
       help: "when it begins, from now, such as 1h",
-      // What is below 0 has begun.
+      // A negative value means that the window has already begun.
       minimum: Number.NEGATIVE_INFINITY,
       fallback: 0,
     },
@@ -79,7 +76,10 @@ A machine without an agent is named in full.`,
       help: "how long it lasts, such as 30m; else for ever",
       minimum: 0,
     },
-    force: { kind: "switch", help: "also a machine that shares half its name with another one" },
+    force: {
+      kind: "switch",
+      help: "accept a machine that shares its host name or IP with another",
+    },
   },
   operands: { kind: "words", placeholder: "MACHINE..." },
   examples: ["rimrock maintenance schedule m1.example --in 1h --for 30m"],
@@ -166,8 +166,8 @@ const machines: Noun<KnownMachine> = {
 };
 
 /**
- * The machines that the words name. One that nobody knows may be named in full, but not with half
- * of another one's name (`force`: even then). The error is a sentence.
+ * Resolves words to machines. An unknown machine must be named in full, and needs `force` if it
+ * shares its host name or IP with a known one.
  */
 async function findMachines(context: CommandContext, { force } = { force: false }) {
   const words = someOperands(context, "machine: its host name, or an agent on it");
@@ -229,7 +229,7 @@ function machineText({ hostname = "", ip = "" }: mesos.MachineID): string {
   return `${hostname}/${ip}`;
 }
 
-/** Host names are equal in any case. */
+/** Host names are case-insensitive. */
 function sameMachine(a: mesos.MachineID, b: mesos.MachineID): boolean {
   return machineText(a).toLowerCase() === machineText(b).toLowerCase();
 }
@@ -244,7 +244,7 @@ async function readSchedule(operator: Operator): Promise<readonly maintenance.Wi
   return answer.get_maintenance_schedule?.schedule.windows ?? [];
 }
 
-/** The windows without these machines; a window that has no other goes with them. */
+/** Removes the machines from their windows, and drops windows that become empty. */
 function withoutMachines(
   windows: readonly maintenance.Window[],
   machines: readonly mesos.MachineID[],

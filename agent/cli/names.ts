@@ -1,29 +1,29 @@
 /**
- * Which thing a word on the command line names: the one way for agents, frameworks and tasks.
+ * Resolves a word on the command line to an agent, a framework or a task.
  *
- * By id, then by name, then by how an id begins; the first way that finds anything counts, so that
- * an exact word never means something else as well. Pure.
+ * Tries ids, then names, then id prefixes, and stops at the first kind that matches, so that an
+ * exact word is never ambiguous with a prefix.
  */
 import { nearest } from "../../worker/std/nearest.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 
-/** How many of several that are meant a sentence lists. */
+/** How many candidates an error lists. */
 const LISTED = 10;
 
 export interface Noun<T> {
   /** "task" */
   readonly noun: string;
-  /** What shows those that there are: "rimrock task list --all". */
+  /** The command that lists them: "rimrock task list --all". */
   readonly list: string;
-  /** Whole ones first; a short form (`S1`) is one, too. */
+  /** Full ids first, then short forms such as `S1`. */
   readonly idsOf: (thing: T) => readonly string[];
-  /** In any case, when none is equal as it is. */
+  /** Compared case-insensitively if none matches exactly. */
   readonly namesOf: (thing: T) => readonly string[];
-  /** How one of several candidates is told from the others, and named next time. */
+  /** An unambiguous name for a candidate, which the user can type next time. */
   readonly textOf: (thing: T) => string;
 }
 
-/** All that the word may mean, in their order; the error is a sentence about nobody. */
+/** All matches in order, or an error if there are none. */
 export function matching<T>(
   word: string,
   things: readonly T[],
@@ -45,7 +45,7 @@ export function matching<T>(
   return err(`there is no ${noun.noun} "${word}": ${hint}`);
 }
 
-/** What somebody who wrote the word may have wanted to write. */
+/** The name that the user probably meant. */
 export function nearestName<T>(
   word: string,
   things: readonly T[],
@@ -55,7 +55,7 @@ export function nearestName<T>(
   return nearest(word, known);
 }
 
-/** The only one; the error is a sentence that lists the candidates. */
+/** The single match, or an error that lists the candidates. */
 export function onlyOne<T>(word: string, found: readonly T[], noun: Noun<T>): Result<T, string> {
   if (found[0] !== undefined && found.length === 1) return ok(found[0]);
   const list = lastOf(found.map(noun.textOf), LISTED);

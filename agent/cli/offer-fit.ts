@@ -14,15 +14,12 @@ export interface Demand {
 }
 
 export interface Misfit {
-  /** Nothing that frees up later helps. */
+  /** True if waiting for resources cannot help. */
   readonly isPermanent: boolean;
   readonly sentence: string;
 }
 
-/**
- * As many tasks' resources as the offer has room for, at least one and at most `count`; else why
- * not.
- */
+/** Resources for up to `count` tasks from the offer, or the reason why none fits. */
 export function fitTasks(
   offer: mesos.Offer,
   demand: Demand,

@@ -1,6 +1,5 @@
 /**
- * A command line taken apart: which command, its flags' values, its operands. Pure; knows no
- * command by name.
+ * Parses a command line into a command, flag values and operands. Knows no command by name.
  *
  *     rimrock [global flags] <command> [flags, global or its own] [words] [-- argv]
  *
@@ -38,7 +37,7 @@ export const GLOBAL_FLAGS = {
   help: { kind: "switch", short: "h", help: "show help, also for one command" },
 } as const satisfies Flags;
 
-/** Instead of a command; behind one, `-v` may be a flag of its own. */
+/** These count only without a command, which may have a `-v` of its own. */
 const VERSION_WORDS: readonly string[] = ["--version", "-v", "-V"];
 
 export type CommandLine =
@@ -101,7 +100,7 @@ export function parseCommandLine(
   });
 }
 
-/** The commands that begin with the one word there is beside --help. */
+/** For a line such as `agent --help`: the commands of that group. */
 function groupAsked(line: readonly string[], commands: readonly Command[]): readonly Command[] {
   const words = line.filter((word) => word !== "--help" && word !== "-h");
   const [word] = words;
@@ -110,7 +109,7 @@ function groupAsked(line: readonly string[], commands: readonly Command[]): read
   return commands.filter(({ name }) => name.startsWith(`${word} `));
 }
 
-/** The command whose words stand first among what is no flag; `rest` is the line without them. */
+/** Finds the command after the global flags. `rest` is the line without its name. */
 function findCommand(
   line: readonly string[],
   commands: readonly Command[],
@@ -137,7 +136,7 @@ function unknownCommand(typed: readonly string[], commands: readonly Command[]):
   if (begins.length > 0) {
     const second = typed[1];
     const unknown = second === undefined ? "" : `, not "${second}"`;
-    return `"${first}" goes on with one of: ${begins.join(", ")}${unknown}`;
+    return `"${first}" must be followed by one of: ${begins.join(", ")}${unknown}`;
   }
   const firstWords = names.map((name) => name.split(" ")[0] ?? name);
   const near = nearest(typed.join(" "), names) ?? nearest(first, firstWords);
@@ -166,7 +165,7 @@ function valuesOf(flags: Flags, given: Arguments["given"]): Result<AnyFlagValues
   return ok(values);
 }
 
-/** What a program is to be run with, or the words that the command takes. */
+/** Checks the operands against the kind that the command takes. */
 function operandsOf(
   command: Command,
   words: readonly string[],
@@ -192,7 +191,7 @@ function operandsOf(
         return err(`"${extra}" stands before --: flags come first, then -- and the command`);
       }
       if (words.length === 0 && (argv === undefined || argv.length === 0)) {
-        return err(`what is to be run? rimrock ${name} [flags] -- ${operands.placeholder}`);
+        return err(`which command should run? rimrock ${name} [flags] -- ${operands.placeholder}`);
       }
       return ok({ words: argv ?? words });
   }
@@ -211,7 +210,7 @@ function targetOf(
     return err(`put -- before the command: rimrock ${name} [flags] ${target} -- ${rest}`);
   }
   if (extra !== undefined) return err(`"${extra}" is one too many before --: ${usage}`);
-  if (argv === undefined || argv.length === 0) return err(`what is to be run? ${usage}`);
+  if (argv === undefined || argv.length === 0) return err(`which command should run? ${usage}`);
   return ok({ words, argv });
 }
 
@@ -225,12 +224,12 @@ function masterOf(
   const url = /^https?:\/\//.test(text) ? text : `http://${text}`;
   if (URL.canParse(url)) return ok({ url, source });
   const name = source === "flag" ? "--master" : "RIMROCK_MASTER";
-  return err(`${name} is no URL: "${text}" (one looks like ${DEFAULT_MASTER})`);
+  return err(`${name} is not a URL: "${text}" (one looks like ${DEFAULT_MASTER})`);
 }
 
 type FlagOf<K extends Flag["kind"]> = Extract<Flag, { readonly kind: K }>;
 
-/** `texts`: all that was given; undefined: the flag was not. */
+/** `texts`: every value given; undefined if the flag is absent. */
 function flagValue(flag: Flag, texts: readonly string[] | undefined): Result<FlagValue, string> {
   if (flag.kind === "switch") return ok(texts !== undefined);
   if (flag.kind === "texts") return ok(texts ?? []);

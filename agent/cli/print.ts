@@ -2,19 +2,19 @@ import { shownFileName } from "../../worker/protocol/file-name.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { CommandContext, Terminal } from "./command.ts";
 
-/** What follows `rimrock`, and what it is good for. */
+/** A suggested command (without `rimrock`) and its purpose. */
 export type Next = readonly [command: string, purpose: string];
 
 type Rows = readonly (readonly string[])[];
 
 export interface Page {
   readonly title: string;
-  /** Label → text; what is undefined or empty is left out. */
+  /** Label → text. Undefined and empty texts are omitted. */
   readonly facts: Readonly<Record<string, string | undefined>>;
   /** Tables below the facts; those without rows are left out. */
   readonly tables: readonly { readonly title: string; readonly rows: Rows }[];
   readonly next: readonly Next[];
-  /** What `--json` prints; what is undefined in it is null there. */
+  /** The output for `--json`, where undefined becomes null. */
   readonly json: unknown;
 }
 
@@ -46,7 +46,7 @@ export function resourcesText(resources: Readonly<Record<string, unknown>>): str
   return parts.length === 0 ? "nothing" : parts.join(", ");
 }
 
-/** Of seconds since 1970. */
+/** Takes seconds since 1970. */
 export function timeOf(seconds: number | undefined): string | undefined {
   return seconds === undefined ? undefined : new Date(seconds * 1_000).toISOString();
 }
@@ -73,7 +73,7 @@ export function printListing<T>(context: CommandContext, listing: Listing<T>): n
   const { items, columns, empty } = listing;
   if (json) return printJson(context, items);
   if (items.length === 0) {
-    // Who reads the output as a list is to find none.
+    // Write to stderr, so that a script reads an empty list.
     terminal.err(`${empty}\n`);
     return 0;
   }
@@ -175,12 +175,12 @@ export function amountsText(amounts: Amounts = {}): string {
   return parts.length === 0 ? "-" : parts.join(" ");
 }
 
-/** A task names its files as it likes: none of that may move the cursor of who reads it here. */
+/** Neutralizes control characters: tasks choose names, and must not move the cursor. */
 export function printable(text: string): string {
   return shownFileName(text).replace(/\p{Cc}/gu, "?");
 }
 
-/** How long something is, or took, in the unit that says most. */
+/** Formats a duration in the most readable unit. */
 export function span(seconds: number): string {
   if (seconds < 120) return `${Math.round(seconds)} s`;
   if (seconds < 7_200) return `${Math.round(seconds / 60)} min`;

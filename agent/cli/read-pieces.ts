@@ -3,12 +3,12 @@ import { SchedulerError } from "../../worker/sdk/error.ts";
 import type { Operator } from "../../worker/sdk/operator.ts";
 
 const PIECE_BYTES = 64 * 1024;
-/** Each waits for the agent's next poll; one after the other a large file would take for ever. */
+/** Concurrent reads. Each waits for the agent's next poll, so serial reads would be slow. */
 const AT_ONCE = 8;
 
 export interface FilePiece {
   readonly data: Uint8Array;
-  /** Bytes of the whole file, at the beginning. */
+  /** The file's size when reading began. */
   readonly size: number;
 }
 
@@ -17,7 +17,7 @@ interface Range {
   readonly to: number;
 }
 
-/** `to` undefined: to the end that it has at the beginning; one that grows has no other. */
+/** Without `to`, reads up to the initial size: a growing file has no other end. */
 export async function* readPieces(
   operator: Operator,
   place: AgentPlace,
@@ -35,12 +35,12 @@ export async function* readPieces(
       yield { data, size };
       at += data.length;
     }
-    // Cut meanwhile: what would follow is not what it was.
+    // The file was truncated, so any later bytes are different content.
     if (at === before) return;
   }
 }
 
-/** What comes before the stream breaks off or ends; nothing: there is no more. */
+/** Streams the rest of the file until the stream ends or breaks. */
 async function* rest(
   operator: Operator,
   place: AgentPlace,
@@ -55,7 +55,7 @@ async function* rest(
       yield data;
     }
   } catch (error) {
-    // A master or an agent that was restarted: it goes on from there, unless it does not.
+    // After a restart of the master or agent, resume as long as there is progress.
     if (!hasCome || !SchedulerError.is(error) || !error.retryable) throw error;
   }
 }
@@ -71,7 +71,7 @@ async function* inMessages(
       .map((at) => {
         const length = Math.min(PIECE_BYTES, to - at);
         const reading = operator.readFile(agentId, { path, offset: at, length });
-        // One that fails before its turn is told when that comes.
+        // A read that fails early is reported when its turn comes.
         reading.catch(() => {});
         return reading;
       });
@@ -80,7 +80,7 @@ async function* inMessages(
       if (data.length === 0) return;
       yield data;
       offset += data.length;
-      // A short piece in the middle: the rest is asked for anew.
+      // After a short piece, request the rest again.
       if (data.length < PIECE_BYTES) break;
     }
   }

@@ -1,9 +1,9 @@
-/** Reasons why somebody is offered something or not: how many, what, who, and what helps. */
+/** Formats the reasons why resources are or are not offered, with counts and advice. */
 import type * as rimrock from "../../worker/protocol/rimrock/operator.ts";
 import type { Terminal } from "./command.ts";
 import { alignColumns, counted, paint } from "./print.ts";
 
-/** `namesClients`: they are not all the same one. */
+/** `namesClients`: name each reason's client, because they differ. */
 export function reasonLines(
   groups: readonly rimrock.WhyGroup[],
   { terminal, namesClients }: { readonly terminal: Terminal; readonly namesClients: boolean },
@@ -31,7 +31,7 @@ export function agentText({ id, hostname }: rimrock.AgentName): string {
 
 export function clientText({ framework_id, framework_name, role }: rimrock.ClientName): string {
   return framework_id === ""
-    ? `anybody in ${role}`
+    ? `any framework in ${role}`
     : `${framework_name} (${framework_id}) in ${role}`;
 }
 

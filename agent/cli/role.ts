@@ -25,7 +25,7 @@ const roleList = defineCommand({
   summary: "List the roles: their weights, priorities, quotas and shares, and what they have",
   description: `A share is the largest part that the role and those below it have of any one resource, divided
 by the role's weight: under the policy drf, the smallest share is offered resources first. --json
-also tells allocated from offered, and what each framework has.`,
+also separates allocated from offered resources, and shows what each framework has.`,
   examples: ["rimrock role list", "rimrock role list --json"],
   run: async (_values, context) => {
     const { get_roles } = await context.operator.ask({ type: "GET_ROLES" });
@@ -49,7 +49,7 @@ also tells allocated from offered, and what each framework has.`,
 
 type Roles = NonNullable<master.ResponseGetRoles["roles"]>;
 
-/** What it has is allocated or offered to it. A Mesos master says nothing of the rest. */
+/** Resources include allocated and offered ones. A Mesos master omits Rimrock's fields. */
 function plainRole({ name, weight, frameworks, resources, rimrock }: Roles[number]) {
   const { frameworks: parts, share, dominant, priority } = rimrock ?? {};
   return {
@@ -91,7 +91,7 @@ function shareText({ share, dominant }: PlainRole): string {
 const rolePriority = defineCommand({
   name: "role priority",
   summary: "Set priorities of roles: under the policy priority, higher ones come first",
-  description: `A role is offered only what every role beside it with a higher priority was passed over with. Every
+  description: `A role is offered only the resources that its siblings with a higher priority pass up. Every
 role has the priority 0 until it is set. Under another policy priorities are kept, and mean
 nothing: see "rimrock policy show".`,
   operands: { kind: "words", placeholder: "ROLE=PRIORITY..." },
@@ -185,7 +185,7 @@ const weightSet = defineCommand({
 
 const policyShow = defineCommand({
   name: "policy show",
-  summary: "Show by which policy the cluster is shared out, and which others there are",
+  summary: "Show the current allocation policy and the available ones",
   examples: ["rimrock policy show", "rimrock policy show --json"],
   run: async (_values, context) => {
     const { terminal, json } = context;
@@ -202,9 +202,9 @@ const policyShow = defineCommand({
 
 const policySet = defineCommand({
   name: "policy set",
-  summary: "Change the policy by which the cluster is shared out",
-  description: `It holds at once and over restarts: all outstanding offers are taken back and made again by the
-new policy. Running tasks stay. "rimrock policy show" names those that there are.`,
+  summary: "Change the allocation policy",
+  description: `The change is immediate and survives restarts: all offers are rescinded and made again by the
+new policy. Running tasks stay. "rimrock policy show" lists the policies.`,
   operands: { kind: "words", placeholder: "NAME" },
   examples: ["rimrock policy set priority"],
   run: async (_values, context) => {
@@ -217,13 +217,17 @@ new policy. Running tasks stay. "rimrock policy show" names those that there are
 
 const quotaSet = defineCommand({
   name: "quota set",
-  summary: "Set what a role and those below it are guaranteed and limited to",
-  description: `It takes the place of the quota that the role has. What is not named is guaranteed 0 and has
+  summary: "Set the guarantees and limits of a role, including its subroles",
+  description: `Replaces the role's current quota. A resource that is not named has no guarantee and
 no limit.`,
   flags: {
-    guarantee: { kind: "texts", placeholder: "KIND=AMOUNT", help: "what is kept free for it" },
-    limit: { kind: "texts", placeholder: "KIND=AMOUNT", help: "what it may have at most" },
-    force: { kind: "switch", help: "also what the cluster cannot keep to now" },
+    guarantee: {
+      kind: "texts",
+      placeholder: "KIND=AMOUNT",
+      help: "amount to keep available for the role",
+    },
+    limit: { kind: "texts", placeholder: "KIND=AMOUNT", help: "most that the role may use" },
+    force: { kind: "switch", help: "set the quota even if the cluster cannot meet it now" },
   },
   operands: { kind: "words", placeholder: "ROLE" },
   examples: [

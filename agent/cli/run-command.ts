@@ -1,6 +1,6 @@
 /**
- * What a task of `rimrock run` is, as its flags say it: command, environment, container, and the
- * files that travel within it as `data:` URIs, so that no server is needed.
+ * Builds the task of `rimrock run` from its flags: command, environment, container and files. Files
+ * travel inside the task as `data:` URIs, so no server is needed.
  */
 import { readFileSync, statSync } from "node:fs";
 import { basename } from "node:path";
@@ -25,7 +25,7 @@ export function commandInfo(
   const variables = [...environment].map(([name, value]) => ({ name, value }));
   const argv = afterDashes ? words : ["sh", "-c", first];
   return {
-    // Mesos knows no working directory.
+    // Mesos has no field for the working directory.
     ...(workdir !== undefined
       ? { shell: false, value: "sh", arguments: ["sh", "-c", ENTER, workdir, ...argv] }
       : afterDashes
@@ -39,7 +39,7 @@ export function commandInfo(
 
 const ENTER = 'cd -- "$0" && exec "$@"';
 
-/** Undefined: the task needs no container of its own kind. The error is a sentence for the user. */
+/** Undefined if the task needs no ContainerInfo. The error is a sentence for the user. */
 export function containerInfo(
   image: string | undefined,
   volumes: readonly string[],
@@ -68,10 +68,10 @@ function volumeOf(text: string): Result<mesos.Volume, string> {
   return ok({ host_path, container_path, mode: mode === "ro" ? "RO" : "RW" });
 }
 
-/** Characters: what tells instances, runs and launches apart still has to fit into a task's id. */
+/** Leaves room in a task id for the instance, run and launch suffixes. */
 const NAME_LENGTH = 200;
 
-/** It becomes a part of task ids and of names of folders. */
+/** The name becomes part of task ids and folder names. */
 export function taskName(
   given: string | undefined,
   operands: OperandValues,
@@ -92,17 +92,17 @@ export function taskName(
 export function pairs(flag: string, texts: readonly string[]) {
   return parseEach(texts, (text) => {
     const equals = text.indexOf("=");
-    if (equals <= 0) return err(`--${flag} "${text}" is no pair: write --${flag} NAME=VALUE`);
+    if (equals <= 0) return err(`--${flag} "${text}" is not a pair: write --${flag} NAME=VALUE`);
     return ok([text.slice(0, equals), text.slice(equals + 1)] as const);
   });
 }
 
-/** All files together; as text they take a third more, and the rest of the task needs room too. */
+/** Total for all files. Base64 adds a third, and the rest of the task needs room too. */
 export const FILES_BYTES = 1024 ** 2;
 
 const FIRST_URI = "data:,";
 
-/** `message`: of a task that failed. True: its agent is of a version that takes no files. */
+/** Whether a failed task's message shows that its agent is too old for `data:` URIs. */
 export function isFromOldAgent(message: string): boolean {
   return message.includes(`Failed to fetch '${FIRST_URI}'`);
 }
@@ -134,7 +134,7 @@ export function readFiles(
   }
   const [first] = uris;
   if (first === undefined) return ok([]);
-  // An agent that knows no such URIs repeats the first one in its refusal: that is to be short.
+  // An old agent quotes the first URI in its error, so keep that one short.
   return ok([{ value: FIRST_URI, output_file: first.output_file, extract: false }, ...uris]);
 }
 
@@ -181,7 +181,7 @@ function readOne(
 ): Result<{ readonly bytes: Buffer; readonly isExecutable: boolean }, string> {
   try {
     const { mode, size } = statSync(path);
-    // What is far too large is not read first.
+    // Refuse an oversized file before reading it.
     if (size > FILES_BYTES) return err(tooLarge(path, size));
     return ok({ bytes: readFileSync(path), isExecutable: (mode & 0o111) !== 0 });
   } catch (error) {

@@ -14,9 +14,7 @@ import { FAILOVER_SECONDS, type RunListener, type WaitState } from "./run-tasks.
 import { outputSink } from "./task-place.ts";
 
 const POLL_MS = { initial: 50, max: 1_000 };
-/**
- * How long an agent that cannot be reached after its task's end is waited for, to show the rest.
- */
+/** How long to wait for the remaining output of an ended task whose agent is unreachable. */
 const DRAIN_GRACE_MS = 15_000;
 /** Misfits that one note names. */
 const MISFITS_SHOWN = 3;
@@ -24,7 +22,7 @@ const MISFITS_SHOWN = 3;
 export interface RunPrinter extends RunListener {
   note(sentence: string): void;
   waiting(state: WaitState): void;
-  /** The last thing of all. */
+  /** Prints the final event. */
   exit(code: number): void;
 }
 
@@ -42,7 +40,8 @@ export function runPrinter(
     const { agentId, frameworkId, executorId, taskId, instance } = place;
     const sink = outputSink(context, taskId, stream, areMany ? instance : undefined);
     const path = outputPath(frameworkId, executorId, stream);
-    const onGap = () => note(`part of the ${stream} of ${taskId} was removed before its turn`);
+    const onGap = () =>
+      note(`part of the ${stream} of ${taskId} was removed before it could be read`);
     const follow = { agentId, path, pollMs: POLL_MS, graceMs: DRAIN_GRACE_MS, onGap, ...until };
     try {
       for await (const bytes of followFile(operator, follow)) sink.write(bytes);
@@ -76,10 +75,7 @@ export function runPrinter(
   };
 }
 
-/**
- * The ordinary way of a task is silent, as it would be here; its failure is its own output and exit
- * code.
- */
+/** Normal progress is silent, as for a local command, which also reports its own failure. */
 function isWorthANote({ state, message }: mesos.TaskStatus): boolean {
   if (state === "TASK_FINISHED" || state === "TASK_KILLED") return false;
   if (state === "TASK_FAILED") return commandExitCode(message ?? "") === undefined;

@@ -4,9 +4,8 @@
  *
  * Invariants:
  * 1. An instance is launched again only when its last task provably never ran: the cluster said
- * that it was
- *    dropped, or does not know it, before any sign of life.
- * 2. A task that is not (or no longer) an instance's own is killed when it is heard of.
+ *    that it was dropped, or does not know it, before any sign of life.
+ * 2. A task that is not (or no longer) an instance's own is killed when an update mentions it.
  * 3. The framework is torn down when all instances have ended and `output` has drained them.
  */
 import { setMaxListeners } from "node:events";
@@ -22,20 +21,18 @@ import { abortable } from "../../worker/sdk/transport.ts";
 import { type Demand, fitTasks } from "./offer-fit.ts";
 import type { OutputStream } from "./task-place.ts";
 
-/**
- * How long a framework without its stream keeps its tasks; s. A restarted master does not count.
- */
+/** How long tasks survive a lost stream. A restart of the master does not count. */
 export const FAILOVER_SECONDS = 120;
-/** Offers that lack something come back when they have more, or after this; s. */
+/** A too small offer returns when it grows, or after this time. */
 const REFUSE_SECONDS = 30;
-/** Nothing on that agent will ever fit; s. */
+/** For agents on which the task can never fit. */
 const REFUSE_LONG_SECONDS = 3_600;
 const LAUNCHES_MAX = 5;
-/** Of what tasks bring along in one call; there is more to a request than that. */
+/** Bounds the tasks' payload in one call, leaving room for the rest of the request. */
 const CALL_LENGTH = REQUEST_BYTES / 2;
-/** Whoever leaves does so at once; the master is told if that takes no longer than this. */
+/** How long an immediate exit waits to notify the master. */
 const LEAVE_MS = 1_000;
-/** When all has ended, a master that is away is waited for no longer; it notices by itself. */
+/** How long the final teardown waits for the master, which otherwise times the framework out. */
 const TEARDOWN_MS = 10_000;
 
 /** What became of an instance. `status` undefined: it never got as far as a terminal state. */
@@ -52,9 +49,9 @@ export interface TaskPlace {
   readonly executorId: string;
 }
 
-/** What happens, for whoever shows it. */
+/** Receives the run's events, for display. */
 export interface RunListener {
-  /** The task runs: its output is to be shown. Resolves when all of it was, or `signal` aborted. */
+  /** Shows a running task's output. Resolves at its end, or when `signal` aborts. */
   output(
     place: TaskPlace,
     stream: OutputStream,
@@ -62,7 +59,7 @@ export interface RunListener {
   ): Promise<void>;
   launched?(count: number, agentId: string): void;
   status(instance: string, status: mesos.TaskStatus): void;
-  /** The run is left before its end. `isMasterTold`: what still runs is killed now, else later. */
+  /** The run exits early. If `isTornDown`, the master kills the tasks now; otherwise later. */
   left?(isTornDown: boolean): void;
   disconnected?(error: SchedulerError): void;
   reconnected?(): void;
@@ -92,7 +89,7 @@ interface RunRequest {
 interface Instance {
   readonly task: InstanceTask;
   launches: number;
-  /** The task that counts; undefined while an offer is waited for. */
+  /** The current task; undefined while the instance waits for an offer. */
   taskId?: string;
   /** True once its task showed a sign of life. */
   hasRun: boolean;
@@ -113,32 +110,29 @@ export class RunFramework {
   readonly #hasLeftRun = new Promise<void>((resolve) => {
     this.#leaveRun = resolve;
   });
-  /** One call carries no more, as files may travel within each of them. */
+  /** Limited because each task may carry files. */
   readonly #tasksPerCall: number;
   #wasSubscribed = false;
   #isLost = false;
   #isStopping = false;
   #hasLeft = false;
   #finishing: Promise<void> | undefined;
-  /** Why output cannot be shown, such as a full disk: nobody waits for the tasks then. */
+  /** Why writing the output failed (a full disk, say). The run then stops waiting for tasks. */
   #outputError: unknown;
 
   constructor(request: RunRequest) {
     const { master, transport, framework } = request;
     this.#request = request;
     this.#scheduler = new Scheduler({ master, transport, framework });
-    // Two outputs of every instance listen to it.
+    // Each instance adds two listeners, one per output stream.
     setMaxListeners(0, this.#leave.signal);
     this.#tasksPerCall = Math.min(...request.instances.map(tasksPerCall));
     this.#instances = request.instances.map((task) => ({ task, launches: 0, hasRun: false }));
   }
 
-  /**
-   * To the end of all instances. Throws what ends the subscription, also when there is no master at
-   * first.
-   */
+  /** Runs until all instances end. Throws if the subscription fails, or the first attempt does. */
   async run(): Promise<readonly InstanceEnd[]> {
-    // A call that is on its way when the user leaves may take as long as it likes.
+    // Do not wait for a call in flight when the user exits.
     await Promise.race([this.#listen(), this.#hasLeftRun]);
     if (this.#outputError !== undefined) throw this.#outputError;
     return this.#instances.map(({ task, end }) => end ?? { instance: task.name });
@@ -150,12 +144,12 @@ export class RunFramework {
       for await (const event of this.#scheduler.subscribe({ signal })) await this.#handle(event);
       if (!this.#hasLeft) await this.#finishing;
     } catch (error) {
-      // It has nobody to tell any more.
+      // After an early exit, errors no longer matter.
       if (!this.#hasLeft) throw error;
     }
   }
 
-  /** Kills what runs, forgets what waits; `run` resolves when the last terminal state is there. */
+  /** Kills running tasks and drops waiting ones. `run` resolves when all have ended. */
   stop(): void {
     this.#isStopping = true;
     for (const instance of this.#instances) {
@@ -166,11 +160,11 @@ export class RunFramework {
     this.#finishIfDone();
   }
 
-  /** Ends `run` now, whatever still runs; tells the master if it listens. */
+  /** Ends `run` now, even if tasks still run, and tries to notify the master. */
   async leaveNow(): Promise<void> {
     if (this.#hasLeft) return;
     this.#hasLeft = true;
-    // Where nobody is there to be told, the failover timeout ends the tasks.
+    // If the master is unreachable, the failover timeout ends the tasks.
     const isTornDown = await this.#tearDownWithin(LEAVE_MS).catch(() => false);
     this.#request.listener.left?.(isTornDown);
     this.#goAway();
@@ -195,7 +189,7 @@ export class RunFramework {
         this.#isLost = false;
         return;
       case "DISCONNECTED":
-        // Whoever types a command wants to know at once that there is no cluster.
+        // Fail fast if there is no cluster at all.
         if (!this.#wasSubscribed) throw event.error;
         if (!this.#isLost) listener.disconnected?.(event.error);
         this.#isLost = true;
@@ -247,13 +241,13 @@ export class RunFramework {
       return [{ ...instance.task, task_id: { value: instance.taskId }, resources: taken }];
     });
     listener.launched?.(tasks.length, offer.agent_id.value);
-    // What is left of an offer that has room for more is wanted back at once.
+    // If the offer has room for more tasks, ask to get the rest back at once.
     const isCut = tasks.length === this.#tasksPerCall && tasks.length < pending.length;
     const filters = { refuse_seconds: isCut ? 0 : REFUSE_SECONDS };
     try {
       await this.#scheduler.launch(offer, tasks, { filters });
     } catch (error) {
-      // What became of the tasks is told by the updates that the scheduler now asks for.
+      // The scheduler now reconciles these tasks, and updates will report their fate.
       if (!SchedulerError.is(error) || !error.retryable) throw error;
     }
   }
@@ -274,7 +268,7 @@ export class RunFramework {
     }
     if (neverRan(instance, status)) return this.#tryAgain(instance, status);
     this.#request.listener.status(instance.task.name, status);
-    // UNKNOWN is no state of a task's life, but nothing more will be heard of one that ran.
+    // UNKNOWN is not terminal, but no further update comes for a task that has run.
     const isOver = isTerminal(status.state) || status.state === "TASK_UNKNOWN";
     if (isOver) this.#ended(instance, status);
     this.#finishIfDone();
@@ -315,14 +309,11 @@ export class RunFramework {
     instance.endOutput?.();
   }
 
-  /**
-   * Not awaited by the events' loop: while the last output drains, the stream has to be watched.
-   */
+  /** The event loop does not await this: it must keep reading while the output drains. */
   #finishIfDone(): void {
     if (!this.isOver) return;
     this.#finishing ??= (async () => {
-      // The events' loop first goes on, and with that acknowledges the update that ended the last
-      // task.
+      // Let the event loop acknowledge the last task's terminal update first.
       await new Promise((resolve) => setTimeout(resolve, 0));
       await Promise.all(this.#instances.map(({ drained }) => drained));
       await this.#tearDown();
@@ -338,7 +329,7 @@ export class RunFramework {
     if (!isTornDown) this.#goAway();
   }
 
-  /** False: the master did not take it in time. */
+  /** Returns false if the master did not accept the teardown in time. */
   async #tearDownWithin(ms: number): Promise<boolean> {
     const signal = AbortSignal.timeout(ms);
     try {
@@ -359,7 +350,7 @@ export class RunFramework {
   kill(taskId: string, agentId: string | undefined): void {
     const agent_id = agentId === undefined ? {} : { agent_id: { value: agentId } };
     this.#scheduler.kill({ task_id: { value: taskId }, ...agent_id }).catch(() => {
-      // Only the end of the subscription ends the repetitions of a kill, and `run` throws that.
+      // A kill is retried until the subscription ends, and `run` throws that error.
     });
   }
 }

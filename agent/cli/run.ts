@@ -13,15 +13,15 @@ import {
 import { type RunPrinter, runPrinter } from "./run-printer.ts";
 import { FAILOVER_SECONDS, type InstanceEnd, RunFramework } from "./run-tasks.ts";
 
-/** When the user is told what is waited for, and how often again; ms. */
+/** When to first explain a wait, and how often to repeat it. */
 const FIRST_WAIT_MS = 2_000;
 const NEXT_WAIT_MS = 10_000;
 const INSTANCES_MAX = 1_000;
-/** What a timer can wait for. */
+/** The longest delay that a timer supports. */
 const TIMEOUT_MAX_MS = 24 * 86_400_000;
-/** What tasks that are to end have for it; more than an agent gives them before it kills them. */
+/** How long to wait for killed tasks; longer than an agent's grace period. */
 const STOP_MS = 10_000;
-/** Hexadecimal digits that tell the tasks of one run from those of others with the same name. */
+/** Hex digits that distinguish the task ids of runs with the same name. */
 const SUFFIX_LENGTH = 6;
 
 export const run = defineCommand({
@@ -147,9 +147,7 @@ With --json every line of stdout is one event: STATE, OUTPUT and, last, EXIT.`,
   },
 });
 
-/**
- * Runs to the end under the user's eyes: waiting is explained, Ctrl-C and the time limit stop it.
- */
+/** Runs to the end, explains waits, and stops on Ctrl-C or at the time limit. */
 async function watched(
   framework: RunFramework,
   printer: RunPrinter,
@@ -159,13 +157,13 @@ async function watched(
   let stoppedWith: number | undefined;
   let stopTimer: NodeJS.Timeout | undefined;
   const leave = (why: string): void => {
-    printer.note(`${why}: the master is to kill what still runs`);
+    printer.note(`${why}: the master will kill the remaining tasks`);
     void framework.leaveNow();
   };
   const stop = (code: number): void => {
     stoppedWith = code;
     framework.stop();
-    // An agent or a master that is away says nothing of their end.
+    // An unreachable agent or master would never report that the tasks ended.
     stopTimer = setTimeout(() => leave("leaving, as the tasks have not ended in time"), STOP_MS);
   };
   const offInterrupt = context.onInterrupt(() => {
@@ -177,7 +175,7 @@ async function watched(
     stop(EXIT_INTERRUPTED);
   });
   context.onReaderGone(() => {
-    // Output that is still to come may be endless, and is for nobody.
+    // The remaining output may be endless, and has no reader.
     stoppedWith ??= EXIT_INTERRUPTED;
     void framework.leaveNow();
   });
@@ -187,7 +185,7 @@ async function watched(
   };
   let waitTimer = setTimeout(explain, FIRST_WAIT_MS);
   const timeUp = (): void => {
-    // What is left of an end that is over is bounded by itself.
+    // Once all tasks have ended, the remaining steps have their own timeouts.
     if (stoppedWith !== undefined || framework.isOver) return;
     printer.note(`killing the tasks: ${Number(timeoutMs) / 1_000} s are over`);
     stop(EXIT_TIMEOUT);

@@ -84,7 +84,7 @@ folder, and the next start goes on from it.`,
       report: (line) => context.terminal.err(`${line}\n`),
     });
     const cluster = await Promise.race([starting, interrupted]);
-    // What has started so far does not outlive this process.
+    // Children that have already started end with this process.
     if (cluster === undefined) return 0;
     await Promise.race([announce(cluster, values, context), interrupted]);
     await interrupted;
@@ -93,14 +93,14 @@ folder, and the next start goes on from it.`,
   },
 });
 
-/** Resolves at the first Ctrl-C, or when npm, which does not pass every signal on, has gone. */
+/** Resolves on the first Ctrl-C, or when npm exits: it does not forward every signal. */
 function untilInterrupted(context: CommandContext): Promise<void> {
   const { environment, onInterrupt, onReaderGone } = context;
   return new Promise((resolve) => {
     let asked = false;
     onReaderGone(resolve);
     onInterrupt(() => {
-      // Nothing outlives this process, so a second Ctrl-C may end it as it is.
+      // No child outlives this process, so a second Ctrl-C can simply exit.
       if (asked) process.exit(1);
       asked = true;
       resolve();
@@ -154,7 +154,7 @@ async function announce(
   );
 }
 
-/** The agents that joined, as soon as all have, or those that have after a while. */
+/** Waits until all agents have joined or time runs out, and returns those that joined. */
 export async function waitForAgents<T>(count: number, list: () => Promise<T[]>): Promise<T[]> {
   const deadlineMs = performance.now() + AGENTS_JOIN_MS;
   for (;;) {

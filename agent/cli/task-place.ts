@@ -1,4 +1,4 @@
-/** Which task a word means, where that task lives, and how its output appears on this terminal. */
+/** Finds a task and its sandbox, and prints its output. */
 
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
@@ -9,11 +9,11 @@ import { orFail } from "./command.ts";
 import { lastOf, matching, type Noun, onlyOne, shortId } from "./names.ts";
 import { paint, warn } from "./print.ts";
 
-/** Which of several tasks of one name is meant. */
+/** How to choose among tasks that share a name. */
 export type Several =
-  /** The newest one: to look at it harms none of the others. */
+  /** Take the newest, which is harmless for commands that only read. */
   | "NEWEST"
-  /** None: they are listed. */
+  /** Fail, and list the candidates. */
   | "REFUSED";
 
 const tasks: Noun<mesos.Task> = {
@@ -21,7 +21,7 @@ const tasks: Noun<mesos.Task> = {
   list: "rimrock task list --all",
   idsOf: ({ task_id, framework_id }) => [
     task_id.value,
-    // No id has a slash in it, so this names one of several that share theirs.
+    // Ids contain no slash, so FRAMEWORK/TASK is unambiguous.
     `${shortId(framework_id.value)}/${task_id.value}`,
     `${framework_id.value}/${task_id.value}`,
   ],
@@ -29,7 +29,7 @@ const tasks: Noun<mesos.Task> = {
   textOf: (task) => `${longName(task)} (${task.state})`,
 };
 
-/** Names it also when tasks of other frameworks have its id. */
+/** A name that is unique across frameworks. */
 export function longName({ framework_id, task_id }: mesos.Task): string {
   return `${shortId(framework_id.value)}/${task_id.value}`;
 }
@@ -49,7 +49,7 @@ export async function findTask(context: CommandContext, word: string): Promise<m
 
 const OTHERS_SHOWN = 5;
 
-/** The oldest first, as far as the master tells. */
+/** Oldest first, as far as the master's lists show. */
 export async function allTasks(operator: Operator): Promise<readonly mesos.Task[]> {
   const { get_tasks: answer = {} } = await operator.ask({ type: "GET_TASKS" });
   const { completed_tasks = [], unreachable_tasks = [], tasks = [] } = answer;
@@ -75,19 +75,19 @@ export function pickTask(
   return onlyOne(word, several === "REFUSED" && alive.length > 0 ? alive : runs, tasks);
 }
 
-/** Of several runs of one id in one framework the one that lives, or lived last. */
+/** Keeps the live or latest run of each task id in a framework. */
 function runsOf(found: readonly mesos.Task[]): readonly mesos.Task[] {
   const byId = new Map<string, mesos.Task>();
   for (const task of found) {
     const key = `${task.framework_id.value} ${task.task_id.value}`;
     const before = byId.get(key);
-    // Those that are over come first: a later one is the newer, or alive.
+    // Completed tasks come first, so a later entry is newer or alive.
     if (before === undefined || isTerminal(before.state)) byId.set(key, task);
   }
   return [...byId.values()];
 }
 
-/** By the first that is known of them; of equals the last one listed. */
+/** Compares by the first known status. On a tie, the last one listed wins. */
 function newest(several: readonly mesos.Task[]): readonly mesos.Task[] {
   const sinceOf = ({ statuses }: mesos.Task): number => statuses?.[0]?.timestamp ?? 0;
   const latest = Math.max(...several.map(sinceOf));
@@ -98,12 +98,12 @@ export function isSame(a: mesos.Task, b: mesos.Task): boolean {
   return a.task_id.value === b.task_id.value && a.framework_id.value === b.framework_id.value;
 }
 
-/** Undefined: it has not got that far, or never did. */
+/** Undefined if the task has not got a container. */
 export function containerOf({ statuses = [] }: mesos.Task): mesos.ContainerID | undefined {
   return statuses.flatMap(({ container_status }) => container_status?.container_id ?? []).at(-1);
 }
 
-/** Its sandbox, as its agent shows it. */
+/** The sandbox's path in the agent's file API. */
 export function sandboxOf(task: mesos.Task): string {
   const executor = task.executor_id?.value || task.task_id.value;
   const runs = `/frameworks/${task.framework_id.value}/executors/${executor}/runs`;
@@ -118,7 +118,7 @@ export type OutputStream = "stdout" | "stderr";
 /** Takes one stream of one task. */
 export interface OutputSink {
   write(bytes: Uint8Array): void;
-  /** What was held back for a line's end is written now. */
+  /** Flushes an incomplete last line. */
   end(): void;
 }
 
@@ -169,7 +169,7 @@ export function textSink(
   };
 }
 
-/** Hands on text whose characters are whole, however the bytes were cut. */
+/** Emits whole characters, wherever the bytes were split. */
 export function eventSink(emit: (text: string) => void): OutputSink {
   const decoder = new TextDecoder();
   const emitSome = (text: string): void => {

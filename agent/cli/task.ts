@@ -85,8 +85,8 @@ function plainTask(task: mesos.Task) {
 
 const taskShow = defineCommand({
   name: "task show",
-  summary: "Show one task: how it has been, where it is and what it runs",
-  description: `TASK is a task's id, its name, or how its id begins; of several of one name it is the newest.
+  summary: "Show one task: its history, agent and command",
+  description: `TASK is a task's id, its name, or an id prefix. A shared name means the newest task.
 The command is known while the task lives.`,
   operands: { kind: "words", placeholder: "TASK" },
   examples: ["rimrock task show web", "rimrock task show 0003/web --json"],
@@ -100,7 +100,7 @@ The command is known while the task lives.`,
   },
 });
 
-/** Undefined: it is over, or the master does not say it, as one of Mesos' does not. */
+/** Undefined if the task has ended, or if the master (such as Mesos') lacks the call. */
 async function commandOf(
   operator: Operator,
   { framework_id, task_id, state }: mesos.Task,
@@ -176,7 +176,7 @@ function pageOf(
   };
 }
 
-/** " for 3 min", or " 3 min ago" of one that is over. */
+/** " for 3 min", or " 3 min ago" for an ended task. */
 function sinceText({ state, statuses = [] }: mesos.Task): string {
   const since = statuses.findLast((status) => status.state === state)?.timestamp;
   if (since === undefined) return "";
@@ -201,23 +201,23 @@ function nextOf({ state, agent_id }: mesos.Task, name: string): readonly Next[] 
   ];
 }
 
-/** How often the master is asked whether they are over. */
+/** How often to ask the master whether the tasks have ended. */
 const POLL_MS = 500;
 
 const taskKill = defineCommand({
   name: "task kill",
   summary: "Kill tasks, of any framework",
-  description: `The framework hears that an operator killed the task, and may launch it again. A task of a group
-takes the group along. On an agent that is away a task is killed when the agent comes back. TASK is
-a task's id, its name, or how its id begins.`,
+  description: `The framework learns that an operator killed the task, and may launch it again. Killing one task
+kills its whole group. On an agent that is away a task is killed when the agent comes back. TASK is
+a task's id, its name, or an id prefix.`,
   flags: {
     grace: {
       kind: "duration",
       placeholder: "TIME",
-      help: "what it gets to end by itself, such as 30s; else what it asked for",
+      help: "grace period, such as 30s (default: the task's own)",
       minimum: 0,
     },
-    wait: { kind: "switch", help: "until they are over, and say how they ended" },
+    wait: { kind: "switch", help: "wait for the tasks to end, and report how they ended" },
     ...yesFlag,
   },
   operands: { kind: "words", placeholder: "TASK..." },
@@ -262,13 +262,13 @@ async function kill(
   await operator
     .act({ path: "/kill-task", name: "rimrock.operator.KillTask", message })
     .catch(async (error: unknown) => {
-      // It may have ended while it was being looked for.
+      // The task may have ended since the look-up.
       const now = (await allTasks(operator)).findLast((other) => isSame(other, task));
       if (now === undefined || !isTerminal(now.state)) throw error;
     });
 }
 
-/** `awayHost`: of its agent, when that is away. */
+/** `awayHost`: the agent's host name, if the agent is unavailable. */
 function killOutcome({ state, agent_id }: mesos.Task, awayHost: string | undefined): string {
   if (isTerminal(state)) return `was over already (${state})`;
   if (awayHost !== undefined || state === "TASK_UNREACHABLE") {
@@ -284,7 +284,7 @@ async function waitForAll(named: readonly mesos.Task[], context: CommandContext)
   try {
     for (;;) {
       const all = await allTasks(context.operator);
-      // One that nobody remembers any more is over, too.
+      // A task that the master has forgotten has ended too.
       const now = named.map((task) => all.findLast((other) => isSame(other, task)) ?? task);
       const isOver = now.every((task) => isTerminal(task.state) || !all.includes(task));
       if (isOver) return printKilled(now, context, { ends: true });

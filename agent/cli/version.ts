@@ -3,7 +3,7 @@ import { SchedulerError } from "../../worker/sdk/error.ts";
 import { Operator } from "../../worker/sdk/operator.ts";
 import { defineCommand } from "./command.ts";
 
-/** A master that takes longer for this is as good as away. */
+/** A slower master counts as unreachable. */
 const MASTER_TIMEOUT_MS = 3_000;
 
 export const version = defineCommand({
@@ -29,7 +29,7 @@ export const version = defineCommand({
   },
 });
 
-/** Undefined when there is no answer: this command is also for finding out why. */
+/** Undefined without an answer: the command must also work when the master is down. */
 async function versionOfMaster(operator: Operator): Promise<string | undefined> {
   try {
     const { get_version } = await operator.ask({ type: "GET_VERSION" });

@@ -23,13 +23,13 @@ const trialFlags = {
   limit: { kind: "texts", placeholder: "ROLE=RESOURCES", help: "its limit alone" },
   weight: { kind: "texts", placeholder: "ROLE=WEIGHT", help: "a role's weight" },
   priority: { kind: "texts", placeholder: "ROLE=PRIORITY", help: "a role's priority" },
-  agents: { kind: "texts", placeholder: "N@AGENT", help: "so many more agents like this one" },
+  agents: { kind: "texts", placeholder: "N@AGENT", help: "add N agents like this one" },
   gone: { kind: "texts", placeholder: "AGENT", help: "this agent is gone for good" },
   drained: { kind: "texts", placeholder: "AGENT", help: "this agent is being drained" },
   tasks: {
     kind: "texts",
     placeholder: "NxRESOURCES@ROLE",
-    help: "so many tasks of this size: 20xcpus:1;mem:128@batch",
+    help: "launch N tasks of this size: 20xcpus:1;mem:128@batch",
   },
   framework: {
     kind: "text",
@@ -40,11 +40,11 @@ const trialFlags = {
 
 export const whatIf = defineCommand({
   name: "what-if",
-  summary: "Try what a change would come to: who would be offered what, and what would run",
-  description: `Several changes are tried together, in a copy of the cluster as it is now: nothing of it happens.
-A new framework is made up for tasks, unless --framework names one that is connected. Agents are
-looked at in random order, so that with several of them it is one outcome of those there may be.
-A role's quota takes the place of the one it has.`,
+  summary: "Simulate a change: who would be offered what, and what would run",
+  description: `Several changes are tried together, in a copy of the cluster as it is now: nothing really changes.
+A new framework is made up for tasks, unless --framework names a connected one. Agents are
+visited in random order, so with several agents the result is one of the possible outcomes.
+A quota replaces the role's current one.`,
   flags: trialFlags,
   examples: [
     'rimrock what-if --quota "batch=cpus:10;mem:4096" --weight web=2',
@@ -66,7 +66,7 @@ A role's quota takes the place of the one it has.`,
 
 type TrialFlags = FlagValues<typeof trialFlags>;
 
-/** The error names the flag that is not as it should be, and how it should. */
+/** The error names the invalid flag and shows its form. */
 export function trialOf(flags: TrialFlags): Result<rimrock.WhatIf, string> {
   const quotas = quotasOf(flags);
   if (!quotas.ok) return quotas;
@@ -91,12 +91,14 @@ export function trialOf(flags: TrialFlags): Result<rimrock.WhatIf, string> {
     drained: flags.drained,
   };
   const isEmpty = Object.values(trial).every((list) => list.length === 0);
-  return isEmpty ? err("say what is to be tried, such as --quota, --agents or --tasks") : ok(trial);
+  return isEmpty
+    ? err("name a change to simulate, such as --quota, --agents or --tasks")
+    : ok(trial);
 }
 
 type Amounts = Record<string, number>;
 
-/** Of a role that is named by several flags each says its part. */
+/** Merges the flags that name the same role. */
 function quotasOf(flags: TrialFlags): Result<rimrock.WhatIfQuota[], string> {
   const roles = new Map<string, { guarantees?: Amounts; limits?: Amounts }>();
   for (const flag of ["quota", "guarantee", "limit"] as const) {
@@ -116,7 +118,7 @@ function quotasOf(flags: TrialFlags): Result<rimrock.WhatIfQuota[], string> {
   return ok([...roles].map(([role, quota]) => ({ role, ...quota })));
 }
 
-/** "cpus:10;mem:4GB"; undefined: it is not that. */
+/** Parses "cpus:10;mem:4GB"; undefined if malformed. */
 function amountsOf(text: string): Result<Amounts, string> | undefined {
   const amounts: Amounts = {};
   for (const part of text.split(";")) {
@@ -140,7 +142,7 @@ function numbersOf(
   });
 }
 
-/** "5@S1", or one like "S1". */
+/** Parses "5@S1"; a bare "S1" means one agent. */
 function agentsOf(text: string): Result<rimrock.WhatIfAgents, string> {
   const [, count = "1", like = ""] = /^(?:(\d+)@)?(.+)$/.exec(text) ?? [];
   const number = Number(count);
@@ -165,7 +167,7 @@ function tasksOf(text: string, framework: string | undefined): Result<rimrock.Wh
   );
 }
 
-/** At the first separator; all of it is behind one that is not there. */
+/** Splits at the first separator. Without one, the first part is empty. */
 function parted(text: string, separator: string): readonly [string, string] {
   const at = text.indexOf(separator);
   return at < 0 ? ["", text] : [text.slice(0, at).trim(), text.slice(at + 1).trim()];
@@ -189,12 +191,12 @@ function outcomeText(answer: rimrock.WhatIfAnswer, terminal: Terminal): string {
       ...tableLines(terminal, ["FRAMEWORK", "ROLE", "USED", "OFFERED", "SHARE"], rows),
     );
   }
-  if (roles.length === 0 && frameworks.length === 0) lines.push("nothing else would be otherwise");
+  if (roles.length === 0 && frameworks.length === 0) lines.push("nothing else would change");
   if (answer.is_one_of_many) lines.push("", paint(terminal, "dim", ONE_OF_MANY));
   return `${lines.join("\n")}\n`;
 }
 
-const ONE_OF_MANY = "one outcome of those there may be: agents are looked at in random order";
+const ONE_OF_MANY = "one possible outcome: agents are visited in random order";
 
 function summary(answer: rimrock.WhatIfAnswer): string {
   const { offers_made: made, offers_rescinded: rescinded, tasks_lost: lost } = answer;

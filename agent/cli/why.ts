@@ -1,4 +1,4 @@
-/** What the `why` commands share: they ask `/why`, and print what stands between whom and what. */
+/** The `why` commands: they query `/why` and print what prevents an offer. */
 import type * as rimrock from "../../worker/protocol/rimrock/operator.ts";
 import { type CommandContext, defineCommand, oneOperand, type Terminal } from "./command.ts";
 import { counted, paint, span } from "./print.ts";
@@ -20,7 +20,7 @@ async function printWhy(question: rimrock.Why, context: CommandContext): Promise
   return 0;
 }
 
-/** Lists are there also when they are empty. */
+/** Includes empty lists. */
 function plain(answer: rimrock.WhyAnswer): unknown {
   const groups = answer.groups?.map((group) => ({ agents: [], clients: [], ...group })) ?? [];
   return { standings: [], ...answer, groups };
@@ -48,7 +48,7 @@ function whyText(answer: rimrock.WhyAnswer, { terminal }: CommandContext): strin
 function groupLines(answer: rimrock.WhyAnswer, terminal: Terminal): string[] {
   const { groups = [], agents, clients, clients_examined } = answer;
   if (agents === 0) return ["there are no agents: start one, or join one to the cluster"];
-  if (clients === 0) return ["nobody subscribes"];
+  if (clients === 0) return ["no framework is subscribed"];
   const lines = reasonLines(groups, { terminal, namesClients: clients > 1 });
   const { groups_left_out: left = 0 } = answer;
   if (left > 0) lines.push(`and at least ${left} other reasons`);
@@ -94,14 +94,18 @@ function topOf(role: string): string {
 
 const whyFramework = defineCommand({
   name: "why framework",
-  summary: "Say why a framework is offered what it is offered, and nothing else",
-  description: `For every agent the reason why it is offered, or why not, with what would have to change; and
-how the framework stands: its share, its offers in hand, and when it was made the last one.
+  summary: "Explain which offers a framework gets, and why it gets no others",
+  description: `Shows why each agent is or is not offered, and what would have to change. Also shows
+the framework's share, its outstanding offers, and the time of its last offer.
 Agents with the same reason are one line.`,
   flags: {
-    role: { kind: "text", placeholder: "ROLE", help: "only this role of its roles" },
+    role: { kind: "text", placeholder: "ROLE", help: "only this one of its roles" },
     agent: { kind: "text", placeholder: "AGENT", help: "only this agent: its id, S1, or its host" },
-    task: { kind: "text", placeholder: "RESOURCES", help: "only what serves a task of this size" },
+    task: {
+      kind: "text",
+      placeholder: "RESOURCES",
+      help: "only offers that fit a task of this size",
+    },
   },
   operands: { kind: "words", placeholder: "FRAMEWORK" },
   examples: [
@@ -116,7 +120,7 @@ Agents with the same reason are one line.`,
 
 const whyRole = defineCommand({
   name: "why role",
-  summary: "Say why the frameworks of a role, and of those below it, are offered what they are",
+  summary: "Explain the offers to the frameworks of a role and its subroles",
   flags: {
     agent: { kind: "text", placeholder: "AGENT", help: "only this agent: its id, S1, or its host" },
   },
@@ -130,9 +134,9 @@ const whyRole = defineCommand({
 
 const whyTask = defineCommand({
   name: "why task",
-  summary: "Say where a task of this size could run, and why not elsewhere",
-  description: `Amounts are written as an agent's resources are. Without a framework it is asked for one that
-understands everything and has nothing yet; without a role, for what is reserved for nobody.`,
+  summary: "Explain where a task of this size could run, and why not elsewhere",
+  description: `Amounts are written as an agent's resources are. Without --framework, assumes a new
+framework with every capability. Without --role, considers only unreserved resources.`,
   flags: {
     role: {
       kind: "text",
@@ -152,7 +156,7 @@ understands everything and has nothing yet; without a role, for what is reserved
 
 const whyAgent = defineCommand({
   name: "why agent",
-  summary: "Say who is offered an agent, and why the others are not",
+  summary: "Explain which frameworks are offered an agent, and why others are not",
   flags: {
     role: { kind: "text", placeholder: "ROLE", help: "only for this role and those below it" },
     framework: { kind: "text", placeholder: "FRAMEWORK", help: "only for this framework" },

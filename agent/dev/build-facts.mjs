@@ -1,5 +1,5 @@
 /**
- * When, by whom and from which commit a bundle is made: what a master tells with its version.
+ * A bundle's build time, user and commit, which the master reports with its version.
  *
  * Plain JavaScript, because it has to run before anything is bundled.
  */
@@ -14,7 +14,7 @@ export function buildFacts(root) {
   return { date, timeMs, user: userName(), gitSha: commitOf(root) };
 }
 
-/** `SOURCE_DATE_EPOCH` is how packagers say it, so that a build can be repeated to the byte. */
+/** Packagers set `SOURCE_DATE_EPOCH` for reproducible builds. */
 function buildTimeMs() {
   const epoch = Number(process.env.SOURCE_DATE_EPOCH);
   const isGiven = process.env.SOURCE_DATE_EPOCH !== undefined && Number.isSafeInteger(epoch);
@@ -25,15 +25,14 @@ function userName() {
   try {
     return userInfo().username;
   } catch {
-    // The kernel knows a number that the machine has no name for, as in many containers.
+    // The uid has no name, as in many containers.
     return process.env.USER ?? `uid ${process.getuid?.()}`;
   }
 }
 
 /**
  * The commit, with "-dirty" when tracked files differ from it. Undefined: the sources are not a
- * checkout of their own (a tarball, or a folder within somebody else's repository), or git is
- * missing.
+ * checkout of their own (a tarball, or a folder within another repository), or git is missing.
  */
 function commitOf(root) {
   try {

@@ -10,7 +10,7 @@ import { bundleInto } from "./bundle.mjs";
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const dist = `${root}dist`;
 mkdirSync(`${dist}/public/agent`, { recursive: true });
-// The folder of a deployment is never absent: a `wrangler dev` may be looking at it.
+// Never remove dist/public: `wrangler dev` may be watching it.
 for (const name of readdirSync(dist)) {
   if (name !== "public") rmSync(`${dist}/${name}`, { recursive: true });
 }

@@ -1,7 +1,6 @@
 /**
- * A whole cluster on this machine: workerd with the control plane, the front door before it, and
- * agents, all children of this process and started again when they die. Nothing of it outlives this
- * process.
+ * A local cluster: workerd with the control plane, the front door, and agents. All are children of
+ * this process, restart when they die, and end with it.
  */
 import type { ChildProcess } from "node:child_process";
 import { randomUUID } from "node:crypto";
@@ -43,13 +42,13 @@ export interface Cluster {
   stop(): Promise<void>;
 }
 
-/** An agent ends its tasks in less; then it is killed and swept up after. */
+/** Enough for an agent to end its tasks. After that it is killed and its tasks are swept up. */
 const AGENT_GRACE_MS = 1_200;
 const FRONT_DOOR_GRACE_MS = 300;
 /** The bundles of the Worker, the agent and the front door are next to this one. */
 const BUNDLES = fileURLToPath(new URL(".", import.meta.url));
 
-/** Resolves when the URL answers. Throws `StartError`, with nothing left running. */
+/** Resolves when the URL answers. On failure, throws and leaves nothing running. */
 export async function startCluster(options: ClusterOptions): Promise<Cluster> {
   const folder = await openDataFolder(options.dataDir);
   const cluster = new LocalCluster(options, folder);
@@ -64,16 +63,16 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
 
 /**
  * Ports above 1023 that no client on `fetch` connects to: agents, the command and browsers. The
- * kernel gives none of them away by itself. Source: Fetch standard, "bad port".
+ * kernel never picks them as free ports. Source: Fetch standard, "bad port".
  */
 const REFUSED_PORTS: ReadonlySet<number | undefined> = new Set([
   1719, 1720, 1723, 2049, 3659, 4045, 4190, 5060, 5061, 6000, 6566, 6665, 6666, 6667, 6668, 6669,
   6679, 6697, 10080,
 ]);
 
-/** Variables of the master that `rimrock start` hands on as they are. */
+/** Master variables that `rimrock start` passes through. */
 const GIVEN_VARIABLES = [
-  // Where a proxy stands in front of it; else as the front door listens.
+  // These name a proxy in front of the cluster. The default is the front door's address.
   "RIMROCK_HOSTNAME",
   "RIMROCK_IP",
   "RIMROCK_PORT",
@@ -97,7 +96,7 @@ class LocalCluster implements Cluster {
   #port = 0;
   #controlPlane: ControlPlane | undefined;
   #upstreamPort: number | undefined;
-  /** What the front door proves itself with to the Worker. */
+  /** Authenticates the front door to the Worker. */
   readonly #frontDoorKey = randomUUID();
   #frontDoor: SupervisedProcess | undefined;
   #frontDoorChild: ChildProcess | undefined;
@@ -120,7 +119,7 @@ class LocalCluster implements Cluster {
     this.url = address.url;
     const listening = this.#startFrontDoor(host);
     for (let number = 1; number <= agents; number++) this.#startAgent(number);
-    // Both to their end: what is half started could not be stopped.
+    // Let both settle: a half-started process could not be stopped.
     const starts = await Promise.allSettled([listening, this.#startControlPlane(address)]);
     for (const start of starts) if (start.status === "rejected") throw start.reason;
   }
@@ -223,7 +222,7 @@ class LocalCluster implements Cluster {
     this.#publishProcesses();
   }
 
-  /** Tells those who clean up after us who runs now. */
+  /** Publishes the current children, for clean-up after the supervisor's death. */
   #publishProcesses(): void {
     if (this.#stopping) return;
     const wards: Ward[] = [
@@ -241,7 +240,7 @@ class LocalCluster implements Cluster {
   }
 
   #sendToFrontDoor(message: ToFrontDoor): void {
-    // One that has just died gets everything again when it is started again.
+    // A dead front door gets every message again when it restarts.
     if (this.#frontDoorChild?.connected) this.#frontDoorChild.send(message, () => {});
   }
 }
@@ -268,8 +267,8 @@ function listenError(host: string, port: number, errno: string): Error {
 }
 
 /**
- * What each agent of a local cluster is started with. They share one machine, so each offers its
- * part of it: none of processors, memory, disk and ports is offered twice.
+ * Local agents share one machine, so each offers its own part of the processors, memory, disk and
+ * ports.
  */
 type LocalAgentOptions = Pick<ClusterOptions, "containerizer" | "agents" | "cpus" | "mem"> & {
   readonly masterUrl: string;

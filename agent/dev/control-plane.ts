@@ -33,7 +33,7 @@ export interface ControlPlaneOptions {
   readonly variables: Readonly<Record<string, string>>;
   readonly logFile: string;
   readonly report: (line: string) => void;
-  /** After every start: where workerd listens on the loopback interface, and who it is. */
+  /** Called after every start with workerd's loopback port. */
   readonly onStart: (port: number, identity: ProcessIdentity | undefined) => void;
 }
 
@@ -144,7 +144,7 @@ class MiniflareControlPlane implements ControlPlane {
       this.#identity = identifyProcess(child.pid);
       child.once("exit", (code, signal) => {
         this.#identity = undefined;
-        // While it starts, the start itself fails.
+        // An exit during start-up is reported by the start itself.
         if (!this.#starting) this.#restartAfter(code, signal);
       });
     });
@@ -160,7 +160,7 @@ class MiniflareControlPlane implements ControlPlane {
     this.#timer = setTimeout(() => {
       this.start().catch((error: unknown) => {
         this.#log.write(`${error}\n`);
-        // Somebody may have taken its port meanwhile; `onStart` tells of the next one.
+        // Another process may have taken the port; `onStart` reports the new one.
         this.#port = 0;
         this.#restartAfter(1, null);
       });
@@ -202,9 +202,8 @@ class MiniflareControlPlane implements ControlPlane {
 }
 
 /**
- * A script to run instead of workerd: it takes a session of its own (Ctrl-C is the supervisor's)
- * and asks the kernel for SIGKILL at this process' death. If that came before the asking, the
- * parent is another.
+ * Writes a wrapper for workerd that starts a new session (Ctrl-C is for the supervisor) and
+ * requests SIGKILL on this process's death. A changed parent means that it has already died.
  */
 function writeWrapper(folder: string): string {
   const require = createRequire(createRequire(import.meta.url).resolve("miniflare"));
@@ -222,10 +221,7 @@ exec '${workerd.replaceAll("'", "'\\''")}' "$@"
   return path;
 }
 
-/**
- * Runs `make` and takes back the listeners that it adds for SIGINT and SIGTERM: they would end the
- * process.
- */
+/** Runs `make` and removes its SIGINT and SIGTERM listeners, which would end the process. */
 function keepingSignals<T>(make: () => T): T {
   const signals = ["SIGINT", "SIGTERM"] as const;
   const before = new Set(signals.flatMap((signal) => process.listeners(signal)));
@@ -239,9 +235,8 @@ function keepingSignals<T>(make: () => T): T {
 }
 
 /**
- * The end of a log file, as a stream that never fails: what a full disk does not take is lost, and
- * what comes after there is room again is written. Nothing that is only logged may end a process
- * that keeps tasks alive. `onLost`: lines begin to be lost; says why.
+ * Appends to a log file and never fails, because logging must not end a process that keeps tasks
+ * alive. A full disk loses lines until there is room again; `onLost` reports when that begins.
  */
 export function openLogFile(path: string, onLost: (why: string) => void = () => {}): Writable {
   const file = openSync(path, "a");

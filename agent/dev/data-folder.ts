@@ -44,7 +44,7 @@ export interface DataFolder {
   agent(number: number): string;
   /** As the user would write it. */
   logFile(name: string): string;
-  /** Remembers the children, for who starts next. Never fails. */
+  /** Records the children for the next start. Never fails. */
   writeProcesses(children: ProcessList["children"]): void;
   release(): void;
 }
@@ -53,9 +53,7 @@ export interface DataFolder {
 const LEFTOVERS_END_MS = 3_000;
 const LOG_BYTES = 10 * 1024 * 1024;
 
-/**
- * Creates the folder if need be, and takes it. `given`: as the user wrote it. Throws `StartError`.
- */
+/** Creates the folder if needed and locks it, or throws. `given`: the path as typed. */
 export async function openDataFolder(given: string): Promise<DataFolder> {
   const path = resolve(given);
   const processFile = join(path, "processes.json");
@@ -69,7 +67,7 @@ export async function openDataFolder(given: string): Promise<DataFolder> {
     writeFileSync(`${processFile}.new`, JSON.stringify(list));
     renameSync(`${processFile}.new`, processFile);
   };
-  // A full disk keeps the older list, which only a start after a sudden end would read.
+  // On a full disk the old list stays. Only a start after a crash reads it.
   const noteProcesses = (children: ProcessList["children"]): void => {
     try {
       writeProcesses(children);
@@ -105,7 +103,7 @@ function createFolders(folder: string): void {
   }
 }
 
-/** One older file is kept of each. */
+/** Keeps one older file per log. */
 function rotateLargeLogs(logs: string): void {
   for (const name of readdirSync(logs)) {
     const path = join(logs, name);
@@ -139,7 +137,7 @@ function readProcesses(processFile: string): ProcessList | undefined {
     // Written by `writeProcesses` only, whole or not at all.
     return JSON.parse(readFileSync(processFile, "utf8")) as ProcessList;
   } catch {
-    // Empty: nobody has written it yet.
+    // The file is still empty.
     return undefined;
   }
 }

@@ -5,8 +5,7 @@
  *       │  ▲                   │
  *       └──┘ refused: again    └─ lost: 502, or once more if it was a bare GET or HEAD
  *
- * The body is not read before a connection stands, so a request can wait for workerd without a copy
- * of it.
+ * The body stays unread until workerd connects, so a waiting request needs no buffer.
  */
 import type { ClientRequest, IncomingMessage, ServerResponse } from "node:http";
 import type { Readable } from "node:stream";
@@ -24,7 +23,7 @@ import type { Upstream } from "./front-door-upstream.ts";
 
 const RETRY_FIRST_MS = 10;
 const RETRY_MAX_MS = 100;
-/** A longer answer is gzipped as it comes, and nobody knows its length before its end. */
+/** A longer response is gzipped as a stream, without a Content-Length. */
 const GZIP_WHOLE_MAX_BYTES = 4 * 1024 * 1024;
 
 interface ExchangeOptions extends FrontDoorOptions {
@@ -32,7 +31,7 @@ interface ExchangeOptions extends FrontDoorOptions {
   readonly response: ServerResponse;
 }
 
-/** Its body is passed on as it comes, and never held: it needs no bound. */
+/** A streamed body is forwarded without buffering, so it needs no limit. */
 export function isEndless({ headers }: IncomingMessage): boolean {
   return headers["content-type"] === "application/recordio";
 }
@@ -145,7 +144,7 @@ export class Exchange {
     if (request.headers["transfer-encoding"] !== undefined) {
       headers.push("Transfer-Encoding", "chunked");
     } else if (request.headers["content-length"] === undefined && request.method === "POST") {
-      // Node would announce a chunked body for what is none.
+      // Otherwise Node would announce a chunked body for a request that has none.
       headers.push("Content-Length", "0");
     }
     return headers;
@@ -177,7 +176,7 @@ export class Exchange {
   }
 
   #lost(outgoing: ClientRequest): void {
-    // Once there is a response, its own end tells whether it is whole.
+    // Once a response exists, its own end shows whether it is complete.
     if (this.#ended || this.#answered || outgoing !== this.#outgoing) return;
     const { request } = this.#options;
     const repeatable = !this.#hasBody && (request.method === "GET" || request.method === "HEAD");
@@ -219,7 +218,7 @@ export class Exchange {
     this.#markAnswered();
   }
 
-  /** Gzipped in one piece, so that the answer says how long it is, as Mesos' does. */
+  /** Gzips in one piece, so that the response has a Content-Length, as in Mesos. */
   #answerWhole(incoming: IncomingMessage, headers: readonly string[]): void {
     const { response } = this.#options;
     const pieces: Buffer[] = [];
@@ -256,8 +255,8 @@ export class Exchange {
     body.on("end", () => {
       const type = this.#incoming?.headers["content-type"];
       if (type === "application/recordio" && records?.isTorn === true) {
-        // The agent that answered is lost: its client is not to take that for the end. What came
-        // before still goes out, some of it with this turn's end.
+        // The agent was lost, and the client must not mistake that for a normal end. Flush the
+        // earlier output first, some of which leaves at the end of this tick.
         setImmediate(() => response.socket?.destroySoon());
         return;
       }
@@ -277,7 +276,7 @@ export class Exchange {
     this.#markAnswered();
   }
 
-  /** The client of a stream has gone, while the master was still there. */
+  /** Reports that the client left a stream that the master was still serving. */
   #reportHangUp(incoming: IncomingMessage | undefined): void {
     if (incoming === undefined || incoming.destroyed || incoming.complete) return;
     for (const header of ["Mesos-Stream-Id", "Rimrock-Call-Name"] as const) {
@@ -298,9 +297,8 @@ export class Exchange {
     clearTimeout(this.#retryTimer);
     const outgoing = this.#outgoing;
     const whole = this.#options.response.writableFinished && outgoing?.writableFinished === true;
-    // A whole exchange gave its connection back for reuse already. A request that has reached
-    // workerd whole gets its answer first: workerd never tells the master that a client went away
-    // before it.
+    // A complete exchange has already released its connection. For a fully sent request, wait for
+    // the response: workerd does not notify the master of a client that leaves before it.
     const isAwaited = outgoing?.writableFinished === true && !this.#answered;
     if (!whole && !isAwaited && outgoing !== undefined) {
       this.#reportHangUp(this.#incoming);
@@ -312,8 +310,8 @@ export class Exchange {
 }
 
 /**
- * workerd learns that nobody reads a stream any more from a write that fails. After a reset that is
- * its next one, the next heartbeat at the latest; after an orderly end, the one after that.
+ * workerd notices a closed stream only when a write fails. After a reset that is the next write (at
+ * the latest a heartbeat); after an orderly close it is the one after that.
  */
 function reset(outgoing: ClientRequest): void {
   if (outgoing.destroyed) return;

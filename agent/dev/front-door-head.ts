@@ -14,7 +14,7 @@ export type RequestHead =
   | {
       readonly kind: "HEAD";
       readonly path: string;
-      /** Names and values by turns: what this connection does not keep for itself. */
+      /** End-to-end headers, as alternating names and values. */
       readonly headers: readonly string[];
     }
   | { readonly kind: "REFUSED"; readonly refusal: Refusal };
@@ -60,7 +60,7 @@ export function headOf(request: IncomingMessage): RequestHead {
   return { kind: "HEAD", path, headers: [...withoutHeader(headers, "host"), "Host", host] };
 }
 
-/** Names and values by turns, without those that concern one connection only. */
+/** Drops hop-by-hop headers from a list of alternating names and values. */
 export function endToEnd(rawHeaders: readonly string[]): string[] {
   const kept: string[] = [];
   for (let at = 0; at + 1 < rawHeaders.length; at += 2) {
@@ -72,7 +72,7 @@ export function endToEnd(rawHeaders: readonly string[]): string[] {
   return kept;
 }
 
-/** Names and values by turns, without `name` (in lower case). */
+/** Drops the header `name` (lower case) from a list of alternating names and values. */
 export function withoutHeader(headers: readonly string[], name: string): string[] {
   return headers.filter((_, at) => headers[at - (at % 2)]?.toLowerCase() !== name);
 }
@@ -89,10 +89,9 @@ function localHost({ socket }: IncomingMessage): string {
 }
 
 /**
- * Whether a page of somewhere else made a request, in a browser that can reach this port: one that
- * sends a form here, or one whose name was pointed at this machine after it was loaded (DNS
- * rebinding). Nothing is asked of whoever reaches the local cluster, so this is what keeps the web
- * from running tasks on a developer's machine. Programs send none of what is looked at.
+ * Whether another site's page made the request, by a form or through DNS rebinding. The local
+ * cluster has no authentication, so this check keeps web pages from running tasks on a developer's
+ * machine. Only browsers send the headers that it reads.
  */
 function isFromForeignPage(request: IncomingMessage): boolean {
   const { headers, socket } = request;
@@ -103,18 +102,18 @@ function isFromForeignPage(request: IncomingMessage): boolean {
   const page = pageHost(request);
   if (page === undefined && !isBrowser) return false;
   if (page !== undefined && page !== host.toLowerCase()) return true;
-  // By which names other machines know this one is not known here.
+  // We cannot know which names other machines use for this one.
   return isLoopback(socket.localAddress ?? "") && !isOwnName(host);
 }
 
-/** An address names nobody else; neither does a name that browsers resolve themselves. */
+/** IP addresses, and names that browsers resolve themselves, cannot be rebound. */
 function isOwnName(host: string): boolean {
   const name = host
     .replace(/:\d*$/, "")
     .replace(/^\[(.*)\]$/, "$1")
     .toLowerCase();
   if (isIP(name) !== 0 || name === "localhost" || name.endsWith(".localhost")) return true;
-  // The operator's own name for it, as a proxy in front of it may pass it on.
+  // The host name that the operator configured, which a proxy may forward.
   const given = process.env.RIMROCK_HOSTNAME?.toLowerCase();
   return name === hostname().toLowerCase() || name === given;
 }
@@ -124,9 +123,8 @@ function isLoopback(address: string): boolean {
 }
 
 /**
- * Which answers are gzipped on their way out: what Mesos gzips, plain bodies of a kilobyte and
- * more for a client that takes them. Event streams never are: their records would wait for a full
- * block.
+ * Like Mesos, gzip plain bodies of a kilobyte or more if the client accepts it. Never gzip event
+ * streams: their records would wait for a full block.
  */
 export function shouldGzip(request: IncomingMessage, answer: IncomingMessage): boolean {
   const { headers, statusCode } = answer;

@@ -1,6 +1,4 @@
-/**
- * The front door's process. Started by the supervisor only; ends, and cleans up, when that is gone.
- */
+/** The front door's process. The supervisor starts it; it cleans up and exits when that dies. */
 import type { AddressInfo } from "node:net";
 import { REQUEST_BYTES } from "../../worker/protocol/limits.ts";
 import { unreachable } from "../../worker/std/assert.ts";
@@ -12,9 +10,9 @@ import { cleanUpWard, type Ward } from "./supervised-process.ts";
 export type ToFrontDoor =
   /** First of all: where to listen. */
   | { readonly kind: "LISTEN"; readonly host: string; readonly port: number }
-  /** Where workerd listens, on the loopback interface, and what opens it the front door's route. */
+  /** workerd's loopback port, and the key to the Worker's front-door route. */
   | { readonly kind: "UPSTREAM"; readonly port: number; readonly key: string }
-  /** What to clean up should the supervisor die; replaces the list before. */
+  /** The processes to clean up if the supervisor dies. Replaces the previous list. */
   | { readonly kind: "WARDS"; readonly wards: readonly Ward[] };
 
 export type FromFrontDoor =

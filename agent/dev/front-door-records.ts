@@ -9,7 +9,7 @@
  * 2. At most `maxRecordBytes` plus one piece of input are held back.
  */
 
-/** A decimal length and a line feed; longer ones are no RecordIO (2^53 has 16 digits). */
+/** A decimal length and a line feed; longer ones are not RecordIO (2^53 has 16 digits). */
 const MAX_PREFIX_BYTES = 17;
 const LINE_FEED = 10;
 const DIGIT_0 = 48;
@@ -20,7 +20,7 @@ type State =
   | { readonly kind: "RECORD"; readonly wanted: number | undefined }
   /** Passes the rest of a record that is too large to hold. */
   | { readonly kind: "LARGE"; readonly remaining: number }
-  /** No RecordIO: passes everything. */
+  /** Not RecordIO: passes everything. */
   | { readonly kind: "OPAQUE" };
 
 export class RecordChunks {
@@ -51,7 +51,7 @@ export class RecordChunks {
     return this.#heldBytes === 0 ? [] : [this.#release()];
   }
 
-  /** Uses up some of `piece` (at least one byte) and answers how much. */
+  /** Uses up some of `piece` (at least one byte) and returns how much. */
   #take(piece: Buffer, out: Buffer[]): number {
     const state = this.#state;
     if (state.kind === "OPAQUE") {

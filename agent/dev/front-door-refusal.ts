@@ -1,15 +1,15 @@
-/** What the front door answers by itself: the only place with its status codes and sentences. */
+/** The front door's own error responses, with all their status codes and messages. */
 import { type ServerResponse, STATUS_CODES } from "node:http";
 import type { Duplex } from "node:stream";
 
 const REFUSALS = {
   TARGET_MALFORMED: {
     status: 400,
-    sentence: "The target of this request is no path; send one that begins with a slash.",
+    sentence: "The target of this request is not a path; send one that begins with a slash.",
   },
   HOST_MALFORMED: {
     status: 400,
-    sentence: "The Host header is there twice or is no host; send the one of the URL.",
+    sentence: "The Host header is repeated or invalid; send the host of the URL.",
   },
   PAGE_FOREIGN: {
     status: 403,
@@ -51,10 +51,8 @@ export type Refusal = keyof typeof REFUSALS;
 /**
  * Answers in plain text; ends the connection instead when the response has begun already.
  *
- * A client that is still sending its body would not see an answer behind which the connection
- * breaks: the kernel throws away what it has not read when data comes for a closed socket. So the
- * rest of the body is read and thrown away, for `lingerMs` at most, and only then the connection is
- * closed.
+ * A client that is still sending would miss the response if we closed now: the reset discards its
+ * unread data. So drain the body first, for at most `lingerMs`.
  */
 export function refuse(response: ServerResponse, refusal: Refusal, lingerMs: number): void {
   if (response.headersSent || response.destroyed) {
@@ -87,7 +85,7 @@ const FRAMING_LOST: ReadonlySet<Refusal> = new Set(["BODY_MALFORMED", "BODY_TOO_
 
 /** CONNECT asks for a tunnel, and Node hands over the bare connection for that. */
 export function refuseTunnel(socket: Duplex): void {
-  const sentence = "This is no proxy: CONNECT is not served.\n";
+  const sentence = "This is not a proxy: CONNECT is not served.\n";
   socket.end(closingAnswer(405, sentence, "Allow: GET, HEAD, POST\r\n"));
 }
 

@@ -13,24 +13,21 @@ const IDLE_CONNECTIONS = 256;
 export interface UpstreamRequest {
   readonly method: string;
   readonly path: string;
-  /** Names and values by turns, as `IncomingMessage.rawHeaders` has them. */
+  /** Alternating names and values, as in `IncomingMessage.rawHeaders`. */
   readonly rawHeaders: readonly string[];
 }
 
 export interface Upstream {
-  /** The request with its head only; undefined while nobody knows where workerd listens. */
+  /** Starts a request without its body. Undefined until workerd's port is known. */
   open(head: UpstreamRequest): ClientRequest | undefined;
-  /**
-   * Tells that the client of a stream has gone. Best effort: workerd notices by itself, only later.
-   * `name`: what the stream's head names it by, as it stood there.
-   */
+  /** Reports that a stream's client has left. Best effort: workerd notices later anyway. */
   hungUp(name: StreamName): void;
-  /** `key`: opens the route for `hungUp`; without one nothing is told. */
+  /** `key` authenticates `hungUp`, which sends nothing without it. */
   moveTo(port: number, key?: string): void;
   close(): void;
 }
 
-/** By which of its headers an answer is known to the Worker, and what that says. */
+/** The response header, and its value, that identify a stream to the Worker. */
 export interface StreamName {
   readonly header: "Mesos-Stream-Id" | "Rimrock-Call-Name";
   readonly value: string;
@@ -41,7 +38,7 @@ const HANG_UP_PATH = "/front-door/v1/hang-up";
 
 /** `port`: on the loopback interface; undefined until `moveTo`. */
 export function createUpstream(port?: number): Upstream {
-  // `timeout` closes idle connections only: on one in use it just emits an event nobody listens to.
+  // `timeout` closes only idle connections; on a busy one it emits an event that we ignore.
   const agent = new Agent({
     keepAlive: true,
     maxFreeSockets: IDLE_CONNECTIONS,
@@ -71,7 +68,7 @@ export function createUpstream(port?: number): Upstream {
       currentKey = key;
     },
     close: () => {
-      // What ends with the front door was not ended by its client.
+      // Streams that end with the front door must not be reported as hang-ups.
       currentKey = undefined;
       agent.destroy();
     },

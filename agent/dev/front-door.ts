@@ -8,17 +8,17 @@
  * 1. A connection is never closed for being idle.
  * 2. An event stream arrives unbuffered, one RecordIO record per HTTP chunk.
  * 3. Header names and values pass as they were written, Host and X-Forwarded-* too; hop-by-hop ones
- * do not.
+ *    do not.
  * 4. Pipelined requests reach workerd in order: the next one when the one before has its response
- * head.
+ *    head.
  * 5. A slow reader slows workerd down; memory here is bounded by socket buffers and one record.
  * 6. A client that goes away ends its request to workerd at once; a response that breaks off in
  *    workerd breaks off at the client.
  * 7. While workerd is away, requests of which nothing was sent wait a moment, then get 503.
- * 8. A request that has begun arrives within a bounded time, or is refused with 408; one that is
- *    malformed or too large gets its 4xx after the answers to those before it. Only a body that
- *    says to be a stream of records is what somebody types: it takes as long as it will.
- * 9. Of requests that a client sends ahead only some are taken in; the rest wait in its socket.
+ * 8. A request that has begun arrives within a bounded time, or is refused with 408; a malformed or
+ *    oversized one gets its 4xx after the answers to those before it. Only a RecordIO body, which
+ *    carries interactive input, has no time limit.
+ * 9. Only a few pipelined requests are read ahead; the rest wait in the socket.
  *
  * It knows nothing of Mesos but the shape of a RecordIO length.
  */
@@ -28,10 +28,10 @@ import type { Duplex } from "node:stream";
 import { Exchange, type FrontDoorOptions, isEndless } from "./front-door-exchange.ts";
 import { endConnection, refuse, refuseTunnel, TOO_SLOW } from "./front-door-refusal.ts";
 
-/** How often requests are looked at that take too long, ms. */
+/** How often to check for requests that have timed out. */
 const TIMEOUT_GRAIN_MS = 5_000;
 
-/** Requests of one connection that wait for their turn before it is not read any further. */
+/** A connection is paused once this many of its requests are queued. */
 const REQUESTS_AHEAD = 64;
 
 /** How often the kernel asks a silent client whether it still exists; never closes a live one. */
@@ -46,12 +46,12 @@ export function createFrontDoor(options: FrontDoorOptions): Server {
     keepAliveInitialDelay: TCP_KEEP_ALIVE_MS,
     keepAliveTimeout: 0,
     headersTimeout: headTimeoutMs,
-    // Node's own knows no request that may take as long as it likes.
+    // Node's timeout cannot exempt streamed bodies, so `watchBody` replaces it.
     requestTimeout: 0,
     connectionsCheckingInterval: Math.min(TIMEOUT_GRAIN_MS, headTimeoutMs),
   });
   server.timeout = 0;
-  // Their number is bounded by the bytes of a head; Node would leave out the rest without a word.
+  // The size limit already bounds the headers; Node would silently drop those over a count.
   server.maxHeadersCount = 0;
   const lanes = new WeakMap<Duplex, Lane>();
   server.on("connection", (socket) => lanes.set(socket, openLane(socket, options)));
@@ -72,8 +72,8 @@ export function createFrontDoor(options: FrontDoorOptions): Server {
   );
   server.on("connect", (_request, socket) => refuseTunnel(socket));
   server.on("clientError", (error: NodeJS.ErrnoException, socket) => {
-    // Node counts a connection on which nothing was ever sent against the timeout of a head, once;
-    // clients exist that open theirs long before the first call.
+    // Node applies the header timeout once to a connection that has sent nothing, but some clients
+    // connect long before their first call.
     if (error.code === TOO_SLOW && "bytesRead" in socket && socket.bytesRead === 0) return;
     if (error.code === "ECONNRESET") socket.destroy();
     else lanes.get(socket)?.fail(error);
@@ -95,7 +95,7 @@ function watchBody(request: IncomingMessage, lane: Lane, timeoutMs: number): voi
 /** The exchanges of one connection: started in order, all ended when the client goes. */
 interface Lane {
   enter(start: () => Exchange): void;
-  /** What comes next on the connection cannot be understood, or does not come. */
+  /** The next request is malformed or has timed out. */
   fail(error: NodeJS.ErrnoException): void;
 }
 

@@ -3,8 +3,8 @@
  * a dependency from a git URL; `prepack` does not run there.
  *
  * It runs after `npm ci` in a checkout as well, where nothing needs dist/: the launchers bundle the
- * sources. Only who packs a folder names it in `npm_package_resolved`; and `npm pack` has built
- * already.
+ * sources. npm sets `npm_package_resolved` to the folder only when packing it, and `npm pack` has
+ * built already.
  */
 import { existsSync, realpathSync } from "node:fs";
 import { fileURLToPath } from "node:url";

@@ -1,4 +1,4 @@
-/** What begins every bundle for Node: libraries that are CommonJS ask for Node's modules by it. */
+/** Starts every Node bundle: CommonJS libraries need `require` for Node's modules. */
 export const REQUIRE_BANNER =
   'import { createRequire as requireFrom } from "node:module";' +
   "const require = requireFrom(import.meta.url);";

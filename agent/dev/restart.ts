@@ -1,11 +1,11 @@
 /**
- * When to start again what died, and the line that says so: at once at first, later each time while
- * it keeps dying young, and in the end rarely and silently. What the master removed stays away.
+ * The restart policy: restart at once, back off while the process keeps dying early, and finally
+ * retry rarely and silently. An agent that the master removed is not restarted.
  */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { REMOVED_BY_MASTER } from "../shell/exit-codes.ts";
 
-/** All within a second, with the time a start takes. */
+/** Keeps a restart, including start-up time, within a second. */
 const LAST_DELAY_MS = 500;
 const DELAYS_MS = [0, 100, 200, 400, LAST_DELAY_MS];
 const CRASH_LOOP_DELAY_MS = 5_000;
@@ -28,7 +28,7 @@ export interface Restart {
   readonly line: string | undefined;
 }
 
-/** Of one process: what to do about its next death. */
+/** Returns a function that decides how to handle each death of one process. */
 export function createRestartPolicy(): (death: Death) => Restart {
   let earlyExits = 0;
   return (death) => {
@@ -36,7 +36,7 @@ export function createRestartPolicy(): (death: Death) => Restart {
       return { delayMs: undefined, line: `${how(death)}: it is not started again` };
     }
     earlyExits = death.livedMs < LIVED_LONG_MS ? earlyExits + 1 : 1;
-    // SIGKILL is somebody's doing, not the process' own: no reason to give it up.
+    // SIGKILL comes from outside, so it does not indicate a crash loop.
     const delayMs =
       DELAYS_MS[earlyExits - 1] ?? (death.signal === "SIGKILL" ? LAST_DELAY_MS : undefined);
     if (delayMs !== undefined) return { delayMs, line: `${how(death)}: starting it again` };

@@ -1,9 +1,8 @@
 /**
- * A child process that is started again whenever it dies, until it is stopped or its exit code
- * says that there is no use in it.
+ * A child process that restarts whenever it dies, unless its exit code rules that out.
  *
- * The child leads a session of its own, so that a Ctrl-C reaches the supervisor alone and the end
- * has an order. It learns of the supervisor's own death through a pipe (its stdin, or an IPC
+ * The child leads a session of its own, so that a Ctrl-C reaches the supervisor alone and shutdown
+ * is orderly. It learns of the supervisor's own death through a pipe (its stdin, or an IPC
  * channel).
  */
 import { type ChildProcess, spawn } from "node:child_process";
@@ -28,7 +27,7 @@ export interface SupervisedProcess {
   readonly name: string;
   /** Undefined while it is being started again. */
   identity(): ProcessIdentity | undefined;
-  /** Ends it by its lifeline, and with SIGKILL after `graceMs`; true when that was not needed. */
+  /** Closes the lifeline, and sends SIGKILL after `graceMs`. True if no kill was needed. */
   stop(graceMs: number): Promise<boolean>;
 }
 
@@ -74,7 +73,7 @@ function spawnChild({ argv, lifeline, logFile }: ProcessOptions): ChildProcess {
       detached: true,
       stdio: lifeline === "STDIN" ? ["pipe", log, log] : ["ignore", log, log, "ipc"],
     });
-    // What cannot be started or written to has an exit event of its own.
+    // A failed spawn or write is handled through the exit event.
     child.on("error", () => {});
     child.stdin?.on("error", () => {});
     return child;
@@ -101,17 +100,14 @@ async function endChild(
   return !isKilled;
 }
 
-/**
- * Tells one process from another that later got the same number: by its number and its start time.
- * Linux only: reads /proc.
- */
+/** A pid and its start time from /proc, which together survive pid reuse. Linux only. */
 export interface ProcessIdentity {
   readonly pid: number;
   /** Field 22 of /proc/<pid>/stat: clock ticks after boot. */
   readonly startTicks: number;
 }
 
-/** Undefined when there is no such process, or it has ended and only waits to be collected. */
+/** Undefined if the process does not exist or is a zombie. */
 export function identifyProcess(pid: number): ProcessIdentity | undefined {
   let stat: string;
   try {
@@ -130,9 +126,7 @@ export function isAlive(process: ProcessIdentity): boolean {
   return identifyProcess(process.pid)?.startTicks === process.startTicks;
 }
 
-/**
- * Ends it now, with its process group when it leads one. Nothing happens when it is gone already.
- */
+/** Kills the process, and its group if it leads one. Does nothing if it has ended. */
 export function killNow(target: ProcessIdentity): void {
   if (!isAlive(target)) return;
   for (const pid of [-target.pid, target.pid]) {
@@ -144,7 +138,7 @@ export function killNow(target: ProcessIdentity): void {
   }
 }
 
-/** Answers whether all of them ended within `withinMs`. */
+/** Returns whether all processes ended within `withinMs`. */
 export async function untilEnded(
   processes: readonly ProcessIdentity[],
   withinMs: number,
@@ -160,12 +154,12 @@ export async function untilEnded(
 /**
  * Leaves nothing running after the supervisor was killed.
  *
- * workerd dies by the kernel's hand (PDEATHSIG) and an agent ends its tasks and itself when its
- * stdin closes. What these two miss is an agent that was dead at that moment: its tasks live, and
- * the supervisor that would have started it again does not. Each such agent is started once more,
- * with its stdin closed: it recovers its tasks, ends them, and ends.
+ * The kernel kills workerd (PDEATHSIG) and an agent ends its tasks and itself when its stdin
+ * closes. That misses an agent that was dead at that moment: its tasks live, and the supervisor
+ * that would have started it again does not. Each such agent is started once more, with its stdin
+ * closed: it recovers its tasks, ends them, and ends.
  *
- * Resolves when every sweep has ended.
+ * Resolves when the sweep has ended.
  */
 export async function cleanUpWard({ identity, sweep }: Ward): Promise<void> {
   if (sweep === undefined) {
@@ -175,14 +169,14 @@ export async function cleanUpWard({ identity, sweep }: Ward): Promise<void> {
   }
 }
 
-/** Resolves when the process has ended, with what it swept up. */
+/** Resolves when the sweep and the tasks that it found have ended. */
 export function runSweep(argv: readonly string[]): Promise<void> {
   return new Promise((resolve) => {
     const child = spawn(process.execPath, argv, {
       detached: true,
       stdio: ["pipe", "ignore", "ignore"],
     });
-    // At once: that is what tells it that nobody is there.
+    // A closed stdin signals to the agent that its parent is gone.
     child.stdin.on("error", () => {});
     child.stdin.end();
     child.once("error", () => resolve());
@@ -191,10 +185,9 @@ export function runSweep(argv: readonly string[]): Promise<void> {
 }
 
 /**
- * A process that must not outlive the supervisor, as a second line behind its own means.
+ * A process that must not outlive the supervisor, even if its own lifeline fails.
  *
- * `sweep`: arguments of Node for a process that ends what a dead ward has left running; with no
- * stdin it does that and ends.
+ * `sweep`: Node arguments for a process that ends a dead ward's tasks, and then exits.
  */
 export interface Ward {
   readonly name: string;

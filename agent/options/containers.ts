@@ -9,7 +9,7 @@ import type { Isolator } from "../containerizer/isolators.ts";
 import type { GivenOptions } from "./sources.ts";
 import { commaList } from "./values.ts";
 
-/** Why it is that one: somebody named it, or its isolation; or by the agent's rights. */
+/** What chose the containerizer: its name, `--isolation`, or the agent's privileges. */
 export type ContainerizerReason = "NAMED" | "ISOLATION" | "ROOT" | "NOT_ROOT";
 
 export interface ContainerizerChoice {
@@ -19,9 +19,8 @@ export interface ContainerizerChoice {
 }
 
 /**
- * Who names none gets the one that isolates, if the agent has the rights for it; whether it works
- * is seen at the start, and it gives way to no other by itself. `--isolation` says as much as a
- * name: Mesos' lists of nothing but posix/… ask for no isolation.
+ * Defaults to cgroups if the agent has the privileges. If that fails at start-up, there is no
+ * fallback. `--isolation` also selects one: a list of only posix/… entries means no isolation.
  */
 export function readContainerizer(
   given: GivenOptions,
@@ -48,7 +47,7 @@ export function readContainerizer(
 /** Options that the process containerizer would leave without effect. */
 const NEEDS_BOUNDS = ["enforce-container-disk-quota", "cgroups-enable-cfs"] as const;
 
-/** Why a bound that is asked for would bound nothing; undefined: it holds. */
+/** The error for a requested limit that no containerizer would enforce, if any. */
 export function unboundedOption(
   given: GivenOptions,
   kind: MesosContainerizerKind,

@@ -1,7 +1,6 @@
 /**
- * Collects the options that somebody gave: on the command line, in the environment, in a file. Each
- * value remembers where it came from, so that a mistake in it can be told by the name that its
- * author knows.
+ * Collects options from the command line, the environment and a file. Each value keeps its source,
+ * so that an error can use the name that the user wrote.
  */
 import { readFileSync } from "node:fs";
 import { REQUEST_JSON } from "../../worker/protocol/limits.ts";
@@ -105,7 +104,7 @@ export function readOptions(sources: OptionSources): Result<GivenOptions, readon
   return errors.length > 0 ? err(errors) : ok(new GivenOptions(command, all, sources.readFile));
 }
 
-/** As everywhere in Mesos, `file://` and a path stand for what is in that file. */
+/** As in Mesos, `file:///PATH` stands for the file's content. */
 function contentOf(name: string, value: string, readFile: ReadFile): Result<string, string> {
   const path = /^file:\/\/(\/.*)$/s.exec(value)?.[1];
   if (path === undefined) return ok(value);
@@ -137,15 +136,15 @@ function describeArgumentError(error: ArgumentError): string {
   }
   const option = `--${error.name}`;
   return {
-    NO_VALUE: `${option} needs a value behind it`,
+    NO_VALUE: `${option} needs a value after it`,
     VALUE_IS_OPTION: `what follows ${option} begins with a dash; write ${option}=VALUE`,
     SWITCH_WITH_VALUE: `${option} is a switch: it takes no value but true and false`,
   }[error.code];
 }
 
 /**
- * A switch as Mesos takes it besides its bare name: `--json=false`, `--no-json`; of one whose name
- * begins with "no" also without that. Undefined: it is something else.
+ * Parses Mesos' other forms of a switch: `--json=false`, `--no-json`, and `--switch-user` for a
+ * name that starts with "no-". Undefined for any other word.
  */
 function mesosSwitch(word: string): (Setting & { readonly name: string }) | undefined {
   const [, label, written, value] = /^(--([a-z_-]+))(?:=(true|false))?$/.exec(word) ?? [];
@@ -161,7 +160,7 @@ function isSwitch(name: string): boolean {
   return Object.hasOwn(specs, name) && specs[name]?.placeholder === undefined;
 }
 
-/** Mesos writes `--work_dir=DIR`. What is not a name stays as it is, like the word after one. */
+/** Mesos writes `--work_dir=DIR`. Only known option names are rewritten. */
 function withDashes(word: string): string {
   const [, name, value = ""] = /^--([a-z_-]+)(=.*)?$/s.exec(word) ?? [];
   const dashed = name?.replaceAll("_", "-");
@@ -195,7 +194,7 @@ function readConfigFile(path: string, { readFile }: OptionSources): Read {
     if (!Object.hasOwn(agentOptions, name) || COMMAND_LINE_ONLY.has(name) || name === "config") {
       errors.push(`${path}: there is no option '${name}'; see --help`);
     } else if (value === null) {
-      // As if it were not there.
+      // null means unset.
     } else if (typeof value === "object") {
       // Resources and others have a JSON form of their own.
       given.set(name, { value: JSON.stringify(value), label: `${name} in ${path}` });
@@ -223,7 +222,7 @@ function jsonMistake(text: string, error: DecodeError): string {
   return `it is not JSON: in line ${line} there should be ${error.expected}`;
 }
 
-/** The error is a clause. What is no text in its encoding becomes U+FFFD: see `unreadableLine`. */
+/** The error is a clause. Undecodable bytes become U+FFFD: see `unreadableLine`. */
 export function readTextFile(path: string): Result<string, string> {
   try {
     return ok(decodeText(readFileSync(path)));
@@ -232,17 +231,17 @@ export function readTextFile(path: string): Result<string, string> {
   }
 }
 
-/** UTF-8, or UTF-16 as Windows saves it; without the mark that says which. */
+/** Decodes UTF-8, or UTF-16 as Windows saves it, and drops the byte-order mark. */
 function decodeText(bytes: Uint8Array): string {
   const [first, second] = bytes;
-  // Without a mark the zeros beside what is ASCII say it: no text has any.
+  // Without a mark, a zero byte reveals UTF-16: ordinary text contains none.
   const isLittle = (first === 0xff && second === 0xfe) || (first !== 0 && second === 0);
   const isBig = (first === 0xfe && second === 0xff) || (first === 0 && second !== 0);
   const encoding = isLittle ? "utf-16le" : isBig ? "utf-16be" : "utf-8";
   return new TextDecoder(encoding).decode(bytes);
 }
 
-/** The clause for a text with something in it that could not be decoded. */
+/** Names the first line that could not be decoded, if any. */
 function unreadableLine(text: string): string | undefined {
   const lines = text.split("\n");
   const at = lines.findIndex((line) => line.includes("\ufffd"));

@@ -28,7 +28,7 @@ const DEFAULT_PORT = 5051;
 export const agentOptions = {
   master: {
     placeholder: "URL",
-    help: "where the control plane is; needed",
+    help: "URL of the control plane; required",
     parse: values.masterUrl,
   },
   "work-dir": {
@@ -45,13 +45,13 @@ export const agentOptions = {
   },
   resources: {
     placeholder: "TEXT",
-    help: "like 'cpus:4;mem:8192;ports:[31000-32000]', or JSON; kinds not named are found out",
+    help: "like 'cpus:4;mem:8192;ports:[31000-32000]', or JSON; other kinds are detected",
     otherwise: "what the machine has",
   },
   "default-role": {
     placeholder: "ROLE",
-    help: "role of resources that name none, found out ones included",
-    otherwise: "*: everybody's",
+    help: "role of resources that name none, including detected ones",
+    otherwise: "*: unreserved",
     fallback: "*",
     parse: values.role,
   },
@@ -83,27 +83,27 @@ export const agentOptions = {
     fallback: "127.0.0.1",
     parse: values.ipv4,
   },
-  "insecure-local": { help: "that API needs no token: everybody on this machine may use it" },
+  "insecure-local": { help: "that API needs no token: any local user may call it" },
   "executor-registration-timeout": {
     placeholder: "TIME",
-    help: "from the start of a framework's own executor to its first SUBSCRIBE",
+    help: "how long a custom executor may take to send its first SUBSCRIBE",
     fallback: formatDuration(defaultExecutorTimes.registrationMs),
     parse: values.durationMs(),
   },
   "executor-reregistration-timeout": {
     placeholder: "TIME",
-    help: "from a restart of the agent to its return, at most 15secs",
+    help: "how long an executor may take to return after an agent restart, at most 15secs",
     fallback: formatDuration(defaultExecutorTimes.reregistrationMs),
     parse: values.durationMs(EXECUTOR_REREGISTRATION_MAX_MS),
   },
   "executor-shutdown-grace-period": {
     placeholder: "TIME",
-    help: "from its SHUTDOWN to SIGKILL, where its framework does not say",
+    help: "time from an executor's SHUTDOWN to SIGKILL, unless its framework sets one",
     fallback: formatDuration(defaultExecutorTimes.shutdownGraceMs),
     parse: values.durationMs(),
   },
   "executors-without-token": {
-    help: "believe executors that send no token, as libraries that know of none do",
+    help: "accept executors that send no token, for libraries without token support",
   },
   "executor-environment-variables": {
     placeholder: "JSON",
@@ -111,17 +111,17 @@ export const agentOptions = {
     isPath: true,
     parse: values.environment,
   },
-  "no-switch-user": { help: "tasks run as the agent's own user, also when it is root" },
+  "no-switch-user": { help: "tasks run as the agent's own user, even if that is root" },
   "frameworks-home": {
     placeholder: "DIR",
-    help: "where the paths of URIs begin that are relative",
+    help: "base folder for relative URIs",
     otherwise: "such URIs are refused",
     isPath: true,
     parse: values.absolutePath,
   },
   "hadoop-home": {
     placeholder: "DIR",
-    help: "Hadoop, whose client fetches URIs of hdfs, s3 and what else it knows",
+    help: "Hadoop installation whose client fetches hdfs, s3 and similar URIs",
     otherwise: "the program hadoop on the PATH",
     isPath: true,
     parse: values.absolutePath,
@@ -133,13 +133,13 @@ export const agentOptions = {
   },
   isolation: {
     placeholder: "LIST",
-    help: `what containers are isolated by, in Mesos' words: ${isolatorNames.join(",")}`,
+    help: `isolators to use, by their Mesos names: ${isolatorNames.join(",")}`,
     otherwise: "everything that this machine can do but disk/du; see `rimrock-agent check`",
     parse: parseIsolation,
   },
   "allowed-capabilities": {
     placeholder: "LIST",
-    help: "rights of root that tasks may have, like NET_RAW,SYS_PTRACE, or ALL",
+    help: "Linux capabilities that tasks may have, like NET_RAW,SYS_PTRACE, or ALL",
     otherwise: DEFAULT_CAPABILITIES.join(","),
     parse: parseCapabilities,
   },
@@ -156,11 +156,11 @@ export const agentOptions = {
     otherwise: "none",
   },
   "cgroups-enable-cfs": {
-    help: "a task uses no more than its `cpus`, also where others leave some, unless its limits say so",
+    help: "cap a task at its `cpus` even on an idle machine, unless its limits allow more",
   },
   "user-namespace-ids": {
     placeholder: "RANGE",
-    help: "ids of this machine that stand for tasks' users where --isolation has namespaces/user, as FROM:COUNT, like 100000:65536; nobody else may have them",
+    help: "ids of this machine that stand for tasks' users where --isolation has namespaces/user, as FROM:COUNT, like 100000:65536; they must be otherwise unused",
     parse: parseUserRange,
   },
   "enforce-container-disk-quota": {
@@ -180,7 +180,7 @@ export const agentOptions = {
   },
   containerizers: {
     placeholder: "LIST",
-    help: "whose containers are taken: mesos (as --containerizer says), docker, or both: mesos,docker",
+    help: "container types to accept: mesos (as --containerizer says), docker, or both: mesos,docker",
     fallback: "mesos",
     parse: values.containerizerNames,
   },
@@ -200,27 +200,27 @@ export const agentOptions = {
   },
   "image-providers": {
     placeholder: "NAME",
-    help: "whose images the cgroups containerizer takes without a Docker daemon: DOCKER (and OCI), NONE",
+    help: "image types that the cgroups containerizer runs without a Docker daemon: DOCKER (and OCI), NONE",
     fallback: "DOCKER",
     parse: values.imageProviders,
   },
   "docker-registry": {
     placeholder: "URL",
-    help: "where images come from that name no registry; or a folder of `docker save` archives",
+    help: "registry for images that name none; or a folder of `docker save` archives",
     otherwise: "https://registry-1.docker.io",
     isPath: true,
     parse: values.imageSource,
   },
   "docker-store-dir": {
     placeholder: "DIR",
-    help: "where layers of images are kept, and what containers change of them",
+    help: "folder for image layers and containers' writable layers",
     otherwise: "images in --work-dir",
     isPath: true,
     parse: values.imageStore,
   },
   "image-gc-config": {
     placeholder: "JSON",
-    help: 'when images go that no container uses, like {"image_disk_headroom": 0.1}: the share of their disk that is to stay free',
+    help: 'when to remove unused images, like {"image_disk_headroom": 0.1}: the share of their disk to keep free',
     otherwise: "they stay until PRUNE_IMAGES",
     parse: values.imageGcConfig,
   },
@@ -231,10 +231,10 @@ export const agentOptions = {
     parse: values.imageBackend,
   },
   "docker-allow-privileged": {
-    help: "Docker tasks may take their isolation away: privileged, cap-add, devices and the like",
+    help: "Docker tasks may weaken their isolation: privileged, cap-add, devices and the like",
   },
   "docker-allow-vulnerable": {
-    help: "use Docker and runc also in versions out of which a container can escape",
+    help: "accept Docker and runc versions with known container escapes",
   },
   "reconfiguration-policy": {
     placeholder: "NAME",
@@ -250,25 +250,25 @@ export const agentOptions = {
   },
   "gc-disk-headroom": {
     placeholder: "SHARE",
-    help: "share of the disk, 0 to 1, that is to stay free, of its room and of its inodes: then no sandbox stays after its end",
+    help: "share of disk space and inodes to keep free, 0 to 1; below it, ended tasks' sandboxes are removed at once",
     fallback: "0.1",
     parse: values.share,
   },
   "disk-watch-interval": {
     placeholder: "TIME",
-    help: "how often the disk is looked at",
+    help: "how often to check disk usage",
     fallback: "1mins",
     parse: values.durationMs(),
   },
   "max-log-size": {
     placeholder: "SIZE",
-    help: "a task's stdout or stderr becomes stdout.1 beyond this, and has no more once it has ended; 0B: never",
+    help: "rotate a task's stdout and stderr beyond this size, and once more when the task ends; 0B: never",
     fallback: "100MB",
     parse: values.bytes,
   },
   "max-log-files": {
     placeholder: "N",
-    help: "how many such older files stay",
+    help: "how many rotated files to keep",
     fallback: "1",
     parse: values.fileCount,
   },
@@ -298,10 +298,10 @@ export type OptionValue<O> = O extends { parse: (...args: never[]) => values.Par
   ? T | (O extends { fallback: string } ? never : undefined)
   : never;
 
-/** Those that make sense on a command line only. */
+/** Options that make sense only on a command line. */
 export const COMMAND_LINE_ONLY: ReadonlySet<string> = new Set(["shutdown", "version", "help"]);
 
-/** The environment variable of an option. The master's name is the one that `rimrock` reads too. */
+/** An option's environment variable. `rimrock` reads RIMROCK_MASTER too. */
 export function variableOf(name: string): string {
   if (name === "master") return "RIMROCK_MASTER";
   return `RIMROCK_AGENT_${name.toUpperCase().replaceAll("-", "_")}`;
@@ -310,7 +310,7 @@ export function variableOf(name: string): string {
 const HELP_COLUMNS = 100;
 const HELP_INDENT = 26;
 
-/** In lines of at most so many characters, broken at blanks and after commas. */
+/** Wraps the text to `columns`, at spaces and after commas. */
 function wrapped(text: string, columns: number): readonly string[] {
   const lines: string[] = [];
   let line = "";
@@ -344,8 +344,8 @@ export function helpText(): string {
     "",
     "Names may be written as in Mesos, like --work_dir=DIR; file:///PATH stands for what is in the file.",
     "Every option may also be set by a variable, like RIMROCK_AGENT_WORK_DIR (the master's is",
-    "RIMROCK_MASTER), or in the file of --config; the command line goes before the environment,",
-    "and the environment before the file. HTTPS_PROXY, HTTP_PROXY and NO_PROXY are followed.",
+    "RIMROCK_MASTER), or in the file of --config; the command line overrides the environment,",
+    "which overrides the file. HTTPS_PROXY, HTTP_PROXY and NO_PROXY are followed.",
     "",
     "Tasks outlive the agent process (but not with --die-with-parent): the next one on the same",
     "--work-dir finds them. SIGTERM ends the agent alone, SIGUSR1 its tasks as well. Run as root,",

@@ -144,12 +144,12 @@ export function environment(text: string, readFile: ReadFile): Parsed<Record<str
   const parsed = secretJson(content.value);
   const example = '{"JAVA_HOME": "/opt/java"}';
   if (parsed === undefined) return err(`is not JSON; write an object like ${example}`);
-  if (!isObject(parsed)) return err(`is no object; write one like ${example}`);
+  if (!isObject(parsed)) return err(`is not an object; write one like ${example}`);
   const variables: Record<string, string> = {};
   for (const [name, value] of Object.entries(parsed)) {
     if (!/^[^=\0]+$/.test(name)) return err(`has the name '${name}', which no variable can have`);
     if (typeof value !== "string" || value.includes("\0")) {
-      return err(`has something else than a text for ${name}; put it in quotes`);
+      return err(`has a value that is not a string for ${name}; put it in quotes`);
     }
     variables[name] = value;
   }
@@ -167,7 +167,7 @@ export function gpuDevices(text: string): Parsed<readonly number[]> {
   const words = commaList(text);
   const valid = new Set(words.filter((word) => /^\d{1,4}$/.test(word)));
   if (valid.size === words.length) return ok(words.map(Number));
-  return err(`'${text}' is no list of GPUs; write minor numbers, each once, like 0,1`);
+  return err(`'${text}' is not a list of GPUs; write minor numbers, each once, like 0,1`);
 }
 
 /** Returns whether images are enabled. */
@@ -181,7 +181,7 @@ export function imageProviders(text: string): Parsed<boolean> {
 
 export function imageBackend(text: string): Parsed<true> {
   if (text === "overlay") return ok(true);
-  return err(`'${text}' is not to be had; this agent puts layers together by overlay`);
+  return err(`'${text}' is not supported; this agent combines layers with overlay`);
 }
 
 export function imageSource(text: string): Parsed<ImageSource> {
@@ -219,17 +219,17 @@ export function imageGcConfig(text: string): Parsed<ImageGcConfig> {
   const other = Object.keys(more).find((name) => !name.startsWith("image_disk_"));
   if (other !== undefined) return err(`has an unknown member '${other}'; see ${example}`);
   if (typeof headroom !== "number" || headroom < 0 || headroom > 1) {
-    return err(": 'image_disk_headroom' is no share of the disk, from 0 to 1");
+    return err(": 'image_disk_headroom' is not a share of the disk, from 0 to 1");
   }
   const nanoseconds = isObject(interval) ? Number(interval.nanoseconds) : Number.NaN;
   const everyMs = interval === undefined ? EVERY_MS : nanoseconds / NANOSECONDS_PER_MS;
   if (!(everyMs >= 1)) {
     const like = '{"nanoseconds": 60000000000}';
-    return err(`: 'image_disk_watch_interval' is no time; write one like ${like}`);
+    return err(`: 'image_disk_watch_interval' is not a time; write one like ${like}`);
   }
   const names = Array.isArray(excluded) ? excluded.filter((name) => typeof name === "string") : [];
   if (!Array.isArray(excluded) || names.length < excluded.length) {
-    return err(`: 'excluded_images' is no list of names; see ${example}`);
+    return err(`: 'excluded_images' is not a list of names; see ${example}`);
   }
   return ok({ headroom, everyMs, excluded: names });
 }

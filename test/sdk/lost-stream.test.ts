@@ -112,7 +112,7 @@ test("a scheduler that takes a framework over asks for all of its tasks once", a
   expect(seen("SUBSCRIBED")).toMatchObject([{ framework_id: { value: "F7" } }]);
 });
 
-test("offers that nobody looked at before the stream was lost are thrown away, updates are kept", async () => {
+test("offers that were still queued when the stream was lost are thrown away, updates are kept", async () => {
   const master = new FakeMaster();
   const { events, seen, run } = start(master);
   await master.until(() => events.length === 2);

@@ -123,7 +123,7 @@ test("a log that moves away any number of times between two looks is shown whole
   expect(gaps).toBe(0);
 });
 
-test("a log that moved and was refilled to the very byte is told from what it was", async () => {
+test("a log that moved and was refilled to the very byte is recognized as a new file", async () => {
   const files = new FakeFiles();
   files.write(PATH, "aaaa\n");
   const { seen, done, shows, endWriter } = follow(files);
@@ -137,7 +137,7 @@ test("a log that moved and was refilled to the very byte is told from what it wa
   expect(seen.text).toBe("aaaa\nbbbb\n");
 });
 
-test("what was removed before it could be shown is told, and what is left is shown", async () => {
+test("what was removed before it could be shown is reported, and what is left is shown", async () => {
   const files = new FakeFiles();
   files.write(PATH, "one\n");
   let gaps = 0;

@@ -223,7 +223,7 @@ test("a second loop on one scheduler is refused", async () => {
 
 test("a URL that is none is refused at once", () => {
   const framework = { user: "", name: "test" };
-  expect(() => new Scheduler({ master: "localhost:5050", framework })).toThrow(/no master URL/);
+  expect(() => new Scheduler({ master: "localhost:5050", framework })).toThrow(/not a master URL/);
 });
 
 test("an offer that is withdrawn before the author sees it is never handed over", async () => {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Recent } from "../../worker/std/recent.ts";
 
-/** Asks for the keys, and tells which of them had to be made. */
+/** Asks for the keys, and returns which of them had to be made. */
 function made(recent: Recent<number, string>, keys: readonly number[]): number[] {
   const fresh: number[] = [];
   for (const key of keys) {
@@ -28,7 +28,7 @@ test("what is asked for now and then stays among any number of others", () => {
   for (let other = 1; other < 100; other++) expect(made(recent, [other, 0])).toEqual([other]);
 });
 
-test("what nobody asked for while twice as many others were asked for is made anew", () => {
+test("a value is recomputed after going unused for two generations", () => {
   const recent = new Recent<number, string>(10);
   made(recent, upTo(21));
   expect(made(recent, [0])).toEqual([0]);

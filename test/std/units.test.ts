@@ -22,7 +22,7 @@ test.each([
 });
 
 test.each(["", "5", "m", "5x", "5 m", "5m 3s", "1,5h", "h5", "--5s", "Infinitys", "5months"])(
-  "'%s' is no duration",
+  "'%s' is not a duration",
   (text) => {
     expect(parseDurationMs(text)).toMatchObject({ ok: false, error: { text } });
   },
@@ -48,7 +48,7 @@ test.each([
 });
 
 test.each(["", "64", "MB", "-1GB", "1PB", "1 GB", "1GBs", "1.GB", "0x1MB"])(
-  "'%s' is no size",
+  "'%s' is not a size",
   (text) => {
     expect(parseBytes(text)).toMatchObject({ ok: false, error: { text } });
   },

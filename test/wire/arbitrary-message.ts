@@ -119,5 +119,5 @@ function isMessageName(name: string): name is MessageName {
   );
 }
 
-/** All messages but the entries of maps, which are no messages of their own. */
+/** All messages but the entries of maps, which are not messages of their own. */
 export const messageNames = Object.keys(messageRows).filter(isMessageName);

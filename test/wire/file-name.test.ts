@@ -10,7 +10,7 @@ test("a name in UTF-8 is its own text", () => {
   }
 });
 
-test("a byte that is no UTF-8 is one character, for people the one that terminals show", () => {
+test("a byte that is not UTF-8 is one character, for people the one that terminals show", () => {
   const latin = Uint8Array.from([0x63, 0x61, 0x66, 0xe9]);
   expect(fileNameText(latin)).toBe("caf\uefe9");
   expect(shownFileName(fileNameText(latin))).toBe("caf\ufffd");

@@ -118,7 +118,7 @@ describe("encodeJson", () => {
 });
 
 describe("encodeJson asserts", () => {
-  test("that required fields are set, and names the one that is not", () => {
+  test("that required fields are set, and names the missing field", () => {
     const task = JSON.parse('{"name":"n","task_id":{}}');
     expect(() => encodeJson("mesos.v1.TaskInfo", task)).toThrow("mesos.v1.TaskID.value is set");
   });

@@ -39,7 +39,7 @@ test("a kept value is written as if it were not, the first time and every other"
   }
 });
 
-test("a kept value is what was given, for everybody who reads the message", () => {
+test("a kept value is what was given, for every reader of the message", () => {
   const value = attributes("r");
   expect(keepEncoded(name, "attributes", value)).toBe(value);
   expect(value).toStrictEqual(attributes("r"));

@@ -121,7 +121,7 @@ const refused: readonly Refused[] = [
   ["an overlong character", "TaskID", "0a 02 c0 80", { code: "TEXT_NOT_UTF8", path: "value" }],
   ["half a surrogate pair", "TaskID", "0a 03 ed a0 80", { code: "TEXT_NOT_UTF8", path: "value" }],
   ["a character that is cut off", "Labels", "0a 04 0a 02 61 c3", { code: "TEXT_NOT_UTF8", path: "labels[0].key" }],
-  ["a key that is no text", "quota.QuotaConfig", "0a 01 72 1a 03 0a 01 ff", { code: "TEXT_NOT_UTF8", path: "limits" }],
+  ["a key that is not text", "quota.QuotaConfig", "0a 01 72 1a 03 0a 01 ff", { code: "TEXT_NOT_UTF8", path: "limits" }],
   ["the key __proto__", "quota.QuotaConfig", `0a 01 72 1a 0b 0a 09 ${Buffer.from("__proto__").toString("hex")}`, { code: "MAP_KEY_REFUSED", path: "limits" }],
 
   ["an unknown number of a required enum", "Image", "08 63", { code: "ENUM_UNKNOWN", path: "type", text: "99" }],

@@ -1,4 +1,4 @@
-/** When, by whom and from which commit a build was made, as the API tells it. */
+/** A build's time, user and commit, as the API reports them. */
 import type * as mesos from "./v1/mesos.ts";
 
 export interface BuildFacts {
@@ -12,10 +12,7 @@ export interface BuildFacts {
 export type VersionFacts = mesos.VersionInfo &
   Required<Pick<mesos.VersionInfo, "build_date" | "build_time" | "build_user">>;
 
-/**
- * `build`: undefined when nothing is known. Clients expect the three facts to be there, so a build
- * that does not know them says so.
- */
+/** Clients expect all three facts, so a build without them reports placeholders. */
 export function versionFacts(version: string, build: BuildFacts | undefined): VersionFacts {
   return {
     version,

@@ -1,11 +1,11 @@
 /**
- * Names of files in texts. To Linux a name is bytes, and JSON and protobuf carry texts: a byte that
- * belongs to no UTF-8 is written as one character of U+EF80 to U+EFFF, which nobody else uses. So
- * is each byte of such a character itself: every name has one text, and every text leads back.
+ * File names as strings. Linux names are bytes, but JSON and protobuf carry text, so each byte that
+ * is not valid UTF-8 maps to a private-use character, U+EF80 to U+EFFF. The bytes of those
+ * characters are escaped the same way, which makes the mapping reversible.
  */
 import { decodeUtf8, encodeUtf8 } from "./wire/utf8.ts";
 
-/** Plus the byte, from 0x80 on. */
+/** Add a byte of 0x80 or more to get its character. */
 const RAW = 0xef00;
 const RAW_CHARACTERS = /[\uef80-\uefff]/;
 
@@ -34,7 +34,7 @@ export function fileNameBytes(text: string): Uint8Array {
   return Uint8Array.from(bytes);
 }
 
-/** For people: what is no UTF-8 is shown as terminals do. */
+/** For display: invalid UTF-8 appears as it does in a terminal. */
 export function shownFileName(text: string): string {
   return text.replace(/[\uef80-\uefff]/g, "\ufffd");
 }

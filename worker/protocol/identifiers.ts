@@ -1,4 +1,4 @@
-/** What the ids that clients choose may look like: they become file names and parts of paths. */
+/** Rules for ids that clients choose, which become file names and path segments. */
 import { CONTAINER_ID_BYTES, ID_BYTES } from "./limits.ts";
 import { utf8Length } from "./wire/utf8.ts";
 

@@ -58,10 +58,7 @@ export const REQUEST_PROTOBUF: ProtobufLimits = {
   values: REQUEST_JSON.values,
 };
 
-/**
- * Missing required fields that one error names; a list of thousands helps nobody and costs an
- * answer.
- */
+/** How many missing required fields an error lists; thousands would only bloat it. */
 export const MISSING_FIELDS_NAMED = 20;
 
 /** Characters of a client's own text that an error repeats. */
@@ -98,15 +95,14 @@ export const ROLE_BYTES = 1_024;
 export const ROLES_PER_FRAMEWORK = 1_000;
 
 /**
- * Bytes of one set of offer constraints as JSON: every expression in it is compiled, and held
+ * Bytes of one set of offer constraints as JSON: every expression in it is compiled, and matched
  * against every agent.
  */
 export const OFFER_CONSTRAINTS_BYTES = 64 * 1024;
 
 /**
- * What is kept whole, in bytes of its JSON (UTF-8, where a Chinese character has three). The store
- * takes any length; but all of it but the TaskInfo is in memory as well, and each of them travels
- * to an agent and back.
+ * Limits on stored messages, in UTF-8 bytes of their JSON. The store takes any length, but each
+ * travels to an agent and back, and all except the TaskInfo also stay in memory.
  */
 export const TASK_INFO_BYTES = 1_500_000;
 export const FRAMEWORK_INFO_BYTES = 400_000;

@@ -1,7 +1,4 @@
-/**
- * What is shown of messages that carry secrets: everything but the secrets. A framework hands them
- * to its task; nobody who may look at a cluster has a right to them.
- */
+/** Redacts secrets from messages. They are for the task, not for readers of cluster state. */
 import type * as mesos from "./v1/mesos.ts";
 
 export function commandWithoutSecrets(command: mesos.CommandInfo): mesos.CommandInfo {
@@ -23,7 +20,7 @@ export function healthCheckWithoutSecrets(check: mesos.HealthCheck): mesos.Healt
   return { ...check, command: commandWithoutSecrets(command) };
 }
 
-/** Its type stays, so that readers see that there is one. */
+/** Keeps the type, so that readers see that a secret exists. */
 function withoutSecret(variable: mesos.EnvironmentVariable): mesos.EnvironmentVariable {
   const { secret, ...shown } = variable;
   if (secret?.value === undefined) return variable;

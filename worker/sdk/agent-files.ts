@@ -1,7 +1,4 @@
-/**
- * Folders and files of agents that may be large: the answer is read as it comes, for as long as
- * something comes.
- */
+/** Streams large files and folder listings from agents. Only silence times out. */
 import { ANSWER_JSON } from "../protocol/limits.ts";
 import type * as agent from "../protocol/v1/agent.ts";
 import type * as mesos from "../protocol/v1/mesos.ts";
@@ -13,16 +10,16 @@ import { abortable } from "./transport.ts";
 
 export interface AgentPlace {
   readonly agentId: string;
-  /** As the agent knows it. */
+  /** The path in the agent's file API. */
   readonly path: string;
 }
 
-/** How long nothing may come, ms. */
+/** The longest wait for more bytes. */
 const SILENCE_MS = 30_000;
-/** By name: an agent that can sends the file as it is, others a message with a piece of it. */
+/** If a client names this type, newer agents send the raw file; older ones send a message. */
 const FILE_TYPE = "application/octet-stream";
 
-/** What is in a folder, in the order of the agent. Throws a `SchedulerError`. */
+/** Lists a folder in the agent's order. Throws a `SchedulerError`. */
 export async function listFolder(
   operator: Operator,
   { agentId, path }: AgentPlace,
@@ -62,7 +59,7 @@ export async function openFile(
 interface OpenAnswer {
   readonly type: string | null;
   readonly bytes: AsyncGenerator<Uint8Array, void>;
-  /** Instead of reading them. */
+  /** Discards the bytes unread. */
   readonly close: () => void;
 }
 

@@ -1,6 +1,4 @@
-/**
- * Pauses between attempts: doubling up to a bound, and random so that clients do not come in step.
- */
+/** Exponential back-off with an upper bound and jitter. */
 
 export interface BackOffOptions {
   readonly initialMs: number;

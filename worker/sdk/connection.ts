@@ -5,7 +5,8 @@
  * Invariants:
  * 1. At most one stream is live. A call carries the stream id that was live when it was sent.
  * 2. Once a framework id is known, every SUBSCRIBE carries it.
- * 3. Whoever waits for a live stream is woken by the next SUBSCRIBED, or rejected when `run` ends.
+ * 3. A call that waits for a live stream is woken by the next SUBSCRIBED, or rejected when `run`
+ *    ends.
  *
  * Knows nothing of tasks, offers and acknowledgements.
  */
@@ -34,9 +35,9 @@ export interface ConnectionOptions {
   subscribeCall(frameworkId: FrameworkId | undefined): wire.Call;
 }
 
-/** Where what comes from the master goes. */
+/** Receives the master's events. */
 export interface Sink {
-  /** The stream is not read on before this resolves. */
+  /** Reading pauses until this resolves. */
   event(event: SchedulerEvent): Promise<void>;
   lost(error: SchedulerError, retryMs: number): void;
 }
@@ -100,7 +101,10 @@ export class Connection {
     return end;
   }
 
-  /** Whether it was a SUBSCRIBE of our own, underway twice, that replaced the stream. */
+  /**
+   * "Framework failed over" nearly always means another instance. But a proxy may have sent our own
+   * SUBSCRIBE twice; then the new stream has no reader, and the master soon notices.
+   */
   async #isOwnDuplicate(
     error: SchedulerError,
     upMs: number | undefined,
@@ -168,7 +172,7 @@ export class Connection {
       await this.#options.client.post(post, options);
     } catch (cause) {
       const error = this.#live === live ? cause : ofLostStream(cause);
-      // The master says that our stream is none: it noticed the break before we did.
+      // The master no longer knows our stream: it noticed the break before we did.
       const broken =
         SchedulerError.is(error, "NOT_SUBSCRIBED") || SchedulerError.is(error, "FRAMEWORK_UNKNOWN");
       if (broken) live.abort.abort(error);
@@ -204,8 +208,8 @@ export class Connection {
   }
 
   /**
-   * One stream from SUBSCRIBE to its end, whose reason it answers with; never rejects. `upMs`: how
-   * long it was up; undefined: it never was.
+   * Runs one stream and returns why it ended; never rejects. `upMs` is how long it was up, or
+   * undefined if it never was.
    */
   async #stream(
     sink: Sink,
@@ -286,17 +290,14 @@ export class Connection {
   }
 }
 
-/** What the master refuses of a stream that is not live any more says nothing about the call. */
+/** A refusal on a stream that has since been lost says nothing about the call itself. */
 function ofLostStream(error: unknown): unknown {
   if (!SchedulerError.is(error) || (error.status !== 400 && error.status !== 403)) return error;
   const { message, status } = error;
   return new SchedulerError("NOT_SUBSCRIBED", message, { status, cause: error });
 }
 
-/**
- * An ERROR before SUBSCRIBED refuses the framework; a later one that we do not know ends only the
- * stream.
- */
+/** An ERROR before SUBSCRIBED refuses the framework; an unknown later one ends only the stream. */
 function endOfStream(message: string, wasUp: boolean): SchedulerError {
   const code = codeOfErrorEvent(message);
   const sentence = `the master ended the subscription: ${message}`;
@@ -305,10 +306,10 @@ function endOfStream(message: string, wasUp: boolean): SchedulerError {
 
 /** A repeated request arrives within this time of the first one. */
 const REPEATED_WITHIN_MS = 10_000;
-/** Masters notice a reader that has gone with one of the next heartbeats. */
+/** A master notices a missing reader within a few heartbeats. */
 const NOTICED_WITHIN_MS = 60_000;
 
-/** True also when the master does not say: nobody is to be driven out by mistake. */
+/** Also true if the master cannot answer, so that we never displace another instance by mistake. */
 async function isTakenOver(
   client: MasterClient,
   frameworkId: FrameworkId,

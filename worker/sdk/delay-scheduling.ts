@@ -8,21 +8,20 @@
  * in Cluster Scheduling", EuroSys 2010, algorithm 2 with its levels: node, then rack, then
  * anywhere.
  *
- * The clock of a task runs only while it is passed over: it starts with the first offer that it
- * lets go.
+ * A task's clock starts with the first offer that it skips.
  */
 
 /** How close an agent is to what a task prefers. */
 export type Locality = "AGENT" | "RACK" | "ANY";
 
 export interface DelayPolicy {
-  /** How long offers of other agents are let go before one in the right rack is taken; ms. */
+  /** How long to wait for a preferred agent before accepting a preferred rack. */
   readonly agentWaitMs: number;
-  /** How much longer offers of other racks are let go before any is taken; ms. */
+  /** How much longer to wait for a preferred rack before accepting any agent. */
   readonly rackWaitMs: number;
 }
 
-/** What an offer means to a task: the preference it fulfils. */
+/** Where a task prefers to run. */
 export interface Preference {
   /** Agents (ids or host names) that have the task's data; empty = no preference. */
   readonly agents: ReadonlySet<string>;
@@ -35,9 +34,7 @@ export interface OfferPlace {
   readonly rack?: string;
 }
 
-/**
- * Take it, and how local it is; or let it pass, and until when at most (ms of the caller's clock).
- */
+/** Take the offer at this locality, or skip it until a deadline on the caller's clock. */
 export type DelayDecision =
   | { readonly take: true; readonly locality: Locality }
   | { readonly take: false; readonly takesAnyAtMs: number };
@@ -74,10 +71,7 @@ export function decideDelay(
   return takes ? { take: true, locality } : { take: false, takesAnyAtMs: sinceMs + anyAfterMs };
 }
 
-/**
- * Keeps the clocks of tasks that wait, by any key of the author's: a task's id, or a job's for all
- * its tasks.
- */
+/** Tracks waiting times by any key, such as a task id, or a job id for all of a job's tasks. */
 export class DelayScheduling<K> {
   readonly #policy: DelayPolicy;
   readonly #waitingSinceMs = new Map<K, number>();

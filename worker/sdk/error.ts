@@ -22,7 +22,7 @@ export type SchedulerErrorCode =
   | "FAILED_OVER"
   /** The framework has been torn down, here or by an operator. */
   | "FRAMEWORK_REMOVED"
-  /** What was asked for is not there (404): no master at this URL, no such agent or file. */
+  /** 404: there is no master at this URL, or no such agent or file. */
   | "NOT_FOUND"
   /** The master does not serve this call, or not in this form (405, 406, 415, 501). */
   | "UNSUPPORTED"
@@ -35,12 +35,12 @@ export type SchedulerErrorCode =
   | "HEARTBEAT_LOST"
   /** The master, or something in between, ended the stream. */
   | "STREAM_ENDED"
-  /** The bytes that came are not what the protocol says. */
+  /** The response violates the protocol. */
   | "PROTOCOL"
   /** The caller's signal was aborted. */
   | "ABORTED";
 
-/** The codes after which the same thing may well succeed later. */
+/** The codes for which a retry may succeed. */
 const RETRYABLE: ReadonlySet<SchedulerErrorCode> = new Set<SchedulerErrorCode>([
   "NOT_SUBSCRIBED",
   "FRAMEWORK_UNKNOWN",
@@ -81,7 +81,7 @@ export function codeOfStatus(status: number, body: string): SchedulerErrorCode {
   switch (status) {
     case 400:
       if (/framework cannot be found/i.test(body)) return "FRAMEWORK_UNKNOWN";
-      // What is wrong with the call itself may quote anything.
+      // A validation error may quote any text from the call.
       if (/^failed to validate/i.test(body)) return "INVALID_CALL";
       return /\bstream\b/i.test(body) ? "NOT_SUBSCRIBED" : "INVALID_CALL";
     case 401:

@@ -1,9 +1,8 @@
 /**
  * One subscription: the open response, read record by record and watched.
  *
- * It ends by throwing a `SchedulerError`, always: a scheduler stream has no good end. While the
- * reader is not asking for the next event (its author is slow) the watch stands still, so that only
- * silence of the master counts.
+ * It always ends by throwing a `SchedulerError`, because a scheduler stream has no normal end. The
+ * heartbeat timer runs only while the caller waits for an event, so a slow caller cannot trip it.
  */
 import { ANSWER_BYTES, ANSWER_JSON } from "../protocol/limits.ts";
 import { decodeJsonWithin, describeDecodeError } from "../protocol/wire/json.ts";
@@ -15,13 +14,13 @@ import { abortable } from "./transport.ts";
 
 export interface EventStreamOptions {
   readonly response: Response;
-  /** For messages to people. */
+  /** For error messages. */
   readonly url: string;
   /** True when this scheduler was subscribed before. */
   readonly resumed: boolean;
   /** The longest wait for SUBSCRIBED, the first event; ms. */
   readonly subscribeTimeoutMs: number;
-  /** So many heartbeat intervals without a byte mean a dead stream. */
+  /** The stream is dead after this many silent heartbeat intervals. */
   readonly heartbeatsMissedMax: number;
   readonly signal: AbortSignal;
 }
@@ -47,7 +46,7 @@ export async function* eventStream(options: EventStreamOptions): AsyncGenerator<
       if (split.error !== undefined) throw protocolError(url, describeRecordError(split.error));
     }
   } finally {
-    // Whatever ended the reading, the master should notice; that it cannot be told is no news.
+    // Let the master see that we stopped reading. A failure to cancel adds no information.
     reader.cancel().catch(() => {});
   }
 }

@@ -1,5 +1,5 @@
 /**
- * What a scheduler hears, one shape per type.
+ * The events that a scheduler receives, one shape per type.
  *
  * The wire's event is a bag of optional sub-messages; here every type has exactly its own fields,
  * with the wire's names, and a repeated field is always there. Two more come from the SDK itself:
@@ -11,7 +11,7 @@ import { err, ok, type Result } from "../std/result.ts";
 import type { SchedulerError } from "./error.ts";
 
 interface EventFields {
-  /** The stream is up. `resumed`: not the first time; offers of before are void. */
+  /** The stream is up. If `resumed`, it replaces an earlier one, whose offers are void. */
   SUBSCRIBED: {
     readonly framework_id: mesos.FrameworkID;
     readonly heartbeat_interval_seconds: number;
@@ -49,7 +49,7 @@ export type SchedulerEvent<T extends SchedulerEventType = SchedulerEventType> = 
   [K in T]: { readonly type: K } & EventFields[K];
 }[T];
 
-/** What one record of the stream says. ERROR is no event: it ends the stream. */
+/** One decoded record. ERROR is not an event: it ends the stream. */
 export type Decoded =
   | { readonly kind: "EVENT"; readonly event: SchedulerEvent }
   | { readonly kind: "ERROR"; readonly message: string }

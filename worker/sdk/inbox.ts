@@ -1,12 +1,11 @@
 /**
- * Events between the stream that is read and the author's code that is slower or not looking.
+ * Buffers events between the stream and the framework's code.
  *
  * Invariants:
- * 1. Events leave in the order they came; what is taken out never leaves.
- * 2. After `end`, what is queued still leaves, then `take` answers undefined or throws the error.
- * 3. `room` is resolved exactly while fewer than `limit` events wait: the reader then stops
- * reading,
- *    and the master feels it.
+ * 1. Events leave in the order they came; discarded ones never leave.
+ * 2. After `end`, queued events still leave, then `take` returns undefined or throws the error.
+ * 3. `room` is resolved exactly while fewer than `limit` events wait: otherwise the reader stops
+ *    reading, which slows the master.
  */
 export class Inbox<T> {
   readonly #limit: number;
@@ -34,13 +33,13 @@ export class Inbox<T> {
     this.amend((event) => (isVoid(event) ? undefined : event));
   }
 
-  /** Puts what `change` makes of each waiting event in its place; undefined: nothing. */
+  /** Replaces each queued event with the result of `change`; undefined removes it. */
   amend(change: (event: T) => T | undefined): void {
     this.#queue = this.#queue.flatMap((event) => change(event) ?? []);
     if (this.#queue.length < this.#limit) this.#wakeReader?.();
   }
 
-  /** Nothing comes any more; only the first call counts. */
+  /** Marks the end of the events. Only the first call counts. */
   end(error?: Error): void {
     this.#end ??= { error };
     this.#wakeTaker?.();

@@ -1,6 +1,6 @@
 /** A scheduler's in-memory record of live tasks, pending operations and recent updates. */
 
-/** Handled updates that are remembered: an acknowledgement is lost at most once in a while. */
+/** How many updates to remember. Acknowledgements are rarely lost, so few are needed. */
 const HANDLED_MAX = 4_096;
 
 /** The tasks, or the operations, that the framework believes have not ended. */
@@ -41,10 +41,10 @@ export class Ledger {
 
 /** Recognizes status updates that the master sends again. */
 export class RecentUpdates {
-  /** Update uuid (hex) → where it is; the oldest leave first. */
+  /** Update uuid (hex) → its stage. The oldest entries are evicted first. */
   readonly #updates = new Map<string, "DELIVERED" | "HANDLED">();
 
-  /** "NEW": to be delivered. Otherwise it came before: waits for its handler, or was handled. */
+  /** "NEW" must be delivered. A duplicate either awaits its handler or has been handled. */
   arrival(uuid: Uint8Array): "NEW" | "DELIVERED" | "HANDLED" {
     const key = hex(uuid);
     const before = this.#updates.get(key);
@@ -58,7 +58,7 @@ export class RecentUpdates {
   }
 
   /**
-   * The queue of delivered updates is gone: what was in it must be delivered when it comes again.
+   * Call this when the inbox is dropped, so that its updates are delivered when they come again.
    */
   forgetDelivered(): void {
     for (const [key, where] of this.#updates) {

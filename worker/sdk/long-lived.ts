@@ -1,9 +1,9 @@
-/** What a framework that is to outlive its scheduler says of itself. */
+/** Defaults for a framework whose tasks should outlive its scheduler. */
 import type * as mesos from "../protocol/v1/mesos.ts";
 
 const WEEK_SECONDS = 7 * 86_400;
 
-/** What this SDK and a scheduler that looks at `isTerminal(state)` can deal with. */
+/** Safe for any scheduler that uses this SDK and `isTerminal(state)`. */
 const CAPABILITIES = [
   { type: "MULTI_ROLE" },
   { type: "PARTITION_AWARE" },
@@ -12,9 +12,9 @@ const CAPABILITIES = [
 ] as const;
 
 /**
- * The description with safe values where it says nothing: tasks go on for a week without their
- * scheduler, and one on an agent that is away is UNREACHABLE, not LOST, because it may return.
- * Without it Mesos' own defaults hold: tasks end with the connection of their scheduler.
+ * Fills unset fields with safe values: tasks survive a week without their scheduler, and a task on
+ * a silent agent is UNREACHABLE instead of LOST, because it may return. With Mesos' own defaults,
+ * tasks end when their scheduler disconnects.
  */
 export function longLived(framework: mesos.FrameworkInfo): mesos.FrameworkInfo {
   const { role, ...info } = framework;

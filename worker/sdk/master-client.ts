@@ -8,7 +8,7 @@ import { decodeJsonWithin, describeDecodeError, encodeJson } from "../protocol/w
 import { codeOfStatus, SchedulerError } from "./error.ts";
 import { abortable, type Transport } from "./transport.ts";
 
-/** Mesos redirects once, to the leader; more than this is a circle. */
+/** Mesos redirects once, to the leader; more than this is a loop. */
 const REDIRECTS_MAX = 5;
 
 export interface MasterClientOptions {
@@ -25,7 +25,7 @@ export interface PostOptions<N extends MessageName> {
   readonly name: N;
   readonly message: Messages[N];
   readonly headers?: Readonly<Record<string, string>>;
-  /** POST, unless it is said. */
+  /** Defaults to POST. */
   readonly method?: "PUT";
 }
 
@@ -61,12 +61,12 @@ export class MasterClient {
     this.#callTimeoutMs = options.callTimeoutMs;
   }
 
-  /** The URL in use, for messages to people. */
+  /** The URL in use, for error messages. */
   get url(): string {
     return this.#leader;
   }
 
-  /** Starts at the configured master again: the leader of before may be gone. */
+  /** Returns to the configured URL, because the previous leader may be gone. */
   forgetLeader(): void {
     this.#leader = this.#configured;
   }
@@ -125,7 +125,7 @@ export class MasterClient {
     const problem = describeDecodeError(decoded.error);
     throw new SchedulerError(
       "PROTOCOL",
-      `${this.#leader}${path} answered something that is no ${answer}: ${problem}`,
+      `${this.#leader}${path} answered something that is not a ${answer}: ${problem}`,
     );
   }
 
@@ -230,12 +230,12 @@ function withoutSuffix(url: string, suffix: string): string {
   return url.endsWith(suffix) ? url.slice(0, -suffix.length) : url;
 }
 
-/** Without a trailing slash, query or fragment. Throws `INVALID_CALL` for what is no http URL. */
+/** Drops a trailing slash, query and fragment. Throws `INVALID_CALL` unless it is an HTTP URL. */
 function baseUrl(text: string): string {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url?.protocol !== "http:" && url?.protocol !== "https:") {
     const hint = "give one such as http://127.0.0.1:5050";
-    throw new SchedulerError("INVALID_CALL", `"${text}" is no master URL: ${hint}`);
+    throw new SchedulerError("INVALID_CALL", `"${text}" is not a master URL: ${hint}`);
   }
   return `${url.origin}${url.pathname.replace(/\/+$/, "")}`;
 }

@@ -1,6 +1,6 @@
 /**
- * Questions to a cluster that need no framework: the master's operator API, and an agent's own API,
- * which is reached through the master (agents listen to nobody).
+ * A client for the master's operator API and the agents' APIs. Calls to an agent go through the
+ * master, because agents only dial out.
  */
 import type { MessageName, Messages } from "../protocol/descriptors.ts";
 import type * as agent from "../protocol/v1/agent.ts";
@@ -15,9 +15,7 @@ import {
 import { inputRecords, processOutput } from "./process-stream.ts";
 import { httpTransport, type Transport } from "./transport.ts";
 
-/**
- * An agent's answer waits for its next poll when the agent is about to poll: more than a master's.
- */
+/** Longer than for the master: a call may have to wait for the agent's next poll. */
 const CALL_TIMEOUT_MS = 30_000;
 
 export interface OperatorOptions {
@@ -29,7 +27,7 @@ export interface OperatorOptions {
 
 export type PutOptions<N extends MessageName> = Pick<PostOptions<N>, "path" | "name" | "message">;
 
-/** All answers are rejections with a `SchedulerError` when something is wrong. */
+/** Every method rejects with a `SchedulerError` on failure. */
 export class Operator {
   readonly #client: MasterClient;
 
@@ -45,17 +43,17 @@ export class Operator {
     return this.#client.ask(operatorCall(call), options);
   }
 
-  /** A call that changes the cluster: it is answered with nothing, once it is carried out. */
+  /** Sends a call that changes the cluster, and resolves once it has taken effect. */
   change(call: master.Call, options: CallOptions = {}): Promise<void> {
     return this.#client.post(operatorCall(call), options);
   }
 
-  /** One of Rimrock's own questions, by its path: "/policy", "/audit?limit=5". */
+  /** Reads one of Rimrock's endpoints: "/policy", "/audit?limit=5". */
   get<A extends MessageName>(get: GetOptions<A>, options: CallOptions = {}): Promise<Messages[A]> {
     return this.#client.get(get, options);
   }
 
-  /** One that has parts of its own, and comes as a message: "/what-if". */
+  /** Queries an endpoint that takes a message: "/what-if". */
   post<N extends MessageName, A extends MessageName>(
     post: PutOptions<N> & { readonly answer: A },
     options: CallOptions = {},
@@ -63,12 +61,12 @@ export class Operator {
     return this.#client.ask(post, options);
   }
 
-  /** One of Rimrock's own changes: answered with nothing, once it is carried out. */
+  /** Changes one of Rimrock's settings, and resolves once it has taken effect. */
   put<N extends MessageName>(put: PutOptions<N>, options: CallOptions = {}): Promise<void> {
     return this.#client.post({ ...put, method: "PUT" }, options);
   }
 
-  /** One that is done rather than set: "/kill-task". Answered with nothing, too. */
+  /** Performs an action, such as "/kill-task". The response has no body. */
   act<N extends MessageName>(post: PutOptions<N>, options: CallOptions = {}): Promise<void> {
     return this.#client.post(post, options);
   }

@@ -1,4 +1,4 @@
-/** What goes into containers and comes out of them, as streams of records. */
+/** Container input and output, as streams of records. */
 import type * as agent from "../protocol/v1/agent.ts";
 import { describeDecodeError } from "../protocol/wire/json.ts";
 import { decodeProtobuf, encodeProtobuf } from "../protocol/wire/protobuf.ts";
@@ -32,7 +32,7 @@ export async function* processOutput(
     if (SchedulerError.is(cause)) throw cause;
     throw signal.aborted ? failure(cause, url, signal) : brokenOff(url);
   } finally {
-    // That nobody reads any more ends the container's session.
+    // Cancelling the stream ends the container's session.
     reader.cancel().catch(() => {});
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Asks the master for the state of what a framework believes to be alive, on every new stream and
- * again with back-off until each is answered. The answers are ordinary events.
+ * Reconciles a framework's live tasks and operations on every new stream, and retries with back-off
+ * until each is answered. The answers are ordinary events.
  */
 
 import { TASKS_PER_RECONCILE } from "../protocol/limits.ts";
@@ -37,7 +37,7 @@ export class Reconciliation {
   readonly #options: ReconciliationOptions;
   readonly #tasks = new Ledger();
   readonly #operations = new Ledger();
-  /** Ends the round that the next one replaces. */
+  /** Aborted when a new round starts. */
   #round = new AbortController();
   #isAsking = false;
 
@@ -46,7 +46,7 @@ export class Reconciliation {
     this.#round.abort();
   }
 
-  /** A stream is up. `takesOver`: it also asks for tasks that it has never heard of. */
+  /** Starts a round for a new stream. With `takesOver`, it also asks for unknown tasks. */
   start(takesOver: boolean, session: AbortSignal): void {
     this.stop();
     const round = new AbortController();

@@ -1,6 +1,5 @@
 /**
- * Resources as a framework's author handles them: what an offer has, and taking a task's share out
- * of it.
+ * Helpers to inspect an offer's resources and take a task's share from them.
  *
  * Works on the wire's messages. Scalars are compared in thousandths, as everywhere in Mesos, so
  * that ten times 0.1 cpu fit into 1. Nothing is taken from revocable or shared resources, nor from
@@ -35,7 +34,7 @@ export type TakeResult =
       readonly taken: readonly mesos.Resource[];
       /** What the offer has left, to take the next task out of. */
       readonly rest: readonly mesos.Resource[];
-      /** The ports that were taken, rising. */
+      /** The ports that were taken, in ascending order. */
       readonly ports: readonly number[];
     }
   | { readonly ok: false; readonly shortages: readonly Shortage[] };
@@ -71,8 +70,8 @@ export function portCountOf(resources: readonly mesos.Resource[]): number {
 }
 
 /**
- * Takes what a task needs, all or nothing: reserved resources before unreserved ones, so that what
- * everybody could use stays.
+ * Takes what a task needs, all or nothing. Uses reserved resources first, to leave unreserved ones
+ * for other roles.
  */
 export function takeResources(offered: readonly mesos.Resource[], wanted: Wanted): TakeResult {
   const shortages: Shortage[] = [];

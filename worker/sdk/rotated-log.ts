@@ -1,11 +1,10 @@
 /**
- * A log that its agent keeps within bounds, read as if it were one file: what is in it moves to
- * `<path>.1` now and then, what was there to `<path>.2`, and the oldest is removed.
+ * Reads a rotated log as one file. The agent moves the content to `<path>.1`, that to `<path>.2`,
+ * and removes the oldest.
  *
- * Where we are is known by what we read last: the bytes before our offset are asked for again, and
- * if they differ, or are not there, the file is another one by now. Then the files that were not
- * there before are read, the oldest first: that one is ours, further on. (A log whose lines are all
- * the same has no place that could be told from another one.)
+ * To detect a rotation, each read fetches the bytes before our offset again. If they differ or are
+ * missing, we read the new numbered files, oldest first: that file continues ours. (This cannot
+ * work for a log whose lines are all identical.)
  */
 import { pause } from "./back-off.ts";
 import { SchedulerError } from "./error.ts";
@@ -13,7 +12,7 @@ import type { Operator } from "./operator.ts";
 
 /** One answer of READ_FILE is never longer. */
 const PIECE_BYTES = 64 * 1024;
-/** As much is compared: a few lines. */
+/** How many bytes to compare: a few lines. */
 const TAIL_BYTES = 256;
 /** A file that was just moved may still get its last bytes. */
 const SETTLE_MS = 50;
@@ -30,11 +29,11 @@ export interface RotatedLogOptions {
 export class RotatedLog {
   readonly #operator: Operator;
   readonly #options: RotatedLogOptions;
-  /** Of the newest file. */
+  /** The position in the newest file. */
   #offset: number;
   /** The bytes before `#offset`, as far as they are known. */
   #tail: Uint8Array = new Uint8Array();
-  /** Files with a number that were read or are older than what is wanted; undefined: not asked. */
+  /** Numbered files that were read or are too old; undefined before the first listing. */
   #known: ReadonlySet<string> | undefined;
   #isAtEnd = false;
 
@@ -44,21 +43,21 @@ export class RotatedLog {
     this.#offset = options.offset;
   }
 
-  /** There was nothing more to read, as of the last look. */
+  /** Whether the last read reached the end. */
   get isAtEnd(): boolean {
     return this.#isAtEnd;
   }
 
   /**
-   * What is new, in pieces; no more than one of the newest file. `hasEnded`: nobody writes any
-   * more. Throws a `SchedulerError`, after which it may be called again.
+   * Yields new content, with at most one piece from the newest file. `hasEnded`: the writer has
+   * exited. Throws a `SchedulerError`, after which it may be called again.
    */
   async *next(hasEnded: boolean): AsyncGenerator<Uint8Array, void> {
     this.#isAtEnd = false;
     this.#known ??= new Set(await this.#older());
     const live = await this.#read(0, this.#offset, this.#tail);
     if (live === undefined) return yield* this.#moved();
-    // Where nothing can be compared, the list says whether it is still the same file.
+    // With no bytes to compare, the listing shows whether the file was rotated.
     const isSure = this.#tail.length > 0 || (live.length === 0 && !hasEnded);
     if (!isSure && (await this.#hasFresh())) return yield* this.#moved();
     this.#isAtEnd = live.length === 0;
@@ -66,7 +65,7 @@ export class RotatedLog {
     if (live.length > 0) yield live;
   }
 
-  /** What has moved since, to its end; then the newest file begins. */
+  /** Reads the newly rotated files, then moves to the start of the newest. */
   async *#moved(): AsyncGenerator<Uint8Array, void> {
     const { onGap, signal } = this.#options;
     let isFirst = true;
@@ -76,7 +75,7 @@ export class RotatedLog {
       const fresh = older.filter((id) => this.#known?.has(id) !== true);
       const id = fresh.at(-1);
       if (id === undefined) {
-        // It was cut without being kept.
+        // The log was truncated without a copy.
         if (isFirst) onGap();
         this.#known = new Set(older);
         break;
@@ -99,16 +98,16 @@ export class RotatedLog {
     return number > 0 && (await this.#read(number, this.#offset, this.#tail)) !== undefined;
   }
 
-  /** A file with a number, from our place in it to its end. */
+  /** Reads a numbered file from our position to its end. */
   async *#rest(id: string): AsyncGenerator<Uint8Array, void> {
     for (;;) {
       const number = (await this.#older()).indexOf(id) + 1;
       if (number === 0) return this.#options.onGap();
       const data = await this.#read(number, this.#offset, this.#tail);
-      // It has moved on in between.
+      // The file was rotated again meanwhile.
       if (data === undefined) continue;
       if (data.length === 0) return;
-      // Of one that nothing is known of yet: it may have moved on before it was read.
+      // A file that we have not read from yet may have been rotated before this read.
       if (this.#tail.length === 0 && (await this.#older())[number - 1] !== id) continue;
       this.#advance(data);
       yield data;
@@ -128,7 +127,7 @@ export class RotatedLog {
     this.#tail = new Uint8Array();
   }
 
-  /** From `offset` on. Undefined: what is before it is not `tail`. `number` 0: the newest. */
+  /** Reads from `offset`; undefined unless `tail` precedes it. `number` 0 is the newest file. */
   async #read(number: number, offset: number, tail: Uint8Array): Promise<Uint8Array | undefined> {
     const { agentId, path, signal } = this.#options;
     const from = offset - tail.length;
@@ -143,7 +142,7 @@ export class RotatedLog {
     return (await this.#older()).some((id) => this.#known?.has(id) !== true);
   }
 
-  /** The files with a number, the newest first: what tells each from the others. */
+  /** A fingerprint of each numbered file, newest first. */
   async #older(): Promise<readonly string[]> {
     const { agentId, path, signal } = this.#options;
     const folder = path.slice(0, path.lastIndexOf("/"));

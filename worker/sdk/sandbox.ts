@@ -1,8 +1,7 @@
 /**
- * Following a file of a running task: its output as it is written, through the master.
+ * Follows a running task's output file through the master.
  *
- * There is no push: the file is asked for from where the last answer ended, soon again while it
- * grows and less and less often while it does not.
+ * Polls from the last offset: quickly while the file grows, and less often while it does not.
  */
 import { pause } from "./back-off.ts";
 import { SchedulerError } from "./error.ts";
@@ -19,12 +18,12 @@ export interface FollowOptions {
   readonly offset?: number;
   /** The shortest and the longest pause while nothing new is there. */
   readonly pollMs: { readonly initial: number; readonly max: number };
-  /** So many ms may go by without any answer, after the writer's end, before this gives up. */
+  /** How long to keep retrying after the writer has ended. */
   readonly graceMs: number;
-  /** Resolves when the writer has ended: then what is there is read to its end, and that is all. */
+  /** Resolves when the writer has ended. The rest of the file is then read once more. */
   readonly ended: Promise<void>;
   readonly signal: AbortSignal;
-  /** Told when something was removed before it could be read: the agent keeps few older files. */
+  /** Called when rotation removed content before it could be read. */
   readonly onGap?: () => void;
 }
 
@@ -38,12 +37,10 @@ export function outputPath(
 }
 
 /**
- * The file's bytes, in order and without gaps, from `offset` to the end that it has when its writer
- * has ended; also when the agent meanwhile makes room by moving what is there to `<path>.1`, `.2`
- * and so on. A file that is not there yet is waited for, and while the agent cannot be reached it
- * is tried again.
- * Throws the last `SchedulerError` when that does not change for `graceMs` after the writer's end,
- * or when asking again cannot help. Ends early, without an error, when `signal` aborts.
+ * Yields the file's bytes in order, across rotations, from `offset` until its writer has ended.
+ * Waits for a missing file, and retries while the agent is unreachable. Throws the last
+ * `SchedulerError` if a retry cannot help, or `graceMs` after the writer's end. Returns early when
+ * `signal` aborts.
  */
 export async function* followFile(
   operator: Operator,
@@ -72,7 +69,7 @@ async function* pieces(
   let waitMs = pollMs.initial;
   let failedSinceMs: number | undefined;
   while (!signal.aborted) {
-    // Looked at before reading: what was written before the end is then in the answer.
+    // Check before reading, so that the read includes everything written before the end.
     const wasEnded = writer.ended;
     try {
       let most = 0;
@@ -82,7 +79,7 @@ async function* pieces(
       }
       failedSinceMs = undefined;
       if (most > 0) waitMs = pollMs.initial;
-      // A full piece has more behind it; less than that is all there was.
+      // A full piece may have more after it; a shorter one reached the end.
       if (most >= FULL_BYTES) continue;
       if (most === 0 && wasEnded && log.isAtEnd) return;
     } catch (error) {
@@ -99,7 +96,7 @@ async function* pieces(
   }
 }
 
-/** A task's end as something that a pause can be cut short with. */
+/** Turns a task's end into a signal that can interrupt a pause. */
 function watchEnd(ended: Promise<void>, signal: AbortSignal) {
   const controller = new AbortController();
   const writer = { ended: false, signal: controller.signal };
@@ -112,7 +109,7 @@ function watchEnd(ended: Promise<void>, signal: AbortSignal) {
   return writer;
 }
 
-/** Not there yet, or not to be reached now. */
+/** The file does not exist yet, or the agent is unreachable for now. */
 function isTransient(error: unknown): boolean {
   return SchedulerError.is(error) && (error.retryable || error.code === "NOT_FOUND");
 }

@@ -10,17 +10,17 @@
  *
  * What it does by itself:
  * 1. Subscribes again when the stream is lost, with jittered back-off, the same framework id,
- * suppressed roles and offer constraints; a DISCONNECTED event says so. Offers that were withdrawn,
- * or are of a lost stream, before the author's code saw them are thrown away.
+ *    suppressed roles and offer constraints; a DISCONNECTED event says so. Offers that were
+ *    withdrawn, or are of a lost stream, before the author's code saw them are thrown away.
  * 2. Then asks about every task and operation it believes alive (reconciliation), again with
- * back-off until each is answered; the answers are ordinary events. A scheduler that starts with a
- * framework id asks for all tasks once.
+ *    back-off until each is answered; the answers are ordinary events. A scheduler that starts with
+ *    a framework id asks for all tasks once.
  * 3. Acknowledges updates of tasks and operations when the author's code has finished with them:
- * when the next event is asked for. An update that comes again after that is acknowledged again and
- * not delivered twice.
+ *    when the next event is asked for. An update that comes again after that is acknowledged again
+ *    and not delivered twice.
  * 4. Repeats calls that may be repeated (kill, reconcile, revive, suppress, shutdown, teardown)
- * over a lost stream. An ACCEPT is never repeated: it rejects, and what became of its tasks is told
- * by the reconciliation.
+ *    over a lost stream. An ACCEPT is never repeated: it rejects, and reconciliation reports what
+ *    became of its tasks.
  *
  * Everything that fails does so with a `SchedulerError`.
  */
@@ -37,7 +37,7 @@ import { type CallOptions, MasterClient } from "./master-client.ts";
 import { Reconciliation } from "./reconciliation.ts";
 import { httpTransport, type Transport } from "./transport.ts";
 
-/** What holds where the options say nothing else. */
+/** Defaults for unset options. */
 export const SCHEDULER_DEFAULTS = {
   acknowledge: "AUTOMATIC",
   backOff: { initialMs: 200, maxMs: 15_000 },
@@ -47,9 +47,9 @@ export const SCHEDULER_DEFAULTS = {
   heartbeatsMissedMax: 5,
 } as const;
 
-/** Events that wait for the author before the stream is no longer read. */
+/** Reading the stream pauses once this many events are queued. */
 const INBOX_LIMIT = 1_000;
-/** Acknowledgements on their way at the same time. */
+/** The most acknowledgements in flight at once. */
 const ACKNOWLEDGEMENTS_MAX = 16;
 
 export interface SchedulerOptions {
@@ -98,7 +98,7 @@ export class Scheduler {
   #offerConstraints: wire.OfferConstraints | undefined;
   #session: Session | undefined;
   #tearingDown = false;
-  /** A refused acknowledgement, to be thrown where the author looks next. */
+  /** A refused acknowledgement, thrown when the caller asks for the next event. */
   #acknowledgementError: SchedulerError | undefined;
 
   constructor(options: SchedulerOptions) {
@@ -186,10 +186,7 @@ export class Scheduler {
     return this.accept(accept, callOptions);
   }
 
-  /**
-   * Never repeated. After a rejection that is `retryable`, UPDATE events tell what became of the
-   * tasks.
-   */
+  /** Never retried. After a `retryable` rejection, UPDATE events report the tasks' fate. */
   async accept(accept: wire.CallAccept, options: CallOptions = {}): Promise<void> {
     this.#reconciliation.accepting(accept.operations ?? []);
     try {
@@ -201,7 +198,7 @@ export class Scheduler {
     }
   }
 
-  /** A lost stream is no failure here: it took the offers back already. */
+  /** A lost stream is not an error here: the master has already taken the offers back. */
   decline(decline: wire.CallDecline, options: CallOptions = {}): Promise<void> {
     return this.#connection.whileLive({ type: "DECLINE", decline }, options);
   }
@@ -218,7 +215,7 @@ export class Scheduler {
     return this.#connection.repeated({ type: "SUPPRESS", suppress }, options);
   }
 
-  /** Resolves when the master took the call; that the task ended is told by an UPDATE. */
+  /** Resolves when the master accepts the call. An UPDATE reports the task's end. */
   kill(kill: wire.CallKill, options: CallOptions = {}): Promise<void> {
     return this.#connection.repeated({ type: "KILL", kill }, options);
   }
@@ -241,7 +238,7 @@ export class Scheduler {
     return this.#connection.repeated(call, options);
   }
 
-  /** Best effort, as in Mesos: nothing tells whether the executor got it. */
+  /** Best effort, as in Mesos: delivery is not confirmed. */
   message(message: wire.CallMessage, options: CallOptions = {}): Promise<void> {
     return this.#connection.once({ type: "MESSAGE", message }, options);
   }
@@ -322,7 +319,7 @@ export class Scheduler {
     return this.#framework.roles ?? [this.#framework.role ?? "*"];
   }
 
-  /** What is not said again with a description is dropped by the master. */
+  /** The master drops these settings unless each SUBSCRIBE or UPDATE_FRAMEWORK repeats them. */
   #offerSettings(
     offer_constraints: wire.OfferConstraints | undefined,
   ): Pick<wire.CallSubscribe, "suppressed_roles" | "offer_constraints"> {
@@ -333,7 +330,7 @@ export class Scheduler {
     };
   }
 
-  /** Fills the inbox until the end; never rejects: the end and its reason are the inbox's. */
+  /** Fills the inbox. Never rejects: the inbox carries the end and its reason. */
   async #pump({ inbox, abort }: Session): Promise<void> {
     const error = await this.#connection.run(
       {
@@ -355,7 +352,7 @@ export class Scheduler {
     inbox.end(wanted ? undefined : error);
   }
 
-  /** What an event changes here when it comes; false: the author has it already, or need not. */
+  /** Records an event, and returns whether to deliver it. */
   #arrived(event: SchedulerEvent, { inbox, abort }: Session): boolean {
     switch (event.type) {
       case "SUBSCRIBED": {
@@ -407,7 +404,7 @@ export class Scheduler {
     this.#sendAcknowledgement(acknowledge);
   }
 
-  /** Not waited for. One that is lost with the stream is repeated when the update comes again. */
+  /** Not awaited. A lost acknowledgement is sent again when its update is repeated. */
   #sendAcknowledgement(acknowledge: () => Promise<void>): void {
     const sent = acknowledge()
       .catch((error: unknown) => {
@@ -419,7 +416,7 @@ export class Scheduler {
   }
 }
 
-/** Takes back an offer that the author has not seen; false: it is none of those that wait. */
+/** Removes an offer from the inbox. Returns false if it was not queued. */
 function withdrawWaiting(inbox: Inbox<SchedulerEvent>, offerId: string): boolean {
   let found = false;
   inbox.amend((event) => {
@@ -432,7 +429,7 @@ function withdrawWaiting(inbox: Inbox<SchedulerEvent>, offerId: string): boolean
   return found;
 }
 
-/** What says something about offers of the stream it came on, and nothing without it. */
+/** Events about offers, which are void once their stream is lost. */
 const STREAM_SCOPED: ReadonlySet<SchedulerEventType> = new Set<SchedulerEventType>([
   "OFFERS",
   "RESCIND",

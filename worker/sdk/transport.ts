@@ -1,15 +1,15 @@
 /**
  * How requests reach a master: over HTTP, or by a call in the same process.
  *
- * A transport adds what belongs to the way (credentials, a proxy) and knows nothing of calls,
- * streams and retries. It rejects only when there is no answer: any status is an answer. Redirects
- * are the caller's: a transport hands a 307 back as it is.
+ * A transport handles credentials and proxies, and knows nothing of calls, streams and retries. It
+ * rejects only when there is no answer: any status is an answer. Redirects are the caller's: a
+ * transport hands a 307 back as it is.
  */
 export interface Transport {
   /**
-   * Answers once the response's head is there. Aborting `signal` rejects, and later ends the body.
-   * It is apart from the request because Node's Request follows a signal through a weak reference
-   * only: once the request is collected, an abort would reach nobody (seen with Node 20.20).
+   * Resolves with the response's head. Aborting `signal` rejects, and later ends the body. The
+   * signal is separate from the request because Node's Request follows a signal through a weak
+   * reference only: once the request is collected, an abort would be lost (seen with Node 20.20).
    */
   send(request: Request, signal: AbortSignal): Promise<Response>;
 }
@@ -33,9 +33,7 @@ export function httpTransport(options: HttpTransportOptions = {}): Transport {
 /** A function that answers requests in this process, such as a hono app's `fetch`. */
 export type RequestHandler = (request: Request) => Response | Promise<Response>;
 
-/**
- * The transport that calls `handle`; such handlers rarely look at the signal, so it is kept here.
- */
+/** Calls `handle` directly, and enforces the signal, which such handlers rarely check. */
 export function inProcessTransport(handle: RequestHandler): Transport {
   return {
     send: async (request, signal) => {
@@ -72,7 +70,7 @@ function abortableStream(
     start(controller) {
       abort = () => {
         controller.error(signal.reason);
-        // The producer's own failure while it is told to stop has nobody left to hear it.
+        // The consumer is gone, so ignore a failure to cancel.
         reader.cancel(signal.reason).catch(() => {});
       };
       signal.addEventListener("abort", abort, { once: true });

@@ -53,7 +53,7 @@ describe("the command line", () => {
     expect(readCommandLine(master, {})).toMatchObject({ value: { config: { domain: undefined } } });
   });
 
-  test("the command line goes before the environment, and that before the file", () => {
+  test("the command line overrides the environment, and that before the file", () => {
     const env = { RIMROCK_AGENT_CONFIG: "/etc/agent.json", RIMROCK_AGENT_PORT: "6001" };
     expect(readCommandLine([], env)).toMatchObject({
       value: { config: { master: new URL("http://file:1"), port: 6001, jsonLog: true } },
@@ -195,7 +195,7 @@ describe("the command line", () => {
     [["--master", "http://x", "--ca", "/etc/agent.json"], /holds no certificate/],
     [["--nosuch"], /^there is no option '--nosuch'; see --help$/],
     [["--workdir", "/x"], /^there is no option '--workdir'; did you mean --work-dir\?/],
-    [["--port"], /^--port needs a value behind it/],
+    [["--port"], /^--port needs a value after it/],
     [["--hostname", "-x"], /^what follows --hostname begins with a dash; write --hostname=VALUE/],
     [["--insecure-local=yes"], /^--insecure-local is a switch: it takes no value/],
     [["check", "this"], /'this' is one word too many/],

@@ -42,11 +42,11 @@ test.each([
   ["--docker-registry", "https://me@example.com", "has more than a host"],
   ["--docker-store-dir", "/srv/a,b", "has a comma"],
   ["--image-providers", "APPC", "names 'APPC'"],
-  ["--image-provisioner-backend", "aufs", "is not to be had"],
+  ["--image-provisioner-backend", "aufs", "is not supported"],
   ["--image-gc-config", "0.1x", "is not JSON"],
-  ["--image-gc-config", '{"image_disk_headroom": 2}', "is no share of the disk"],
-  ["--image-gc-config", '{"excluded_images": [1]}', "is no list of names"],
-  ["--image-gc-config", '{"image_disk_watch_interval": {}}', "is no time"],
+  ["--image-gc-config", '{"image_disk_headroom": 2}', "is not a share of the disk"],
+  ["--image-gc-config", '{"excluded_images": [1]}', "is not a list of names"],
+  ["--image-gc-config", '{"image_disk_watch_interval": {}}', "is not a time"],
   ["--image-gc-config", '{"headroom": 0.1}', "unknown member 'headroom'"],
 ])("%s %s is a mistake", (option, value, said) => {
   const { mistakes } = read(option, value);

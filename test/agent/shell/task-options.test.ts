@@ -39,7 +39,7 @@ describe("what all tasks find", () => {
   test.each([
     ["{", /is not JSON; write an object like/],
     ["/no/file", /\/no\/file: it cannot be read/],
-    ['{"A": 1}', /something else than a text for A; put it in quotes/],
+    ['{"A": 1}', /a value that is not a string for A; put it in quotes/],
     ['{"A=B": "x"}', /the name 'A=B', which no variable can have/],
     ['{"": "x"}', /the name ''/],
   ])("variables like %s are a mistake that is told", (text, why) => {

@@ -65,7 +65,7 @@ test.each([
   ["schedule m1", "maintenance schedule"],
   ["list", undefined],
   ["tsak web", undefined],
-])("'%s' does nothing, and hears of '%s'", (typed, command) => {
+])("'%s' does nothing, and suggests '%s'", (typed, command) => {
   expect(suggestCommand(typed.split(" "), names)).toBe(command);
 });
 

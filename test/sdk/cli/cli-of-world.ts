@@ -36,6 +36,6 @@ export function cliOf(...lines: readonly string[]): {
 }
 
 /** Ids as the transcript's words call them. */
-export function told({ cli, world }: ReturnType<typeof cliOf>): string {
+export function printed({ cli, world }: ReturnType<typeof cliOf>): string {
   return cli.out.replaceAll(/[0-9a-f-]{36}-(?:S\d+|\d{4})/g, (id) => world.nameOf(id));
 }

@@ -51,7 +51,7 @@ test("a file comes whole, and a second time not at all", async () => {
   expect(await fetch()).toEqual({ ok: true, value: { bytes: 0, wasHere: true } });
 });
 
-test("a name that is no UTF-8 there is the same bytes here", async () => {
+test("a name that is not UTF-8 there is the same bytes here", async () => {
   const { operator } = fetching("theirs");
   const here = folder();
   const file = { path: "/f", size: 6n, mode: 0o100640 };

@@ -112,7 +112,7 @@ describe("task kill", () => {
     expect(cli.out).toBe(`web-1 is being killed\nweb-1 TASK_KILLED: ${message}\n`);
   });
 
-  test("a task that ends while it is looked for is no failure; another refusal is one", async () => {
+  test("a task that ends while it is looked for is not a failure, but another refusal is", async () => {
     const take = cli.master.other;
     cli.master.other = async (request) => {
       if (!request.url.endsWith("/kill-task")) return take(request);
@@ -142,7 +142,7 @@ describe("framework teardown", () => {
   });
 });
 
-describe("somebody at a terminal", () => {
+describe("a user at a terminal", () => {
   beforeEach(() => {
     cli.keyboard.isTerminal = true;
     cli.keyboard.window = { rows: 24, columns: 80 };

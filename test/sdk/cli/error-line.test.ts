@@ -4,7 +4,7 @@ import { errorLine } from "../../../agent/cli/cli.ts";
 import { codeOfStatus, SchedulerError } from "../../../worker/sdk/error.ts";
 import { processOutput } from "../../../worker/sdk/process-stream.ts";
 
-test("an agent that is away is no master that is away", () => {
+test("an unreachable agent is not reported as an unreachable master", () => {
   const answered =
     "http://h/agent/c-S1/api/v1 answered 503: Agent c-S1 is not connected. Try again.";
   const away = new SchedulerError("UNAVAILABLE", answered, { status: 503 });
@@ -17,7 +17,7 @@ test("an agent that is away is no master that is away", () => {
   expect(errorLine(busy)).toBe(`rimrock: ${restarting}`);
 });
 
-test("output that breaks off, in a record or with its connection, is told as such", async () => {
+test("output that breaks off, in a record or with its connection, is reported as such", async () => {
   const bodies = [
     new Blob(["1\n"]).stream(),
     new ReadableStream({ start: (controller) => controller.error(new Error("other side closed")) }),
@@ -47,17 +47,17 @@ test.each([
     "There is no agent 'c-S77' in this cluster. 'rimrock agent list' (GET_AGENTS) shows those that there are.",
     "There is no agent 'c-S77' in this cluster. rimrock agent list shows those that there are.",
   ],
-])("a refusal (%i) is told in the words of the command line", (status, sentence, told) => {
-  expect(answered(status, sentence)).toBe(`rimrock: ${told}`);
+])("a refusal (%i) is reported in the words of the command line", (status, sentence, expected) => {
+  expect(answered(status, sentence)).toBe(`rimrock: ${expected}`);
 });
 
-test("a 404 without a sentence of a master's may come from anybody", () => {
+test("a 404 without a master's message may come from any server", () => {
   for (const body of ["<html>Not Found.</html>", "404 page not found", ""]) {
     expect(answered(404, body)).toContain("is it a Mesos v1 master? check --master");
   }
 });
 
-test("of a call that only Rimrock has, an old master is told from none", () => {
+test("a Rimrock-only call distinguishes an old master from a missing one", () => {
   const nothing = "There is nothing at /kill-task. The APIs are at /api/v1.";
   expect(answered(404, nothing, "/kill-task")).toContain("an older Rimrock");
 });

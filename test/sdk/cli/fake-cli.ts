@@ -4,7 +4,7 @@ import { commands } from "../../../agent/cli/index.ts";
 import { FakeFiles } from "../fake-files.ts";
 import { FakeMaster, MASTER_URL } from "../fake-master.ts";
 
-/** Somebody who types what a test says. */
+/** A keyboard that a test controls. */
 export class FakeKeyboard {
   isTerminal = false;
   window: { rows: number; columns: number } | undefined;

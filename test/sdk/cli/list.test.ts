@@ -156,7 +156,7 @@ describe("an empty list says so, and is an empty array in JSON", () => {
 });
 
 test.each([
-  [401, "this cluster wants credentials"],
+  [401, "this cluster requires credentials"],
   [404, "is it a Mesos v1 master? check --master"],
   [503, "is it running? start one with: rimrock start"],
 ])(

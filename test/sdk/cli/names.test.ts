@@ -144,14 +144,14 @@ describe("agent list", () => {
   test.each([
     [501, ""],
     [503, "agents that are away are not known now"],
-  ])("has the others when the master cannot answer (%i)", async (status, told) => {
+  ])("has the others when the master cannot answer (%i)", async (status, expected) => {
     const take = cli.master.other;
     cli.master.other = (request) =>
       request.url.endsWith("/unavailable-agents")
         ? new Response("Later.", { status })
         : take(request);
     expect(await cli.run("agent", "list")).toBe(0);
-    expect(cli.err).toContain(told);
+    expect(cli.err).toContain(expected);
     expect(cli.out).toContain("c1-S11");
   });
 
@@ -177,7 +177,7 @@ describe("a machine", () => {
     expect(changes).toMatchObject([{ start_maintenance: { machines: [{ hostname, ip }] } }]);
   });
 
-  test("that nobody knows is taken by its whole name, with a word of warning", async () => {
+  test("that is unknown is accepted by its whole name, with a word of warning", async () => {
     expect(await cli.run("maintenance", "schedule", "new/10.9.9.9")).toBe(0);
     expect(cli.err).toBe("rimrock: no agent is known on new/10.9.9.9; is it spelled right?\n");
     expect(changes).toHaveLength(1);

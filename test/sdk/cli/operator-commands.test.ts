@@ -159,7 +159,7 @@ test.each([
   "maintenance schedule m1/10.0.0.1 --in soon",
   "maintenance schedule m1/10.0.0.1 --for -1secs",
   "maintenance start 10.0.0.1",
-])("'%s' says too little: the command says what is missing, and calls nobody", async (line) => {
+])("'%s' says too little: the command says what is missing, and makes no call", async (line) => {
   const { cli, changes } = operated();
   expect(await cli.run(...line.split(" "))).toBe(2);
   expect(cli.err).not.toBe("");
@@ -170,13 +170,13 @@ test.each([
   ["quota set web cpus=2", "did you mean --limit cpus=2?"],
   ["weight set eng 2", 'did you mean "eng=2"?'],
   ["role priority eng 10", 'did you mean "eng=10"?'],
-])("'%s' hears how it is written", async (line, hint) => {
+])("'%s' is answered with the correct form", async (line, hint) => {
   const { cli, changes } = operated();
   expect(await cli.run(...line.split(" "))).toBe(2);
   expect([cli.err, changes]).toEqual([expect.stringContaining(hint), []]);
 });
 
-test("what the master refuses is told in its words, and what was done before stays said", async () => {
+test("what the master refuses is reported in its words, and what was done before stays said", async () => {
   const { cli } = operated();
   const take = cli.master.other;
   cli.master.other = async (request) =>

@@ -50,7 +50,7 @@ test.each([[[]], [["drf", "priority"]]])("policy set %j is wrong usage", async (
   expect([cli.err, puts]).toEqual([expect.stringContaining("name one policy"), []]);
 });
 
-test("what the master says against a policy is told in one line", async () => {
+test("what the master says against a policy is reported in one line", async () => {
   const { cli } = served();
   cli.master.other = async () => new Response("There is no policy 'fifo'.", { status: 400 });
   expect(await cli.run("policy", "set", "fifo")).toBe(1);

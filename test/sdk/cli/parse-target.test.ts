@@ -62,8 +62,8 @@ describe("what is run on something", () => {
   test.each([
     [[], "on what?"],
     [["--", "ls"], "on what?"],
-    [["web"], "what is to be run?"],
-    [["web", "--"], "what is to be run?"],
+    [["web"], "which command should run?"],
+    [["web", "--"], "which command should run?"],
     [["web", "ls", "a"], "put -- before the command: rimrock on [flags] web -- ls a"],
     [["web", "db", "--", "ls"], '"db" is one too many'],
   ])("%j is refused", (argv, problem) => {

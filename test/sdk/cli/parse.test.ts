@@ -128,13 +128,13 @@ test("--help behind the beginning of several commands asks for those", () => {
   expect(result.value.shown.map(({ name }) => name)).toEqual(["task list"]);
 });
 
-describe("a wrong line is told with what would be right", () => {
+describe("a wrong command line gets a correction", () => {
   test.each([
     ["sampel", 'there is no command "sampel": did you mean "sample"?'],
     ["tasks", 'there is no command "tasks": did you mean "task list"?'],
     ["agnet list", 'there is no command "agnet": did you mean "agent list"?'],
-    ["task", '"task" goes on with one of: task list'],
-    ["task lost", '"task" goes on with one of: task list, not "lost"'],
+    ["task", '"task" must be followed by one of: task list'],
+    ["task lost", '"task" must be followed by one of: task list, not "lost"'],
     ["frobnicate", 'there is no command "frobnicate": see: rimrock help'],
     ["sample --cpu 1 -- x", "there is no flag --cpu: did you mean --cpus?"],
     ["sample --zzzzzz -- x", "there is no flag --zzzzzz: see --help"],
@@ -164,13 +164,13 @@ describe("a wrong line is told with what would be right", () => {
     ["sample --colour rde -- x", '--colour is one of red, green, not "rde" (did you mean "red"?)'],
     ["sample echo hi", "put -- before the command: rimrock sample [flags] -- echo hi"],
     ["sample x -- y", '"x" stands before --: flags come first, then -- and the command'],
-    ["sample", "what is to be run? rimrock sample [flags] -- COMMAND"],
-    ["sample --", "what is to be run? rimrock sample [flags] -- COMMAND"],
+    ["sample", "which command should run? rimrock sample [flags] -- COMMAND"],
+    ["sample --", "which command should run? rimrock sample [flags] -- COMMAND"],
     ["version now", '"rimrock version" takes no "now"'],
     ["version -- now", '"rimrock version" takes nothing after --'],
     [
       "version --master http://",
-      `--master is no URL: "http://" (one looks like ${DEFAULT_MASTER})`,
+      `--master is not a URL: "http://" (one looks like ${DEFAULT_MASTER})`,
     ],
   ])("'%s'", (line, message) => {
     expect(parse(line)).toMatchObject({ ok: false, error: { message } });

@@ -98,7 +98,7 @@ test("several instances prefix their lines, and the first exit code that is not 
   expect(cli.out.split("\n").sort()).toEqual(["", "w-1 | a", "w-1 | b", "w-3 | three"]);
 });
 
-test("what is written after the terminal state was heard is still shown", async () => {
+test("what is written after the terminal state arrived is still shown", async () => {
   const { cli, done } = await running("--", "true");
   live(cli, "true-5e1f00", 0, "early\n");
   cli.files.write(stdout("true-5e1f00"), "late\n");
@@ -161,7 +161,7 @@ test("once everything is launched, offers are suppressed and what still comes is
   expect(cli.master.callsOf("ACCEPT")).toHaveLength(1);
 });
 
-test("a task that was dropped before it ran is launched again; one that ran is not", async () => {
+test("a task that was dropped before it ran is launched again, but not after it ran", async () => {
   const { cli, done } = await running("--", "true");
   cli.master.update("true-5e1f00", "TASK_DROPPED", { reason: "REASON_INVALID_OFFERS" });
   await cli.master.until(() => cli.master.callsOf("REVIVE").length === 1);
@@ -238,7 +238,7 @@ test("--timeout kills what still runs and exits with 124", async () => {
   expect(cli.err).toContain("killing the tasks: 0.1 s are over");
 });
 
-test("a master that is lost in the middle is told once, and the run goes on", async () => {
+test("a master that is lost in the middle is reported once, and the run goes on", async () => {
   const { cli, done } = await running("--", "true");
   cli.master.update("true-5e1f00", "TASK_RUNNING");
   cli.master.away = true;
@@ -272,7 +272,7 @@ describe("a run ends, whatever the cluster does:", () => {
     vi.mocked(AbortSignal.timeout).mockRestore();
   });
 
-  test("--timeout and a signal, with a task of which nothing is heard, or a master that went away", async () => {
+  test("--timeout and a signal, with a task that gets no updates, or a master that went away", async () => {
     const silent = await running("--timeout", "100ms", "--", "sleep", "9");
     const away = await running("--", "sleep", "9");
     away.cli.master.update("sleep-5e1f00", "TASK_RUNNING");
@@ -283,7 +283,7 @@ describe("a run ends, whatever the cluster does:", () => {
     expect(await Promise.all(exitCodes)).toEqual([124, 130]);
     expect(silent.cli.master.callsOf("KILL")).toHaveLength(1);
     expect(silent.cli.master.callsOf("TEARDOWN")).toHaveLength(1);
-    expect(silent.cli.err).toContain("the master is to kill what still runs");
+    expect(silent.cli.err).toContain("the master will kill the remaining tasks");
     expect(away.cli.err).toContain(
       "the master does not answer: it kills what still runs 120 s later",
     );
@@ -314,7 +314,7 @@ describe("a run ends, whatever the cluster does:", () => {
     expect(await cli.run("run", "--timeout", "10ms", "--", "true")).toBe(124);
   });
 
-  test("all tasks have ended, and the master goes before it can be told", async () => {
+  test("all tasks have ended, and the master goes before the teardown", async () => {
     const { cli, done } = await running("--", "true");
     cli.master.onCall = ({ type }) => {
       if (type !== "ACKNOWLEDGE") return;
@@ -376,7 +376,7 @@ describe("what a task brings along", () => {
     expect(cli.err).toContain("its agent is too old to take a --file; upgrade it");
   });
 
-  test("a task with as much as it may carry is still one that a master takes", async () => {
+  test("a master accepts a task with the largest files allowed", async () => {
     const { cli, done } = await running("--instances", "5", "--file", path("large"), "--", "x");
     const tasks = launched(cli);
     expect(JSON.stringify(tasks[0]).length).toBeLessThan(TASK_INFO_BYTES - 50_000);
@@ -446,9 +446,9 @@ test("without a master it ends at once with what to do", async () => {
 });
 
 test.each([
-  [["--env", "A", "--", "x"], '--env "A" is no pair: write --env NAME=VALUE'],
-  [["--env", "=1", "--", "x"], '--env "=1" is no pair: write --env NAME=VALUE'],
-  [["--agent-attribute", "rack", "--", "x"], '--agent-attribute "rack" is no pair'],
+  [["--env", "A", "--", "x"], '--env "A" is not a pair: write --env NAME=VALUE'],
+  [["--env", "=1", "--", "x"], '--env "=1" is not a pair: write --env NAME=VALUE'],
+  [["--agent-attribute", "rack", "--", "x"], '--agent-attribute "rack" is not a pair'],
   [["--name", "a/b", "--", "x"], `--name "a/b" cannot be a task's name`],
   [["--name", "..", "--", "x"], `--name ".." cannot be a task's name`],
 ])("run %o is wrong usage", async (argv, message) => {

@@ -130,7 +130,7 @@ test.each([
   expect(JSON.parse(cli.out)).toMatchObject(part);
 });
 
-test.each(["task", "agent", "framework"])("%s show of nobody says so", async (noun) => {
+test.each(["task", "agent", "framework"])("%s show reports an unknown name", async (noun) => {
   expect(await cli.run(noun, "show", "nobody-at-all")).toBe(1);
   expect(cli.err).toContain(`there is no ${noun} "nobody-at-all"`);
   expect(await cli.run(noun, "show")).toBe(2);

@@ -80,7 +80,7 @@ describe("a word means", () => {
     });
   });
 
-  test("nobody: then the nearest is named", () => {
+  test("no task: the nearest name is suggested", () => {
     expect(picked(tasks, "wbe-1")).toBe('there is no task "wbe-1": did you mean "web-1"?');
     expect(picked([], "x")).toBe('there is no task "x": see: rimrock task list --all');
   });

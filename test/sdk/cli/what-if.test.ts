@@ -1,7 +1,7 @@
-/** `rimrock what-if`: what a line asks for, and how the outcome is told. */
+/** `rimrock what-if`: what a line asks for, and how the outcome is reported. */
 import { expect, test } from "vitest";
 import { trialOf } from "../../../agent/cli/what-if.ts";
-import { cliOf, told } from "./cli-of-world.ts";
+import { cliOf, printed } from "./cli-of-world.ts";
 import { FakeCli } from "./fake-cli.ts";
 
 const twoOnTwo = [
@@ -16,7 +16,7 @@ test("tasks that would run, and where; the rest with the reasons", async () => {
   const asked = cliOf(...twoOnTwo);
   const line = ["--agents", "1@a1", "--tasks", "6xcpus:1;mem:128@ops"];
   expect(await asked.cli.run("what-if", ...line)).toBe(0);
-  expect(told(asked)).toMatchInlineSnapshot(`
+  expect(printed(asked)).toMatchInlineSnapshot(`
     "4 of 6 tasks of cpus:1;mem:128 in ops would run
       4 on 07a1e3a3-4ef7-4899-af3e-ea72e0e60feb-S2 (what-if-1)
       2 more if what others have been offered came back
@@ -42,7 +42,7 @@ test("tasks that would run, and where; the rest with the reasons", async () => {
     f2               batch  -                   cpus:3;mem:896 → cpus:3;mem:1408  43.8 % → 45.8 %
     what-if-1 (new)  ops    - → cpus:4;mem:512  -                                 0 % → 33.3 %
 
-    one outcome of those there may be: agents are looked at in random order
+    one possible outcome: agents are visited in random order
     "
   `);
 });
@@ -50,7 +50,7 @@ test("tasks that would run, and where; the rest with the reasons", async () => {
 test("a quota: what each role has now, and would have", async () => {
   const asked = cliOf(...twoOnTwo);
   expect(await asked.cli.run("what-if", "--quota", "web=cpus:2;mem:256")).toBe(0);
-  expect(told(asked)).toMatchInlineSnapshot(`
+  expect(printed(asked)).toMatchInlineSnapshot(`
     "2 offers would be made, 1 taken back
 
     ROLE   USED            OFFERED                           SHARE            LACKS
@@ -61,7 +61,7 @@ test("a quota: what each role has now, and would have", async () => {
     f1         web    cpus:1;mem:128  cpus:4;mem:1024 → cpus:1;mem:128  62.5 % → 25 %
     f2         batch  -               cpus:3;mem:896 → cpus:6;mem:1792  43.8 % → 87.5 %
 
-    one outcome of those there may be: agents are looked at in random order
+    one possible outcome: agents are visited in random order
     "
   `);
 });
@@ -69,7 +69,7 @@ test("a quota: what each role has now, and would have", async () => {
 test("what changes nothing says so", async () => {
   const { cli } = cliOf("agent a1 cpus=4 mem=1024");
   expect(await cli.run("what-if", "--drained", "a1")).toBe(0);
-  expect(cli.out).toBe("0 offers would be made, 0 taken back\nnothing else would be otherwise\n");
+  expect(cli.out).toBe("0 offers would be made, 0 taken back\nnothing else would change\n");
 });
 
 test("--json is the endpoint's answer", async () => {
@@ -134,7 +134,7 @@ function tasks(count: number, role?: string, framework?: string): unknown {
 }
 
 test.each([
-  ["what-if", "say what is to be tried, such as --quota, --agents or --tasks"],
+  ["what-if", "name a change to simulate, such as --quota, --agents or --tasks"],
   ["what-if --quota eng", "--quota is given as ROLE=RESOURCES"],
   ["what-if --limit eng=cpus", "--limit is given as ROLE=RESOURCES"],
   ["what-if --limit eng=cpu:1", "did you mean cpus?"],

@@ -1,6 +1,6 @@
-/** `rimrock why` on a real master in this process: what it asks, and how the answer is told. */
+/** `rimrock why` on a real master in this process: what it asks, and how the answer is reported. */
 import { expect, test } from "vitest";
-import { cliOf, told } from "./cli-of-world.ts";
+import { cliOf, printed } from "./cli-of-world.ts";
 import { FakeCli } from "./fake-cli.ts";
 
 const twoOnThree = [
@@ -12,10 +12,10 @@ const twoOnThree = [
   "agent a3 cpus=4 mem=64",
 ] as const;
 
-test("a framework is told how it stands, and of every agent the reason", async () => {
+test("a framework: its standing, and a reason for every agent", async () => {
   const asked = cliOf(...twoOnThree);
   expect(await asked.cli.run("why", "framework", "f1")).toBe(0);
-  expect(told(asked)).toMatchInlineSnapshot(`
+  expect(printed(asked)).toMatchInlineSnapshot(`
     "f1 (f1) in web: share 48.5 % (web: 48.5 %); 1 offer in hand, the last one 0 s ago
 
     1 agent  REFUSED      It declined what is free there, and is offered no less for 60 min more.
@@ -31,10 +31,10 @@ test("a framework is told how it stands, and of every agent the reason", async (
   `);
 });
 
-test("a task: what is too small is told with the most that there is", async () => {
+test("a task: what is too small is reported with the most that there is", async () => {
   const asked = cliOf(...twoOnThree);
   expect(await asked.cli.run("why", "task", "cpus:4;mem:512")).toBe(0);
-  expect(told(asked)).toMatchInlineSnapshot(`
+  expect(printed(asked)).toMatchInlineSnapshot(`
     "1 agent  OFFERED_TO_OTHER  Offered to 'f2' (f2) in 'batch' just now.
              a1 (a1)
              → Wait until that offer is declined or times out.
@@ -48,10 +48,10 @@ test("a task: what is too small is told with the most that there is", async () =
   `);
 });
 
-test("a role: everybody in it, and those below", async () => {
+test("a role: its frameworks, and those of its subroles", async () => {
   const asked = cliOf("framework f1 --roles=web", "framework f2 --roles=web/blue", "suppress f2");
   expect(await asked.cli.run("why", "role", "web")).toBe(0);
-  expect(told(asked)).toMatchInlineSnapshot(`
+  expect(printed(asked)).toMatchInlineSnapshot(`
     "f1 (f1) in web: share 0 % (web: 0 %); 0 offers in hand, none since the master started 0 s ago (before that is not known)
     f2 (f2) in web/blue: share 0 % (web: 0 %); 0 offers in hand, none since the master started 0 s ago (before that is not known)
       SUPPRESSED  The framework has suppressed offers for the role 'web/blue'.
@@ -65,7 +65,7 @@ test("a role: everybody in it, and those below", async () => {
 test("an agent by its host name: who is offered it, and who not", async () => {
   const asked = cliOf(...twoOnThree, "suppress f2");
   expect(await asked.cli.run("why", "agent", "a3")).toBe(0);
-  expect(told(asked)).toMatchInlineSnapshot(`
+  expect(printed(asked)).toMatchInlineSnapshot(`
     "agent a3 (a3): cpus:4; mem:64
       free: nothing
 
@@ -98,7 +98,7 @@ test("--json is the endpoint's answer, with its lists also when they are empty",
   });
 });
 
-test("a name that nobody has is answered with the nearest one, and fails", async () => {
+test("an unknown name is answered with the nearest one, and fails", async () => {
   const { cli } = cliOf("framework marathon --roles=web");
   expect(await cli.run("why", "framework", "marathn")).toBe(1);
   expect(cli.err).toContain("There is no framework 'marathn'. Did you mean 'marathon'?");

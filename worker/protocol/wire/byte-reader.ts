@@ -1,10 +1,9 @@
 /**
  * Reads the primitives of binary protobuf, within bounds, and never throws.
  *
- * The first mistake is kept in `error` and ends everything: nothing `hasMore`, so that every loop
- * over a message stops, and what the methods return from then on means nothing. Whoever called them
- * looks at `error` and adds its step to `path` on the way out, innermost first: a message without
- * mistakes pays for no path.
+ * The first error is kept in `error` and makes `hasMore` false, so every loop stops; later return
+ * values are meaningless. Callers check `error` and add their step to `path` while unwinding, so a
+ * valid message never pays for building a path.
  *
  * Knows no descriptors.
  */
@@ -50,7 +49,7 @@ export class ByteReader {
     return this.#error;
   }
 
-  /** Whether the innermost message goes on. */
+  /** Whether the innermost message has more bytes. */
   get hasMore(): boolean {
     return this.#at < this.#end;
   }
@@ -80,10 +79,7 @@ export class ByteReader {
     return tag;
   }
 
-  /**
-   * Goes into what has its length in front: the innermost message is this one until `leave`, which
-   * takes what `enter` returned.
-   */
+  /** Enters a length-delimited value. Pass the result to `leave` at its end. */
   enter(): number {
     const outer = this.#end;
     const length = this.#length();
@@ -97,7 +93,7 @@ export class ByteReader {
     if (this.#error === undefined) this.#end = outer;
   }
 
-  /** Goes past what stands behind a tag that nobody knows. */
+  /** Skips the value of an unknown tag. */
   skip(tag: number): void {
     const groups = [];
     for (let next = tag; this.#error === undefined; next = this.tag()) {
@@ -167,7 +163,7 @@ export class ByteReader {
     else this.#malformed("a field of a known kind");
   }
 
-  /** Where the `length` bytes begin that are gone past; none are when there are fewer. */
+  /** Consumes `length` bytes and returns their offset. Consumes none if too few remain. */
   #take(length: number): number {
     const at = this.#at;
     if (length > this.#end - at) this.#malformed(`${length} more bytes`);

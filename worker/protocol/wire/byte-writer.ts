@@ -1,7 +1,7 @@
 /**
- * Writes the primitives of binary protobuf **from the back to the front**: whoever writes a message
- * writes its last field first, and a value before its tag. So the length of a message is known when
- * it has to be written, in front of it, without a pass to count or a gap to fill.
+ * Writes protobuf primitives **back to front**: callers write the last field first, and a value
+ * before its tag. A message's length is then known when its prefix is due, without a counting pass
+ * or a gap to fill.
  *
  * Knows no descriptors. Asserts nothing about values: the encoder does.
  */
@@ -14,7 +14,7 @@ const PRIMITIVE_BYTES = 10;
 export class ByteWriter {
   #bytes = new Uint8Array(FIRST_CAPACITY);
   #view = new DataView(this.#bytes.buffer);
-  /** What is written stands from here to the end. */
+  /** The written bytes run from here to the end of the buffer. */
   #at = FIRST_CAPACITY;
 
   /** Bytes written so far. */

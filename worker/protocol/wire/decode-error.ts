@@ -1,7 +1,6 @@
 /**
- * Why bytes are not the message they should be: codes and facts, and the one place that makes
- * sentences of them. HTTP status numbers are made in `http/`; each of these is a 400 but the `TOO_`
- * ones, which are a 413.
+ * Decoding errors and their messages. Each maps to HTTP 400, except that the `TOO_` codes map to
+ * 413.
  *
  * `path` is where in the message, as a client would write it: `accept.operations[0].launch`; "" is
  * the message itself. Texts of the client are cut to `QUOTED_LENGTH` before they get here.
@@ -32,7 +31,7 @@ export type Fault =
   | { readonly code: "PROTOBUF_TOO_MANY_VALUES"; readonly limit: number }
   /** `expected` and `found`: a kind of JSON value ("object", "string holding a number"). */
   | { readonly code: "WRONG_TYPE"; readonly expected: string; readonly found: string }
-  /** A string where a number is meant, which holds none. */
+  /** A numeric field has a string that is not a number. */
   | { readonly code: "NUMBER_MALFORMED"; readonly text: string }
   /**
    * A number with a fraction, or too big to be exact as it is written, where an integer is meant.
@@ -45,13 +44,13 @@ export type Fault =
       /** The bad character; "" when the text ends in the middle of a byte. */
       readonly character: string;
     }
-  /** Bytes that are no UTF-8 where a string is meant. */
+  /** A string field is not valid UTF-8. */
   | { readonly code: "TEXT_NOT_UTF8" }
-  /** NaN in a required field; in an optional one it says nothing. */
+  /** NaN in a required field. In an optional field it means unset. */
   | { readonly code: "NUMBER_IS_NAN" }
-  /** Half of a surrogate pair: no Unicode text, so it could be neither stored nor sent on. */
+  /** A lone surrogate, which can be neither stored nor forwarded. */
   | { readonly code: "TEXT_MALFORMED" }
-  /** The key `__proto__` of a map, which would be a trap for whoever copies the map. */
+  /** The map key `__proto__`, which would endanger any code that copies the map. */
   | { readonly code: "MAP_KEY_REFUSED"; readonly key: string };
 
 /** One or two sentences: what is wrong, where, and what to send instead. */
@@ -82,7 +81,7 @@ export function describeDecodeError(error: DecodeError): string {
   }
 }
 
-/** What is said of the place, without its full stop. */
+/** The part of the message that follows the path, without a full stop. */
 function describeFault(error: Fault): string {
   switch (error.code) {
     case "WRONG_TYPE":
@@ -135,7 +134,7 @@ export function pathText(path: readonly PathStep[]): string {
   return text;
 }
 
-/** A client's own text, cut to what an error repeats of it. */
+/** Truncates a client's text for quoting in an error. */
 export function quoted(text: string): string {
   return text.length > QUOTED_LENGTH ? `${text.slice(0, QUOTED_LENGTH)}...` : text;
 }

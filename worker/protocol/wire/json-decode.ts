@@ -225,8 +225,7 @@ function integerOfText(value: string, state: DecodeState): number | bigint | und
   }
   if (!INTEGER_TEXT.test(value)) return Number(value);
   const digits = value.replace(/^([-+]?)0+(?=[0-9])/, "$1").replace("+", "");
-  // Beyond every integer type: the caller refuses it, and nobody turns a million digits into a
-  // bigint.
+  // Too long for any integer type. The caller refuses it, so skip the costly bigint.
   return digits.length > INTEGER_LENGTH ? Number.POSITIVE_INFINITY : BigInt(digits);
 }
 

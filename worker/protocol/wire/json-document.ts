@@ -41,7 +41,7 @@ export function double(value: number): JsonText {
   return writeDouble(value) as JsonText;
 }
 
-/** A time as the documents tell it: seconds since 1970. */
+/** A time in the documents' form: seconds since 1970. */
 export function seconds(ms: number): JsonText {
   return double(ms / 1_000);
 }

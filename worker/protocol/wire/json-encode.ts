@@ -93,8 +93,8 @@ function fieldText({ kept: { encodings }, write }: FieldWriter, value: unknown):
 }
 
 /**
- * The same text. V8 keeps a text that was put together as the tree of its parts, and would walk
- * that tree whenever a text around it becomes bytes; a search joins it for good.
+ * Flattens V8's rope of concatenated parts, which it would otherwise walk each time an enclosing
+ * string is encoded. Searching a string flattens it permanently.
  */
 function flattened(text: string): string {
   /^x/.test(text);
@@ -214,7 +214,7 @@ function writeBool(value: unknown): string {
 
 /**
  * The shortest text that keeps the value, which both JavaScript and Mesos print; Mesos marks it as
- * a double ("4.0") and writes exponents without plus ("1e21"). Infinities are bare, which is no
+ * a double ("4.0") and writes exponents without plus ("1e21"). Infinities are bare, which is not
  * legal JSON.
  */
 export function writeDouble(value: unknown): string {

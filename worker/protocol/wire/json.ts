@@ -56,8 +56,7 @@ export function decodeJsonValue<N extends MessageName>(
   const message = messageReader(name)(value, state);
   const error = state.error ?? state.missing.error();
   if (error !== undefined) return err(error);
-  // The types and the descriptors are generated from one table, so what the reader of `name` makes
-  // is one.
+  // Types and descriptors are generated from one table, so the result has this type.
   return ok(message as Messages[N]);
 }
 

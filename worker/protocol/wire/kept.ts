@@ -1,11 +1,10 @@
 /**
- * Parts of messages whose encoding is kept: what never changes and is written again and again, as
- * the agent's part of every offer of it.
+ * Caches the encoding of immutable parts that recur, such as the agent's part of its offers.
  *
- * A kept value is an ordinary value of its field, so nobody who reads messages notices. Both
- * encoders write it once and repeat the text or the bytes for as long as the value is in memory. It
- * is found by identity and by the field that it was kept for: a copy of it is encoded as anything
- * else. Fields for which nothing was ever kept cost nothing.
+ * A kept value is an ordinary value of its field, so readers see no difference. Both encoders write
+ * it once and repeat the text or the bytes for as long as the value is in memory. It is found by
+ * identity and by the field that it was kept for: a copy of it is encoded as usual. Fields for
+ * which nothing was ever kept cost nothing.
  */
 import type { MessageName, Messages } from "../descriptors.ts";
 
@@ -30,10 +29,7 @@ type KeptField<M> = {
 }[keyof M] &
   string;
 
-/**
- * Says that `value` never changes, not even deep inside, and is going to be the value of this field
- * in many messages. Returns it.
- */
+/** Declares that `value` is deeply immutable and will recur in this field. Returns it. */
 export function keepEncoded<
   N extends MessageName,
   F extends KeptField<Messages[N]>,

@@ -1,11 +1,10 @@
 /**
  * Messages too long to be made at once: a short frame around lists whose elements are made one by
- * one, while they are encoded. Both encoders are generators, so whoever pulls decides when to go
- * on.
+ * one, while they are encoded. Both encoders are generators, so the consumer sets the pace.
  *
- * What comes out are the pieces of exactly what `encodeJson` and `encodeProtobuf` would make of the
- * whole message. In protobuf the length of a message stands in front of it, so its elements are
- * made twice: a source of elements has to give the same ones each time.
+ * The joined pieces equal what `encodeJson` and `encodeProtobuf` would make of the whole message.
+ * In protobuf the length of a message stands in front of it, so its elements are made twice: a
+ * source of elements has to give the same ones each time.
  */
 import { assert, defined, unreachable } from "../../std/assert.ts";
 import type { MessageName, Messages } from "../descriptors.ts";
@@ -22,10 +21,7 @@ export interface LongMessage<N extends MessageName = MessageName> {
   readonly parts: readonly LongPart[];
 }
 
-/**
- * The elements of a list, from the start each time. Undefined is no element: work was done, and
- * here the reader may pause.
- */
+/** Yields a list's elements afresh on each call. Undefined only marks a place to pause. */
 export type Elements<E> = () => Iterable<E | undefined>;
 
 type LongPart =
@@ -41,7 +37,7 @@ type LongPart =
 
 type ElementOf<L> = NonNullable<L> extends readonly (infer E)[] ? E : never;
 
-/** Ways to say a part of the message `name`. */
+/** Builders for the parts of the message `name`. */
 export interface LongParts<N extends MessageName> {
   /** Fields that are short, as they are in an ordinary message. */
   fields(fields: Partial<Messages[N]>): LongPart;
@@ -76,7 +72,7 @@ export function longMessage<N extends MessageName>(
   };
 }
 
-/** The text, piece by piece; "" where nothing came of some work. */
+/** Yields the text in pieces; "" marks work that produced no output. */
 export function* jsonPieces(message: LongMessage): Generator<string> {
   let opening = "{";
   for (const part of message.parts) {
@@ -219,7 +215,7 @@ function encoded(name: MessageName, fields: object): Uint8Array {
 function elementWriter(message: LongMessage, field: string): (element: object) => Uint8Array {
   const write = protobufWriter(elementName(message, field));
   const tag = tagOf(message, field);
-  // One for all elements: what it has written stays in front of what comes next.
+  // All elements share one writer.
   let out = new ByteWriter();
   return (element) => {
     if (out.length > 100_000) out = new ByteWriter();

@@ -6,8 +6,8 @@
  * type, is skipped. As our JSON: an unknown number of an optional enum is an unset one. An optional
  * NaN is an unset number as well: messages hold no NaN, which JSON could not say.
  *
- * Required fields are counted per part of a message. Only when one was missing, `required.ts` looks
- * through the whole, because a later part may have brought it.
+ * Required fields are counted per part of a message. Only when one was missing, `missingRequired`
+ * checks the whole message, because a later part may have brought it.
  */
 import { AssertionError, assert, unreachable } from "../../std/assert.ts";
 import { type ByteReader, DELIMITED } from "./byte-reader.ts";
@@ -92,7 +92,7 @@ function messageReader(fields: readonly FieldDescriptor[]): MessageReader {
       occurrences[field.number * 8 + DELIMITED] = { requiredBit, read };
     }
   }
-  // Without holes, of which each would be looked for in the prototype.
+  // Avoid holes, each of which would cause a prototype look-up.
   const byTag = Array.from({ length: occurrences.length }, (_, tag) => occurrences[tag]);
   return { occurrences: byTag, requiredBits };
 }
@@ -108,7 +108,7 @@ function fieldReader(field: FieldDescriptor): FieldReader {
     const value = read(input);
     if (input.error !== undefined) input.path.push(name);
     else if (value !== undefined) message[name] = value;
-    // A number that says nothing takes back what was said before; an unknown name does not.
+    // NaN clears an earlier value; an unknown enum value does not.
     else if (type.kind === "SCALAR") delete message[name];
   };
 }
@@ -168,7 +168,7 @@ function mapReader(name: string, type: FieldType): FieldReader {
     const key = typeof entry.key === "string" ? entry.key : "";
     if (key === "__proto__") input.fail({ code: "MAP_KEY_REFUSED", key });
     if (input.error !== undefined) {
-      // A client knows a value by its key; whoever errs in the key, only the map.
+      // An error in a value names its key; an error in the key names only the map.
       if (input.path.pop() === "value") input.path.push(key);
       input.path.push(name);
       return;

@@ -46,8 +46,7 @@ export function decodeProtobufWithin<N extends MessageName>(
   }
   const missing = input.incomplete > 0 ? missingRequired(name, message) : undefined;
   if (missing !== undefined) return err(missing);
-  // The types and the descriptors are generated from one table, so what the reader of `name` makes
-  // is one.
+  // Types and descriptors are generated from one table, so the result has this type.
   return ok(message as unknown as Messages[N]);
 }
 
@@ -58,7 +57,7 @@ export function encodeProtobuf<N extends MessageName>(name: N, message: Messages
   return out.copy(out.length);
 }
 
-/** In the order that JSON names them in. `message`: as a decoder made it, but not complete. */
+/** Lists the missing fields of a decoded message, in the same order as the JSON decoder. */
 function missingRequired(name: string, message: object): DecodeError | undefined {
   const missing = new MissingFields();
   noteMissing(name, message, [], missing);

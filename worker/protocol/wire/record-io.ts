@@ -16,7 +16,7 @@ const NINE = 0x39;
 const LENGTH_DIGITS = 15;
 
 export type RecordError =
-  /** `text`: what stands where the decimal length should be. */
+  /** `text`: the bytes found in place of the decimal length. */
   | { readonly code: "RECORD_LENGTH_MALFORMED"; readonly text: string }
   /** `length`, `limit`: bytes. */
   | { readonly code: "RECORD_TOO_LONG"; readonly length: number; readonly limit: number }
@@ -124,7 +124,7 @@ export class RecordDecoder {
   }
 }
 
-/** One sentence for whoever reads the log of a stream. */
+/** One sentence for the log. */
 export function describeRecordError(error: RecordError): string {
   switch (error.code) {
     case "RECORD_LENGTH_MALFORMED":

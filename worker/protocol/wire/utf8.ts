@@ -49,7 +49,7 @@ export function writeUtf8(text: string, bytes: Uint8Array, at: number): void {
 /** Code units that become text at once: few enough to be arguments of one call. */
 const SLICE = 4_096;
 
-/** `undefined` when the bytes are no UTF-8: cut off, overlong, a surrogate, or beyond U+10FFFF. */
+/** `undefined` when the bytes are not UTF-8: cut off, overlong, a surrogate, or beyond U+10FFFF. */
 export function decodeUtf8(
   bytes: Uint8Array,
   from = 0,
@@ -83,7 +83,7 @@ function textOfUnits(units: number[], count: number): string {
   return String.fromCharCode(...(units.length === count ? units : units.slice(0, count)));
 }
 
-/** The character of several bytes whose first stands before `at`; -1 when it is none. */
+/** Reads a multi-byte character whose first byte precedes `at`; -1 if invalid. */
 function readScalar(bytes: Uint8Array, at: number, to: number): number {
   const first = bytes[at - 1] ?? 0;
   const following = first >= 0xf0 ? 3 : first >= 0xe0 ? 2 : 1;
