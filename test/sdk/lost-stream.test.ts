@@ -238,3 +238,21 @@ test("a framework that an operator removed ends with FRAMEWORK_REMOVED", async (
   master.send({ type: "ERROR", error: { message: "Framework has been removed" } });
   expect(await failed).toMatchObject({ code: "FRAMEWORK_REMOVED" });
 });
+
+test("a new stream reconciles pending operations, but not finished ones", async () => {
+  const master = new FakeMaster();
+  const { scheduler, seen } = start(master);
+  await master.until(() => seen("SUBSCRIBED").length === 1);
+  await scheduler.accept({
+    offer_ids: [anOffer("O1").id],
+    operations: ["pending", "finished"].map((value) => ({ type: "RESERVE", id: { value } })),
+  });
+  const status = { operation_id: { value: "finished" }, state: "OPERATION_FINISHED" } as const;
+  master.send({ type: "UPDATE_OPERATION_STATUS", update_operation_status: { status } });
+  await master.until(() => seen("UPDATE_OPERATION_STATUS").length === 1);
+  master.cut();
+  await master.until(() => master.callsOf("RECONCILE_OPERATIONS").length > 0);
+  expect(master.callsOf("RECONCILE_OPERATIONS")[0]?.reconcile_operations).toEqual({
+    operations: [{ operation_id: { value: "pending" } }],
+  });
+});

@@ -225,3 +225,15 @@ test("the end of an operation is acknowledged when the author has dealt with it"
   for (let waited = 0; waited < 5_000 && (await pending()) > 0; waited += 20) await sleep(20);
   expect(await pending()).toBe(0);
 });
+
+test.each([
+  ["no role", {}, "*"],
+  ["one role", { role: "web" }, "web"],
+  // Without MULTI_ROLE, an offer does not name its role.
+  ["its own capabilities", { role: "web", capabilities: [{ type: "GPU_RESOURCES" }] }, undefined],
+] as const)("a long-lived framework with %s gets offers", async (_, info, role) => {
+  const ours = new Subscribed({ framework: longLived({ user: "", name: "sdk", ...info }) });
+  await TestAgent.register({ capabilities });
+  const offer = await firstOffer(ours);
+  expect(offer.allocation_info?.role).toBe(role);
+});

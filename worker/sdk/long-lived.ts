@@ -17,12 +17,10 @@ const CAPABILITIES = [
  * tasks end when their scheduler disconnects.
  */
 export function longLived(framework: mesos.FrameworkInfo): mesos.FrameworkInfo {
-  const { role, ...info } = framework;
-  const roles = framework.roles ?? (role === undefined ? undefined : [role]);
-  return {
-    failover_timeout: WEEK_SECONDS,
-    capabilities: CAPABILITIES,
-    ...info,
-    ...(roles && { roles }),
-  };
+  const { failover_timeout = WEEK_SECONDS, capabilities = CAPABILITIES } = framework;
+  const info = { ...framework, failover_timeout, capabilities };
+  if (!capabilities.some(({ type }) => type === "MULTI_ROLE")) return info;
+  // With MULTI_ROLE the master has no default role, and a framework without roles gets no offers.
+  const { role = "*", roles = [role], ...rest } = info;
+  return { ...rest, roles };
 }
