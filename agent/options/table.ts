@@ -160,7 +160,7 @@ export const agentOptions = {
   },
   "user-namespace-ids": {
     placeholder: "RANGE",
-    help: "ids of this machine that stand for tasks' users where --isolation has namespaces/user, as FROM:COUNT, like 100000:65536; they must be otherwise unused",
+    help: "host ids for tasks' users if --isolation has namespaces/user, as FROM:COUNT, like 100000:65536; they must be otherwise unused",
     parse: parseUserRange,
   },
   "enforce-container-disk-quota": {
