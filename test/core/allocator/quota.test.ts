@@ -173,3 +173,18 @@ test("a role lacks its guarantee until it has it, and again when it has given so
   ledger.countHeld("web/api", cpus, -1);
   expect([ledger.hasUnmetGuarantees(), ledger.lacksGuarantee("web/api")]).toEqual([true, true]);
 });
+
+test("the first stage needs a kind that is lacking, and leaves out an ancestor's reservations", () => {
+  const web = { guarantees: { cpus: 1_000 }, limits: {} };
+  const ledger = new QuotaLedger(
+    [{ seq: 1, name: "web", quota: web }],
+    new AgentTable({}, () => []),
+  );
+  const cpus = { name: "cpus", reservations: [], kind: "SCALAR", thousandths: 1_000 } as const;
+  const mem = { ...cpus, name: "mem" };
+  const reserved = { ...mem, reservations: [{ type: "STATIC", role: "web" }] } as const;
+  expect(ledger.within("web", [mem], "GUARANTEED")).toEqual([]);
+  expect(ledger.within("web", [cpus, reserved], "GUARANTEED")).toEqual([cpus, reserved]);
+  expect(ledger.within("web/api", [cpus, reserved], "GUARANTEED")).toEqual([cpus]);
+  expect(ledger.within("web/api", [mem, reserved], "REST")).toEqual([mem, reserved]);
+});

@@ -1,5 +1,6 @@
 /** Offer filters: what they share, when they end, and what becomes of them with their agents. */
 import { expect, test } from "vitest";
+import { frameworkInfo } from "../../../worker/core/facts/framework.ts";
 import { rehearse, whatIf } from "../../../worker/core/what-if.ts";
 import type { AgentId } from "../../../worker/protocol/ids.ts";
 import { quantitiesOf } from "../../../worker/resources/quantities.ts";
@@ -239,4 +240,16 @@ test("what-if restores the filters of agents that it removes, and those that exp
   expect(auditAllocation(state)).toEqual([]);
   say(world, "tick 5secs");
   expect(offered(world, "f1")).toBe(6);
+});
+
+test("a framework that leaves a role loses its filters there, and keeps the others", () => {
+  const world = after(World, "framework f1 --roles=a,b", ...agents(1));
+  declineAll(world, "f1", 3_600);
+  declineAll(world, "f1", 3_600);
+  const [info] = world.host.state.tables.framework.rows().map((row) => frameworkInfo(row));
+  const framework_info = { ...info, roles: ["a"] };
+  const call = { type: "UPDATE_FRAMEWORK", update_framework: { framework_info } };
+  say(world, `scheduler f1 ${JSON.stringify(call)}`);
+  expect([...world.host.state.filters.countByRole()]).toEqual([["a", 1]]);
+  expect(inHand(world, "f1")).toEqual([]);
 });
