@@ -61,9 +61,7 @@ import { accountOf, findUser } from "./users.ts";
 const SWEEP_TIMEOUT_MS = 5_000;
 /** How long a supervisor may outlast its killed command. */
 const SUPERVISOR_TIMEOUT_MS = 2_000;
-/** How long a signal waits for a starting command to appear. */
-const APPEAR_TIMEOUT_MS = 2_000;
-/** How long a nested launch waits for its parent's setup. */
+/** How long a signal, a resize or a nested launch waits for a container's setup. */
 const READY_TIMEOUT_MS = 15_000;
 /** How long nested containers get to end before their parent is killed anyway. */
 const GATEWAY_TIMEOUT_MS = 500;
@@ -179,7 +177,7 @@ export class SupervisedContainerizer implements Containerizer {
     signal: string,
     before: (container: Container) => void,
   ): Promise<Result<void, KillError>> {
-    const deadlineMs = performance.now() + APPEAR_TIMEOUT_MS;
+    const deadlineMs = performance.now() + READY_TIMEOUT_MS;
     for (let pauseMs = 1; performance.now() < deadlineMs; pauseMs = Math.min(2 * pauseMs, 50)) {
       const container = this.#running(id);
       if (!container.ok) return container;

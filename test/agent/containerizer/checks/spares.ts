@@ -109,6 +109,13 @@ function kill(pids: readonly number[]): void {
   while (pids.some((pid) => !["Z", undefined].includes(readProcess(pid)?.state)));
 }
 
+function descendantsOf(parent: number): readonly number[] {
+  return readdirSync("/proc")
+    .map(Number)
+    .filter((pid) => pid > 0 && readProcess(pid)?.parentPid === parent)
+    .flatMap((pid) => [pid, ...descendantsOf(pid)]);
+}
+
 const exits = (code: number) => ({ kind: "EXITED", code, waitStatus: code << 8 });
 
 export const spareChecks: Checks = {
@@ -227,6 +234,21 @@ export const spareChecks: Checks = {
 };
 
 export const sparesInSpaces: Checks = {
+  "a kill is not lost when the container takes seconds to set up": (kind) =>
+    inLab(kind, async (lab) => {
+      const stopped: number[] = [];
+      const spec = await launchOnSpare(lab, "sleep 60", () => {
+        stopped.push(...spares(lab).map(pidOf).flatMap(descendantsOf));
+        for (const pid of stopped) signalProcess(pid, "SIGSTOP");
+      });
+      const killed = lab.containerizer.kill(spec.containerId, "SIGTERM");
+      await sleep(2_200);
+      for (const pid of stopped) signalProcess(pid, "SIGCONT");
+      assert.ok((await killed).ok);
+      const signalled = { kind: "SIGNALED", signal: "SIGTERM", waitStatus: 15 };
+      assert.deepEqual(await endOf(lab, spec), signalled);
+    }),
+
   "what the machine mounts after a spare was made is there in the next container": (kind) =>
     inLab(kind, async (lab) => {
       // A container has a /tmp of its own; the virtual machine lacks this one.
