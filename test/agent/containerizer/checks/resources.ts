@@ -1,10 +1,11 @@
 /** Limits that the agent holds itself, and devices that are handed out. */
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import {
   controllersOf,
   detectHierarchy,
+  directoryOf,
 } from "../../../../agent/containerizer/cgroups/hierarchy.ts";
 import {
   type ContainerizerOptions,
@@ -20,6 +21,21 @@ import type { Checks } from "../suite.ts";
 function labWith(lab: Lab, more: Partial<ContainerizerOptions>): Lab {
   const options = { ...lab.options, ...more };
   return { ...lab, options, containerizer: containerizers[lab.kind].create(options) };
+}
+
+/** Recent kernels accept a soft limit on cgroup v1 and discard it. */
+function kernelKeepsSoftLimits(): boolean {
+  const hierarchy = detectHierarchy();
+  assert.ok(hierarchy.ok);
+  if (hierarchy.value.version === 2) return true;
+  const cgroup = mkdtempSync(directoryOf(hierarchy.value, "memory", "rimrock-probe-"));
+  try {
+    const file = join(cgroup, "memory.soft_limit_in_bytes");
+    writeFileSync(file, String(MEGABYTE));
+    return Number(readFileSync(file, "utf8")) === MEGABYTE;
+  } finally {
+    rmdirSync(cgroup);
+  }
 }
 
 const disk = { everyMs: 50, isEnforced: true };
@@ -101,7 +117,8 @@ export const resourceChecks: Checks = {
       assert.ok(score > 900 && score < 1_000, `${score}`);
       const usage = await lab.containerizer.usage(spec.containerId);
       assert.ok(usage.ok);
-      assert.equal(usage.value.mem_soft_limit_bytes, BigInt(40 * MEGABYTE));
+      const softLimit = kernelKeepsSoftLimits() ? BigInt(40 * MEGABYTE) : undefined;
+      assert.equal(usage.value.mem_soft_limit_bytes, softLimit);
       const steady = await run(lab, "cat /proc/self/oom_score_adj");
       assert.equal(steady.stdout, readFileSync("/proc/self/oom_score_adj", "utf8"));
     }),

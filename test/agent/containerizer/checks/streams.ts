@@ -51,13 +51,15 @@ export const streamChecks: Checks = {
 
   "a terminal has its size from the first instruction, and programs hear of a new one": (kind) =>
     inLab(kind, async (lab) => {
+      // stty(1) sets rows and columns one after the other, so one resize may send two signals.
       const command =
-        "test -t 0 && test -t 1 && test -t 2 && stty size; trap 'stty size; exit 5' WINCH; " +
-        "echo ready; while :; do sleep 0.05; done";
+        "test -t 0 && test -t 1 && test -t 2 && stty size; trap 'signalled=1' WINCH; " +
+        `echo ready; until [ "$signalled" ] && [ -e go ]; do sleep 0.05; done; stty size; exit 5`;
       const spec = await start(lab, command, { terminal: size });
       await until("it is ready", () => output(spec, "stdout").includes("ready"));
       const resized = await lab.containerizer.resize(spec.containerId, { rows: 7, columns: 9 });
       assert.deepEqual(resized, { ok: true, value: undefined });
+      writeFileSync(join(spec.sandboxDirectory, "go"), "");
       const termination = await within(10_000, lab.containerizer.wait(spec.containerId));
       assert.equal(output(spec, "stdout"), "33 101\r\nready\r\n7 9\r\n");
       assert.deepEqual(termination, { kind: "EXITED", code: 5, waitStatus: 5 << 8 });
