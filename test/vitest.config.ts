@@ -2,57 +2,90 @@ import { mkdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { cloudflareTest } from "@cloudflare/vitest-pool-workers";
 import { defineConfig } from "vitest/config";
+import { bundleIntoCache } from "../agent/dev/bundle.mjs";
 
 // wrangler.toml names this folder, and refuses to do without it; the tests need nothing inside.
 mkdirSync(fileURLToPath(new URL("../dist/public", import.meta.url)), { recursive: true });
 
-// Searches may look at many times as much as usual (support/search.ts).
+// A search may try many times as many seeds as usual (support/search.ts).
 const patience = Number(process.env.RIMROCK_SEARCH ?? 1);
 
-// One project per kind of test, so that each can be run alone: --project fast|worker|agent|e2e.
+/** Loading the sources anew for every file would take as long as the tests themselves. */
+const sharedModules = { isolate: false, unstubEnvs: true, unstubGlobals: true };
+
+/** Node parses extra certificates at every start, and these tests start it hundreds of times. */
+const loopbackOnly = { NODE_EXTRA_CA_CERTS: "" };
+
+const workerd = { wrangler: { configPath: "./wrangler.toml" }, miniflare: { cf: false } };
+
+/** These replace a module of the Worker, which a bundle does not allow. */
+const mocking = ["test/worker/authorizer.test.ts"];
+
+// One project per kind of test, so that each can run alone: --project NAME.
 export default defineConfig({
   test: {
     projects: [
       {
-        // Pure: no process, no socket, no workerd.
+        // In one process, without workerd.
         test: {
+          ...sharedModules,
           name: "fast",
-          environment: "node",
-          // Nothing is timed: a busy machine may take its time.
-          testTimeout: 30_000 * patience,
+          testTimeout: 60_000 * patience,
           include: [
-            "test/{tidy,docs}.test.ts",
+            "test/*.test.ts",
             "test/{core,fuzz,http,operation,relay,resources,scenarios,sdk,simulator,std,wire}/**/*.test.ts",
           ],
         },
       },
       {
-        // Inside workerd.
+        // Inside workerd, on the bundle: each file gets a new runtime, which is slow to load sources.
         plugins: [
-          cloudflareTest({ wrangler: { configPath: "./wrangler.toml" }, miniflare: { cf: false } }),
+          cloudflareTest(async () => ({
+            ...workerd,
+            main: `${await bundleIntoCache()}/worker.mjs`,
+          })),
         ],
-        test: { name: "worker", include: ["test/worker/**/*.test.ts"], testTimeout: 30_000 },
+        test: {
+          name: "worker",
+          include: ["test/worker/**/*.test.ts"],
+          exclude: mocking,
+          testTimeout: 60_000,
+        },
       },
       {
-        // The agent's parts on this machine's kernel: processes, cgroups.
+        plugins: [cloudflareTest(workerd)],
         test: {
+          name: "worker-sources",
+          include: mocking,
+          testTimeout: 60_000,
+          hookTimeout: 60_000,
+        },
+      },
+      {
+        // The agent's parts on this machine's kernel: processes, cgroups, Docker.
+        test: {
+          ...sharedModules,
           name: "agent",
-          environment: "node",
           include: ["test/agent/**/*.test.ts"],
+          env: loopbackOnly,
           testTimeout: 60_000 * patience,
           hookTimeout: 60_000,
         },
       },
       {
-        // Whole processes and foreign clients.
+        // Whole clusters and clients of Mesos, each test with its own ports and folders.
         test: {
+          ...sharedModules,
           name: "e2e",
-          environment: "node",
           include: ["test/{e2e,compat}/**/*.test.ts"],
+          env: loopbackOnly,
           testTimeout: 120_000,
           hookTimeout: 120_000,
-          fileParallelism: false,
         },
+      },
+      {
+        // Minutes each: an emulated machine, installs from the registry, real timeouts.
+        test: { name: "slow", include: ["test/slow/**/*.test.ts"], testTimeout: 300_000 },
       },
     ],
   },

@@ -22,7 +22,6 @@ import {
 import { join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { buildFacts } from "./build-facts.mjs";
-import { REQUIRE_BANNER } from "./require-banner.mjs";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const CACHE = join(ROOT, "node_modules", ".cache", "rimrock");
@@ -39,10 +38,12 @@ const WORKER_ENTRIES = { worker: "worker/index.ts" };
 const SDK_ENTRIES = { sdk: "worker/sdk/index.ts" };
 
 /** What every bundle depends on without importing it. */
-const EXTRA_SOURCES = [
-  ...["agent/dev/build-facts.mjs", "agent/dev/bundle.mjs", "agent/dev/require-banner.mjs"],
-  "package.json",
-];
+const EXTRA_SOURCES = ["agent/dev/build-facts.mjs", "agent/dev/bundle.mjs", "package.json"];
+
+/** Starts every bundle for Node: CommonJS libraries load Node's modules with `require`. */
+const REQUIRE_BANNER =
+  'import { createRequire as requireFrom } from "node:module";' +
+  "const require = requireFrom(import.meta.url);";
 
 /** The folder with the bundles of the sources as they are now. */
 export async function bundleIntoCache() {
@@ -162,10 +163,7 @@ function isFolder(path) {
   }
 }
 
-/**
- * Running processes may use older bundles for days; nobody uses one for longer unless it is
- * touched.
- */
+/** Keeps bundles for a week: running processes may still use an older one. */
 function dropOldBundles(current) {
   const nowMs = Date.now();
   utimesSync(current, new Date(nowMs), new Date(nowMs));

@@ -80,7 +80,7 @@ async function build(): Promise<string> {
       GOENV: "off",
       GOFLAGS: "",
       CGO_ENABLED: "0",
-      GOCACHE: join(ROOT, "node_modules/.cache/rimrock/go-build"),
+      GOCACHE: join(ROOT, "node_modules/.cache/rimrock-go"),
     },
   });
   expect(await compiler.ended, outputOf(compiler)).toBe(0);

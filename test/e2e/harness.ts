@@ -53,6 +53,15 @@ export function startProcess(
   return { child, pid: child.pid, out, err, ended };
 }
 
+export const textOf = ({ out, err }: TestProcess): string => [...out, ...err].join("\n");
+
+/** Waits for the process to end, and throws with its output unless the exit code is 0. */
+export async function succeed(started: TestProcess): Promise<TestProcess> {
+  const end = await started.ended;
+  if (end !== 0) throw new Error(`ended with ${end}:\n${textOf(started)}`);
+  return started;
+}
+
 export function rimrock(
   args: readonly string[],
   options: { cwd?: string; env?: Readonly<Record<string, string>> } = {},

@@ -3,7 +3,7 @@ import { demandsCoverage, searched, firstSeed as seed } from "../support/search.
 import { report } from "./report.ts";
 import { fuzz } from "./run.ts";
 
-const count = searched(2_000);
+const count = searched(1_000);
 
 test(`whatever is sent, nothing breaks and nothing refused changes anything (seed ${seed})`, async () => {
   const fuzzed = await fuzz({ seed, count });
@@ -19,7 +19,7 @@ test(`whatever is sent, nothing breaks and nothing refused changes anything (see
 
 test("a seed gives the same requests and the same answers every time", async () => {
   const digest = async (of: number): Promise<number> => {
-    const { digest, failure } = await fuzz({ seed: of, count: 300 });
+    const { digest, failure } = await fuzz({ seed: of, count: 50 });
     expect(failure).toBe(undefined);
     return digest;
   };

@@ -117,13 +117,15 @@ describe.each(types)("%s", (type) => {
     expect(refusal({ type })).toBe("PART_MISSING");
   });
 
-  test.runIf(operation !== undefined)("conserves the quantity of every kind", () => {
-    const { consumed, converted: made } = converted(defined(operation, "valid"), factsOf(type));
+  if (operation === undefined) return;
+
+  test("conserves the quantity of every kind", () => {
+    const { consumed, converted: made } = converted(operation, factsOf(type));
     expect(quantitiesOf(made)).toEqual(quantitiesOf(consumed));
     expect(equals(made, consumed)).toBe(false);
   });
 
-  test.runIf(operation !== undefined)("is refused for a role that is not the offers' role", () => {
+  test("is refused for a role that is not the offers' role", () => {
     const { role: _, ...facts } = defined(framework.framework, "a framework asks");
     const other = { ...factsOf(type), framework: { ...facts, role: "db", roles: ["db"] } };
     const named = JSON.parse(
@@ -133,13 +135,13 @@ describe.each(types)("%s", (type) => {
     expect(refusal(named, factsOf(type))).toBe("none");
   });
 
-  test.runIf(operation !== undefined)("is refused to operators that name an allocation", () => {
+  test("is refused to operators that name an allocation", () => {
     const { total } = factsOf(type);
     const named = JSON.parse(
       JSON.stringify(operation).replaceAll('"name":', '"allocation_info":{"role":"web"},"name":'),
     ) as mesos.OfferOperation;
     expect(refusal(named, { ...operator, total })).toBe("ALLOCATION_NAMED");
-    expect(refusal(defined(operation, "valid"), { ...operator, total })).toBe("none");
+    expect(refusal(operation, { ...operator, total })).toBe("none");
   });
 });
 

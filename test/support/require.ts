@@ -16,6 +16,7 @@ export type RequirementName =
   | "mesos-go"
   | "debian-packages"
   | "curl"
+  | "python"
   | "archivers"
   | "image-tools";
 
@@ -68,6 +69,7 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
       ? undefined
       : "mesos-go or Go missing; apt-get install golang-go golang-github-mesos-mesos-go-dev",
   curl: () => (onPath("curl") ? undefined : "curl missing; apt-get install curl"),
+  python: () => (onPath("python3") ? undefined : "python3 missing; apt-get install python3"),
   archivers: () => {
     const absent = ["bzip2", "xz", "zip", "unzip", "zstd"].filter((name) => !onPath(name));
     if (absent.length === 0) return undefined;

@@ -149,7 +149,8 @@ function boot(kernel: string, initrd: string): Promise<string> {
   const machine =
     "-accel tcg,thread=multi -cpu max -m 1024 -smp 2 -display none -nodefaults -no-reboot";
   const argv = [...machine.split(" "), "-serial", "stdio", "-kernel", kernel, "-initrd", initrd];
-  argv.push("-append", "console=ttyS0 quiet panic=-1");
+  // An emulated processor does not speculate, and the guards against that slow every system call.
+  argv.push("-append", "console=ttyS0 quiet panic=-1 mitigations=off");
   const qemu = spawn("qemu-system-x86_64", argv, { stdio: ["ignore", "pipe", "pipe"] });
   const timer = setTimeout(() => qemu.kill("SIGKILL"), TIMEOUT_MS);
   let printed = "";

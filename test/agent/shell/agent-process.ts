@@ -1,10 +1,9 @@
-/** Real agent processes, bundled once per test file, each in a work directory of its own. */
+/** Real agent processes, each in a work directory of its own. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { build } from "esbuild";
-import { REQUIRE_BANNER } from "../../../agent/dev/require-banner.mjs";
+import { bundleIntoCache } from "../../../agent/dev/bundle.mjs";
 
 const made: string[] = [];
 const started: AgentProcess[] = [];
@@ -26,8 +25,8 @@ export interface AgentProcess {
 
 /** The agent as one file. */
 export async function agentBundle(): Promise<string> {
-  bundle ??= bundleAgent();
-  return await bundle;
+  bundle ??= bundleIntoCache();
+  return join(await bundle, "rimrock-agent.mjs");
 }
 
 /**
@@ -72,7 +71,6 @@ export async function cleanUp(release: () => void = () => {}): Promise<void> {
   endAllOf(made);
   release();
   for (const path of made.splice(0)) rmSync(path, { recursive: true, force: true });
-  bundle = undefined;
 }
 
 /** Tasks outlive their agent: they and their supervisors have its folder among their words. */
@@ -95,18 +93,4 @@ function wordsOf(pid: string, file: "cmdline" | "environ"): string {
   } catch {
     return "";
   }
-}
-
-async function bundleAgent(): Promise<string> {
-  const outfile = join(temporaryDirectory(), "agent.mjs");
-  const options = {
-    bundle: true,
-    format: "esm",
-    platform: "node",
-    target: "node20",
-    // As in the agent that is installed.
-    banner: { js: REQUIRE_BANNER },
-  } as const;
-  await build({ entryPoints: ["agent/main.ts"], outfile, logLevel: "error", ...options });
-  return outfile;
 }

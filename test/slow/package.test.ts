@@ -1,5 +1,6 @@
+/** The package, installed outside the checkout. Needs the npm registry. */
 import { execFileSync } from "node:child_process";
-import { cpSync, existsSync, readdirSync, statSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import {
@@ -7,50 +8,13 @@ import {
   newFolder,
   ROOT,
   startProcess,
+  succeed,
   type TestProcess,
+  textOf,
   until,
-} from "./harness.ts";
+} from "../e2e/harness.ts";
 
 afterEach(endEverything);
-
-const textOf = ({ out, err }: TestProcess): string => [...out, ...err].join("\n");
-
-async function succeed(started: TestProcess): Promise<TestProcess> {
-  expect(await started.ended, textOf(started)).toBe(0);
-  return started;
-}
-
-test("npx finds both commands in the checkout, without a network and without what npx knows of before", async () => {
-  const env = { npm_config_cache: newFolder(), npm_config_offline: "true" };
-  const version = await succeed(startProcess("npx", ["rimrock", "version"], { env }));
-  expect(textOf(version)).toMatch(/\d+\.\d+\.\d+/);
-  const agent = await succeed(startProcess("npx", ["rimrock-agent", "--help"], { env }));
-  expect(textOf(agent)).toContain("--master");
-});
-
-test("an old Node is told which one is needed", async () => {
-  const folder = newFolder();
-  const script = join(folder, "old.mjs");
-  writeFileSync(
-    script,
-    `Object.defineProperty(process, "versions", { value: { node: "18.20.4" } });
-     await import(${JSON.stringify(join(ROOT, "agent/bin/rimrock.mjs"))});`,
-  );
-  const refused = startProcess(process.execPath, [script, "version"]);
-  expect(await refused.ended).toBe(1);
-  expect(textOf(refused)).toBe("rimrock needs Node 20.19 or newer; this is Node 18.20.4");
-});
-
-test("nothing is bundled while no source has changed", async () => {
-  // Every build writes it anew.
-  const list = join(ROOT, "node_modules/.cache/rimrock/sources.json");
-  const run = (): Promise<TestProcess> =>
-    succeed(startProcess(process.execPath, [join(ROOT, "agent/bin/rimrock.mjs"), "help"]));
-  await run();
-  const builtMs = statSync(list).mtimeMs;
-  await run();
-  expect(statSync(list).mtimeMs).toBe(builtMs);
-});
 
 /** Starts a cluster with what `command` calls, and runs a task on it; answers with its URL. */
 async function serve(command: readonly string[], folder: string): Promise<string> {
@@ -117,7 +81,7 @@ function repository(): string {
 
 // They prepare a dependency from a git URL in different ways. Another npm than the machine's has to
 // be installed first, and takes its time.
-test.each(process.env.RIMROCK_SLOW === "1" ? ["npm", "npm@10", "npm@11"] : ["npm"])(
+test.each(process.env.RIMROCK_EVERY_NPM === "1" ? ["npm", "npm@10", "npm@11"] : ["npm"])(
   "installed by %s from a git URL: start and run",
   async (npm) => {
     const folder = newFolder();

@@ -1,2 +1,0 @@
-/** JavaScript that begins every bundle for Node. */
-export const REQUIRE_BANNER: string;

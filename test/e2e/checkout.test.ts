@@ -1,0 +1,46 @@
+import { statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterEach, expect, test } from "vitest";
+import {
+  endEverything,
+  newFolder,
+  ROOT,
+  startProcess,
+  succeed,
+  type TestProcess,
+  textOf,
+} from "./harness.ts";
+
+afterEach(endEverything);
+
+test("npx finds both commands in the checkout, without a network and without what npx knows of before", async () => {
+  const env = { npm_config_cache: newFolder(), npm_config_offline: "true" };
+  const version = await succeed(startProcess("npx", ["rimrock", "version"], { env }));
+  expect(textOf(version)).toMatch(/\d+\.\d+\.\d+/);
+  const agent = await succeed(startProcess("npx", ["rimrock-agent", "--help"], { env }));
+  expect(textOf(agent)).toContain("--master");
+});
+
+test("an old Node is told which one is needed", async () => {
+  const folder = newFolder();
+  const script = join(folder, "old.mjs");
+  writeFileSync(
+    script,
+    `Object.defineProperty(process, "versions", { value: { node: "18.20.4" } });
+     await import(${JSON.stringify(join(ROOT, "agent/bin/rimrock.mjs"))});`,
+  );
+  const refused = startProcess(process.execPath, [script, "version"]);
+  expect(await refused.ended).toBe(1);
+  expect(textOf(refused)).toBe("rimrock needs Node 20.19 or newer; this is Node 18.20.4");
+});
+
+test("nothing is bundled while no source has changed", async () => {
+  // Every build writes it anew.
+  const list = join(ROOT, "node_modules/.cache/rimrock/sources.json");
+  const run = (): Promise<TestProcess> =>
+    succeed(startProcess(process.execPath, [join(ROOT, "agent/bin/rimrock.mjs"), "help"]));
+  await run();
+  const builtMs = statSync(list).mtimeMs;
+  await run();
+  expect(statSync(list).mtimeMs).toBe(builtMs);
+});
