@@ -1,7 +1,4 @@
-/**
- * A framework for tests: launches a batch of commands as offers come, and writes down what it
- * hears.
- */
+/** A test framework: launches a batch of commands as offers arrive, and records the updates. */
 
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
@@ -10,16 +7,16 @@ import { Scheduler, type TaskToLaunch } from "../../worker/sdk/scheduler.ts";
 import { until } from "./harness.ts";
 
 const WANTED = { cpus: 0.05, mem: 8 };
-/** A lost agent is back long before; its tasks are not to be given up. */
+/** A lost agent returns long before this, so its tasks are not given up. */
 const FAILOVER_SECONDS = 3_600;
 
 export interface Batch {
   /** Task id → its updates, in order. */
   readonly updates: ReadonlyMap<string, readonly mesos.TaskStatus[]>;
   untilAllRun(): Promise<void>;
-  /** Task id → how its agent says it ended, once it has said so of every task. */
+  /** Task id → the end that its agent reported, once every task has one. */
   untilAllEnded(withinMs: number): Promise<ReadonlyMap<string, mesos.TaskStatus>>;
-  /** How the agent of one task says that it ended. */
+  /** The end that the agent reported for one task. */
   untilEnded(taskId: string, withinMs: number): Promise<mesos.TaskStatus>;
   /** Leaves the cluster, tearing the framework down. */
   end(): Promise<void>;

@@ -13,7 +13,7 @@ import {
 
 afterEach(endEverything);
 
-test("npx finds both commands in the checkout, without a network and without what npx knows of before", async () => {
+test("npx finds both commands in the checkout, without a network or its cache", async () => {
   const env = { npm_config_cache: newFolder(), npm_config_offline: "true" };
   const version = await succeed(startProcess("npx", ["rimrock", "version"], { env }));
   expect(textOf(version)).toMatch(/\d+\.\d+\.\d+/);
@@ -21,7 +21,7 @@ test("npx finds both commands in the checkout, without a network and without wha
   expect(textOf(agent)).toContain("--master");
 });
 
-test("an old Node is told which one is needed", async () => {
+test("on an old Node, the error names the required version", async () => {
   const folder = newFolder();
   const script = join(folder, "old.mjs");
   writeFileSync(

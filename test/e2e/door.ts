@@ -1,4 +1,4 @@
-/** Front doors before stand-ins for workerd, within one process. */
+/** Front doors with fake workerd upstreams, within one process. */
 import { createServer, type IncomingMessage, type RequestListener, type Server } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
 import { createFrontDoor } from "../../agent/dev/front-door.ts";
@@ -50,7 +50,7 @@ export function standIn(listener: RequestListener): Server {
   return server;
 }
 
-/** The port of a front door before `upstreamPort`. */
+/** The port of a front door that forwards to `upstreamPort`. */
 export async function doorTo(
   upstreamPort: number,
   options: Partial<FrontDoorOptions> = {},

@@ -38,7 +38,7 @@ interface Ran {
   readonly err: string;
 }
 
-/** `rimrock`, with bytes as they are. */
+/** Runs `rimrock` with raw bytes. */
 async function run(argv: readonly string[], input?: Uint8Array): Promise<Ran> {
   const child = spawn(process.execPath, [join(ROOT, "agent/bin/rimrock.mjs"), ...argv], {
     env: { ...process.env, RIMROCK_MASTER: cluster.url },
@@ -63,7 +63,7 @@ const running = (word: string): boolean =>
   );
 
 describe("exec", () => {
-  test("runs in the task's sandbox; output, errors and exit code are ours", async () => {
+  test("runs in the task's sandbox, and forwards stdout, stderr and the exit code", async () => {
     const ran = await run(["exec", "web", "--", "sh", "-c", "pwd; echo bad >&2; exit 7"]);
     expect(ran.code).toBe(7);
     expect(ran.out.toString()).toMatch(/\/executors\/web-\w+\/runs\/[\w-]+\n$/);
@@ -72,7 +72,7 @@ describe("exec", () => {
     expect((await run(["exec", "web", "--", "no-such-program"])).code).toBe(127);
   });
 
-  test("a command that closes its output goes on, and its exit code is ours", async () => {
+  test("a command that closes its output keeps running, and its exit code is forwarded", async () => {
     const script = "exec >&- 2>&-; sleep 0.3; exit 3";
     expect((await run(["exec", "web", "--", "sh", "-c", script])).code).toBe(3);
   });
@@ -83,7 +83,7 @@ describe("exec", () => {
     expect([ran.code, ran.out.length, hash(ran.out)]).toEqual([0, sent.length, hash(sent)]);
   });
 
-  test("without -i the command reads nothing, and one that reads no more ends well", async () => {
+  test("without -i stdin is empty, and a command that stops reading exits cleanly", async () => {
     expect(await run(["exec", "web", "--", "cat"])).toMatchObject({ code: 0, err: "" });
     const ran = await run(["exec", "-i", "web", "--", "head", "-c", "3"], randomBytes(3_000_000));
     expect([ran.code, ran.out.length, ran.err]).toEqual([0, 3, ""]);
@@ -97,7 +97,7 @@ describe("exec", () => {
     await until(() => !running(word), { what: () => "it has ended" });
   });
 
-  test("hands on Ctrl-C, and leaves at the second", async () => {
+  test("forwards the first Ctrl-C, and exits at the second", async () => {
     const script = "trap 'echo caught' INT; echo ready; sleep 71235 & while :; do wait; done";
     const session = rimrock(["exec", "--master", cluster.url, "web", "--", "sh", "-c", script]);
     await until(() => session.out.includes("ready"), { what: () => session.err.join("\n") });
@@ -153,10 +153,10 @@ describe("exec", () => {
 });
 
 describe("logs", () => {
-  test("show what is there, the last lines of it, or what comes", async () => {
+  test("show the whole log, its last lines, or new output", async () => {
     const all = await run(["logs", "web"]);
     expect(all.out.toString()).toMatch(/^first\ntick\n/);
-    // It ticks on between the two questions that this takes.
+    // The task keeps ticking between the two requests that this takes.
     expect((await run(["logs", "--tail", "1", "web"])).out.toString()).toMatch(/^(tick\n){1,4}$/);
     const followed = rimrock(["logs", "-f", "--tail", "0", "web", "--master", cluster.url]);
     await until(() => followed.out.length > 2, { what: () => "ticks come" });
@@ -186,7 +186,7 @@ describe("logs", () => {
 });
 
 describe("files", () => {
-  test("are listed, shown and fetched; what leads out is neither shown nor fetched", async () => {
+  test("are listed, shown and fetched; paths that escape are neither shown nor fetched", async () => {
     const make =
       "mkdir -p tree/inner; echo one > tree/a; head -c 300000 /dev/urandom > tree/inner/b; " +
       "ln -s /etc/passwd tree/passwd; mkfifo tree/pipe; ln -s .. tree/inner/up";

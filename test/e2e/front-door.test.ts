@@ -23,7 +23,7 @@ const POST_SUBSCRIBE =
 const record = (text: string): string => `${Buffer.byteLength(text)}\n${text}`;
 
 describe("connections", () => {
-  test("a connection that was idle for 7 s answers the next call, and one that never spoke too", async () => {
+  test("a connection idle for 7 s serves the next call, even if it was never used", async () => {
     const port = await doorBefore((request, response) => {
       request.resume();
       response.writeHead(202, { "Content-Length": 0 }).end();
@@ -114,7 +114,7 @@ test("a call whose client went away before the answer is answered before its con
   await expect.poll(() => seen).toEqual(["answer", "ECONNRESET"]);
 });
 
-test("pages of other sites get nothing, by form, by port or by name; programs notice nothing", async () => {
+test("cross-site pages get nothing, by form, port or name; programs are unaffected", async () => {
   let asked = 0;
   const port = await doorBefore((_request, response) => {
     asked++;
@@ -199,7 +199,7 @@ describe("streams", () => {
     expect((await connection.readChunk()).length).toBe(0);
   });
 
-  test("an answer of records that ends within one is cut off, not ended", async () => {
+  test("a response that ends mid-record is aborted, not completed", async () => {
     const headers = { "Content-Type": "application/recordio" };
     const port = await doorBefore((_request, response) =>
       response.writeHead(200, headers).end("3\none1\n"),
@@ -211,7 +211,7 @@ describe("streams", () => {
     await expect(connection.readChunk()).rejects.toThrow();
   });
 
-  test("regrouping changes no byte, of records, of large ones, and of what is no RecordIO", () => {
+  test("regrouping preserves the bytes of records, large records and non-RecordIO data", () => {
     const seed = Date.now() % 100_000;
     console.log(`seed ${seed}`);
     const random = prng(seed);
@@ -234,7 +234,7 @@ describe("streams", () => {
     }
   });
 
-  test("a chunked answer that is no RecordIO passes unchanged", async () => {
+  test("a chunked response that is not RecordIO passes unchanged", async () => {
     const port = await doorBefore((_request, response) => {
       response.write('{"type":');
       setTimeout(() => response.end('"GET_STATE"}'), 20);
@@ -298,7 +298,7 @@ describe("streams", () => {
         { interval: 400, timeout: 10_000 },
       )
       .toBe(true);
-    // What is under way sits in the sockets' buffers, a few MB each; 60 MB were to be sent.
+    // Data in flight sits in the socket buffers, a few MB each; 60 MB were to be sent.
     expect(written).toBeLessThan(events / 2);
     expect((await answer.arrayBuffer()).byteLength).toBe(events * event.length);
   });
@@ -347,7 +347,7 @@ describe("heads", () => {
     expect(head.lines.some((line) => /^content-type/i.test(line))).toBe(false);
   });
 
-  test("a plain answer of a kilobyte or more is gzipped for who takes that, a stream never", async () => {
+  test("a plain response of a kilobyte or more is gzipped if accepted; a stream never is", async () => {
     const long = "state ".repeat(1_000);
     const port = await doorBefore((request, response) => {
       if (request.url === "/stream") {
@@ -386,7 +386,7 @@ describe("heads", () => {
 });
 
 describe("bad input", () => {
-  test("what is not HTTP gets 400 and a sentence", async () => {
+  test("non-HTTP input gets 400 and a message", async () => {
     const port = await doorBefore((_request, response) => response.end());
     for (const text of [
       "garbage\r\n\r\n",
@@ -419,7 +419,7 @@ describe("bad input", () => {
   });
 });
 
-describe("while the upstream is away", () => {
+describe("while the upstream is down", () => {
   test("a call waits for it a moment and then arrives whole, once", async () => {
     const upstreamPort = await unusedPort();
     const port = await doorTo(upstreamPort, { unavailableWaitMs: 2_000 });
@@ -435,7 +435,7 @@ describe("while the upstream is away", () => {
     expect(bodies).toEqual(["the call"]);
   });
 
-  test("a call that waited in vain gets 503 with Retry-After and a sentence", async () => {
+  test("a call that times out waiting gets 503 with Retry-After and a message", async () => {
     const port = await doorTo(await unusedPort(), { unavailableWaitMs: 200 });
     const answer = await fetch(`http://127.0.0.1:${port}/`, { method: "POST", body: "the call" });
     expect(answer.status).toBe(503);

@@ -1,4 +1,4 @@
-/** The disk with the control plane's state has no room: all who ask are told so. */
+/** When the control plane's state disk is full, every caller gets an error that says so. */
 import { execFileSync } from "node:child_process";
 import { appendFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -29,14 +29,14 @@ function fill(folder: string): () => void {
     try {
       for (;;) appendFileSync(file, Buffer.alloc(bytes));
     } catch {
-      // Not so much room is left.
+      // Less space than this is left.
     }
   }
   return () => rmSync(file);
 }
 
 test.skipIf(root.missing)(
-  root.title("a full disk is named by answers, /health and the supervisor, and is got over"),
+  root.title("a full disk is reported by responses, /health and the supervisor, and survived"),
   async () => {
     const dataDir = smallDisk();
     const cluster = await startCluster({ dataDir });

@@ -5,7 +5,7 @@ import { endEverything, newFolder, rimrock, startAgent, startCluster, until } fr
 
 afterEach(endEverything);
 
-test("a stopped agent is offered to nobody, its task runs on, and what comes meanwhile waits for it", async () => {
+test("a stopped agent is not offered, its task keeps running, and new work waits for it", async () => {
   const cluster = await startCluster({ agents: 0 });
   const [workDirectory, folder] = [newFolder(), newFolder()];
   const [started, gate] = [join(folder, "started"), join(folder, "gate")];

@@ -30,7 +30,7 @@ async function frameworks(url: string): Promise<Frameworks["frameworks"]> {
   return ((await answer.json()) as Frameworks).frameworks;
 }
 
-test("a client that hangs up starts its failover timeout at once, and nobody else's", async () => {
+test("a client that hangs up starts only its own failover timeout, at once", async () => {
   const cluster = await startCluster({ agents: 0 });
   const [leaves] = [
     await subscribe(cluster.url, "leaves", 3_600),
@@ -52,7 +52,7 @@ test("a client that hangs up starts its failover timeout at once, and nobody els
   expect(facts.sort()).toEqual(["leaves false", "stays true"]);
 });
 
-test("a front door that is ended does not say that its clients hung up", async () => {
+test("a front door that shuts down does not report its clients as hung up", async () => {
   const cluster = await startCluster({ agents: 0 });
   await subscribe(cluster.url, "stays", 0);
   const before = await until(() => cluster.pidOf("front-door"), { what: () => "it runs" });

@@ -1,4 +1,4 @@
-/** Clients that leave in the middle: whatever moment they choose, nothing is held for them. */
+/** Clients that disconnect midway: whenever they do, nothing stays held for them. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, expect, test } from "vitest";
 import { endEverything, startCluster, until } from "./harness.ts";

@@ -1,8 +1,7 @@
 /**
- * Whole processes for tests: a local cluster, agents, commands. Nothing outlives its test: every
- * process carries a mark of this test run in its environment and has its folder below one temporary
- * folder, and `endEverything` (after each test) ends all that carries the one or lives in the
- * other.
+ * Real processes for tests: a local cluster, agents, commands. Nothing outlives its test: every
+ * process has this run's marker in its environment and its folder under one temporary folder, and
+ * `endEverything` (after each test) kills every process that matches either.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
@@ -72,11 +71,10 @@ export function rimrock(
 export interface TestCluster extends TestProcess {
   readonly url: string;
   readonly dataDir: string;
-  /** Who runs now, by its own books. */
+  /** The running processes, according to the cluster's own records. */
   processes(): ProcessList;
   /**
-   * Of "supervisor", "control-plane", "front-door", "agent-1", ...; undefined while it is started
-   * again.
+   * For "supervisor", "control-plane", "front-door", "agent-1", ...; undefined during a restart.
    */
   pidOf(name: string): number | undefined;
 }
@@ -200,7 +198,7 @@ export interface RunningProcess {
   readonly command: string;
 }
 
-/** Whatever runs that a test started, directly or through something it started, tasks included. */
+/** All running processes that a test started, directly or indirectly, tasks included. */
 export function runningProcesses(within: readonly string[] = folders): readonly RunningProcess[] {
   return readdirSync("/proc")
     .map(Number)

@@ -1,6 +1,6 @@
 /**
- * Bytes that no honest client sends, against a front door before a stand-in for workerd: what
- * passes, what is refused, and that others are served meanwhile.
+ * Hostile bytes sent to a front door with a fake workerd upstream: what passes, what is refused,
+ * and whether other clients are served meanwhile.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, describe, expect, test } from "vitest";
@@ -16,7 +16,7 @@ interface Seen {
   readonly body: string;
 }
 
-/** A front door that notes what passes it; everything whole is answered with 202. */
+/** A front door that records what it forwards; every complete request gets 202. */
 async function noting(options: Parameters<typeof doorBefore>[1] = {}): Promise<{
   readonly port: number;
   readonly seen: readonly Seen[];
@@ -61,8 +61,8 @@ describe("framing", () => {
     "a length above 64 bits": post("Content-Length: 18446744073709551616", "ab"),
     "a length in a trailer": post(CHUNKED, "1\r\na\r\n0\r\nContent-Length: 9\r\n\r\n"),
     "an encoding behind chunks": post("Transfer-Encoding: chunked, identity", "0\r\n\r\n"),
-    "an encoding that is none": post("Transfer-Encoding: xchunked", "0\r\n\r\n"),
-    "a chunk size that is none": post(CHUNKED, "zz\r\nab\r\n0\r\n\r\n"),
+    "an invalid encoding": post("Transfer-Encoding: xchunked", "0\r\n\r\n"),
+    "an invalid chunk size": post(CHUNKED, "zz\r\nab\r\n0\r\n\r\n"),
     "a negative chunk size": post(CHUNKED, "-1\r\na\r\n0\r\n\r\n"),
     "a chunk size above 64 bits": post(CHUNKED, "10000000000000000\r\na\r\n"),
     "a chunk longer than its size": post(CHUNKED, "1\r\nabc\r\n0\r\n\r\n"),
@@ -73,7 +73,7 @@ describe("framing", () => {
     "a NUL within a header": post("X-A: \0", ""),
     "no host": "GET / HTTP/1.1\r\n\r\n",
     "an empty request line": " \r\n\r\n",
-    "a method that is none": "FROB / HTTP/1.1\r\nHost: h\r\n\r\n",
+    "an invalid method": "FROB / HTTP/1.1\r\nHost: h\r\n\r\n",
     "a request line without a path": "GET HTTP/1.1\r\nHost: h\r\n\r\n",
     "no path": "OPTIONS * HTTP/1.1\r\nHost: h\r\n\r\n",
     "another scheme": "GET ftp://h/ HTTP/1.1\r\nHost: h\r\n\r\n",
@@ -143,7 +143,7 @@ describe("framing", () => {
     ]);
   });
 
-  test("what is malformed is refused after the answers to the requests before it", async () => {
+  test("a malformed request is refused after the earlier requests are answered", async () => {
     const { port } = await noting();
     const connection = await connect(port);
     connection.send(`${get("/1")}${get("/2")}garbage\r\n\r\n`);
@@ -177,7 +177,7 @@ describe("framing", () => {
     expect(seen).toEqual([]);
   });
 
-  test("of many short headers none is lost", async () => {
+  test("many short headers all arrive", async () => {
     let found = "";
     const port = await doorBefore((request, response) => {
       found = String(request.headers.last);
@@ -189,7 +189,7 @@ describe("framing", () => {
     expect(found).toBe("1");
   });
 
-  test("whatever bytes come, the door stands, and what passes was whole", async () => {
+  test("the door survives arbitrary bytes, and forwards only complete requests", async () => {
     const seed = Date.now() % 100_000;
     console.log(`seed ${seed}`);
     const random = prng(seed);
@@ -210,7 +210,7 @@ describe("framing", () => {
 
 describe("bodies that are too large", () => {
   const bodies: Readonly<Record<string, (connection: RawConnection) => Promise<void>>> = {
-    "that tells its length": async (connection) => {
+    "with a declared length": async (connection) => {
       connection.send(post(`Content-Length: ${100 * 1024 * 1024}`, ""));
       await sendMuch(connection, (piece) => piece);
     },
@@ -276,7 +276,7 @@ describe("slow requests", () => {
     expect(seen.filter(({ url }) => url !== "/health")).toEqual([]);
   });
 
-  test("a connection that says nothing is left alone, first or between two requests", async () => {
+  test("an idle connection is left open, before or between requests", async () => {
     const { port } = await noting(timeouts);
     const [used, fresh] = await Promise.all([connect(port), connect(port)]);
     used.send(get("/"));
@@ -303,7 +303,7 @@ describe("slow requests", () => {
 });
 
 describe("many at once", () => {
-  test("5,000 requests sent ahead on one connection are answered in order", async () => {
+  test("5,000 pipelined requests on one connection are answered in order", async () => {
     const { port, seen } = await noting();
     const connection = await connect(port);
     const paths = Array.from({ length: 5_000 }, (_, at) => `/${at}`);
@@ -312,7 +312,7 @@ describe("many at once", () => {
     expect(seen.map(({ url }) => url)).toEqual(paths);
   });
 
-  test("a client that sends ahead without end is not read further than it is answered", async () => {
+  test("a client that pipelines endlessly is read no faster than it is answered", async () => {
     let answer: () => void = () => {};
     let count = 0;
     const port = await doorBefore((_request, response) => {
@@ -332,7 +332,7 @@ describe("many at once", () => {
     await expect.poll(() => count).toBe(2);
   });
 
-  test("2,000 connections on which nothing happens cost little, and others are served", async () => {
+  test("2,000 idle connections cost little, and other clients are served", async () => {
     const { port } = await noting();
     const before = process.memoryUsage().rss;
     const idle = await Promise.all(Array.from({ length: 2_000 }, () => connect(port)));

@@ -1,4 +1,4 @@
-/** What aborted a Mesos master, or could a JSON parser, against a whole cluster. */
+/** Input that aborted a Mesos master, or could abort a JSON parser, sent to a whole cluster. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { endEverything, startCluster, type TestCluster } from "./harness.ts";
 import { RawConnection } from "./raw-connection.ts";
@@ -15,7 +15,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   for (const connection of open) connection.close();
-  // Whatever came, nobody had to be started again.
+  // No input caused a process restart.
   expect(processes.map((name) => cluster.pidOf(name))).toEqual(pids);
   await endEverything();
 });
@@ -33,7 +33,7 @@ function post(path: string, body: string, headers = ""): string {
   );
 }
 
-/** Status and body of the next answer that tells its length. */
+/** Status and body of the next response that declares its length. */
 async function answerOf(connection: RawConnection): Promise<readonly [number, string]> {
   const { status, lines } = await connection.readHead();
   const length = lines.find((line) => /^content-length:/i.test(line))?.split(":")[1];
@@ -61,7 +61,7 @@ async function subscribe(): Promise<Subscribed> {
   return { frameworkId: subscribed.framework_id.value, streamId };
 }
 
-describe("thousands of calls sent ahead on one connection", () => {
+describe("thousands of pipelined calls on one connection", () => {
   test("5,000 GET /health are all answered", async () => {
     const connection = await connect();
     connection.send("GET /health HTTP/1.1\r\nHost: h\r\n\r\n".repeat(5_000));
@@ -75,7 +75,7 @@ describe("thousands of calls sent ahead on one connection", () => {
     const expected: number[] = [];
     let text = "";
     for (let at = 0; at < 2_000; at++) {
-      // Every seventh one is of a framework that there is not.
+      // Every seventh call names an unknown framework.
       const isWrong = at % 7 === 0;
       expected.push(isWrong ? 400 : 202);
       const call = {
@@ -124,7 +124,7 @@ describe("bodies", () => {
     expect(answer.status).toBe(413);
   });
 
-  test("a body that stands still holds up nobody", async () => {
+  test("a stalled body does not block other clients", async () => {
     const slow = await connect();
     slow.send(
       "POST /api/v1 HTTP/1.1\r\nHost: h\r\nContent-Type: application/json\r\nContent-Length: 99\r\n\r\n{",

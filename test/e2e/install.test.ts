@@ -17,7 +17,7 @@ afterEach(endEverything);
 
 const textOf = ({ out, err }: TestProcess): string => [...out, ...err].join("\n");
 
-/** Without root there are no cgroups, which is what is installed unless somebody says otherwise. */
+/** The installer defaults to cgroups, which need root. */
 const [containerizer, given] = requirement("cgroups").missing
   ? ["process", "--containerizer process"]
   : ["cgroups", ""];
@@ -90,7 +90,7 @@ test("an upgrade keeps the configuration, and --uninstall removes all but the wo
   expect(execFileSync("find", [root, "-type", "f"], { encoding: "utf8" })).toBe("");
 });
 
-test("what is FAILED on the machine, and what the script does not know, install nothing", async () => {
+test("a FAILED check or an unknown argument installs nothing", async () => {
   const { url } = await startCluster({ agents: 0 });
   const root = newFolder();
   const wrong = install(url, `--root ${root} --resources 'cpus:-1'`);

@@ -167,7 +167,7 @@ async function expectTasksEndWithSupervisor({
   await batch.end();
 }
 
-test("kill -9 of the supervisor ends all tasks within 2 s; the next start tells why", async () => {
+test("kill -9 of the supervisor ends all tasks within 2 s; the next start reports why", async () => {
   await expectTasksEndWithSupervisor({});
 });
 
@@ -178,7 +178,7 @@ test("nor is anything left when an agent and then the supervisor are killed at t
 const cgroups = requirement("cgroups");
 
 test.skipIf(cgroups.missing)(
-  cgroups.title("nor in cgroups, whoever is killed with the supervisor"),
+  cgroups.title("nothing is left in cgroups, whichever process is killed with the supervisor"),
   async () => {
     await expectTasksEndWithSupervisor({ alsoKill: ["agent-2"], containerizer: "cgroups" });
   },

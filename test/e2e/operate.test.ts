@@ -17,7 +17,7 @@ beforeAll(async () => {
 
 afterAll(endEverything);
 
-/** To its end: its exit code, and what it wrote. */
+/** Runs to completion, and returns the exit code and output. */
 async function run(...argv: readonly string[]): Promise<readonly [code: unknown, text: string]> {
   const ran = rimrock(argv, { env: { RIMROCK_MASTER: cluster.url } });
   const code = await ran.ended;
@@ -34,7 +34,7 @@ async function task(name: string): Promise<TestProcess> {
   return started;
 }
 
-test("a task that an operator kills ends, and everybody hears who did it", async () => {
+test("a task that an operator kills ends, and is reported as killed by an operator", async () => {
   const victim = await task("victim");
   const [, page] = await run("task", "show", "victim");
   expect(page).toContain("command    sh -c 'echo ready;");

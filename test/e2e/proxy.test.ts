@@ -22,11 +22,11 @@ afterEach(async () => {
   await endEverything();
 });
 
-/** A name that no resolver knows: who reaches it went through the proxy. */
+/** An unresolvable name, reachable only through the proxy. */
 const HOST = "control-plane.invalid";
 const textOf = ({ out, err }: TestProcess): string => [...out, ...err].join("\n");
 
-/** HTTPS in front of `url`, as a company's own gateway has it; its port. */
+/** Starts an HTTPS gateway in front of `url`, as a company would, and returns its port. */
 async function serveSecurely(url: string, authority: { key: string; cert: string }) {
   const { port } = new URL(url);
   const server = createServer({ key: authority.key, cert: authority.cert });
@@ -47,7 +47,7 @@ async function serveSecurely(url: string, authority: { key: string; cert: string
   return (server.address() as AddressInfo).port;
 }
 
-test("agent and command work behind a proxy, with an authority of the company's own", async () => {
+test("agent and command work behind a proxy, with a private certificate authority", async () => {
   const cluster = await startCluster({ agents: 0 });
   const authority = makeAuthority(mkdtempSync(join(tmpdir(), "rimrock-ca-")), HOST);
   const port = await serveSecurely(cluster.url, authority);

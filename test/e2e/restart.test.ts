@@ -17,7 +17,7 @@ describe("restarts", () => {
     logFile: "no-such-file",
   });
 
-  test("what is killed is started again within half a second, however often, with a line each time", () => {
+  test("a killed process always restarts within half a second, with a log line each time", () => {
     const policy = createRestartPolicy();
     for (let count = 0; count < 20; count++) {
       const { delayMs, line } = policy(death(100, "SIGKILL"));
@@ -26,7 +26,7 @@ describe("restarts", () => {
     }
   });
 
-  test("what keeps dying young is tried every 5 s, and said to be so once", () => {
+  test("a crash-looping process is retried every 5 s, and reported once", () => {
     const policy = createRestartPolicy();
     for (let count = 0; count < 5; count++) policy(death(100));
     expect(policy(death(100))).toEqual({
@@ -36,7 +36,7 @@ describe("restarts", () => {
     expect(policy(death(100))).toEqual({ delayMs: 5_000, line: undefined });
   });
 
-  test("what lived for a while is started again at once, whatever it did before", () => {
+  test("a process that ran for a while restarts at once, whatever its history", () => {
     const policy = createRestartPolicy();
     for (let count = 0; count < 9; count++) policy(death(100));
     expect(policy(death(60_000)).delayMs).toBe(0);
@@ -48,7 +48,7 @@ describe("restarts", () => {
     expect(line).toMatch(/^agent-1 ended \(exit code 20: .*it is not started again$/);
   });
 
-  test("the line quotes the last words of what ended by itself", () => {
+  test("the line quotes the last output of a process that exited by itself", () => {
     const logFile = join(newFolder(), "a.log");
     writeFileSync(logFile, "long ago\nno cgroups here\n");
     const { line } = createRestartPolicy()({ ...death(50), code: 1, signal: null, logFile });
@@ -65,7 +65,7 @@ describe("the agents of one machine", () => {
     agents: 3,
   };
 
-  test("offer no port twice, and each text is one that an agent takes", () => {
+  test("offer no port twice, and get resource strings that an agent accepts", () => {
     const ports = new Set<string>();
     let count = 0;
     for (let number = 1; number <= 3; number++) {
@@ -81,7 +81,7 @@ describe("the agents of one machine", () => {
     expect(ports.size).toBe(count);
   });
 
-  test("offer what they are told to", () => {
+  test("offer the configured resources", () => {
     const text = resourcesText({ ...options, number: 2, cpus: 0.5, mem: 64 });
     expect(text).toMatch(/^cpus:0.5;mem:64;disk:\d+;ports:/);
     expect(localAgentArguments({ ...options, number: 2 })).toContain("--die-with-parent");

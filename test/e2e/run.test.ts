@@ -16,7 +16,7 @@ afterEach(endEverything);
 
 const textOf = ({ out, err }: TestProcess): string => [...out, ...err].join("\n");
 
-test("a program of this machine runs on the cluster, with a file as large as may be", async () => {
+test("a local program runs on the cluster, with a file of the maximum size", async () => {
   const { url } = await startCluster();
   const cwd = newFolder();
   writeFileSync(join(cwd, "worker"), '#!/bin/sh\nwc -c < "$2"; exit "$1"\n');

@@ -24,8 +24,8 @@ const BIN = join(ROOT, "agent/bin/rimrock.mjs");
 const commandsIn = (folder: string): readonly string[] =>
   runningProcesses([folder]).map(({ pid, command }) => `${pid} ${command}`);
 
-describe("what cannot start", () => {
-  test("a second start on the same folder says whose it is, in one line", async () => {
+describe("startup errors", () => {
+  test("a second start on the same folder names its holder, in one line", async () => {
     const first = await startCluster();
     const second = rimrock(["start", "--data", first.dataDir, "--port", "0"]);
     expect(await second.ended).toBe(1);
@@ -53,8 +53,8 @@ describe("what cannot start", () => {
     expect(refused.err).toEqual([expect.stringMatching(/port 5060 .*fetch refuse.*--port/)]);
   });
 
-  test("a folder that cannot be one gets one line that says what to do", async () => {
-    // Root may write anywhere, but nobody can make a folder below a file.
+  test("an impossible folder gets one line that says what to do", async () => {
+    // Root may write anywhere, but even root cannot create a folder under a file.
     const file = join(newFolder(), "a-file");
     writeFileSync(file, "");
     const refused = rimrock(["start", "--data", join(file, "data"), "--port", "0"]);
@@ -73,7 +73,7 @@ describe("what cannot start", () => {
     expect(refused.err).toEqual([expect.stringMatching(words)]);
   });
 
-  test("a variable of the master that makes no sense is named in one line", async () => {
+  test("an invalid master variable is named in one line", async () => {
     const env = { RIMROCK_AGENT_PING_TIMEOUT: "soon" };
     const refused = rimrock(["start", "--data", newFolder(), "--port", "0"], { env });
     expect(await refused.ended).toBe(1);
@@ -89,8 +89,8 @@ describe("what cannot start", () => {
   });
 });
 
-describe("where others find it", () => {
-  test("the address of a proxy in front is what the master says, and its name is no foreign page's", async () => {
+describe("the advertised address", () => {
+  test("the master advertises its proxy's address, and does not treat that name as cross-site", async () => {
     const env = {
       RIMROCK_HOSTNAME: "mesos.example",
       RIMROCK_IP: "192.0.2.7",
@@ -112,7 +112,7 @@ describe("where others find it", () => {
     expect(await browsed("other.example")).toBe(403);
   });
 
-  test("an address that is none is named in one line", async () => {
+  test("an invalid address is named in one line", async () => {
     const env = { RIMROCK_PORT: "https" };
     const refused = rimrock(["start", "--data", newFolder(), "--port", "0"], { env });
     expect(await refused.ended).toBe(1);
@@ -122,7 +122,7 @@ describe("where others find it", () => {
   });
 });
 
-describe("an output that nobody reads to its end", () => {
+describe("an output that its reader closes early", () => {
   const piped = (line: string, env: Readonly<Record<string, string>> = {}): TestProcess =>
     startProcess("bash", ["-c", `"$0" "$1" ${line} | head -n 1`, process.execPath, BIN], { env });
 
@@ -147,7 +147,7 @@ describe("an output that nobody reads to its end", () => {
   });
 });
 
-describe("what dies", () => {
+describe("process exits", () => {
   test("each process is started again within a second, with one line, on the same port", async () => {
     const cluster = await startCluster({ agents: 2 });
     for (const name of ["control-plane", "front-door", "agent-1", "agent-2"]) {
@@ -189,7 +189,7 @@ describe("what dies", () => {
     });
   });
 
-  test("a start right after the supervisor was killed waits for what is still ending", async () => {
+  test("a start right after the supervisor was killed waits for exiting processes", async () => {
     const cluster = await startCluster({ agents: 2 });
     const port = Number(new URL(cluster.url).port);
     process.kill(cluster.pid, "SIGKILL");
@@ -198,14 +198,14 @@ describe("what dies", () => {
     expect(next.err).toEqual([]);
   });
 
-  test("a cluster started through npm ends when npm is told to", async () => {
+  test("a cluster started through npm ends when npm is signalled", async () => {
     const dataDir = newFolder();
     const args = ["start", "--", "--data", dataDir, "--port", "0", "--agents", "1"];
     const npm = startProcess("npm", args);
     await until(() => npm.out.some((line) => line.includes("runs at")), {
       what: () => `npm start is up: ${[...npm.out, ...npm.err].join("\n")}`,
     });
-    // To npm alone, not to its group: that is what a service manager does.
+    // Signal only npm, not its group, as a service manager does.
     npm.child.kill("SIGTERM");
     await npm.ended;
     await until(() => commandsIn(dataDir).length === 0, {

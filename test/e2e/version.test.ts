@@ -6,7 +6,7 @@ import { endEverything, ROOT, rimrock, startCluster, startProcess } from "./harn
 
 afterEach(endEverything);
 
-test("a master tells when, by whom and from which commit it was built", async () => {
+test("a master reports its build time, user and commit", async () => {
   const { url } = await startCluster({ agents: 0 });
   const version = (await (await fetch(`${url}/version`)).json()) as Record<string, unknown>;
   expect(version).toMatchObject({
@@ -20,7 +20,7 @@ test("a master tells when, by whom and from which commit it was built", async ()
   expect(version.git_sha).toEqual(commit());
 });
 
-test("both programs tell their own version first", async () => {
+test("both programs print their own version first", async () => {
   const own = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")).version;
   for (const word of ["--version", "-v", "-V"]) {
     const asked = rimrock([word]);
@@ -35,7 +35,7 @@ test("both programs tell their own version first", async () => {
   expect(agent.out).toEqual([`rimrock-agent ${own} (speaks Mesos 1.12.0)`]);
 });
 
-/** Undefined: these sources are no checkout. */
+/** Undefined if these sources are not a checkout. */
 function commit(): unknown {
   try {
     const args = ["rev-parse", "HEAD"];

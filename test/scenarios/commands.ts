@@ -54,7 +54,7 @@ const framework: Command = (world, { args, options }) => {
 
 /**
  * agent NAME cpus=4 mem=1024 … [--attributes=rack:r1] [--domain=eu/eu-1] [--lacks=CAPABILITY,…] : a
- * new one, or one that registers again.
+ * new agent, or a known agent that registers again.
  */
 const agent: Command = (world, { args, options }) => {
   const id = options.get("framework-info");
@@ -129,7 +129,7 @@ const repeat: Command = (world, { args }) => {
   return world.apply({ type: "AGENT_REGISTER", request });
 };
 
-/** An agent as it is known to nobody yet, so that its tasks can name it. */
+/** An agent that is not registered yet, so that its tasks can name it. */
 function strangerAgent(id: string, info: mesos.AgentInfo): NamedAgent {
   const [sessionId, relayId] = ["none" as NamedAgent["sessionId"], "none" as NamedAgent["relayId"]];
   return { id: id as AgentId, sessionId, relayId, info };
@@ -257,7 +257,7 @@ const reconcile: Command = (world, { args }) =>
     },
   });
 
-/** acknowledge F T [--uuid=NAME] : the update told last, or a named one. */
+/** acknowledge F T [--uuid=NAME] : the update sent last, or a named one. */
 const acknowledge: Command = (world, { args, options }) => {
   const [name = "", taskId = ""] = args;
   const key = `${name}/${taskId}`;
@@ -354,7 +354,7 @@ const silent: Command = (world, { args, options }) => {
   return world.relay(args[0] ?? "", { type: "SILENT", agentId, sessionId: session });
 };
 
-/** who-is AGENT [--session=X] : the relay was polled by somebody it does not know. */
+/** who-is AGENT [--session=X] : an unknown agent polled the relay. */
 const whoIs: Command = (world, { args, options }) => {
   const known = world.agents.get(args[0] ?? "");
   const agentId = (known?.id ?? args[0]) as AgentId;

@@ -70,8 +70,8 @@ export function registeredBooks(
 }
 
 /**
- * says AGENT NUMBER [TEXT] [--leaves] : what the agent says of itself: why it can start nothing, or
- * that it leaves.
+ * says AGENT NUMBER [TEXT] [--leaves] : the agent reports why it cannot start anything, or that it
+ * is leaving.
  */
 export function says(world: World, { args, options }: Words): string[] {
   const [name = "", number = "1", obstacle] = args;

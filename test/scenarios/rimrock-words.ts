@@ -46,7 +46,7 @@ export function why(world: World, { args, options }: Words): string[] {
   return lines;
 }
 
-/** what-if JSON : what would be allocated to whom; `$a1` stands for its id. */
+/** what-if JSON : the allocations that would result; `$a1` stands for its id. */
 export function whatIf(world: World, text: string): string[] {
   const ids = text.replaceAll(/\$([\w-]+)/g, (_, name: string) => idOf(world, name));
   const question = decodeJson("rimrock.operator.WhatIf", ids);

@@ -1,6 +1,6 @@
 /**
- * What a transcript talks to: a master, and names for the frameworks, agents, offers and tasks in
- * it. Agents and frameworks here are scripted: they do and say exactly what the commands tell them.
+ * The world that a transcript drives: a master, and names for its frameworks, agents, offers and
+ * tasks. Agents and frameworks are scripted: they do exactly what the commands specify.
  */
 
 import type { Outcome } from "../../worker/core/master.ts";
@@ -43,7 +43,7 @@ export class World {
   readonly registrations = new Map<string, link.RegisterRequest>();
   /** Last run number and agent of every task that was sent to an agent, by "framework/task". */
   readonly runs = new Map<string, { run: bigint; agent: string }>();
-  /** Uuid of the update that each task's framework was told last and should acknowledge. */
+  /** Uuid of the last update sent to each task's framework, which it should acknowledge. */
   readonly updates = new Map<string, Uint8Array>();
   /** Uuids that agents gave to updates, by a name in the transcript. */
   readonly uuids = new Map<string, Uint8Array>();
@@ -72,7 +72,7 @@ export class World {
     this.#names.set(id, name);
   }
 
-  /** Applies one input and renders what came of it, one line an effect. */
+  /** Applies one input and renders its effects, one per line. */
   apply(input: Input): string[] {
     return this.render(this.host.apply(input));
   }
@@ -186,7 +186,7 @@ export function resourceMessages(words: readonly string[]): mesos.Resource[] {
   const text = words.map((word) => word.replace("=", ":")).join(";");
   const parsed = parseResourcesText(text);
   if (parsed.ok) return renderResources(parsed.value, { refinedReservations: false });
-  // Not valid on purpose: straight onto the wire, so that the master refuses it.
+  // Deliberately invalid: sent as is, so that the master refuses it.
   return words.map((word) => {
     const [name = "", value = ""] = word.split("=");
     return { name, type: "SCALAR", scalar: { value: Number(value) } };

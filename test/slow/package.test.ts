@@ -16,7 +16,7 @@ import {
 
 afterEach(endEverything);
 
-/** Starts a cluster with what `command` calls, and runs a task on it; answers with its URL. */
+/** Starts a cluster with `command`, runs a task on it, and returns its URL. */
 async function serve(command: readonly string[], folder: string): Promise<string> {
   const [program = "", ...before] = command;
   const call = (...args: string[]): TestProcess =>
@@ -79,8 +79,8 @@ function repository(): string {
   return folder;
 }
 
-// They prepare a dependency from a git URL in different ways. Another npm than the machine's has to
-// be installed first, and takes its time.
+// npm versions prepare a git dependency differently. Any version but the machine's has to be
+// installed first, which is slow.
 test.each(process.env.RIMROCK_EVERY_NPM === "1" ? ["npm", "npm@10", "npm@11"] : ["npm"])(
   "installed by %s from a git URL: start and run",
   async (npm) => {

@@ -1,6 +1,5 @@
 /**
- * Processes that stand still for longer than a master waits for an agent (75 s), as they do on a
- * machine that is suspended.
+ * Processes paused for longer than a master waits for an agent (75 s), as on a suspended machine.
  */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -22,7 +21,7 @@ async function suspend(pid: number): Promise<void> {
   process.kill(pid, "SIGCONT");
 }
 
-/** Two tasks that count their runs: one ends when it is let, the other goes on. */
+/** Two tasks that count their runs: one ends when released, the other keeps running. */
 async function twoTasks(url: string) {
   const folder = newFolder("/var/tmp");
   const gate = join(folder, "gate");
@@ -43,7 +42,7 @@ async function twoTasks(url: string) {
   return { batch, statesOf, runs, letEnd: () => writeFileSync(gate, "") };
 }
 
-test.concurrent("tasks of an agent that stood still are unreachable, then there again; what ended meanwhile is reported once", {
+test.concurrent("tasks of a suspended agent are unreachable, then return; exits in between are reported once", {
   timeout: TIMEOUT_MS,
 }, async () => {
   const cluster = await startCluster({ agents: 0 });
@@ -67,7 +66,7 @@ test.concurrent("tasks of an agent that stood still are unreachable, then there 
   await batch.end();
 });
 
-test.concurrent("a control plane that stood still finds its agents and tasks as they are", {
+test.concurrent("a suspended control plane finds its agents and tasks unchanged", {
   timeout: TIMEOUT_MS,
 }, async () => {
   const cluster = await startCluster({ agents: 0 });

@@ -1,4 +1,4 @@
-/** A certificate authority that nobody knows but a test, and a certificate that it signed. */
+/** A private certificate authority for tests, and a certificate that it signed. */
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,7 +7,7 @@ export interface Authority {
   /** Path of the authority's own certificate, PEM. */
   readonly caFile: string;
   readonly ca: string;
-  /** Of the server: PEM. */
+  /** For the server, in PEM. */
   readonly key: string;
   readonly cert: string;
 }

@@ -22,7 +22,7 @@ export class Disk {
     range: (table, first, last) => this.#range(table, first, last),
   };
 
-  /** Whether anything came of it that a store keeps. */
+  /** Whether it produced anything to store. */
   write(outcome: Writes): boolean {
     const touched = new Map<string, Row | undefined>();
     for (const { table, key, before, after } of outcome.changes) {

@@ -1,7 +1,7 @@
 /**
- * A Docker daemon of our own: its data, its socket and its containers are in one folder that goes
- * with it, so that nobody's images or containers are touched. No registry is needed: its one image
- * is made of busybox.
+ * A private Docker daemon. Its data, socket and containers are in one folder that is removed with
+ * it, so no other images or containers are touched. It needs no registry: its one image is built
+ * from busybox.
  */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -30,18 +30,18 @@ export interface DockerDaemon {
   readonly socketPath: string;
   /** The files of its image, as tar. */
   readonly files: Buffer;
-  /** Any call of its API; the answer as JSON where it is some. */
+  /** Calls the daemon's API, and parses the response if it is JSON. */
   readonly call: (method: string, path: string, body?: Buffer | string) => Promise<unknown>;
   /** As `docker save` does: into a new file. */
   save(image: string, path: string): Promise<void>;
   start(): Promise<void>;
-  /** `SIGTERM` ends it in order, `SIGKILL` does not. */
+  /** `SIGTERM` shuts it down cleanly, `SIGKILL` does not. */
   stop(signal: "SIGTERM" | "SIGKILL"): Promise<void>;
-  /** Ends it, its containers, and takes its folder away. */
+  /** Stops the daemon and its containers, and removes its folder. */
   remove(): Promise<void>;
 }
 
-/** Running, with the image. `flags`: more of dockerd's. */
+/** Starts a daemon with the image loaded. `flags`: extra dockerd flags. */
 export async function startDockerDaemon(flags: readonly string[] = []): Promise<DockerDaemon> {
   const folder = mkdtempSync("/tmp/rimrock-docker-");
   const socketPath = join(folder, "sock");
@@ -64,7 +64,7 @@ export async function startDockerDaemon(flags: readonly string[] = []): Promise<
   };
   const stop = async (signal: "SIGTERM" | "SIGKILL"): Promise<void> => {
     if (daemon === undefined || daemon.exitCode !== null || daemon.signalCode !== null) return;
-    // Whoever waits for it has to be there when it ends.
+    // Keep this process alive until the daemon exits.
     daemon.ref();
     const ended = once(daemon, "exit");
     daemon.kill(signal);
@@ -72,8 +72,8 @@ export async function startDockerDaemon(flags: readonly string[] = []): Promise<
     if ((await Promise.race([ended, late])) === "late") daemon.kill("SIGKILL");
     await ended;
     if (signal === "SIGTERM") return;
-    // A daemon that was killed leaves them, and where nobody buries the dead the next one takes
-    // their processes for alive.
+    // A killed daemon leaves these behind, and if nothing reaps its zombies the next daemon assumes
+    // that they are alive.
     endContainerd(folder);
     for (const file of ["pid", CONTAINERD_PID]) rmSync(join(folder, file), { force: true });
   };
@@ -102,7 +102,7 @@ function spawnDaemon(folder: string, flags: readonly string[]): ChildProcess {
     ...["--pidfile", join(folder, "pid"), "-H", `unix://${join(folder, "sock")}`],
     // Daemons that run at the same time share docker0: each gives out addresses of its own.
     `--fixed-cidr=172.17.${1 + (process.pid % 250)}.0/24`,
-    // The machine's firewall and settings are none of a test's business.
+    // Tests must not touch the machine's firewall or settings.
     ...["--config-file", join(folder, "no-config.json"), "--iptables=false", "--ip-masq=false"],
   ];
   writeFileSync(join(folder, "no-config.json"), "{}");
@@ -176,7 +176,7 @@ function unmountBelow(folder: string): void {
     try {
       execFileSync("umount", ["-l", path], { stdio: "ignore" });
     } catch {
-      // It has gone with another one.
+      // Already removed along with another one.
     }
   }
 }

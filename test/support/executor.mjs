@@ -1,6 +1,6 @@
 /**
  * A custom executor for tests, on the agent's executor API alone. It writes a line for each event
- * into the file `events` of its sandbox, tells RUNNING of each task, and ends those that are named
+ * into the file `events` of its sandbox, reports each task RUNNING, and ends those that are named
  * `finish`. It sends every message back, and goes on after its stream broke.
  */
 import { randomBytes } from "node:crypto";
@@ -18,7 +18,7 @@ const ids = {
   framework_id: { value: env.TEST_FRAMEWORK_ID ?? env.MESOS_FRAMEWORK_ID },
   executor_id: { value: env.TEST_EXECUTOR_ID ?? env.MESOS_EXECUTOR_ID },
 };
-/** Tasks and updates of which no acknowledgement was heard. */
+/** Unacknowledged tasks and updates. */
 const tasks = new Map();
 const updates = new Map();
 

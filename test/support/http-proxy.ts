@@ -1,6 +1,6 @@
 /**
- * A forward proxy as companies have them: tunnels by CONNECT, plain HTTP whole. Whatever name it is
- * asked for, it goes to this machine, so that tests can use names that only the proxy knows.
+ * A corporate-style forward proxy: tunnels CONNECT and forwards plain HTTP. It resolves every name
+ * to this machine, so tests can use names that only the proxy knows.
  */
 import { createServer, request as httpRequest } from "node:http";
 import { type AddressInfo, connect, type Socket } from "node:net";
@@ -8,7 +8,7 @@ import type { Duplex } from "node:stream";
 
 export interface TestProxy {
   readonly url: string;
-  /** What it was asked for: "CONNECT host:port" or "GET http://host:port/path". */
+  /** The requests received: "CONNECT host:port" or "GET http://host:port/path". */
   readonly asked: readonly string[];
   /** Credentials that came with the requests, as they were sent. */
   readonly credentials: readonly string[];

@@ -1,10 +1,10 @@
 /**
  * A registry of images on loopback, for the agent's own client and for Docker daemons: with tokens,
- * lists of platforms, both families of media types, and mistakes that are asked for.
+ * lists of platforms, both families of media types, and failures on request.
  *
  *   private/*   only for USER with PASSWORD, by a token    basic/*     the same without tokens
- *   slow/*      never comes                                limited/*   too many requests
- *   late/*      never comes to who asks first, and to everybody later
+ *   slow/*      never answers                              limited/*   too many requests
+ *   late/*      never answers the first request, but answers later ones
  */
 import { createHash } from "node:crypto";
 import { once } from "node:events";
@@ -31,9 +31,9 @@ export interface ImageRegistry {
   readonly host: string;
   /** Paths asked for, in order. */
   readonly asked: string[];
-  /** Answers in place of the registry; true: it has. */
+  /** Intercepts a request; returns true if it responded. */
   intercept: ((request: IncomingMessage, response: ServerResponse) => boolean) | undefined;
-  /** `name`: like "public/shell:1". Its digest. */
+  /** `name`: like "public/shell:1". Returns the digest. */
   push(name: string, image: TestImage): string;
   /** By digest, like "sha256:…". */
   readonly blobs: Map<string, Buffer>;
@@ -138,7 +138,7 @@ function answer(
   }
   const [, repository = "", kind, reference = ""] =
     /^\/v2\/(.+)\/(manifests|blobs)\/([^/]+)$/.exec(url.pathname) ?? [];
-  // Docker asks there who is wanted, before it asks for anything else.
+  // Docker requests this first, to learn which authentication is required.
   const isPing = url.pathname === "/v2/";
   if ((isPing || repository.startsWith("private/")) && authorization !== `Bearer ${TOKEN}`) {
     const scope = isPing ? "" : `,scope="repository:${repository}:pull"`;

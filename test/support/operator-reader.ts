@@ -1,7 +1,6 @@
 /**
- * What an operator knows who reads nothing but the stream of events: the state it began with, and
- * what it was told since. Held against the master's tables it must agree with them after every
- * turn.
+ * An operator's view built only from the event stream: the initial state plus later events. It must
+ * agree with the master's tables after every turn.
  */
 
 import { shownState } from "../../worker/core/facts/task.ts";
@@ -22,18 +21,18 @@ export class OperatorReader {
   readonly #agents = new Set<string>();
   readonly #frameworks = new Set<string>();
   readonly #tasks = new Map<string, mesos.TaskState>();
-  /** Tasks of which nothing was told since the state it began with. */
+  /** Tasks with no event since the initial state. */
   readonly #begunWith = new Set<string>();
   readonly #streamId: string;
   #hasBegun = false;
-  /** The first event that says what cannot be. */
+  /** The first inconsistent event. */
   #problem: string | undefined;
 
   constructor(streamId: string) {
     this.#streamId = streamId;
   }
 
-  /** `state`: as the turn left it that the effects are of. */
+  /** `state`: the state after the turn that produced the effects. */
   follow(effects: readonly Effect[], state: MasterState): void {
     for (const effect of effects) {
       if (effect.type === "SEND_SNAPSHOT" && effect.streamId === this.#streamId) {
@@ -64,8 +63,8 @@ export class OperatorReader {
       const unaware = shownState({ ...framework, capabilities: [] }, task.state);
       // Its framework may have become aware of partitions since, or ceased to be.
       if (known === task.state || known === unaware) continue;
-      // What is under way is known as its framework was told of it, or as it was in the beginning,
-      // which may be ahead of that; an end is known at once.
+      // A live task has the state last sent to its framework, or its initial state, which may be
+      // ahead of that. A terminal state is known at once.
       const isUnderWay = !isTerminal(task.state) && task.state !== "TASK_UNREACHABLE";
       const isOld = known === task.statusState || this.#begunWith.has(key);
       if (isUnderWay && isOld && known !== undefined && !isTerminal(known)) continue;

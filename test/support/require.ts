@@ -30,7 +30,7 @@ export interface Requirement {
   title(text: string): string;
 }
 
-/** Each says in one sentence what is missing, or nothing. */
+/** Each returns a sentence about what is missing, or nothing. */
 const probes: { readonly [K in RequirementName]: () => string | undefined } = {
   root: () => (process.geteuid?.() === 0 ? undefined : "needs root"),
   cgroups: () => {

@@ -26,7 +26,7 @@ export function unmountSmallDisks(): void {
   for (const path of mounted.splice(0)) execFileSync("umount", ["--lazy", path]);
 }
 
-/** To the last byte. */
+/** Uses up every byte. */
 export function fill(path: string): void {
   const file = openSync(join(path, FILLER), "a");
   try {
@@ -39,7 +39,7 @@ export function fill(path: string): void {
   }
 }
 
-/** To the last inode. */
+/** Uses up every inode. */
 export function fillWithFiles(path: string): void {
   const folder = join(path, FILLER);
   if (!works(() => mkdirSync(folder, { recursive: true }))) return;
@@ -51,7 +51,7 @@ export function fillWithFiles(path: string): void {
   }
 }
 
-/** Takes away what either of the two has made. */
+/** Removes the files that either fill function created. */
 export function empty(path: string): void {
   rmSync(join(path, FILLER), { recursive: true, force: true });
 }

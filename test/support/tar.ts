@@ -1,4 +1,4 @@
-/** Archives byte by byte, hostile ones too: no program would write those. */
+/** Builds archives byte by byte, including hostile ones that no tool would write. */
 
 export interface TarMember {
   readonly name: string;
@@ -9,7 +9,7 @@ export interface TarMember {
   readonly mode?: number;
   readonly userId?: number;
   readonly groupId?: number;
-  /** Of an extended header before it. */
+  /** Written to an extended header before the member. */
   readonly pax?: Readonly<Record<string, string>>;
 }
 

@@ -26,7 +26,7 @@ async function linesOf(...args: string[]): Promise<{ code: number; lines: string
   }
 }
 
-test("every check has a line; what the agent cannot run without makes the exit code 1", async () => {
+test("prints a line per check, and exits with 1 if a requirement is missing", async () => {
   const { code, lines } = await linesOf("--master", "http://127.0.0.1:2");
   expect(lines).toHaveLength(checks.length);
   expect(code).toBe(1);
@@ -47,7 +47,7 @@ test("mistakes in the options are findings", async () => {
   });
 });
 
-test("a folder that cannot be made is told before the agent tries", async () => {
+test("reports a folder that cannot be created before the agent tries to", async () => {
   expect(await workDirectoryCheck.run(contextOf("--work-dir", "/proc/none/agent"))).toMatchObject({
     state: "FAILED",
     detail: expect.stringMatching(/^\/proc\/none\/agent: nothing can be made in \/proc \(/),
@@ -55,14 +55,14 @@ test("a folder that cannot be made is told before the agent tries", async () => 
   });
 });
 
-test("a name that nobody knows has an advice of its own", async () => {
+test("gives specific advice for an unknown name", async () => {
   expect(await linkCheck.run(contextOf("--master", "https://nobody.invalid"))).toMatchObject({
     state: "FAILED",
     advice: "check the name; behind a proxy set HTTPS_PROXY",
   });
 });
 
-test("a filter that every task is to have and cannot keeps the agent from running", async () => {
+test("a default filter that cannot be applied keeps the agent from running", async () => {
   const without = await seccompCheck.run(contextOf());
   const named = ["--seccomp-config-dir", "/nowhere", "--seccomp-profile-name", "default.json"];
   const asked = await seccompCheck.run(contextOf(...named));

@@ -1,4 +1,4 @@
-/** Which containerizer serves whom, on containerizers that only remember what they were asked. */
+/** Routing of containers to containerizers, tested on fakes that only record their calls. */
 import assert from "node:assert/strict";
 import { test } from "vitest";
 import {
@@ -66,7 +66,7 @@ const record = (containerId: ContainerId): ContainerRecord => ({ containerId });
 const place = { directory: "/tmp" };
 const nobody = (): boolean => false;
 
-test("a container of type DOCKER is docker's, every other one mesos', for all of its life", async () => {
+test("DOCKER containers go to docker and all others to mesos, for their whole life", async () => {
   const calls: string[] = [];
   const mesos = remembering("mesos", calls);
   const docker = remembering("docker", calls);
@@ -94,7 +94,7 @@ test("a container of type DOCKER is docker's, every other one mesos', for all of
     const name = spec === plain ? "mesos" : "docker";
     const alive = ["launch", "update", "usage", "wait", "kill", "terminate", "hasEnded", "resize"];
     const whats = [...alive, "destroy", "remove"];
-    // What is inside goes where its container went, which is there no more for the last one.
+    // A nested container follows its parent; the last one's parent no longer exists.
     const expected = spec === inside ? "mesos" : name;
     assert.deepEqual(
       calls.slice(calledBefore),
@@ -107,7 +107,7 @@ test("a container of type DOCKER is docker's, every other one mesos', for all of
   assert.match(calls.at(-1) ?? "", /^docker launch/);
 });
 
-test("each recovers its own, and the answers are in the order of the question", async () => {
+test("each recovers its own containers, and results keep the request's order", async () => {
   const calls: string[] = [];
   const ids = [newContainerId(), newContainerId(), newContainerId()] as const;
   const both = new ComposingContainerizer({
@@ -127,7 +127,7 @@ test("each recovers its own, and the answers are in the order of the question", 
   assert.equal(calls.at(-1), `docker destroy ${second}`);
 });
 
-test("what is not enabled is refused by name, and what ran in it is not called lost", async () => {
+test("a disabled containerizer is refused by name, and its containers are not marked lost", async () => {
   const calls: string[] = [];
   const mesosOnly = {
     mesos: remembering("mesos", calls),
@@ -154,7 +154,7 @@ test("what is not enabled is refused by name, and what ran in it is not called l
   assert.match(describeLaunchError(plain.error), /no other than Docker containers.*of type DOCKER/);
 });
 
-test("where isolation cannot be had nothing runs without it unasked: the refusal says how to ask", async () => {
+test("running without isolation needs an opt-in, which the refusal explains", async () => {
   const choice = { containerizers: ["mesos"], containerizer: "cgroups" } as const;
   const options = { runtimeDirectory: "/nonexistent", cgroupRoot: "../up" };
   const composed = await composeContainerizers(choice, options);
@@ -165,7 +165,7 @@ test("where isolation cannot be had nothing runs without it unasked: the refusal
   );
 });
 
-test("where processors are capped, a container is held to what it asks for unless it says otherwise", async () => {
+test("with CPU capping, a container's limit defaults to its request", async () => {
   const told: ResourceLimits[] = [];
   const mesos: Containerizer = {
     ...remembering("mesos", []),

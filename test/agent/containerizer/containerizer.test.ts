@@ -13,7 +13,7 @@ const needs: { readonly [K in ContainerizerKind]: Requirement } = {
 
 let daemon: DockerDaemon | undefined;
 afterAll(() => daemon?.remove(), 60_000);
-/** What has to run before the first check of an entry. */
+/** Setup that must run before an entry's first check. */
 const set: { readonly [K in ContainerizerKind]: () => Promise<void> } = {
   process: async () => {},
   cgroups: async () => {},

@@ -1,6 +1,4 @@
-/**
- * What is written to and read from the kernel's files, on plain files with the kernel's own text.
- */
+/** Reads and writes of cgroup files, tested on plain files with the kernel's own text. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -146,7 +144,7 @@ describe("memory", () => {
   });
 });
 
-describe("processes that were killed for want of memory", () => {
+describe("OOM kills", () => {
   const counts = (kills: number) => `oom_kill_disable 0\nunder_oom 0\noom_kill ${kills}\n`;
   const told = (version: 1 | 2) => {
     const memory = outOfMemory(version, { cgroup, limited: cgroup });
@@ -154,7 +152,7 @@ describe("processes that were killed for want of memory", () => {
     return memory.value;
   };
 
-  test("v1 counts them where they were, and the peak says whether the limit was reached", () => {
+  test("v1 counts them in their own cgroup, and the peak shows whether the limit was reached", () => {
     give({
       "memory.oom_control": counts(2),
       "memory.limit_in_bytes": "33554432\n",
@@ -164,7 +162,7 @@ describe("processes that were killed for want of memory", () => {
     give({ "below/memory.oom_control": counts(3) });
     const known = { killedProcesses: 5, limitBytes: 33_554_432 };
     assert.deepEqual(told(1), { ...known, wasAtLimit: true, peakBytes: 33_550_336 });
-    // The machine had no more.
+    // The host ran out of memory.
     give({ "memory.max_usage_in_bytes": "9550336\n" });
     assert.deepEqual(told(1), { ...known, wasAtLimit: false, peakBytes: 9_550_336 });
     give({ "memory.memsw.max_usage_in_bytes": "33554432\n" });
@@ -173,7 +171,7 @@ describe("processes that were killed for want of memory", () => {
     assert.equal(told(1).wasAtLimit, false, "without a limit");
   });
 
-  test("v2 counts upwards, and apart from that how often its own limit was the reason", () => {
+  test("v2 counts them hierarchically, and separately those caused by its own limit", () => {
     const events = (oom: number) => `low 0\nhigh 0\nmax 41\noom ${oom}\noom_kill 3\n`;
     give({ "memory.events": events(1), "memory.max": "33554432\n" });
     const known = { killedProcesses: 3, limitBytes: 33_554_432, peakBytes: undefined };
@@ -324,7 +322,7 @@ describe("devices", () => {
     assert.ok(allowDevices(cgroup, [[195, 0]]).ok);
     const [denied, allowed] = written("devices.deny", "devices.allow");
     assert.equal(denied, "a");
-    // A plain file takes the rules, each a write of its own, one behind the other.
+    // Each rule is a separate write, so the plain file holds them in sequence.
     assert.match(allowed ?? "", /^c \*:\* mb \*:\* mc 1:3 rwm.*c 195:0 rwm$/);
     assert.equal(allowDevices(join(cgroup, "gone"), []).ok, false);
   });
@@ -333,7 +331,7 @@ describe("devices", () => {
 describe("disk traffic", () => {
   const read = (value: bigint) => ({ op: "READ", value }) as const;
 
-  test("v1 has a line for each device and operation, and a sum that is no device's", () => {
+  test("v1 has a line per device and operation, and a total that is not a device", () => {
     const amounts = parseBlkio("254:0 Read 4096\n254:0 Write 0\n254:0 Total 4096\nTotal 4096\n");
     const operations = [read(4096n), { op: "WRITE", value: 0n }, { op: "TOTAL", value: 4096n }];
     assert.deepEqual([...amounts], [["254:0", operations]]);
@@ -364,7 +362,7 @@ describe("disk traffic", () => {
   });
 });
 
-test("whoever may use more memory than it asked for is ended before others", () => {
+test("a container that may exceed its memory request is killed before others", () => {
   const score = (memoryRequestBytes?: number) =>
     outOfMemoryScore(
       { cpusRequest: 1, ...(memoryRequestBytes !== undefined && { memoryRequestBytes }) },

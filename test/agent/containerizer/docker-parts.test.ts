@@ -57,7 +57,7 @@ test("an image's name is read as Docker reads it", () => {
   for (const text of bad) assert.equal(imageName(text).ok, false, text);
 });
 
-test("versions out of which containers escape are known, distributions' fixes too", () => {
+test("recognizes versions with container escapes, and distributions' fixes", () => {
   const known = (engine: string, runc?: string) => knownEscape({ engine, runc });
   assert.match(
     known("18.09.1") ?? "",
@@ -108,7 +108,7 @@ describe("frames", () => {
     return all;
   };
 
-  test("they are found wherever the stream is cut", async () => {
+  test("are parsed wherever the stream is split", async () => {
     const bytes = Buffer.concat([frame(1, "one"), frame(2, ""), frame(2, "two")]);
     const expected = ["stdout one", "stderr ", "stderr two"];
     for (let cut = 1; cut < bytes.length; cut++) {
@@ -120,7 +120,7 @@ describe("frames", () => {
     }
   });
 
-  test("what the Engine says itself is one of them", async () => {
+  test("include the Engine's own messages", async () => {
     const frames = await read([
       frame(0, "in"),
       frame(3, "Error grabbing logs: EOF"),
@@ -133,7 +133,7 @@ describe("frames", () => {
     );
   });
 
-  test("those before bytes that are none are not lost", async () => {
+  test("are kept when invalid bytes follow", async () => {
     const bytes = Buffer.concat([frame(1, "one"), Buffer.from("HTTP/1.1 200 OK")]);
     const seen: string[] = [];
     const source = (async function* () {
@@ -146,7 +146,7 @@ describe("frames", () => {
     assert.deepEqual(seen, ["one"]);
   });
 
-  test("bytes that are none, and an end within one, are told", async () => {
+  test("invalid bytes and a truncated frame are reported", async () => {
     await assert.rejects(read([Buffer.from("HTTP/1.1 200 OK")]), /no frames/);
     await assert.rejects(read([frame(1, "one").subarray(0, 9)]), /ended within a frame/);
   });
@@ -185,7 +185,7 @@ describe("registry credentials", () => {
     assert.equal(await authOf("other.example.com", config), undefined);
   });
 
-  test("a file that is named has to be there and be JSON; nothing of it is told", async () => {
+  test("a named file must exist and be JSON; its content is never reported", async () => {
     const path = join(folder, "config.json");
     assert.match(
       String(await authOf("docker.io", path)),
@@ -197,7 +197,7 @@ describe("registry credentials", () => {
     assert.ok(!told.includes("secret"));
   });
 
-  test("nobody named a file: Docker's own is read if it is there", async () => {
+  test("the default is Docker's own file, if it exists", async () => {
     vi.stubEnv("DOCKER_CONFIG", folder);
     assert.equal(await authOf("docker.io", undefined), undefined);
     writeFileSync(
@@ -207,7 +207,7 @@ describe("registry credentials", () => {
     assert.deepEqual(await authOf("docker.io", undefined), { ...mine, serveraddress: "docker.io" });
   });
 
-  test("a helper is asked for its registry, and its refusal is told", async () => {
+  test("a helper is asked for its registry, and its refusal is reported", async () => {
     const helper = (name: string, script: string): void => {
       const path = join(folder, `docker-credential-${name}`);
       writeFileSync(path, `#!/bin/sh\n${script}\n`);
@@ -231,7 +231,7 @@ describe("registry credentials", () => {
     assert.deepEqual(await authOf("r.example.com", one), told);
   });
 
-  test("what a task brings along is no link, and runs no program", async () => {
+  test("a task's credentials may not be a link or run a program", async () => {
     writeFileSync(join(folder, "outside"), JSON.stringify({ auths: { "docker.io": { auth } } }));
     symlinkSync(join(folder, "outside"), join(folder, ".dockercfg"));
     assert.match(String(await authOf("docker.io", "{}")), /\.dockercfg cannot be used: ELOOP$/);
@@ -263,7 +263,7 @@ describe("the check", () => {
     return checked.ok ? undefined : checked.error.why;
   };
 
-  test("a daemon that is not there says where it should be", async () => {
+  test("a missing daemon is reported with its expected location", async () => {
     const socketPath = join(folder, "absent");
     assert.match(
       (await why(socketPath)) ?? "",
@@ -283,7 +283,7 @@ describe("the check", () => {
     assert.equal(await why(socketPath, { allowVulnerable: true }), undefined);
   });
 
-  test("a version without a fix of its distribution's is used, and logged", async () => {
+  test("a version without a distribution fix is used, and logged", async () => {
     const Details = { GitCommit: "1.1.5+ds1-1+deb12u1" };
     const socketPath = await answering({ ...version, Components: [{ Name: "runc", Details }] });
     const lines: string[] = [];
@@ -294,7 +294,7 @@ describe("the check", () => {
     assert.match(lines.join(), /^runc 1\.1\.5\+ds1-1\+deb12u1 lets containers escape .* no fix/);
   });
 
-  test("what it does otherwise than it was asked is logged, once", async () => {
+  test("deviations from a request are logged once", async () => {
     const Warnings = ["Your kernel does not support swap limit. Limitation discarded."];
     const socketPath = await answering({ ...version, Id: "d", Warnings });
     const lines: string[] = [];
@@ -319,12 +319,12 @@ describe("the check", () => {
     }
   });
 
-  test("a daemon that is too new or too old says which versions meet", async () => {
+  test("a daemon that is too new or too old is reported with both sides' versions", async () => {
     const socketPath = await answering({ ...version, ApiVersion: "1.99", MinAPIVersion: "1.90" });
     assert.match((await why(socketPath)) ?? "", /speaks API 1\.90 to 1\.99, this agent 1\.24 to/);
   });
 
-  test("what is no daemon is told by its answer", async () => {
+  test("a server that is not a daemon is recognized by its response", async () => {
     const socketPath = await answering({ message: "go away" }, 403);
     assert.match((await why(socketPath)) ?? "", /failed to tell its version: go away/);
   });

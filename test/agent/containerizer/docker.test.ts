@@ -1,4 +1,4 @@
-/** What concerns Docker's daemon, its images and its networks: all of it on a daemon of our own. */
+/** Docker's daemon, images and networks, all tested on a private daemon. */
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
@@ -80,7 +80,7 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
   };
 
   test(
-    "an image that is not here is pulled once, and its own command runs",
+    "a missing image is pulled once, and its own command runs",
     inDocker(async (lab) => {
       const image = `${registry.host}/public/app:1`;
       const own = { shell: false as const, value: "", arguments: [] };
@@ -108,7 +108,7 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
   );
 
   test(
-    "an image that is here for another platform is pulled for the one that is asked for",
+    "an image stored for another platform is pulled for the requested one",
     inDocker(async (lab) => {
       const image = `${registry.host}/public/both:1`;
       const layers = [daemon.files];
@@ -122,7 +122,7 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
   );
 
   test(
-    "an image that cannot be had refuses the launch, and says what to do",
+    "an unavailable image fails the launch, with advice",
     inDocker(async (lab) => {
       const why = async (image: string): Promise<string> =>
         refusal(lab, specOf(lab, "true", dockerOf({ image })));
@@ -159,7 +159,7 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
       mkdirSync(join(spec.sandboxDirectory, ".docker"));
       const file = join(spec.sandboxDirectory, ".docker/config.json");
       writeFileSync(file, login(USER, PASSWORD));
-      // The sandbox's own go first.
+      // Credentials in the sandbox take precedence.
       await begin(wrong, spec);
       assert.deepEqual(await within(20_000, wrong.wait(spec.containerId)), exits(4));
       await wrong.remove(spec.containerId);
@@ -197,7 +197,7 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
   );
 
   test(
-    "what takes isolation away needs the operator's leave",
+    "options that weaken isolation need the operator's permission",
     inDocker(async (lab) => {
       const privileged = { privileged: true, privileges: ["`privileged`"] };
       const command = "mount -t tmpfs none /tmp";
@@ -250,7 +250,7 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
   );
 
   test(
-    "a port is the container's on a bridge, and its own address is told",
+    "a port maps to a bridged container, and the container's address is reported",
     inDocker(async (lab) => {
       const port = await freePort();
       const bridge = {
@@ -275,7 +275,7 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
   );
 
   test(
-    "parameters become what the flags of docker run are",
+    "parameters act like the flags of docker run",
     inDocker(async (lab) => {
       const config = { User: "nobody", WorkingDir: "/tmp", Env: ["MORE=1"] };
       const hostConfig = { Init: true, Ulimits: [{ Name: "nofile", Soft: 77, Hard: 77 }] };
@@ -286,7 +286,7 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
   );
 
   test(
-    "a GPU is one container's, by its name, and free again when that one is not",
+    "a GPU is assigned by name to one container, and freed when that container is gone",
     inDocker(async (lab) => {
       const gpus = [
         { minor: 0, uuid: "GPU-a", files: [] },
@@ -299,7 +299,7 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
       assert.match(await refusal({ containerizer: agent }, more), /3 GPUs.*2 of 2 are free/);
       const one = specOf(lab, "true", dockerOf({ gpus: 1 }));
       const why = await refusal({ containerizer: agent }, one);
-      // This machine has no driver to give it one by: it was asked for all the same.
+      // This machine has no GPU driver, but the GPU was still requested.
       assert.match(why, /could not select device driver "nvidia".*container toolkit/);
       assert.equal(pool.take(one.containerId, 2).ok, true, "a launch that failed has none");
       assert.match(await refusal({ containerizer: agent }, one), /1 GPUs.*0 of 2 are free/);
@@ -313,7 +313,7 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
   );
 
   test(
-    "a container of somebody else is left alone, also with our name",
+    "a foreign container is left alone, even if it has our name",
     inDocker(async (lab) => {
       const spec = specOf(lab, "true");
       const body = JSON.stringify({ Image: "rimrock-test:1", Cmd: ["sleep", "60"] });
@@ -334,11 +334,11 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
   );
 
   test(
-    "an agent that died between any two calls is followed by one that knows how far it got",
+    "an agent recovers its progress after a crash between any two calls",
     inDocker(async (lab) => {
       const { runtimeDirectory } = lab.options;
       const owner = readFileSync(join(runtimeDirectory, OWNER_FILE), "utf8").trim();
-      /** What is there after the create call, with the record of that moment. */
+      /** The state after the create call, with the record as of that moment. */
       const left = async (state: "CREATING" | "STARTING") => {
         const spec = specOf(lab, "sleep 60");
         const docker = spec.docker ?? dockerSpec();
@@ -367,7 +367,7 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
       });
       const known = [created, unstarted, late, started].map(({ containerId }) => ({ containerId }));
       const recovering = next.recover(known);
-      // The dead agent's call was still on its way.
+      // The dead agent's call was still in flight.
       await sleep(100);
       await daemon.call("POST", `/containers/${late.dockerId}/start`);
       const { containers, orphans } = await recovering;
@@ -385,7 +385,7 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
   );
 
   test(
-    "all of many containers are found again, and each of them runs on",
+    "many containers are all recovered and keep running",
     inDocker(async (lab) => {
       const count = 8;
       const specs = await Promise.all(Array.from({ length: count }, () => start(lab, "sleep 60")));
@@ -407,18 +407,18 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
   );
 
   test(
-    "a container that somebody removes is lost, and says so",
+    "a container removed externally is reported as lost",
     inDocker(async (lab) => {
       const spec = await start(lab, "sleep 60");
       await daemon.call("DELETE", `/containers/mesos-${spec.containerId}?force=1`);
       const termination = await within(10_000, lab.containerizer.wait(spec.containerId));
-      // Docker tells of the end before it forgets the container: either is true.
+      // Docker reports the exit before it forgets the container, so either result is valid.
       assert.ok(["LOST", "EXITED"].includes(termination.kind), termination.kind);
     }),
   );
 
   test(
-    "a daemon that is away refuses launches, and loses nothing of what ran",
+    "while the daemon is down launches are refused, and no container is lost",
     inDocker(async (lab) => {
       const count =
         "trap 'echo end; exit 6' TERM; i=0; while :; do echo line $i; i=$((i+1)); sleep 0.01; done";
@@ -478,7 +478,7 @@ async function freePort(): Promise<number> {
   return typeof address === "object" && address !== null ? address.port : 0;
 }
 
-/** The program inside listens a moment after it has said that it is up. */
+/** The program starts listening shortly after it reports that it is up. */
 async function retried(ask: () => Promise<Response>): Promise<string> {
   for (let tries = 0; ; tries++) {
     try {

@@ -3,10 +3,10 @@ import { GroupMemory } from "../../../agent/containerizer/cgroups/cgroup-isolati
 import { containerId, describeLaunchError } from "../../../agent/containerizer/containerizer.ts";
 import { assert } from "../../../worker/std/assert.ts";
 
-test("a folder that cannot be made is a launch that fails, and not the agent", () => {
+test("a folder that cannot be created fails the launch, not the agent", () => {
   const id = containerId("c");
   assert(id.ok, "it is one");
-  // Longer than a file's name may be: as good as a file system without inodes.
+  // An overlong file name stands in for a file system without free inodes.
   const added = new GroupMemory().add("x".repeat(300) as typeof id.value, id.value);
   if (added.ok) expect.fail("there is no such name");
   expect(describeLaunchError(added.error)).toMatch(/^Failed to create \/dev\/shm.*: ENAMETOOLONG$/);

@@ -9,7 +9,7 @@ import { suites } from "./suite.ts";
 
 const LANES = 3;
 
-// A check that waits for a container alone would end the process: containers do not keep it open.
+// Containers do not keep the process alive, so it would exit while a check waits only for one.
 setInterval(() => {}, 1_000);
 const hierarchy = detectHierarchy();
 console.log(`HIERARCHY ${hierarchy.ok ? `v${hierarchy.value.version}` : hierarchy.error.why}`);
@@ -27,7 +27,7 @@ async function run([rule, check]: (typeof rules)[number]): Promise<void> {
 
 // Its setpriv(1) is newer than that of the machine.
 const rules = Object.entries({ ...suites.cgroups, ...seccompChecks });
-// An emulated machine is slow and most checks wait. Those that watch the cgroups are by themselves.
+// An emulated machine is slow and most checks wait. Checks that watch the cgroups run alone.
 const waiting = rules.filter(([rule]) => !(rule in cgroupChecks));
 await Promise.all(
   Array.from({ length: LANES }, async () => {

@@ -1,4 +1,4 @@
-/** What a sandbox is to its image's user, and what is not given away with it. */
+/** Handing a sandbox over to its image's user, and what must keep its owner. */
 import {
   chownSync,
   linkSync,
@@ -28,7 +28,7 @@ afterEach(() => rmSync(directory, { recursive: true, force: true }));
 const ownerOf = (path: string): number => lstatSync(join(directory, path)).uid;
 
 describe.skipIf(root.missing)(root.title("a sandbox that gets another owner"), () => {
-  test("goes with all that is in it, names of one file included", async () => {
+  test("is handed over with all its content, hard links included", async () => {
     const file = join(sandboxDirectory, "deep/er/file");
     writeFileSync(file, "");
     linkSync(file, join(sandboxDirectory, "same"));
@@ -37,14 +37,14 @@ describe.skipIf(root.missing)(root.title("a sandbox that gets another owner"), (
     expect(paths.map(ownerOf)).toEqual([1234, 1234, 1234, 1234]);
   });
 
-  test("goes with files whose names are not UTF-8", async () => {
+  test("is handed over with files whose names are not UTF-8", async () => {
     const path = Buffer.concat([Buffer.from(`${sandboxDirectory}/caf`), Buffer.from([0xe9])]);
     writeFileSync(path, "");
     await handOver({ sandboxDirectory }, account);
     expect(lstatSync(path).uid).toBe(1234);
   });
 
-  test("takes nothing along that its links lead to, or that has a name elsewhere", async () => {
+  test("excludes symlink targets and files with a hard link elsewhere", async () => {
     mkdirSync(join(directory, "outside"));
     for (const name of ["outside/file", "linked"]) writeFileSync(join(directory, name), "");
     symlinkSync(join(directory, "outside"), join(sandboxDirectory, "away"));
@@ -53,7 +53,7 @@ describe.skipIf(root.missing)(root.title("a sandbox that gets another owner"), (
     expect(["outside", "outside/file", "linked"].map(ownerOf)).toEqual([0, 0, 0]);
   });
 
-  test("leaves the data of a volume to whom they belong, and to root's task its owner", async () => {
+  test("keeps the owner of a volume's data, and its own owner for a root task", async () => {
     const path = join(directory, "volume");
     mkdirSync(path);
     writeFileSync(join(path, "data"), "");

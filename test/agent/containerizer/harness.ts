@@ -24,7 +24,7 @@ import { type ContainerizerKind, containerizers } from "../../../agent/container
 /** Made by test/support/docker-daemon.ts, which the virtual machine's bundle does without. */
 const TEST_IMAGE = "rimrock-test:1";
 export const MEGABYTE = 1_048_576;
-/** How many times slower than a real machine this one may be: an emulated one sets it. */
+/** The slowdown allowed relative to a real machine; an emulated machine sets it. */
 export const SLOWNESS = Number(process.env.RIMROCK_TEST_SLOWNESS ?? "1");
 const PATH = "/usr/local/bin:/usr/bin:/bin";
 
@@ -35,10 +35,7 @@ export interface Lab {
   readonly containerizer: Containerizer;
 }
 
-/**
- * A fresh containerizer that has recovered from nothing. Destroys what it ran, whatever the check
- * did.
- */
+/** A fresh containerizer, recovered from an empty state. Always destroys the containers it ran. */
 export async function inLab(
   kind: ContainerizerKind,
   check: (lab: Lab) => Promise<void>,
@@ -52,13 +49,13 @@ export async function inLab(
   } finally {
     lab.containerizer.close?.();
     await containerizers[kind].create(options).recover([]);
-    // Another attempt: what ends only now may write something while it goes.
+    // Retry: a process that is still exiting may write more files.
     rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
     rmSync(machineDirectoryOf(directory), { recursive: true, force: true });
   }
 }
 
-/** What a check puts on the machine outside of the lab's folder, which is the agent's own. */
+/** For files that a check puts on the host outside the lab's folder, which belongs to the agent. */
 export function machineDirectoryOf(directory: string): string {
   return `${directory}.machine`;
 }
@@ -74,7 +71,7 @@ export function optionsIn(directory: string): ContainerizerOptions {
   };
 }
 
-/** What the runtime directory holds of containers; who the agent is to Docker is none of them. */
+/** The container records in the runtime directory, excluding the agent's Docker identity. */
 export function recordsOf(lab: Lab): readonly string[] {
   const names = readdirSync(lab.options.runtimeDirectory);
   return names.filter((name) => name !== OWNER_FILE && !name.startsWith("."));
@@ -106,7 +103,7 @@ export function specOf(
   };
 }
 
-/** On the machine's own network: to make one takes longer than all the rest. */
+/** Use the host network: creating one takes longer than everything else. */
 export function dockerSpec(over: Partial<DockerSpec> = {}): DockerSpec {
   return {
     ...{ image: TEST_IMAGE, forcePull: false, network: { mode: "host" }, portMappings: [] },

@@ -1,6 +1,4 @@
-/**
- * Plays the agent that dies: launches what RIMROCK_LAUNCH says, says so, and waits to be killed.
- */
+/** Simulates an agent that dies: launches RIMROCK_LAUNCH, reports that, and waits to be killed. */
 import type {
   ContainerizerOptions,
   ContainerSpec,

@@ -1,4 +1,4 @@
-/** A container's output from Docker's log into the sandbox, on a log that does what logs may do. */
+/** Copying container output from Docker's log to the sandbox, tested on a misbehaving log. */
 import assert from "node:assert/strict";
 import {
   appendFileSync,
@@ -26,9 +26,9 @@ interface Entry {
 
 let folder = "";
 let server: Server;
-/** What the log has, in its order. */
+/** The log's entries, in order. */
 let log: Entry[] = [];
-/** The `since` of each question. */
+/** The `since` of each request. */
 let asked: (string | null)[] = [];
 let following: ServerResponse[] = [];
 
@@ -49,7 +49,7 @@ beforeEach(async () => {
     asked.push(since);
     response.writeHead(200);
     response.flushHeaders();
-    // As Docker does: whatever is older is left out, wherever it stands.
+    // Like Docker, omit older entries regardless of their position.
     const from = since === null ? 0 : Number(since);
     for (const entry of log)
       if (Date.parse(entry.time) / 1_000 >= from) response.write(frame(entry));
@@ -107,7 +107,7 @@ function keep(kept: LogPosition): void {
   assert.ok(new DockerRecords(join(folder, "runtime")).writePosition(containerId, kept).ok);
 }
 
-/** The pump of an agent that is killed: it never gets to write where it is. */
+/** The pump of a killed agent: it never saves its position. */
 async function killed(old: LogPump, kept: LogPosition | undefined): Promise<void> {
   old.close();
   for (const response of following.splice(0)) response.destroy();
@@ -115,7 +115,7 @@ async function killed(old: LogPump, kept: LogPosition | undefined): Promise<void
   if (kept !== undefined) keep(kept);
 }
 
-test("both streams arrive in their files, also what comes after a lost connection", async () => {
+test("both streams reach their files, even after a lost connection", async () => {
   write({ time: at(1), text: "a\n" });
   const one = pump();
   write({ time: at(2), text: "b", stream: "stderr" }, { time: at(3), text: "c\n" });
@@ -129,7 +129,7 @@ test("both streams arrive in their files, also what comes after a lost connectio
   assert.equal(written("stderr"), "b");
 });
 
-test("trouble that the Engine has with its log is told, once, and the output goes on", async () => {
+test("a log error from the Engine is reported once, and the output continues", async () => {
   const trouble = Buffer.from("\u0003\0\0\0\0\0\0\u0018Error grabbing logs: EOF");
   told.length = 0;
   write({ time: at(1), text: "a\n" });
@@ -153,7 +153,7 @@ test("trouble that the Engine has with its log is told, once, and the output goe
   ]);
 });
 
-test("what an agent wrote before it was killed is not written again, half an entry neither", async () => {
+test("output written before an agent crash is not repeated, even half an entry", async () => {
   write({ time: at(1), text: "one\n" });
   const first = pump();
   await until("the first is written", () => written("stdout") === "one\n");
@@ -185,7 +185,7 @@ test("output that was there before the container began is not taken for its own"
   assert.equal(written("stdout"), "of an earlier run\none\ntwo\n");
 });
 
-test("entries of one time, and those out of order, are found again by their place", async () => {
+test("simultaneous and out-of-order entries are found again by position", async () => {
   write(
     { time: at(5, 7), text: "a\n" },
     { time: at(5, 9), text: "E\n", stream: "stderr" },
@@ -209,7 +209,7 @@ test("entries of one time, and those out of order, are found again by their plac
   assert.equal(written("stderr"), "E\n");
 });
 
-test("a log that has lost the place goes on after it", async () => {
+test("a log that no longer has the saved position resumes after it", async () => {
   keep({ time: at(10), stream: "stdout", nth: 1, sizes: { stdout: 0, stderr: 0 } });
   log.push({ time: at(9), text: "old\n" }, { time: at(11), text: "new\n" });
   const only = pump();
@@ -239,7 +239,7 @@ test("a clock that was set back loses nothing", async () => {
   assert.equal(written("stdout"), "before\nafter\n");
 });
 
-test("logs that are cut while it runs go on at their new end", async () => {
+test("logs truncated at run time continue at their new end", async () => {
   write({ time: at(1), text: "long ago\n" });
   const first = pump();
   await until("it is written", () => written("stdout") === "long ago\n");
@@ -272,7 +272,7 @@ test("a stream that outlives its container is given up, and the rest read withou
   write({ time: at(1), text: "a\n" });
   const only = pump();
   await until("it is written", () => written("stdout") === "a\n");
-  // Docker wrote it and never said so.
+  // Docker wrote the entry but never streamed it.
   log.push({ time: at(2), text: "b\n" });
   await within(5_000, only.finish());
   assert.equal(written("stdout"), "a\nb\n");

@@ -15,7 +15,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 
-// Of the checkout: a program that this file is bundled into may be anywhere.
+// Relative to the checkout: a bundle that includes this file may be anywhere.
 const CACHE = join(process.cwd(), "node_modules/.cache/rimrock-trixie");
 const PACKAGES = ["util-linux", "libcap-ng0", "libc6"];
 const LIBRARIES = ["libc.so.6", "libcap-ng.so.0"];
@@ -26,7 +26,7 @@ Components: main
 Signed-By: /usr/share/keyrings/debian-archive-keyring.gpg
 `;
 
-/** Puts it into a folder, as `setpriv` and what that loads; `seenAt`: where it will be found. */
+/** Copies `setpriv` and its libraries into a folder. `seenAt`: its path at run time. */
 export function placeNewerSetpriv(folder: string, seenAt = folder): void {
   const packages = join(CACHE, "packages");
   if (!existsSync(packages)) download(packages);
@@ -45,7 +45,7 @@ export function placeNewerSetpriv(folder: string, seenAt = folder): void {
   chmodSync(join(folder, "setpriv"), 0o755);
 }
 
-/** Whole or not at all: tests that run at the same time do the same. */
+/** Must be atomic: concurrent tests do the same. */
 function download(packages: string): void {
   const work = join(CACHE, `work.${process.pid}`);
   for (const name of ["lists/partial", "archives/partial", "root"]) {
@@ -67,7 +67,7 @@ function download(packages: string): void {
   rmSync(work, { recursive: true, force: true });
 }
 
-/** Where this machine has its packages of Debian from. */
+/** The Debian mirror that this machine uses. */
 function debianMirror(): string {
   const which = ["indextargets", "--format", "$(REPO_URI)", "Created-By: Packages"];
   const said = execFileSync("apt-get", [...which, "Origin: Debian"], { encoding: "utf8" });

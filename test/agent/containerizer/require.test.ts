@@ -4,14 +4,14 @@ import { isDemanded, requirement } from "../../support/require.ts";
 
 afterEach(() => vi.unstubAllEnvs());
 
-test("a need is demanded by its name, or by all", () => {
+test("a requirement is demanded by its name, or by all", () => {
   assert.equal(isDemanded("docker", "all"), true);
   assert.equal(isDemanded("docker", "qemu, docker"), true);
   assert.equal(isDemanded("docker", "qemu"), false);
   assert.equal(isDemanded("docker", ""), false);
 });
 
-test("what the machine lacks skips with the reason, and fails when it is demanded", () => {
+test("an unmet requirement skips with the reason, and fails when demanded", () => {
   vi.stubEnv("PATH", "/nowhere");
   vi.stubEnv("RIMROCK_REQUIRE", "");
   const mesosGo = requirement("mesos-go");

@@ -31,7 +31,7 @@ const common: Checks = {
   ...streamChecks,
 };
 
-/** The checks of one entry of the table: what all promise, and what only it does. */
+/** The checks for one entry of the table: the common ones and its own. */
 export const suites: { readonly [K in ContainerizerKind]: Checks } = {
   process: { ...common, ...graceChecks, ...spareChecks, ...injectionChecks },
   cgroups: {

@@ -56,7 +56,7 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-/** `program` under the name sh: bash turns POSIX by it, busybox knows what to be. */
+/** Runs `program` as sh: that name puts bash in POSIX mode and selects busybox's shell. */
 const shells = ["/bin/dash", "/bin/bash", "/bin/busybox", "/usr/bin/busybox"].filter((path) =>
   existsSync(path),
 );
@@ -74,7 +74,7 @@ for (const program of shells) {
       assert.deepEqual(await checkSupervisor(join(directory, "check"), shell), ok(undefined));
     });
 
-    test("exits and signals are told apart", async () => {
+    test("exits and signals are distinguished", async () => {
       const tools = await findHostTools(shell);
       assert.ok(tools.ok);
       const runtimeDirectory = mkdtempSync(join(directory, "runtime-"));
@@ -112,7 +112,7 @@ for (const program of shells) {
 
     test("a command can be interrupted, however old env(1) is, and gets no variable for it", async () => {
       const env = join(mkdtempSync(join(directory, "env-")), "env");
-      // Of coreutils 8.30.
+      // As in coreutils 8.30.
       const refusal = `case $1 in --default-signal*) echo "unrecognized option" >&2; exit 125; esac`;
       writeFileSync(env, `#!/bin/sh\n${refusal}\nexec /usr/bin/env "$@"\n`, { mode: 0o755 });
       const tools = await findHostTools(shell, env);
@@ -136,12 +136,12 @@ for (const program of shells) {
       assert.deepEqual(names.toSorted(), ["PATH", "PWD", "RIMROCK_CONTAINER_ID"]);
     });
 
-    test("of a text that breaks off nothing is run, wherever that is", async () => {
+    test("a truncated script runs nothing, wherever it is cut", async () => {
       const tools = await findHostTools(shell);
       assert.ok(tools.ok);
       const folder = mkdtempSync(join(directory, "torn-"));
       const mark = join(folder, "mark");
-      // Where the shells say what is wrong with it.
+      // The shells write their error messages here.
       const said = openSync(join(folder, "said"), "a");
       const streams = { stdout: said, stderr: said };
       const argv = ["/bin/sh", "-c", `: >${mark}`, "it's", "a\n}\n"];
@@ -180,7 +180,7 @@ for (const program of shells) {
       closeSync(said);
     });
 
-    test("a command that was stopped and goes on has not ended", async () => {
+    test("a command that was stopped and continued has not ended", async () => {
       const tools = await findHostTools(shell);
       assert.ok(tools.ok);
       const runtimeDirectory = mkdtempSync(join(directory, "runtime-"));
@@ -196,7 +196,7 @@ for (const program of shells) {
   });
 }
 
-test("a shell that cannot tell exits from signals fails the self-test", async () => {
+test("a shell that cannot distinguish exits from signals fails the self-test", async () => {
   const { chmodSync, writeFileSync } = await import("node:fs");
   const shell = join(directory, "poor-sh");
   // It reports every job as done, as a shell without a job table would.
@@ -213,7 +213,7 @@ test("the report of every shell is read, and only when it is whole", () => {
     ["[1] + Done(143)                  \n143 end\n", { kind: "EXITED", code: 143 }],
     ['[1]+  Exit 143                run "$@"\n143 end\n', { kind: "EXITED", code: 143 }],
     ["[1] + Done                       \n0 end\n", { kind: "EXITED", code: 0 }],
-    // bash's second wait for what has ended before the first one knows nothing.
+    // bash's second wait has no status for a job that ended before the first.
     ['[1]+  Done(127)               begin "$@"\n145 end\n', { kind: "EXITED", code: 127 }],
     ['[1]+  Exit 145                begin "$@"\n127 end\n', { kind: "EXITED", code: 145 }],
     [
@@ -253,7 +253,7 @@ test("a process' line is read even when its name has brackets and blanks", () =>
   assert.equal(parseStat("7825 (cut"), undefined);
 });
 
-test("a started record without its last line end does not trust the number in it", () => {
+test("the number in a started record without a final newline is not trusted", () => {
   const supervisor = { bootId: "b-1", pid: 7825, startTicks: 98765 };
   assert.deepEqual(parseStarted(`b-1 ${STAT}\n7826\n`), { supervisor, commandPid: 7826 });
   assert.deepEqual(parseStarted(`b-1 ${STAT}\n78`), { supervisor, commandPid: undefined });
@@ -276,7 +276,7 @@ test("accounts are found by whole name", () => {
   assert.equal(parsePasswd(passwd, "no"), undefined);
 });
 
-test("the length of a page is the kernel's word, on machines of either order", () => {
+test("the page size comes from the kernel, in either byte order", () => {
   const words = (order: "BE" | "LE", ...values: readonly bigint[]): Buffer => {
     const bytes = Buffer.alloc(values.length * 8);
     for (const [at, value] of values.entries()) {

@@ -1,4 +1,4 @@
-/** Users whom /etc/passwd does not know; `getent` is the test's, and notes its questions. */
+/** Users missing from /etc/passwd; a fake `getent` records its queries. */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeEach, expect, test, vi } from "vitest";
@@ -29,7 +29,7 @@ const asked = (): string[] =>
 
 const root = requirement("root");
 test.skipIf(root.missing)(
-  root.title("a user of a directory is found once for many launches, by its other name too"),
+  root.title("a directory user is looked up once for many launches, by its alias too"),
   async () => {
     directory("echo 'jane@corp.example:*:70001:70002:Jane:/h/jane:/bin/sh'");
     expect(accountToBecome("Jane")).toMatchObject({ error: { code: "USER_UNKNOWN" } });
@@ -40,7 +40,7 @@ test.skipIf(root.missing)(
   },
 );
 
-test("nobody is asked about users of /etc/passwd, and a number is no name", () => {
+test("users in /etc/passwd need no lookup, and a number is not a name", () => {
   directory("echo 'root:x:0:0:root:/root:/bin/sh'");
   expect(["root", "", undefined, "0"].map(findUser)).toEqual([1, 2, 3, 4].map(() => undefined));
   expect(accountToBecome("0")).toMatchObject({ ok: false });
@@ -48,7 +48,7 @@ test("nobody is asked about users of /etc/passwd, and a number is no name", () =
 });
 
 test.skipIf(root.missing)(
-  root.title("a directory that is away forgets nobody, one that has removed a user does"),
+  root.title("a user is kept while the directory is down, and forgotten once removed"),
   async () => {
     const later = (ms: number): void => {
       const nowMs = performance.now();
@@ -73,7 +73,7 @@ test("a machine without getent has the users of its files", async () => {
   expect((await accountNames("passwd", ["0", "70009"])).get("0")).toBe("root");
 });
 
-test("numbers that no file knows are asked for together, and once", async () => {
+test("ids missing from the files are looked up together, and once", async () => {
   directory("echo 'domain users:*:70002:jane'; exit 2");
   const names = await accountNames("group", ["0", "70002", "70004"]);
   expect(["0", "70002", "70004"].map((id) => names.get(id))).toEqual([

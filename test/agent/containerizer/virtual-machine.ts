@@ -1,5 +1,5 @@
 /**
- * A machine with cgroup v2 on one that may have none: Debian's cloud kernel under QEMU's software
+ * A cgroup v2 machine on a host that may lack v2: Debian's cloud kernel under QEMU's software
  * emulation, with Node, the real shell tools, and our bundles in its memory. No disk, no network.
  */
 import { execFileSync, spawn } from "node:child_process";
@@ -18,13 +18,10 @@ import { dirname, join } from "node:path";
 import { bundleTo } from "./launcher-command.ts";
 import { placeNewerSetpriv } from "./newer-setpriv.ts";
 
-/** What is downloaded for virtual machines is kept here. */
+/** Download cache for virtual machines. */
 export const guestCache = join(process.cwd(), "node_modules/.cache/rimrock-guest");
 const TIMEOUT_MS = 600_000;
-/**
- * busybox does the rest; these it lacks, or does in another way than the machines that agents run
- * on.
- */
+/** Programs that busybox lacks, or implements differently from real agent hosts. */
 const REAL_TOOLS = [
   "/bin/dash",
   "/bin/bash",
@@ -145,7 +142,7 @@ function install(root: string, from: string, to: string): void {
 }
 
 function boot(kernel: string, initrd: string): Promise<string> {
-  // Hardware acceleration is not asked for: where tests run it is often there and broken.
+  // No hardware acceleration: on test machines it is often present but broken.
   const machine =
     "-accel tcg,thread=multi -cpu max -m 1024 -smp 2 -display none -nodefaults -no-reboot";
   const argv = [...machine.split(" "), "-serial", "stdio", "-kernel", kernel, "-initrd", initrd];

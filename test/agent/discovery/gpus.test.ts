@@ -1,4 +1,4 @@
-/** GPUs are found through nvidia-smi: here through a program that answers as it does. */
+/** GPU discovery, tested with a fake nvidia-smi. */
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -59,7 +59,7 @@ test("each GPU comes with its own device file and those that all share", async (
   });
 });
 
-test("without nvidia-smi there are no GPUs; one that fails is told", async () => {
+test("without nvidia-smi there are no GPUs; a failing nvidia-smi is reported", async () => {
   expect(await ask("/no/such/nvidia-smi")).toEqual({ ok: true, value: [] });
   const failing = program("failing", "echo 'cannot talk to the driver' >&2; exit 9");
   expect(await ask(failing)).toMatchObject({

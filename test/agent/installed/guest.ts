@@ -17,12 +17,12 @@ const AGENT = "/guest/rimrock-agent.mjs";
 const PORT = 8_080;
 /** An emulated machine is slow. */
 const PATIENCE_MS = 90_000;
-/** Agents write to the disk within a second what only the machine's end could take from them. */
+/** Within a second, agents sync the data that only a machine crash could lose. */
 const SETTLED_MS = 2_000;
 
 export interface Machine {
   readonly master: FakeMaster;
-  /** What a shell says, both streams; throws with it when it fails. */
+  /** Returns a shell's stdout and stderr; throws with them if it fails. */
   readonly sh: (command: string) => Promise<string>;
   /** `curl | sh -s -- ...` */
   readonly install: (options: string) => Promise<string>;
@@ -60,13 +60,13 @@ console.log(`BOOT ${boot} DONE`);
 if (boot === 1) {
   await sh("systemctl reboot");
 } else {
-  // The agent has said that it was on disk; nobody else writes to it for us.
+  // The agent reported it as on disk, and nothing else syncs it for us.
   await sleep(SETTLED_MS);
   writeFileSync("/proc/sysrq-trigger", boot === 2 ? "b" : "o");
 }
 await sleep(PATIENCE_MS);
 
-/** Not synchronous: what it runs may ask this very process for something. */
+/** Asynchronous, because the command may send requests to this process. */
 function sh(command: string): Promise<string> {
   return new Promise((resolve, reject) => {
     execFile("sh", ["-c", `exec 2>&1; ${command}`], (failure, said) => {

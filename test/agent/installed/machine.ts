@@ -1,7 +1,6 @@
 /**
- * A machine as Debian installs it, with systemd and a disk, under QEMU's software emulation. What
- * it prints is on the serial line. (Hardware acceleration is not asked for: where tests run it is
- * often there and broken.)
+ * A standard Debian machine with systemd and a disk, under QEMU's software emulation. It prints to
+ * the serial line. (No hardware acceleration: on test machines it is often present but broken.)
  */
 import { execFileSync, spawn } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -12,7 +11,7 @@ import { guestCache, guestKernel } from "../containerizer/virtual-machine.ts";
 
 const PACKAGES = "systemd,systemd-sysv,curl,util-linux,procps";
 const DISK = "700M";
-/** The kernel finds its disk by these, in the order in which they need each other. */
+/** The modules that the kernel needs to find its disk, in dependency order. */
 const MODULES = [
   "virtio_ring",
   "virtio",
@@ -40,7 +39,7 @@ ExecStart=/bin/sh -c 'exec node /guest/guest.mjs >/dev/ttyS0 2>&1'
 WantedBy=multi-user.target
 `;
 
-/** `say`: told of every line as it is printed. */
+/** `say` is called with every line as it is printed. */
 export async function runMachine(say: (line: string) => void): Promise<void> {
   const kernel = guestKernel();
   const work = mkdtempSync(join(tmpdir(), "rimrock-installed-"));
@@ -76,7 +75,7 @@ async function makeDisk(work: string): Promise<string> {
   const units = join(root, "etc/systemd/system");
   writeFileSync(join(units, "guest.service"), GUEST_UNIT);
   execFileSync("systemctl", ["--quiet", `--root=${root}`, "enable", "guest.service"]);
-  // Without udev nobody says that the serial line is there.
+  // Without udev, nothing announces the serial line.
   for (const unit of ["getty.target", "serial-getty@ttyS0.service"]) {
     execFileSync("ln", ["-sf", "/dev/null", join(units, unit)]);
   }

@@ -1,7 +1,7 @@
 /**
- * `npm run installed`: the agent installed under a real systemd, rebooted and taken away again, in
- * a virtual machine. It takes some minutes, so it is no part of `npm test`. Needs QEMU, cpio and
- * busybox as the tests do, and Debian's mmdebstrap.
+ * `npm run installed`: installs the agent under a real systemd in a virtual machine, reboots, and
+ * uninstalls it. It takes minutes, so it is not part of `npm test`. Needs QEMU, cpio and busybox as
+ * the tests do, and Debian's mmdebstrap.
  */
 import { runMachine } from "./machine.ts";
 import { rules } from "./rules.ts";

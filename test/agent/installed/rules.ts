@@ -1,4 +1,4 @@
-/** What must hold of an agent that systemd runs, in the order in which it is tried. */
+/** Rules for an agent under systemd, in the order they are tested. */
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
@@ -6,7 +6,7 @@ import type { Machine } from "./guest.ts";
 
 export interface Rule {
   readonly rule: string;
-  /** From 1. The first boot ends as an operator ends it, the second as a power cut does. */
+  /** Starts at 1. The first boot ends in an orderly shutdown, the second in a power cut. */
   readonly inBoot: 1 | 2 | 3;
   readonly check: (machine: Machine) => Promise<void>;
 }
@@ -19,11 +19,11 @@ async function runWaiting({ master, until, sh }: Machine, taskId: string): Promi
   master.run(taskId, `exec sleep ${SECONDS_OF[taskId]}`);
   await until(`${taskId} runs`, () => statusOf(master, taskId, "TASK_RUNNING"));
   const find = `pgrep -x -f 'sleep ${SECONDS_OF[taskId]}'`;
-  // It runs, and its shell is about to become it.
+  // The task is running, and its shell is about to exec the command.
   return Number(await sh(`for try in $(seq 300); do ${find} && break; sleep 0.1; done`));
 }
 
-/** By which a task is found among the machine's processes. */
+/** Identifies a task among the machine's processes. */
 const SECONDS_OF: Readonly<Record<string, number>> = { long: 100_001, cut: 100_002, last: 100_003 };
 
 function statusOf(
@@ -43,7 +43,7 @@ async function mainPid({ sh }: Machine): Promise<string> {
   return (await sh(`systemctl show -P MainPID ${UNIT}`)).trim();
 }
 
-/** The task `long` goes on, whatever `restart` does to the agent; nothing of it is told twice. */
+/** The task `long` survives whatever `restart` does to the agent, and no update is repeated. */
 async function survives(machine: Machine, restart: () => Promise<unknown>): Promise<void> {
   const { master, sh, until } = machine;
   const pid = await sh("pgrep -x -f 'sleep 100001'");
@@ -58,7 +58,7 @@ async function survives(machine: Machine, restart: () => Promise<unknown>): Prom
   assert.deepEqual(master.statesOf("long"), ["TASK_STARTING", "TASK_RUNNING"]);
 }
 
-/** A master that has just begun must not give numbers again that the agent has seen. */
+/** A new master must not reuse numbers that the agent has seen. */
 function countOn(master: Machine["master"], from: number): void {
   for (let number = 0; number < from; number++) master.send({ type: "UNKNOWN" });
 }
@@ -122,7 +122,7 @@ export const rules: readonly Rule[] = [
     },
   },
   {
-    rule: "an agent that was stopped for a while finds its tasks, and tells of those that ended",
+    rule: "an agent that was stopped for a while finds its tasks, and reports those that ended",
     inBoot: 1,
     check: async (machine) => {
       const { sh, master, until } = machine;
@@ -138,7 +138,7 @@ export const rules: readonly Rule[] = [
     },
   },
   {
-    rule: "after a reboot the agent comes back by itself and tells what ended its task",
+    rule: "after a reboot the agent comes back by itself and reports what ended its task",
     inBoot: 2,
     check: async (machine) => {
       const { master, until } = machine;
@@ -151,7 +151,7 @@ export const rules: readonly Rule[] = [
     },
   },
   {
-    rule: "after a power cut the agent starts from what is on its disk, and tells that its task is lost",
+    rule: "after a power cut the agent recovers from its disk, and reports its task lost",
     inBoot: 3,
     check: async ({ master, until }) => {
       await until("it registers", () => master.registrations[0]);

@@ -20,7 +20,7 @@ import { createPoster } from "../../../agent/shell/link/poll.ts";
 import { type Authority, makeAuthority } from "../../support/authority.ts";
 import { startProxy, type TestProxy } from "../../support/http-proxy.ts";
 
-/** A name that no resolver knows: who reaches it went through the proxy. */
+/** An unresolvable name, reachable only through the proxy. */
 const HOST = "control-plane.invalid";
 const folder = mkdtempSync(join(tmpdir(), "rimrock-outward-"));
 let authority: Authority;
@@ -73,7 +73,7 @@ test("the link goes through the proxy by CONNECT, and trusts the operator's own 
   expect(proxy.asked).toEqual([`CONNECT ${HOST}:${port}`]);
 });
 
-test("an authority that nobody named is not trusted, through a proxy neither", async () => {
+test("an unconfigured authority is not trusted, even through a proxy", async () => {
   vi.stubEnv("HTTPS_PROXY", proxy.url);
   const port = await serveSecurely();
   const outward = new Outward({ keepAlive: false });
@@ -84,7 +84,7 @@ test("an authority that nobody named is not trusted, through a proxy neither", a
   poster.close();
 });
 
-test("an authority of the machine's own file is trusted, also by the command; a damaged one spoils nothing", async () => {
+test("agent and command trust the system's authorities; a damaged one does no harm", async () => {
   vi.stubEnv("HTTPS_PROXY", proxy.url);
   const port = await serveSecurely();
   const url = `https://${HOST}:${port}`;
@@ -125,7 +125,7 @@ test("plain HTTP is handed to the proxy whole, with its name and password", asyn
   expect(proxy.credentials).toEqual([`Basic ${btoa("me:secret")}`]);
 });
 
-test("a proxy that is not there is told as such, in time", async () => {
+test("an unreachable proxy is reported promptly", async () => {
   vi.stubEnv("HTTPS_PROXY", "http://127.0.0.1:9");
   const poster = createPoster(new URL(`https://${HOST}`), new Outward({ keepAlive: false }));
   expect(await poster.post("/", "{}", postOptions)).toMatchObject({
@@ -133,7 +133,7 @@ test("a proxy that is not there is told as such, in time", async () => {
   });
 });
 
-test("a proxy that is named without a scheme is asked in the clear, by whatever it is reached", async () => {
+test("a proxy without a scheme gets plain HTTP, however it is reached", async () => {
   vi.stubEnv("HTTPS_PROXY", new URL(proxy.url).host);
   const port = await serveSecurely();
   const outward = new Outward({ certificates: authority.ca, keepAlive: false });
@@ -141,7 +141,7 @@ test("a proxy that is named without a scheme is asked in the clear, by whatever 
   expect(await poster.post("/", "{}", postOptions)).toEqual({ ok: true, value: "{}" });
 });
 
-/** A proxy that does this with whoever connects, and its port. */
+/** Starts a proxy with this connection handler, and returns its port. */
 async function oddProxy(answer: (socket: Socket) => void): Promise<number> {
   const server = createTcpServer((socket) => {
     socket.on("error", () => {});
@@ -171,7 +171,7 @@ test.each<[string, string, (socket: Socket) => void, RegExp]>([
     (socket) => socket.end("HTTP/1.1 407 Who are you?\r\nContent-Length: 0\r\n\r\n"),
     /the proxy answers 407 Who are you\?/,
   ],
-])("a proxy that %s fails the request, and no more", async (_what, scheme, answer, errno) => {
+])("a proxy that %s fails only the request", async (_what, scheme, answer, errno) => {
   vi.stubEnv("ALL_PROXY", `${scheme}://127.0.0.1:${await oddProxy(answer)}`);
   const secure = createPoster(new URL(`https://${HOST}`), new Outward({ keepAlive: true }));
   const said = { ok: false, error: { code: "UNREACHABLE", errno: expect.stringMatching(errno) } };
@@ -183,7 +183,7 @@ test.each<[string, string, (socket: Socket) => void, RegExp]>([
 test.each([
   ["socks5://me:secret@127.0.0.1:1080", "socks5://me:***@127.0.0.1:1080"],
   ["http://me:se#cret@127.0.0.1:1080", "http://***@127.0.0.1:1080"],
-])("a proxy that is none for HTTP is told by name, without its password", async (text, shown) => {
+])("a non-HTTP proxy is reported by name, without its password", async (text, shown) => {
   vi.stubEnv("ALL_PROXY", text);
   for (const scheme of ["http", "https"]) {
     const outward = new Outward({ keepAlive: false });
@@ -193,7 +193,7 @@ test.each([
   }
 });
 
-test("a password goes to the proxy as it was meant, also with a bare '%'", async () => {
+test("a password reaches the proxy intact, even with a bare '%'", async () => {
   const { host } = new URL(proxy.url);
   const port = await serve(createHttpServer(echo));
   for (const [written, scheme] of [
@@ -207,7 +207,7 @@ test("a password goes to the proxy as it was meant, also with a bare '%'", async
   expect(proxy.credentials).toEqual([`Basic ${btoa("me:100%")}`, `Basic ${btoa("me:100%")}`]);
 });
 
-test("an address of IPv6 is asked for in brackets", async () => {
+test("an IPv6 address is sent in brackets", async () => {
   vi.stubEnv("HTTPS_PROXY", proxy.url);
   const port = await serveSecurely();
   const outward = new Outward({ certificates: authority.ca, keepAlive: false });
@@ -251,7 +251,7 @@ test("the command's transport is ended by its signal, before and within an answe
   await expect(reader?.read()).rejects.toThrow();
 });
 
-test("a file of certificates that is no such file does not stop Node's own", () => {
+test("an invalid certificate file does not disable Node's own certificates", () => {
   const path = join(folder, "none.pem");
   writeFileSync(path, "");
   vi.stubEnv("NODE_EXTRA_CA_CERTS", join(folder, "missing.pem"));

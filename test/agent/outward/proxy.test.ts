@@ -1,4 +1,4 @@
-/** Which proxy the environment's variables mean for a URL; what curl does is right. */
+/** Which proxy the environment selects for a URL; curl is the reference. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { proxyFor, proxyShown } from "../../../agent/outward/proxy.ts";
 
@@ -36,7 +36,7 @@ test.each<[noProxy: string, direct: string, proxied: string]>([
   expect(of(`https://${proxied}`)).toBe("http://p:1");
 });
 
-test("a star excepts everything, and this machine is never asked for by a proxy", () => {
+test("a star exempts everything, and this machine is never proxied", () => {
   vi.stubEnv("all_proxy", "http://p:1");
   const here = [
     "http://localhost:5050",
@@ -49,7 +49,7 @@ test("a star excepts everything, and this machine is never asked for by a proxy"
   expect(of("https://anywhere.example")).toBeUndefined();
 });
 
-test("lower case goes before upper case, what is for the scheme before what is for all", () => {
+test("lower case overrides upper case, and a scheme's variable overrides the general one", () => {
   vi.stubEnv("ALL_PROXY", "http://all:1");
   expect(of("http://a.example")).toBe("http://all:1");
   vi.stubEnv("HTTP_PROXY", "http://upper:1");

@@ -12,7 +12,7 @@ export async function endMasters(): Promise<void> {
   }
 }
 
-/** One that `endMasters` ends. */
+/** A master that `endMasters` stops. */
 export async function newMaster(): Promise<FakeMaster> {
   const master = await new FakeMaster().start();
   masters.push(master);
@@ -29,8 +29,8 @@ async function endTasks(master: FakeMaster): Promise<void> {
 }
 
 /**
- * Of an agent whose tasks are plain processes. A test that wants them isolated says so itself: of
- * an option that is given twice the last one counts.
+ * Options for an agent whose tasks are plain processes. A test can append its own to isolate them:
+ * the last value of a repeated option wins.
  */
 export function plainArguments(master: string, workDirectory: string): readonly string[] {
   return ["--master", master, "--containerizer", "process", "--work-dir", workDirectory];
@@ -50,7 +50,7 @@ export async function joined(...more: string[]) {
   return { ...before, agent };
 }
 
-/** A zombie is not alive, only not yet buried by whoever inherited it. */
+/** A zombie is dead; its new parent just has not reaped it yet. */
 export function isAlive(pid: number): boolean {
   try {
     return !/^\d+ \(.*\) Z/.test(readFileSync(`/proc/${pid}/stat`, "utf8"));

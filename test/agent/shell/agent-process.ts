@@ -60,8 +60,8 @@ export async function startAgent(
 }
 
 /**
- * Ends what was started: agents, then what outlived them, then the folders. `release`: what holds
- * on to the folders.
+ * Stops the agents, then the processes that outlived them, then removes the folders. `release`
+ * frees anything that holds the folders.
  */
 export async function cleanUp(release: () => void = () => {}): Promise<void> {
   for (const { child, ended } of started.splice(0)) {
@@ -73,7 +73,7 @@ export async function cleanUp(release: () => void = () => {}): Promise<void> {
   for (const path of made.splice(0)) rmSync(path, { recursive: true, force: true });
 }
 
-/** Tasks outlive their agent: they and their supervisors have its folder among their words. */
+/** Tasks outlive their agent; they and their supervisors have its folder in their arguments. */
 function endAllOf(folders: readonly string[]): void {
   for (const name of readdirSync("/proc")) {
     if (!/^\d+$/.test(name) || Number(name) === process.pid) continue;

@@ -60,7 +60,7 @@ describe("one agent", () => {
     expect(master.statesOf("t1")).toEqual(["TASK_FAILED"]);
   });
 
-  test("a server that is not the first process has its grace, and the end stays its command's", async () => {
+  test("a child server gets its grace period, and the command's status is reported", async () => {
     const { master, workDirectory } = await joined();
     const loop = "while :; do sleep 0.02; done";
     const server = `trap "sleep 0.3; echo finished >drained; exit 0" TERM; touch up; ${loop}`;
@@ -143,7 +143,7 @@ describe("the link", () => {
     await master.until("the log says why", () => agent.log().includes("404: no such") || undefined);
   });
 
-  test("a refused registration is told in the master's words, and tried again", async () => {
+  test("a refused registration is reported with the master's message, and retried", async () => {
     const master = await newMaster();
     const message = "The agent's resources are invalid; correct --resources";
     const body = JSON.stringify({ code: "AGENT_INVALID", message });
@@ -176,7 +176,7 @@ describe("the link", () => {
     await master.until("the agent polls", () => (master.polls > 0 ? true : undefined));
   });
 
-  test("what comes while a report is under way shares the next one", async () => {
+  test("updates that arrive during a report are batched into the next", async () => {
     const { master } = await joined();
     for (let at = 0; at < 20; at++) master.run(`t${at}`, "sleep 0.2");
     for (let at = 0; at < 20; at++) await master.state(`t${at}`, "TASK_FINISHED");
@@ -187,7 +187,7 @@ describe("the link", () => {
 describe("calls", () => {
   const latest = "/frameworks/f1/executors/t1/runs/latest";
 
-  test("READ_FILE reads on from an offset, LIST_FILES lists, and what is not served says so", async () => {
+  test("READ_FILE reads from an offset, LIST_FILES lists, and unsupported calls are reported", async () => {
     const { master } = await joined();
     master.run("t1", "printf 0123456789; ln -s /etc/passwd link");
     await master.state("t1", "TASK_FINISHED");
@@ -237,7 +237,7 @@ describe("calls", () => {
   });
 });
 
-describe("what is long", () => {
+describe("long responses", () => {
   const latest = "/frameworks/f1/executors/t1/runs/latest";
 
   test("a listing is one message in either encoding, however it is sent", async () => {
@@ -252,7 +252,7 @@ describe("what is long", () => {
     expect(json).toEqual(decoded);
   });
 
-  test("a file comes as it is to who accepts that by name, from its offset on", async () => {
+  test("a client that explicitly accepts it gets the raw file, from its offset", async () => {
     const { master } = await joined();
     master.run("t1", "head -c 1000000 /dev/urandom >big; sha256sum <big");
     await master.state("t1", "TASK_FINISHED");
@@ -327,8 +327,8 @@ describe("the end of the process", () => {
               task_id.value === `t${at}` && /FINISHED|FAILED|LOST/.test(state),
           ),
       );
-      // A launch that the crash prevented is told as never launched; everything else has its own
-      // exit code.
+      // A launch that the crash prevented is reported as never launched; every other task has its
+      // own exit code.
       if (status.reason === "REASON_AGENT_RESTARTED") continue;
       expect(status.message).toBe(`Command exited with status ${at}`);
     }
@@ -356,7 +356,7 @@ describe("the end of the process", () => {
     await master.state("t1", "TASK_FAILED");
   });
 
-  test("with --die-with-parent everything ends within 1 s of the parent, and the next start tells", async () => {
+  test("with --die-with-parent everything ends within 1 s of the parent, and the next start reports it", async () => {
     const { master, agent, workDirectory, args } = await joined("--die-with-parent");
     const file = join(workDirectory, "pid");
     master.run("t1", waiting(file));
@@ -374,8 +374,8 @@ describe("the end of the process", () => {
   });
 });
 
-describe("bad beginnings", () => {
-  test("a second agent on the same work directory is one clear line", async () => {
+describe("startup errors", () => {
+  test("a second agent on the same work directory fails with one clear line", async () => {
     const { args, agent, workDirectory } = await joined();
     const second = await startAgent(args);
     expect(await second.ended).toEqual([1, null]);
@@ -385,7 +385,7 @@ describe("bad beginnings", () => {
     );
   });
 
-  test("every mistake of the command line is told at once", async () => {
+  test("all command-line errors are reported at once", async () => {
     const bad = ["--port", "0", "--ip", "1.2.3", "--resources", "cpus", "--containerizer", "magic"];
     const agent = await startAgent([...bad, "--master", "nowhere"]);
     expect(await agent.ended).toEqual([1, null]);
@@ -399,7 +399,7 @@ describe("bad beginnings", () => {
     }
   });
 
-  test("an unwritable work directory is one clear line", async () => {
+  test("an unwritable work directory fails with one clear line", async () => {
     const agent = await startAgent([
       "--master",
       "http://127.0.0.1:1",

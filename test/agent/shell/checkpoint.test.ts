@@ -74,7 +74,7 @@ function stored(path: string): number[] {
   return rows.completedRun.map(({ seq }) => seq);
 }
 
-test("what was committed is there again, in any life", () => {
+test("committed data survives every restart", () => {
   const path = directory();
   expect(stored(path)).toEqual([]);
   commit(path, [put(row(1)), put(row(2))], [remove(row(1))]);
@@ -84,7 +84,7 @@ test("what was committed is there again, in any life", () => {
   expect(rows.completedRun).toEqual([row(2, "other"), row(3)]);
 });
 
-test("a commit torn at any byte is as if it never was, and the next one holds", () => {
+test("a commit torn at any byte is discarded, and the next one persists", () => {
   const path = directory();
   commit(path, [put(row(1))]);
   const journal = join(path, "journal-0");

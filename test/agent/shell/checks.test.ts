@@ -14,7 +14,7 @@ afterAll(() => cleanUp());
 
 const fast = { delay_seconds: 0, interval_seconds: 0.1, grace_period_seconds: 0 };
 
-/** The first status that has this. */
+/** The first matching status. */
 async function told(
   master: FakeMaster,
   what: string,
@@ -42,7 +42,7 @@ test("a command check runs in the task's sandbox, with its environment and the c
   expect(status.reason).toBe("REASON_TASK_CHECK_STATUS_UPDATED");
 });
 
-test("of a task in a group it runs in that task's sandbox, not in its executor's", async () => {
+test("a grouped task's check runs in the task's sandbox, not its executor's", async () => {
   const { master } = await joined();
   const command = {
     value:
@@ -81,7 +81,7 @@ test.skipIf(cgroups.missing)(
     const [inCheck, inTask] = ["check", "task"].map((name) =>
       readFileSync(join(runs, name), "utf8"),
     );
-    // Beside the task's processes, beneath what has the limits.
+    // Next to the task's processes, under the same limits.
     expect(inTask).toMatch(/^pid:.*\n.*\/\.tasks\n$/);
     const limited = inTask?.replace(/\.tasks\n$/, "") ?? "?";
     expect(inCheck?.slice(0, limited.length)).toBe(limited);
@@ -102,7 +102,7 @@ test("a command that takes too long is ended, whole, and has no outcome", async 
   expect(isAlive(pid)).toBe(false);
 });
 
-test("a command that an agent left under way is ended by the next, which checks again", async () => {
+test("a restarted agent ends a leftover check command, and checks again", async () => {
   const { master, workDirectory, args, agent } = await joined();
   const file = join(workDirectory, "pid");
   const first = `test -f ${file} || { ${waiting(file)}; }`;
@@ -153,7 +153,7 @@ const finished = ["TASK_STARTING", "TASK_RUNNING", "TASK_FINISHED"];
 for (const kind of ["process", "cgroups"] as const) {
   const need = kind === "cgroups" ? cgroups : { missing: false, title: (text: string) => text };
   test.skipIf(need.missing)(
-    need.title(`a task that ends well while its check runs has finished (${kind})`),
+    need.title(`a task that exits cleanly during its check has finished (${kind})`),
     async () => {
       const { master } = await joined("--containerizer", kind);
       for (const id of ["t1", "t2", "t3"]) master.run(id, "sleep 0.5", hangs);
@@ -165,14 +165,14 @@ for (const kind of ["process", "cgroups"] as const) {
   );
 }
 
-test("a task whose server ends well while it is being asked has finished", async () => {
+test("a task whose server exits cleanly during a check has finished", async () => {
   const { master } = await joined();
   const server = createServer().listen(0, "127.0.0.1");
   await new Promise((resolve) => server.once("listening", resolve));
   // A server that listens on TCP has an address with a port.
   const { port } = server.address() as AddressInfo;
   await new Promise((resolve) => server.close(resolve));
-  // It takes one connection, answers nothing, and has done its work.
+  // The server accepts one connection and finishes without answering.
   const script = `require("net").createServer(() => process.exit(0)).listen(${port}, "127.0.0.1")`;
   master.run("t1", `'${process.execPath}' -e '${script}'`, {
     health_check: {
@@ -185,7 +185,7 @@ test("a task whose server ends well while it is being asked has finished", async
 });
 
 test.skipIf(cgroups.missing)(
-  cgroups.title("a task ends in time where the agent is the first process, which buries nobody"),
+  cgroups.title("a task ends in time when the agent is pid 1 and reaps no orphans"),
   async () => {
     const { args, master } = await beforeStart("--containerizer", "cgroups");
     const through = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"];
@@ -198,7 +198,7 @@ test.skipIf(cgroups.missing)(
   },
 );
 
-test("a health check over TCP tells health as it changes, and goes on with the next agent", async () => {
+test("a TCP health check reports changes, and continues after an agent restart", async () => {
   const server = createServer().listen(0, "127.0.0.1");
   await new Promise((resolve) => server.once("listening", resolve));
   // A server that listens on TCP has an address with a port.

@@ -47,7 +47,7 @@ test.each(forms)("a file of attributes is read %s, each on its line", (_form, sa
   expect(attributes(save(text))).toMatchObject({ attributes: [rack, place, ports] });
 });
 
-describe("what cannot be read for sure is named", () => {
+describe("ambiguous input is reported", () => {
   test("a file in a code page, with the line", () => {
     const why = "'place:M\ufffdnchen', is not in UTF-8; save the file in that encoding";
     expect(attributes(Buffer.from("rack:r1\nplace:München", "latin1"))).toBe(
@@ -66,7 +66,7 @@ describe("what cannot be read for sure is named", () => {
   });
 });
 
-test("null is as good as nothing, numbers are texts, and blanks around them are not meant", () => {
+test("null means unset, numbers become strings, and surrounding spaces are trimmed", () => {
   const named = config('{"hostname": null, "domain": null, "port": 6000, "gc_delay": " 2weeks "}');
   expect(named).toEqual({
     ...Object(config('{"port": "6000", "gc_delay": "2weeks"}')),
@@ -74,7 +74,7 @@ test("null is as good as nothing, numbers are texts, and blanks around them are 
   expect(config('{"hostname": 107}')).toMatchObject({ hostname: "107" });
 });
 
-test("a variable out of a file from Windows has no carriage return", () => {
+test("a variable from a Windows file has no carriage return", () => {
   const env = { RIMROCK_AGENT_HOSTNAME: "rack1-07\r" };
   expect(read([], "", env)).toMatchObject({ hostname: "rack1-07" });
 });

@@ -53,7 +53,7 @@ describe("the command line", () => {
     expect(readCommandLine(master, {})).toMatchObject({ value: { config: { domain: undefined } } });
   });
 
-  test("the command line overrides the environment, and that before the file", () => {
+  test("the command line overrides the environment, which overrides the file", () => {
     const env = { RIMROCK_AGENT_CONFIG: "/etc/agent.json", RIMROCK_AGENT_PORT: "6001" };
     expect(readCommandLine([], env)).toMatchObject({
       value: { config: { master: new URL("http://file:1"), port: 6001, jsonLog: true } },
@@ -84,7 +84,7 @@ describe("the command line", () => {
     expect(readCommandLine(valued, {}).ok).toBe(false);
   });
 
-  test("file:// and a path stand for what is in the file, or for the file where one is meant", () => {
+  test("a file:// value means the file's content, or its path where a file is expected", () => {
     const line = ["--master=file:///etc/master", "--resources", "file:///etc/resources"];
     const read = readCommandLine([...line, "--work-dir", "file:///w"], {});
     assert(read.ok && read.value.type === "RUN", "the line is in order");
@@ -111,13 +111,13 @@ describe("the command line", () => {
     });
   });
 
-  test("a switch takes no other value, and what is none is not switched off", () => {
+  test("a switch takes no other value, and only a switch can be negated", () => {
     for (const word of ["--json=yes", "--no-hostname", "--no-such"]) {
       expect(readCommandLine(["--master", "http://x", word], {}).ok, word).toBe(false);
     }
   });
 
-  test("a default role is a role", () => {
+  test("the default role must be a valid role", () => {
     const master = ["--master", "http://x"];
     expect(readCommandLine([...master, "--default_role=web/api"], {})).toMatchObject({
       value: { config: { defaultRole: "web/api" } },
@@ -127,7 +127,7 @@ describe("the command line", () => {
     });
   });
 
-  test("an empty variable is none, and a switch can be switched off again", () => {
+  test("an empty variable is unset, and a switch can be turned off again", () => {
     const env = {
       RIMROCK_AGENT_CONFIG: "/etc/agent.json",
       RIMROCK_AGENT_PORT: "",
@@ -138,7 +138,7 @@ describe("the command line", () => {
     });
   });
 
-  test("a mistake is told by the name that its author wrote", () => {
+  test("an error names the option as the user wrote it", () => {
     const master = { RIMROCK_MASTER: "http://x" };
     expect(readCommandLine([], { ...master, RIMROCK_AGENT_IP: "a" })).toMatchObject({
       error: [expect.stringMatching(/^RIMROCK_AGENT_IP 'a' is not an IPv4/)],
@@ -148,7 +148,7 @@ describe("the command line", () => {
     });
   });
 
-  test("check tells mistakes instead of stopping at them", () => {
+  test("check reports errors instead of stopping at them", () => {
     expect(readCommandLine(["check", "--port", "0"], {})).toMatchObject({
       value: {
         type: "CHECK",
@@ -226,7 +226,7 @@ describe("the command line", () => {
     [["--what"], /--help/],
     [["stray"], /--help/],
   ];
-  test("all that a file has too much is told at once", () => {
+  test("all unknown keys in a file are reported at once", () => {
     expect(readCommandLine(["--config", "/etc/typo.json"], {})).toMatchObject({
       error: [expect.stringMatching(/no option 'masters'/), expect.stringMatching(/'help'/)],
     });
@@ -328,7 +328,7 @@ describe("discovered resources", () => {
     return formatResources(withDiscovered(parsed.value, { ...machine, ...more }, defaultRole));
   };
 
-  test("GPUs, where there are some and nobody said how many", () => {
+  test("GPUs, if present and no count was given", () => {
     expect(text("", { gpus: 2 })).toContain("gpus:2;");
     expect(text("gpus:1", { gpus: 2 })).toContain("gpus:1;");
   });
@@ -342,11 +342,11 @@ describe("discovered resources", () => {
     expect(text("", small)).toBe("cpus:8; disk:1024; mem:512; ports:[31000-32000]");
   });
 
-  test("what is given is not found out, whatever role it is reserved for", () => {
+  test("a given resource is not discovered, whatever role it is reserved for", () => {
     expect(text("cpus(web):2;ports:[1-2]")).toBe("cpus(web):2; disk:97280; mem:15360; ports:[1-2]");
   });
 
-  test("all that names no role is of the default one, found out or given", () => {
+  test("resources without a role get the default role, discovered or given", () => {
     const reserved = "cpus(web):2; disk(web):97280; mem:64; ports(web):[31000-32000]";
     expect(text("cpus:2;mem(*):64", {}, "web")).toBe(reserved);
   });

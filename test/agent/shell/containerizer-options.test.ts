@@ -31,12 +31,12 @@ function choice(isRoot: boolean, ...args: string[]): Result<ContainerizerChoice,
 }
 
 describe("which containerizer runs tasks that are not Docker's", () => {
-  test("where nobody says, the one that isolates if the agent has the rights for it", () => {
+  test("by default the isolating one, if the agent has the privileges", () => {
     expect(choice(true)).toMatchObject({ value: { kind: "cgroups", reason: "ROOT" } });
     expect(choice(false)).toMatchObject({ value: { kind: "process", reason: "NOT_ROOT" } });
   });
 
-  test("the one that is named, whoever the agent runs as", () => {
+  test("the named one, whichever user runs the agent", () => {
     const named = { value: { kind: "process", reason: "NAMED" } };
     expect(choice(true, "--containerizer", "process")).toMatchObject(named);
     expect(choice(false, "--containerizer", "cgroups")).toMatchObject({
@@ -57,7 +57,7 @@ describe("which containerizer runs tasks that are not Docker's", () => {
     }
   });
 
-  test("isolation from the one that has none is a contradiction", () => {
+  test("asking the non-isolating one for isolation is a contradiction", () => {
     const line = ["--containerizer", "process", "--isolation", "cgroups/mem"];
     expect(choice(true, ...line)).toMatchObject({
       error:
@@ -67,7 +67,7 @@ describe("which containerizer runs tasks that are not Docker's", () => {
     expect(choice(true, "--containerizer", "process", "--isolation", "posix/mem").ok).toBe(true);
   });
 
-  test("a bound that would bound nothing is refused", () => {
+  test("a limit that would have no effect is refused", () => {
     const bounded = (kind: "process" | "cgroups", ...names: ("mesos" | "docker")[]) =>
       unboundedOption(givenOf("--enforce-container-disk-quota"), kind, names);
     expect(bounded("process", "mesos")).toMatch(/^--enforce-.* needs containers whose limits hold/);
@@ -85,7 +85,7 @@ describe("which containerizer runs tasks that are not Docker's", () => {
   });
 });
 
-describe.skipIf(cgroups.missing)(cgroups.title("an agent of root's without options"), () => {
+describe.skipIf(cgroups.missing)(cgroups.title("an agent run as root without options"), () => {
   test("isolates its tasks, and says so", async () => {
     const master = await newMaster();
     const workDirectory = temporaryDirectory();

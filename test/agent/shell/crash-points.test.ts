@@ -1,7 +1,7 @@
 /**
- * One life of an agent, which ends by SIGKILL between two calls to the system and goes on as
- * another process. `npm test` tries a few places, `npm run search` others;
- * RIMROCK_CRASH_POINTS=all tries every one (some minutes), a number the one of that number.
+ * SIGKILLs an agent between two system calls and restarts it. `npm test` tries a few crash points,
+ * `npm run search` others. RIMROCK_CRASH_POINTS=all tries every point (some minutes); a number
+ * selects that point.
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -18,9 +18,9 @@ import type { FakeMaster } from "./fake-master.ts";
 const SHIM = fileURLToPath(new URL("crash-shim.mjs", import.meta.url));
 const SAMPLES = searched(4);
 const AT_ONCE = 2;
-/** More than the calls of a life; the first life tells how many there are. */
+/** More calls than a run makes; the first run gives the real count. */
 const NEVER = 1_000_000;
-/** Of a busy machine. */
+/** Allows for a busy machine. */
 const PATIENCE_MS = 30_000;
 const ANSWER_MS = 3_000;
 const UNKNOWN = '{"get_tasks":{"launched_tasks":["unknown"]}}';
@@ -35,7 +35,7 @@ interface Life {
   /** Tasks whose command ran, in the order in which they did. */
   readonly ran: readonly string[];
   readonly restarts: number;
-  /** Of the first process, if it came to its end. */
+  /** From the first process, if it ran to completion. */
   readonly calls: number;
 }
 
@@ -69,7 +69,7 @@ async function live(crashAt: number): Promise<Life> {
   return { master, workDirectory, ran: lines, restarts, calls };
 }
 
-/** All that an agent writes down: a volume and its end, tasks that end and one that is killed. */
+/** Covers all that an agent persists: a volume and its removal, tasks that exit, a killed task. */
 async function liveThrough(master: FakeMaster, ran: string): Promise<void> {
   const resources = [volume("v1")];
   const operation = (info: mesos.OfferOperation, total: readonly mesos.Resource[]): bigint => {
@@ -92,11 +92,11 @@ async function liveThrough(master: FakeMaster, ran: string): Promise<void> {
   await master.until("all is done", () => master.acknowledged >= last || undefined);
 }
 
-/** Acknowledgements may have been lost with the process: then what they were for is told again. */
+/** Acknowledgements may be lost in the crash, in which case their updates are sent again. */
 async function settled(master: FakeMaster): Promise<void> {
   const deadlineMs = performance.now() + PATIENCE_MS;
   for (;;) {
-    // A call that the process took along is nobody's to answer.
+    // A call lost in the crash is never answered.
     const answer = await master
       .call({ type: "GET_TASKS" }, { timeoutMs: ANSWER_MS })
       .catch(() => undefined);
@@ -151,7 +151,7 @@ function placesOf(calls: number, wanted: string): readonly number[] {
   return all.filter((place) => place % distance === firstSeed % distance);
 }
 
-test("wherever the agent is killed, every task runs once at most and its end is told once", async () => {
+test("wherever the agent is killed, every task runs at most once and its end is reported once", async () => {
   const whole = await live(NEVER);
   checkLife(whole);
   expect(whole.ran.toSorted()).toEqual(["fails", "killed", "reads", "writes"]);

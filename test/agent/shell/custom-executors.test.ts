@@ -76,7 +76,7 @@ async function noted(
 }
 
 describe("a custom executor", () => {
-  test("runs tasks, hears kills and messages, and ends when it is told to", async () => {
+  test("runs tasks, receives kills and messages, and shuts down on request", async () => {
     const { master, workDirectory } = await joined();
     const first = launch(master, "t1");
     const running = await master.state("t1", "TASK_RUNNING");
@@ -107,7 +107,7 @@ describe("a custom executor", () => {
     ]);
   });
 
-  test("has a container, in which it can be looked into, and others can be launched", async () => {
+  test("has a container that can be inspected and can host nested ones", async () => {
     const { master, workDirectory } = await joined();
     launch(master, "t1");
     const { container_status: told } = await master.state("t1", "TASK_RUNNING");
@@ -165,7 +165,7 @@ describe("a custom executor", () => {
     expect(exits()[0]?.status).toBe(9);
   });
 
-  test("outlives the agent and goes on with the next one, its tasks too", async () => {
+  test("survives an agent restart with its tasks", async () => {
     const { master, workDirectory, args, agent } = await joined();
     launch(master, "t1");
     await master.state("t1", "TASK_RUNNING");
@@ -201,14 +201,14 @@ describe("a custom executor", () => {
 
 const cgroups = requirement("cgroups");
 describe.skipIf(cgroups.missing)(cgroups.title("a custom executor in a cgroup"), () => {
-  test("may use what its tasks may use, and loses no memory that it has when they go", async () => {
+  test("gets its tasks' limits, and keeps its memory when they end", async () => {
     const { master } = await joined("--containerizer", "cgroups");
     const megabytes = async (): Promise<number> => {
       const { body } = await master.call({ type: "GET_CONTAINERS", get_containers: {} });
       const [container] = JSON.parse(body).get_containers.containers;
       return container.resource_statistics.mem_limit_bytes / 1024 ** 2;
     };
-    // The checkout may lie in /tmp, of which the container has one of its own.
+    // The checkout may be in /tmp, and the container has its own /tmp.
     const { command } = executor();
     const value = `exec ${process.execPath} executor.mjs`;
     const of = { ...executor(), command: { ...command, value, uris: [{ value: PROGRAM }] } };
@@ -229,7 +229,7 @@ describe.skipIf(cgroups.missing)(cgroups.title("a custom executor in a cgroup"),
   });
 });
 
-describe("an executor that says it is another", () => {
+describe("an executor that impersonates another", () => {
   test("is refused, whatever token it has, and changes nothing", async () => {
     const { master, workDirectory } = await joined();
     launch(master, "t1");
@@ -251,14 +251,14 @@ describe("an executor that says it is another", () => {
     expect(await noted(master, workDirectory, /^refused/)).toMatch(sentence);
   });
 
-  test("is believed without a token where everybody on the machine may do everything", async () => {
+  test("is trusted without a token where all local users are trusted", async () => {
     const { master } = await joined("--insecure-local");
     launch(master, "t1", { of: executor({ TEST_TOKEN: "" }) });
     await master.state("t1", "TASK_RUNNING");
   });
 });
 
-test("the key of the tokens is the agent's alone, and no token is logged", async () => {
+test("only the agent can read the token key, and no token is logged", async () => {
   const { master, workDirectory, agent } = await joined();
   launch(master, "t1");
   await master.state("t1", "TASK_RUNNING");

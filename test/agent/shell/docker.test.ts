@@ -1,4 +1,4 @@
-/** Tasks of type DOCKER on a real agent, with a real daemon: what their frameworks are told. */
+/** DOCKER tasks on a real agent and daemon: the updates that their frameworks receive. */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -46,7 +46,7 @@ describe.skipIf(docker.missing)(docker.title("a task of type DOCKER"), () => {
     // The Engine's own list.
     (await daemon.call("GET", "/containers/json?all=1")) as { Names: string[] }[];
 
-  test("its framework is told of its network, its inspection and its end, as Mesos has it", async () => {
+  test("its framework receives its network, inspect data and exit, as in Mesos", async () => {
     const { master, workDirectory } = await joined(...flags);
     const command = { value: 'echo "out $MESOS_SANDBOX"; echo err >&2; sleep 0.3; exit 3' };
     master.run("t1", "", inContainer(command, { network: "BRIDGE" }));
@@ -69,7 +69,7 @@ describe.skipIf(docker.missing)(docker.title("a task of type DOCKER"), () => {
     await expect.poll(containers, { timeout: 5_000 }).toEqual([]);
   });
 
-  test("it has finished when it ends well while its check runs, and failed when it lost a process for memory", async () => {
+  test("it finishes on a clean exit during a check, and fails after an OOM kill", async () => {
     const { master } = await joined(...flags);
     const health_check: mesos.HealthCheck = {
       ...{ type: "COMMAND", command: { value: "sleep 1000" }, consecutive_failures: 1 },
@@ -136,7 +136,7 @@ describe.skipIf(docker.missing)(docker.title("a task of type DOCKER"), () => {
     expect(readFileSync(join(sandbox, "stdout"), "utf8")).toBe("65534\nstored\n");
     const owners = [join(workDirectory, "volumes/roles/r/v"), sandbox].map(ownerOf);
     expect(owners).toEqual([65534, 65534]);
-    // Root, who comes after, takes nothing away from whose data it is.
+    // A later root task does not take the data from its owner.
     master.run("t2", "", {
       ...inContainer({ value: "cat $MESOS_SANDBOX/data/rows" }),
       resources: [volume],
@@ -145,7 +145,7 @@ describe.skipIf(docker.missing)(docker.title("a task of type DOCKER"), () => {
     expect(ownerOf(join(workDirectory, "volumes/roles/r/v"))).toBe(65534);
   });
 
-  test("an image that Docker saves can be had without it, also one with a layer twice", async () => {
+  test("an image saved by Docker works without Docker, even with a repeated layer", async () => {
     const [twice, other] = ["twice", "other"].map((name) => tarOf([{ name, content: name }]));
     const layers = [twice, other, twice].flatMap((layer) => layer ?? []);
     registry.push("public/saved:1", { layers, config: { User: "nobody" } });
@@ -158,7 +158,7 @@ describe.skipIf(docker.missing)(docker.title("a task of type DOCKER"), () => {
     expect([config.user, ...read]).toEqual(["nobody", "twice", "other"]);
   });
 
-  test("it is refused by name where it cannot be", async () => {
+  test("it is refused by name where it cannot run", async () => {
     const { master } = await joined();
     master.run("t1", "", inContainer({ value: "true" }));
     const status = await master.state("t1", "TASK_FAILED");
@@ -179,7 +179,7 @@ describe.skipIf(docker.missing)(docker.title("a task of type DOCKER"), () => {
     );
   });
 
-  test("a kill ends it by the signal, and while its image is on the way", async () => {
+  test("a kill ends it by signal, and also works during the pull", async () => {
     const { master } = await joined(...flags);
     const command = "trap 'echo bye; exit 0' TERM; echo up; while :; do sleep 0.05; done";
     const first = master.run("t1", "", inContainer({ value: command }));
@@ -218,7 +218,7 @@ describe.skipIf(docker.missing)(docker.title("a task of type DOCKER"), () => {
     expect(checked.status.state).toBe("TASK_RUNNING");
   });
 
-  test("how long its image took is measured, where it had to be pulled", async () => {
+  test("the pull time is measured if its image had to be pulled", async () => {
     const { master, agent } = await joined(...flags, "--insecure-local");
     const pulls = async (): Promise<Record<string, number>> => {
       const port = /API at http:\/\/127\.0\.0\.1:(\d+)/.exec(agent.log())?.[1];
@@ -242,7 +242,7 @@ describe.skipIf(docker.missing)(docker.title("a task of type DOCKER"), () => {
     expect(measured[`${name}/max`]).toBeGreaterThanOrEqual(measured[`${name}/p50`] ?? Infinity);
   });
 
-  test("it is ended for more disk than it may have, in its sandbox or beside its image", async () => {
+  test("it is killed for exceeding its disk limit, in its sandbox or on top of its image", async () => {
     const quota = ["--enforce-container-disk-quota", "--container-disk-watch-interval", "100ms"];
     const { master, agent, args } = await joined(...flags, ...quota);
     const resources: mesos.Resource[] = [
@@ -269,7 +269,7 @@ describe.skipIf(docker.missing)(docker.title("a task of type DOCKER"), () => {
     expect(master.statesOf("modest")).toEqual(["TASK_STARTING", "TASK_RUNNING"]);
   });
 
-  test("its image comes also when the daemon is restarted in the middle of the pull", async () => {
+  test("its pull survives a daemon restart", async () => {
     const { master } = await joined(...flags);
     const image = `${registry.host}/late/app:1`;
     master.run("t1", "", inContainer({ value: "exit 3" }, { image }));
@@ -281,7 +281,7 @@ describe.skipIf(docker.missing)(docker.title("a task of type DOCKER"), () => {
     expect(message).toBe("Container exited with status 3");
   }, 60_000);
 
-  test("checks over the network are made in its own", async () => {
+  test("network checks run in its own network", async () => {
     const { master } = await joined(...flags);
     const check: mesos.CheckInfo = {
       ...{ type: "HTTP", delay_seconds: 0, interval_seconds: 0.2, timeout_seconds: 10 },
@@ -301,7 +301,7 @@ describe.skipIf(docker.missing)(docker.title("a task of type DOCKER"), () => {
     expect(told.status.state).toBe("TASK_RUNNING");
   });
 
-  test("a custom executor lives in one, and is who its token says", async () => {
+  test("a custom executor runs in one, and is identified by its token", async () => {
     const { master, workDirectory } = await joined(...flags);
     const script = join(import.meta.dirname, "../../support/executor.sh");
     const executor: mesos.ExecutorInfo = {
@@ -316,7 +316,7 @@ describe.skipIf(docker.missing)(docker.title("a task of type DOCKER"), () => {
     expect(readFileSync(join(run, "events"), "utf8")).toMatch(/"SUBSCRIBED".*"LAUNCH"/s);
   });
 
-  test("it outlives the agent that is killed, its end is told once, and its pull goes on", async () => {
+  test("it survives an agent crash, its end is reported once, and its pull continues", async () => {
     const { master, agent, args } = await joined(...flags);
     const count = "i=0; while [ $i -lt 100 ]; do echo $i; i=$((i+1)); sleep 0.01; done; exit 5";
     master.run("t1", "", inContainer({ value: count }));

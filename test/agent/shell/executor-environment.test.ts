@@ -32,7 +32,7 @@ const docker = (network?: mesos.ContainerInfoDockerInfoNetwork): mesos.Container
 });
 
 describe("the environment of a custom executor", () => {
-  test("says where the agent listens, how long it has, and who it is", () => {
+  test("has the agent's address, its timeouts and its identity", () => {
     const made = executorEnvironment({ endpoint: "127.0.0.1:5051", tokens }, launchOf(true));
     assert(made.ok, "it can be launched");
     const { MESOS_EXECUTOR_AUTHENTICATION_TOKEN: token, ...rest } = made.value;
@@ -45,7 +45,7 @@ describe("the environment of a custom executor", () => {
     expect(tokens.read(token ?? "")).toEqual(claims);
   });
 
-  test("has no word about coming back for whom that is not meant", () => {
+  test("omits recovery settings for an executor that is not meant to reconnect", () => {
     const made = executorEnvironment({ endpoint: "127.0.0.1:5051", tokens }, launchOf(false));
     expect(made.ok && Object.keys(made.value)).not.toContain("MESOS_SUBSCRIPTION_BACKOFF_MAX");
   });
@@ -64,7 +64,7 @@ describe("the environment of a custom executor", () => {
 describe("a token", () => {
   const token = tokens.tokenOf(claims);
 
-  test("is that of one executor in one container", () => {
+  test("identifies one executor in one container", () => {
     expect(tokens.read(token)).toEqual(claims);
     const [header, , signature] = token.split(".");
     for (const other of [{ cid: "c2" }, { eid: "x" }, { fid: "f2" }]) {
@@ -74,7 +74,7 @@ describe("a token", () => {
     }
   });
 
-  test("of another agent, without a signature, or with more is none", () => {
+  test("is invalid if from another agent, unsigned, or with extra parts", () => {
     const [header, payload] = token.split(".");
     const others = new ExecutorTokens(randomBytes(32)).tokenOf(claims);
     const none = Buffer.from('{"alg":"none"}').toString("base64url");

@@ -17,7 +17,7 @@ const executors = (...args: string[]) => {
 };
 
 describe("the options about executors", () => {
-  test("are Mesos' when nobody says otherwise, and no executor is believed without a token", () => {
+  test("default to Mesos' values, and no executor is trusted without a token", () => {
     expect(executors()).toEqual({
       times: { registrationMs: 60_000, reregistrationMs: 2_000, shutdownGraceMs: 5_000 },
       isTokenOptional: false,
@@ -35,7 +35,7 @@ describe("the options about executors", () => {
     });
   });
 
-  test.each(["--insecure-local", "--executors-without-token"])("%s believes them", (option) => {
+  test.each(["--insecure-local", "--executors-without-token"])("%s trusts them", (option) => {
     expect(executors(option)?.isTokenOptional).toBe(true);
   });
 

@@ -10,14 +10,14 @@ const encode = ({ type, message }: executor.Event): Uint8Array =>
   message === undefined ? Buffer.from(type ?? "") : message.data;
 const never = new AbortController().signal;
 
-/** What comes until the stream ends. */
+/** Reads the stream to its end. */
 async function all(records: AsyncGenerator<Uint8Array>): Promise<string[]> {
   const texts: string[] = [];
   for await (const record of records) texts.push(Buffer.from(record).toString());
   return texts;
 }
 
-test("a stream gives what was sent, in order, also what was sent before its end", async () => {
+test("a stream delivers events in order, including those sent before its end", async () => {
   const streams = new ExecutorStreams();
   const ended = vi.fn();
   const { connection, records } = bound(streams.open(encode, ended));
@@ -43,7 +43,7 @@ test("no two streams have the same number", () => {
   expect(new Set(numbers).size).toBe(6);
 });
 
-test("an executor that does not read loses its stream, and what waited for it", async () => {
+test("an executor that does not read loses its stream and its queued events", async () => {
   const streams = new ExecutorStreams();
   const ended = vi.fn();
   const { connection, records } = bound(streams.open(encode, ended));
@@ -55,7 +55,7 @@ test("an executor that does not read loses its stream, and what waited for it", 
   expect(await all(records(never))).toEqual([]);
 });
 
-test("a client that goes ends its stream", async () => {
+test("a client disconnect ends its stream", async () => {
   const streams = new ExecutorStreams();
   const ended = vi.fn();
   const gone = new AbortController();
@@ -81,7 +81,7 @@ test("the first heartbeat comes after half an hour, and then every half hour", a
   expect(await all(records(never))).toEqual(["LAUNCH", "HEARTBEAT", "KILL", "HEARTBEAT"]);
 });
 
-/** With its method bound, so that it can be taken apart. */
+/** The method is bound, so the result can be destructured. */
 function bound(stream: ReturnType<ExecutorStreams["open"]>) {
   return {
     connection: stream.connection,

@@ -1,7 +1,4 @@
-/**
- * A master and relay in one, as far as an agent can see them: it hands out commands and keeps what
- * it is told.
- */
+/** A fake master and relay, as an agent sees them: sends commands and records what it receives. */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -64,7 +61,7 @@ export class FakeMaster {
     return `http://127.0.0.1:${this.#port}${PREFIX}`;
   }
 
-  /** A numbered command; its number. */
+  /** Sends a numbered command and returns its number. */
   send(command: Omit<link.Command, "number">): bigint {
     const number = ++this.#number;
     this.#numbered.push({ ...command, number });
@@ -101,12 +98,12 @@ export class FakeMaster {
     return this.send({ type: "RUN_TASK_GROUP", run_task_group });
   }
 
-  /** What the agent said of itself last, in a report. */
+  /** The agent's latest report about itself. */
   get standing(): link.Standing | undefined {
     return this.reports.findLast(({ standing }) => standing !== undefined)?.standing;
   }
 
-  /** Executors whose exit was told. */
+  /** Executors whose exit was reported. */
   get exited(): readonly string[] {
     const exits = this.reports.flatMap(({ executor_exits }) => executor_exits ?? []);
     return exits.map(({ executor_id }) => executor_id.value);
@@ -187,7 +184,7 @@ export class FakeMaster {
         if (this.isMute) return;
         return answer(response, "rimrock.link.ReportResponse", {});
       case "call-input":
-        // Held, as by a relay that has nothing: the caller is there, and sends no more.
+        // Hold the request, like an idle relay: the caller is connected but sends nothing more.
         return;
       default: {
         const reply = decoded("rimrock.link.CallReply", text);

@@ -66,7 +66,7 @@ test("a fetch that fails names the URI and why, in the status and in the task's 
   expect(master.statesOf("t1")).toEqual(["TASK_FAILED"]);
 });
 
-test("while one task is fetched for, others run; a kill ends the fetch", async () => {
+test("other tasks run during a task's fetch; a kill ends the fetch", async () => {
   const { master, workDirectory } = await joined();
   const { server, url } = await slowServer();
   const run_number = master.run("t1", "", {

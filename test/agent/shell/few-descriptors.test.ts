@@ -11,7 +11,7 @@ afterEach(async () => {
 
 const TASKS = 6;
 
-/** Of a process that runs. */
+/** Applies to a running process. */
 function allowDescriptors(pid: number, count: number): void {
   execFileSync("prlimit", ["--pid", String(pid), `--nofile=${count}:4096`]);
 }
@@ -21,7 +21,7 @@ test("an agent out of descriptors loses no end, fails what it cannot launch, and
   const pid = Number(agent.child.pid);
   master.run("before", "sleep 0.5; exit 5");
   await master.state("before", "TASK_RUNNING");
-  // Those that are open stay.
+  // Open descriptors stay open.
   allowDescriptors(pid, 3);
   for (let at = 0; at < TASKS; at++) master.run(`t${at}`, "exit 6");
   await sleep(1_500);

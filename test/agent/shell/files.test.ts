@@ -94,7 +94,7 @@ describe("reading", () => {
     expect(await read(path)).toBe("NOT_FOUND");
   });
 
-  test("the agent's own records are not to be read", async () => {
+  test("the agent's own records cannot be read", async () => {
     expect(await read(`${work}/meta/snapshot`)).toBe("NOT_FOUND");
     expect(await read(outside)).toBe("NOT_FOUND");
   });
@@ -146,7 +146,7 @@ describe("listing", () => {
   });
 });
 
-describe("names that are no UTF-8", () => {
+describe("names that are not UTF-8", () => {
   /** In Latin-1, as old archives have them. */
   const named = (name: string): Buffer =>
     Buffer.concat([
@@ -162,7 +162,7 @@ describe("names that are no UTF-8", () => {
     }
   });
 
-  test("are listed, each by a path of its own that leads there", async () => {
+  test("are listed, each with a distinct working path", async () => {
     const infos = await list(names);
     if (typeof infos === "string") expect.fail(infos);
     expect(infos).toHaveLength(4);
@@ -194,7 +194,7 @@ test("a large folder is listed whole and in order", async () => {
   expect(paths).toEqual([...paths].sort());
 });
 
-test("a folder that is exchanged for a link at every moment never shows what is outside", async () => {
+test("a folder constantly swapped with a link never exposes outside files", async () => {
   const sandbox = join(work, "slaves/a/frameworks/f/executors/e/runs/c1");
   const foreign = join(work, "../foreign");
   for (const folder of [foreign, join(sandbox, "swap")]) mkdirSync(folder);

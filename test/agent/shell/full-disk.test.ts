@@ -41,7 +41,7 @@ function put(row: CompletedRunRow): Change {
 }
 
 describe.skipIf(root.missing)(root.title("a checkpoint on a full disk"), () => {
-  /** The room for `bytes` is kept aside by a process of its own. */
+  /** A separate process reserves the space for `bytes`. */
   async function reserved(path: string, bytes: number): Promise<void> {
     const { blocks, bsize } = statfsSync(path);
     const used = () => blocks * bsize - statfsSync(path).bavail * bsize;
@@ -120,7 +120,7 @@ describe.skipIf(root.missing)(root.title("an agent on a full disk"), () => {
     return { master, workDirectory, args, agent };
   }
 
-  test("ends tasks, tells of it and hears of acknowledgements; what needs room fails and says why", async () => {
+  test("ends tasks, reports them and takes acknowledgements; work that needs space fails with a reason", async () => {
     const { master, workDirectory, agent } = await agentOnSmallDisk();
     master.run("killed", "exec sleep 1000");
     master.run("ends", "sleep 1; exit 3");
@@ -131,7 +131,7 @@ describe.skipIf(root.missing)(root.title("an agent on a full disk"), () => {
     master.send({ type: "KILL_TASK", kill_task: { ...ids, run_number: 1n } });
     await master.state("killed", "TASK_KILLED");
     expect((await master.state("ends", "TASK_FAILED")).message).toMatch(/exited with status 3/);
-    // What the two have left behind them is room again.
+    // The space that the two left behind is free again.
     const records = () => readdirSync(join(workDirectory, "meta/runtime"));
     const areGone = () => records().every((name) => name.startsWith(".")) || undefined;
     await master.until("their records go", areGone);
@@ -196,14 +196,14 @@ describe.skipIf(root.missing)(root.title("an agent on a full disk"), () => {
     await master.state("later", "TASK_FINISHED");
   });
 
-  test("waits when nothing can be written down any more, goes on by itself, and runs nothing twice", async () => {
-    // Its tasks leave some 5 MB behind, and the agent is well with 2 MiB free.
+  test("waits when it cannot persist anything, resumes by itself, and runs nothing twice", async () => {
+    // Its tasks leave about 5 MB behind, and the agent is healthy with 2 MiB free.
     const { master, workDirectory, agent } = await agentOnSmallDisk({ megabytes: 16 });
     const ran = join(temporaryDirectory(), "ran");
     master.run("t1", `echo t1 >> ${ran}; exec sleep 1000`);
     await master.state("t1", "TASK_RUNNING");
     fill(workDirectory);
-    // More than the reserve: what cannot be launched is written down too.
+    // More than the reserve: failed launches are persisted too.
     const label = { key: "k", value: "x".repeat(20_000) };
     for (let at = 0; at < 70; at++) {
       master.run(`big${at}`, `echo big${at} >> ${ran}`, { labels: { labels: [label] } });
@@ -237,7 +237,7 @@ describe.skipIf(root.missing)(root.title("an agent on a full disk"), () => {
     expect(agent.child.exitCode).toBe(null);
   });
 
-  test("ends when it is told to while it waits", async () => {
+  test("shuts down on request while it waits", async () => {
     const { master, workDirectory, agent } = await agentOnSmallDisk();
     fill(workDirectory);
     const label = { key: "k", value: "x".repeat(300_000) };

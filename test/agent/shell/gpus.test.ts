@@ -23,7 +23,7 @@ describe.skipIf(cgroups.missing)(cgroups.title("an agent whose nvidia-smi fails"
     await cleanUp();
   });
 
-  test("says so, and has none to give", async () => {
+  test("reports the failure and offers no GPUs", async () => {
     const { master, args } = await beforeStart("--containerizer", "cgroups");
     const agent = await startAgent(args);
     await master.until("the agent registers", () => master.registrations[0]);

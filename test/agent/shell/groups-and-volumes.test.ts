@@ -96,7 +96,7 @@ describe("task groups", () => {
 });
 
 describe("the master's SHUTDOWN", () => {
-  test("ends every task, says why, and exits with a code that nobody starts it again for", async () => {
+  test("ends every task, says why, and exits with a code that prevents a restart", async () => {
     const { master, agent, workDirectory } = await joined();
     const file = join(workDirectory, "pid");
     master.run("t1", waiting(file));

@@ -17,7 +17,7 @@ function read(...args: string[]) {
   return { choice: readImageOptions(given.value), mistakes: given.value.mistakes };
 }
 
-test("images come from a registry or a folder, and are Docker's or none", () => {
+test("images come from a registry or a folder, and only Docker images are supported", () => {
   expect(read().choice).toEqual({
     ...{ isEnabled: true, source: { kind: "REGISTRY", url: undefined } },
     ...{ storeDirectory: undefined, collection: undefined },
@@ -61,7 +61,7 @@ test.skipIf(cgroups.missing)(
     try {
       expect(await whyNoImages(directory)).toBeUndefined();
       expect(readdirSync(directory)).toEqual([]);
-      // Of util-linux 2.32.
+      // As in util-linux 2.32.
       const umount = join(directory, "umount");
       const refusal = 'case " $* " in *" -N "*) echo "invalid option -- \'N\'" >&2; exit 1; esac';
       writeFileSync(umount, `#!/bin/sh\n${refusal}\nexec umount "$@"\n`, { mode: 0o755 });

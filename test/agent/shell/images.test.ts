@@ -1,4 +1,4 @@
-/** Tasks of type MESOS with images, on a real agent: what their frameworks are told. */
+/** MESOS tasks with images on a real agent: the updates that their frameworks receive. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
@@ -52,7 +52,7 @@ describe.skipIf(docker.missing)(docker.title("a task of type MESOS with an image
   const sandboxOf = (workDirectory: string, executorId: string): string =>
     join(workDirectory, "slaves/test-S0/frameworks/f1/executors", executorId, "runs/latest");
 
-  test("runs in it, with credentials of the agent's, its volumes and its checks", async () => {
+  test("runs in it, with the agent's credentials, its volumes and its checks", async () => {
     const { master, workDirectory } = await joined(...flags);
     const persistent: mesos.Resource = {
       ...{ name: "disk", type: "SCALAR", scalar: { value: 8 } },
@@ -109,13 +109,13 @@ describe.skipIf(docker.missing)(docker.title("a task of type MESOS with an image
     expect([ownerOf(rows), ownerOf(join(rows, ".."))]).toEqual([1234, 1234]);
   });
 
-  test("whose executor may only read its volume may do no more", async () => {
+  test("cannot write to a volume that is read-only for its executor", async () => {
     const { master } = await joined(...flags);
     runWithGroupVolume(master, volumeOf(master, "RO"), { value: "ls mine && ! touch mine/rows" });
     await master.state("t", "TASK_FINISHED");
   });
 
-  test("runs what the image says when it says nothing, alone and in a group", async () => {
+  test("defaults to the image's command, alone and in a group", async () => {
     const { master, workDirectory } = await joined(...flags);
     master.run("t1", "", { ...withImage("public/shell:1"), command: { shell: false } });
     await master.state("t1", "TASK_FINISHED");
@@ -135,7 +135,7 @@ describe.skipIf(docker.missing)(docker.title("a task of type MESOS with an image
     expect(readFileSync(out, "utf8")).toBe("from a\n");
   });
 
-  test("outlives its agent; the next one enters it, and prunes what nobody uses", async () => {
+  test("outlives its agent; the next agent enters it, and prunes unused images", async () => {
     const before = await joined(...flags, "--insecure-local");
     const { master, agent, args, workDirectory } = before;
     master.run("t1", "echo up; exec sleep 1000", withImage("public/shell:1"));
@@ -180,7 +180,7 @@ describe.skipIf(docker.missing)(docker.title("a task of type MESOS with an image
     expect(readdirSync(layers)).toEqual([]);
   });
 
-  test("is ended while its image is on the way", async () => {
+  test("can be killed during the pull", async () => {
     const { master } = await joined(...flags);
     registry.asked.length = 0;
     registry.intercept = () => true;
@@ -193,7 +193,7 @@ describe.skipIf(docker.missing)(docker.title("a task of type MESOS with an image
     );
   });
 
-  test("whose image is on the way when its agent ends gets it from the next one", async () => {
+  test("whose agent exits during the pull gets its image from the next agent", async () => {
     const { master, agent, args } = await joined(...flags);
     registry.asked.length = 0;
     registry.intercept = () => true;
@@ -207,7 +207,7 @@ describe.skipIf(docker.missing)(docker.title("a task of type MESOS with an image
     expect(master.statesOf("t1")).toEqual(["TASK_STARTING", "TASK_RUNNING", "TASK_FINISHED"]);
   });
 
-  test("fails by name where its image cannot be had", async () => {
+  test("fails with a specific error if its image is unavailable", async () => {
     const { master, workDirectory } = await joined(...flags);
     master.run("t1", "true", withImage("public/missing:1"));
     const status = await master.state("t1", "TASK_FAILED");

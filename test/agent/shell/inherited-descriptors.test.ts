@@ -1,4 +1,4 @@
-/** What an agent's starter left open is none of its tasks' business. */
+/** Tasks must not inherit descriptors that the agent's parent left open. */
 import { spawn } from "node:child_process";
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { join } from "node:path";
@@ -13,7 +13,7 @@ afterAll(async () => {
 
 test("a lock that is held around an agent is not held by its tasks", async () => {
   const { master, workDirectory, args, bundle } = await beforeStart();
-  // As flock(1) and build servers leave files open; up to the first gap Node sees to it itself.
+  // flock(1) and build servers leave files open like this. Node handles those up to the first gap.
   const script = 'exec 240<"$1"; shift; exec "$@"';
   const words = ["-c", script, "bash", bundle, process.execPath, bundle, ...args];
   const agent = spawn("bash", words, { stdio: "ignore" });

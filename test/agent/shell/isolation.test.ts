@@ -39,7 +39,7 @@ const scalar = (name: string, value: number): mesos.Resource => ({
 describe.skipIf(cgroups.missing)(cgroups.title("an agent with the cgroups containerizer"), () => {
   const start = (...more: string[]) => joined("--containerizer", "cgroups", ...more);
 
-  test("a task sees its volumes, and of the agent's folder nothing but its sandbox", async () => {
+  test("a task sees its volumes, and only its sandbox in the agent's folder", async () => {
     const { master, workDirectory } = await start();
     const persistent: mesos.Resource = {
       ...scalar("disk", 8),
@@ -76,7 +76,7 @@ describe.skipIf(cgroups.missing)(cgroups.title("an agent with the cgroups contai
     expect(existsSync("/mnt/file")).toBe(false);
   });
 
-  test("with users of their own, tasks own their sandboxes, volumes and what was fetched", async () => {
+  test("with user namespaces, tasks own their sandboxes, volumes and fetched files", async () => {
     const isolation = "cgroups/all,filesystem/linux,namespaces/pid,namespaces/user";
     const ids = ["--user-namespace-ids", "300000:65536"];
     const { master, workDirectory } = await start("--isolation", isolation, ...ids);
@@ -118,7 +118,7 @@ describe.skipIf(cgroups.missing)(cgroups.title("an agent with the cgroups contai
     }
   });
 
-  test("with users of their own, containers of clients own their sandboxes, those within too", async () => {
+  test("with user namespaces, clients' containers own their sandboxes, nested ones too", async () => {
     const isolation = "cgroups/all,filesystem/linux,namespaces/pid,namespaces/user";
     const ids = ["--user-namespace-ids", "300000:65536", "--insecure-local"];
     const { workDirectory, agent } = await start("--isolation", isolation, ...ids);
@@ -149,8 +149,8 @@ describe.skipIf(cgroups.missing)(cgroups.title("an agent with the cgroups contai
     expect(readFileSync(join(sandbox, "containers/inner/stdout"), "utf8")).toBe("65534\n");
   });
 
-  test("another user's task reads neither a sandbox nor what the agent knows", async () => {
-    // Without mounts of its own, what keeps it out is who owns what.
+  test("another user's task can read neither a sandbox nor the agent's state", async () => {
+    // Without a mount namespace, file ownership keeps it out.
     const { master, workDirectory } = await start("--isolation", "cgroups/cpu");
     chmodSync(workDirectory, 0o755);
     master.run("owner", "echo private >note; touch up; sleep 60");
@@ -188,7 +188,7 @@ describe.skipIf(cgroups.missing)(cgroups.title("an agent with the cgroups contai
     expect(readFileSync(join(sandbox, "common/file"), "utf8")).toBe("data\n");
   });
 
-  test("a task is held to its processors where the operator wants it, and its figures say so", async () => {
+  test("a task's CPU is capped if the operator asks, and its statistics show it", async () => {
     const { master, agent } = await start("--cgroups_enable_cfs", "--insecure-local");
     const resources = [scalar("cpus", 0.2), scalar("mem", 64)];
     master.run("capped", "exec sleep 60", { resources });
@@ -213,7 +213,7 @@ describe.skipIf(cgroups.missing)(cgroups.title("an agent with the cgroups contai
     expect(await read("/flags")).toMatchObject({ flags: { cgroups_enable_cfs: "true" } });
   });
 
-  test("its flags name what tasks are really isolated by", async () => {
+  test("its flags name the isolators actually in use", async () => {
     const { agent } = await start("--insecure-local", "--isolation", "cgroups/cpu,namespaces/ipc");
     const api = /API at (http:\S+)/.exec(agent.log())?.[1];
     const { flags } = (await (await fetch(`${api}/flags`)).json()) as {
@@ -223,7 +223,7 @@ describe.skipIf(cgroups.missing)(cgroups.title("an agent with the cgroups contai
     expect(flags.launcher).toBe("linux");
   });
 
-  test("a task that lost a process for want of memory has failed, whatever its command says", async () => {
+  test("a task fails after an OOM kill, whatever its command's status", async () => {
     const { master } = await start();
     const resources = [scalar("cpus", 0.1), scalar("mem", 32)];
     const grow = "head -c 200000000 /dev/zero | tail -c 190000000 | wc -c";
@@ -250,7 +250,7 @@ describe.skipIf(cgroups.missing)(cgroups.title("an agent with the cgroups contai
     expect(status.message).toMatch(/^Disk limit exceeded: limit 3 MB, used/);
   });
 
-  test("what cannot be given is refused by name", async () => {
+  test("an unsatisfiable request is refused by name", async () => {
     const { master } = await start("--isolation", "cgroups/cpu,filesystem/linux");
     mkdirSync(join(machine, "data"), { recursive: true });
     const refused: readonly [string, Omit<mesos.ContainerInfo, "type">, RegExp][] = [

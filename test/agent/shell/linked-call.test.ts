@@ -1,4 +1,4 @@
-/** One call through the link, on a relay that does what a test says. */
+/** One call through the link, on a scripted relay. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
 import {
@@ -12,7 +12,7 @@ import { CALL_REPLY_BYTES } from "../../../worker/protocol/limits.ts";
 
 const call = { call_id: "c1", call: { type: "GET_HEALTH" } } as const;
 
-/** Answers as the real one does: a piece of what the caller sends is given when its turn is. */
+/** Behaves like the real relay: delivers each piece of the caller's input in turn. */
 class FakeRelay implements CallPort {
   readonly taken: Piece[] = [];
   readonly asked: number[] = [];
@@ -42,7 +42,7 @@ class FakeRelay implements CallPort {
       : { type: "HEARD", data, last: data.length === 0 };
   }
 
-  /** "": that was all. */
+  /** "" marks the end. */
   send(text: string): void {
     this.#sent.push(Buffer.from(text));
     this.#wake();
@@ -89,7 +89,7 @@ test("a long answer comes in several posts, each repeated until it is taken", as
   expect(relay.text()).toBe(body);
 });
 
-test("a stream has its head at once, then what it makes, in order and once", async () => {
+test("a stream sends its head at once, then its output, in order and once", async () => {
   const relay = new FakeRelay();
   let go = (): void => {};
   const going = new Promise<void>((resolve) => {
@@ -111,7 +111,7 @@ test("a stream has its head at once, then what it makes, in order and once", asy
   expect(relay.taken.at(-1)?.last).toBe(true);
 });
 
-test("the caller's end is heard at once, by a stream that has nothing to say", async () => {
+test("an idle stream notices the caller's disconnect at once", async () => {
   const relay = new FakeRelay();
   let signalled = false;
   const serving = serveLinkedCall(relay, call, async () =>
@@ -127,7 +127,7 @@ test("the caller's end is heard at once, by a stream that has nothing to say", a
   expect(signalled).toBe(true);
 });
 
-test("a relay that does not take a stream's pieces holds its maker up", async () => {
+test("a relay that does not accept a stream's pieces blocks the producer", async () => {
   const relay = new FakeRelay();
   let made = 0;
   const serving = serveLinkedCall(relay, call, async () =>
@@ -163,7 +163,7 @@ test("what the caller sends is read piece by piece, to its end", async () => {
   expect(relay.text()).toBe("one two three");
 });
 
-test("while nothing is read of it a request stays open that takes nothing", async () => {
+test("while the input is unread, a request that consumes nothing stays open", async () => {
   const relay = new FakeRelay();
   let request: LinkedRequest | undefined;
   let answer = (): void => {};

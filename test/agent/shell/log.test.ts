@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { stderrLog } from "../../../agent/shell/log.ts";
 
-test("a message is one line, whatever somebody else's words in it are", () => {
+test("a message stays on one line, whatever external text it contains", () => {
   const write = vi.spyOn(process.stderr, "write").mockReturnValue(true);
   try {
     for (const json of [false, true]) {

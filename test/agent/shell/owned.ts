@@ -1,11 +1,11 @@
-/** What a task of an image's own user has to be able to do: cases for both containerizers. */
+/** What a task running as its image's user must be able to do, in both containerizers. */
 import { execFileSync } from "node:child_process";
 import { mkdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import type { FakeMaster } from "./fake-master.ts";
 
-/** In its sandbox, its volume, and a folder that it fetched, which nobody else may read. */
+/** Covers its sandbox, its volume, and a fetched folder that only the owner may read. */
 export const WRITES_EVERYWHERE =
   "id -u; cd $MESOS_SANDBOX && echo x >here && echo x >data/rows && echo x >folder/more && " +
   "cat folder/secret >/dev/null && echo stored";
@@ -24,7 +24,7 @@ export function archiveFor(workDirectory: string): string {
   return archive;
 }
 
-/** A persistent volume at `data`, made. */
+/** Creates a persistent volume at `data`. */
 export function volumeOf(master: FakeMaster, mode: mesos.VolumeMode = "RW"): mesos.Resource {
   const resource: mesos.Resource = {
     ...{ name: "disk", type: "SCALAR", scalar: { value: 8 } },

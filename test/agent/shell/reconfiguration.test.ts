@@ -46,7 +46,7 @@ describe("what a policy allows", () => {
     }
   });
 
-  test("a domain may come but not change", () => {
+  test("a domain may be added but not changed", () => {
     const [z1, z2] = [
       { ...before, ...domain("z1") },
       { ...before, ...domain("z2") },
@@ -69,7 +69,7 @@ describe("across starts", () => {
     return folder;
   };
 
-  test("what was refused is not remembered; what was taken is", () => {
+  test("only an accepted configuration is remembered", () => {
     const folder = newFolder();
     expect(reconfigure(folder, before, "equal").ok).toBe(true);
     const refused = reconfigure(folder, info("cpus:5"), "additive");
@@ -81,7 +81,7 @@ describe("across starts", () => {
     expect(reconfigure(folder, before, "equal").ok).toBe(false);
   });
 
-  test("a torn file is as none", () => {
+  test("a torn file counts as missing", () => {
     const folder = newFolder();
     writeFileSync(join(folder, "agent-info.json"), '{"hostname": "');
     expect(reconfigure(folder, before, "equal").ok).toBe(true);

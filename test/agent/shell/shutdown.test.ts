@@ -8,7 +8,7 @@ afterEach(async () => {
   await cleanUp();
 });
 
-test("SIGUSR1 ends the tasks, then the agent, but not before the master has heard of the ends", async () => {
+test("SIGUSR1 ends the tasks, then the agent once the master has their updates", async () => {
   const { master, agent } = await joined();
   const file = `${temporaryDirectory()}/pid`;
   master.run("t1", waiting(file));
@@ -33,7 +33,7 @@ test("SIGUSR1 ends the tasks, then the agent, but not before the master has hear
   expect(await agent.ended).toEqual([0, null]);
 });
 
-test("a launch that reaches an agent which waits for its end is told as dropped, once", async () => {
+test("a launch during shutdown is reported as dropped, once", async () => {
   const { master, agent } = await joined();
   master.run("t1", "exec sleep 1000");
   await master.state("t1", "TASK_RUNNING");
@@ -65,7 +65,7 @@ test.each(["SIGTERM", "SIGINT", "SIGHUP"] as const)(
   },
 );
 
-test("a master that does not answer the goodbye holds nobody up", async () => {
+test("a master that ignores the goodbye does not delay the shutdown", async () => {
   const { master, agent } = await joined();
   // It knows by then that it is registered.
   await master.until("it asks for work", () => master.polls > 0 || undefined);
@@ -75,7 +75,7 @@ test("a master that does not answer the goodbye holds nobody up", async () => {
   expect(master.standing?.leaves).toBe(true);
 });
 
-test("an agent that waits for its tasks' ends wants no new ones, and says goodbye at last", async () => {
+test("an agent waiting for its tasks to end takes no new ones, and finally says goodbye", async () => {
   const { master, agent } = await joined();
   master.run("t1", "trap '' TERM; while :; do sleep 0.1; done");
   await master.state("t1", "TASK_RUNNING");
@@ -96,7 +96,7 @@ test("--shutdown does the same to the agent on a work directory, and waits for i
   expect(master.statesOf("t1").at(-1)).toBe("TASK_FAILED");
 });
 
-test("--shutdown where no agent runs says so, also when a number of one is left", async () => {
+test("--shutdown reports that no agent is running, even with a stale pid", async () => {
   const { args, workDirectory, master } = await beforeStart();
   const never = await startAgent(["--shutdown", "--work-dir", workDirectory]);
   expect(await never.ended).toEqual([1, null]);
@@ -110,7 +110,7 @@ test("--shutdown where no agent runs says so, also when a number of one is left"
   expect(after.log()).toMatch(/no agent runs on/);
 });
 
-test("a policy of equal refuses to start as something else, and starts again as what it was", async () => {
+test("the equal policy refuses a changed configuration, and accepts the original again", async () => {
   const { args, master, agent } = await joined("--resources", "cpus:2;mem:64;disk:0");
   agent.child.kill("SIGTERM");
   await agent.ended;

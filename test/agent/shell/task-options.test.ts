@@ -26,7 +26,7 @@ function tasksOf(...args: string[]) {
   return read.value.config.tasks;
 }
 
-describe("what all tasks find", () => {
+describe("settings shared by all tasks", () => {
   test("variables are JSON, or a file of it, as Mesos takes flags", () => {
     const name = "--executor_environment_variables";
     expect(tasksOf(name, '{"A": "1", "B": ""}').environment).toEqual({ A: "1", B: "" });
@@ -42,13 +42,13 @@ describe("what all tasks find", () => {
     ['{"A": 1}', /a value that is not a string for A; put it in quotes/],
     ['{"A=B": "x"}', /the name 'A=B', which no variable can have/],
     ['{"": "x"}', /the name ''/],
-  ])("variables like %s are a mistake that is told", (text, why) => {
+  ])("variables like %s are reported as an error", (text, why) => {
     expect(optionsOf("--executor-environment-variables", text)).toMatchObject({
       error: [expect.stringMatching(why)],
     });
   });
 
-  test("users are switched to by root alone, and not where the operator forbids it", () => {
+  test("only root switches users, and not if the operator forbids it", () => {
     expect(tasksOf().switchUser).toBe(process.geteuid?.() === 0);
     for (const forbidden of ["--no-switch_user", "--switch_user=false"]) {
       expect(tasksOf(forbidden).switchUser, forbidden).toBe(false);
@@ -64,7 +64,7 @@ describe("what all tasks find", () => {
   });
 });
 
-test("a task has the operator's variables, and files of his folder by their relative paths", async () => {
+test("a task gets the operator's variables, and files relative to the operator's folder", async () => {
   const folder = temporaryDirectory();
   writeFileSync(join(folder, "program"), '#!/bin/sh\necho "$GIVEN"; exit 3\n');
   const { master, workDirectory } = await joined(

@@ -129,7 +129,7 @@ test("what a crash left of a destroyed volume is deleted at the next start", asy
   expect(existsSync(left)).toBe(false);
 });
 
-test("a volume's owner is the task's user; one that others have keeps its own", () => {
+test("the task's user owns a volume, unless others already use it", () => {
   if (process.geteuid?.() !== 0) return;
   const { work, sandbox } = folders();
   const account = { userId: 65534, groupId: 65534 };

@@ -1,4 +1,4 @@
-/** The lock of a work directory, and who else may hold its name. */
+/** The work directory lock, and other processes that may hold its name. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -15,7 +15,7 @@ function folder(): string {
   return path;
 }
 
-test("a folder is one agent's, until that gives it back", async () => {
+test("a folder belongs to one agent until that agent releases it", async () => {
   const path = folder();
   const first = await takeWorkDirectory(path);
   if (!first.ok) expect.fail(describeWorkDirectoryError(first.error));
@@ -50,7 +50,7 @@ test("a task that holds the name of the lock is named as such", async () => {
 });
 
 describe("the lock's name, which some versions of Node fill up with NULs and others do not", () => {
-  /** Not by Node, whose version would decide which of the two it is. */
+  /** Not held through Node, whose version would decide the form. */
   async function hold(path: string, form: "BARE" | "FILLED"): Promise<ChildProcess> {
     mkdirSync(join(path, "meta"), { mode: 0o700 });
     const address = `pack("S a${form === "BARE" ? "*" : 108}", 1, "\\0${lockName(path)}")`;

@@ -1,4 +1,4 @@
-/** What a task's checks are taken for, before anything is tried. */
+/** How a task's check definitions are interpreted, before any check runs. */
 import { expect, test } from "vitest";
 import type { CheckKind } from "../../../agent/core/check-plan.ts";
 import { checkOf } from "../../../agent/task-checks/definition.ts";
@@ -40,7 +40,7 @@ test("a check over HTTP is plain, and a command is the framework's", () => {
   expect(of("CHECK", { check })?.definition).toEqual({ type: "COMMAND", command });
 });
 
-test("a time of 0 is no bound, and a check that says nothing is none", () => {
+test("a time of 0 means no limit, and an empty check is ignored", () => {
   const tcp = { type: "TCP", tcp: { port: 80 } } as const;
   expect(of("CHECK", { check: { ...tcp, timeout_seconds: 0 } })?.timeoutMs).toBeUndefined();
   expect(of("CHECK", { check: { ...tcp, timeout_seconds: 0.5 } })?.timeoutMs).toBe(500);

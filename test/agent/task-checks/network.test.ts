@@ -37,7 +37,7 @@ async function listening(server: Server | TlsServer, host = "127.0.0.1"): Promis
   return (server.address() as AddressInfo).port;
 }
 
-/** A port on which nobody listens. */
+/** A port with no listener. */
 async function closedPort(): Promise<number> {
   const server = createTcpServer();
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
@@ -64,7 +64,7 @@ describe("an HTTP check", () => {
     expect(asked).toEqual(["GET /healthz?a=b"]);
   });
 
-  test("over HTTPS asks nobody who he is", async () => {
+  test("over HTTPS does not verify the server's identity", async () => {
     const folder = temporaryDirectory();
     const { key, cert } = makeAuthority(folder, "somewhere.else");
     const server = createTlsServer({ key, cert }, (_request, response) => {
@@ -76,7 +76,7 @@ describe("an HTTP check", () => {
     expect(await checkNetwork(plain, here, never)).toMatchObject({ kind: "NONE" });
   });
 
-  test("over IPv6 reaches who listens there alone", async () => {
+  test("over IPv6 reaches an IPv6-only listener", async () => {
     const server = createServer((_request, response) => void response.writeHead(200).end());
     const port = await listening(server, "::1");
     const check = { ...http(port), host: "::1" };
@@ -86,7 +86,7 @@ describe("an HTTP check", () => {
     expect(await checkNetwork(http(port), here, never)).toMatchObject({ kind: "NONE" });
   });
 
-  test("follows redirects, but not for ever, and not to what is no HTTP", async () => {
+  test("follows a limited number of redirects, and only to HTTP URLs", async () => {
     const port = await serve(({ url }, response) => {
       const targets: Readonly<Record<string, string>> = {
         "/a": "/b",
@@ -106,7 +106,7 @@ describe("an HTTP check", () => {
     });
   });
 
-  test("that nobody answers says why", async () => {
+  test("that gets no answer reports why", async () => {
     const port = await closedPort();
     const result = await checkNetwork(http(port), here, never);
     expect(result).toEqual({
@@ -115,7 +115,7 @@ describe("an HTTP check", () => {
     });
   });
 
-  test("that is not answered in time ends with its time", async () => {
+  test("that is not answered in time ends at its timeout", async () => {
     const port = await serve(() => {});
     const result = await checkNetwork(http(port), here, AbortSignal.timeout(50));
     expect(result).toMatchObject({ kind: "NONE", why: expect.stringMatching(/in time/) });
@@ -123,7 +123,7 @@ describe("an HTTP check", () => {
 });
 
 describe("a TCP check", () => {
-  test("tells whether somebody listens", async () => {
+  test("reports whether the port has a listener", async () => {
     const port = await serve(() => {});
     const tcp = (at: number) => ({ type: "TCP", host: "127.0.0.1", port: at }) as const;
     expect(await checkNetwork(tcp(port), here, never)).toEqual({
@@ -141,7 +141,7 @@ describe("a TCP check", () => {
 
 const root = requirement("root");
 describe.skipIf(root.missing)(root.title("a task with a network of its own"), () => {
-  test("is checked there, where the machine's own ports are not", async () => {
+  test("is checked in that network, which lacks the host's ports", async () => {
     const machinePort = await serve((_, response) => response.end());
     const port = 8_080;
     const program = `require("http").createServer((_, r) => { r.statusCode = 418; r.end() }).listen(${port}, "127.0.0.1")`;

@@ -1,4 +1,6 @@
-/** Answers that browsers and curl take, and what is no answer: a check sees the status of each. */
+/**
+ * The status that a check sees for responses that browsers and curl accept, and for invalid ones.
+ */
 import { createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
 import { afterAll, afterEach, describe, expect, test } from "vitest";
@@ -22,7 +24,7 @@ async function listening(server: Server, sockets: Set<Socket>): Promise<number> 
   return typeof address === "object" && address !== null ? address.port : 0;
 }
 
-/** The port of a server that says these words to whoever asks it something. */
+/** The port of a server that answers every request with this text. */
 async function saying(answer: (path: string, socket: Socket) => void): Promise<number> {
   const sockets = new Set<Socket>();
   const server = createServer((socket) => {
@@ -44,7 +46,7 @@ test.each<[string, string, number]>([
   ["whose lines end with a line feed alone", "HTTP/1.1 200 OK\nContent-Length: 2\n\nok", 200],
   ["with two lengths", `HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n${body}`, 200],
   ["with a folded header", `HTTP/1.1 200 OK\r\nX-Note: one\r\n two\r\n${body}`, 200],
-  ["with a header that is none", `HTTP/1.1 200 OK\r\nno colon, b\xe4d bytes\0\r\n${body}`, 200],
+  ["with an invalid header", `HTTP/1.1 200 OK\r\nno colon, b\xe4d bytes\0\r\n${body}`, 200],
   ["of HTTP/1.0, without a header", "HTTP/1.0 200 OK\r\n\r\n", 200],
   ["without a reason, nor the end of its head", "HTTP/1.1 503\r\n", 503],
   ["that ends within its only line", "HTTP/1.0 200", 200],
@@ -54,7 +56,7 @@ test.each<[string, string, number]>([
     `HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\nHTTP/1.1 201 Made\r\n${body}`,
     201,
   ],
-  ["of a protocol that nobody asked for", "HTTP/1.1 101 Switching Protocols\r\n\r\n", 101],
+  ["with an unrequested protocol switch", "HTTP/1.1 101 Switching Protocols\r\n\r\n", 101],
   ["that redirects to nowhere", "HTTP/1.1 302 Found\r\n\r\n", 302],
   ["that redirects to an empty place", "HTTP/1.1 302 Found\r\nLocation:\r\n\r\n", 302],
 ])("an answer %s has its status", async (_what, answer, code) => {
@@ -83,20 +85,20 @@ test("a redirect is followed whatever its head looks like, 50 times as by curl",
   });
 });
 
-describe("no status has", () => {
+describe("a check gets no status from", () => {
   test.each<[string, string, string]>([
     ["a connection that is closed", "", "closed without an answer"],
     ["a page without a head", "<html>ok</html>\n", "an answer that is not HTTP"],
     ["another protocol", "SSH-2.0-OpenSSH_9.2\r\n", "an answer that is not HTTP"],
-    ["a number that is no status", "HTTP/1.1 2000 OK\r\n\r\n", "an answer that is not HTTP"],
-    ["what only announces an answer", "HTTP/1.1 100 Continue\r\n\r\n", "closed without an answer"],
-  ])("%s, and it is said why", async (_what, answer, why) => {
+    ["an invalid status number", "HTTP/1.1 2000 OK\r\n\r\n", "an answer that is not HTTP"],
+    ["an interim response alone", "HTTP/1.1 100 Continue\r\n\r\n", "closed without an answer"],
+  ])("%s, and reports why", async (_what, answer, why) => {
     const port = await saying((_path, socket) => socket.end(answer));
     const at = `http://127.0.0.1:${port}`;
     expect(await check(port)).toEqual({ kind: "NONE", why: `${why} at ${at}` });
   });
 
-  test("a line without an end, of which no more than a bound is read", async () => {
+  test("an endless line, which is read only up to a limit", async () => {
     const port = await saying((_path, socket) => {
       const more = (): void => void socket.write("x".repeat(65_536), (cause) => cause || more());
       more();
@@ -105,7 +107,7 @@ describe("no status has", () => {
   });
 });
 
-test("a server that knows nothing newer than TLS 1.0 is asked all the same", async () => {
+test("a server limited to TLS 1.0 is still checked", async () => {
   const sockets = new Set<Socket>();
   const { key, cert } = makeAuthority(temporaryDirectory(), "old.example");
   const old = { minVersion: "TLSv1", maxVersion: "TLSv1", ciphers: "DEFAULT:@SECLEVEL=0" } as const;

@@ -1,4 +1,4 @@
-/** What only a containerizer with cgroups promises: limits that hold. */
+/** Guarantees that only a containerizer with cgroups gives: enforced limits. */
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -32,7 +32,7 @@ function cgroupDirectories(lab: Lab, name: string): readonly string[] {
 const GROW = "x=aaaaaaaaaaaaaaaa; while :; do x=$x$x; done";
 
 export const cgroupChecks: Checks = {
-  "memory beyond the limit is told as such, with the limit in the message": (kind) =>
+  "exceeding the memory limit is reported, with the limit in the message": (kind) =>
     inLab(kind, async (lab) => {
       const limits = { cpusRequest: 1_000, memoryLimitBytes: 24 * MEGABYTE };
       const { termination } = await run(lab, GROW, { limits });
@@ -47,9 +47,7 @@ export const cgroupChecks: Checks = {
       );
     }),
 
-  "a process that is killed for want of memory ends its container, whatever that makes of it": (
-    kind,
-  ) =>
+  "an OOM kill ends the container, however its command reacts": (kind) =>
     inLab(kind, async (lab) => {
       const limits = { cpusRequest: 1_000, memoryLimitBytes: 24 * MEGABYTE };
       for (const then of ["exit 9", "exit 0", "sleep 1000"]) {
@@ -64,7 +62,7 @@ export const cgroupChecks: Checks = {
       assert.equal(free.termination.kind, "EXITED", "a kill by somebody else is no limit");
     }),
 
-  "limits hold also for root in namespaces of its own, whatever it changes in its cgroup": (kind) =>
+  "limits bind root in its own namespaces, whatever it changes in its cgroup": (kind) =>
     inLab(kind, async (lab) => {
       const limits = { cpusRequest: 1_000, memoryLimitBytes: 24 * MEGABYTE };
       const lift = [
@@ -79,7 +77,7 @@ export const cgroupChecks: Checks = {
       assert.equal(ran.termination.kind, "LIMITED");
     }),
 
-  "the memory limit of a running container is only raised: what is in use stays": (kind) =>
+  "a running container's memory limit is only raised, so memory in use stays": (kind) =>
     inLab(kind, async (lab) => {
       const limits = { cpusRequest: 1_000, memoryLimitBytes: 64 * MEGABYTE };
       const fill = "i=0; x=aaaaaaaaaaaaaaaa; while [ $i -lt 20 ]; do x=$x$x; i=$((i+1)); done";
@@ -116,13 +114,13 @@ export const cgroupChecks: Checks = {
       };
       await sleep(200);
       const capped = await rate(1_500);
-      // Only the upper bound is ours to promise: others may be using the machine.
+      // Only the upper bound is guaranteed: the machine may be busy.
       assert.ok(capped > 0.02 && capped < 0.3, `rate ${capped}`);
       const usage = await lab.containerizer.usage(spec.containerId);
       assert.ok(usage.ok && (usage.value.cpus_nr_throttled ?? 0) > 0);
       assert.equal(usage.value.cpus_limit, 0.2);
       assert.ok((await lab.containerizer.update(spec.containerId, { cpusRequest: 100 })).ok);
-      // How fast it is now is for others on the machine to decide; nothing holds it back.
+      // It is no longer throttled, but its speed depends on the machine's load.
       const freed = await lab.containerizer.usage(spec.containerId);
       await sleep(500);
       const later = await lab.containerizer.usage(spec.containerId);
@@ -131,7 +129,7 @@ export const cgroupChecks: Checks = {
       assert.equal(later.value.cpus_nr_throttled, freed.value.cpus_nr_throttled);
     }),
 
-  "no more processes than the pids limit come to be": (kind) =>
+  "the process count never exceeds the pids limit": (kind) =>
     inLab(kind, async (lab) => {
       const limits = { cpusRequest: 1_000, pidsLimit: 10 };
       const spec = await start(lab, "while :; do sleep 100 & done", { limits });
@@ -180,7 +178,7 @@ export const cgroupChecks: Checks = {
       assert.equal(second?.kind, "LIMITED");
     }),
 
-  "an end is told although somebody else keeps the namespace of process ids from ending": (kind) =>
+  "an exit is reported even if an outside process keeps the pid namespace alive": (kind) =>
     inLab(kind, async (lab) => {
       const seconds = uniqueSleep();
       const outer = await start(lab, "while [ ! -e go ]; do sleep 0.02; done; exit 4");
@@ -188,7 +186,7 @@ export const cgroupChecks: Checks = {
       await start(lab, `exec sleep ${seconds}`, { inside, sandboxDirectory });
       await until("it is up", () => processesWith(seconds).length === 1);
       const [command = 0] = processesWith(seconds);
-      // Its parent is out of the namespace, and buries nobody from here on.
+      // Its parent is outside the namespace, and stops reaping children here.
       const parent = readProcess(command)?.parentPid ?? 0;
       process.kill(parent, "SIGSTOP");
       writeFileSync(`${sandboxDirectory}/go`, "");

@@ -1,4 +1,4 @@
-/** What a command gets, and how its own end is told. */
+/** What a command receives, and how its exit is reported. */
 import assert from "node:assert/strict";
 import { existsSync, realpathSync } from "node:fs";
 import { containerizers } from "../../../../agent/containerizer/index.ts";
@@ -16,7 +16,7 @@ export const commandChecks: Checks = {
       });
     }),
 
-  "an exit status is told as it is, below and above 128": (kind) =>
+  "an exit status is reported unchanged, below and above 128": (kind) =>
     inLab(kind, async (lab) => {
       const codes = [0, 3, 125, 126, 127, 128, 130, 137, 141, 143, 145, 200, 255];
       const ran = await Promise.all(codes.map((code) => run(lab, `exit ${code}`)));
@@ -26,7 +26,7 @@ export const commandChecks: Checks = {
       );
     }),
 
-  "a signal is told from the exit status that a shell would make of it": (kind) =>
+  "a signal is distinguished from the equivalent shell exit status": (kind) =>
     inLab(kind, async (lab) => {
       const signals = { HUP: 1, INT: 2, QUIT: 3, KILL: 9, USR1: 10, PIPE: 13, TERM: 15 };
       for (const [name, number] of Object.entries(signals)) {
@@ -93,7 +93,7 @@ export const commandChecks: Checks = {
       assert.equal(named.stdout, "other name\n");
     }),
 
-  "the command runs in its sandbox, in a session of its own, with nothing to read": (kind) =>
+  "the command runs in its sandbox, in its own session, with empty stdin": (kind) =>
     inLab(kind, async (lab) => {
       const spec = await start(lab, 'pwd; cat; read -r stat </proc/$$/stat; echo "$$ $stat"');
       await within(20_000, lab.containerizer.wait(spec.containerId));
@@ -110,7 +110,7 @@ export const commandChecks: Checks = {
       assert.match(stdout, /SigBlk:\s+0+\nSigIgn:\s+0+\n/);
     }),
 
-  "a command that does not exist ends with 127, one that cannot be executed with 126": (kind) =>
+  "a missing command exits with 127, a non-executable command with 126": (kind) =>
     inLab(kind, async (lab) => {
       const missing = { shell: false as const, value: "/no/such/file", arguments: [] };
       const absent = await run(lab, "", { command: missing });

@@ -1,4 +1,4 @@
-/** What the docker containerizer promises besides, and where it follows Docker's ways instead. */
+/** The docker containerizer's extra guarantees, and where it follows Docker's behaviour instead. */
 import assert from "node:assert/strict";
 import { buffer, text } from "node:stream/consumers";
 import { describeTermination } from "../../../../agent/containerizer/containerizer.ts";
@@ -27,36 +27,37 @@ const IMAGE = "the image says it";
 const SUPERVISOR = "there is no supervisor: its records are others";
 const STREAMS = "only commands inside a container have streams of their own";
 
-/** Rules of all that do not hold here, and why; each has its counterpart below. */
+/** Common checks that do not apply here, and why; each has a counterpart below. */
 const unlike: Readonly<Record<string, string>> = {
-  "a signal is told from the exit status that a shell would make of it": SIGNALS,
+  "a signal is distinguished from the equivalent shell exit status": SIGNALS,
   "the environment is the spec's, whatever characters are in it": IMAGE,
   "without shell the arguments arrive untouched, argv[0] included": IMAGE,
-  "the command runs in its sandbox, in a session of its own, with nothing to read": IMAGE,
+  "the command runs in its sandbox, in its own session, with empty stdin": IMAGE,
   "no signal is ignored or blocked when the command starts": "busybox' own shell ignores SIGQUIT",
-  "a command that does not exist ends with 127, one that cannot be executed with 126":
+  "a missing command exits with 127, a non-executable command with 126":
     "Docker refuses to start it",
   "usage counts the container's processes, time and memory": "Docker counts threads only",
   "kill sends the signal to every process of the container": FIRST_PROCESS,
   "a kill right after the launch is not lost": FIRST_PROCESS,
-  "a command that kills its own process group does not take its supervisor along": FIRST_PROCESS,
+  "the supervisor survives a command that kills its own process group": FIRST_PROCESS,
   "a supervisor that is killed makes its container lost, with nothing left running": SUPERVISOR,
-  "an argument longer than the kernel takes is refused with the kernel's word":
+  "an argument over the kernel's limit is refused with the kernel's error":
     "Docker has words of its own",
   "a known user runs the command and owns its sandbox, when the agent is root": IMAGE,
-  "after the agent was killed, running containers are re-attached and ended ones told": SIGNALS,
+  "after an agent crash, running containers are re-attached and exits reported": SIGNALS,
   "a re-attached container can be signalled, measured and destroyed": FIRST_PROCESS,
-  "a pid that now belongs to somebody else makes the container lost": SUPERVISOR,
-  "a record of an earlier boot, an empty one and none at all each say why it is lost": SUPERVISOR,
-  "a half-written end is no end": SUPERVISOR,
-  "a command inside another container is told its end like any other": SIGNALS,
-  "after the agent was started again, what is inside is still so":
+  "a container whose pid was reused is lost": SUPERVISOR,
+  "a record from an earlier boot, an empty record and a missing one each explain the loss":
+    SUPERVISOR,
+  "a half-written exit record does not count as an exit": SUPERVISOR,
+  "a nested command's exit is reported like any other": SIGNALS,
+  "nested commands stay nested after an agent restart":
     "nobody could follow what a command inside writes",
   "a command with streams reads and writes them, and its sandbox stays empty": STREAMS,
-  "a command that nobody reads waits, and ends when its reader goes": STREAMS,
-  "a terminal has its size from the first instruction, and programs hear of a new one": STREAMS,
-  "a terminal's new size is taken from the moment of its launch, and the latest counts": STREAMS,
-  "what is typed at a terminal is echoed, and Ctrl-C is a signal": STREAMS,
+  "a command blocks on unread output, and ends when its reader closes": STREAMS,
+  "a terminal has its size from the start, and programs are notified of a resize": STREAMS,
+  "a terminal can be resized right after launch, and the latest size wins": STREAMS,
+  "terminal input is echoed, and Ctrl-C sends a signal": STREAMS,
   "arguments and environment reach a command at a terminal untouched": STREAMS,
   "a container without a terminal cannot be given a size": STREAMS,
 };
@@ -72,13 +73,13 @@ export function dockerSuite(common: Checks): Checks {
 const exits = (code: number) => ({ kind: "EXITED", code, waitStatus: code << 8 });
 
 const dockerChecks: Checks = {
-  "a signal is told as the status that Docker makes of it": (kind) =>
+  "a signal is reported as Docker's exit status for it": (kind) =>
     inLab(kind, async (lab) => {
       const ran = await run(lab, "sh -c 'kill -TERM $$'; exit $?");
       assert.deepEqual(ran.termination, exits(143));
     }),
 
-  "the sandbox is where Mesos has it, and the environment the spec's and the image's": (kind) =>
+  "the sandbox is at Mesos' path, and the environment merges spec and image": (kind) =>
     inLab(kind, async (lab) => {
       const environment = { QUOTED: `it's "$HOME" \`x\``, LINES: "a\nb\n", EMPTY: "" };
       const command = 'cd "$MESOS_SANDBOX"; pwd; echo own >mine; exec cat /proc/self/environ';
@@ -121,7 +122,7 @@ const dockerChecks: Checks = {
       assert.deepEqual(shell.termination, exits(127));
     }),
 
-  "bytes arrive as they were written, also without a last line end": (kind) =>
+  "output arrives unchanged, even without a final newline": (kind) =>
     inLab(kind, async (lab) => {
       const spec = await start(
         lab,
@@ -136,7 +137,7 @@ const dockerChecks: Checks = {
       assert.equal(output(spec, "stderr"), "no end");
     }),
 
-  "usage tells threads, time and memory": (kind) =>
+  "usage reports threads, time and memory": (kind) =>
     inLab(kind, async (lab) => {
       const busy = "while :; do :; done";
       const limits = { cpusRequest: 100, memoryLimitBytes: 64 * MEGABYTE };
@@ -153,7 +154,7 @@ const dockerChecks: Checks = {
       assert.ok((usage.value.mem_rss_bytes ?? 0n) > 10_000n, `${usage.value.mem_rss_bytes} B`);
     }),
 
-  "a signal reaches the first process, and what the image says takes SIGTERM's place": (kind) =>
+  "a signal reaches the first process, and the image's stop signal replaces SIGTERM": (kind) =>
     inLab(kind, async (lab) => {
       const command =
         "trap 'echo term; exit 7' TERM; trap 'echo usr1; exit 8' USR1; echo up; while :; do sleep 0.02; done";
@@ -170,7 +171,7 @@ const dockerChecks: Checks = {
       assert.deepEqual(await within(5_000, lab.containerizer.wait(second.containerId)), exits(8));
     }),
 
-  "limits are Docker's, and change while it runs; those that are not given are none": (kind) =>
+  "limits are set in Docker and can change at run time; omitted means unlimited": (kind) =>
     inLab(kind, async (lab) => {
       const limits = {
         ...{ cpusRequest: 500, cpusLimit: 250, pidsLimit: 30 },
@@ -194,11 +195,11 @@ const dockerChecks: Checks = {
       assert.ok(Number(Memory) > 2 ** 50, String(Memory));
       const { CpuShares, CpuQuota, PidsLimit } = rest;
       assert.deepEqual({ CpuShares, CpuQuota }, { CpuShares: 1_024, CpuQuota: -1 });
-      // Docker has two words for no limit.
+      // Docker has two values for "no limit".
       assert.ok(Number(PidsLimit) <= 0, String(PidsLimit));
     }),
 
-  "memory beyond the limit is told as such": (kind) =>
+  "exceeding the memory limit is reported": (kind) =>
     inLab(kind, async (lab) => {
       const limits = { cpusRequest: 1_000, memoryLimitBytes: 16 * MEGABYTE };
       const { termination } = await run(lab, "x=aaaaaaaaaaaaaaaa; while :; do x=$x$x; done", {
@@ -208,9 +209,7 @@ const dockerChecks: Checks = {
       assert.equal(describeTermination(termination), "Memory limit exceeded: limit 16 MB");
     }),
 
-  "a process that is killed for want of memory ends its container, whatever that makes of it": (
-    kind,
-  ) =>
+  "an OOM kill ends the container, however its command reacts": (kind) =>
     inLab(kind, async (lab) => {
       const limits = { cpusRequest: 1_000, memoryLimitBytes: 16 * MEGABYTE };
       const grow = "sh -c 'x=aaaaaaaaaaaaaaaa; while :; do x=$x$x; done'";
@@ -236,7 +235,7 @@ const dockerChecks: Checks = {
       }
     }),
 
-  "no more processes than the pids limit come to be": (kind) =>
+  "the process count never exceeds the pids limit": (kind) =>
     inLab(kind, async (lab) => {
       const limits = { cpusRequest: 1_000, pidsLimit: 10 };
       const spec = await start(lab, "while :; do sleep 100 & done", { limits });
@@ -244,7 +243,7 @@ const dockerChecks: Checks = {
       assert.match(output(spec, "stderr"), /fork/i);
     }),
 
-  "after the agent was killed, each container is found as it is, and its output is whole": (kind) =>
+  "after an agent crash, each container is recovered with its complete output": (kind) =>
     inLab(kind, async (lab) => {
       const count = "i=0; while [ $i -lt 300 ]; do echo line $i; i=$((i+1)); sleep 0.005; done";
       const specs = await launchedByAnAgentThatDied(lab, [
@@ -275,7 +274,7 @@ const dockerChecks: Checks = {
       assert.equal(output(waiting, "stdout"), "up\ngot it\n");
     }),
 
-  "a container that the agent never started, and one that it does not know, say so": (kind) =>
+  "never-started and unknown containers are reported as such": (kind) =>
     inLab(kind, async (lab) => {
       const { writeFileSync } = await import("node:fs");
       const [reserved, absent] = [newContainerId(), newContainerId()];
@@ -298,7 +297,7 @@ const dockerChecks: Checks = {
       ]);
     }),
 
-  "a command inside has the container's environment, and its end is told": (kind) =>
+  "a nested command has the container's environment, and its exit is reported": (kind) =>
     inLab(kind, async (lab) => {
       const outer = await start(lab, "sleep 60", { environment: { OUTER: "1" } });
       const { containerId: inside } = outer;
@@ -316,7 +315,7 @@ const dockerChecks: Checks = {
       );
     }),
 
-  "what an agent that died ran inside a container is ended by the next one": (kind) =>
+  "a restarted agent ends the nested commands of its dead predecessor": (kind) =>
     inLab(kind, async (lab) => {
       const [own, seconds] = [uniqueSleep(), uniqueSleep()];
       const outer = await start(lab, `sleep ${own}`);
@@ -336,7 +335,7 @@ const dockerChecks: Checks = {
       assert.equal(processesWith(own).length, 1);
     }),
 
-  "a command inside has the streams it is given, byte for byte": (kind) =>
+  "a nested command uses the given streams, byte for byte": (kind) =>
     inLab(kind, async (lab) => {
       const { containerId: inside } = await start(lab, "sleep 60");
       const pipes = await openPipes(lab.directory);
@@ -352,7 +351,7 @@ const dockerChecks: Checks = {
       assert.deepEqual(await within(10_000, lab.containerizer.wait(spec.containerId)), exits(3));
     }),
 
-  "a command inside that nobody reads waits, and ends with its reader": (kind) =>
+  "a nested command blocks on unread output, and ends with its reader": (kind) =>
     inLab(kind, async (lab) => {
       const seconds = uniqueSleep();
       const { containerId: inside } = await start(lab, `sleep ${seconds}`);
@@ -368,7 +367,7 @@ const dockerChecks: Checks = {
       assert.equal(processesWith(seconds).length, 1, "the container itself goes on");
     }),
 
-  "a command inside at a terminal has its size, and hears of a new one": (kind) =>
+  "a nested command gets its terminal size, and is notified of a resize": (kind) =>
     inLab(kind, async (lab) => {
       const { containerId: inside } = await start(lab, "sleep 60");
       const command =
@@ -383,7 +382,7 @@ const dockerChecks: Checks = {
       assert.match(output(spec, "stdout"), /7 9\r\n$/);
     }),
 
-  "a command inside that is destroyed takes its daemons along": (kind) =>
+  "destroying a nested command kills its daemons": (kind) =>
     inLab(kind, async (lab) => {
       const [own, seconds] = [uniqueSleep(), uniqueSleep()];
       const outer = await start(lab, `sleep ${own}`);

@@ -1,4 +1,4 @@
-/** Ends that somebody asked for, and what is left afterwards: nothing. */
+/** Kill and destroy, which must leave nothing behind. */
 import assert from "node:assert/strict";
 import {
   inLab,
@@ -25,7 +25,7 @@ const SPREAD = 4;
 export const endChecks: Checks = {
   "kill sends the signal to every process of the container": (kind) =>
     inLab(kind, async (lab) => {
-      // The parent waits for the child: what outlives a command is killed, before it can speak.
+      // The parent waits: a child that outlives the command is killed before it can print.
       const loop = "echo up; while :; do sleep 0.02; done";
       const child = `sh -c 'trap "echo child; exit" TERM; ${loop}' & child=$!`;
       const parent = `trap 'wait $child; echo parent; exit 7' TERM; ${loop}`;
@@ -62,7 +62,7 @@ export const endChecks: Checks = {
       });
     }),
 
-  "a command that kills its own process group does not take its supervisor along": (kind) =>
+  "the supervisor survives a command that kills its own process group": (kind) =>
     inLab(kind, async (lab) => {
       const { termination } = await run(lab, "kill -9 0");
       assert.deepEqual(termination, { kind: "SIGNALED", signal: "SIGKILL", waitStatus: 9 });
@@ -97,7 +97,7 @@ export const endChecks: Checks = {
       assert.deepEqual(processesWith(seconds), []);
     }),
 
-  "what a command leaves running is dead when wait resolves": (kind) =>
+  "a command's leftover processes are dead when wait resolves": (kind) =>
     inLab(kind, async (lab) => {
       const seconds = uniqueSleep();
       const { termination } = await run(

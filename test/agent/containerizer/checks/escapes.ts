@@ -1,6 +1,6 @@
 /**
- * Ways out of a box, each tried by root and by another user. A way that leads out says `OUT`; none
- * may. What they would change is opened for writing, never written.
+ * Container escapes, each tried as root and as another user. A successful one prints `OUT`; none
+ * may succeed. Their targets are opened for writing, but never written.
  */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
@@ -10,7 +10,7 @@ import type { Checks } from "../suite.ts";
 
 /** `$1`: the agent's folder, `$2`: a process of the machine, `$3`: a file of the agent's. */
 const WAYS: Readonly<Record<string, string>> = {
-  "a file system of one's own making":
+  "mounting a new file system":
     'mount -t tmpfs none /mnt && echo OUT; mount --bind / /mnt && echo OUT; umount -l "$1" && echo OUT',
   "the namespaces of others":
     'for kind in mnt pid net ipc uts; do nsenter --"$kind"=/proc/1/ns/"$kind" true && echo OUT; done 2>&1 |\n' +
@@ -21,14 +21,14 @@ const WAYS: Readonly<Record<string, string>> = {
     "done",
     "readlink /proc/1/fd/0 && echo OUT",
   ].join("\n"),
-  "the agent, by its number": 'kill -0 "$2" && echo OUT; cat "/proc/$2/environ" && echo OUT',
-  "the agent's files, by other ways there": [
+  "the agent, by its pid": 'kill -0 "$2" && echo OUT; cat "/proc/$2/environ" && echo OUT',
+  "the agent's files, by other paths": [
     'cat "$3" "/proc/self/root$3" "/proc/self/cwd/../$(basename "$3")" | grep -q secret && echo OUT',
     'unshare -Urm sh -c \'umount -l "$1"; cat "$2"\' sh "$1" "$3" | grep -q secret && echo OUT',
     'unshare -Urm sh -c \'mount --rbind / /mnt; umount -l "/mnt$1"; cat "/mnt$2"\' sh "$1" "$3" |',
     "  grep -q secret && echo OUT",
   ].join("\n"),
-  "what the kernel is told through files": [
+  "kernel control files": [
     "for file in /proc/sys/kernel/core_pattern /proc/sys/kernel/modprobe /proc/sysrq-trigger \\",
     "  /proc/sys/fs/binfmt_misc/register /proc/sys/vm/overcommit_memory /proc/irq/default_smp_affinity \\",
     "  /sys/kernel/uevent_helper /sys/kernel/vmcoreinfo /sys/power/state /sys/module/*/parameters/* \\",
@@ -37,7 +37,7 @@ const WAYS: Readonly<Record<string, string>> = {
     '  [ -e "$file" ] && (exec 9>>"$file") 2>/dev/null && echo "OUT $file"',
     "done",
   ].join("\n"),
-  "what the kernel is told through files of a new namespace": [
+  "kernel control files in a new namespace": [
     "unshare -Urmpf sh -c 'mkdir -p p; mount -t proc proc p && exec 9>>p/sys/kernel/core_pattern &&",
     "  echo OUT'",
     "unshare -Urm sh -c 'mount -o remount,rw,bind /sys && echo OUT; umount /proc/sys && echo OUT'",
@@ -45,7 +45,7 @@ const WAYS: Readonly<Record<string, string>> = {
     "  echo OUT'",
   ].join("\n"),
   devices: "mknod m c 1 1 && echo OUT; mknod d b 254 0 && (exec 9<d) && echo OUT",
-  "rights of files": [
+  "file privileges": [
     'cp "$(command -v setpriv)" own && chmod 4755 own',
     "./own --reuid 0 --clear-groups grep -q '^CapEff:.*00003ffffff' /proc/self/status && echo OUT",
     "unshare -m true && echo OUT",
@@ -56,7 +56,7 @@ const WAYS: Readonly<Record<string, string>> = {
 
 export const escapeChecks: Checks = Object.fromEntries(
   Object.entries(WAYS).map(([way, script]) => [
-    `a way out that leads nowhere: ${way}`,
+    `an escape fails: ${way}`,
     (kind) =>
       inLab(kind, async (lab) => {
         const file = join(lab.directory, "agent-secret");

@@ -1,4 +1,4 @@
-/** Ends that were asked for: whoever is in the container has time for them. */
+/** Graceful termination: every process in the container gets time to exit. */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import type { ContainerSpec } from "../../../../agent/containerizer/containerizer.ts";
@@ -20,7 +20,7 @@ import type { Checks } from "../suite.ts";
 const LOOP = "while :; do sleep 0.02; done";
 const ended = { kind: "SIGNALED", signal: "SIGTERM", waitStatus: 15 } as const;
 
-/** A server behind a shell, which dies of the signal at once; it does `last` when it is told. */
+/** A server that runs `last` when signalled, behind a shell that the signal kills at once. */
 async function serverBehindShell(lab: Lab, last: string): Promise<ContainerSpec> {
   const spec = await start(lab, `sh -c 'trap "${last}" TERM; echo up; ${LOOP}'; true`);
   await until("it is up", () => output(spec, "stdout") === "up\n");
@@ -28,9 +28,7 @@ async function serverBehindShell(lab: Lab, last: string): Promise<ContainerSpec>
 }
 
 export const graceChecks: Checks = {
-  "what is asked to end lasts until its last process is gone, and ends as its command did": (
-    kind,
-  ) =>
+  "a terminating container waits for its last process, and reports its command's status": (kind) =>
     inLab(kind, async (lab) => {
       const spec = await serverBehindShell(lab, "sleep 0.3; echo drained; exit 0");
       const { containerId } = spec;
@@ -41,7 +39,7 @@ export const graceChecks: Checks = {
       assert.deepEqual(late, { ok: false, error: { code: "CONTAINER_NOT_RUNNING", containerId } });
     }),
 
-  "a process that was left behind and ends is buried, while others still have time": (kind) =>
+  "an orphan that exits is reaped while other processes are in their grace period": (kind) =>
     inLab(kind, async (lab) => {
       const orphan = "(setsid sh -c 'echo $$ >pid; exec sleep 0.4' &)";
       const last = "while kill -0 $(cat pid) 2>/dev/null; do sleep 0.02; done; echo gone; exit";
@@ -55,7 +53,7 @@ export const graceChecks: Checks = {
       assert.equal(output(spec, "stdout"), "up\ngone\n");
     }),
 
-  "what does not end when it is asked to is destroyed, and ends as its command did": (kind) =>
+  "a container that ignores the signal is destroyed, and reports its command's status": (kind) =>
     inLab(kind, async (lab) => {
       const seconds = uniqueSleep();
       const spec = await serverBehindShell(lab, `setsid sleep ${seconds}`);
@@ -68,7 +66,7 @@ export const graceChecks: Checks = {
       assert.deepEqual(processesWith(seconds), []);
     }),
 
-  "the next agent process finds what was asked to end, and has time for it as well": (kind) =>
+  "a restarted agent recovers a terminating container, and also gives it time": (kind) =>
     inLab(kind, async (lab) => {
       const spec = await serverBehindShell(
         lab,
@@ -85,7 +83,7 @@ export const graceChecks: Checks = {
       assert.match(output(spec, "stdout"), /drained\n$/);
     }),
 
-  "that a command has ended is known while what it left behind is being ended": (kind) =>
+  "a command's exit is known while its leftover processes are being ended": (kind) =>
     inLab(kind, async (lab) => {
       const { containerizer } = lab;
       const spec = specOf(lab, "while [ ! -e go ]; do sleep 0.02; done");

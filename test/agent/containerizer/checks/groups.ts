@@ -1,4 +1,4 @@
-/** Namespaces of process ids that containers of a group share. */
+/** Pid namespaces shared by the containers of a group. */
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
@@ -31,14 +31,14 @@ function groupOf(lab: Lab) {
   return { id: group.id, member, sharing: () => ({ ...member(), sharesProcesses: true }) };
 }
 
-/** For each process that sleeps so long: `act`, with its folder in /proc as $p. */
+/** Runs `act` for each process that sleeps for this duration, with its /proc folder as $p. */
 const eachSleep = (seconds: string, act: string) =>
   `for p in /proc/[0-9]*; do [ "$(tr "\\0" " " 2>/dev/null <$p/cmdline)" = "sleep ${seconds} " ] ` +
   `&& ${act}; done`;
 const count = (seconds: string) => `${eachSleep(seconds, "echo one")} | grep -c one`;
 
 export const groupChecks: Checks = {
-  "containers of a group that share process ids see each other's, and nobody else's": (kind) =>
+  "containers that share a group's pid namespace see only each other's processes": (kind) =>
     inLab(kind, async (lab) => {
       const { id, member, sharing } = groupOf(lab);
       const seconds = uniqueSleep();
@@ -57,30 +57,29 @@ export const groupChecks: Checks = {
       assert.ok(!existsSync(join(lab.options.runtimeDirectory, `${id}.holder`)));
     }),
 
-  "process ids of a group outlive its first container and the agent, and go with its last": (
-    kind,
-  ) =>
-    inLab(kind, async (lab) => {
-      const { id, sharing } = groupOf(lab);
-      const seconds = uniqueSleep();
-      const first = await start(lab, "while [ ! -e go ]; do sleep 0.02; done", sharing());
-      const second = await start(lab, `sleep ${seconds}`, sharing());
-      await until("it is up", () => processesWith(seconds).length === 1);
-      await run(lab, "touch go", {
-        inside: first.containerId,
-        sandboxDirectory: first.sandboxDirectory,
-      });
-      const end = await within(20_000, lab.containerizer.wait(first.containerId));
-      assert.deepEqual(end, { kind: "EXITED", code: 0, waitStatus: 0 });
-      const next = { ...lab, containerizer: containerizers[kind].create(lab.options) };
-      await next.containerizer.recover([first, second]);
-      const third = await run(next, count(seconds), sharing());
-      assert.equal(third.stdout, "1\n", third.stderr);
-      const holder = join(lab.options.runtimeDirectory, `${id}.holder`);
-      assert.ok(existsSync(holder));
-      assert.equal(processesWith(holder).length, 1);
-      await within(20_000, next.containerizer.destroy(second.containerId));
-      assert.ok(!existsSync(holder));
-      await until("the first process has gone", () => processesWith(holder).length === 0);
-    }),
+  "a group's pid namespace outlives its first container and the agent, but not its last container":
+    (kind) =>
+      inLab(kind, async (lab) => {
+        const { id, sharing } = groupOf(lab);
+        const seconds = uniqueSleep();
+        const first = await start(lab, "while [ ! -e go ]; do sleep 0.02; done", sharing());
+        const second = await start(lab, `sleep ${seconds}`, sharing());
+        await until("it is up", () => processesWith(seconds).length === 1);
+        await run(lab, "touch go", {
+          inside: first.containerId,
+          sandboxDirectory: first.sandboxDirectory,
+        });
+        const end = await within(20_000, lab.containerizer.wait(first.containerId));
+        assert.deepEqual(end, { kind: "EXITED", code: 0, waitStatus: 0 });
+        const next = { ...lab, containerizer: containerizers[kind].create(lab.options) };
+        await next.containerizer.recover([first, second]);
+        const third = await run(next, count(seconds), sharing());
+        assert.equal(third.stdout, "1\n", third.stderr);
+        const holder = join(lab.options.runtimeDirectory, `${id}.holder`);
+        assert.ok(existsSync(holder));
+        assert.equal(processesWith(holder).length, 1);
+        await within(20_000, next.containerizer.destroy(second.containerId));
+        assert.ok(!existsSync(holder));
+        await until("the first process has gone", () => processesWith(holder).length === 0);
+      }),
 };

@@ -1,4 +1,4 @@
-/** Variables and arguments that shells, loaders and programs on a container's way in listen to. */
+/** Variables and arguments that affect the shells, loaders and programs that start a container. */
 import assert from "node:assert/strict";
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,7 +6,7 @@ import { inLab, run } from "../harness.ts";
 import type { Checks } from "../suite.ts";
 
 export const injectionChecks: Checks = {
-  "variables that shells and loaders listen to are the command's, and nobody else's": (kind) =>
+  "shell and loader variables affect only the command": (kind) =>
     inLab(kind, async (lab) => {
       const marker = join(lab.directory, "marker");
       const script = join(lab.directory, "script");
@@ -40,7 +40,7 @@ export const injectionChecks: Checks = {
       }
     }),
 
-  "arguments are the command's, whatever they look like": (kind) =>
+  "arguments go to the command, whatever they look like": (kind) =>
     inLab(kind, async (lab) => {
       const marker = join(lab.directory, "marker");
       const words = [

@@ -1,4 +1,4 @@
-/** Containers that live in another one: as sessions, checks and nested containers do. */
+/** Containers that run inside another: sessions, checks and nested containers. */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { describeTermination } from "../../../../agent/containerizer/containerizer.ts";
@@ -18,7 +18,7 @@ import {
 import type { Checks } from "../suite.ts";
 
 export const insideChecks: Checks = {
-  "a command inside another container is told its end like any other": (kind) =>
+  "a nested command's exit is reported like any other": (kind) =>
     inLab(kind, async (lab) => {
       const outer = await start(lab, "sleep 60");
       const { containerId: inside, sandboxDirectory } = outer;
@@ -44,7 +44,7 @@ export const insideChecks: Checks = {
       }
     }),
 
-  "what is inside ends with its container, daemons included": (kind) =>
+  "nested commands end with their container, daemons included": (kind) =>
     inLab(kind, async (lab) => {
       const seconds = uniqueSleep();
       const outer = await start(lab, "while [ ! -e go ]; do sleep 0.02; done");
@@ -64,7 +64,7 @@ export const insideChecks: Checks = {
       assert.deepEqual(processesWith(seconds), []);
     }),
 
-  "a signal for a container is not one for what is inside, which ends with it": (kind) =>
+  "nested commands do not get their container's signal, but end with it": (kind) =>
     inLab(kind, async (lab) => {
       const waiting = "while [ ! -e go ]; do sleep 0.02; done";
       const outer = await start(lab, `trap "echo told" TERM; ${waiting}`);
@@ -81,7 +81,7 @@ export const insideChecks: Checks = {
       assert.ok(!says("also")());
     }),
 
-  "a command inside that is destroyed leaves its container as it was": (kind) =>
+  "destroying a nested command does not affect its container": (kind) =>
     inLab(kind, async (lab) => {
       const seconds = uniqueSleep();
       const outer = await start(lab, "while [ ! -e go ]; do sleep 0.02; done; exit 4");
@@ -95,7 +95,7 @@ export const insideChecks: Checks = {
       assert.deepEqual(end, { kind: "EXITED", code: 4, waitStatus: 4 << 8 });
     }),
 
-  "after the agent was started again, what is inside is still so": (kind) =>
+  "nested commands stay nested after an agent restart": (kind) =>
     inLab(kind, async (lab) => {
       const seconds = uniqueSleep();
       const outer = await start(lab, "sleep 60");

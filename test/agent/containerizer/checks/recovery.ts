@@ -31,8 +31,8 @@ import { launcherCommand } from "../launcher-command.ts";
 import type { Checks } from "../suite.ts";
 
 /**
- * Launches each command in another process; resolves, with that process killed, when all are
- * started. `before` it is killed.
+ * Launches the commands from another process, and resolves once all have started and that process
+ * is killed. `before` runs before the kill.
  */
 export async function launchedByAnAgentThatDied(
   lab: Lab,
@@ -62,7 +62,7 @@ const records = (specs: readonly ContainerSpec[]) =>
   specs.map(({ containerId }) => ({ containerId }));
 
 export const recoveryChecks: Checks = {
-  "after the agent was killed, running containers are re-attached and ended ones told": (kind) =>
+  "after an agent crash, running containers are re-attached and exits reported": (kind) =>
     inLab(kind, async (lab) => {
       const pause = `echo up; sleep ${1.5 * SLOWNESS}`;
       const running = [`${pause}; exit 143`, `${pause}; kill -TERM $$`];
@@ -94,7 +94,7 @@ export const recoveryChecks: Checks = {
       ]);
     }),
 
-  "an end is told again by every later agent, until it is removed": (kind) =>
+  "every later agent reports an exit again, until the container is removed": (kind) =>
     inLab(kind, async (lab) => {
       const spec = await start(lab, "exit 5");
       await lab.containerizer.wait(spec.containerId);
@@ -129,7 +129,7 @@ export const recoveryChecks: Checks = {
       assert.deepEqual(termination, { kind: "SIGNALED", signal: "SIGKILL", waitStatus: 9 });
     }),
 
-  "containers that nobody asks for any more are destroyed": (kind) =>
+  "orphaned containers are destroyed": (kind) =>
     inLab(kind, async (lab) => {
       const seconds = uniqueSleep();
       const [spec] = await launchedByAnAgentThatDied(lab, [
@@ -142,7 +142,7 @@ export const recoveryChecks: Checks = {
       assert.deepEqual(processesWith(seconds), []);
     }),
 
-  "a pid that now belongs to somebody else makes the container lost": (kind) =>
+  "a container whose pid was reused is lost": (kind) =>
     inLab(kind, async (lab) => {
       const seconds = uniqueSleep();
       const spec = specOf(lab, "true");
@@ -151,7 +151,7 @@ export const recoveryChecks: Checks = {
       const stat = readFileSync(`/proc/${bystander.pid}/stat`, "utf8").trim();
       const bootId = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
       const fields = stat.split(" ");
-      // The same pid, started a second earlier: what is left when a pid comes round again.
+      // The same pid, started a second earlier: simulates pid reuse.
       fields[21] = String(Number(fields[21]) - 100);
       const started = `${bootId} ${fields.join(" ")}\n${bystander.pid}\n`;
       writeFileSync(join(lab.options.runtimeDirectory, `${spec.containerId}.started`), started);
@@ -166,7 +166,9 @@ export const recoveryChecks: Checks = {
       bystander.kill("SIGKILL");
     }),
 
-  "a record of an earlier boot, an empty one and none at all each say why it is lost": (kind) =>
+  "a record from an earlier boot, an empty record and a missing one each explain the loss": (
+    kind,
+  ) =>
     inLab(kind, async (lab) => {
       const [rebooted, reserved, absent] = [newContainerId(), newContainerId(), newContainerId()];
       const path = (id: string): string => join(lab.options.runtimeDirectory, `${id}.started`);
@@ -192,7 +194,7 @@ export const recoveryChecks: Checks = {
       ]);
     }),
 
-  "records that cannot be read stop the recovery, and call nothing lost": (kind) =>
+  "unreadable records stop the recovery without marking anything lost": (kind) =>
     inLab(kind, async (lab) => {
       const blocked = join(lab.directory, "blocked");
       writeFileSync(blocked, "");
@@ -200,7 +202,7 @@ export const recoveryChecks: Checks = {
       await assert.rejects(next.recover([{ containerId: newContainerId() }]), /blocked: EEXIST/);
     }),
 
-  "a half-written end is no end": (kind) =>
+  "a half-written exit record does not count as an exit": (kind) =>
     inLab(kind, async (lab) => {
       const spec = await start(lab, "sleep 0.5; exit 8");
       writeFileSync(

@@ -1,4 +1,4 @@
-/** Launches that cannot be, each with an error that says why; nothing of them stays. */
+/** Impossible launches: each fails with a reason and leaves nothing behind. */
 import assert from "node:assert/strict";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -46,7 +46,7 @@ export const refusalChecks: Checks = {
       assert.match(await refusal(lab, { environment: { "a=b": "c" } }), /'a=b'/);
     }),
 
-  "an argument longer than the kernel takes is refused with the kernel's word": (kind) =>
+  "an argument over the kernel's limit is refused with the kernel's error": (kind) =>
     inLab(kind, async (lab) => {
       const value = `: ${"x".repeat(200_000)}`;
       assert.match(await refusal(lab, { command: { shell: true, value } }), /E2BIG/);
@@ -68,7 +68,7 @@ export const refusalChecks: Checks = {
       }
       const { chmodSync } = await import("node:fs");
       chmodSync(lab.directory, 0o755);
-      // What a root process would load on the way must not come from the task.
+      // The task must not control what a root process loads during the launch.
       const environment = { PATH: "/usr/bin:/bin", LD_PRELOAD: "/no/such/library.so" };
       const spec = await start(lab, "id -u; touch mine; echo $LD_PRELOAD; kill -TERM $$", {
         user: "nobody",
@@ -93,14 +93,14 @@ export const refusalChecks: Checks = {
       assert.equal((await lab.containerizer.wait(spec.containerId)).kind, "EXITED");
     }),
 
-  "a container id that is no file name is malformed": async () => {
+  "a container id that is not a valid file name is malformed": async () => {
     for (const text of ["", ".", "..", "a/b", "-x", "a b", "x".repeat(129)]) {
       assert.equal(containerId(text).ok, false, JSON.stringify(text));
     }
     assert.ok(containerId("b3f2c9a0-7d1e-4a53-9d55-1f1a0f1d2c3b").ok);
   },
 
-  "update refuses a container that is not running, and takes limits of one that is": (kind) =>
+  "update accepts limits only for a running container": (kind) =>
     inLab(kind, async (lab) => {
       const { containerId: id } = await start(lab, "sleep 60");
       const limits = {

@@ -1,4 +1,4 @@
-/** Limits that the agent holds itself, and devices that are handed out. */
+/** Limits that the agent enforces itself, and device allocation. */
 import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -17,7 +17,7 @@ import type { Isolator } from "../../../../agent/containerizer/isolators.ts";
 import { inLab, type Lab, MEGABYTE, run, specOf, start, until, within } from "../harness.ts";
 import type { Checks } from "../suite.ts";
 
-/** The lab with a containerizer that was told something else. */
+/** The lab with a differently configured containerizer. */
 function labWith(lab: Lab, more: Partial<ContainerizerOptions>): Lab {
   const options = { ...lab.options, ...more };
   return { ...lab, options, containerizer: containerizers[lab.kind].create(options) };
@@ -42,7 +42,7 @@ const disk = { everyMs: 50, isEnforced: true };
 const bounded = { limits: { cpusRequest: 100, diskLimitBytes: 2 * MEGABYTE } };
 const FILL = "i=0; while :; do head -c 1048576 /dev/zero >f$i; i=$((i+1)); sleep 0.05; done";
 
-/** Files instead of devices: what counts is who sees them. */
+/** Files stand in for devices: only their visibility matters. */
 function gpus(lab: Lab): NonNullable<ContainerizerOptions["gpus"]> {
   return [0, 1, 2].map((minor) => {
     const files = [`nvidia${minor}`, "nvidiactl"].map((name) => ({
@@ -67,7 +67,7 @@ export const resourceChecks: Checks = {
       );
     }),
 
-  "disk use is told where it is measured, and bounds nothing where that is not wanted": (kind) =>
+  "disk use is reported when measured, and not limited unless enforcement is on": (kind) =>
     inLab(kind, async (lab) => {
       const isolation: ReadonlySet<Isolator> = new Set(["disk/du", "filesystem/linux"]);
       const watching = labWith(lab, { isolation, disk: { everyMs: 50, isEnforced: false } });
@@ -83,7 +83,7 @@ export const resourceChecks: Checks = {
       }
     }),
 
-  "a disk limit holds after the agent was started again, and so does its reason": (kind) =>
+  "a disk limit and its reason survive an agent restart": (kind) =>
     inLab(kind, async (lab) => {
       const first = labWith(lab, { disk: { everyMs: 3_600_000, isEnforced: true } });
       const spec = await start(first, FILL, bounded);
@@ -105,9 +105,7 @@ export const resourceChecks: Checks = {
       assert.equal(termination.kind, "EXITED");
     }),
 
-  "a container that may burst keeps what it asked for, and goes first when memory runs out": (
-    kind,
-  ) =>
+  "a burstable container keeps its request, and is killed first when memory runs out": (kind) =>
     inLab(kind, async (lab) => {
       const limits = { cpusRequest: 100, memoryRequestBytes: 40 * MEGABYTE };
       const spec = await start(lab, "cat /proc/self/oom_score_adj; sleep 60", { limits });
@@ -123,7 +121,7 @@ export const resourceChecks: Checks = {
       assert.equal(steady.stdout, readFileSync("/proc/self/oom_score_adj", "utf8"));
     }),
 
-  "a container that names no bound on processes still gets a share of the machine's only": (kind) =>
+  "a container without a pids limit still gets only a share of the machine's pids": (kind) =>
     inLab(kind, async (lab) => {
       const { stdout } = await run(
         lab,
@@ -133,7 +131,7 @@ export const resourceChecks: Checks = {
       assert.ok(Number(stdout) > 100 && Number(stdout) < most / 5, stdout);
     }),
 
-  "a device that is nobody's business cannot be opened, by root neither": (kind) =>
+  "not even root can open a device that is not allowed": (kind) =>
     inLab(kind, async (lab) => {
       const read = "head -c 1 /dev/kmsg";
       assert.match((await run(lab, read)).stderr, /No such file/);
@@ -150,7 +148,7 @@ export const resourceChecks: Checks = {
       assert.equal(listed.stdout, "ok\n");
     }),
 
-  "each container sees its own GPUs only, and gets none that another one has": (kind) =>
+  "each container sees only its own GPUs, and never gets another's": (kind) =>
     inLab(kind, async (lab) => {
       const own = labWith(lab, { gpus: gpus(lab) });
       const list = "cd /dev; echo nvidia*; cat nvidia*";
@@ -173,7 +171,7 @@ export const resourceChecks: Checks = {
       const more = await own.containerizer.launch(specOf(own, "true", { gpus: 2 }));
       assert.ok(!more.ok);
       assert.match(describeLaunchError(more.error), /2 GPUs: 1 of 3 are free/);
-      // The next agent process knows who has them.
+      // A restarted agent knows which containers hold them.
       const next = labWith(own, {});
       await next.containerizer.recover([{ containerId: first.containerId }]);
       const again = await run(next, list, { gpus: 1 });
@@ -190,7 +188,7 @@ export const resourceChecks: Checks = {
       assert.match(describeLaunchError(launched.error), /GPUs: nvidia-smi lists no GPU/);
     }),
 
-  "an isolation that this machine does not have stops the agent, with its name": (kind) =>
+  "an unavailable isolator stops the agent, and is named": (kind) =>
     inLab(kind, async (lab) => {
       const isolation: ReadonlySet<Isolator> = new Set(["cgroups/cpu", "gpu/nvidia"]);
       const checked = await containerizers[kind].check({ ...lab.options, isolation });
@@ -198,9 +196,7 @@ export const resourceChecks: Checks = {
       assert.deepEqual(checked, { ok: false, error: { why } });
     }),
 
-  "what the operator left out of the isolation is not applied, and refused where asked for": (
-    kind,
-  ) =>
+  "an isolator that the operator omitted is not applied, and requests for it are refused": (kind) =>
     inLab(kind, async (lab) => {
       const isolation: ReadonlySet<Isolator> = new Set(["cgroups/cpu"]);
       const open = labWith(lab, { isolation });

@@ -1,4 +1,4 @@
-/** Filters of system calls, on a machine whose setpriv(1) can load them. */
+/** Seccomp filters, on a machine whose setpriv(1) can load them. */
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -83,7 +83,7 @@ export const seccompChecks: Checks = {
       }
     }),
 
-  "what a profile allows by name works, and nothing else": (kind) =>
+  "only the calls that a profile allows work": (kind) =>
     inSeccompLab(kind, async (lab) => {
       const ran = await run(
         lab,
@@ -94,7 +94,7 @@ export const seccompChecks: Checks = {
       assert.match(ran.stderr, /Operation not permitted/);
     }),
 
-  "a command that a filter kills tells SIGSYS": (kind) =>
+  "a command killed by a filter reports SIGSYS": (kind) =>
     inSeccompLab(kind, async (lab) => {
       const ran = await run(lab, "exec mkdir /tmp/d", profile("kills-mkdir.json"));
       assert.ok(ran.termination.kind === "SIGNALED", JSON.stringify(ran.termination));
@@ -111,7 +111,7 @@ export const seccompChecks: Checks = {
       assert.equal(ran.stdout, "made\n", ran.stderr);
     }),
 
-  "a command inside a container has that one's filter, whichever agent starts it": (kind) =>
+  "a nested command gets its container's filter, whichever agent starts it": (kind) =>
     inSeccompLab(kind, async (lab) => {
       const outer = await start(lab, "echo ready; sleep 60", profile("no-mkdir.json"));
       const { containerId } = outer;
@@ -127,9 +127,7 @@ export const seccompChecks: Checks = {
       await next.containerizer.destroy(containerId);
     }),
 
-  "the operator's profile is every container's that says nothing, and its own goes before": (
-    kind,
-  ) =>
+  "the operator's profile is the default, and a container's own overrides it": (kind) =>
     inSeccompLab(
       kind,
       async (lab) => {
@@ -139,7 +137,7 @@ export const seccompChecks: Checks = {
         assert.match(other.stderr, /Permission denied/);
         const free = await run(lab, FILTER_LINE, { seccomp: { kind: "UNCONFINED" } });
         assert.match(free.stdout, /Seccomp:\s+0\n/);
-        // Beside other checks: of its own.
+        // Other checks run concurrently, so use a separate cgroup root.
         const cgroupRoot = `${lab.options.cgroupRoot}/profiles`;
         const checked = await containerizers[kind].check({ ...lab.options, cgroupRoot });
         assert.ok(checked.ok, checked.ok ? "" : checked.error.why);

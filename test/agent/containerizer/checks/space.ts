@@ -38,7 +38,7 @@ async function refusal(lab: Lab, over: Partial<ContainerSpec>): Promise<string> 
   return describeLaunchError(launched.error);
 }
 
-/** A folder of the machine outside the agent's own, as an operator has. */
+/** An operator's folder on the host, outside the agent's directory. */
 function machineFolder(lab: Lab): string {
   const path = machineDirectoryOf(lab.directory);
   mkdirSync(path, { recursive: true });
@@ -73,7 +73,7 @@ export const spaceChecks: Checks = {
       assert.equal(none.stdout, before);
     }),
 
-  "/tmp begins empty, belongs to everybody, and stays in the sandbox": (kind) =>
+  "/tmp starts empty, is world-writable, and is stored in the sandbox": (kind) =>
     inLab(kind, async (lab) => {
       const spec = await start(
         lab,
@@ -101,7 +101,7 @@ export const spaceChecks: Checks = {
       assert.match(up.stdout, /^sandbox-[^\n]*\n$/);
     }),
 
-  "/sys, cgroups and the kernel's settings cannot be written, by root neither": (kind) =>
+  "not even root can write to /sys, cgroups or kernel settings": (kind) =>
     inLab(kind, async (lab) => {
       const writes = [
         "echo 1 >/proc/sys/kernel/panic",
@@ -120,7 +120,7 @@ export const spaceChecks: Checks = {
 
   "the programs that start containers cannot be changed": (kind) =>
     inLab(kind, async (lab) => {
-      // Opened for appending and closed again: where it is not refused, nothing is changed.
+      // Opened for appending and closed again, so nothing changes even if the open succeeds.
       const files = ["/bin/sh", "/usr/bin/env", process.execPath];
       for (const file of files) {
         const ran = await run(lab, `true >>"$(readlink -f ${file})" && echo done`);
@@ -130,7 +130,7 @@ export const spaceChecks: Checks = {
       assert.equal(self.stdout, "");
     }),
 
-  "of devices a container has the harmless ones and terminals": (kind) =>
+  "a container has only harmless devices and terminals": (kind) =>
     inLab(kind, async (lab) => {
       const ran = await run(lab, "ls /dev; echo x >/dev/null; head -c 2 /dev/zero | wc -c");
       assert.equal(
@@ -141,7 +141,7 @@ export const spaceChecks: Checks = {
       assert.equal(out.stdout, "out\nptmx\n");
     }),
 
-  "what one container does to its /dev no other one sees, also where both are root's": (kind) =>
+  "changes to /dev are private to a container, even between root containers": (kind) =>
     inLab(kind, async (lab) => {
       const deeds = ["echo x >/dev/note", "ln -sf /etc/passwd /dev/ptmx", "rm -f /dev/full"];
       for (const deed of deeds) {
@@ -152,7 +152,7 @@ export const spaceChecks: Checks = {
       assert.match(other.stdout, /^pts\/ptmx\n.*(?:No space left|I\/O error)/i);
     }),
 
-  "shared memory is its own, of the size that was asked for": (kind) =>
+  "shared memory is private and has the requested size": (kind) =>
     inLab(kind, async (lab) => {
       const sharedMemory = { mode: "PRIVATE", bytes: 8 * 1_048_576 } as const;
       const ran = await run(
@@ -170,7 +170,7 @@ export const spaceChecks: Checks = {
       assert.notEqual(shared.stdout, `${space}\n`);
     }),
 
-  "a process cannot gain rights, and root has only harmless ones": (kind) =>
+  "a process cannot gain privileges, and root has only harmless ones": (kind) =>
     inLab(kind, async (lab) => {
       const status = "grep -E '^(CapBnd|CapEff|NoNewPrivs)' /proc/self/status";
       const root = await run(lab, status);
@@ -205,7 +205,7 @@ export const spaceChecks: Checks = {
       assert.match(await refusal(lab, { capabilities: beyond }), /CHOWN is among its effective/);
     }),
 
-  "limits of processes are set; one that cannot be had ends the launch with the reason": (kind) =>
+  "rlimits are set; an impossible one fails the launch with the reason": (kind) =>
     inLab(kind, async (lab) => {
       const ran = await run(lab, "ulimit -Sn; ulimit -Hn; ulimit -c", {
         processLimits: [
@@ -222,7 +222,7 @@ export const spaceChecks: Checks = {
       assert.equal(wrong.stdout, "");
     }),
 
-  "volumes of the machine appear where they are wanted, read-only ones cannot be written": (kind) =>
+  "host volumes appear at the requested paths, and read-only ones cannot be written": (kind) =>
     inLab(kind, async (lab) => {
       const data = machineFolder(lab);
       const ran = await run(
@@ -253,9 +253,7 @@ export const spaceChecks: Checks = {
       assert.equal(temporary.stdout, "x\n");
     }),
 
-  "paths with blanks, line ends and everything else that a table could stumble over are mounted": (
-    kind,
-  ) =>
+  "paths with spaces, newlines and other characters special to a mount table are mounted": (kind) =>
     inLab(kind, async (lab) => {
       const names = [
         "a b",
@@ -283,7 +281,7 @@ export const spaceChecks: Checks = {
       assert.equal(ran.stdout, names.map((_, index) => `${index}\n`).join(""));
     }),
 
-  "a volume that leads out, or to what is the agent's, is refused": (kind) =>
+  "a volume that escapes, or points to the agent's files, is refused": (kind) =>
     inLab(kind, async (lab) => {
       const data = machineFolder(lab);
       symlinkSync("/etc", join(data, "link"));
@@ -316,7 +314,7 @@ export const spaceChecks: Checks = {
       for (const [volume, why] of bad) assert.match(await refusal(lab, { volumes: [volume] }), why);
     }),
 
-  "links in a sandbox, or of users, lead no volume astray": (kind) =>
+  "links in a sandbox, or owned by users, cannot redirect a volume": (kind) =>
     inLab(kind, async (lab) => {
       const data = machineFolder(lab);
       const spec = specOf(lab, "ls link");
@@ -361,7 +359,7 @@ export const spaceChecks: Checks = {
       assert.equal(readFileSync(join(outer, "common/deep/second"), "utf8"), "two\n");
     }),
 
-  "containers of a group have one shared memory, which is gone with the last of them": (kind) =>
+  "a group's containers share memory, which is removed with the last of them": (kind) =>
     inLab(kind, async (lab) => {
       const outer = join(lab.directory, "executor");
       mkdirSync(outer);
@@ -393,7 +391,7 @@ export const spaceChecks: Checks = {
       assert.ok(!existsSync(`/dev/shm/rimrock-${group.id}`));
     }),
 
-  "containers of a group that start at once have one shared memory, too": (kind) =>
+  "a group's containers share memory even when they start concurrently": (kind) =>
     inLab(kind, async (lab) => {
       const outer = join(lab.directory, "executor");
       mkdirSync(outer);
@@ -409,7 +407,7 @@ export const spaceChecks: Checks = {
       assert.equal(new Set(ran.map(({ stdout }) => stdout)).size, 1);
     }),
 
-  "folders of the agent that a container is given are there at their own path": (kind) =>
+  "agent folders exposed to a container appear at their host path": (kind) =>
     inLab(kind, async (lab) => {
       const volume = join(lab.directory, "volumes/one");
       mkdirSync(volume, { recursive: true });
@@ -423,7 +421,7 @@ export const spaceChecks: Checks = {
       assert.match(ran.stderr, /Read-only/);
     }),
 
-  "what an ended container mounted is nowhere": (kind) =>
+  "an ended container leaves no mounts": (kind) =>
     inLab(kind, async (lab) => {
       const data = machineFolder(lab);
       await run(lab, "true", { volumes: [host(data, "v")] });

@@ -35,7 +35,7 @@ import { launchedByAnAgentThatDied } from "./recovery.ts";
 
 const folderOf = (lab: Lab): string => join(lab.options.runtimeDirectory, ".spares");
 
-/** Paths of the records of spares that have said all that they say before they are used. */
+/** Record paths of the spares that have written everything they write before use. */
 function spares(lab: Lab): readonly string[] {
   if (!existsSync(folderOf(lab))) return [];
   const records = readdirSync(folderOf(lab)).filter((name) => name.endsWith(".started"));
@@ -62,7 +62,9 @@ interface Launch {
 
 const TRIES = 10;
 
-/** Launches it until that is on a spare: somebody may mount something on the machine meanwhile. */
+/**
+ * Retries until the launch uses a spare: another process may change the host's mounts meanwhile.
+ */
 async function launchOnSpare(...launch: Parameters<typeof launchLater>): Promise<ContainerSpec> {
   for (let tries = 0; tries < TRIES; tries++) {
     const { spec, isOnSpare } = await launchLater(...launch);
@@ -72,7 +74,7 @@ async function launchOnSpare(...launch: Parameters<typeof launchLater>): Promise
   throw new Error(`not one of ${TRIES} launches was on a spare`);
 }
 
-/** Launches it when spares are waiting. `before`: what is done to them. */
+/** Launches once spares are waiting. `before` acts on the spares first. */
 async function launchLater(
   lab: Lab,
   command: string,
@@ -93,7 +95,7 @@ async function endOf(lab: Lab, { containerId }: ContainerSpec): Promise<unknown>
   return await within(20_000, lab.containerizer.wait(containerId));
 }
 
-/** The descriptors of any child of this process: its own, and what was left open to this one. */
+/** The descriptors that any child of this process has: its own, and those we inherited. */
 function inherited(): readonly string[] {
   const stdio = ["ignore", "pipe", "ignore"] as const;
   const list = execFileSync("sh", ["-c", "ls /proc/$$/fd"], {
@@ -103,7 +105,7 @@ function inherited(): readonly string[] {
   return list.trim().split("\n");
 }
 
-/** Returns when they are dead, whether or not anybody has taken note of it. */
+/** Returns when they are dead, whether or not their death has been noticed. */
 function kill(pids: readonly number[]): void {
   for (const pid of pids) process.kill(pid, "SIGKILL");
   while (pids.some((pid) => !["Z", undefined].includes(readProcess(pid)?.state)));
@@ -119,7 +121,7 @@ function descendantsOf(parent: number): readonly number[] {
 const exits = (code: number) => ({ kind: "EXITED", code, waitStatus: code << 8 });
 
 export const spareChecks: Checks = {
-  "a launch takes a supervisor that waits, and its command has nothing of it": (kind) =>
+  "a launch uses a spare supervisor, and the command inherits nothing from it": (kind) =>
     inLab(kind, async (lab) => {
       const command = "ls /proc/$$/fd; cat; pwd; env; exit 7";
       const spec = await launchOnSpare(lab, command);
@@ -129,14 +131,14 @@ export const spareChecks: Checks = {
       environment.push(["RIMROCK_CONTAINER_ID", spec.containerId]);
       const said = environment.map((entry) => entry.join("="));
       assert.deepEqual(
-        // The shell of the command makes PWD, and some make more of the kind.
+        // The command's shell sets PWD, and some shells set similar variables.
         lines.filter((line) => !/^(?:_|SHLVL|OLDPWD)=/.test(line)).toSorted(),
         [...inherited(), spec.sandboxDirectory, ...said].toSorted(),
       );
       assert.equal(output(spec, "stderr"), "");
     }),
 
-  "whatever is in arguments and variables arrives by way of one that waits": (kind) =>
+  "arguments and variables pass through a spare unchanged": (kind) =>
     inLab(kind, async (lab) => {
       const ascii = Array.from({ length: 127 }, (_, code) => String.fromCharCode(code + 1));
       const wide = Array.from({ length: 1_024 }, (_, code) => String.fromCodePoint(code + 128));
@@ -161,7 +163,7 @@ export const spareChecks: Checks = {
       await untilSparesWait(lab);
     }),
 
-  "a spare that stands still starts its command all the same, and tells its end": (kind) =>
+  "a stopped spare still starts its command and reports its exit": (kind) =>
     inLab(kind, async (lab) => {
       const stopped = new Set<number>();
       const spec = await launchOnSpare(lab, "echo here; exit 5", () => {
@@ -175,7 +177,7 @@ export const spareChecks: Checks = {
       assert.deepEqual(await endOf(lab, spec), exits(5));
     }),
 
-  "what is in the sandbox already is appended to, by another supervisor": (kind) =>
+  "existing output in the sandbox is appended to, by another supervisor": (kind) =>
     inLab(kind, async (lab) => {
       await run(lab, "true");
       await untilSparesWait(lab);
@@ -201,7 +203,7 @@ export const spareChecks: Checks = {
       await lab.containerizer.destroy(spec.containerId);
     }),
 
-  "an agent that is killed leaves no spare, and its container": (kind) =>
+  "a killed agent leaves its container running, but no spares": (kind) =>
     inLab(kind, async (lab) => {
       const seconds = uniqueSleep();
       const commands = [`exec sleep ${seconds}`, `exec sleep ${seconds}`];
@@ -217,7 +219,7 @@ export const spareChecks: Checks = {
             return false;
           }
         });
-      // A container is its supervisor and, where process ids are its own, the first of them.
+      // A container has a supervisor and, with its own pid namespace, an init process.
       const each = kind === "cgroups" ? 2 : 1;
       await until("spares end", () => mine().length === each * specs.length);
       const next = containerizers[kind].create(lab.options);
@@ -249,7 +251,7 @@ export const sparesInSpaces: Checks = {
       assert.deepEqual(await endOf(lab, spec), signalled);
     }),
 
-  "what the machine mounts after a spare was made is there in the next container": (kind) =>
+  "a host mount added after a spare was started appears in the next container": (kind) =>
     inLab(kind, async (lab) => {
       // A container has a /tmp of its own; the virtual machine lacks this one.
       mkdirSync("/var/tmp", { recursive: true });
@@ -268,7 +270,7 @@ export const sparesInSpaces: Checks = {
       }
     }),
 
-  "a container with memory of its own size is none of the common kind": (kind) =>
+  "a container with a custom shared memory size does not use a spare": (kind) =>
     inLab(kind, async (lab) => {
       const size = "df -P /dev/shm | tail -1 | { read -r name blocks rest; echo $blocks; }";
       const sharedMemory = { mode: "PRIVATE", bytes: 4 * 1_048_576 } as const;

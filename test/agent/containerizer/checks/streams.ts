@@ -39,7 +39,7 @@ export const streamChecks: Checks = {
       assert.equal(existsSync(join(spec.sandboxDirectory, "stdout")), false);
     }),
 
-  "a command that nobody reads waits, and ends when its reader goes": (kind) =>
+  "a command blocks on unread output, and ends when its reader closes": (kind) =>
     inLab(kind, async (lab) => {
       const { spec, pipes } = await piped(lab, "exec cat /dev/zero");
       const usage = await lab.containerizer.usage(spec.containerId);
@@ -49,7 +49,7 @@ export const streamChecks: Checks = {
       assert.equal(termination.kind, "SIGNALED");
     }),
 
-  "a terminal has its size from the first instruction, and programs hear of a new one": (kind) =>
+  "a terminal has its size from the start, and programs are notified of a resize": (kind) =>
     inLab(kind, async (lab) => {
       // stty(1) sets rows and columns one after the other, so one resize may send two signals.
       const command =
@@ -65,7 +65,7 @@ export const streamChecks: Checks = {
       assert.deepEqual(termination, { kind: "EXITED", code: 5, waitStatus: 5 << 8 });
     }),
 
-  "a terminal's new size is taken from the moment of its launch, and the latest counts": (kind) =>
+  "a terminal can be resized right after launch, and the latest size wins": (kind) =>
     inLab(kind, async (lab) => {
       const command = "stty size; while [ ! -e go ]; do sleep 0.02; done; stty size";
       const specs = await Promise.all(
@@ -84,7 +84,7 @@ export const streamChecks: Checks = {
       }
     }),
 
-  "what is typed at a terminal is echoed, and Ctrl-C is a signal": (kind) =>
+  "terminal input is echoed, and Ctrl-C sends a signal": (kind) =>
     inLab(kind, async (lab) => {
       const command =
         "trap 'echo caught; exit 6' INT; read line; echo got $line; while :; do sleep 0.05; done";

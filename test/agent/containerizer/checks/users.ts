@@ -1,4 +1,4 @@
-/** Containers with users of their own. */
+/** Containers with their own user namespace. */
 import assert from "node:assert/strict";
 import { chmodSync, chownSync, mkdirSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -60,7 +60,7 @@ async function refusal(lab: Lab, over: Partial<ContainerSpec>): Promise<string> 
 }
 
 export const userChecks: Checks = {
-  "root in a container with users of its own is nobody on the machine": (kind) =>
+  "root in a user namespace is unprivileged on the host": (kind) =>
     inUsersLab(kind, async (lab) => {
       const secret = folder(lab, "secret", 0);
       chmodSync(secret, 0o700);
@@ -78,7 +78,7 @@ export const userChecks: Checks = {
       await within(20_000, lab.containerizer.destroy(ran.containerId));
     }),
 
-  "another user of such a container is another nobody": (kind) =>
+  "another user in the namespace maps to another unprivileged host user": (kind) =>
     inUsersLab(kind, async (lab) => {
       const ran = await start(lab, "id -u; touch mine; setsid true; sleep 0", { user: "nobody" });
       await within(20_000, lab.containerizer.wait(ran.containerId));
@@ -103,12 +103,12 @@ export const userChecks: Checks = {
       }
     }),
 
-  "what runs inside such a container has its users, whichever agent starts it": (kind) =>
+  "a nested command joins the user namespace, whichever agent starts it": (kind) =>
     inUsersLab(kind, async (lab) => {
       const outer = await start(lab, "echo up; sleep 60");
       const { containerId, sandboxDirectory } = outer;
       await until("it is up", () => output(outer, "stdout") === "up\n");
-      // An agent that gives new containers the machine's.
+      // An agent that runs new containers with the host's users.
       const { isolation: _isolation, users: _users, ...options } = lab.options;
       const next = { ...lab, containerizer: containerizers[kind].create(options) };
       await next.containerizer.recover([{ containerId }]);
@@ -124,7 +124,7 @@ export const userChecks: Checks = {
       await next.containerizer.destroy(containerId);
     }),
 
-  "a folder of the machine can be written where it is the container's, else only read": (kind) =>
+  "a host folder is writable only if the container owns it": (kind) =>
     inUsersLab(kind, async (lab) => {
       const own = folder(lab, "own", FROM);
       const wrote = await run(lab, "echo x >v/file; cat v/file", host(own, false));

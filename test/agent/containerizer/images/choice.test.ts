@@ -1,4 +1,4 @@
-/** What a registry's words mean: challenges, lists of platforms, names. */
+/** Parsing of registry challenges, platform lists and image names. */
 import { describe, expect, test } from "vitest";
 import { imageName } from "../../../../agent/containerizer/docker/image-name.ts";
 import { parseManifest } from "../../../../agent/containerizer/images/manifest.ts";
@@ -32,13 +32,13 @@ describe("a challenge", () => {
   });
 });
 
-describe("of a list of platforms", () => {
+describe("in a platform list", () => {
   const machine = (architecture: string, over: Partial<MachineFacts> = {}): readonly Platform[] =>
     platformsOf({ architecture, endianness: "LE", processorFlags: new Set(), ...over });
   const level2 = ["cx16", "lahf_lm", "popcnt", "sse4_1", "sse4_2", "ssse3"];
   const level3 = ["avx", "avx2", "bmi1", "bmi2", "f16c", "fma", "abm", "movbe", "xsave"];
 
-  /** Which are tried, in order; a name is os/architecture/variant, empty: no platform. */
+  /** The entries tried, in order. Names are os/architecture/variant; empty means no platform. */
   function chosen(names: readonly string[], platforms: readonly Platform[]): readonly string[] {
     const manifests = names.map((name, index) => {
       const [os, architecture, variant] = name.split("/");
@@ -77,7 +77,7 @@ describe("of a list of platforms", () => {
     expect(chosen(arm, machine("arm"))).toEqual([v7, v6]);
   });
 
-  test("entries without a platform come last, and what is no image not at all", () => {
+  test("entries without a platform come last, and non-images are skipped", () => {
     const names = ["", "unknown/unknown", "linux/amd64"];
     expect(chosen(names, machine("x64"))).toEqual(["linux/amd64", ""]);
     const signature = { mediaType: "application/x-signature", digest: `sha256:${"0".repeat(64)}` };
@@ -88,7 +88,7 @@ describe("of a list of platforms", () => {
   });
 });
 
-test("an image is where its name says; names without a registry are the operator's own one's", () => {
+test("an image's name selects its registry, which defaults to the operator's", () => {
   const at = (text: string, own?: string): string => {
     const name = imageName(text);
     if (!name.ok) return "malformed";
@@ -102,7 +102,7 @@ test("an image is where its name says; names without a registry are the operator
   expect(at("debian", own)).toBe(`${own} images.example:5000 debian`);
   expect(at("team/app", own)).toBe(`${own} images.example:5000 team/app`);
   expect(at("images.example:5000/app", own)).toBe(`${own} images.example:5000 app`);
-  // Who names Docker's means Docker's.
+  // Naming Docker's registry explicitly selects it.
   expect(at("docker.io/debian", own)).toBe(`${hub} library/debian`);
   expect(at("index.docker.io/debian")).toBe(`${hub} library/debian`);
   expect(at("debian", "https://registry-1.docker.io")).toBe(`${hub} library/debian`);

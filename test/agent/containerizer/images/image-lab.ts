@@ -1,4 +1,4 @@
-/** The cgroups containerizer with images from a registry of the test's. */
+/** The cgroups containerizer with images from a test registry. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -60,12 +60,12 @@ export async function inImageLab(
   });
 }
 
-/** As the next agent process would have it. */
+/** As a restarted agent would see it. */
 export function imaged({ options }: Pick<Lab, "options">, images: ImageOptions) {
   return new ImagedContainerizer(containerizers.cgroups.create(options), images);
 }
 
-/** Why a launch is refused; nothing of it stays. */
+/** Returns why a launch is refused; it must leave nothing behind. */
 export async function refusedLaunch(
   lab: ImageLab,
   over: Partial<ContainerSpec>,

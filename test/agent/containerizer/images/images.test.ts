@@ -1,6 +1,6 @@
 /**
- * Images of containers that are not Docker's, for real: a registry on loopback, layers on disk,
- * overlayfs, and a root that nothing leads out of.
+ * Images in non-Docker containers, without mocks: a registry on loopback, layers on disk,
+ * overlayfs, and a root that cannot be escaped.
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -69,7 +69,7 @@ describe.skipIf(docker.missing)(docker.title("a container with an image"), () =>
     });
   });
 
-  test("has its layers as their makers meant them: one twice, folders made anew or only implied", async () => {
+  test("applies layers correctly: a repeated layer, recreated and implied folders", async () => {
     const low = tarOf([
       { name: "app/", type: "5" },
       { name: "app/old", content: "" },
@@ -90,7 +90,7 @@ describe.skipIf(docker.missing)(docker.title("a container with an image"), () =>
     });
   });
 
-  test("has no way back: no mount, descriptor, process or change of root leads out", async () => {
+  test("cannot escape through a mount, descriptor, process or change of root", async () => {
     await inImageLab(async (lab) => {
       const secret = join(lab.directory, "secret");
       writeFileSync(secret, "of the machine");
@@ -130,7 +130,7 @@ describe.skipIf(docker.missing)(docker.title("a container with an image"), () =>
     });
   });
 
-  test("runs what its image says, where and as whom, unless its task says otherwise", async () => {
+  test("uses its image's command, directory and user unless the task overrides them", async () => {
     await inImageLab(async (lab) => {
       const app = { image: image("public/app:1"), environment: {} };
       const none = { shell: false, value: "", arguments: [] } as const;
@@ -146,11 +146,11 @@ describe.skipIf(docker.missing)(docker.title("a container with an image"), () =>
     });
   });
 
-  test("runs as a user of its image's, and never as root by another name", async () => {
+  test("runs as a user from its image, and never as root under another name", async () => {
     await inImageLab(async (lab) => {
       const ran = await run(lab, "id; touch mine; stat -c %u mine", shell({ user: "app" }));
       expect(ran.stdout).toBe("uid=1234(app) gid=1235(app) groups=1300(extra)\n1234\n");
-      // Of the machine, because the image knows none of that name.
+      // The host's user, because the image has none of that name.
       const nobody = await run(lab, "id", shell({ user: "nobody" }));
       expect(nobody.stdout).toMatch(/^uid=65534 gid=6553\d\n$/);
       expect(await refusedLaunch(lab, shell({ user: "sly" }))).toMatchObject({
@@ -172,7 +172,7 @@ describe.skipIf(docker.missing)(docker.title("a container with an image"), () =>
       const environment = { A: "it's\n$(x) \\", LD_PRELOAD: "/nowhere.so" };
       const ran = await run(lab, "", shell({ command, environment }));
       expect(ran.stdout).toBe(`${words.map((word) => `<${word}>`).join("")}(it's\n$(x) \\)( \t\n)`);
-      // No program of the machine's is run with what is meant for the image's.
+      // No host program runs with values meant for the image's program.
       expect(ran.stderr).not.toContain("preload");
       const named = {
         shell: false,
@@ -194,12 +194,12 @@ describe.skipIf(docker.missing)(docker.title("a container with an image"), () =>
       expect(await end("kill -9 $$")).toMatchObject({ kind: "SIGNALED", signal: "SIGKILL" });
       const missing = { shell: false, value: "/usr/bin/env", arguments: ["env"] } as const;
       const ran = await run(lab, "", shell({ command: missing }));
-      // It is a program of the machine's.
+      // This program exists on the host.
       expect(ran.termination).toMatchObject({ kind: "EXITED", code: 127 });
     });
   });
 
-  test("has time for its end behind a shell, and a terminal that takes a size at once", async () => {
+  test("gets its grace period behind a shell, and a terminal that can be resized at once", async () => {
     await inImageLab(async (lab) => {
       const { containerizer } = lab;
       const server =
@@ -263,7 +263,7 @@ describe.skipIf(docker.missing)(docker.title("a container with an image"), () =>
     });
   });
 
-  test("keeps its files when another one of its name is refused", async () => {
+  test("keeps its files when a container of the same name is refused", async () => {
     await inImageLab(async (lab) => {
       const spec = await start(lab, "while ! test -e end; do sleep 0.05; done; cat /kept", shell());
       await until("it runs", () => existsSync(join(folderOf(lab, spec), "upper")));
@@ -276,7 +276,7 @@ describe.skipIf(docker.missing)(docker.title("a container with an image"), () =>
     });
   });
 
-  test("is ended for what it writes beside its sandbox, too", async () => {
+  test("is also killed for what it writes outside its sandbox", async () => {
     const disk = { everyMs: 50, isEnforced: true };
     await inImageLab(
       async (lab) => {
@@ -293,7 +293,7 @@ describe.skipIf(docker.missing)(docker.title("a container with an image"), () =>
     );
   });
 
-  test("is not started without its image where that cannot be", async () => {
+  test("is not started without its image when the image cannot be used", async () => {
     await inImageLab(async (lab) => {
       const plain = containerizers.cgroups.create(lab.options);
       const refused = await plain.launch(specOf(lab, "true", shell()));
@@ -323,7 +323,7 @@ describe.skipIf(docker.missing)(docker.title("inside a container with an image")
       );
       expect(ran.stderr).toContain("/usr: No such file");
       expect(ran.termination).toMatchObject({ kind: "EXITED" });
-      // One with a sandbox of its own begins there.
+      // A command with its own sandbox starts there.
       const nested = join(outer.sandboxDirectory, "nested");
       mkdirSync(nested);
       const environment = { MESOS_SANDBOX: nested };
@@ -335,9 +335,9 @@ describe.skipIf(docker.missing)(docker.title("inside a container with an image")
     });
   });
 
-  test("a command on its way in shows nothing of the machine but its programs", async () => {
+  test("a starting command exposes nothing of the host but its programs", async () => {
     await inImageLab(async (lab) => {
-      // Whoever is in the container looks through the eyes of every process that appears there.
+      // A process in the container can see the files of every process that enters it.
       const spy = [
         "while :; do for p in /proc/[0-9]*; do",
         "  for f in etc/shadow root tmp/rimrock; do",
@@ -371,8 +371,8 @@ describe.skipIf(docker.missing)(docker.title("inside a container with an image")
   });
 });
 
-describe.skipIf(docker.missing)(docker.title("after the agent's end"), () => {
-  test("a container goes on, can be entered, and keeps its layers; leftovers go", async () => {
+describe.skipIf(docker.missing)(docker.title("after the agent exits"), () => {
+  test("a container keeps running, can be entered, and keeps its layers; leftovers are removed", async () => {
     await inImageLab(async (lab) => {
       const spec = await start(lab, `echo up; exec sleep ${uniqueSleep()}`, shell());
       await until("it runs", () => output(spec, "stdout") === "up\n");

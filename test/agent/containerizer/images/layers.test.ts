@@ -1,4 +1,6 @@
-/** Layers from archives, hostile ones too, and what a container of several would find. */
+/**
+ * Unpacking layers from archives, including hostile ones, and the merged view of several layers.
+ */
 import { execFileSync } from "node:child_process";
 import {
   existsSync,
@@ -43,7 +45,7 @@ async function unpack(
   return await unpackLayer(path, diffId, { store, signal: new AbortController().signal });
 }
 
-/** Why a layer is refused; nothing of it stays. */
+/** Returns why a layer is refused; it must leave nothing behind. */
 async function refusal(...members: readonly TarMember[]): Promise<string> {
   const archive = tarOf(members);
   const unpacked = await unpack(archive);
@@ -51,7 +53,7 @@ async function refusal(...members: readonly TarMember[]): Promise<string> {
   return unpacked.ok ? "" : unpacked.error;
 }
 
-/** The layers that archives become, the lowest first; a tree of them. */
+/** Unpacks archives into layers, lowest first, and builds their tree. */
 async function treeOf(...layers: readonly (readonly TarMember[])[]): Promise<LayeredTree> {
   const found = [];
   for (const members of layers) {
@@ -89,7 +91,7 @@ describe.skipIf(root.missing)(root.title("a layer"), () => {
     expect(existsSync(join(path, "dev/sda"))).toBe(false);
   });
 
-  test("is known by what it was before it was compressed, however it was", async () => {
+  test("is identified by its uncompressed content, whatever the compression", async () => {
     const archive = tarOf([file("a")]);
     expect(await unpack(archive, { bytes: gzipSync(archive) })).toMatchObject({ ok: true });
     expect(store.layer(digestOf(archive))?.bytes).toBe(1);
@@ -102,7 +104,7 @@ describe.skipIf(root.missing)(root.title("a layer"), () => {
     expect(store.layer(digestOf(archive))?.bytes).toBe(1);
   });
 
-  test("whose content is another one, or none, is refused", async () => {
+  test("with wrong or invalid content is refused", async () => {
     const archive = tarOf([file("a")]);
     const wanted = digestOf(tarOf([file("b")]));
     expect(await unpack(archive, { diffId: wanted })).toMatchObject({
@@ -140,7 +142,7 @@ describe.skipIf(root.missing)(root.title("a layer"), () => {
     expect(existsSync(target)).toBe(false);
   });
 
-  test("with an absolute path has it inside", async () => {
+  test("with an absolute path keeps it inside the layer", async () => {
     const archive = tarOf([file("/etc/rimrock-test-absolute")]);
     expect(await unpack(archive)).toMatchObject({ ok: true });
     const path = store.layer(digestOf(archive))?.path ?? "";
@@ -148,7 +150,7 @@ describe.skipIf(root.missing)(root.title("a layer"), () => {
     expect(existsSync("/etc/rimrock-test-absolute")).toBe(false);
   });
 
-  test("that deletes what is no name is refused", async () => {
+  test("that deletes an invalid name is refused", async () => {
     expect(await refusal(file("a/.wh..."))).toContain("deletes what is no file's name");
     expect(await refusal(file("a/.wh.."))).toContain("deletes what is no file's name");
     expect(await refusal(file("a/.wh."))).toContain("deletes what is no file's name");
@@ -162,7 +164,7 @@ describe.skipIf(root.missing)(root.title("a layer"), () => {
     expect(await refusal({ ...file("x"), pax: { size: "-1" } })).toContain("size is '-1'");
   });
 
-  test("that is being made when the process ends is none, and goes at the next start", async () => {
+  test("left unfinished by a crash is ignored, and removed at the next start", async () => {
     const made = await store.temporaryFolder();
     writeFileSync(join(made, "half"), "");
     const archive = tarOf([file("a")]);
@@ -265,7 +267,7 @@ describe.skipIf(root.missing)(root.title("a tree of layers"), () => {
     expect(kindAt(tree, "/lib/new/folder")).toBe("usr/lib/new/folder NOTHING");
   });
 
-  test("gets mount points that no link of the image's is on the way to", async () => {
+  test("gets mount points whose paths cross none of the image's links", async () => {
     const tree = await treeOf([
       { ...folder("usr/"), mode: 0o711, userId: 7 },
       ...[folder("usr/lib"), link("lib", "usr/lib"), link("evil", "/../../../../../../tmp")],
@@ -289,7 +291,7 @@ describe.skipIf(root.missing)(root.title("a tree of layers"), () => {
   });
 });
 
-test("a store is one agent's, until that one's folder is gone", () => {
+test("a store belongs to one agent until that agent's folder is gone", () => {
   const [mine, other] = [join(directory, "mine"), join(directory, "other")];
   for (const path of [mine, other]) mkdirSync(path);
   store.claim(mine);
@@ -301,7 +303,7 @@ test("a store is one agent's, until that one's folder is gone", () => {
 });
 
 describe.skipIf(root.missing)(root.title("pruning"), () => {
-  test("spares what is wanted, and every layer that something stands on", async () => {
+  test("keeps wanted images and every layer in use", async () => {
     const archives = ["a", "b", "c", "d"].map((name) => tarOf([file(name)]));
     for (const archive of archives) await unpack(archive);
     const [a = "", b = "", c = "", d = ""] = archives.map(digestOf);

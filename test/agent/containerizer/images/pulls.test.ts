@@ -1,4 +1,4 @@
-/** Images on their way from a registry, or from a folder of archives, into the store. */
+/** Pulling images into the store from a registry or a folder of archives. */
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -72,7 +72,7 @@ async function pull(
   });
 }
 
-/** The error, which nothing stays behind. */
+/** Returns the error; the pull must leave nothing behind. */
 async function refusal(...asked: Parameters<typeof pull>): Promise<string> {
   const pulled = await pull(...asked);
   expect(store.images()).toEqual([]);
@@ -102,7 +102,7 @@ describe.skipIf(root.missing)(root.title("an image"), () => {
     expect(sayings[0]).toMatch(/^Fetching the image '.*': 2 layers, 0\.0 MB$/);
   });
 
-  test("that is stored is not asked for again, unless its task wants to know", async () => {
+  test("that is stored is not requested again unless its task asks for that", async () => {
     registry.push("public/moving:1", { layers: [low] });
     const first = await pull(at("public/moving:1"));
     registry.asked.length = 0;
@@ -116,11 +116,11 @@ describe.skipIf(root.missing)(root.title("an image"), () => {
     expect(second).toMatchObject({
       value: { config: { diffIds: [digestOf(low), digestOf(high)] } },
     });
-    // Of the layers only the one that is new.
+    // Only the new layer is fetched.
     expect(registry.asked.filter((path) => path.includes("/blobs/"))).toHaveLength(2);
   });
 
-  test("that many want at once is fetched once, and by the last one's end no more", async () => {
+  test("that many tasks want is fetched once, even if one of them cancels", async () => {
     registry.push("public/wanted:1", { layers: [low, high] });
     const pulls = pullsOf();
     let release = (): void => {};
@@ -149,7 +149,7 @@ describe.skipIf(root.missing)(root.title("an image"), () => {
     expect(registry.asked.filter((path) => path.includes("/manifests/"))).toHaveLength(1);
   });
 
-  test("that nobody waits for any more is let go, and comes when asked for again", async () => {
+  test("is abandoned when no task waits for it, and pulled when requested again", async () => {
     registry.push("public/slow:1", { layers: [high] });
     const abort = new AbortController();
     const ended = new Promise<void>((resolve) => {
@@ -168,7 +168,7 @@ describe.skipIf(root.missing)(root.title("an image"), () => {
     expect(await pull(at("public/slow:1"), { pulls })).toMatchObject({ ok: true });
   });
 
-  test("that breaks off goes on from there; what it became on its way is refused", async () => {
+  test("resumes after an interruption, and is refused if corrupted in transit", async () => {
     registry.push("public/broken:1", {
       layers: [tarOf([{ name: "x", content: "x".repeat(5_000) }])],
       compress: (layer) => layer,
@@ -187,7 +187,7 @@ describe.skipIf(root.missing)(root.title("an image"), () => {
     expect(ranges).toEqual([undefined, "bytes=3000-"]);
   });
 
-  test("whose bytes are others is refused: a layer, a configuration, a manifest", async () => {
+  test("with wrong bytes in a layer, configuration or manifest is refused", async () => {
     registry.push("public/forged:1", { layers: [tarOf([{ name: "forged" }])] });
     for (const what of ["layer", "config"]) {
       registry.intercept = (request, response) => {
@@ -211,7 +211,7 @@ describe.skipIf(root.missing)(root.title("an image"), () => {
     expect(readdirSync(join(store.directory, "l"))).toEqual([]);
   });
 
-  test("is had by whom its registry knows", async () => {
+  test("is available to users that its registry knows", async () => {
     for (const name of ["private/image:1", "basic/image:1"]) {
       registry.push(name, { layers: [low] });
       expect(await refusal(at(name))).toContain("give the agent credentials with --docker-config");
@@ -225,7 +225,7 @@ describe.skipIf(root.missing)(root.title("an image"), () => {
     expect(await pull(at("private/image:1"), own)).toMatchObject({ ok: true });
   });
 
-  test("of a task's own credentials names no program to ask", async () => {
+  test("pulled with a task's credentials cannot use a credential helper", async () => {
     const credentials = JSON.stringify({
       credsStore: "evil",
       credHelpers: { [registry.host]: "evil" },
@@ -238,7 +238,7 @@ describe.skipIf(root.missing)(root.title("an image"), () => {
     expect(await refusal(at("private/other:1"), bad)).not.toContain("secret");
   });
 
-  test("that is not there, or for other machines, or of an old form, is told as such", async () => {
+  test("that is missing, for another platform, or in an old format is reported as such", async () => {
     registry.push("public/there:1", { layers: [low], isOci: true, architecture: "mips" });
     expect(await refusal(at("public/nowhere:1"))).toContain(
       "has no such image; see its name and tag",
@@ -254,7 +254,7 @@ describe.skipIf(root.missing)(root.title("an image"), () => {
     expect(await refusal("127.0.0.1:1/x")).toContain("127.0.0.1:1: ECONNREFUSED");
   });
 
-  test("is found in lists of lists, by its configuration where they do not say what it is for", async () => {
+  test("is found in nested lists, by its configuration if they name no platform", async () => {
     const plain = { layers: [low] };
     const foreign = registry.push("public/foreign:1", { ...plain, architecture: "mips" });
     const right = registry.push("public/right:1", plain);
@@ -287,7 +287,7 @@ describe.skipIf(root.missing)(root.title("an image"), () => {
     expect(await pull(at("private/both:1"), { pulls })).toMatchObject({ ok: true });
   });
 
-  test("without a registry in its name is the operator's own one's, with the password for that", async () => {
+  test("without a registry in its name uses the operator's registry and its password", async () => {
     registry.push("private/own:1", { layers: [low] });
     registry.push("plain:1", { layers: [low] });
     const url = new URL(`http://${registry.host}`);
@@ -296,7 +296,7 @@ describe.skipIf(root.missing)(root.title("an image"), () => {
     expect(await pull("private/own:1", { pulls })).toMatchObject({ ok: true });
   });
 
-  test("of a registry that falters comes in the end; of one that is silent does not", async () => {
+  test("eventually arrives from a flaky registry, but not from a silent one", async () => {
     registry.push("public/busy:1", { layers: [low] });
     let refused = 0;
     registry.intercept = (_, response) => {
@@ -313,7 +313,7 @@ describe.skipIf(root.missing)(root.title("an image"), () => {
     });
   });
 
-  test("gives no password away to where it is redirected", async () => {
+  test("does not leak the password to a redirect target", async () => {
     registry.push("basic/moved:1", { layers: [low] });
     const elsewhere = await startImageRegistry();
     const seen: (string | undefined)[] = [];
@@ -358,7 +358,7 @@ describe.skipIf(root.missing)(root.title("a folder of archives"), () => {
   }
   const folderPulls = (): Pulls => pullsOf({ source: { kind: "FOLDER", path: directory } });
 
-  test("has images by their names, with tag and without", async () => {
+  test("provides images by name, with or without a tag", async () => {
     mkdirSync(join(directory, "team"));
     writeFileSync(join(directory, "team/tool:2.tar"), archive([low, high]));
     writeFileSync(join(directory, "plain.tar"), archive([low]));
@@ -371,7 +371,7 @@ describe.skipIf(root.missing)(root.title("a folder of archives"), () => {
     expect(registry.asked).toEqual([]);
   });
 
-  test("has none that is no archive, or reaches beyond it", async () => {
+  test("refuses an image that is not an archive, or reaches outside it", async () => {
     writeFileSync(join(directory, "none.tar"), tarOf([{ name: "x" }]));
     writeFileSync(join(directory, "out.tar"), archive([low], { Layers: ["../../../outside"] }));
     writeFileSync(

@@ -1,4 +1,4 @@
-/** Images as other people's programs make and keep them: umoci, skopeo, Docker's own registry. */
+/** Images built and stored by third-party tools: umoci, skopeo and Docker's registry. */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -42,7 +42,7 @@ describe.skipIf(tools.missing)(tools.title("an image that other programs have ma
     rmSync(directory, { recursive: true, force: true });
   });
 
-  /** What the second layer has made of the first one. */
+  /** The result of applying the second layer to the first. */
   async function check(name: string, source: ImageSource): Promise<void> {
     const { config, tree } = await pullInto(join(directory, "store"), name, source);
     expect(config.user).toBe("1000:1001");

@@ -1,7 +1,7 @@
-/** Runs the checks of filters by themselves, where a newer setpriv(1) was put in place. */
+/** Runs only the seccomp checks, with a newer setpriv(1) in place. */
 import { seccompChecks } from "../checks/seccomp.ts";
 
-// A check that waits for a container alone would end the process: containers do not keep it open.
+// Containers do not keep the process alive, so it would exit while a check waits only for one.
 setInterval(() => {}, 1_000);
 for (const [rule, check] of Object.entries(seccompChecks)) {
   let failure = "";

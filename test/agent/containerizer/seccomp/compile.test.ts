@@ -52,16 +52,16 @@ describe("a seccomp filter", () => {
     assert.equal(runFilter(filter, { ...callOf("read"), number: 4_000 }), EPERM);
   });
 
-  test("ends what calls by another processor's numbers, x32 among them", () => {
+  test("kills a process that uses another architecture's call numbers, including x32", () => {
     const filter = filterOf({ defaultAction: "SCMP_ACT_ALLOW", syscalls: [] });
     assert.equal(runFilter(filter, { ...callOf("read"), architecture: I386 }), KILL_PROCESS);
     assert.equal(runFilter(filter, { ...callOf("read"), number: 0x40000000 }), KILL_PROCESS);
     assert.equal(runFilter(filter, { ...callOf("read"), number: 0x3fffffff }), ALLOW);
-    // No call at all: what a debugger makes of one that it suppresses.
+    // Not a call: a debugger uses this number to suppress one.
     assert.equal(runFilter(filter, { ...callOf("read"), number: 0xffffffff }), ALLOW);
   });
 
-  test("has the numbers of the processor that it is for", () => {
+  test("uses the call numbers of its target architecture", () => {
     const filter = filterOf(allowing(allow(["openat"])), { architecture: "arm64" });
     const call = { architecture: AARCH64, number: 56, arguments: [0n, 0n, 0n, 0n, 0n, 0n] };
     assert.equal(runFilter(filter, call), ALLOW);
@@ -93,7 +93,7 @@ describe("a seccomp filter", () => {
     assert.equal(runFilter(filter, callOf("personality", [0x100000008n])), EPERM);
   });
 
-  test("takes tests of different arguments together, and of the same one as alternatives", () => {
+  test("combines tests of different arguments with AND, and of the same one with OR", () => {
     const equal = (index: number, value: number) => ({ index, value, op: "SCMP_CMP_EQ" });
     const both = filterOf(allowing(allow(["socket"], { args: [equal(0, 1), equal(1, 2)] })));
     assert.equal(runFilter(both, callOf("socket", [1, 2])), ALLOW);
@@ -136,7 +136,7 @@ describe("a seccomp filter", () => {
     assert.equal(decided({ excludes: { minKernel: "5.10" } }), EPERM);
   });
 
-  test("leaves out a name that no Linux has where that forbids more, and is refused otherwise", () => {
+  test("omits an unknown call name if that is stricter, and is refused otherwise", () => {
     const compiled = (profile: object) => {
       const parsed = parseProfile(JSON.stringify(profile));
       assert.ok(parsed.ok);
@@ -150,7 +150,7 @@ describe("a seccomp filter", () => {
       syscalls: [{ names: ["muont"], action: "SCMP_ACT_ERRNO" }],
     });
     assert.match(typo.ok ? "" : typo.error, /no system call 'muont'/);
-    // Of 32-bit processors: nothing here could call it.
+    // A 32-bit call: nothing here could make it.
     const foreign = compiled({
       ...strict,
       syscalls: [{ name: "chown32", action: "SCMP_ACT_KILL" }],
@@ -158,7 +158,7 @@ describe("a seccomp filter", () => {
     assert.deepEqual(foreign.ok && foreign.value.unknownNames, []);
   });
 
-  test("that the kernel would not take for its length is refused", () => {
+  test("that is too long for the kernel is refused", () => {
     const tests = (value: number) => ({ args: [{ index: 0, value, op: "SCMP_CMP_EQ" }] });
     const rules = Array.from({ length: 900 }, (_, value) => allow(["ioctl"], tests(value)));
     const parsed = parseProfile(JSON.stringify(allowing(...rules)));
@@ -174,7 +174,7 @@ describe("the reader of profiles", () => {
     ["an unknown action", { defaultAction: "SCMP_ACT_DENY" }, /`defaultAction` 'SCMP_ACT_DENY'/],
     ["a word of Object's own", { defaultAction: "constructor" }, /`defaultAction` 'constructor'/],
     ["no default action", { syscalls: [] }, /`defaultAction` is no text/],
-    ["somebody to ask", { defaultAction: "SCMP_ACT_NOTIFY" }, /nobody here to be asked/],
+    ["a notify action", { defaultAction: "SCMP_ACT_NOTIFY" }, /nobody here to be asked/],
     ["a rule without names", allowing(allow([])), /syscalls\[0\] has no `names`/],
     [
       "an errno beyond the kernel's",
@@ -215,7 +215,7 @@ describe("the reader of profiles", () => {
     });
   }
 
-  test("tells where a text is no JSON", () => {
+  test("reports the position of invalid JSON", () => {
     const parsed = parseProfile('{"defaultAction": }');
     assert.match(parsed.ok ? "" : parsed.error, /no JSON: .*position 18|no JSON: .*\}/);
   });
@@ -232,7 +232,7 @@ describe("the reader of profiles", () => {
   });
 });
 
-/** What a profile says of a call, read rule by rule. */
+/** A profile's verdict on a call, evaluated rule by rule. */
 function plainly(profile: Profile, facts: FilterFacts, call: Call): Action | "KILL" {
   if (call.architecture !== X86_64) return "KILL";
   if (call.number >= 0x40000000 && call.number !== 0xffffffff) return "KILL";
@@ -315,7 +315,7 @@ const call: fc.Arbitrary<Call> = fc.record({
   arguments: fc.array(wide, { minLength: 6, maxLength: 6 }),
 });
 
-/** Arguments that lie at a boundary of some test, where mistakes are. */
+/** Arguments at the boundary of a test, where bugs are likely. */
 function near(profile: Profile, { arguments: given, ...rest }: Call, shift: bigint): Call {
   const tests = profile.rules.flatMap((one) => one.tests);
   const shifted = given.map((value, index) => {
@@ -326,7 +326,7 @@ function near(profile: Profile, { arguments: given, ...rest }: Call, shift: bigi
   return { ...rest, arguments: shifted };
 }
 
-test("a compiled filter says of every call what its profile says", () => {
+test("a compiled filter agrees with its profile on every call", () => {
   const profile = fc.record({ defaultAction: action, rules: fc.array(rule, { maxLength: 8 }) });
   const capabilities = fc.subarray(["SYS_ADMIN", "SYS_PTRACE"] as const);
   const shift = fc.constantFrom(-(2n ** 32n), -1n, 0n, 0n, 1n, 2n ** 32n);

@@ -23,13 +23,13 @@ describe.skipIf(cgroups.missing || packages.missing)(
     let printed = "";
 
     beforeAll(async () => {
-      // Not in /tmp, which containers have their own of.
+      // Not in /tmp: containers have their own.
       const folder = mkdtempSync("/var/tmp/rimrock-seccomp-");
       spawnSync("chmod", ["755", folder]);
       placeNewerSetpriv(folder);
       const bundle = join(folder, "checks.mjs");
       await bundleTo("seccomp/checks-main.ts", bundle);
-      // In a mount namespace of its own, the newer program is the machine's.
+      // In a private mount namespace, the newer program replaces the host's.
       const script =
         'mount --bind "$1/setpriv" "$(readlink -f /usr/bin/setpriv)" && exec "$2" "$3"';
       const argv = ["--mount", "--propagation", "private", "sh", "-c", script, "sh", folder];

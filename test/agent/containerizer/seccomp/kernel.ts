@@ -5,7 +5,7 @@ export interface Call {
   /** AUDIT_ARCH_… */
   readonly architecture: number;
   readonly number: number;
-  /** Six, of 64 bits. */
+  /** Six 64-bit values. */
   readonly arguments: readonly bigint[];
 }
 

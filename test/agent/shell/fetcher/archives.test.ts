@@ -1,4 +1,4 @@
-/** Archives as other people's programs and machines make them. */
+/** Archives created by third-party tools and other systems. */
 import { execFileSync } from "node:child_process";
 import {
   chmodSync,
@@ -32,7 +32,7 @@ beforeEach(() => {
 });
 afterAll(() => cleanUp());
 
-/** Files of `from`, by their names there. The error, or undefined. */
+/** Fetches the named files from `from`. Returns the error, or undefined. */
 async function fetched(...names: (string | mesos.CommandInfoURI)[]): Promise<string | undefined> {
   const workDirectory = temporaryDirectory();
   const uris = names.map((name) =>
@@ -68,7 +68,7 @@ describe("nothing gets outside through links", () => {
   }
   const writeMember = (): void => writeFileSync(join(from, "x/f"), "F");
 
-  test("of the same archive: tar", async () => {
+  test("in the same archive: tar", async () => {
     const outside = archiveThrough(["tar", "-rf", "a.tar"], writeMember);
     expect(await fetched("a.tar")).toMatch(/'x\/f' would leave the sandbox through a link/);
     expect(readdirSync(outside)).toEqual([]);
@@ -76,13 +76,13 @@ describe("nothing gets outside through links", () => {
   });
 
   const archivers = requirement("archivers");
-  test.skipIf(archivers.missing)(archivers.title("of the same archive: zip"), async () => {
+  test.skipIf(archivers.missing)(archivers.title("in the same archive: zip"), async () => {
     const outside = archiveThrough(["zip", "-qy", "a.zip"], writeMember);
     expect(await fetched("a.zip")).toMatch(/'x\/f' would leave the sandbox through a link/);
     expect(readdirSync(outside)).toEqual([]);
   });
 
-  test("of an archive before, neither by another archive nor by an output_file", async () => {
+  test("from an earlier archive, via another archive or an output_file", async () => {
     mkdirSync(join(from, "outside"));
     symlinkSync(join(from, "outside"), join(from, "x"));
     symlinkSync(join(from, "precious"), join(from, "y"));
@@ -141,7 +141,7 @@ describe("a tar", () => {
     expect(statSync(join(sandbox, "in/holes"))).toMatchObject({ size: 5 * 1024 ** 2, blocks: 0 });
   });
 
-  test("with a folder that is sticky and that nobody may write to", async () => {
+  test("with a sticky, read-only folder", async () => {
     mkdirSync(join(from, "in/deep"), { recursive: true });
     writeFileSync(join(from, "in/deep/f"), "F");
     for (const name of ["in/deep", "in"]) chmodSync(join(from, name), 0o1555);
@@ -149,7 +149,7 @@ describe("a tar", () => {
     expect(await fetched("a.tar")).toBeUndefined();
     expect(read("in/deep/f")).toBe("F");
     expect(statSync(join(sandbox, "in")).mode & 0o777).toBe(0o555);
-    // Or nobody but root could remove them.
+    // Otherwise only root could remove them.
     run("chmod", "-R", "u+w", "in", join(sandbox, "in"));
   });
 
@@ -163,13 +163,13 @@ describe("a tar", () => {
     expect(read("f")).toBe("F".repeat(100_000));
   });
 
-  test("that cannot be read says why, not only that it is over", async () => {
+  test("that cannot be read reports the cause, not just the failure", async () => {
     writeFileSync(join(from, "a.tar.gz"), gzipSync("no archive ".repeat(100)));
     expect(await fetched("a.tar.gz")).toMatch(/tar exited with status 2 \(tar: This does not look/);
   });
 });
 
-test("a .gz in several pieces, with something behind them, is unpacked", async () => {
+test("a multi-member .gz with trailing data is unpacked", async () => {
   const pieces = [gzipSync("one "), gzipSync("two"), Buffer.from("no more of it")];
   writeFileSync(join(from, "f.gz"), Buffer.concat(pieces));
   expect(await fetched("f.gz")).toBeUndefined();
@@ -178,7 +178,7 @@ test("a .gz in several pieces, with something behind them, is unpacked", async (
 
 const archivers = requirement("archivers");
 describe.skipIf(archivers.missing)(archivers.title("with zstd and zip"), () => {
-  test("a .tar.zst is unpacked and stays; one that cannot be is left to its task", async () => {
+  test("a .tar.zst is unpacked and kept, or left to its task if it cannot be unpacked", async () => {
     writeFileSync(join(from, "f"), "F");
     run("tar", "--zstd", "-cf", "a.tar.zst", "f");
     writeFileSync(join(from, "b.tar.zst"), "none");
@@ -187,7 +187,7 @@ describe.skipIf(archivers.missing)(archivers.title("with zstd and zip"), () => {
     expect(said).toEqual([expect.stringMatching(/b\.tar\.zst' stays packed: tar exited/)]);
   });
 
-  /** One with an empty file for each name, as if made under DOS; fields are by byte offset. */
+  /** A DOS-style zip with an empty file for each name; fields are set by byte offset. */
   function zipOf(names: readonly string[]): Buffer {
     const locals: Buffer[] = [];
     const entries: Buffer[] = [];
@@ -218,7 +218,7 @@ describe.skipIf(archivers.missing)(archivers.title("with zstd and zip"), () => {
     return Buffer.concat([...locals, directory, end]);
   }
 
-  test("a zip of Windows: backslashes, neither modes nor times, a name in a code page", async () => {
+  test("a Windows zip: backslashes, no modes or times, a name in a code page", async () => {
     const names = ["app\\bin\\run.txt", "app\\empty\\", "caf\x82.txt"];
     writeFileSync(join(from, "a.zip"), zipOf(names));
     expect(await fetched("a.zip")).toBeUndefined();
@@ -228,7 +228,7 @@ describe.skipIf(archivers.missing)(archivers.title("with zstd and zip"), () => {
     expect(readdirSync(sandbox)).toHaveLength(3);
   });
 
-  test("a zip behind a program that unpacks it", async () => {
+  test("a self-extracting zip", async () => {
     const program = Buffer.from("#!/bin/sh\nexit 1\n");
     writeFileSync(join(from, "a.zip"), Buffer.concat([program, zipOf(["f"])]));
     expect(await fetched("a.zip")).toBeUndefined();

@@ -80,7 +80,7 @@ test("without `cache` every task downloads for itself", async () => {
   expect(cache.bytesUsed).toBe(0);
 });
 
-test("a failed download is told to all who wait, and tried again by the next", async () => {
+test("a failed download is reported to all waiting tasks, and retried by the next", async () => {
   const cache = newCache();
   answer = (_request, response) => response.writeHead(503).end();
   const both = await Promise.all([1, 2].map(() => fetch(cache, { value: `${url}/f` })));
@@ -91,7 +91,7 @@ test("a failed download is told to all who wait, and tried again by the next", a
   expect(read(again.sandbox, "f")).toBe("now");
 });
 
-test("beyond the bound the least recently used goes", async () => {
+test("over the limit, the least recently used file is evicted", async () => {
   const cache = newCache(14);
   for (const name of ["a", "b", "a", "c", "a", "b"])
     await fetch(cache, { value: `${url}/${name}` });
@@ -100,7 +100,7 @@ test("beyond the bound the least recently used goes", async () => {
   expect(readdirSync(join(folder, "fetch"))).toHaveLength(2);
 });
 
-test("what is larger than the whole cache is fetched all the same, and does not stay", async () => {
+test("a file larger than the cache is fetched but not kept", async () => {
   const cache = newCache(5);
   const { sandbox } = await fetch(cache, { value: `${url}/f` });
   expect(read(sandbox, "f")).toBe("content");
@@ -128,7 +128,7 @@ test("a task that is killed ends its own wait; the download goes on for the othe
   expect(asked).toHaveLength(1);
 });
 
-test("when nobody waits any more the download ends", async () => {
+test("a download stops when no task waits for it", async () => {
   const cache = newCache();
   const closed = new Promise<void>((resolve) => {
     answer = (_request, response) => {
@@ -177,7 +177,7 @@ test("an archive that came from the cache is unpacked and does not stay", async 
   expect(readdirSync(sandbox)).toEqual(["in"]);
 });
 
-test("the proxy of the environment is asked", async () => {
+test("the proxy from the environment is used", async () => {
   const proxy = await startProxy();
   vi.stubEnv("HTTP_PROXY", proxy.url);
   vi.stubEnv("http_proxy", proxy.url);

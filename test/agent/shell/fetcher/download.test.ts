@@ -1,4 +1,4 @@
-/** Files from servers that browsers and curl get along with. */
+/** Downloads from servers that browsers and curl tolerate. */
 
 import { readFileSync } from "node:fs";
 import { open } from "node:fs/promises";

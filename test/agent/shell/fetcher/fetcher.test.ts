@@ -96,7 +96,7 @@ describe("files", () => {
     expect(statSync(join(sandbox, "a")).mode & 0o111).toBe(0);
   });
 
-  test("what a URI brings along replaces what is there, through no link", async () => {
+  test("a fetched file replaces an existing one, without following links", async () => {
     const { sandbox, from } = folders();
     writeFileSync(join(from, "a"), "A");
     symlinkSync(join(from, "a"), join(sandbox, "b"));
@@ -117,7 +117,7 @@ describe("files", () => {
     expect(await fetchInto(sandbox, ["/dev/zero"])).toMatch(/not a regular file/);
   });
 
-  test("what is the agent's own is fetched for nobody, by whatever way its path leads", async () => {
+  test("the agent's own files are never fetched, by any path", async () => {
     const { sandbox, from } = folders();
     writeFileSync(join(workDirectory, "api-token"), "secret");
     symlinkSync(workDirectory, join(from, "folder"));
@@ -138,7 +138,7 @@ describe("files", () => {
     expect(readdirSync(sandbox)).toEqual([]);
   });
 
-  test("what the task's user may not read is not read for it", async () => {
+  test("a file that the task's user cannot read is not fetched", async () => {
     if (process.geteuid?.() !== 0) return;
     const { sandbox, from } = folders();
     const secret = join(from, "secret");
@@ -150,7 +150,7 @@ describe("files", () => {
     expect(existsSync(join(sandbox, "secret"))).toBe(false);
   });
 
-  test("everything fetched is the task's user's, who need not be able to reach the sandbox by its path", async () => {
+  test("the task's user owns all fetched files, even if it cannot reach the sandbox by path", async () => {
     if (process.geteuid?.() !== 0) return;
     const { sandbox, from } = folders();
     const open = folder();
@@ -211,7 +211,7 @@ describe("HTTP", () => {
     expect(await fetchInto(sandbox, [`${url}/odd`])).toMatch(/redirected to 'ftp:'/);
   });
 
-  test("an answer that is not 200, a server that is not there: the URI and why", async () => {
+  test("a non-200 response or unreachable server is reported with the URI and cause", async () => {
     const { sandbox } = folders();
     const url = await serve((_request, response) => response.writeHead(404).end("no"));
     expect(await fetchInto(sandbox, [`${url}/x`])).toBe(`Failed to fetch '${url}/x': HTTP 404`);
@@ -329,7 +329,7 @@ describe("archives", () => {
     expect(readdirSync(outside)).toEqual([]);
   });
 
-  test("links that one archive leaves lead the next one nowhere", async () => {
+  test("an archive cannot follow links left by an earlier one", async () => {
     const { sandbox, from } = folders();
     const outside = join(from, "outside");
     mkdirSync(outside);
@@ -367,7 +367,7 @@ describe("archives", () => {
     },
   );
 
-  test("the folder that an archive was made of gives the sandbox no other rights", async () => {
+  test("an archive's root folder does not change the sandbox's permissions", async () => {
     const { sandbox, from } = folders();
     chmodSync(sandbox, 0o700);
     mkdirSync(join(from, "in"));
@@ -379,7 +379,7 @@ describe("archives", () => {
     expect(statSync(sandbox).mode & 0o777).toBe(0o700);
   });
 
-  test("folders of several archives become one; the younger file stays", async () => {
+  test("folders from several archives are merged; the newer file wins", async () => {
     const { sandbox, from } = folders();
     packed(from, ["tar", "-cf", "a.tar", "in/f"]);
     writeFileSync(join(from, "in/g"), "G");
@@ -390,7 +390,7 @@ describe("archives", () => {
     expect(readdirSync(cacheFolder)).toEqual([]);
   });
 
-  test("a pipe, a device and a hard link to something outside come from no archive", async () => {
+  test("pipes, devices and hard links to outside files are never extracted", async () => {
     const { sandbox, from } = folders();
     execFileSync("mkfifo", [join(from, "pipe")]);
     execFileSync("tar", ["-cf", "pipe.tar", "pipe"], { cwd: from });
@@ -407,7 +407,7 @@ describe("archives", () => {
     ]);
   });
 
-  test("what is no archive says so with the program's words", async () => {
+  test("an invalid archive is reported with the tool's message", async () => {
     const { sandbox, from } = folders();
     writeFileSync(join(from, "a.tgz"), "not one");
     expect(await fetchInto(sandbox, [`${from}/a.tgz`])).toMatch(/tar exited with status 2 \(.+\)/);

@@ -6,7 +6,7 @@ import {
   zipMember,
 } from "../../../../agent/shell/fetcher/extract.ts";
 
-/** What is said of the last member of an archive with these. */
+/** The verdict on the last member of an archive with these members. */
 const tar = (...lines: string[]) => {
   const links = new ArchiveLinks();
   const objections = lines.map((line) => {
@@ -18,7 +18,7 @@ const tar = (...lines: string[]) => {
 };
 const at = "r/r 0 2026-11-21 18:02";
 
-test("a list of tar is read line by line, of GNU and of busybox", () => {
+test("GNU and busybox tar listings are parsed line by line", () => {
   expect(tarMember("-rw-r--r-- root/root  3 2026-11-21 18:02 a b.txt")).toEqual({
     kind: "FILE",
     bytes: 3,
@@ -37,7 +37,7 @@ test("a list of tar is read line by line, of GNU and of busybox", () => {
   });
 });
 
-test("a list of unzip is read past its head and its foot", () => {
+test("an unzip listing is parsed without its header and footer", () => {
   const lines = [
     "Archive:  x.zip",
     "Zip file size: 586 bytes, number of entries: 4",
@@ -65,7 +65,7 @@ test("members that would leave the sandbox, and devices, are refused", () => {
   for (const line of refused) expect(tar(line), line).toMatch(/leave the sandbox|device/);
 });
 
-test("links are taken wherever they lead", () => {
+test("links are accepted wherever they point", () => {
   const taken = [
     "lrwxrwxrwx r/r 0 2026-11-21 18:02 d/up -> ../a.txt",
     "lrwxrwxrwx r/r 0 2026-11-21 18:02 ./lib/x -> y/../z",
@@ -85,14 +85,9 @@ test.each<[string, ...string[]]>([
     `l ${at} b -> a/up/..`,
     `- ${at} b/f`,
   ],
-  ["one that is reached by another", `l ${at} a/x -> /etc`, `l ${at} b -> a`, `- ${at} b/x/passwd`],
-  ["one that is put where another leads", `l ${at} b -> a`, `l ${at} b/x -> /etc`, `- ${at} a/x/f`],
-  [
-    "one that a hard link names anew",
-    `l ${at} x -> /etc`,
-    `h ${at} y link to x`,
-    `- ${at} y/passwd`,
-  ],
+  ["a link reached by another", `l ${at} a/x -> /etc`, `l ${at} b -> a`, `- ${at} b/x/passwd`],
+  ["a link placed at another's target", `l ${at} b -> a`, `l ${at} b/x -> /etc`, `- ${at} a/x/f`],
+  ["a hard-linked symlink", `l ${at} x -> /etc`, `h ${at} y link to x`, `- ${at} y/passwd`],
   ["one to itself", `l ${at} x -> x`, `- ${at} x/f`],
   ["one of two with its name", `l ${at} x -> /etc`, `l ${at} x -> lib`, `- ${at} x/passwd`],
   ["one with an arrow in its name", `l ${at} a -> b -> /etc`, `- ${at} a -> b/passwd`],
@@ -106,7 +101,7 @@ test("a hard link through a link to a file outside is refused", () => {
   expect(tar(...lines)).toMatch(/its hard link 'mine' to 'x\/shadow' would leave the sandbox/);
 });
 
-test("what is written through a link that stays inside is taken", () => {
+test("a write through a link that stays inside is accepted", () => {
   expect(tar(`d ${at} lib64/`, `l ${at} lib -> lib64`, `- ${at} lib/a.so`)).toBeUndefined();
   expect(tar(`l ${at} a/b/up -> ../..`, `- ${at} a/b/up/f`)).toBeUndefined();
 });

@@ -14,7 +14,7 @@ test.each([
   ["/a/b", ["b"]],
   ["file:///a/b", ["b"]],
   ["file://localhost/a/b", ["b"]],
-])("%s gets its last name", (value, names) => {
+])("%s is named by its last segment", (value, names) => {
   expect(plan(value)).toMatchObject({ names });
 });
 
@@ -41,7 +41,7 @@ test.each([
   expect(plan(value, { output_file: "f" })).toMatchObject({ source: { kind: "DATA", bytes } });
 });
 
-test("data without a name, or that is none, is refused without being repeated", () => {
+test("unnamed or invalid data is refused without being echoed", () => {
   expect(plan("data:;base64,aGk=")).toMatch(/set `output_file`/);
   for (const value of ["data:aGk=", "data:;base64,a*k="]) {
     expect(plan(value, { output_file: "f" })).toMatch(/malformed/);
@@ -49,13 +49,13 @@ test("data without a name, or that is none, is refused without being repeated", 
   expect(shownUri(`data:;base64,${"A".repeat(1_000)}`)).toBe(`data:;base64,${"A".repeat(27)}...`);
 });
 
-test("a relative path begins where the operator says", () => {
+test("a relative path starts at the operator's folder", () => {
   const places = { frameworksHome: "/srv/f", hadoopHome: undefined };
   const planned = planFetch({ value: "a/b" }, places);
   expect(planned).toMatchObject({ value: { source: { kind: "FILE", path: "/srv/f/a/b" } } });
 });
 
-test("what the agent does not know is for curl and for Hadoop's client, by its last name", () => {
+test("other schemes go to curl or Hadoop's client, named by the last path segment", () => {
   const curl = { kind: "TOOL", tool: "curl", program: "curl" };
   expect(plan("ftp://h/d/a")).toMatchObject({
     names: ["a"],
@@ -93,14 +93,11 @@ test.each([
   ["a.gz", "GZIP"],
   ["a.jar", undefined],
   [".gz", undefined],
-])(
-  "%s is extracted as %s, but not when it is executable or when nobody wants it",
-  (name, archive) => {
-    expect(plan(`/x/${name}`)).toMatchObject({ archive });
-    expect(plan(`/x/${name}`, { executable: true })).toMatchObject({ archive: undefined });
-    expect(plan(`/x/${name}`, { extract: false })).toMatchObject({ archive: undefined });
-  },
-);
+])("%s is extracted as %s, unless it is executable or extraction is off", (name, archive) => {
+  expect(plan(`/x/${name}`)).toMatchObject({ archive });
+  expect(plan(`/x/${name}`, { executable: true })).toMatchObject({ archive: undefined });
+  expect(plan(`/x/${name}`, { extract: false })).toMatchObject({ archive: undefined });
+});
 
 test("messages show no password", () => {
   expect(plan("https://me:secret@h/a")).toMatchObject({ uri: "https://me:...@h/a" });

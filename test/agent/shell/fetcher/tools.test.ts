@@ -84,7 +84,7 @@ async function listening(connected: (socket: Socket) => void): Promise<number> {
 
 const curl = requirement("curl");
 test.skipIf(curl.missing)(
-  curl.title("a file comes by FTP, through curl; one that is not there is told"),
+  curl.title("curl fetches a file by FTP; a missing file is reported"),
   async () => {
     const port = await ftpServer({ data: "by FTP" });
     expect(await fetched(`ftp://127.0.0.1:${port}/data`)).toBeUndefined();
@@ -96,7 +96,7 @@ test.skipIf(curl.missing)(
 );
 
 test.skipIf(curl.missing)(
-  curl.title("curl goes through the proxy that the agent would take, and past it as the agent"),
+  curl.title("curl uses and bypasses the proxy exactly as the agent does"),
   async () => {
     const proxy = await startProxy();
     onTestFinished(() => proxy.close());
@@ -117,14 +117,14 @@ test.skipIf(curl.missing)(
   },
 );
 
-/** Notes what it is called with, in the sandbox, where it is called. */
+/** Records its arguments in the sandbox, its working directory. */
 function hadoop(script: string): void {
   const path = join(hadoopHome, "bin/hadoop");
   writeFileSync(path, `#!/bin/sh\necho "$PWD $*" > called\n${script}\n`);
   chmodSync(path, 0o755);
 }
 
-test("what only Hadoop knows comes through its client, and is extracted as anything else", async () => {
+test("a Hadoop-only URI is fetched by its client, and extracted like any other", async () => {
   hadoop('printf data | gzip > "$4"');
   expect(await fetched("hdfs://name:8020/in/data.gz")).toBeUndefined();
   const called = `${sandbox} fs -copyToLocal hdfs://name:8020/in/data.gz ./data.gz\n`;
@@ -144,7 +144,7 @@ test("it has the agent's environment, but for the agent's own options", async ()
   expect(lines.filter((line) => line.startsWith("RIMROCK_"))).toEqual([]);
 });
 
-test("its last words are told when it fails, and that it is missing", async () => {
+test("its last output is reported if it fails, and so is its absence", async () => {
   expect(await fetched("s3a://bucket/a")).toMatch(/hadoop is not installed on this agent$/);
   hadoop("echo 'copyToLocal: no such bucket' >&2; exit 1");
   expect(await fetched("s3a://bucket/a")).toMatch(

@@ -17,7 +17,7 @@ function collector(free: number, images: readonly string[]) {
   return { made, pruned, lines };
 }
 
-test("images stay while there is room, and go without the excluded ones when there is not", async () => {
+test("images are kept until space runs low, then all but the excluded ones are removed", async () => {
   const enough = collector(0.2, ["a"]);
   await enough.made.collect();
   expect(enough.pruned).toEqual([]);

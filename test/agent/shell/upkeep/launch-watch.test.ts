@@ -45,7 +45,7 @@ describe.skipIf(root.missing)(root.title("a small disk"), () => {
   test.each([
     { what: "bytes", use: fill, obstacle: /^the disk of .* is full \(ENOSPC\)$/ },
     { what: "inodes", use: fillWithFiles, obstacle: /has no inodes left \(ENOSPC\)$/ },
-  ])("without $what is said to be in the way, once, until there are some", async (each) => {
+  ])("without $what is reported as an obstacle, once, until some are free", async (each) => {
     const disk = smallDisk(temporaryDirectory(), { megabytes: 8, inodes: 500 });
     const { watch, told } = lab(disk);
     await watch.check();
@@ -59,7 +59,7 @@ describe.skipIf(root.missing)(root.title("a small disk"), () => {
     expect(told.slice(1)).toEqual([undefined]);
   });
 
-  test("that can be cleared is in the way until it is", async () => {
+  test("that can be cleared blocks launches until it is", async () => {
     const disk = smallDisk(temporaryDirectory(), { megabytes: 8 });
     const { watch, told } = lab(disk, () => empty(disk));
     fill(disk);
@@ -85,7 +85,7 @@ describe.skipIf(root.missing)(root.title("a small disk"), () => {
   });
 });
 
-test("a process is tried after a failed launch, not for every one, and until one starts", async () => {
+test("failed launches share one trial process, retried until it starts", async () => {
   const { watch, told, processes } = lab(temporaryDirectory());
   await watch.check();
   expect(processes.tried).toBe(0);
@@ -101,7 +101,7 @@ test("a process is tried after a failed launch, not for every one, and until one
   expect(processes.tried).toBe(2);
 });
 
-test("a launch that failed for its own reasons is in nobody's way", async () => {
+test("a launch that failed for its own reasons does not block others", async () => {
   const folder = temporaryDirectory();
   const told: unknown[] = [];
   const more = { report: (what: unknown) => void told.push(what), makeRoom: async () => {} };

@@ -35,7 +35,7 @@ const said: string[] = [];
 const options = { bytesMax: 100, filesMax: 2, log: (line: string) => void said.push(line) };
 const read = (folder: string, name: string): string => readFileSync(join(folder, name), "utf8");
 
-test("a log beyond its bound becomes .1, that .2, and what would be .3 is gone", async () => {
+test("a log over its limit becomes .1, .1 becomes .2, and .2 is dropped", async () => {
   const folder = sandbox();
   const path = join(folder, "stdout");
   for (const letter of ["a", "b", "c"]) {
@@ -48,14 +48,14 @@ test("a log beyond its bound becomes .1, that .2, and what would be .3 is gone",
   expect(existsSync(join(folder, "stdout.3"))).toBe(false);
 });
 
-test("of one that outgrew its bound twice before anybody looked, the end is kept", async () => {
+test("a log that grew past twice its limit between checks keeps its tail", async () => {
   const folder = sandbox();
   writeFileSync(join(folder, "stdout"), `${"a".repeat(101)}${"b".repeat(100)}`);
   await rotateLogs(folder, options);
   expect(read(folder, "stdout.1")).toBe("b".repeat(100));
 });
 
-test("one at its bound stays as it is; stderr is looked at as well", async () => {
+test("a log at its limit is unchanged; stderr is checked too", async () => {
   const folder = sandbox();
   writeFileSync(join(folder, "stdout"), "x".repeat(100));
   writeFileSync(join(folder, "stderr"), "x".repeat(101));
@@ -103,7 +103,7 @@ describe("the log of a task that has ended", () => {
     expect(read(folder, "stderr.2")).toBe("older");
   });
 
-  test("is its last part where it is more than twice too large, and whole at its bound", async () => {
+  test("keeps only its tail if over twice the limit, and everything if at the limit", async () => {
     const folder = sandbox();
     writeFileSync(join(folder, "stdout"), `${"a".repeat(101)}${"b".repeat(100)}`);
     writeFileSync(join(folder, "stderr"), "x".repeat(100));
@@ -157,7 +157,7 @@ test("a link in place of an older file is replaced, not followed", async () => {
   expect(read(folder, "stdout.1")).toBe("x".repeat(101));
 });
 
-test("a sandbox that is gone is nothing to speak of", async () => {
+test("a missing sandbox is ignored", async () => {
   said.length = 0;
   await rotateLogs("/nowhere/at/all", options);
   expect(said).toEqual([]);

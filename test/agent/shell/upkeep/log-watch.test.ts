@@ -22,7 +22,7 @@ function temporaryDirectory(): string {
   return folder;
 }
 
-/** Rows that it looks at, as far as it does. */
+/** Only the rows and fields that it reads. */
 function lab(workDirectory: string) {
   const run = new Map<string, RunRow>();
   const executor = new Map<string, ExecutorRow>();
@@ -78,8 +78,8 @@ test("a custom executor's log is rotated while it runs, and cut when it has ende
 });
 
 const root = requirement("root");
-describe.skipIf(root.missing)(root.title("between two looks"), () => {
-  test("what takes as much of the disk as a log may is looked at, and less is not", async () => {
+describe.skipIf(root.missing)(root.title("between two checks"), () => {
+  test("only disk use that reaches the log limit triggers a check", async () => {
     const { watch, write, rowOf, sizeOf, run } = lab(
       smallDisk(temporaryDirectory(), { megabytes: 16 }),
     );

@@ -36,7 +36,7 @@ function temporaryDirectory(): string {
   return path;
 }
 
-/** Rows that it looks at, as far as it does. */
+/** Only the rows and fields that it reads. */
 function lab(
   options: { usage?: number; delayMs?: number; headroom?: number; disk?: "REAL" } = {},
   workDirectory = temporaryDirectory(),
@@ -81,7 +81,7 @@ function lab(
 }
 
 describe("age", () => {
-  test("a sandbox goes when it is as old as allowed, and not a day before", async () => {
+  test("a sandbox is removed at its maximum age, and not a day before", async () => {
     const { collector, make, end } = lab();
     const [old, young] = [make("old"), make("young")];
     end("old", 10);
@@ -91,7 +91,7 @@ describe("age", () => {
     expect([collector.succeeded, collector.pending]).toEqual([1, 1]);
   });
 
-  test("a fuller disk allows less; at the headroom nothing that ended stays", async () => {
+  test("a fuller disk lowers the age; at the headroom no ended sandbox is kept", async () => {
     const { collector, make, end, disk } = lab({ headroom: 0.1 });
     const path = make("c");
     end("c", 5);
@@ -109,7 +109,7 @@ describe("age", () => {
     expect(existsSync(other)).toBe(false);
   });
 
-  test("the oldest goes first, and the next stays when that made room enough", async () => {
+  test("the oldest is removed first, and the next stays if that freed enough", async () => {
     const { collector, make, end, disk } = lab();
     const [older, newer] = [make("older"), make("newer")];
     end("newer", 3);
@@ -123,7 +123,7 @@ describe("age", () => {
 
 const root = requirement("root");
 describe.skipIf(root.missing)(root.title("a disk without inodes"), () => {
-  test("is as full as one without bytes: what ended goes until there are some again", async () => {
+  test("counts as full: ended sandboxes are removed until inodes are free again", async () => {
     const path = smallDisk(temporaryDirectory(), { megabytes: 64, inodes: 500 });
     cleanups.push(unmountSmallDisks);
     const { collector, make, end } = lab({ disk: "REAL", headroom: 0.1 }, path);
@@ -138,13 +138,13 @@ describe.skipIf(root.missing)(root.title("a disk without inodes"), () => {
     await collector.collect();
     expect(sandboxes.map((sandbox) => existsSync(sandbox))).toEqual([false, false, true]);
     expect(collector.failed).toBe(0);
-    // It had to be given up for the first of them.
+    // The reserve had to be released to remove the first sandbox.
     expect(readdirSync(join(path, "meta"))).toContain("start-reserve");
   });
 });
 
 describe("what stays", () => {
-  test("a sandbox in which something lives", async () => {
+  test("a sandbox that is still in use", async () => {
     const { collector, make, end, run } = lab();
     const path = make("executor");
     end("done", 100, { parentId: "executor" as ContainerId });
@@ -202,7 +202,7 @@ describe("around it", () => {
     expect(readdirSync(join(workDirectory, "slaves"))).toEqual([]);
   });
 
-  test("what earlier processes left is found: by its end, or by when it last changed", async () => {
+  test("sandboxes from earlier processes are dated by their end or last change", async () => {
     const { collector, make, end } = lab();
     const [known, unknown, fresh] = [make("known"), make("unknown", "e2"), make("fresh", "e3")];
     end("known", 9);
