@@ -1,8 +1,8 @@
 import { mkdirSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
 import { cloudflareTest } from "@cloudflare/vitest-pool-workers";
 import { defineConfig } from "vitest/config";
-import { bundleIntoCache } from "../agent/dev/bundle.mjs";
 
 // wrangler.toml names this folder, and refuses to do without it; the tests need nothing inside.
 mkdirSync(fileURLToPath(new URL("../dist/public", import.meta.url)), { recursive: true });
@@ -16,14 +16,11 @@ const sharedModules = { isolate: false, unstubEnvs: true, unstubGlobals: true };
 /** Node parses extra certificates at every start, and these tests start it hundreds of times. */
 const loopbackOnly = { NODE_EXTRA_CA_CERTS: "" };
 
-const workerd = { wrangler: { configPath: "./wrangler.toml" }, miniflare: { cf: false } };
-
-/** These replace a module of the Worker, which a bundle does not allow. */
-const mocking = ["test/worker/authorizer.test.ts"];
-
 // One project per kind of test, so that each can run alone: --project NAME.
 export default defineConfig({
   test: {
+    // Many tests wait for processes and timers; one file a core would leave the cores idle.
+    maxWorkers: availableParallelism() + 2,
     projects: [
       {
         // In one process, without workerd.
@@ -38,25 +35,13 @@ export default defineConfig({
         },
       },
       {
-        // Inside workerd, on the bundle: each file gets a new runtime, which is slow to load sources.
+        // Inside workerd.
         plugins: [
-          cloudflareTest(async () => ({
-            ...workerd,
-            main: `${await bundleIntoCache()}/worker.mjs`,
-          })),
+          cloudflareTest({ wrangler: { configPath: "./wrangler.toml" }, miniflare: { cf: false } }),
         ],
         test: {
           name: "worker",
-          include: ["test/worker/**/*.test.ts"],
-          exclude: mocking,
-          testTimeout: 60_000,
-        },
-      },
-      {
-        plugins: [cloudflareTest(workerd)],
-        test: {
-          name: "worker-sources",
-          include: mocking,
+          include: ["test/worker/*.test.ts"],
           testTimeout: 60_000,
           hookTimeout: 60_000,
         },

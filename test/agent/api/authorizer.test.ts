@@ -26,6 +26,7 @@ import {
   agentEndpoints,
   executorCalls,
 } from "../../../worker/api/agent-calls.ts";
+import * as authorizer from "../../../worker/api/authorizer.ts";
 import type { CallEntry } from "../../../worker/api/call.ts";
 import type { AgentId, ExecutorId, FrameworkId, TaskId } from "../../../worker/protocol/ids.ts";
 import type * as agent from "../../../worker/protocol/v1/agent.ts";
@@ -36,22 +37,21 @@ import { ok } from "../../../worker/std/result.ts";
 
 type Question = { readonly type: string; readonly user?: string };
 
-const rules = vi.hoisted(() => ({
+const rules = {
   deniesAll: false,
   denies: (_action: Question): boolean => false,
   asked: [] as unknown[],
-}));
-vi.mock("../../../worker/api/authorizer.ts", () => ({
-  authenticate: () => ({ value: "p" }),
-  isAuthorized: (identity: unknown, action: Question) => {
-    rules.asked.push(identity);
-    return !rules.deniesAll && !rules.denies(action);
-  },
-  sightOf: (identity: unknown) => {
-    rules.asked.push(identity);
-    return rules.deniesAll ? () => false : undefined;
-  },
-}));
+};
+vi.spyOn(authorizer, "authenticate").mockReturnValue({ value: "p" });
+vi.spyOn(authorizer, "isAuthorized").mockImplementation((identity, action) => {
+  rules.asked.push(identity);
+  return !rules.deniesAll && !rules.denies(action);
+});
+vi.spyOn(authorizer, "sightOf").mockImplementation((identity) => {
+  rules.asked.push(identity);
+  return rules.deniesAll ? () => false : undefined;
+});
+afterAll(() => vi.restoreAllMocks());
 
 /** Every name on the agent contains this word. */
 const MARK = "hidden";

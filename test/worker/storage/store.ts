@@ -4,13 +4,13 @@ import { env } from "cloudflare:workers";
 import { drizzle } from "drizzle-orm/durable-sqlite";
 import { migrate } from "drizzle-orm/durable-sqlite/migrator";
 import { afterEach, expect, test } from "vitest";
-import migrations from "../../migrations/master/migrations.js";
-import { agentInfo, infoTexts } from "../../worker/core/facts/agent.ts";
-import type { RoleRow } from "../../worker/core/state/rows.ts";
-import { LongTexts } from "../../worker/durable/store/long-texts.ts";
-import { Store } from "../../worker/durable/store/store.ts";
-import type { Change } from "../../worker/std/table.ts";
-import { masterStub } from "./cluster.ts";
+import migrations from "../../../migrations/master/migrations.js";
+import { agentInfo, infoTexts } from "../../../worker/core/facts/agent.ts";
+import type { RoleRow } from "../../../worker/core/state/rows.ts";
+import { LongTexts } from "../../../worker/durable/store/long-texts.ts";
+import { Store } from "../../../worker/durable/store/store.ts";
+import type { Change } from "../../../worker/std/table.ts";
+import { masterStub } from "../cluster.ts";
 
 afterEach(reset);
 

@@ -1,8 +1,8 @@
 /** An operator's call goes through master, relay and agent, and streams back. */
 import { reset, SELF } from "cloudflare:test";
 import { afterEach, expect, test } from "vitest";
-import { RecordDecoder } from "../../worker/protocol/wire/record-io.ts";
-import { post, sleep, TestAgent } from "./cluster.ts";
+import { RecordDecoder } from "../../../worker/protocol/wire/record-io.ts";
+import { post, sleep, TestAgent } from "../cluster.ts";
 
 afterEach(reset);
 

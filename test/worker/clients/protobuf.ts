@@ -1,10 +1,10 @@
 /** The scheduler API in binary protobuf, end to end. */
 import { reset } from "cloudflare:test";
 import { afterEach, expect, test } from "vitest";
-import type * as scheduler from "../../worker/protocol/v1/scheduler.ts";
-import { decodeProtobuf, encodeProtobuf } from "../../worker/protocol/wire/protobuf.ts";
-import { RecordDecoder } from "../../worker/protocol/wire/record-io.ts";
-import { request, TestAgent } from "./cluster.ts";
+import type * as scheduler from "../../../worker/protocol/v1/scheduler.ts";
+import { decodeProtobuf, encodeProtobuf } from "../../../worker/protocol/wire/protobuf.ts";
+import { RecordDecoder } from "../../../worker/protocol/wire/record-io.ts";
+import { request, TestAgent } from "../cluster.ts";
 
 afterEach(reset);
 

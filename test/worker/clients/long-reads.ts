@@ -1,10 +1,10 @@
 /** Answers that are made while they are read: in slices, in turn, and never without a bound. */
 import { reset, runInDurableObject } from "cloudflare:test";
 import { afterEach, expect, test } from "vitest";
-import { LongReads } from "../../worker/durable/long-reads.ts";
-import { Slices } from "../../worker/durable/slices.ts";
-import { systemRuntime } from "../../worker/runtime.ts";
-import { masterStub, sleep } from "./cluster.ts";
+import { LongReads } from "../../../worker/durable/long-reads.ts";
+import { Slices } from "../../../worker/durable/slices.ts";
+import { systemRuntime } from "../../../worker/runtime.ts";
+import { masterStub, sleep } from "../cluster.ts";
 
 afterEach(reset);
 

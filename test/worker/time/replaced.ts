@@ -5,10 +5,10 @@
 import { reset, runDurableObjectAlarm, runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import type { Env } from "../../worker/env.ts";
-import type { RelayId } from "../../worker/protocol/ids.ts";
-import { RelayObject } from "../../worker/relay/relay-object.ts";
-import { masterStub, relayStub, request, sleep, TestAgent, TestFramework } from "./cluster.ts";
+import type { Env } from "../../../worker/env.ts";
+import type { RelayId } from "../../../worker/protocol/ids.ts";
+import { RelayObject } from "../../../worker/relay/relay-object.ts";
+import { masterStub, relayStub, request, sleep, TestAgent, TestFramework } from "../cluster.ts";
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ["Date"] });

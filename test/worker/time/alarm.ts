@@ -6,7 +6,7 @@ import {
   runInDurableObject,
 } from "cloudflare:test";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { masterStub, relayStub, request, sleep, TestAgent, TestFramework } from "./cluster.ts";
+import { masterStub, relayStub, request, sleep, TestAgent, TestFramework } from "../cluster.ts";
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ["Date"] });

@@ -1,7 +1,7 @@
 /** Offer operations and task groups outlive the objects that they were asked of. */
 import { abortAllDurableObjects, reset } from "cloudflare:test";
 import { afterEach, expect, test } from "vitest";
-import { post, scalar, TestAgent, TestFramework, type TestOffer } from "./cluster.ts";
+import { post, scalar, TestAgent, TestFramework, type TestOffer } from "../cluster.ts";
 
 afterEach(reset);
 

@@ -4,7 +4,7 @@
  */
 import { abortAllDurableObjects, reset } from "cloudflare:test";
 import { afterEach, expect, test } from "vitest";
-import { request } from "./cluster.ts";
+import { request } from "../cluster.ts";
 
 afterEach(reset);
 

@@ -2,8 +2,8 @@
 import { reset, runInDurableObject } from "cloudflare:test";
 import { exports } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
-import { store } from "../../worker/durable/master-object.ts";
-import type { StreamId } from "../../worker/protocol/ids.ts";
+import { store } from "../../../worker/durable/master-object.ts";
+import type { StreamId } from "../../../worker/protocol/ids.ts";
 import {
   inProcessTransport,
   longLived,
@@ -11,8 +11,8 @@ import {
   Scheduler,
   type SchedulerEvent,
   type SchedulerOptions,
-} from "../../worker/sdk/index.ts";
-import { masterStub, scalar, sleep, TestAgent } from "./cluster.ts";
+} from "../../../worker/sdk/index.ts";
+import { masterStub, scalar, sleep, TestAgent } from "../cluster.ts";
 
 const controllers: AbortController[] = [];
 afterEach(async () => {

@@ -1,7 +1,7 @@
 /** The master's log and its own metrics. */
 import { reset } from "cloudflare:test";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { post, request, TestAgent, TestFramework } from "./cluster.ts";
+import { post, request, TestAgent, TestFramework } from "../cluster.ts";
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ["Date"] });

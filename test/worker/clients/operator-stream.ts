@@ -1,17 +1,17 @@
 /** The stream of operator events, end to end. */
 import { reset, runInDurableObject } from "cloudflare:test";
 import { afterEach, expect, test } from "vitest";
-import { createState } from "../../worker/core/load.ts";
-import { takeSnapshot } from "../../worker/core/operator/snapshot.ts";
-import { store } from "../../worker/durable/master-object.ts";
-import { BEHIND_BYTES, OperatorStreams } from "../../worker/durable/operator-streams.ts";
-import { Slices } from "../../worker/durable/slices.ts";
-import type { StreamId } from "../../worker/protocol/ids.ts";
-import type * as master from "../../worker/protocol/v1/master.ts";
-import { decodeProtobuf } from "../../worker/protocol/wire/protobuf.ts";
-import { RecordDecoder } from "../../worker/protocol/wire/record-io.ts";
-import { systemRuntime } from "../../worker/runtime.ts";
-import { masterStub, post, request, sleep, TestAgent, TestFramework } from "./cluster.ts";
+import { createState } from "../../../worker/core/load.ts";
+import { takeSnapshot } from "../../../worker/core/operator/snapshot.ts";
+import { store } from "../../../worker/durable/master-object.ts";
+import { BEHIND_BYTES, OperatorStreams } from "../../../worker/durable/operator-streams.ts";
+import { Slices } from "../../../worker/durable/slices.ts";
+import type { StreamId } from "../../../worker/protocol/ids.ts";
+import type * as master from "../../../worker/protocol/v1/master.ts";
+import { decodeProtobuf } from "../../../worker/protocol/wire/protobuf.ts";
+import { RecordDecoder } from "../../../worker/protocol/wire/record-io.ts";
+import { systemRuntime } from "../../../worker/runtime.ts";
+import { masterStub, post, request, sleep, TestAgent, TestFramework } from "../cluster.ts";
 
 afterEach(reset);
 

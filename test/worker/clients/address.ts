@@ -1,7 +1,7 @@
 /** A deployment without variables of its own is where its clients reach it. */
 import { reset, SELF } from "cloudflare:test";
 import { afterEach, expect, test } from "vitest";
-import { RecordDecoder } from "../../worker/protocol/wire/record-io.ts";
+import { RecordDecoder } from "../../../worker/protocol/wire/record-io.ts";
 
 afterEach(reset);
 

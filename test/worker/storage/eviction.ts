@@ -5,7 +5,7 @@
 import { abortAllDurableObjects, reset, runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
-import migrations from "../../migrations/master/migrations.js";
+import migrations from "../../../migrations/master/migrations.js";
 import {
   masterStub,
   relayStub,
@@ -13,7 +13,7 @@ import {
   TestAgent,
   TestFramework,
   type TestOffer,
-} from "./cluster.ts";
+} from "../cluster.ts";
 
 afterEach(reset);
 

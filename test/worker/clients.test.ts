@@ -1,0 +1,4 @@
+/** Calls and streams, as clients see them. */
+import { describeAll } from "./suites.ts";
+
+describeAll(import.meta.glob("./clients/*.ts"));
