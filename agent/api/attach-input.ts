@@ -1,4 +1,4 @@
-/** ATTACH_CONTAINER_INPUT: a client's keystrokes, record by record (http-semantics 9.3). */
+/** ATTACH_CONTAINER_INPUT: a client's keystrokes, record by record (semantics.md#process-io). */
 import { agentCalls } from "../../worker/api/agent-calls.ts";
 import { agentErrors } from "../../worker/api/agent-errors.ts";
 import { type Answer, DONE } from "../../worker/api/answer.ts";

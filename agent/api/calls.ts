@@ -1,4 +1,4 @@
-/** The handlers of the agent's operator API (http-semantics 9.2). */
+/** The handlers of the agent's operator API (semantics.md#agent-calls). */
 import { fileErrors } from "../../worker/api/agent-errors.ts";
 import { DONE, errorAnswer } from "../../worker/api/answer.ts";
 import type * as agent from "../../worker/protocol/v1/agent.ts";

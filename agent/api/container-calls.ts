@@ -1,4 +1,4 @@
-/** The calls by which clients launch, watch and end containers (http-semantics 9.2). */
+/** The calls by which clients launch, watch and end containers (semantics.md#agent-calls). */
 import { once } from "node:events";
 import { agentCalls } from "../../worker/api/agent-calls.ts";
 import { agentErrors, containerErrors } from "../../worker/api/agent-errors.ts";
@@ -197,8 +197,8 @@ async function endOfTask(
 }
 
 /**
- * Streams a container's output as ProcessIO records (http-semantics 9.3). Closes the reader and
- * calls `onEnd` when the output ends or the client has gone.
+ * Streams a container's output as ProcessIO records (semantics.md#process-io). Closes the reader
+ * and calls `onEnd` when the output ends or the client has gone.
  */
 function outputAnswer(reader: OutputReader, exchange: Exchange, onEnd?: () => void): StreamAnswer {
   const { encoding, asRecords } = exchange;

@@ -1,6 +1,7 @@
 /**
- * The executor API, `POST /api/v1/executor`, with its checks in the order of http-semantics 7.1.
- * A call changes nothing here: it becomes an input of the core, which replies on the stream.
+ * The executor API, `POST /api/v1/executor`, with its checks in the order of
+ * semantics.md#executor-api. A call changes nothing here: it becomes an input of the core, which
+ * replies on the stream.
  */
 import { executorCalls } from "../../worker/api/agent-calls.ts";
 import { executorErrors, malformed } from "../../worker/api/agent-errors.ts";

@@ -164,7 +164,10 @@ function commandExecutor(run: RunRow, facts: Facts): ShownExecutor {
   return { containerId, agentId, frameworkId, info: commandExecutorInfo(run), ...facts };
 }
 
-/** The executor that Mesos generates for a command task, with Mesos' resource overhead (17.2). */
+/**
+ * The executor that Mesos generates for a command task, with Mesos' resource overhead
+ * (semantics.md#commands).
+ */
 function commandExecutorInfo({ taskId, frameworkId, info }: RunRow): mesos.ExecutorInfo {
   const task = decodeStored("mesos.v1.TaskInfo", info);
   const { command, resources, labels, discovery, container, kill_policy } = task;

@@ -1,4 +1,4 @@
-/** The times of a check, with Mesos' defaults, and what counts as healthy (http-semantics 16). */
+/** The times of a check, with Mesos' defaults, and what counts as healthy (semantics.md#checks). */
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { unreachable } from "../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";

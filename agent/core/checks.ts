@@ -1,5 +1,5 @@
 /**
- * Checks and health checks of the tasks that the agent runs itself (http-semantics 16): when they
+ * Checks and health checks of the tasks that the agent runs itself (semantics.md#checks): when they
  * run, what is reported, and when a task is killed. The shell runs them.
  *
  * Only the last reported result is stored. After a restart, checks and failure counts start again.

@@ -231,7 +231,7 @@ function subjectOf({ framework_id, task_id, run_number }: link.TaskKey): UpdateS
 }
 
 /**
- * Draining (http-semantics 13.3): the agent kills its tasks and accepts no new ones, until no run
+ * Draining (semantics.md#draining): the agent kills its tasks and accepts no new ones, until no run
  * is left and every update is acknowledged. The master decides whether to use the agent again.
  * `whileDraining` (status.ts) adjusts the updates in the meantime.
  */

@@ -1,4 +1,4 @@
-/** Derives command, environment and limits from a task (http-semantics 17.1, 17.2). */
+/** Derives command, environment and limits from a task (semantics.md#commands). */
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { decodeUtf8 } from "../../worker/protocol/wire/utf8.ts";
 import { assert } from "../../worker/std/assert.ts";

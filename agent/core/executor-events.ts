@@ -1,4 +1,4 @@
-/** The events that the agent sends to custom executors (http-semantics 7.2). */
+/** The events that the agent sends to custom executors (semantics.md#executor-api). */
 import type { TaskId } from "../../worker/protocol/ids.ts";
 import type * as executor from "../../worker/protocol/v1/executor.ts";
 import { defined } from "../../worker/std/assert.ts";

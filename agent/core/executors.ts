@@ -1,5 +1,5 @@
 /**
- * Executors. The built-in one of task groups (http-semantics 17.3) is not a process: the agent
+ * Executors. The built-in one of task groups (semantics.md#task-groups) is not a process: the agent
  * runs its tasks itself. It has only a sandbox, resources and these stages:
  *
  *   RUNNING ──(no container is left, and every end is 60 s old, or acknowledged 1 s ago)──▶ EXITED

@@ -125,7 +125,7 @@ export function containerOf(
     : taskInfo(state, owner).container;
 }
 
-/** The time from SIGTERM to SIGKILL that a task was launched with (http-semantics 17.2). */
+/** The time from SIGTERM to SIGKILL that a task was launched with (semantics.md#commands). */
 export function taskGraceMs({ kill_policy, container }: mesos.TaskInfo): number {
   return milliseconds(kill_policy?.grace_period) ?? stopTimeoutMs(container) ?? KILL_GRACE_MS;
 }

@@ -1,32 +1,43 @@
 /** Every bound and time of the agent's core, with its reason. */
 
-/** The retry interval of an unacknowledged update doubles between these (http-semantics 6.3). */
+/** The retry interval of an unacknowledged update doubles between these (semantics.md#updates). */
 export const UPDATE_RETRY_MIN_MS = 10_000;
 export const UPDATE_RETRY_MAX_MS = 600_000;
 
-/** From SIGTERM to SIGKILL, unless the KILL or the task sets it (http-semantics 17.2, 20). */
+/**
+ * From SIGTERM to SIGKILL, unless the KILL or the task sets it (semantics.md#commands,
+ * semantics.md#defaults).
+ */
 export const KILL_GRACE_MS = 3_000;
 
-/** SHUTDOWN_EXECUTOR: 5 s for the executor, of which it keeps 1 s, and 1 s for itself (17.2). */
+/**
+ * SHUTDOWN_EXECUTOR: 5 s for the executor, of which it keeps 1 s, and 1 s for itself
+ * (semantics.md#commands).
+ */
 export const EXECUTOR_SHUTDOWN_GRACE_MS = 3_000;
 
-/** How long an executor without containers waits for acknowledgements (http-semantics 17.3). */
+/**
+ * How long an executor without containers waits for acknowledgements (semantics.md#task-groups).
+ */
 export const EXECUTOR_ACKNOWLEDGEMENT_WAIT_MS = 60_000;
 
 /** How long an idle executor waits for another group, like Mesos' default executor. */
 export const EXECUTOR_LINGER_MS = 1_000;
 
-/** What an executor keeps of its shutdown's grace: 1 s for itself, 1 s for the agent (17.2). */
+/**
+ * What an executor keeps of its shutdown's grace: 1 s for itself, 1 s for the agent
+ * (semantics.md#commands).
+ */
 export const EXECUTOR_SHUTDOWN_KEPT_MS = 2_000;
 
-/** Mesos' default timeouts for custom executors (http-semantics 20). */
+/** Mesos' default timeouts for custom executors (semantics.md#defaults). */
 export const defaultExecutorTimes: ExecutorTimes = {
   registrationMs: 60_000,
   reregistrationMs: 2_000,
   shutdownGraceMs: 5_000,
 };
 
-/** Bounded, because lost tasks go unnoticed while the agent waits for their executor (10.6). */
+/** Bounded, because lost tasks go unnoticed while the agent waits for their executor. */
 export const EXECUTOR_REREGISTRATION_MAX_MS = 15_000;
 
 /** The shortest pause between two checks, since checks are not free. */
@@ -51,7 +62,7 @@ export const RUNS_PER_REPORT = 1_000;
 export const REPORT_RETRY_MIN_MS = 100;
 export const REPORT_RETRY_MAX_MS = 2_000;
 
-/** How many completed runs the agent remembers, as in Mesos (http-semantics 20). */
+/** How many completed runs the agent remembers, as in Mesos (semantics.md#defaults). */
 export const COMPLETED_FRAMEWORKS_MAX = 50;
 export const COMPLETED_EXECUTORS_PER_FRAMEWORK_MAX = 150;
 export const COMPLETED_TASKS_PER_EXECUTOR_MAX = 200;

@@ -1,4 +1,7 @@
-/** Builds the TaskStatus for each event in a task's life (http-semantics 6.2, 6.4, 17.2). */
+/**
+ * Builds the TaskStatus for each event in a task's life (semantics.md#states,
+ * semantics.md#commands).
+ */
 
 import type { FrameworkId } from "../../worker/protocol/ids.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";

@@ -1,4 +1,7 @@
-/** The persistent volumes that resources name. Source: http-semantics 5.3, 17.4. */
+/**
+ * The persistent volumes that resources name. Source: semantics.md#operations,
+ * semantics.md#sandboxes.
+ */
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { type VolumeName, volumeKey } from "./rows.ts";
 

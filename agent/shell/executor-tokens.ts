@@ -1,7 +1,7 @@
 /**
  * The tokens that authenticate custom executors: JSON Web Tokens with Mesos' claims (`fid`, `eid`,
- * `cid`; http-semantics 19), signed with a key that never leaves the work directory. The agent does
- * not store tokens, and they stay valid when it restarts.
+ * `cid`; semantics.md#executor-api), signed with a key that never leaves the work directory. The
+ * agent does not store tokens, and they stay valid when it restarts.
  */
 import { createHmac, randomBytes, timingSafeEqual } from "node:crypto";
 import { chmodSync, readFileSync } from "node:fs";

@@ -35,7 +35,7 @@ export type FilesError =
   | { readonly code: "NOT_A_DIRECTORY"; readonly path: string }
   | { readonly code: "FAILED"; readonly path: string; readonly errno: string };
 
-/** 16 pages: more is read by asking again with a later offset (http-semantics 18). */
+/** 16 pages: more is read by asking again with a later offset (semantics.md#sandboxes). */
 export const READ_BYTES_MAX = 64 * 1024;
 
 /** Where the sandboxes are. Without an `agentId` there are none yet. */

@@ -1,7 +1,7 @@
 /**
  * Compares the agent's info with that of its last start (Mesos' reconfiguration policies,
- * http-semantics 10.1). The master handles any change; a policy lets operators notice a changed
- * machine before tasks run on it.
+ * semantics.md#registration). The master handles any change; a policy lets operators notice a
+ * changed machine before tasks run on it.
  */
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

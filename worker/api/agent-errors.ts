@@ -77,7 +77,7 @@ type Container = { chain: readonly string[] };
 
 const named = ({ chain }: Container): string => `Container ${chain.join(".")}`;
 
-/** The statuses are Mesos' (http-semantics 9.2, 9.3). */
+/** The statuses are Mesos' (semantics.md#agent-calls, semantics.md#process-io). */
 export const containerErrors = {
   ...withStatus(400, {
     PARENT_NOT_FOUND: (error: Container) =>
@@ -138,7 +138,7 @@ export const malformed = withStatus(400, {
     `'update.status.check_status' of type ${type ?? "(none)"} lacks the result of it`,
 });
 
-/** The statuses are Mesos' (http-semantics 7.1). */
+/** The statuses are Mesos' (semantics.md#executor-api). */
 export const executorErrors = {
   ...withStatus(400, {
     FRAMEWORK_UNKNOWN: (id: string) => `Framework '${id}' runs nothing on this agent.`,

@@ -11,7 +11,10 @@ import {
 } from "./operation.ts";
 import type { OperationError } from "./operation-error.ts";
 
-/** RESERVE: resources get one more reservation. Source: http-semantics 5.3; Mesos validation.cpp. */
+/**
+ * RESERVE: resources get one more reservation. Source: semantics.md#operations; Mesos
+ * validation.cpp.
+ */
 export const reserve: OperationModule = {
   usableAtOnce: true,
   named: ({ reserve: part }) => part && [...(part.resources ?? []), ...(part.source ?? [])],

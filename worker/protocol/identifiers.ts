@@ -5,7 +5,7 @@ import { utf8Length } from "./wire/utf8.ts";
 /**
  * Checks a framework, agent, task, executor or persistence id. Returns what is wrong, as the rest
  * of a sentence that begins with the id ("must not contain '/'"), or undefined when it is in order.
- * Source: http-semantics 15.1.
+ * Source: semantics.md#identifiers.
  */
 export function checkIdentifier(id: string): string | undefined {
   return checkWithin(id, ID_BYTES);

@@ -1,4 +1,6 @@
-/** Which task states are the end (http-semantics: UNREACHABLE is not, the task may come back). */
+/**
+ * Which task states are the end (semantics.md#states: UNREACHABLE is not, the task may come back).
+ */
 import type * as mesos from "./v1/mesos.ts";
 
 const TERMINAL: { readonly [S in mesos.TaskState]: boolean } = {

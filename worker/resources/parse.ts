@@ -1,6 +1,6 @@
 /**
- * Parses resource messages and applies all checks of http-semantics 15.3, so later code need not.
- * Ignores `allocation_info`; see `allocationRoles`.
+ * Parses resource messages and applies all checks of semantics.md#resources, so later code need
+ * not. Ignores `allocation_info`; see `allocationRoles`.
  */
 import { checkIdentifier } from "../protocol/identifiers.ts";
 import type * as mesos from "../protocol/v1/mesos.ts";

@@ -8,7 +8,7 @@ export const ANY_ROLE = "*";
 
 /**
  * Returns the problem as a predicate ("must not begin with '/'"), or undefined for a valid name.
- * Source: http-semantics 15.2; the length limit is ours.
+ * Source: semantics.md#roles; the length limit is ours.
  */
 export function checkRole(role: string): string | undefined {
   if (role === ANY_ROLE) return undefined;

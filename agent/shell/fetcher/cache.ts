@@ -1,5 +1,5 @@
 /**
- * Caches downloads per account and URI, as Mesos does (http-semantics 17.5). Entries are never
+ * Caches downloads per account and URI, as Mesos does (semantics.md#fetching). Entries are never
  * revalidated, so new content needs a new URI.
  *
  * 1. Concurrent requests share a download, which is aborted only when all are cancelled.

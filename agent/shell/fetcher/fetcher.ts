@@ -1,5 +1,5 @@
 /**
- * Fetches a task's URIs into its sandbox, one at a time, before it starts (http-semantics 17.5).
+ * Fetches a task's URIs into its sandbox, one at a time, before it starts (semantics.md#fetching).
  * Local files are read and archives unpacked as the task's user, so a URI grants no extra access.
  * Cached files are copied, so the task may modify them.
  */
@@ -212,7 +212,9 @@ function describeException(cause: unknown): string {
   return `${errnoOf(cause)}${where}`;
 }
 
-/** Uses a program of the host for a scheme that the agent does not speak (http-semantics 17.5). */
+/**
+ * Uses a program of the host for a scheme that the agent does not speak (semantics.md#fetching).
+ */
 function fetchByTool(
   { tool, program, uri }: ToolSource,
   { request, limits, inside }: Fetch,

@@ -1,4 +1,4 @@
-/** Plans the fetch of one URI: source, file name, unpacking (http-semantics 17.5). Pure. */
+/** Plans the fetch of one URI: source, file name, unpacking (semantics.md#fetching). Pure. */
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { folderNames, isFolderName } from "../folders.ts";

@@ -1,6 +1,6 @@
 /**
  * Removes the sandboxes of ended executors, oldest first. The maximum age shrinks as the disk runs
- * out of bytes or inodes (http-semantics 17.4).
+ * out of bytes or inodes (semantics.md#sandboxes).
  *
  * 1. A sandbox with a live container or a mount in it is kept.
  * 2. It is first moved out of reach of tasks, and `rm` follows no symlinks.

@@ -1,4 +1,7 @@
-/** What the reference allocator lets through to whom, whatever anybody has (http-semantics 12.4). */
+/**
+ * What the reference allocator lets through to whom, whatever anybody has
+ * (semantics.md#allocation).
+ */
 import { agentInfo } from "../../../worker/core/facts/agent.ts";
 import type { AgentRow, FrameworkRow } from "../../../worker/core/state/rows.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";

@@ -1,4 +1,7 @@
-/** Guarantees and limits as the reference allocator counts them (http-semantics 12.3, 14.2). */
+/**
+ * Guarantees and limits as the reference allocator counts them (semantics.md#allocation,
+ * semantics.md#quota).
+ */
 
 import { isIndivisible } from "../../../worker/resources/compare.ts";
 import type { Resource, Resources } from "../../../worker/resources/resource.ts";

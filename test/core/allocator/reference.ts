@@ -3,8 +3,9 @@
  * nothing kept but whose turn it was. Slow on purpose, so that it is easy to see that it is right;
  * the allocator itself has to give the same offers (`same-as-reference.test.ts`).
  *
- * Follows http-semantics 12.3 to 12.5. Takes from the project the algebra of resources and the
- * verdict on offer constraints, which have tests of their own, and nothing of the allocator.
+ * Follows semantics.md#allocation, semantics.md#sorting. Takes from the project the algebra of
+ * resources and the verdict on offer constraints, which have tests of their own, and nothing of the
+ * allocator.
  */
 import { admits, constraintsOf } from "../../../worker/core/facts/offer-constraints.ts";
 import type * as rows from "../../../worker/core/state/rows.ts";

@@ -1,5 +1,5 @@
 /**
- * Which agents may register (http-semantics 10.1).
+ * Which agents may register (semantics.md#registration).
  *
  * A registration becomes rows, so its size is limited. A master once validated all of its content;
  * the limits leave room for the fields that masters and agents have added since.

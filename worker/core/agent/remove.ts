@@ -1,6 +1,6 @@
 /**
  * Removes an agent that is marked gone, whose machine is down, or that has been silent for weeks.
- * Unreachable and gone agents are remembered for a while, as in Mesos (http-semantics 10.4).
+ * Unreachable and gone agents are remembered for a while, as in Mesos (semantics.md#lost-agents).
  */
 
 import { isTerminal } from "../../protocol/task-state.ts";

@@ -1,5 +1,5 @@
 /**
- * Whether an agent takes tasks, as operators decide (http-semantics 13.3) and the agent reports.
+ * Whether an agent takes tasks, as operators decide (semantics.md#draining) and the agent reports.
  *
  * A deactivated agent is not offered but keeps its tasks. A draining agent kills them, and is
  * DRAINED once all tasks and operations have ended and been acknowledged. An obstructed or stopped

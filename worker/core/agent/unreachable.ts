@@ -1,4 +1,4 @@
-/** Marks a silent agent unreachable (http-semantics 10.3). Its tasks are not killed. */
+/** Marks a silent agent unreachable (semantics.md#lost-agents). Its tasks are not killed. */
 
 import { isTerminal } from "../../protocol/task-state.ts";
 import { rescindOffersOfAgent } from "../offer/offer.ts";

@@ -1,4 +1,7 @@
-/** What capabilities rule out: whole agents, or some resources (http-semantics 10.5, 12.4). */
+/**
+ * What capabilities rule out: whole agents, or some resources (semantics.md#capabilities,
+ * semantics.md#allocation).
+ */
 import { withoutRefinements } from "../../resources/algebra.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { agentDomain } from "../facts/agent.ts";

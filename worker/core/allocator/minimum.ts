@@ -1,4 +1,4 @@
-/** Whether resources are worth an offer (http-semantics 12.3, `allocatable`). */
+/** Whether resources are worth an offer (semantics.md#allocation, `allocatable`). */
 
 import { isEmpty } from "../../resources/algebra.ts";
 import type { Resource, Resources } from "../../resources/resource.ts";

@@ -1,6 +1,6 @@
 /**
  * The rules of allocation: what a client may be offered of an agent, or why nothing
- * (http-semantics 12.3, 12.4). Each rule decides and explains, so `why` cannot drift from the
+ * (semantics.md#allocation). Each rule decides and explains, so `why` cannot drift from the
  * allocator. Asking changes nothing.
  *
  * The engine is a shortcut through these rules for the common case. A new rule must be taught to

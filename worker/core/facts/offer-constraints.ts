@@ -1,6 +1,7 @@
 /**
- * Offer constraints: per role, the agents that a framework wants offers from (http-semantics 12.6).
- * A set is valid or invalid as a whole. Compiled sets and their verdicts are bounded caches.
+ * Offer constraints: per role, the agents that a framework wants offers from
+ * (semantics.md#constraints). A set is valid or invalid as a whole. Compiled sets and their
+ * verdicts are bounded caches.
  */
 
 import type * as scheduler from "../../protocol/v1/scheduler.ts";

@@ -1,4 +1,4 @@
-/** A role's quota consumption (http-semantics 14.2) and dominant share. */
+/** A role's quota consumption (semantics.md#quota) and dominant share. */
 
 import { reservedRole } from "../../resources/algebra.ts";
 import { addQuantities, meteredIn, quantitiesOf, quantityOf } from "../../resources/quantities.ts";

@@ -1,4 +1,4 @@
-/** A task's executor, resources, and state as its framework sees it (http-semantics 6). */
+/** A task's executor, resources, and state as its framework sees it (semantics.md#states). */
 
 import type { AgentId, ExecutorId } from "../../protocol/ids.ts";
 import { isTerminal } from "../../protocol/task-state.ts";

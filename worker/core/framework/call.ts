@@ -1,4 +1,4 @@
-/** Admits and dispatches scheduler calls except SUBSCRIBE (http-semantics 3.1, steps 10 to 14). */
+/** Admits and dispatches scheduler calls except SUBSCRIBE (semantics.md#scheduler-calls). */
 
 import { isAuthorized } from "../../api/authorizer.ts";
 import type { CallError } from "../../api/master-errors.ts";

@@ -1,6 +1,6 @@
 /**
  * ACCEPT, DECLINE, REVIVE and SUPPRESS. An ACCEPT spends its offers on operations, in order; the
- * rest returns with a filter (http-semantics 5.2).
+ * rest returns with a filter (semantics.md#accepting).
  */
 
 import type { OperationType } from "../../operation/operation.ts";
@@ -197,7 +197,10 @@ export function suppress(turn: Turn, framework: FrameworkRow, named: readonly st
   turn.state.tables.framework.put({ ...framework, suppressedRoles });
 }
 
-/** Undefined: a role is not the framework's, so the whole call is ignored (http-semantics 4.1). */
+/**
+ * Undefined: a role is not the framework's, so the whole call is ignored
+ * (semantics.md#scheduler-calls).
+ */
 function affectedRoles(
   framework: FrameworkRow,
   named: readonly string[],

@@ -1,4 +1,4 @@
-/** SUBSCRIBE (new, returning or failing over) and UPDATE_FRAMEWORK (http-semantics 11.3). */
+/** SUBSCRIBE (new, returning or failing over) and UPDATE_FRAMEWORK (semantics.md#subscribing). */
 
 import { isAuthorized } from "../../api/authorizer.ts";
 import type { FrameworkId, StreamId } from "../../protocol/ids.ts";

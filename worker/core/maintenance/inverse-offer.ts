@@ -1,6 +1,7 @@
 /**
- * Inverse offers (http-semantics 13.2) ask frameworks to release an agent that is scheduled for
- * maintenance, and ask again when the answer's filter expires. Answers only inform the operator.
+ * Inverse offers (semantics.md#maintenance) ask frameworks to release an agent that is scheduled
+ * for maintenance, and ask again when the answer's filter expires. Answers only inform the
+ * operator.
  *
  * 1. At most one is outstanding per connected framework and agent.
  * 2. Like offers, they follow the Changes of a turn: there is no tick.

@@ -1,6 +1,6 @@
 /**
- * The maintenance schedule (http-semantics 13.1). A scheduled machine is DRAINING until it is taken
- * DOWN; any other machine is UP.
+ * The maintenance schedule (semantics.md#maintenance). A scheduled machine is DRAINING until it is
+ * taken DOWN; any other machine is UP.
  */
 
 import type { MachineName, MaintenanceError } from "../../api/master-errors.ts";

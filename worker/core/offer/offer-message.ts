@@ -12,7 +12,7 @@ import { hasCapability } from "../facts/framework.ts";
 import type { AgentRow, FrameworkRow, OfferRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 
-/** The framework's capabilities decide the form (http-semantics 5.1). */
+/** The framework's capabilities decide the form (semantics.md#offers). */
 export function offerMessage(
   offer: OfferRow,
   framework: FrameworkRow,

@@ -21,7 +21,7 @@ interface Refusal {
   readonly durationMs: number;
 }
 
-/** The duration that `refuse_seconds` asks for (http-semantics 4.3), but at least one second. */
+/** The duration that `refuse_seconds` asks for (semantics.md#filters), but at least one second. */
 export function refuseMs(filters: mesos.Filters | undefined): number {
   const seconds = filters?.refuse_seconds;
   if (seconds === undefined || Number.isNaN(seconds) || seconds < 0) return DEFAULT_REFUSE_MS;

@@ -1,5 +1,5 @@
 /**
- * Offer operation feedback (http-semantics 5.4, 5.5). An operation with an id is reported when it
+ * Offer operation feedback (semantics.md#feedback). An operation with an id is reported when it
  * finishes, and again with back-off until it is acknowledged; the others finish silently. The
  * operations of an unreachable agent are hidden, but their rows wait for its return.
  */

@@ -1,5 +1,5 @@
 /**
- * The operator event stream, derived here from each turn's Changes (http-semantics 8.3).
+ * The operator event stream, derived here from each turn's Changes (semantics.md#events).
  *
  * 1. The first snapshot plus the events give every agent, framework and task.
  * 2. As in Mesos, a task's update is published when its framework gets it. Terminal states and the

@@ -62,7 +62,9 @@ export function shrinkVolume(turn: Turn, { shrink_volume: call }: master.Call): 
   convertFree(turn, agent_id, { type: "SHRINK_VOLUME", shrink_volume: { volume, subtract } });
 }
 
-/** Converts free resources of an agent, rescinding offers if needed (http-semantics 8.2). */
+/**
+ * Converts free resources of an agent, rescinding offers if needed (semantics.md#operator-calls).
+ */
 function convertFree(
   turn: Turn,
   agentId: mesos.AgentID | undefined,

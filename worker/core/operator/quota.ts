@@ -1,4 +1,4 @@
-/** Sets the guarantees and limits of top-level roles for the allocator (http-semantics 14.2). */
+/** Sets the guarantees and limits of top-level roles for the allocator (semantics.md#quota). */
 
 import type { CallError, QuotaError, RoleError } from "../../api/master-errors.ts";
 import type * as master from "../../protocol/v1/master.ts";

@@ -1,7 +1,7 @@
 /**
- * Weights and priorities of roles. Weight 2 gets twice the share of weight 1 (http-semantics 14.3).
- * Under the policy `priority` a role gets only what its higher-priority siblings pass up; other
- * policies keep priorities but ignore them.
+ * Weights and priorities of roles. Weight 2 gets twice the share of weight 1
+ * (semantics.md#weights). Under the policy `priority` a role gets only what its higher-priority
+ * siblings pass up; other policies keep priorities but ignore them.
  */
 
 import type { CallError, RoleError } from "../../api/master-errors.ts";

@@ -38,7 +38,7 @@ export function malformedLaunch(operation: mesos.OfferOperation): string | undef
   return malformedTask(operation.launch?.task_infos ?? []);
 }
 
-/** One malformed resource fails all tasks of the operation (http-semantics 21, trap 11). */
+/** One malformed resource fails all tasks of the operation (semantics.md#accepting). */
 export function malformedTask(tasks: readonly mesos.TaskInfo[]): string | undefined {
   for (const { task_id, resources, executor } of tasks) {
     const own = parseResources(resources);

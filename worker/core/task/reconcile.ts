@@ -1,4 +1,4 @@
-/** RECONCILE, answered with updates that need no acknowledgement (http-semantics 6.5). */
+/** RECONCILE, answered with updates that need no acknowledgement (semantics.md#reconciliation). */
 
 import type { StreamId, TaskId } from "../../protocol/ids.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";

@@ -1,7 +1,7 @@
 /**
  * Status updates: the framework gets them in order, each until it acknowledges it
- * (http-semantics 6.3). The agent sends all it has, so an acknowledgement releases the next update
- * without a round trip. The rows are volatile: the agent resends them after a restart.
+ * (semantics.md#updates). The agent sends all it has, so an acknowledgement releases the next
+ * update without a round trip. The rows are volatile: the agent resends them after a restart.
  */
 
 import type { TaskId } from "../../protocol/ids.ts";

@@ -1,5 +1,5 @@
 /**
- * Validates commands (http-semantics 15.4, row 6), containers (row 7) and health checks (16). The
+ * Validates commands, containers and health checks (semantics.md#validation). The
  * agent validates whatever depends on its machine or configuration.
  */
 import type * as mesos from "../../protocol/v1/mesos.ts";

@@ -1,4 +1,4 @@
-/** Validates tasks and executors in Mesos' order (http-semantics 15.4, 15.5). */
+/** Validates tasks and executors in Mesos' order (semantics.md#validation). */
 
 import { checkIdentifier } from "../../protocol/identifiers.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
@@ -197,7 +197,7 @@ const oneTaskErrors = {
 
 export type OneTaskError = ErrorOf<typeof oneTaskErrors>;
 
-/** Checks one task's or executor's resources against each other (http-semantics 15.3, last row). */
+/** Checks one task's or executor's resources against each other (semantics.md#resources). */
 export function checkOneTask(resources: Resources): OneTaskError | undefined {
   const ids = new Set<string>();
   const revocability = new Map<string, boolean>();

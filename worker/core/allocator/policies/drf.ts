@@ -2,8 +2,8 @@
  * Hierarchical, weighted dominant resource fairness: at every level of the tree, the sibling with
  * the smallest share comes first.
  *
- * Source: Ghodsi et al., "Dominant Resource Fairness", NSDI 2011; the hierarchy and the ties as in http-semantics
- * 12.5.
+ * Source: Ghodsi et al., "Dominant Resource Fairness", NSDI 2011; the hierarchy and the ties as in
+ * semantics.md#sorting.
  */
 import type { Columns, Policy } from "../policy.ts";
 import { comparedPolicy } from "./role-tree.ts";
