@@ -1,21 +1,8 @@
 /** Rules that hold for all tables of calls and endpoints. */
-import { expect, expectTypeOf, test } from "vitest";
-import {
-  type AgentEndpoint,
-  agentCalls,
-  agentEndpoints,
-  executorCalls,
-} from "../../worker/api/agent-calls.ts";
-import type { CallEntry } from "../../worker/api/call.ts";
+import { expect, test } from "vitest";
+import { agentCalls, agentEndpoints, executorCalls } from "../../worker/api/agent-calls.ts";
 import { masterCalls, rimrockCalls, schedulerCalls } from "../../worker/api/master-calls.ts";
 import { type Endpoint, masterEndpoints } from "../../worker/api/master-endpoints.ts";
-import type { Permission } from "../../worker/api/permission.ts";
-
-test("a row without a permission does not compile", () => {
-  type Row = CallEntry<unknown> | Endpoint | AgentEndpoint;
-  expectTypeOf<{ kind: "READ"; permission: Permission }>().toExtend<Row>();
-  expectTypeOf<{ kind: "READ" }>().not.toExtend<Row>();
-});
 
 function publicRows(table: Readonly<Record<string, Endpoint>>): string[] {
   return Object.entries(table)

@@ -1,7 +1,7 @@
 /**
  * With an authorizer that denies everything, no request reveals or changes anything in a real
  * cluster. Each request must also put the question that its row names, with the caller's identity.
- * A call or endpoint that is added to the tables does not compile without a request here.
+ * A call or endpoint that is added to the tables fails here until it has a request.
  */
 import { reset } from "cloudflare:test";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
@@ -478,4 +478,9 @@ test("an event stream omits the events that its reader may not see", async () =>
   while (event?.type === "HEARTBEAT") event = await stream.nextEvent();
   expect(JSON.stringify(event)).toContain('"name":"visible"');
   await stream.close();
+});
+
+test("every endpoint has a request here, unless its calls are tested one by one", () => {
+  const walked = Object.entries(masterEndpoints).filter(([, row]) => !("api" in row));
+  expect(Object.keys(asks).sort()).toEqual(walked.map(([path]) => path).sort());
 });
