@@ -1,11 +1,15 @@
 /** The process of the `rimrock` command. */
 import { readFileSync, writeSync } from "node:fs";
+import { setFlagsFromString } from "node:v8";
 import { waitForFarHosts } from "../outward/proxy.ts";
 import { outwardTransport } from "../outward/transport.ts";
 import { runCli } from "./cli.ts";
 import type { Keyboard, Terminal } from "./command.ts";
 import { commands } from "./index.ts";
 
+// The HTTP parser of `fetch` is WebAssembly. Optimising it takes longer than most commands do, and
+// the process cannot exit meanwhile.
+setFlagsFromString("--liftoff-only");
 waitForFarHosts();
 
 /** Undefined: the command has nothing to clean up. */

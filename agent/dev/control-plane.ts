@@ -58,7 +58,9 @@ const WORKER_NAME = "rimrock";
 
 /** Resolves when workerd listens; rejects when its first start fails. */
 export async function startControlPlane(options: ControlPlaneOptions): Promise<ControlPlane> {
-  const controlPlane = new MiniflareControlPlane(options, await import("miniflare"));
+  // `import()` would scan this large CommonJS file twice before loading it.
+  const miniflare: typeof import("miniflare") = createRequire(import.meta.url)("miniflare");
+  const controlPlane = new MiniflareControlPlane(options, miniflare);
   try {
     await controlPlane.start();
   } catch (error) {
