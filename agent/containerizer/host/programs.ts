@@ -125,7 +125,7 @@ const TAR_TRAILER =
 export function describeExit(file: string, { code, signal, error, stderr }: Exit): string {
   if (error !== undefined) {
     const errno = errnoOf(error);
-    if (errno === "ABORT_ERR") return "it was cancelled";
+    if (errno === "ABORT_ERR") return `${file} was cancelled`;
     return errno === "ENOENT" ? `${file} is not installed on this agent` : `${file}: ${errno}`;
   }
   const how = signal ? `was ended by ${signal}` : `exited with status ${code}`;
