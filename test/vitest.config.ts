@@ -11,10 +11,13 @@ mkdirSync(fileURLToPath(new URL("../dist/public", import.meta.url)), { recursive
 const patience = Number(process.env.RIMROCK_SEARCH ?? 1);
 
 /** Loading the sources anew for every file would take as long as the tests themselves. */
-const sharedModules = { isolate: false, unstubEnvs: true, unstubGlobals: true };
+const sharedModules = { isolate: false, setupFiles: ["test/support/restore-environment.ts"] };
 
 /** Node parses extra certificates at every start, and these tests start it hundreds of times. */
 const loopbackOnly = { NODE_EXTRA_CA_CERTS: "" };
+
+const slow = ["test/**/*.slow.test.ts"];
+const emulated = ["test/agent/containerizer/cgroup-v2.slow.test.ts"];
 
 // One project per kind of test, so that each can run alone: --project NAME.
 export default defineConfig({
@@ -41,17 +44,22 @@ export default defineConfig({
         ],
         test: {
           name: "worker",
+          // An object that a test has aborted may still log. Forwarding that line to vitest never
+          // completes, and the run would wait for it forever.
+          disableConsoleIntercept: true,
+          setupFiles: ["test/worker/uncaught.ts"],
           include: ["test/worker/*.test.ts"],
           testTimeout: 60_000,
           hookTimeout: 60_000,
         },
       },
       {
-        // The agent's parts on this machine's kernel: processes, cgroups, Docker.
+        // The agent's parts on this machine's kernel: processes, cgroups, images.
         test: {
           ...sharedModules,
           name: "agent",
           include: ["test/agent/**/*.test.ts"],
+          exclude: slow,
           env: loopbackOnly,
           testTimeout: 60_000 * patience,
           hookTimeout: 60_000,
@@ -63,14 +71,25 @@ export default defineConfig({
           ...sharedModules,
           name: "e2e",
           include: ["test/{e2e,compat}/**/*.test.ts"],
+          exclude: slow,
           env: loopbackOnly,
           testTimeout: 120_000,
           hookTimeout: 120_000,
         },
       },
       {
-        // Minutes each: an emulated machine, installs from the registry, real timeouts.
-        test: { name: "slow", include: ["test/slow/**/*.test.ts"], testTimeout: 300_000 },
+        // Too expensive for every commit; CI runs them.
+        test: {
+          name: "slow",
+          include: slow,
+          exclude: emulated,
+          testTimeout: 300_000,
+          hookTimeout: 120_000,
+        },
+      },
+      {
+        // An emulated machine keeps two cores busy, so it runs last and alone.
+        test: { name: "slow-qemu", include: emulated, sequence: { groupOrder: 1 } },
       },
     ],
   },

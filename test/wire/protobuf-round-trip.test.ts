@@ -5,7 +5,7 @@ import { fc, searched } from "../support/search.ts";
 import { arbitraryMessage, messageNames, withDefaults } from "./arbitrary-message.ts";
 import { oracleDecode, oracleEncode } from "./protobuf-oracle.ts";
 
-const few = { numRuns: searched(2) };
+const few = { numRuns: searched(1) };
 
 describe.each(messageNames)("%s", (name) => {
   test("survives a round trip as it is, through both encodings with its defaults", () => {

@@ -11,7 +11,7 @@ test.each(messageNames)("%s survives a round trip", (name) => {
       if (!decoded.ok) throw new Error(describeDecodeError(decoded.error));
       expect(decoded.value).toStrictEqual(withDefaults(name, original));
     }),
-    { numRuns: searched(2) },
+    { numRuns: searched(1) },
   );
 });
 

@@ -36,7 +36,7 @@ vi.mock("../../worker/api/authorizer.ts", () => {
 });
 
 /** Every name in the cluster contains this word. */
-const MARK = "hidden";
+const MARK = "topsecret";
 const role = `${MARK}-role`;
 const machines = [{ hostname: `${MARK}-host`, ip: "10.0.0.9" }];
 const schedule = {

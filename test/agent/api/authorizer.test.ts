@@ -51,7 +51,6 @@ vi.spyOn(authorizer, "sightOf").mockImplementation((identity) => {
   rules.asked.push(identity);
   return rules.deniesAll ? () => false : undefined;
 });
-afterAll(() => vi.restoreAllMocks());
 
 /** Every name on the agent contains this word. */
 const MARK = "hidden";

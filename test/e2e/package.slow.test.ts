@@ -1,6 +1,6 @@
 /** The package, installed outside the checkout. Needs the npm registry. */
 import { execFileSync } from "node:child_process";
-import { cpSync, existsSync, readdirSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import {
@@ -12,7 +12,7 @@ import {
   type TestProcess,
   textOf,
   until,
-} from "../e2e/harness.ts";
+} from "./harness.ts";
 
 afterEach(endEverything);
 
@@ -40,7 +40,10 @@ async function serve(command: readonly string[], folder: string): Promise<string
 
 test("the npm package, in an empty folder: start, run and the SDK", async () => {
   const folder = newFolder();
-  await succeed(startProcess("npm", ["pack", "--pack-destination", folder]));
+  // In a copy: packing rebuilds dist/, which the test of `wrangler dev` may be building too.
+  const cwd = repository();
+  symlinkSync(join(ROOT, "node_modules"), join(cwd, "node_modules"));
+  await succeed(startProcess("npm", ["pack", "--pack-destination", folder], { cwd }));
   const [tarball = ""] = readdirSync(folder);
   const url = await serve(["npx", "--yes", `./${tarball}`], folder);
 

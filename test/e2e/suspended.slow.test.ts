@@ -7,8 +7,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, expect, test } from "vitest";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { defined } from "../../worker/std/assert.ts";
-import { startBatch } from "../e2e/batch.ts";
-import { endEverything, newFolder, startAgent, startCluster, until } from "../e2e/harness.ts";
+import { startBatch } from "./batch.ts";
+import { endEverything, newFolder, startAgent, startCluster, until } from "./harness.ts";
 
 const SUSPENDED_MS = 90_000;
 const TIMEOUT_MS = 400_000;

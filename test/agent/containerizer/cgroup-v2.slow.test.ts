@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { beforeAll, describe, test } from "vitest";
-import { seccompChecks } from "../agent/containerizer/checks/seccomp.ts";
-import { suites } from "../agent/containerizer/suite.ts";
-import { runGuest } from "../agent/containerizer/virtual-machine.ts";
-import { requirement } from "../support/require.ts";
+import { requirement } from "../../support/require.ts";
+import { seccompChecks } from "./checks/seccomp.ts";
+import { suites } from "./suite.ts";
+import { runGuest } from "./virtual-machine.ts";
 
 const qemu = requirement("qemu");
 const packages = requirement("debian-packages");

@@ -4,6 +4,7 @@
  * same cluster; each leaves the cluster as it found it.
  */
 import { readdirSync, readFileSync } from "node:fs";
+import { homedir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import {
@@ -72,7 +73,9 @@ describe.skipIf(mesosGo.missing)(mesosGo.title("mesos-go"), () => {
 /** Compiles all cases, and mesos-go, into one program; what was compiled stays for the next run. */
 async function build(): Promise<string> {
   const program = join(newFolder(), "cases");
-  const compiler = startProcess("go", ["test", "-c", "-o", program, "."], {
+  // Vetting and optimising mesos-go's generated code would take longer than all cases together.
+  const quickly = ["-vet=off", "-gcflags=github.com/...=-N -l -dwarf=false", "-ldflags=-s -w"];
+  const compiler = startProcess("go", ["test", "-c", ...quickly, "-o", program, "."], {
     cwd: sources,
     env: {
       GO111MODULE: "off",
@@ -80,7 +83,8 @@ async function build(): Promise<string> {
       GOENV: "off",
       GOFLAGS: "",
       CGO_ENABLED: "0",
-      GOCACHE: join(ROOT, "node_modules/.cache/rimrock-go"),
+      GOGC: "400",
+      GOCACHE: join(homedir(), ".cache/go-build"),
     },
   });
   expect(await compiler.ended, outputOf(compiler)).toBe(0);

@@ -1,0 +1,11 @@
+/** Test files share a process, so each leaves variables, spies and timers as it found them. */
+import { afterAll, vi } from "vitest";
+
+const before = { ...process.env };
+
+afterAll(() => {
+  vi.restoreAllMocks();
+  vi.useRealTimers();
+  for (const name of Object.keys(process.env)) if (!(name in before)) delete process.env[name];
+  Object.assign(process.env, before);
+});

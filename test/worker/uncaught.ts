@@ -1,0 +1,19 @@
+/**
+ * Fails a file on any uncaught error, in place of vitest's own listener. That one reports from the
+ * object that threw; if a test has just aborted the object, the report never arrives and the run
+ * waits for it forever.
+ */
+import process from "node:process";
+import { afterAll, expect } from "vitest";
+
+/** What storage throws in an object that was still working when a test ended it. */
+const ABORTED_BY_A_TEST = /Application called (?:delete|abort)AllDurableObjects/;
+
+const uncaught: unknown[] = [];
+for (const event of ["unhandledRejection", "uncaughtException"]) {
+  process.on(event, (error: unknown) => {
+    if (!ABORTED_BY_A_TEST.test(String(error))) uncaught.push(error);
+  });
+}
+
+afterAll(() => expect(uncaught).toEqual([]));
