@@ -4,8 +4,8 @@
  *
  *   QUEUED ──(its executor is there)──▶ ENTRUSTED ──(terminal update, executor's end)──▶ ENDED
  *
- * 1. The only status that the agent adds to the executor's is a terminal one. 2. An update is
- * acknowledged to the executor once it is on disk, and again for every duplicate.
+ * 1. The only status that the agent adds to the executor's is a terminal one.
+ * 2. An update is acknowledged to the executor once it is on disk, and again for every duplicate.
  */
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";

@@ -8,10 +8,12 @@
  * A custom executor is a framework's program. Its container has the same life as a task's
  * (`container-life.ts`). It subscribes to the agent's executor API to receive tasks (7, 17.1).
  *
- * 1. Every registration lists the RUNNING executors. 2. An exit stays a row until a report with it
- * is answered. 3. A custom executor's tasks wait until it subscribes, and never outlive it. 4. Its
- * stream may break and reopen at any time: the executor ends only with its process. 5. If its
- * framework is gone, it is forsaken: it stays until its container ends, and no exit is reported.
+ * 1. Every registration lists the RUNNING executors.
+ * 2. An exit stays a row until a report with it is answered.
+ * 3. A custom executor's tasks wait until it subscribes, and never outlive it.
+ * 4. Its stream may break and reopen at any time: the executor ends only with its process.
+ * 5. If its framework is gone, it is forsaken: it stays until its container ends, and no exit is
+ *    reported.
  */
 import type { ExecutorId, FrameworkId } from "../../worker/protocol/ids.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";

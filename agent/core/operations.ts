@@ -3,9 +3,10 @@
  * The master decides and sends the new total, which the agent stores. Volume directories follow the
  * operation rather than the total, because the total may already include later operations.
  *
- * 1. Acknowledging the command means that the total is on disk. 2. A new volume is empty. 3. A
- * removal stays a row until it is done, so a crash leaves no data to the next owner. 4. Effects run
- * in order: a volume is removed before its successor is used.
+ * 1. Acknowledging the command means that the total is on disk.
+ * 2. A new volume is empty.
+ * 3. A removal stays a row until it is done, so a crash leaves no data to the next owner.
+ * 4. Effects run in order: a volume is removed before its successor is used.
  */
 import type * as link from "../../worker/protocol/link/messages.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";

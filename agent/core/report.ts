@@ -1,10 +1,10 @@
 /**
  * What the agent reports to the master: status updates, exits of executors and their messages.
  *
- * 1. Updates of one run are reported in the order they were made. 2. One report is in flight at a
- * time; everything that comes meanwhile goes into the next one. 3. An update is repeated (10 s,
- * doubling, at most 10 min) until its uuid is acknowledged, and at once after a registration or
- * RESUME_UPDATES; an exit is in every report until one is answered.
+ * 1. Updates of one run are reported in the order they were made.
+ * 2. One report is in flight at a time; everything that comes meanwhile goes into the next one.
+ * 3. An update is repeated (10 s, doubling, at most 10 min) until its uuid is acknowledged, and at
+ *    once after a registration or RESUME_UPDATES; an exit is in every report until one is answered.
  */
 import type * as link from "../../worker/protocol/link/messages.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";

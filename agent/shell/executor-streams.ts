@@ -1,8 +1,9 @@
 /**
  * The open streams of custom executors, which buffer events until they are read.
  *
- * 1. The core knows a stream by a number that is unique within the process. 2. The buffer is
- * bounded: an executor that does not read loses its stream, and catches up when it resubscribes.
+ * 1. The core knows a stream by a number that is unique within the process.
+ * 2. The buffer is bounded: an executor that does not read loses its stream, and catches up when it
+ *    resubscribes.
  */
 import type * as executor from "../../worker/protocol/v1/executor.ts";
 

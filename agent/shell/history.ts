@@ -5,9 +5,10 @@
  *   <directory>/run-<container>   <directory>/executor-<container>   <directory>/framework-<id>
  *
  * 1. A row is written before the commit that deletes it, and written again after a crash in
- * between. 2. A run's file lives as long as its row in the bounded `completedRun`. The other files
- * live while a completed or ending run refers to them. 3. A power failure may lose a new file. The
- * API then omits that row; nothing else depends on it.
+ *    between.
+ * 2. A run's file lives as long as its row in the bounded `completedRun`. The other files live
+ *    while a completed or ending run refers to them.
+ * 3. A power failure may lose a new file. The API then omits that row; nothing else depends on it.
  */
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";

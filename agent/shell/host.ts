@@ -2,10 +2,11 @@
  * The agent's step loop: stamp the inputs, step, commit, perform the effects. It uses only its
  * ports, so production and the simulator run the same code.
  *
- * 1. No effect is performed before its Changes are on disk. 2. Effects are performed in order, but
- * launches follow the other local effects, one per turn of the event loop, and outgoing effects
- * come last. 3. While the disk is full, the commit is retried and no step runs. Any other failed
- * commit ends the process, because memory is then ahead of the disk.
+ * 1. No effect is performed before its Changes are on disk.
+ * 2. Effects are performed in order, but launches follow the other local effects, one per turn of
+ *    the event loop, and outgoing effects come last.
+ * 3. While the disk is full, the commit is retried and no step runs. Any other failed commit ends
+ *    the process, because memory is then ahead of the disk.
  */
 import { unreachable } from "../../worker/std/assert.ts";
 import type { Result } from "../../worker/std/result.ts";

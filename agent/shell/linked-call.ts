@@ -3,9 +3,10 @@
  * caller's input piece by piece. The relay applies backpressure, so neither side buffers more than
  * one piece.
  *
- * 1. A post is retried until it is accepted: no part of an answer is lost or duplicated. 2. During
- * the call one request is always open. The relay refuses it when the caller leaves, which aborts
- * `signal`. 3. If the relay is silent for `LOST_MS`, the caller counts as gone.
+ * 1. A post is retried until it is accepted: no part of an answer is lost or duplicated.
+ * 2. During the call one request is always open. The relay refuses it when the caller leaves, which
+ *    aborts `signal`.
+ * 3. If the relay is silent for `LOST_MS`, the caller counts as gone.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";

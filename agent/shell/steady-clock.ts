@@ -2,9 +2,10 @@
  * A clock that cannot be set: ms since 1970, read once from the wall clock and then advanced by the
  * monotonic clock. Correcting the machine's time does not change a grace period.
  *
- * 1. It never runs backwards. 2. All agents on a work directory share it until the machine reboots,
- * which also ends the tasks, so stored deadlines stay valid. 3. It pauses while the machine is
- * suspended, as the tasks do.
+ * 1. It never runs backwards.
+ * 2. All agents on a work directory share it until the machine reboots, which also ends the tasks,
+ *    so stored deadlines stay valid.
+ * 3. It pauses while the machine is suspended, as the tasks do.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -2,9 +2,9 @@
  * The agent's session with the master, over any `Transport`: it turns the core's effects into
  * requests, and their answers into inputs.
  *
- * 1. At most one registration or poll is in flight. 2. Answers and retries that belong to an
- * earlier registration are dropped. 3. The session retries registrations, polls and standings; the
- * core retries reports.
+ * 1. At most one registration or poll is in flight.
+ * 2. Answers and retries that belong to an earlier registration are dropped.
+ * 3. The session retries registrations, polls and standings; the core retries reports.
  */
 import type { AgentId } from "../../../worker/protocol/ids.ts";
 import type * as link from "../../../worker/protocol/link/messages.ts";
