@@ -10,10 +10,11 @@ import {
 } from "../containerizer/containerizer.ts";
 import type { Launch } from "../core/effect.ts";
 import { containersToRecover } from "../core/recovery.ts";
-import { outlivesMachine, type VolumeName } from "../core/rows.ts";
+import { outlivesMachine, type VolumeName, volumeKey } from "../core/rows.ts";
 import { type AgentState, save } from "../core/state.ts";
 import { Checker, type CheckRequest } from "../task-checks/checker.ts";
 import { type Checkpoint, describeCheckpointError, isDiskFull } from "./checkpoint.ts";
+import { volumesFor } from "./container-specs.ts";
 import type { ClientContainers } from "./containers/client-containers.ts";
 import type { ExecutorStreams } from "./executor-streams.ts";
 import type { History } from "./history.ts";
@@ -70,6 +71,8 @@ export class AgentRunner {
   readonly #options: AgentRunnerOptions;
   readonly #launcher: Launcher;
   readonly #checker: Checker;
+  /** The `volumeKey`s of volumes whose removal has failed. */
+  readonly #unremoved = new Set<string>();
   readonly #removals = new Map<ContainerId, Promise<void>>();
 
   constructor(options: AgentRunnerOptions) {
@@ -161,7 +164,7 @@ export class AgentRunner {
       case "MAKE_VOLUME":
         return this.#logFailure(makeVolume(workDirectory, effect.volume));
       case "REMOVE_VOLUME":
-        return this.#removeVolume(effect.volume);
+        return this.#logFailure(this.#removeVolume(effect.volume));
       case "CHECK":
         return this.#check(effect);
       case "CANCEL_CHECK":
@@ -184,7 +187,8 @@ export class AgentRunner {
 
   async #fetch(launch: Launch): Promise<void> {
     const { containerId } = launch;
-    const fetched = await this.#launcher.fetch(launch);
+    const cleared = this.#retryVolumeRemovals(launch);
+    const fetched = cleared.ok ? await this.#launcher.fetch(launch) : cleared;
     if (fetched === undefined) return;
     if (fetched.ok) this.host.submit({ type: "FETCHED", containerId });
     else this.host.submit({ type: "LAUNCH_FAILED", containerId, message: fetched.error });
@@ -194,7 +198,8 @@ export class AgentRunner {
     const { containerId } = launch;
     // Wait until the remains of an interrupted launch are removed.
     await this.#removals.get(containerId);
-    const launched = await this.#launcher.launch(launch);
+    const cleared = this.#retryVolumeRemovals(launch);
+    const launched = cleared.ok ? await this.#launcher.launch(launch) : cleared;
     if (launched.ok) {
       this.host.submit({ type: "CONTAINER_STARTED", containerId, ...launched.value });
       void this.#watch(containerId);
@@ -217,11 +222,30 @@ export class AgentRunner {
     log(`the limits of container ${containerId} stay: ${describeLaunchError(updated.error)}`);
   }
 
-  #removeVolume(volume: VolumeName): void {
+  #removeVolume(volume: VolumeName): Result<void, string> {
     const removed = removeVolume(this.#options.workDirectory, volume);
-    this.#logFailure(removed);
-    // The next process retries a failed removal.
-    if (removed.ok) this.host.submit({ type: "VOLUME_REMOVED", volume });
+    if (removed.ok) {
+      this.#unremoved.delete(volumeKey(volume));
+      this.host.submit({ type: "VOLUME_REMOVED", volume });
+    } else {
+      this.#unremoved.add(volumeKey(volume));
+    }
+    return removed;
+  }
+
+  /**
+   * A task must not get a volume whose removal is pending: it would see the previous owner's data,
+   * and the next agent process would delete what it wrote.
+   */
+  #retryVolumeRemovals(launch: Launch): Result<void, string> {
+    if (this.#unremoved.size === 0) return ok(undefined);
+    const { own, group } = volumesFor(launch);
+    for (const volume of [...own, ...group]) {
+      if (!this.#unremoved.has(volumeKey(volume))) continue;
+      const removed = this.#removeVolume(volume);
+      if (!removed.ok) return removed;
+    }
+    return ok(undefined);
   }
 
   #logFailure(result: Result<unknown, string>): void {

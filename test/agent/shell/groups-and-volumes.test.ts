@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, readlinkSync } from "node:fs";
+import { existsSync, readFileSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, describe, expect, test } from "vitest";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
@@ -47,6 +47,31 @@ describe("persistent volumes", () => {
     const number = operate(master, "DESTROY", []);
     await master.until("it is destroyed", () => master.acknowledged >= number || undefined);
     expect(existsSync(join(workDirectory, "volumes/roles/r/v"))).toBe(false);
+  });
+
+  test("after a failed removal, the volume's successor neither shows old data nor loses new data", async () => {
+    const { master, agent, workDirectory, args } = await joined();
+    const more = { resources: [resource("v")] };
+    operate(master, "CREATE", more.resources);
+    master.run("first", "touch data/old", more);
+    await master.state("first", "TASK_FINISHED");
+    const obstacle = join(workDirectory, "volumes/removed");
+    writeFileSync(obstacle, "");
+    operate(master, "DESTROY", []);
+    operate(master, "CREATE", more.resources);
+    master.run("early", "test ! -e data/old", more);
+    expect((await master.state("early", "TASK_FAILED")).message).toMatch(
+      /cannot remove the volume/,
+    );
+    rmSync(obstacle);
+    master.run("second", "test ! -e data/old && touch data/new", more);
+    await master.state("second", "TASK_FINISHED");
+    agent.child.kill("SIGKILL");
+    await agent.ended;
+    await startAgent(args);
+    await master.until("it registers", () => master.registrations[1]);
+    master.run("third", "test -e data/new", more);
+    await master.state("third", "TASK_FINISHED");
   });
 });
 
