@@ -4,13 +4,16 @@
  *   <directory>/snapshot            one line: every row, and the number of the journal after it
  *   <directory>/journal-<number>    one line per commit: the rows put and deleted
  *
- * A line is `<crc32 in hex> <JSON>`. 1. A commit is one write, so it is atomic even under SIGKILL.
- * Changes that must survive a power failure are committed with `sync`; the rest reach the disk
- * within a second. 2. A torn last line comes from a crash during a commit and was never acted on,
- * so it is cut off. A bad line before a good one is damage, and an error. 3. A new snapshot
- * replaces the old by rename and names an empty journal, so a crash always leaves a matching pair.
+ * A line is `<crc32 in hex> <JSON>`.
+ *
+ * 1. A commit is one write, so it is atomic even under SIGKILL. Changes that must survive a power
+ *    failure are committed with `sync`; the rest reach the disk within a second.
+ * 2. A torn last line comes from a crash during a commit and was never acted on, so it is cut off.
+ *    A bad line before a good one is damage, and an error.
+ * 3. A new snapshot replaces the old by rename and names an empty journal, so a crash always leaves
+ *    a matching pair.
  * 4. A commit that fails on a full disk leaves nothing and may be retried. Space is reserved ahead,
- * so that the agent can still end tasks and report them.
+ *    so that the agent can still end tasks and report them.
  *
  * Synchronous on purpose: no step may run before the last one is committed, and a commit takes a
  * few tenths of a millisecond. Does not know what the rows mean.
