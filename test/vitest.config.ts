@@ -3,6 +3,7 @@ import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
 import { cloudflareTest } from "@cloudflare/vitest-pool-workers";
 import { defineConfig } from "vitest/config";
+import { BaseSequencer, type TestSpecification } from "vitest/node";
 
 // wrangler.toml names this folder, and refuses to do without it; the tests need nothing inside.
 mkdirSync(fileURLToPath(new URL("../dist/public", import.meta.url)), { recursive: true });
@@ -19,11 +20,36 @@ const loopbackOnly = { NODE_EXTRA_CA_CERTS: "" };
 const slow = ["test/**/*.slow.test.ts"];
 const emulated = ["test/agent/containerizer/cgroup-v2.slow.test.ts"];
 
+const inWorkerd = (files: { name: string; include: string[]; exclude?: string[] }) => ({
+  plugins: [
+    cloudflareTest({ wrangler: { configPath: "./wrangler.toml" }, miniflare: { cf: false } }),
+  ],
+  test: {
+    ...files,
+    // An object that a test has aborted may still log, but cannot send the line to vitest.
+    disableConsoleIntercept: true,
+    setupFiles: ["test/worker/uncaught.ts"],
+    testTimeout: 60_000,
+    hookTimeout: 60_000,
+  },
+});
+
+/** Vitest starts large files first. These are small, but the run would end waiting for them. */
+const LONG = /\/(?:containerizer|docker-contract|suspended|mesos-go|package)\.[\w.]+$/;
+
+class LongFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const rank = ({ moduleId }: TestSpecification): number => (LONG.test(moduleId) ? 0 : 1);
+    return (await super.sort(files)).sort((a, b) => rank(a) - rank(b));
+  }
+}
+
 // One project per kind of test, so that each can run alone: --project NAME.
 export default defineConfig({
   test: {
     // Many tests wait for processes and timers; one file a core would leave the cores idle.
     maxWorkers: availableParallelism() + 2,
+    sequence: { sequencer: LongFirst },
     projects: [
       {
         // In one process, without workerd.
@@ -37,22 +63,8 @@ export default defineConfig({
           ],
         },
       },
-      {
-        // Inside workerd.
-        plugins: [
-          cloudflareTest({ wrangler: { configPath: "./wrangler.toml" }, miniflare: { cf: false } }),
-        ],
-        test: {
-          name: "worker",
-          // An object that a test has aborted may still log. Forwarding that line to vitest never
-          // completes, and the run would wait for it forever.
-          disableConsoleIntercept: true,
-          setupFiles: ["test/worker/uncaught.ts"],
-          include: ["test/worker/*.test.ts"],
-          testTimeout: 60_000,
-          hookTimeout: 60_000,
-        },
-      },
+      inWorkerd({ name: "worker", include: ["test/worker/*.test.ts"], exclude: slow }),
+      inWorkerd({ name: "slow-worker", include: ["test/worker/*.slow.test.ts"] }),
       {
         // The agent's parts on this machine's kernel: processes, cgroups, images.
         test: {
@@ -82,7 +94,7 @@ export default defineConfig({
         test: {
           name: "slow",
           include: slow,
-          exclude: emulated,
+          exclude: [...emulated, "test/worker/**"],
           testTimeout: 300_000,
           hookTimeout: 120_000,
         },
