@@ -3,8 +3,9 @@
  * object that threw; if a test has just aborted the object, the report never arrives and the run
  * waits for it forever.
  */
-import process from "node:process";
 import { afterAll, expect } from "vitest";
+
+declare const process: { on(event: string, listener: (error: unknown) => void): void };
 
 /** What storage throws in an object that was still working when a test ended it. */
 const ABORTED_BY_A_TEST = /Application called (?:delete|abort)AllDurableObjects/;
