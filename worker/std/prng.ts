@@ -6,6 +6,8 @@ export interface Prng {
   below(bound: number): number;
   /** Shuffles in place (Fisher and Yates) and returns the same array. */
   shuffle<T>(items: T[]): T[];
+  /** Another source, which depends on the seed and `key` but not on what has been drawn. */
+  fork(key: string): Prng;
 }
 
 /**
@@ -28,5 +30,11 @@ export function prng(seed: number): Prng {
     }
     return items;
   };
-  return { next, below, shuffle };
+  const fork = (key: string): Prng => {
+    // FNV-1a, starting from the seed.
+    let hash = Math.imul(seed, 0x9e3779b1);
+    for (let at = 0; at < key.length; at++) hash = Math.imul(hash ^ key.charCodeAt(at), 0x01000193);
+    return prng(hash);
+  };
+  return { next, below, shuffle, fork };
 }

@@ -27,8 +27,7 @@ function offersByRules(state: MasterState, stamped: StampedInput) {
   }
 }
 
-// Under `random` the two draw different lots; `same-as-reference.test.ts` covers that policy.
-test.each(["drf", "priority"])("the policy %s", { timeout: 3_600_000 }, (policy) => {
+test.each(["drf", "priority", "random"])("the policy %s", { timeout: 3_600_000 }, (policy) => {
   let offers = 0;
   for (const seed of HISTORIES) {
     const random = prng(seed);

@@ -72,7 +72,7 @@ class TurnOfferMaker implements OfferMaker {
     const { sorter } = allocation.engine();
     const skipsTree = this.#skippedRoles(agent, stage);
     let hasOffered = false;
-    for (const client of sorter.order({ random: this.#turn.random, skipsTree })) {
+    for (const client of sorter.order({ random: this.#turn.random, skipsTree }, agent)) {
       if (!this.offerByRules(client, agent, stage)) continue;
       hasOffered = true;
       if (isEmpty(this.#free(agent))) return;

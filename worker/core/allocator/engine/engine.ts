@@ -200,7 +200,7 @@ export class Engine {
     const walk = this.#walk;
     const before = walk.steps;
     const roleBits = this.#quota === undefined ? undefined : this.#roleBits[stage];
-    walk.begin(batch);
+    walk.begin(batch, agent);
     while (among !== undefined) {
       const client = walk.next(among, roleBits, this.#wantedBits);
       if (client === NONE) break;

@@ -171,14 +171,15 @@ export class Sorter {
   }
 
   /** The active clients, best first. Meanwhile only the client returned last may be changed. */
-  *order(request: OrderRequest): Generator<Client, void, undefined> {
+  *order(request: OrderRequest, agent = NONE): Generator<Client, void, undefined> {
     const walk = new Walk(this);
-    walk.begin(request);
+    walk.begin(request, agent);
     for (let slot = walk.next(); slot !== NONE; slot = walk.next()) yield this.clientAt(slot);
   }
 
-  /** Orders the active siblings: in place for a comparison, or else as an iterator. */
-  sort(siblings: Siblings, random: Prng): Iterator<TreeNode> | undefined {
+  /** Orders the node's active children: in place for a comparison, or else as an iterator. */
+  sort(node: number, source: Prng, agent: number): Iterator<TreeNode> | undefined {
+    const siblings = this.siblingsIn(node);
     const by = this.#settleBy;
     if (by !== undefined) {
       if (!siblings.isSettled(by.totalVersion)) siblings.settle(by);
@@ -186,8 +187,11 @@ export class Sorter {
     }
     assert("arrange" in this.#policy, "a policy compares or arranges");
     const active = siblings.active(this.columns).map(this.nodeAt, this);
-    const arranged = active.length < 2 ? active : this.#policy.arrange(active, { random });
-    return arranged[Symbol.iterator]();
+    if (active.length < 2) return active.values();
+    // Each agent and role has its own lots, so they do not depend on which walks a mask has saved.
+    const { role, name } = this.nodeAt(node);
+    const random = agent === NONE ? source : source.fork(`${agent} ${role} ${name}`);
+    return this.#policy.arrange(active, { random })[Symbol.iterator]();
   }
 
   slotOf(client: Client): number {

@@ -18,7 +18,7 @@ interface Tree {
   readonly columns: TreeColumns;
   nodeAt(node: number): TreeNode;
   siblingsIn(node: number): Siblings;
-  sort(siblings: Siblings, random: Prng): Iterator<TreeNode> | undefined;
+  sort(node: number, random: Prng, agent: number): Iterator<TreeNode> | undefined;
 }
 
 /** Where the walk is in one level. */
@@ -33,6 +33,7 @@ export class Walk {
   readonly #tree: Tree;
   readonly #levels: Level[] = [];
   #depth = -1;
+  #agent = NONE;
   #request: OrderRequest | undefined;
   /** Nodes visited so far, for the budget. */
   steps = 0;
@@ -41,7 +42,9 @@ export class Walk {
     this.#tree = tree;
   }
 
-  begin(request: OrderRequest): void {
+  /** `agent`: the slot of the agent to be offered, if the walk is for one. */
+  begin(request: OrderRequest, agent = NONE): void {
+    this.#agent = agent;
     this.#request = request;
     this.#depth = -1;
     this.#enter(ROOT);
@@ -97,7 +100,7 @@ export class Walk {
   #enter(node: number): void {
     const siblings = this.#tree.siblingsIn(node);
     // `begin` has set the request.
-    const arranged = this.#tree.sort(siblings, this.#request?.random as Prng);
+    const arranged = this.#tree.sort(node, this.#request?.random as Prng, this.#agent);
     const level = this.#levels[++this.#depth];
     if (level === undefined) {
       this.#levels.push({ siblings, at: 0, arranged });
