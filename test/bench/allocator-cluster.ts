@@ -48,7 +48,11 @@ export class BenchCluster {
 
   apply(input: Input): void {
     const turn = ++this.#turn;
-    step(this.state, { turn, nowMs: 1_000, seed: turn, principal: {}, input });
+    const { effects } = step(this.state, { turn, nowMs: 1_000, seed: turn, principal: {}, input });
+    // These frameworks read at once.
+    for (const effect of effects) {
+      if (effect.type === "AWAIT_READER") this.state.outflow.taken(effect.streamId);
+    }
   }
 
   frameworks(): readonly FrameworkRow[] {

@@ -92,6 +92,7 @@ class Cluster {
       tables.framework.put({ ...row, suppressedRoles: [] });
     while (allocation.hasWork()) {
       for (const effect of this.#apply({ type: "TIMER_DUE" }).effects) {
+        if (effect.type === "AWAIT_READER") this.#state.outflow.taken(effect.streamId);
         if (effect.type !== "SEND_EVENT") continue;
         encodeJson("mesos.v1.scheduler.Event", effect.event);
       }
