@@ -243,3 +243,29 @@ test("an offer that is withdrawn before its framework reads of it is never told,
   );
   expect([...types]).toEqual(["UPDATE"]);
 });
+
+test("a framework is not cut off for the size of the offers that wait for it", () => {
+  const cluster = new Cluster();
+  const slow = cluster.subscribe("slow");
+  const attributes = [
+    { name: "notes", type: "TEXT", text: { value: "x".repeat(300_000) } },
+  ] as const;
+  const resources = [{ name: "cpus", type: "SCALAR", scalar: { value: 1 } }] as const;
+  const hostnames = Array.from({ length: 80 }, (_, at) => `host-${at}`);
+  for (const hostname of hostnames) {
+    const agent_info = { hostname, attributes, resources };
+    const request = {
+      protocol_version: 1,
+      session_id: hostname,
+      ip: "10.0.0.1",
+      version: "1.12.0",
+      agent_info,
+    };
+    cluster.apply({ type: "AGENT_REGISTER", request });
+  }
+  const offers = cluster
+    .readAll(slow)
+    .flat()
+    .flatMap((event) => event.offers?.offers ?? []);
+  expect(offers.map(({ hostname }) => hostname)).toEqual(hostnames);
+});

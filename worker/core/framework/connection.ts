@@ -1,9 +1,9 @@
 /** Framework streams: disconnection, recovery, heartbeats, and sending the backlog. */
 
 import type { OfferId, StreamId } from "../../protocol/ids.ts";
-import type * as scheduler from "../../protocol/v1/scheduler.ts";
-import { unreachable } from "../../std/assert.ts";
+import { defined, unreachable } from "../../std/assert.ts";
 import { withdrawOffers } from "../offer/offer.ts";
+import { offerToSend } from "../offer/offer-message.ts";
 import { dropAllFilters } from "../offer/refuse.ts";
 import {
   HEARTBEAT_INTERVAL_MS,
@@ -103,10 +103,16 @@ function sendNextItem(
 ): boolean {
   switch (entry.type) {
     case "EVENT": {
-      const event = withoutWithdrawn(turn, streamId, entry.event);
-      if (event !== undefined) sendEvent(turn, framework, event);
+      // The framework has never seen an offer that was withdrawn in the backlog.
+      const rescinded = entry.event.rescind?.offer_id.value;
+      const withdrawn = turn.state.outflow.withdrawnOffers(streamId);
+      const isUnseen = rescinded !== undefined && withdrawn.delete(rescinded);
+      if (!isUnseen) sendEvent(turn, framework, entry.event);
       return true;
     }
+    case "OFFERS":
+      sendQueuedOffers(turn, framework, streamId, entry.offerIds);
+      return true;
     case "NEWS": {
       const taskId = entry.taskIds[entry.next++];
       if (taskId !== undefined) sendNews(turn, framework, taskId);
@@ -127,21 +133,22 @@ function sendNextItem(
   }
 }
 
-/** Drops offers that were withdrawn while queued, and their RESCIND events. */
-function withoutWithdrawn(
-  { state }: Turn,
+/** Sends the offers that still stand, and notes the others as withdrawn. */
+function sendQueuedOffers(
+  turn: Turn,
+  framework: FrameworkRow,
   streamId: StreamId,
-  event: scheduler.Event,
-): scheduler.Event | undefined {
-  const withdrawn = state.outflow.withdrawnOffers(streamId);
-  if (event.type === "RESCIND") {
-    return withdrawn.delete(event.rescind?.offer_id.value ?? "") ? undefined : event;
-  }
-  if (event.type !== "OFFERS") return event;
-  const offers = (event.offers?.offers ?? []).filter(({ id }) => {
-    const isThere = state.tables.offer.has(id.value as OfferId);
-    if (!isThere) withdrawn.add(id.value);
-    return isThere;
+  offerIds: readonly OfferId[],
+): void {
+  const { state } = turn;
+  const offers = offerIds.flatMap((id) => {
+    const offer = state.tables.offer.get(id);
+    if (offer === undefined) {
+      state.outflow.withdrawnOffers(streamId).add(id);
+      return [];
+    }
+    const agent = defined(state.tables.agent.get(offer.agentId), "an offer has its agent");
+    return [offerToSend(state, offer, framework, agent)];
   });
-  return offers.length === 0 ? undefined : { ...event, offers: { offers } };
+  if (offers.length > 0) sendEvent(turn, framework, { type: "OFFERS", offers: { offers } });
 }

@@ -7,15 +7,16 @@
  * 3. The backlog is volatile, like the streams; the next SUBSCRIBE rebuilds it from rows.
  */
 
-import type { StreamId, TaskId } from "../../protocol/ids.ts";
+import type { OfferId, StreamId, TaskId } from "../../protocol/ids.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { defined } from "../../std/assert.ts";
 import type { Change } from "../../std/table.ts";
 
-/** A backlog entry. Task entries hold only ids; their events are built when they are sent. */
+/** A backlog entry. Tasks and offers wait as ids; their events are built when they are sent. */
 export type BacklogEntry =
   | { readonly type: "EVENT"; readonly event: scheduler.Event; readonly weight: number }
+  | { readonly type: "OFFERS"; readonly offerIds: readonly OfferId[] }
   /** Each task's next status update, or the news that it is unreachable. */
   | { readonly type: "NEWS"; readonly taskIds: TaskId[]; next: number }
   /** Answers to RECONCILE without tasks. */
@@ -151,6 +152,12 @@ export class Outflow {
   enqueueEvent(streamId: StreamId, event: scheduler.Event): void {
     const flow = this.#flows.get(streamId);
     if (flow === undefined) return;
+    if (event.type === "OFFERS") {
+      // The master made these ids.
+      const offerIds = (event.offers?.offers ?? []).map(({ id }) => id.value as OfferId);
+      this.enqueue(streamId, { type: "OFFERS", offerIds });
+      return;
+    }
     const weight = weightOf(event);
     if (event.type === "MESSAGE" && flow.eventsWaiting + weight > MESSAGES_WAITING) return;
     flow.eventsWaiting += weight;
