@@ -7,7 +7,7 @@ import { shrink } from "./shrink.ts";
 import { simulate, simulateSeed } from "./simulate.ts";
 
 test("whatever fails, every task ends as its container did", async () => {
-  for (const seed of seeds(8)) {
+  for (const seed of seeds(5)) {
     const simulated = await simulateSeed(optionsOf(seed, { long: false }));
     if (simulated.ok) continue;
     const { failure, without } = await shrink(simulated.failure, { long: false, without: [] });

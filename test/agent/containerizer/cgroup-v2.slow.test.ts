@@ -20,7 +20,7 @@ describe.skipIf(need.missing)(need.title("the cgroups containerizer on cgroup v2
       const { rule, failure } = JSON.parse(json ?? "") as { rule: string; failure: string };
       failures.set(rule, failure);
     }
-  }, 660_000);
+  }, 1_260_000);
 
   test("the virtual machine has a cgroup v2 hierarchy", () => {
     assert.match(printed, /^HIERARCHY v2\r?$/m);

@@ -20,7 +20,8 @@ import { placeNewerSetpriv } from "./newer-setpriv.ts";
 
 /** Download cache for virtual machines. */
 export const guestCache = join(process.cwd(), "node_modules/.cache/rimrock-guest");
-const TIMEOUT_MS = 600_000;
+/** Only against a hang: the checks take about seven minutes on two slow cores. */
+const TIMEOUT_MS = 1_200_000;
 /** Programs that busybox lacks, or implements differently from real agent hosts. */
 const REAL_TOOLS = [
   "/bin/dash",
