@@ -14,7 +14,7 @@ import { prng } from "../../../worker/std/prng.ts";
 import { Dice } from "../../fuzz/dice.ts";
 import { type Fields, MessageMaker } from "../../fuzz/make-message.ts";
 import { mutateBytes, mutateJson } from "../../fuzz/mutate.ts";
-import { searched, firstSeed as seed } from "../../support/search.ts";
+import { demandsCoverage, searched, firstSeed as seed } from "../../support/search.ts";
 import { endMasters, joined } from "../shell/agent-lab.ts";
 import { cleanUp } from "../shell/agent-process.ts";
 
@@ -194,6 +194,7 @@ test(`an agent answers whatever it is asked, and fails at nothing (seed ${seed})
   expect(agent.child.exitCode).toBe(null);
   expect(agent.log()).not.toMatch(/failed at/);
   expect(residentBytes(pid) - quarter).toBeLessThan(GROWTH_MOST);
+  if (!demandsCoverage) return;
   // The fuzzer proves nothing if validation rejects every call.
   for (const status of [200, 202, 400])
     expect(statuses.get(status) ?? 0).toBeGreaterThan(count / 50);

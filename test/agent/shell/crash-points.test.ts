@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 import { afterAll, afterEach, expect, test } from "vitest";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { volume } from "../../core/agent/bench.ts";
-import { firstSeed, searched } from "../../support/search.ts";
+import { demandsCoverage, firstSeed, searched } from "../../support/search.ts";
 import { beforeStart, endMasters } from "./agent-lab.ts";
 import { type AgentProcess, cleanUp, startAgent, temporaryDirectory } from "./agent-process.ts";
 import type { FakeMaster } from "./fake-master.ts";
@@ -172,5 +172,5 @@ test("wherever the agent is killed, every task runs at most once and its end is 
   };
   await Promise.all(Array.from({ length: AT_ONCE }, tryPlaces));
   expect(failures).toEqual([]);
-  expect(died).toBeGreaterThan(0);
+  if (demandsCoverage) expect(died).toBeGreaterThan(0);
 }, 1_800_000);

@@ -5,7 +5,7 @@
 import { expect, test } from "vitest";
 import { prng } from "../../../worker/std/prng.ts";
 import { auditAllocation } from "../../support/audit-allocation.ts";
-import { seeds } from "../../support/search.ts";
+import { demandsCoverage, seeds } from "../../support/search.ts";
 import { happen } from "./happenings.ts";
 import { History, isSame } from "./history.ts";
 
@@ -34,7 +34,7 @@ test.each(["drf", "priority", "random"])(
       }
     }
     // A history in which nothing is ever offered would prove nothing.
-    expect(offers).toBeGreaterThan(5 * HISTORIES.length);
+    if (demandsCoverage) expect(offers).toBeGreaterThan(5 * HISTORIES.length);
   },
 );
 

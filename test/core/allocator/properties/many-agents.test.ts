@@ -14,7 +14,7 @@ import {
 } from "../../../../worker/core/allocator/policies/role-tree.ts";
 import type { Policy } from "../../../../worker/core/allocator/policy.ts";
 import { quantityOf } from "../../../../worker/resources/quantities.ts";
-import { fc, searched } from "../../../support/search.ts";
+import { demandsCoverage, fc, searched } from "../../../support/search.ts";
 import { inHand, quota } from "../words.ts";
 import { type Decision, KINDS, Market, plus, roleOf, shareOf, sumOf } from "./market.ts";
 
@@ -98,7 +98,7 @@ test.each([1_000, 1])("progressive filling, with a cap of %i offers each", (most
 
 test("progressive filling does not hold when the largest share comes first", () => {
   instead(largestShareFirst);
-  expect(counterexample(isProgressive("random", 1_000))).not.toBe(NONE);
+  if (demandsCoverage) expect(counterexample(isProgressive("random", 1_000))).not.toBe(NONE);
 });
 
 /**
@@ -135,7 +135,7 @@ test.each([2, 3, 7])("bounded waiting: each of %i frameworks has its turn", (fra
 
 test("bounded waiting does not hold when no client is passed over", () => {
   instead(treePolicy((siblings) => siblings.slice(0, 1)));
-  expect(counterexample(isBounded("random", 3))).not.toBe(NONE);
+  if (demandsCoverage) expect(counterexample(isBounded("random", 3))).not.toBe(NONE);
 });
 
 /** With fewer offers each than agents, everybody who declines comes to see every agent. */
@@ -178,9 +178,9 @@ test("priority: nothing that a higher role with demand could use goes to a lower
 });
 
 test("which does not hold under drf, nor when names decide", () => {
-  expect(counterexample(isByPriority("drf"))).not.toBe(NONE);
+  if (demandsCoverage) expect(counterexample(isByPriority("drf"))).not.toBe(NONE);
   instead(byName);
-  expect(counterexample(isByPriority("random"))).not.toBe(NONE);
+  if (demandsCoverage) expect(counterexample(isByPriority("random"))).not.toBe(NONE);
 });
 
 /** No role has more than `limit` CPUs after any single decision. */
@@ -202,7 +202,8 @@ test.each(["drf", "priority"])("%s: no decision takes a role over its limit", (p
 });
 
 test("limits are reached, so that one that is a little too high would be noticed", () => {
-  expect(counterexample(isWithinLimits("drf", { set: 2.5, kept: 2.499 }))).not.toBe(NONE);
+  if (demandsCoverage)
+    expect(counterexample(isWithinLimits("drf", { set: 2.5, kept: 2.499 }))).not.toBe(NONE);
 });
 
 /** After all that others ran has ended once, a role has what it is guaranteed. */
@@ -237,5 +238,5 @@ test.each(["drf", "priority"])("%s: a guarantee that can be met is met in the en
 });
 
 test("without the guarantee the role does not come by as much", () => {
-  expect(counterexample(isGuaranteed("drf", 0))).not.toBe(NONE);
+  if (demandsCoverage) expect(counterexample(isGuaranteed("drf", 0))).not.toBe(NONE);
 });

@@ -15,7 +15,7 @@ import {
   treePolicy,
 } from "../../../../worker/core/allocator/policies/role-tree.ts";
 import type { Policy } from "../../../../worker/core/allocator/policy.ts";
-import { fc, searched } from "../../../support/search.ts";
+import { demandsCoverage, fc, searched } from "../../../support/search.ts";
 import {
   bundle,
   demands,
@@ -147,5 +147,5 @@ test.each([
   ["strategyProofness", "equal tasks for everybody", equalTasks],
   ["paretoEfficiency", "nobody is passed over", headOfLine],
 ] as const)("%s does not hold when %s", (property, _what, policy) => {
-  expect(properties[property](policy)).not.toBe(NONE);
+  if (demandsCoverage) expect(properties[property](policy)).not.toBe(NONE);
 });
