@@ -1,5 +1,5 @@
 /** Reads the process table from /proc, in slices so that a large one does not block the agent. */
-import { readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { endianness } from "node:os";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { errnoOf } from "../host/files.ts";
@@ -98,15 +98,31 @@ export class ProcessTable {
     this.#pending = undefined;
     const processes: ProcessStat[] = [];
     let read = 0;
-    for (const name of readdirSync("/proc")) {
+    const names = readdirSync("/proc");
+    const skipped = kernelThreads();
+    for (const name of names) {
       const first = name.charCodeAt(0);
-      if (first < 48 || first > 57) continue;
+      if (first < 48 || first > 57 || skipped.has(name)) continue;
       const process = readProcess(Number(name));
       if (process !== undefined) processes.push(process);
       if (++read % PROCESSES_PER_SLICE === 0) await nextTurn();
     }
     return processes;
   }
+}
+
+/** Most entries of /proc are kernel threads. All are children of kthreadd, and none is a task's. */
+function kernelThreads(): ReadonlySet<string> {
+  if (!seesKernelThreads()) return new Set();
+  // Kernels without CONFIG_PROC_CHILDREN lack the file.
+  const path = "/proc/2/task/2/children";
+  return new Set(existsSync(path) ? readFileSync(path, "utf8").split(" ") : []);
+}
+
+/** In a PID namespace, process 2 is an ordinary process, with memory and usually a parent. */
+function seesKernelThreads(): boolean {
+  const second = readProcess(2);
+  return second?.parentPid === 0 && second.residentPages === 0;
 }
 
 // The page size is 4 KiB on most hosts, and 64 KiB on some ARM kernels.

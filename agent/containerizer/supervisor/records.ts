@@ -13,6 +13,7 @@
 import {
   chmodSync,
   closeSync,
+  existsSync,
   mkdirSync,
   openSync,
   readdirSync,
@@ -220,7 +221,9 @@ export class Records {
 
   /** Removes `.started` last, so that recovery finds the rest after a crash. */
   remove(id: ContainerId): void {
-    for (const suffix of SUFFIXES.toReversed()) rmSync(this.pathOf(id) + suffix, { force: true });
+    const paths = SUFFIXES.toReversed().map((suffix) => this.pathOf(id) + suffix);
+    // Most do not exist, and `rmSync` builds an error for each of those.
+    for (const path of paths.filter(existsSync)) rmSync(path, { force: true });
   }
 }
 
