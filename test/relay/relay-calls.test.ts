@@ -28,3 +28,27 @@ test("long commands that wait for a relay go in several calls, each short enough
   expect(heard()).toEqual(Array.from({ length: 30 }, (_, at) => BigInt(at)));
   expect(Math.max(...calls.map(({ messages }) => messages.length))).toBeLessThanOrEqual(5);
 });
+
+test("acknowledgements travel with the next message, or together after a moment", async () => {
+  const calls: (string | undefined)[][] = [];
+  const timers = new Set<() => void>();
+  const after = (_: number, run: () => void) => {
+    timers.add(run);
+    return () => void timers.delete(run);
+  };
+  const typeOf = ({ message }: MasterCall["messages"][number]) =>
+    message.type === "SEND_COMMANDS" ? message.commands[0]?.type : undefined;
+  const relayCalls = new RelayCalls({
+    runtime: { ...systemRuntime, after },
+    callRelay: async ({ messages }) => void calls.push(messages.map(typeOf)),
+  });
+  const relayId = "relay-1" as RelayId;
+  const to = { relayId, agentId: "a" as AgentId, sessionId: "s" as SessionId };
+  for (const type of ["ACKNOWLEDGE", "RUN_TASK", "ACKNOWLEDGE", "ACKNOWLEDGE"] as const) {
+    relayCalls.push(relayId, 1, { type: "SEND_COMMANDS", ...to, commands: [{ type }] });
+    await Promise.resolve();
+  }
+  expect(calls).toEqual([["ACKNOWLEDGE", "RUN_TASK"]]);
+  for (const run of timers) run();
+  expect(calls.slice(1)).toEqual([["ACKNOWLEDGE", "ACKNOWLEDGE"]]);
+});

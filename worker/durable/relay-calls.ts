@@ -4,14 +4,20 @@
  * 1. A relay receives all messages of one life, in order: a failed call is retried.
  * 2. If the backlog of a relay grows too long, the master drops it and announces a new life, which
  *    makes the relay ask for its roster again.
+ * 3. Acknowledgements of status updates wait briefly for another message to travel with.
  */
 import type { MasterCall, RelayEffect, TurnMessage } from "../core/relay/exchange.ts";
 import type { RelayId } from "../protocol/ids.ts";
-import type { Runtime } from "../runtime.ts";
+import type { CancelTimer, Runtime } from "../runtime.ts";
 import { firstPortion } from "../std/rough-length.ts";
 
 const RETRY_FIRST_MS = 100;
 const RETRY_LAST_MS = 5_000;
+/**
+ * Sent one by one, a task's acknowledgements cost three calls and three polls, which delay its next
+ * update. The agent resends an update only after 10 s.
+ */
+const ACKNOWLEDGE_DELAY_MS = 50;
 const WAITING_MESSAGES = 10_000;
 const MESSAGES_PER_CALL = 1_000;
 /** In characters, roughly: an RPC carries at most 32 MiB. */
@@ -23,6 +29,8 @@ interface Link {
   failures: number;
   /** How often messages were dropped in this life. */
   epoch: number;
+  /** Set while only acknowledgements wait. */
+  cancelDelay?: CancelTimer | undefined;
 }
 
 export interface RelayCallPorts {
@@ -54,7 +62,11 @@ export class RelayCalls {
       link.epoch++;
     }
     link.waiting.push({ turn, message });
-    this.#send(relayId, link);
+    if (!isAcknowledgement(message)) this.#send(relayId, link);
+    else if (!link.busy) {
+      const send = (): void => this.#send(relayId, link);
+      link.cancelDelay ??= this.#ports.runtime.after(ACKNOWLEDGE_DELAY_MS, send);
+    }
   }
 
   /** Announces the new life, so that the relay asks for whatever the old one failed to send. */
@@ -76,6 +88,8 @@ export class RelayCalls {
   #send(relayId: RelayId, link: Link): void {
     if (link.busy || this.#closed) return;
     link.busy = true;
+    link.cancelDelay?.();
+    link.cancelDelay = undefined;
     const messages = firstPortion(link.waiting.slice(0, MESSAGES_PER_CALL), CALL_LENGTH);
     const { epoch } = link;
     this.#ports.callRelay({ relayId, life: this.lifeFor(relayId), messages }).then(
@@ -95,4 +109,10 @@ export class RelayCalls {
       },
     );
   }
+}
+
+function isAcknowledgement(message: RelayEffect): boolean {
+  return (
+    message.type === "SEND_COMMANDS" && message.commands.every(({ type }) => type === "ACKNOWLEDGE")
+  );
 }

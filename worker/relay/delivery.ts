@@ -13,8 +13,18 @@ const COMMANDS_PER_MESSAGE = 200;
 /** In characters, roughly: an agent refuses a message of more than 64 MiB. */
 const MESSAGE_LENGTH = 8 * 1024 * 1024;
 
-/** Queues the commands, skipping duplicates, and sends them if the agent has an open channel. */
+/** Queues the commands, and sends them if the agent has an open channel. */
 export function deliver(
+  turn: RelayTurn,
+  agent: RelayedAgent,
+  commands: readonly link.Command[],
+): void {
+  queueCommands(turn, agent, commands);
+  agent.channel?.flush(turn, agent);
+}
+
+/** Skips duplicates. The caller must flush the agent's channel. */
+export function queueCommands(
   turn: RelayTurn,
   agent: RelayedAgent,
   commands: readonly link.Command[],
@@ -26,7 +36,6 @@ export function deliver(
     // The master has missed the acknowledgement: that turn failed, or has not come yet.
     else reportAcknowledged(turn, agent);
   }
-  agent.channel?.flush(turn, agent);
 }
 
 /** The commands for the next message. Acknowledging them makes room for the rest. */

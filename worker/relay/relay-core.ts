@@ -85,7 +85,7 @@ function handle(turn: RelayTurn, input: RelayInput): void {
       return;
     case "FROM_MASTER":
       noteLife(turn, { life: input.life, bringsRoster: false });
-      for (const message of input.messages) handleFromMaster(turn, message);
+      handleFromMaster(turn, input.messages);
       return;
     case "MASTER_ANSWERED":
       handleAnswer(turn, input);

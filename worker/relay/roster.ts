@@ -9,7 +9,7 @@ import type { RosterEntry } from "../core/state/effect.ts";
 import type { AgentId } from "../protocol/ids.ts";
 import { unreachable } from "../std/assert.ts";
 import { attachCalls, failCallsOf } from "./calls.ts";
-import { closeChannel, deliver, noteSignOfLife } from "./delivery.ts";
+import { closeChannel, deliver, noteSignOfLife, queueCommands } from "./delivery.ts";
 import { ALIVE_INTERVAL_MS, enqueue, isAsked } from "./master-queue.ts";
 import {
   type Channel,
@@ -40,18 +40,34 @@ export function noteLife(
   if (known && !bringsRoster) askRoster(turn);
 }
 
-export function handleFromMaster(
-  turn: RelayTurn,
-  { message, turn: masterTurn }: TurnMessage,
-): void {
+export function handleFromMaster(turn: RelayTurn, messages: readonly TurnMessage[]): void {
+  // Commands that arrive together leave together: a second answer would wait for a second poll.
+  const addressed = new Set<RelayedAgent>();
+  const flush = (): void => {
+    for (const agent of addressed) agent.channel?.flush(turn, agent);
+    addressed.clear();
+  };
+  for (const sent of messages) {
+    const { message } = sent;
+    const agent = message.type === "SEND_COMMANDS" ? liveAgent(turn, message) : undefined;
+    if (message.type === "SEND_COMMANDS" && agent !== undefined) {
+      queueCommands(turn, agent, message.commands);
+      addressed.add(agent);
+    } else {
+      // The message may end a session, which must get its last commands first.
+      flush();
+      updateRoster(turn, sent);
+    }
+  }
+  flush();
+}
+
+function updateRoster(turn: RelayTurn, { message, turn: masterTurn }: TurnMessage): void {
   const { state } = turn;
   switch (message.type) {
-    case "SEND_COMMANDS": {
-      const agent = liveAgent(turn, message);
-      if (agent === undefined) remember(turn, { message, turn: masterTurn });
-      else deliver(turn, agent, message.commands);
+    case "SEND_COMMANDS":
+      remember(turn, { message, turn: masterTurn });
       return;
-    }
     case "ADD_TO_RELAY":
       addAgent(turn, message.agent, masterTurn);
       return;
