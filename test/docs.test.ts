@@ -33,7 +33,7 @@ test.each([
 
 test("the page lists the paths of the endpoint tables, and no others", () => {
   const additions = rowsOf("Rimrock's endpoints", ".*").map((row) =>
-    row.replace(/^\w+ |\?.*/g, ""),
+    row.replace(/^\w+ |\?.*|\/[A-Z]+$/g, ""),
   );
   expect([...rowsOf("Endpoints of the master"), ...new Set(additions)].sort()).toEqual(listedPaths);
   expect(rowsOf("Endpoints of the agent")).toEqual(Object.keys(agentEndpoints).sort());

@@ -23,7 +23,9 @@ const rooms = [
   "worker/resources",
   "worker/operation",
   "worker/api",
+  "worker/auth",
   "worker/core",
+  "worker/directory",
   "worker/durable",
   "worker/relay",
   "worker/http",
@@ -52,6 +54,8 @@ const mayImport: { readonly [R in Room]: readonly Room[] } = {
   "worker/resources": ["worker/std", "worker/protocol"],
   "worker/operation": ["worker/std", "worker/protocol", "worker/resources"],
   "worker/api": ["worker/std", "worker/protocol", "worker/resources", "worker/operation"],
+  "worker/auth": ["worker/std", "worker/protocol", "worker/api"],
+  "worker/directory": ["worker/std", "worker/auth", "worker/protocol", "worker/api", "worker/"],
   "worker/core": [
     "worker/std",
     "worker/protocol",
@@ -60,6 +64,7 @@ const mayImport: { readonly [R in Room]: readonly Room[] } = {
     "worker/api",
   ],
   "worker/durable": [
+    "worker/auth",
     "worker/std",
     "worker/protocol",
     "worker/resources",
@@ -69,6 +74,8 @@ const mayImport: { readonly [R in Room]: readonly Room[] } = {
   ],
   "worker/relay": ["worker/std", "worker/protocol", "worker/core", "worker/"],
   "worker/http": [
+    "worker/auth",
+    "worker/directory",
     "worker/std",
     "worker/protocol",
     "worker/api",
@@ -79,6 +86,8 @@ const mayImport: { readonly [R in Room]: readonly Room[] } = {
   ],
   "worker/sdk": ["worker/std", "worker/protocol", "worker/resources"],
   "worker/": [
+    "worker/auth",
+    "worker/directory",
     "worker/std",
     "worker/protocol",
     "worker/api",
@@ -152,6 +161,7 @@ const mayImport: { readonly [R in Room]: readonly Room[] } = {
     "agent/outward",
   ],
   "agent/dev": [
+    "worker/auth",
     "worker/std",
     "worker/protocol",
     "agent/containerizer",
@@ -362,12 +372,16 @@ test.each(Object.keys(layers))("no folders of %s import each other in a circle",
   expect(circlesIn(edges)).toEqual([]);
 });
 
-test("only the two Durable Object classes import the platform", () => {
+test("only the Durable Object classes import the platform", () => {
   const importers = all
     .filter(({ path }) => !path.startsWith("test/"))
     .filter(({ text }) => /\b(?:from|import)[ (]"cloudflare:/.test(text))
     .map(({ path }) => path);
-  expect(importers).toEqual(["worker/durable/master-object.ts", "worker/relay/relay-object.ts"]);
+  expect(importers).toEqual([
+    "worker/directory/directory-object.ts",
+    "worker/durable/master-object.ts",
+    "worker/relay/relay-object.ts",
+  ]);
 });
 
 test("no import leads out of the repository or to a test", () => {

@@ -1,4 +1,5 @@
 /** Parses the deployment's configuration from its bindings, and reports all mistakes at once. */
+import { type AccessVariables, readAccess } from "./access-config.ts";
 import { buildFacts, type VersionMetadata } from "./build.ts";
 import { isPolicyName, policies } from "./core/allocator/policies/index.ts";
 import type { MasterSettings } from "./core/state/settings.ts";
@@ -7,9 +8,12 @@ import { parseDomainText } from "./protocol/domain-text.ts";
 import { assert } from "./std/assert.ts";
 import { parseDurationMs } from "./std/duration.ts";
 import { err, ok, type Result } from "./std/result.ts";
+import type { Secret } from "./std/secret.ts";
 
 export interface Config {
   readonly master: MasterSettings;
+  /** The valid root secrets, newest first. */
+  readonly secrets: readonly Secret[];
   /** The secret that authenticates the local front door, if there is one. */
   readonly frontDoorKey?: string;
 }
@@ -21,7 +25,7 @@ export interface ConfigError {
 }
 
 /** The raw, unchecked variables. */
-export interface Variables {
+export interface Variables extends AccessVariables {
   /** Where clients reach this deployment, as reported to frameworks. */
   readonly RIMROCK_HOSTNAME?: string;
   readonly RIMROCK_IP?: string;
@@ -51,12 +55,24 @@ export function readConfig(env: Variables): Result<Config, readonly ConfigError[
   const policy = readPolicy(env, errors);
   const agentPing = readAgentPing(env, errors);
   const domain = readDomain(env, errors);
+  const { secrets, ...access } = readAccess(env, (variable, message) => {
+    errors.push({ variable, message });
+  });
   if (errors.length > 0) return err(errors);
   const build = buildFacts(env.RIMROCK_VERSION);
   const offers = { offerTimeoutMs, maxOffersPerFramework };
-  const master = { ...defaultSettings, address, ...offers, policy, agentPing, domain, build };
+  const master = {
+    ...defaultSettings,
+    address,
+    ...offers,
+    ...access,
+    policy,
+    agentPing,
+    domain,
+    build,
+  };
   const frontDoorKey = env.RIMROCK_FRONT_DOOR_KEY;
-  return ok(frontDoorKey === undefined ? { master } : { master, frontDoorKey });
+  return ok(frontDoorKey === undefined ? { master, secrets } : { master, secrets, frontDoorKey });
 }
 
 /** For the objects: the edge refuses every request of a misconfigured deployment before them. */

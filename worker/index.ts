@@ -2,43 +2,46 @@
  * The Worker: the edge's HTTP application in front of the objects' classes. Wiring and exports
  * only.
  */
+
 import type { Hono } from "hono";
+import type { ErrorAnswer } from "./api/answer.ts";
 import { edgeErrors } from "./api/edge-errors.ts";
 import { describeConfigErrors, hasAddress, readConfig } from "./config.ts";
-import { type Env, stubsOf } from "./env.ts";
+import { directoryOf, type Env, stubsOf } from "./env.ts";
 import { createApp } from "./http/app.ts";
 import { type EdgeEnv, toResponse } from "./http/context.ts";
 import { clusterOf } from "./objects.ts";
+import type { Deployment } from "./ports.ts";
 
+export { DirectoryObject } from "./directory/directory-object.ts";
 export { MasterObject } from "./durable/master-object.ts";
 export { RelayObject } from "./relay/relay-object.ts";
 
-/** What serves a request, or the answer to every request of a badly configured deployment. */
-type Edge = Hono<EdgeEnv> | { readonly badConfiguration: string };
-
 /** One per set of bindings, which the platform keeps for the life of an isolate. */
-const edges = new WeakMap<Env, Edge>();
+const edges = new WeakMap<Env, Hono<EdgeEnv> | ErrorAnswer>();
 
-function edgeFor(env: Env): Edge {
-  const known = edges.get(env);
-  if (known !== undefined) return known;
+/** The application, or the answer to every request of a badly configured deployment. */
+function createEdge(env: Env): Hono<EdgeEnv> | ErrorAnswer {
   const config = readConfig(env);
-  const edge = config.ok
-    ? createApp(clusterOf(stubsOf(env), { hasAddress: hasAddress(env) }), {
-        frontDoorKey: config.value.frontDoorKey,
-        assets: env.ASSETS,
-      })
-    : { badConfiguration: describeConfigErrors(config.error) };
-  edges.set(env, edge);
-  return edge;
+  if (!config.ok) return edgeErrors.MISCONFIGURED(describeConfigErrors(config.error));
+  const { master, secrets, frontDoorKey } = config.value;
+  const { openRealms } = master;
+  if (secrets.length === 0 && !openRealms.includes("access")) return edgeErrors.NO_ROOT_SECRET();
+  if (openRealms.length > 0) {
+    console.warn(`RIMROCK_OPEN=${env.RIMROCK_OPEN}: callers without credentials are served`);
+  }
+  const deployment: Deployment = {
+    directory: directoryOf(env),
+    cluster: (id) => clusterOf(stubsOf(env, id), { hasAddress: hasAddress(env) }),
+  };
+  return createApp(deployment, { secrets, openRealms, frontDoorKey, assets: env.ASSETS });
 }
 
 // The platform wants the handler as the module's default export.
 export default {
   fetch(request: Request, env: Env): Response | Promise<Response> {
-    const edge = edgeFor(env);
-    if ("badConfiguration" in edge)
-      return toResponse(edgeErrors.MISCONFIGURED(edge.badConfiguration));
-    return edge.fetch(request, env);
+    const edge = edges.get(env) ?? createEdge(env);
+    edges.set(env, edge);
+    return "code" in edge ? toResponse(edge) : edge.fetch(request, env);
   },
 };

@@ -1,4 +1,5 @@
 /** Implements the ports of a cluster on the stubs of its objects. */
+
 import { addressIn } from "./config.ts";
 import type { MasterCall, RelayBatch, RelayBatchAnswer } from "./core/relay/exchange.ts";
 import type { Principal } from "./core/state/input.ts";
@@ -6,6 +7,7 @@ import {
   type Applied,
   type CallRefusal,
   type Cluster,
+  type DirectoryPort,
   DiskFull,
   type DocumentPath,
   type MasterPort,
@@ -86,6 +88,10 @@ function masterPort(stubs: Stubs, url?: string): MasterPort {
     document: (principal, path, query) =>
       post({ type: "DOCUMENT", principal: reader(principal), path, query }, documentOf),
     setLoggingLevel: (...asked) => reached((master) => master.setLoggingLevel(...asked)),
+    authorize: (...asked) => reached((master) => master.authorize(...asked)),
+    passwordOf: (...asked) => reached((master) => master.passwordOf(...asked)),
+    passwords: (...asked) => reached((master) => master.passwords(...asked)),
+    loginFailed: (...asked) => reached((master) => master.loginFailed(...asked)),
     hungUp: (streamId) => reached((master) => master.hungUp(streamId)),
     relayOf: (...asked) => reached((master) => master.relayOf(...asked)),
     subscribe: (principal, sent, encoding) => {
@@ -115,6 +121,13 @@ function relayPort(stubs: Stubs, relayId: RelayId): RelayPort {
         // The relay object sets it, to one of these.
         return refusal === null ? response : (refusal as CallRefusal);
       }),
+  };
+}
+
+export function directoryPort(stub: () => DirectoryPort): DirectoryPort {
+  return {
+    listing: () => reach("directory", () => stub().listing()),
+    change: (change) => reach("directory", () => stub().change(change)),
   };
 }
 

@@ -2,11 +2,15 @@
  * The edge's interface to the objects. It has no platform types, so tests can replace either side.
  */
 
+import type { PasswordHash } from "./api/identity.ts";
 import type { CallError } from "./api/master-errors.ts";
+import type { Permission } from "./api/permission.ts";
+import type { Checked } from "./api/request.ts";
 import type { DocumentPath as StateDocumentPath } from "./core/operator/documents/index.ts";
 import type { RimrockFacts } from "./core/operator/rimrock/reads.ts";
 import type { Reply } from "./core/state/effect.ts";
 import type { Input, Principal } from "./core/state/input.ts";
+import type { Listing, ListingChange } from "./directory/listing.ts";
 import type { AgentId, RelayId, StreamId } from "./protocol/ids.ts";
 import type * as link from "./protocol/link/messages.ts";
 import type * as rimrock from "./protocol/rimrock/operator.ts";
@@ -77,6 +81,21 @@ export interface MasterPort {
     principal: Principal,
     type: agent.CallType,
   ): Promise<RelayId | RefusedRead | undefined>;
+  /** For what the edge answers itself. `call` names it in the audit log. Undefined: allowed. */
+  authorize(
+    principal: Principal,
+    call: string,
+    permission: Permission,
+  ): Promise<CallError | undefined>;
+  /** The hash to check a password against, if any. Equal guesses have equal `guess` digests. */
+  passwordOf(claimed: Principal, guess: string): Promise<PasswordHash | RefusedRead | undefined>;
+  /** The hashes of these principals' passwords, for a caller that may replace them. */
+  passwords(
+    principal: Principal,
+    names: readonly string[],
+  ): Promise<readonly (PasswordHash | undefined)[] | RefusedRead>;
+  /** Records a wrong password in the audit log. */
+  loginFailed(claimed: Principal): Promise<void>;
   /** The client of a framework's stream has gone; a stream that is not open changes nothing. */
   hungUp(streamId: StreamId): Promise<void>;
 }
@@ -153,6 +172,18 @@ export interface Cluster {
   /** This cluster with `url` as the master's address. Absent if the address is configured. */
   readonly reachedAt?: (url: string) => Cluster;
   relay(relayId: RelayId): RelayPort;
+}
+
+export interface DirectoryPort {
+  listing(): Promise<Listing>;
+  change(change: ListingChange): Promise<Checked<Listing>>;
+}
+
+/** All objects, as the edge reaches them. */
+export interface Deployment {
+  readonly directory: DirectoryPort;
+  /** `id` must come from the directory: the first call to an object creates it. */
+  cluster(id: string): Cluster;
 }
 
 /** A port as its object implements it: callers always wait, the object need not. */

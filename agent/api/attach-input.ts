@@ -2,7 +2,7 @@
 import { agentCalls } from "../../worker/api/agent-calls.ts";
 import { agentErrors } from "../../worker/api/agent-errors.ts";
 import { type Answer, DONE } from "../../worker/api/answer.ts";
-import type { Identity } from "../../worker/api/authorizer.ts";
+import type { Identity } from "../../worker/api/identity.ts";
 import { type Checked, contentType, decodeBody, ENCODINGS } from "../../worker/api/request.ts";
 import { fieldMissing } from "../../worker/api/request-errors.ts";
 import type * as agent from "../../worker/protocol/v1/agent.ts";

@@ -2,8 +2,8 @@
 import type { agentCalls, ServedAgentCall } from "../../worker/api/agent-calls.ts";
 import { agentErrors } from "../../worker/api/agent-errors.ts";
 import { type Answer, messageAnswer } from "../../worker/api/answer.ts";
-import type { Identity } from "../../worker/api/authorizer.ts";
 import type { PartOf } from "../../worker/api/call.ts";
+import type { Identity } from "../../worker/api/identity.ts";
 import { type ApiRequest, bytesOf, readBounded } from "../../worker/api/request.ts";
 import type { MessageName, Messages } from "../../worker/protocol/descriptors.ts";
 import type * as agent from "../../worker/protocol/v1/agent.ts";

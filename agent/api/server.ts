@@ -11,7 +11,6 @@ import { gzip } from "node:zlib";
 import { type AgentEndpoint, agentEndpoints } from "../../worker/api/agent-calls.ts";
 import { agentErrors } from "../../worker/api/agent-errors.ts";
 import type { Answer } from "../../worker/api/answer.ts";
-import { authenticate } from "../../worker/api/authorizer.ts";
 import type { Query } from "../../worker/api/request.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { acceptsGzip, GZIP_LEAST_BYTES } from "../shell/accepts-gzip.ts";
@@ -103,7 +102,8 @@ async function answerTo(
   const { permission, isProbe }: AgentEndpoint = agentEndpoints[path];
   if (view.counters.recoverySeconds === undefined && !isProbe) return agentErrors.RECOVERING();
   const query: Query = Object.fromEntries([...new URLSearchParams(search)].reverse());
-  const caller = authenticate(headers.authorization);
+  // The token of the local port names no principal.
+  const caller = {};
   const seen = authorize(view, caller, permission, { path: query.path });
   if (!seen.ok) return seen.error;
   // Keep the socket when reading stops early: the answer still has to go out.

@@ -148,6 +148,7 @@ class LocalCluster implements Cluster {
           RIMROCK_HOSTNAME: address.hostname,
           RIMROCK_IP: address.ip,
           RIMROCK_PORT: String(this.#port),
+          RIMROCK_OPEN: "yes",
           RIMROCK_FRONT_DOOR_KEY: this.#frontDoorKey,
           ...givenVariables(process.env),
         },

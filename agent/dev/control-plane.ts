@@ -49,6 +49,7 @@ export const workerSettings = {
   durableObjects: {
     MASTER: { className: "MasterObject", useSQLite: true },
     RELAY: { className: "RelayObject", useSQLite: true },
+    DIRECTORY: { className: "DirectoryObject", useSQLite: true },
   },
 };
 

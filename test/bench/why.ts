@@ -66,7 +66,7 @@ function measured(name: string, atMost: number | undefined, run: () => void): Me
 function ask(state: MasterState, call: rimrock.Call): void {
   const served = questions[call.type];
   if (served === undefined) throw new Error(`${call.type} is a read`);
-  const reading = served(state, 2_000, call);
+  const reading = served(state, 2_000, call, {});
   for (;;) {
     const { done, value } = reading.next();
     if (done !== true) continue;

@@ -33,7 +33,12 @@ async function current(): Promise<string> {
 
 /** A control plane of two versions; returns its URL. */
 async function serve(scripts: { edge: string; object: string }): Promise<string> {
-  const { durableObjects, ...settings } = workerSettings;
+  const { durableObjects: all, ...runtime } = workerSettings;
+  const settings = { ...runtime, bindings: { RIMROCK_OPEN: "yes" } };
+  const durableObjects = { MASTER: all.MASTER, RELAY: all.RELAY };
+  // A new class always runs the new version.
+  const directory = (script: string) =>
+    script.includes("DirectoryObject") && { DIRECTORY: all.DIRECTORY };
   const modules = (contents: string) => [
     { type: "ESModule" as const, path: "worker.mjs", contents },
   ];
@@ -51,10 +56,15 @@ async function serve(scripts: { edge: string; object: string }): Promise<string>
         ...settings,
         name: "edge",
         modules: modules(scripts.edge),
-        durableObjects: Object.fromEntries(elsewhere),
+        durableObjects: { ...Object.fromEntries(elsewhere), ...directory(scripts.edge) },
         unsafeDirectSockets: [{ host: "127.0.0.1", port: 0 }],
       },
-      { ...settings, name: "objects", modules: modules(scripts.object), durableObjects },
+      {
+        ...settings,
+        name: "objects",
+        modules: modules(scripts.object),
+        durableObjects: { ...durableObjects, ...directory(scripts.object) },
+      },
     ],
   });
   await miniflare.ready;

@@ -2,7 +2,7 @@
  * A whole control plane in memory: the production hosts of master and relays behind the production
  * ports, on virtual time. The same options give the same run.
  *
- * `createApp(plane.cluster)` puts the edge in front of it, and `plane.clock.runUntil` lets time
+ * `openApp(plane.cluster)` puts the edge in front of it, and `plane.clock.runUntil` lets time
  * pass. That call throws once a host has thrown or logged an error.
  */
 import { defaultSettings, type MasterSettings } from "../../worker/core/state/settings.ts";

@@ -64,7 +64,7 @@ function kept(state: MasterState): unknown {
 function ask({ state }: History, what_if: rimrock.WhatIf, nowMs: number): boolean {
   const served = questions.WHAT_IF;
   if (served === undefined) throw new Error("WHAT_IF is a read");
-  const reading = served(state, nowMs, { type: "WHAT_IF", what_if });
+  const reading = served(state, nowMs, { type: "WHAT_IF", what_if }, {});
   for (;;) {
     const { done, value } = reading.next();
     if (done === true) return value.ok && isAnswer(value.value);

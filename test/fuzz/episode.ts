@@ -2,10 +2,10 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { nextDueMs } from "../../worker/core/master.ts";
-import { createApp } from "../../worker/http/app.ts";
 import { stackOf } from "../../worker/runtime.ts";
 import { prng } from "../../worker/std/prng.ts";
 import type { Change } from "../../worker/std/table.ts";
+import { openApp } from "../control-plane/deployment.ts";
 import { CheckedPlane } from "./checked-plane.ts";
 import type { Dice } from "./dice.ts";
 import { honestCall } from "./honest.ts";
@@ -37,7 +37,7 @@ export class Episode {
   readonly statuses = new Map<number, number>();
   readonly #dice: Dice | undefined;
   readonly #plane = new CheckedPlane();
-  readonly #app = createApp(this.#plane.cluster, { frontDoorKey: FRONT_DOOR_KEY });
+  readonly #app = openApp(this.#plane.cluster, { frontDoorKey: FRONT_DOOR_KEY });
   readonly #routes: readonly string[];
   readonly #logged: string[] = [];
   readonly #requests: FuzzRequest[] = [];

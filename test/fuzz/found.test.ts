@@ -1,11 +1,11 @@
 /** What the fuzzer found, one test each, so that it stays fixed whatever the seeds are. */
 import { expect, test } from "vitest";
-import { createApp } from "../../worker/http/app.ts";
 import type { StreamId } from "../../worker/protocol/ids.ts";
 import { EXECUTOR_INFO_BYTES, TASK_INFO_BYTES } from "../../worker/protocol/limits.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { ControlPlane } from "../control-plane/control-plane.ts";
+import { openApp } from "../control-plane/deployment.ts";
 import { MasterHost } from "../support/master-host.ts";
 
 const cpus: mesos.Resource = { name: "cpus", type: "SCALAR", scalar: { value: 4 } };
@@ -122,7 +122,7 @@ test("an agent that registers twice with one session but another name is not ask
 
 test("the share of a role with the smallest weight is valid JSON", async () => {
   const { cluster, clock } = new ControlPlane();
-  const app = createApp(cluster);
+  const app = openApp(cluster);
   const post = async (path: string, call: object): Promise<Response> => {
     const headers = { "Content-Type": "application/json" };
     return app.request(path, { method: "POST", headers, body: JSON.stringify(call) });

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
-import { createApp } from "../../worker/http/app.ts";
+import { openApp } from "../control-plane/deployment.ts";
 import { edge, outcome } from "./edge.ts";
 
 const FILE = "// the agent\n";
@@ -13,7 +13,7 @@ function ask(path: string, { assets = true, init = {} as RequestInit } = {}): Pr
     const isAgent = new URL(url).pathname === "/agent/rimrock-agent.mjs";
     return new Response(isAgent ? FILE : null, { status: isAgent ? 200 : 404 });
   };
-  const app = createApp(cluster, assets ? { assets: { fetch } } : {});
+  const app = openApp(cluster, assets ? { assets: { fetch } } : {});
   const url = path.startsWith("http") ? path : `https://cp.example${path}`;
   return Promise.resolve(app.request(url, init));
 }

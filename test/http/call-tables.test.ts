@@ -12,8 +12,8 @@ function publicRows(table: Readonly<Record<string, Endpoint>>): string[] {
     .map(([name]) => name);
 }
 
-test("only probes, help and the agent's installer are public", () => {
-  expect([schedulerCalls, rimrockCalls, executorCalls].flatMap(publicRows)).toEqual([]);
+test("only probes, help, whoami and the agent's installer need no permission", () => {
+  expect([schedulerCalls, rimrockCalls, executorCalls].flatMap(publicRows)).toEqual(["WHOAMI"]);
   expect(publicRows(masterCalls)).toEqual(["GET_HEALTH", "GET_VERSION"]);
   expect(publicRows(agentCalls)).toEqual(["GET_HEALTH", "GET_VERSION"]);
   // Each call to /api/v1 has a permission of its own.

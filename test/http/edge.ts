@@ -1,6 +1,7 @@
 /** The edge in front of a fake cluster that gives a test's answers and records its calls. */
-import { createApp } from "../../worker/http/app.ts";
+
 import type { Cluster, MasterPort, RelayPort } from "../../worker/ports.ts";
+import { openApp } from "../control-plane/deployment.ts";
 
 export interface Edge {
   readonly cluster: Cluster;
@@ -22,7 +23,7 @@ export function edge(answers: Answers = {}): Edge {
   const master = noting<MasterPort>("master", answers.master ?? {}, asked);
   const relay = noting<RelayPort>("relay", answers.relay ?? {}, asked);
   const cluster: Cluster = { master, relay: () => relay };
-  const app = createApp(cluster);
+  const app = openApp(cluster);
   const request = async (path: string, init?: RequestInit): Promise<Response> =>
     app.request(`http://master.example:5050${path}`, init);
   const post: Edge["post"] = (path, body, headers = {}) =>

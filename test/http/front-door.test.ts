@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { createApp } from "../../worker/http/app.ts";
+import { openApp } from "../control-plane/deployment.ts";
 import { edge, outcome } from "./edge.ts";
 
 const URL = "http://master.example:5050/front-door/v1/hang-up";
@@ -8,7 +8,7 @@ function app(asked: string[]) {
   const hungUp = async (streamId: string): Promise<void> => void asked.push(streamId);
   const callerHungUp = async (...call: string[]): Promise<void> => void asked.push(...call);
   const { cluster } = edge({ master: { hungUp }, relay: { callerHungUp } });
-  return createApp(cluster, { frontDoorKey: "the key" });
+  return openApp(cluster, { frontDoorKey: "the key" });
 }
 
 test("only the front door may report that a client hung up", async () => {

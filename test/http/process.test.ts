@@ -1,8 +1,8 @@
 /** The endpoints about the master's process, and the operator API's calls that ask the same. */
 import { describe, expect, test } from "vitest";
 import { masterEndpoints } from "../../worker/api/master-endpoints.ts";
-import { createApp } from "../../worker/http/app.ts";
 import type * as master from "../../worker/protocol/v1/master.ts";
+import { openApp } from "../control-plane/deployment.ts";
 import { edge, outcome } from "./edge.ts";
 
 const text = { master: { document: async () => '{"a":1.0}' } };
@@ -217,6 +217,6 @@ test("nothing waits in an actor's queue", async () => {
 test("the router knows no path that the table of endpoints lacks", () => {
   const { cluster } = edge();
   const middleware = ["/*", "*"];
-  const paths = createApp(cluster).routes.map(({ path }) => path);
+  const paths = openApp(cluster).routes.map(({ path }) => path);
   expect(paths.filter((path) => !middleware.includes(path))).toEqual(Object.keys(masterEndpoints));
 });

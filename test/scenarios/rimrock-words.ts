@@ -97,7 +97,7 @@ function ask(world: World, call: rimrock.Call): RimrockFacts | string {
   const served = questions[call.type];
   if (served === undefined) return "not served";
   const { state, nowMs } = world.host;
-  const reading = served(state, nowMs, call);
+  const reading = served(state, nowMs, call, {});
   for (;;) {
     const { done, value } = reading.next();
     if (done !== true) continue;

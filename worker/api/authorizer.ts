@@ -6,10 +6,7 @@
  * refuses the call (403); a denied `View` omits one object from the answer.
  */
 
-/** The caller; anonymous if it has no value. */
-export interface Identity {
-  readonly value?: string;
-}
+import type { Identity } from "./identity.ts";
 
 export type Action =
   | { readonly type: "REGISTER_FRAMEWORK"; readonly roles: readonly string[] }
@@ -57,6 +54,10 @@ export type PlainAction =
         | "ACCESS_MESOS_LOG"
         /** Ours: Mesos cannot change its policy at run time. */
         | "UPDATE_POLICY"
+        /** Ours: tokens, passwords and access lists of one cluster. */
+        | "MANAGE_ACCESS"
+        /** Ours: the deployment's clusters, host names and issuers. */
+        | "ADMINISTER"
         | "PRUNE_IMAGES"
         | "UPDATE_MAINTENANCE_SCHEDULE"
         | "START_MAINTENANCE"
@@ -85,14 +86,6 @@ export type View =
 
 /** What one principal sees. */
 export type Sight = (view: View) => boolean;
-
-/**
- * Every caller is anonymous until credentials can be configured. The Authorization header is
- * ignored, not rejected, because some clients always send one, even an empty one.
- */
-export function authenticate(_authorization: string | undefined): Identity {
-  return {};
-}
 
 export function isAuthorized(_identity: Identity, _action: Action): boolean {
   return true;

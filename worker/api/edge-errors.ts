@@ -52,6 +52,9 @@ export const edgeErrors = {
       "be until there is room: free some, and the master goes on by itself.",
   }),
   ...retryAfter(60, {
+    NO_ROOT_SECRET: () =>
+      "This deployment is closed and has no secret. Run `npm run deploy`, which sets " +
+      "RIMROCK_SECRET; or set RIMROCK_OPEN=yes to give full control to all who can reach it.",
     MASTER_OLDER: () =>
       "The master still runs the version before this deployment, which does not know this call. " +
       "It changes over within five minutes; try again then.",

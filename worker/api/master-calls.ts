@@ -1,8 +1,10 @@
 /** The calls of the master's APIs. The edge, the core and the audit log all read these tables. */
+
 import { OPERATION_BYTES } from "../protocol/limits.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import type * as master from "../protocol/v1/master.ts";
 import type * as scheduler from "../protocol/v1/scheduler.ts";
+import { credentialErrors } from "./access-errors.ts";
 import type { ErrorTable } from "./answer.ts";
 import type { Action } from "./authorizer.ts";
 import { type CallTable, NOT_SERVED } from "./call.ts";
@@ -120,6 +122,11 @@ export const rimrockCalls = {
   GET_UNAVAILABLE_AGENTS: { kind: "READ", permission: sees("VIEW_AGENT") },
   GET_TASK_COMMAND: read("get_task_command", sees("VIEW_FRAMEWORK", "VIEW_TASK"), taskErrors),
   KILL_TASK: change("kill_task", mayWith("KILL_TASK"), taskErrors),
+  WHOAMI: { kind: "READ", permission: PUBLIC },
+  GET_TOKENS: { kind: "READ", permission: may("MANAGE_ACCESS") },
+  CREATE_TOKEN: change("create_token", may("MANAGE_ACCESS"), credentialErrors),
+  REVOKE_TOKEN: change("revoke_token", may("MANAGE_ACCESS"), credentialErrors),
+  SET_PASSWORDS: change("set_passwords", may("MANAGE_ACCESS"), credentialErrors),
 } as const satisfies CallTable<rimrock.Call>;
 
 /** Launches and operations inside a call are authorized separately. */

@@ -2,6 +2,7 @@
  * Every path that the edge serves, in the order in which the router tries them. A pattern that ends
  * in a star also matches the path without it.
  */
+import { directoryErrors } from "./access-errors.ts";
 import type { ErrorTable } from "./answer.ts";
 import type { EndpointEntry } from "./call.ts";
 import { linkErrors, relayErrors } from "./edge-errors.ts";
@@ -15,7 +16,7 @@ export type Endpoint =
   | (EndpointEntry & { readonly isAtEdge?: true })
   /** Each method stands for a call, with that call's permission and errors. */
   | { readonly methods: Readonly<Record<string, CallName>> }
-  /** Likewise, but the query chooses the call. */
+  /** Likewise, but the endpoint's route chooses and builds the call. */
   | { readonly calls: readonly CallName[] }
   /** Takes all calls of an API. */
   | { readonly api: "SCHEDULER" | "OPERATOR" | "AGENT"; readonly errors?: readonly ErrorTable[] };
@@ -26,6 +27,12 @@ const document = (permission: Permission) => ({ kind: "LONG_READ", permission })
 /** The edge answers without calling the master. */
 const atEdge = (permission: Permission) => ({ kind: "READ", permission, isAtEdge: true }) as const;
 const open = atEdge(PUBLIC);
+const administer = {
+  kind: "CHANGE",
+  permission: may("ADMINISTER"),
+  errors: [directoryErrors],
+  isAtEdge: true,
+} as const;
 
 export const masterEndpoints = {
   "/api/v1/scheduler/*": { api: "SCHEDULER" },
@@ -94,6 +101,11 @@ export const masterEndpoints = {
   "/task-command/*": { methods: { GET: "GET_TASK_COMMAND" } },
   "/kill-task/*": { methods: { POST: "KILL_TASK" } },
   "/audit/*": { methods: { GET: "GET_AUDIT" } },
+  "/whoami/*": { calls: ["WHOAMI"] },
+  "/tokens/*": { calls: ["GET_TOKENS", "CREATE_TOKEN", "REVOKE_TOKEN"] },
+  "/credentials/*": { calls: ["SET_PASSWORDS"] },
+  "/clusters/*": administer,
+  "/issuers/*": administer,
 } as const satisfies Readonly<Record<string, Endpoint>>;
 
 type Endpoints = typeof masterEndpoints;

@@ -2,10 +2,12 @@
  * Why the master refuses a call: one table per family, with code, status and sentence. The core
  * reports a `CallError`, a code with the facts that its row takes, and the edge looks the row up.
  */
+
 import { describeOperationError, type OperationError } from "../operation/operation-error.ts";
 import type { TaskState } from "../protocol/v1/mesos.ts";
 import type { Resources } from "../resources/resource.ts";
 import { describeTextError, formatResources, type TextError } from "../resources/text.ts";
+import { admissionErrors, credentialErrors } from "./access-errors.ts";
 import { type ErrorAnswer, type ErrorOf, errorAnswer, withStatus } from "./answer.ts";
 import { requestErrors } from "./request-errors.ts";
 
@@ -16,6 +18,7 @@ type Role = { role: string };
 /** Any call can meet these. */
 export const commonErrors = {
   NOT_AUTHORIZED: requestErrors.NOT_AUTHORIZED,
+  ...admissionErrors,
   ...withStatus(501, {
     CALL_NOT_SERVED: ({ callType }: { callType: string }) =>
       `The call ${callType} is not served by this master yet.`,
@@ -276,6 +279,7 @@ export const callErrors = {
   ...taskErrors,
   ...questionErrors,
   ...trialErrors,
+  ...credentialErrors,
 };
 
 export type CallError = ErrorOf<typeof callErrors>;

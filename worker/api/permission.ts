@@ -3,15 +3,15 @@ import type { ErrorAnswer } from "./answer.ts";
 import {
   type Action,
   type ContainerActionType,
-  type Identity,
   isAuthorized,
   type PlainAction,
   type View,
 } from "./authorizer.ts";
+import type { Identity } from "./identity.ts";
 import { requestErrors } from "./request-errors.ts";
 
 export type Permission =
-  /** No check: the answer reveals nothing about the cluster. */
+  /** Any caller that the endpoint's realm admits: the answer reveals nothing about the cluster. */
   | { readonly kind: "PUBLIC" }
   /** Checked once, before the handler runs. */
   | { readonly kind: "ACTION"; readonly action: PlainAction }

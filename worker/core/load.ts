@@ -48,6 +48,7 @@ export function loadState(rows: StoredRows, options: StateOptions): MasterState 
     command: table("command"),
     role: table("role"),
     audit: table("audit"),
+    credential: table("credential"),
     machine: table("machine"),
     inverseOffer: table("inverseOffer"),
     inverseAnswer: table("inverseAnswer"),

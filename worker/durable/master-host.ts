@@ -7,12 +7,15 @@
  * 3. When a turn throws, the host logs a reproduction, closes its streams and reloads its state
  *    from the store. Nothing that was acknowledged is lost.
  */
+
 import { agentCalls } from "../api/agent-calls.ts";
+import type { PasswordHash } from "../api/identity.ts";
 import { masterCalls, rimrockCalls } from "../api/master-calls.ts";
 import type { CallError } from "../api/master-errors.ts";
+import type { Permission } from "../api/permission.ts";
+import { passwordHashOf } from "../core/access/credentials.ts";
 import { nextDueMs } from "../core/master.ts";
 import { snapshotFor } from "../core/operator/events.ts";
-import { permissionError } from "../core/operator/sight.ts";
 import type { RelayBatch, RelayBatchAnswer } from "../core/relay/exchange.ts";
 import type { Reply } from "../core/state/effect.ts";
 import type { Input, Principal } from "../core/state/input.ts";
@@ -29,6 +32,7 @@ import type { MessageEncoding } from "../protocol/wire/encoding.ts";
 import { decodeJsonWithin } from "../protocol/wire/json.ts";
 import { type ObjectPorts, type Runtime, stackOf } from "../runtime.ts";
 import { assert, defined, unreachable } from "../std/assert.ts";
+import { Gate } from "./gate.ts";
 import { Life, type LifePorts, type TakenTurn } from "./life.ts";
 import { LongReads } from "./long-reads.ts";
 import { type Delivery, Outbox } from "./outbox.ts";
@@ -60,6 +64,7 @@ export class MasterHost implements Served<MasterRpc> {
   readonly #streams: Streams;
   readonly #outbox: Outbox;
   readonly #timers: Timers;
+  readonly #gate: Gate;
   #life: Life | undefined;
   #relays: RelayCalls;
   /** The level that an operator has set for a while. It does not survive an eviction. */
@@ -85,6 +90,12 @@ export class MasterHost implements Served<MasterRpc> {
     });
     this.#timers = new Timers(ports, () => this.#turn(self, { type: "TIMER_DUE" }));
     this.#relays = new RelayCalls(ports);
+    this.#gate = new Gate(settings.principalLimits, {
+      runtime,
+      state: () => this.#current().state,
+      audit: (principal, callName, error) =>
+        this.#turn(principal, { type: "CALLER_REFUSED", callName, error }),
+    });
   }
 
   /** Must finish before any other method is called. */
@@ -96,10 +107,36 @@ export class MasterHost implements Served<MasterRpc> {
     this.#current().vitals.fetched(this.#runtime.monotonicMs() - beganMs);
   }
 
-  apply(principal: Principal, input: EdgeInput): Applied {
-    const reply = this.#turn(principal, input);
+  apply(claimed: Principal, input: EdgeInput | Subscription): Applied {
+    const call = ("call" in input && input.call.type) || input.type;
+    const caller = this.#gate.enter(claimed, { call, input });
+    if (!caller.ok) return { type: "REPLIED", reply: { type: "REFUSED", error: caller.error } };
+    const reply = this.#turn(caller.value, input);
     if (reply === "FAILED") return { type: "FAILED" };
+    if (reply?.type === "REFUSED") this.#gate.refused(caller.value, call, reply.error);
     return { type: "REPLIED", reply: defined(reply, `${input.type} is answered`) };
+  }
+
+  authorize(claimed: Principal, call: string, permission: Permission): CallError | undefined {
+    const caller = this.#gate.enter(claimed, { call, permission });
+    return caller.ok ? undefined : caller.error;
+  }
+
+  passwordOf(claimed: Principal, guess: string): PasswordHash | RefusedRead | undefined {
+    const refused = this.#gate.guess(claimed, guess);
+    return refused ? { refused } : passwordHashOf(this.#current().state, claimed.value ?? "");
+  }
+
+  passwords(
+    claimed: Principal,
+    names: readonly string[],
+  ): readonly (PasswordHash | undefined)[] | RefusedRead {
+    const refused = this.authorize(claimed, "SET_PASSWORDS", rimrockCalls.SET_PASSWORDS.permission);
+    return refused ? { refused } : names.map((name) => passwordHashOf(this.#current().state, name));
+  }
+
+  loginFailed(claimed: Principal): void {
+    this.#gate.refused(claimed, "LOGIN", { code: "CREDENTIALS_WRONG" });
   }
 
   relayBatch(batch: RelayBatch): RelayBatchAnswer | undefined {
@@ -120,18 +157,26 @@ export class MasterHost implements Served<MasterRpc> {
     principal: Principal = self,
     type: agent.CallType = "UNKNOWN",
   ): RelayId | RefusedRead | undefined {
-    const refused = permissionError(principal, agentCalls[type].permission);
+    const refused = this.authorize(principal, type, agentCalls[type].permission);
     if (refused !== undefined) return { refused };
     return this.#current().state.tables.agent.get(agentId)?.relayId;
   }
 
   read(principal: Principal, call: master.Call): master.Response | RefusedRead | undefined {
-    return readCall(this.#reading(principal), call);
+    const { type = "UNKNOWN" } = call;
+    const caller = this.#gate.enter(principal, {
+      call: type,
+      permission: masterCalls[type].permission,
+    });
+    return caller.ok ? readCall(this.#reading(caller.value), call) : { refused: caller.error };
   }
 
   async ask(principal: Principal, call: rimrock.Call): Promise<RimrockAnswer> {
+    const { permission } = rimrockCalls[call.type];
+    const caller = this.#gate.enter(principal, { call: call.type, permission });
+    if (!caller.ok) return { type: "REFUSED", error: caller.error };
     try {
-      return await askRimrock(this.#longReads, () => this.#reading(principal), call);
+      return await askRimrock(this.#longReads, () => this.#reading(caller.value), call);
     } catch (error) {
       if (!(error instanceof Unfinished)) throw error;
       this.#runtime.logError(`${call.type} failed: ${stackOf(error.cause)}`);
@@ -149,7 +194,8 @@ export class MasterHost implements Served<MasterRpc> {
     principal: Principal,
     setting: { level: number; durationMs: number },
   ): CallError | undefined {
-    const refused = permissionError(principal, masterCalls.SET_LOGGING_LEVEL.permission);
+    const { permission } = masterCalls.SET_LOGGING_LEVEL;
+    const refused = this.authorize(principal, "SET_LOGGING_LEVEL", permission);
     if (refused !== undefined) return refused;
     this.#logging = { level: setting.level, untilMs: this.#runtime.nowMs() + setting.durationMs };
     return undefined;
@@ -194,19 +240,21 @@ export class MasterHost implements Served<MasterRpc> {
   }
 
   /** Applies a subscription. If the core does not accept it, closes the stream and says why. */
-  #admit(principal: Principal, input: Input & { streamId: StreamId }): Response | undefined {
-    const reply = this.#turn(principal, input) ?? "FAILED";
-    if (reply !== "FAILED" && reply.type === "STREAMING") return undefined;
+  #admit(principal: Principal, input: Subscription): Response | undefined {
+    const applied = this.apply(principal, input);
+    if (applied.type === "REPLIED" && applied.reply.type === "STREAMING") return undefined;
     this.#streams.close(input.streamId);
-    const applied: Applied = reply === "FAILED" ? { type: "FAILED" } : { type: "REPLIED", reply };
     return Response.json(applied, { headers: { [NO_STREAM_HEADER]: "true" } });
   }
 
   async #readDocument({ principal, path, query }: AskedOf<"DOCUMENT">): Promise<Response> {
-    const refused = permissionError(principal, documentPermission(path));
-    if (refused !== undefined) return refusedAnswer(refused);
+    const caller = this.#gate.enter(principal, {
+      call: path,
+      permission: documentPermission(path),
+    });
+    if (!caller.ok) return refusedAnswer(caller.error);
     const body = await this.#longReads.body(() =>
-      readLongDocument(this.#reading(principal), path, query),
+      readLongDocument(this.#reading(caller.value), path, query),
     );
     const headers = { "Content-Type": "application/json" };
     const isWhole = body instanceof Uint8Array;
@@ -216,11 +264,14 @@ export class MasterHost implements Served<MasterRpc> {
   async #readLong({ principal, call: text, encoding }: AskedOf<"READ">): Promise<Response> {
     const call = decodeJsonWithin("mesos.v1.master.Call", text, ANSWER_JSON);
     assert(call.ok, "the edge has decoded the call");
-    const { permission } = masterCalls[call.value.type ?? "UNKNOWN"];
-    const refused = permissionError(principal, permission);
-    if (refused !== undefined) return refusedAnswer(refused);
+    const { type = "UNKNOWN" } = call.value;
+    const caller = this.#gate.enter(principal, {
+      call: type,
+      permission: masterCalls[type].permission,
+    });
+    if (!caller.ok) return refusedAnswer(caller.error);
     const body = await this.#longReads.body(() =>
-      readLong(this.#reading(principal), call.value, encoding),
+      readLong(this.#reading(caller.value), call.value, encoding),
     );
     return readAnswer(body, { "Content-Type": encoding });
   }
@@ -355,6 +406,8 @@ export class MasterHost implements Served<MasterRpc> {
     this.#ports.abort(reason);
   }
 }
+
+type Subscription = Extract<Input, { readonly type: "SUBSCRIBE" | "OPERATOR_SUBSCRIBE" }>;
 
 type AskedOf<T extends ObjectRequest["type"]> = Extract<ObjectRequest, { readonly type: T }>;
 

@@ -1,7 +1,8 @@
 /** Runs the master's host in a Durable Object. Every method with a string name is open to RPC. */
+
 import { DurableObject } from "cloudflare:workers";
 import { settingsOf } from "../config.ts";
-import { type Env, stubsOf } from "../env.ts";
+import { clusterOfObject, type Env, stubsOf } from "../env.ts";
 import type { MasterRpc } from "../objects.ts";
 import type { Served } from "../ports.ts";
 import { systemRuntime } from "../runtime.ts";
@@ -17,7 +18,7 @@ export class MasterObject extends DurableObject<Env> implements Served<MasterRpc
 
   constructor(ctx: DurableObjectState, env: Env) {
     super(ctx, env);
-    const stubs = stubsOf(env);
+    const stubs = stubsOf(env, clusterOfObject(ctx));
     const ports: MasterPorts = {
       runtime: systemRuntime,
       store: this[store],
@@ -35,6 +36,22 @@ export class MasterObject extends DurableObject<Env> implements Served<MasterRpc
 
   relayBatch(...args: Parameters<MasterHost["relayBatch"]>) {
     return this.#host.relayBatch(...args);
+  }
+
+  authorize(...args: Parameters<MasterHost["authorize"]>) {
+    return this.#host.authorize(...args);
+  }
+
+  passwordOf(...args: Parameters<MasterHost["passwordOf"]>) {
+    return this.#host.passwordOf(...args);
+  }
+
+  passwords(...args: Parameters<MasterHost["passwords"]>) {
+    return this.#host.passwords(...args);
+  }
+
+  loginFailed(...args: Parameters<MasterHost["loginFailed"]>) {
+    return this.#host.loginFailed(...args);
   }
 
   hungUp(...args: Parameters<MasterHost["hungUp"]>) {

@@ -1,5 +1,5 @@
 /** Reads the master's state between two turns, for operator calls and JSON documents. */
-import type { Identity } from "../api/authorizer.ts";
+import type { Identity } from "../api/identity.ts";
 import { masterCalls, rimrockCalls } from "../api/master-calls.ts";
 import { masterEndpoints } from "../api/master-endpoints.ts";
 import type { Permission } from "../api/permission.ts";
@@ -10,12 +10,12 @@ import type { LongText } from "../core/operator/documents/long-text.ts";
 import { subscribedEvent } from "../core/operator/events.ts";
 import { operatorCalls } from "../core/operator/index.ts";
 import type { RimrockReading } from "../core/operator/rimrock/reads.ts";
-import { permissionError, stateSeenBy } from "../core/operator/sight.ts";
+import { stateSeenBy } from "../core/operator/sight.ts";
 import { type Snapshot, takeSnapshot } from "../core/operator/snapshot.ts";
 import { questions } from "../core/questions.ts";
 import type { Counters } from "../core/state/counters.ts";
 import type { MasterState } from "../core/state/state.ts";
-import type { DocumentPath, RefusedRead, RimrockAnswer } from "../ports.ts";
+import type { DocumentPath, RimrockAnswer } from "../ports.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import type * as master from "../protocol/v1/master.ts";
 import type { MessageEncoding } from "../protocol/wire/encoding.ts";
@@ -34,6 +34,7 @@ import type { LongRead, LongReads } from "./long-reads.ts";
 import type { Piece } from "./slices.ts";
 
 export interface Reading {
+  /** Has passed the gate, which checks the call's permission. */
   readonly principal: Identity;
   readonly state: MasterState;
   readonly counters: Counters;
@@ -43,14 +44,9 @@ export interface Reading {
   readonly loggingLevel: number;
 }
 
-export function readCall(
-  reading: Reading,
-  call: master.Call,
-): master.Response | RefusedRead | undefined {
+export function readCall(reading: Reading, call: master.Call): master.Response | undefined {
   const type = call.type ?? "UNKNOWN";
   const { permission } = masterCalls[type];
-  const refused = permissionError(reading.principal, permission);
-  if (refused !== undefined) return { refused };
   const served = operatorCalls[type];
   if (served.kind === "READ") return served.read(seen(reading, permission), reading.nowMs, call);
   if (call.type !== "GET_LOGGING_LEVEL") return undefined;
@@ -76,10 +72,9 @@ export async function askRimrock(
 
 function* readRimrock(reading: Reading, call: rimrock.Call): RimrockReading {
   const { permission } = rimrockCalls[call.type];
-  const refused = permissionError(reading.principal, permission);
-  if (refused !== undefined) return err(refused);
   const question = questions[call.type];
-  if (question) return yield* question(seen(reading, permission), reading.nowMs, call);
+  const { nowMs, principal } = reading;
+  if (question) return yield* question(seen(reading, permission), nowMs, call, principal);
   return err({ code: "CALL_NOT_SERVED", callType: call.type });
 }
 

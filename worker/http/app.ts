@@ -2,39 +2,42 @@
  * The edge: a stateless layer in front of the cluster's objects. It decodes a request, checks what
  * needs no state, makes one call to the object that decides, and turns the result into HTTP.
  *
- * It knows a `Cluster`, not Durable Objects, so tests can supply their own.
+ * It knows a `Deployment`, not Durable Objects, so tests can supply their own.
  */
+
 import { Hono } from "hono";
 import type { Answer } from "../api/answer.ts";
-import { authenticate } from "../api/authorizer.ts";
 import { edgeErrors, linkErrors } from "../api/edge-errors.ts";
 import { masterEndpoints, type RoutedPath } from "../api/master-endpoints.ts";
-import { checkPermission, PUBLIC } from "../api/permission.ts";
-import { type Cluster, DiskFull, ObjectOlder, ObjectUnreached } from "../ports.ts";
+import { realmOf } from "../api/realms.ts";
+import { type Deployment, DiskFull, ObjectOlder, ObjectUnreached } from "../ports.ts";
 import { defined } from "../std/assert.ts";
 import { type EdgeContext, type EdgeEnv, type Route, toResponse } from "./context.ts";
+import { Entrance, type EntranceOptions } from "./entrance.ts";
 import { agentApiRoute } from "./routes/agent-api.ts";
 import { type Assets, agentFileRoute, installRoute } from "./routes/agent-install.ts";
 import { linkError, linkRoutes } from "./routes/agent-link.ts";
 import { callRoute } from "./routes/call-endpoints.ts";
+import { credentialRoutes } from "./routes/credentials.ts";
+import { directoryRoutes } from "./routes/directory.ts";
 import { documentRoutes } from "./routes/documents.ts";
 import { hangUpRoute } from "./routes/front-door.ts";
 import { helpRoute } from "./routes/help.ts";
-import { operatorRoute, schedulerRoute } from "./routes/master-api.ts";
+import { checkAtEdge, operatorRoute, schedulerRoute } from "./routes/master-api.ts";
+import { targetOf } from "./target.ts";
 
-export interface AppOptions {
+export interface AppOptions extends EntranceOptions {
   /** The key of this machine's front door, if there is one. */
   readonly frontDoorKey?: string | undefined;
   readonly assets?: Assets | undefined;
 }
 
-export function createApp(cluster: Cluster, options: AppOptions = {}): Hono<EdgeEnv> {
-  const app = new Hono<EdgeEnv>({ getPath: routedPath });
+export function createApp(deployment: Deployment, options: AppOptions): Hono<EdgeEnv> {
+  const app = new Hono<EdgeEnv>({ getPath: ({ url }) => targetOf(url).path });
+  const entrance = new Entrance(deployment, options);
   const disk = { isFull: false };
   app.use(async (context, next) => {
-    context.set("cluster", cluster.reachedAt?.(context.req.url) ?? cluster);
     context.set("disk", disk);
-    context.set("principal", authenticate(context.req.header("authorization")));
     await next();
     if (context.req.method === "HEAD") context.res = await headOnly(context.res);
   });
@@ -45,10 +48,13 @@ export function createApp(cluster: Cluster, options: AppOptions = {}): Hono<Edge
         ? callRoute(endpoint.methods)
         : defined(routes[path], `${path} is routed`);
     // The master authorizes what reaches it, and the edge what it answers alone.
-    const permission = "isAtEdge" in endpoint ? endpoint.permission : PUBLIC;
-    app.all(path, async (context) =>
-      toResponse(checkPermission(context.get("principal"), permission) ?? (await route(context))),
-    );
+    const guarded: Route =
+      "isAtEdge" in endpoint
+        ? async (context) =>
+            (await checkAtEdge(context, context.req.path, endpoint.permission)) ?? route(context)
+        : route;
+    const realm = realmOf(path);
+    app.all(path, async (context) => toResponse(await entrance.serve(context, realm, guarded)));
   }
   app.notFound((context) => toResponse(edgeErrors.NOT_FOUND(context.req.path)));
   app.onError((error, context) => toResponse(failed(error, context)));
@@ -64,19 +70,11 @@ function routesOf({ frontDoorKey, assets }: AppOptions): { readonly [P in Routed
     "/agent/rimrock-agent.mjs": agentFileRoute(assets),
     "/agent/:agent/api/v1/*": agentApiRoute,
     "/help/*": helpRoute,
+    ...credentialRoutes,
+    ...directoryRoutes,
     ...linkRoutes,
     ...documentRoutes,
   };
-}
-
-/** The path to match routes against. As in Mesos, every route also exists below `/master`. */
-function routedPath({ url }: Request): string {
-  // `new URL` would cost more than all the rest of the routing.
-  const pathname = /:\/\/[^/]*(\/[^?#]*)/.exec(url)?.[1] ?? "/";
-  const path = (pathname === "/master" ? "/" : pathname.replace(/^\/master\//, "/"))
-    // Some clients encode the parentheses in an actor's name.
-    .replace(/^\/registrar%281%29\//, "/registrar(1)/");
-  return path.length > 1 ? path.replace(/\/+$/, "") : path;
 }
 
 /** Drops the body but keeps its length, which the platform would omit. */

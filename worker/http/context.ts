@@ -1,18 +1,35 @@
 /** The shape of a route, and the adapters between the platform's HTTP types and `api/`. */
+
 import type { Context } from "hono";
 import type { Answer } from "../api/answer.ts";
-import type { Identity } from "../api/authorizer.ts";
 import { edgeErrors } from "../api/edge-errors.ts";
-import { type ApiRequest, type Checked, decodeText, readBounded } from "../api/request.ts";
+import {
+  type ApiRequest,
+  type Checked,
+  decoded,
+  decodePath,
+  decodeText,
+  readBounded,
+} from "../api/request.ts";
 import { requestErrors } from "../api/request-errors.ts";
+import type { Keys } from "../auth/keys.ts";
+import type { Principal } from "../core/state/input.ts";
+import type { DirectoryCache } from "../directory/cache.ts";
+import type { ClusterEntry } from "../directory/listing.ts";
 import type { Cluster } from "../ports.ts";
+import type { MessageName, Messages } from "../protocol/descriptors.ts";
 import { REQUEST_BYTES } from "../protocol/limits.ts";
+import { decodeJson } from "../protocol/wire/json.ts";
 import { err, ok } from "../std/result.ts";
 
 export interface EdgeEnv {
   readonly Variables: {
-    principal: Identity;
+    principal: Principal;
     cluster: Cluster;
+    /** The cluster's entry in the directory. */
+    entry: ClusterEntry;
+    directory: DirectoryCache;
+    keys: Keys;
     /** Whether an object last reported a full disk. Only then does `/health` call the master. */
     disk: { isFull: boolean };
   };
@@ -41,17 +58,53 @@ export function readOnly(allowed: string, route: Route): Route {
   };
 }
 
-export function requestOf({ req: { raw } }: EdgeContext): ApiRequest {
-  return {
-    method: raw.method,
-    header: (name) => raw.headers.get(name) ?? undefined,
-    bytes: (limit) => readBytes(raw, limit),
+/** Chooses a route by the request's method. */
+export function byMethod(routes: Readonly<Record<string, Route>>): Route {
+  const known = new Map(Object.entries(routes));
+  return (context) => {
+    const { method } = context.req;
+    const route = known.get(method);
+    return (
+      route?.(context) ?? requestErrors.METHOD_NOT_ALLOWED(method, [...known.keys()].join(", "))
+    );
   };
 }
 
-export async function readText({ req }: EdgeContext): Promise<Checked<string>> {
-  const body = await readBytes(req.raw, REQUEST_BYTES);
+/** What follows the endpoint's name in the path, such as the id in `/tokens/ID`. */
+export function pathArgument({ req }: EdgeContext): string {
+  const encoded = req.path.split("/").slice(2).join("/");
+  return decodePath(encoded) ?? encoded;
+}
+
+export async function readJson<N extends MessageName>(
+  context: EdgeContext,
+  name: N,
+): Promise<Checked<Messages[N]>> {
+  const text = await readText(context);
+  return text.ok ? decoded(decodeJson(name, text.value)) : text;
+}
+
+export function requestOf(context: EdgeContext): ApiRequest {
+  const { raw } = context.req;
+  return {
+    method: raw.method,
+    header: (name) => raw.headers.get(name) ?? undefined,
+    bytes: (limit) => readCounted(context, limit),
+  };
+}
+
+export async function readText(context: EdgeContext): Promise<Checked<string>> {
+  const body = await readCounted(context, REQUEST_BYTES);
   return body.ok ? decodeText(body.value) : body;
+}
+
+/** Notes the body's length, which counts towards an authenticated caller's limit. */
+async function readCounted(context: EdgeContext, limit: number): Promise<Checked<Uint8Array>> {
+  const body = await readBytes(context.req.raw, limit);
+  const principal = context.get("principal");
+  if (body.ok && principal.proof)
+    context.set("principal", { ...principal, bytes: body.value.length });
+  return body;
 }
 
 async function readBytes(request: Request, limit: number): Promise<Checked<Uint8Array>> {

@@ -3,8 +3,8 @@
  * `src/master/validation.cpp`; the limits are ours.
  */
 import type { ErrorAnswer } from "../api/answer.ts";
-import type { Identity } from "../api/authorizer.ts";
 import { checkNeeds, firstError } from "../api/call.ts";
+import type { Identity } from "../api/identity.ts";
 import { masterCalls, schedulerCalls } from "../api/master-calls.ts";
 import { decodeText, type Posted } from "../api/request.ts";
 import { invalid } from "../api/request-errors.ts";

@@ -1,7 +1,8 @@
 /** Runs a relay's host in a Durable Object. Every method with a string name is open to RPC. */
+
 import { DurableObject } from "cloudflare:workers";
 import { settingsOf } from "../config.ts";
-import { type Env, stubsOf } from "../env.ts";
+import { clusterOfObject, type Env, stubsOf } from "../env.ts";
 import type { RelayRpc } from "../objects.ts";
 import type { Served } from "../ports.ts";
 import { systemRuntime } from "../runtime.ts";
@@ -12,7 +13,7 @@ export class RelayObject extends DurableObject<Env> implements Served<RelayRpc> 
 
   constructor(ctx: DurableObjectState, env: Env) {
     super(ctx, env);
-    const stubs = stubsOf(env);
+    const stubs = stubsOf(env, clusterOfObject(ctx));
     const ports: RelayPorts = {
       runtime: systemRuntime,
       store: ctx.storage,

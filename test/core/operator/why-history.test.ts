@@ -45,7 +45,7 @@ test.each(["drf", "priority", "random"])("the policy %s", { timeout: 600_000 }, 
 function whyOf(state: MasterState, nowMs: number, framework: string): WhyFacts {
   const served = questions.WHY;
   if (served === undefined) throw new Error("WHY is a read");
-  const reading = served(state, nowMs, { type: "WHY", why: { framework } });
+  const reading = served(state, nowMs, { type: "WHY", why: { framework } }, {});
   for (;;) {
     const { done, value } = reading.next();
     if (done !== true) continue;

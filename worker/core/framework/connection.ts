@@ -1,5 +1,6 @@
 /** Framework streams: disconnection, recovery, heartbeats, and sending the backlog. */
 
+import { hasExpired } from "../../api/identity.ts";
 import type { OfferId, StreamId } from "../../protocol/ids.ts";
 import { defined, unreachable } from "../../std/assert.ts";
 import { withdrawOffers } from "../offer/offer.ts";
@@ -21,7 +22,7 @@ import { removeFramework } from "./remove.ts";
 export function streamClosed(
   turn: Turn,
   streamId: StreamId,
-  cause: "CLIENT_CLOSED" | "READ_TOO_SLOWLY",
+  cause: "CLIENT_CLOSED" | "READ_TOO_SLOWLY" | "CUT",
 ): void {
   turn.state.tables.subscriber.delete(streamId);
   const stream = turn.state.tables.stream.get(streamId);
@@ -30,8 +31,14 @@ export function streamClosed(
   const framework = turn.state.tables.framework.get(stream.frameworkId);
   if (framework === undefined) return;
   // If the master cut the stream, the failover timeout (which may be 0) must not kill the tasks.
-  if (cause === "READ_TOO_SLOWLY") recover(turn, framework);
-  else disconnect(turn, framework);
+  if (cause === "CLIENT_CLOSED") disconnect(turn, framework);
+  else recover(turn, framework);
+}
+
+/** Ends a framework's or an operator's stream. A framework has the recovery wait to return. */
+export function cutStream(turn: Turn, streamId: StreamId): void {
+  turn.effects.push({ type: "CLOSE_STREAM", streamId });
+  streamClosed(turn, streamId, "CUT");
 }
 
 function disconnect(turn: Turn, framework: FrameworkRow): void {
@@ -75,6 +82,10 @@ export function recoverAll(turn: Turn): void {
 export function heartbeat(turn: Turn, stream: StreamRow): void {
   const framework = turn.state.tables.framework.get(stream.frameworkId);
   if (framework === undefined) return;
+  if (hasExpired(stream.proof, turn.nowMs)) {
+    cutStream(turn, stream.id);
+    return;
+  }
   sendEvent(turn, framework, { type: "HEARTBEAT" });
   const heartbeatDueMs = turn.nowMs + HEARTBEAT_INTERVAL_MS;
   turn.state.tables.stream.put({ ...stream, heartbeatDueMs });
@@ -86,8 +97,7 @@ export function sendBacklogs(turn: Turn): void {
     const framework = tables.framework.get(tables.stream.get(streamId)?.frameworkId ?? "");
     if (framework === undefined) continue;
     if (outflow.isOverrun(streamId)) {
-      turn.effects.push({ type: "CLOSE_STREAM", streamId });
-      streamClosed(turn, streamId, "READ_TOO_SLOWLY");
+      cutStream(turn, streamId);
       continue;
     }
     outflow.drain(streamId, (entry) => sendNextItem(turn, framework, streamId, entry));

@@ -116,6 +116,7 @@ function greet(turn: Turn, framework: FrameworkRow, streamId: StreamId): void {
     seq: newSeq(turn.state),
     id: streamId,
     frameworkId: framework.id,
+    ...(turn.principal.proof && { proof: turn.principal.proof }),
     heartbeatDueMs: turn.nowMs + HEARTBEAT_INTERVAL_MS,
   });
   sendEvent(turn, framework, {

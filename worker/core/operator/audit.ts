@@ -2,27 +2,26 @@
  * The audit log: who changed what, when, and with which call.
  *
  * Every operator call that changes the cluster goes through `audited`, which derives the entry from
- * the Changes, so a new call needs no code here. Refused calls and side effects, such as rescinded
+ * the Changes, so a new call needs no code here. Invalid calls and side effects, such as rescinded
  * offers, are not logged.
  *
  * 1. The last `AUDIT_ENTRIES_MAX` entries are kept.
  * 2. An entry is bounded: long texts are cut, and changes that do not fit are counted.
  * 3. An entry is written in the same transaction as its changes.
  */
+
 import type { Permission } from "../../api/permission.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { formatResources } from "../../resources/text.ts";
 import type { Change } from "../../std/table.ts";
 import { frameworkInfo } from "../facts/framework.ts";
-import { AUDIT_ENTRIES_MAX } from "../state/constants.ts";
+import { appendAudit, auditText } from "../state/audit-log.ts";
 import type { AuditChange, RoleRow, Rows, TableName } from "../state/rows.ts";
-import { newSeq } from "../state/state.ts";
 import { refuse, type Turn } from "../state/turn.ts";
 import { permissionError } from "./sight.ts";
 
-/** Characters per entry, and per text in it. */
+/** Characters per entry. */
 const ENTRY_LENGTH = 4_000;
-const TEXT_LENGTH = 400;
 
 /** Authorizes the call, runs `change`, and logs it unless it was refused. */
 export function audited(
@@ -43,20 +42,8 @@ export function audited(
     .slice(firstEffect)
     .some((effect) => effect.type === "REPLY" && effect.reply.type !== "REFUSED");
   if (!isCarriedOut) return;
-  const { audit } = state.tables;
   const { kept, leftOut } = bounded(auditChanges(state.changes.slice(firstChange)));
-  audit.put({
-    seq: newSeq(state),
-    atMs: turn.nowMs,
-    call,
-    changes: kept,
-    ...(turn.principal.value !== undefined && { principal: cut(turn.principal.value) }),
-    ...(leftOut > 0 && { leftOut }),
-  });
-  for (const { seq } of audit.values()) {
-    if (audit.size <= AUDIT_ENTRIES_MAX) break;
-    audit.delete(String(seq));
-  }
+  appendAudit(turn, { call, changes: kept, ...(leftOut > 0 && { leftOut }) });
 }
 
 /** The audited values of a row, by field name. */
@@ -85,6 +72,14 @@ const auditedTables: {
     subject: ({ id }) => `agent ${id}`,
     facts: ({ service, total }) => ({ service: service.state, resources: formatResources(total) }),
     whenDeleted: false,
+  },
+  credential: {
+    subject: ({ id }) => `credential ${id}`,
+    facts: ({ kind, principal, roles, createdMs }) => ({
+      grant: [`${kind} ${principal}`, ...(roles ?? [])].join(", "),
+      created: new Date(createdMs).toISOString(),
+    }),
+    whenDeleted: true,
   },
   goneAgent: {
     subject: ({ id }) => `agent ${id}`,
@@ -138,15 +133,15 @@ function differences(change: Change): readonly AuditChange[] {
   if (after === undefined && !entry.whenDeleted) return [];
   const old: AuditFields = before === undefined ? {} : entry.facts(before);
   const now: AuditFields = after === undefined ? {} : entry.facts(after);
-  const subject = cut(entry.subject(row));
+  const subject = auditText(entry.subject(row));
   const fields = [...new Set([...Object.keys(old), ...Object.keys(now)])];
   return fields
     .filter((field) => old[field] !== now[field])
     .map((field) => ({
       subject,
       field,
-      ...(old[field] !== undefined && { before: cut(old[field]) }),
-      ...(now[field] !== undefined && { after: cut(now[field]) }),
+      ...(old[field] !== undefined && { before: auditText(old[field]) }),
+      ...(now[field] !== undefined && { after: auditText(now[field]) }),
     }));
 }
 
@@ -162,10 +157,6 @@ function bounded(changes: readonly AuditChange[]): {
     kept.push(change);
   }
   return { kept, leftOut: changes.length - kept.length };
-}
-
-function cut(text: string): string {
-  return text.length <= TEXT_LENGTH ? text : `${text.slice(0, TEXT_LENGTH - 1)}…`;
 }
 
 /** Formats nanoseconds since 1970; values beyond the range of Date stay as they are. */

@@ -6,7 +6,9 @@
  *    master's own statuses are published at once.
  * 3. Without subscribers this costs nothing.
  */
+
 import { sightOf } from "../../api/authorizer.ts";
+import { hasExpired } from "../../api/identity.ts";
 import { masterCalls } from "../../api/master-calls.ts";
 import type { StreamId } from "../../protocol/ids.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
@@ -17,6 +19,7 @@ import { defined } from "../../std/assert.ts";
 import type { Change } from "../../std/table.ts";
 import { frameworkInfo } from "../facts/framework.ts";
 import { holdsResources, shownState } from "../facts/task.ts";
+import { cutStream } from "../framework/connection.ts";
 import { HEARTBEAT_INTERVAL_MS, SUBSCRIBERS_MAX } from "../state/constants.ts";
 import type { AgentRow, FrameworkRow, SubscriberRow, TaskRow } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
@@ -239,8 +242,7 @@ export function subscribeOperator(turn: Turn, streamId: StreamId): void {
     turn.effects.push({ type: "CLOSE_STREAM", streamId: oldest.id });
   }
   const heartbeatDueMs = turn.nowMs + HEARTBEAT_INTERVAL_MS;
-  const { value } = turn.principal;
-  const principal = value === undefined ? {} : { value };
+  const { principal } = turn;
   subscriber.put({ seq: newSeq(turn.state), id: streamId, heartbeatDueMs, principal });
   reply(turn, { type: "STREAMING", streamId });
 }
@@ -253,6 +255,10 @@ export function snapshotFor(state: MasterState, streamId: StreamId): Snapshot {
 
 export function operatorHeartbeat(turn: Turn, subscriber: SubscriberRow): void {
   const { id: streamId } = subscriber;
+  if (hasExpired(subscriber.principal.proof, turn.nowMs)) {
+    cutStream(turn, streamId);
+    return;
+  }
   turn.effects.push({ type: "SEND_OPERATOR_EVENT", streamId, event: { type: "HEARTBEAT" } });
   const heartbeatDueMs = turn.nowMs + HEARTBEAT_INTERVAL_MS;
   turn.state.tables.subscriber.put({ ...subscriber, heartbeatDueMs });

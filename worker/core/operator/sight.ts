@@ -1,5 +1,6 @@
 /** Filters the state by what a principal may see. A principal who sees everything costs nothing. */
-import { type Identity, type Sight, sightOf, type View } from "../../api/authorizer.ts";
+import { type Sight, sightOf, type View } from "../../api/authorizer.ts";
+import type { Identity } from "../../api/identity.ts";
 import type { CallError } from "../../api/master-errors.ts";
 import { deniedAction, type Permission } from "../../api/permission.ts";
 import type * as master from "../../protocol/v1/master.ts";

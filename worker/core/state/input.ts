@@ -2,6 +2,8 @@
  * Everything that can reach the master. One Input is one turn: one `step`, one transaction, one
  * answer. (Not "event": in Mesos an Event is what the master sends to a scheduler.)
  */
+import type { Identity } from "../../api/identity.ts";
+import type { CallError } from "../../api/master-errors.ts";
 import type { AgentId, RelayId, SessionId, StreamId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
@@ -9,9 +11,12 @@ import type * as master from "../../protocol/v1/master.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import type { MasterSettings } from "./settings.ts";
 
-/** Who is calling. `value` is absent while no credentials are configured. */
-export interface Principal {
-  readonly value?: string;
+/** Who is calling, and how. */
+export interface Principal extends Identity {
+  /** The caller's network address. */
+  readonly source?: string;
+  /** The length of the request's body. */
+  readonly bytes?: number;
   /** The address at which the caller reached the master, unless the deployment sets one. */
   readonly address?: MasterSettings["address"];
 }
@@ -44,6 +49,8 @@ export type Input =
       readonly relayLife?: number | undefined;
       readonly messages: readonly RelayMessage[];
     }
+  /** The host has refused a caller between two turns; the audit log records it. */
+  | { readonly type: "CALLER_REFUSED"; readonly callName: string; readonly error: CallError }
   /** The object has just loaded its rows; all streams and volatile rows are gone. */
   | { readonly type: "RESTARTED" }
   /** A row may be due; an early wake-up does nothing. */

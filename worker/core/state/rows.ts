@@ -5,6 +5,7 @@
  * object's memory anyway: an offer, for example, ends with the stream it was sent on.
  */
 
+import type { Identity, Proof } from "../../api/identity.ts";
 import type {
   AgentId,
   ClusterId,
@@ -20,6 +21,7 @@ import type {
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Quantities, Resources } from "../../resources/resource.ts";
 import type { Row } from "../../std/table.ts";
+import type { CredentialRow } from "./access-rows.ts";
 
 /** The cluster itself: one row, made at the first start. */
 export interface ClusterRow extends Row {
@@ -86,6 +88,8 @@ export type AnyFramework = FrameworkRow | CompletedFrameworkRow;
 export interface StreamRow extends Row {
   readonly id: StreamId;
   readonly frameworkId: FrameworkId;
+  /** The stream ends with the credential that opened it. */
+  readonly proof?: Proof;
   readonly heartbeatDueMs: number;
 }
 
@@ -310,6 +314,11 @@ export interface AuditRow extends Row {
   readonly atMs: number;
   /** Absent for an anonymous caller. */
   readonly principal?: string;
+  /** The caller's network address and the id of its credential, where known. */
+  readonly source?: string;
+  readonly credential?: string;
+  /** Why the call was refused, if it was. */
+  readonly refusal?: string;
   /** Name of the call's type. */
   readonly call: string;
   readonly changes: readonly AuditChange[];
@@ -358,7 +367,7 @@ export interface InverseAnswerRow extends Row {
 /** An open stream of operator events (volatile): when its next heartbeat is due. */
 export interface SubscriberRow extends Row {
   readonly id: StreamId;
-  readonly principal: { readonly value?: string };
+  readonly principal: Identity;
   readonly heartbeatDueMs: number;
 }
 
@@ -392,6 +401,7 @@ export interface Rows {
   command: CommandRow;
   role: RoleRow;
   audit: AuditRow;
+  credential: CredentialRow;
   machine: MachineRow;
   inverseOffer: InverseOfferRow;
   inverseAnswer: InverseAnswerRow;
@@ -426,6 +436,7 @@ export const durable: { readonly [T in TableName]: (row: Rows[T]) => boolean } =
   command: ({ command }) => command.type !== "RUN_TASK" && command.type !== "RUN_TASK_GROUP",
   role: () => true,
   audit: () => true,
+  credential: () => true,
   machine: () => true,
   inverseOffer: () => false,
   inverseAnswer: () => true,

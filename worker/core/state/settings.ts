@@ -1,3 +1,4 @@
+import { type Realm, realms } from "../../api/realms.ts";
 import type { BuildFacts } from "../../protocol/build-facts.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { defaultOutflowLimits, type OutflowLimits } from "./outflow.ts";
@@ -22,6 +23,21 @@ export interface MasterSettings {
   readonly outflow: OutflowLimits;
   /** Name of the allocation policy of a new cluster. */
   readonly policy: string;
+  /** The parts of the API that serve callers without credentials. */
+  readonly openRealms: readonly Realm[];
+  readonly principalLimits: PrincipalLimits;
+}
+
+/** What one authenticated principal may use. It may spend ten seconds' worth of a rate at once. */
+export interface PrincipalLimits {
+  /** Per second. */
+  readonly calls: number;
+  /** Request bodies, per second. */
+  readonly bytes: number;
+  /** Subscriptions and agent registrations, per second. */
+  readonly registrations: number;
+  /** Open at the same time. */
+  readonly streams: number;
 }
 
 /** How long an agent may be silent. */
@@ -37,4 +53,6 @@ export const defaultSettings: MasterSettings = {
   agentPing: { timeoutMs: 15_000, maxTimeouts: 5 },
   outflow: defaultOutflowLimits,
   policy: "drf",
+  openRealms: realms,
+  principalLimits: { calls: 2_000, bytes: 16 * 1024 * 1024, registrations: 50, streams: 500 },
 };

@@ -12,6 +12,7 @@ export const keyOf: { readonly [T in TableName]: (row: Rows[T]) => string } = {
   role: (row) => row.name,
   audit: (row) => String(row.seq),
   machine: (row) => machineKey(row.hostname, row.ip),
+  credential: (row) => row.id,
   relay: (row) => row.id,
   relayWatch: (row) => row.relayId,
   agent: (row) => row.id,

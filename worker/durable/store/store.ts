@@ -38,6 +38,7 @@ const rowTables: { readonly [T in TableName]: Table | undefined } = {
   command: schema.command,
   role: schema.role,
   audit: schema.audit,
+  credential: schema.credential,
   machine: schema.machine,
   inverseOffer: undefined,
   inverseAnswer: schema.inverseAnswer,

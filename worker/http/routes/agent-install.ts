@@ -1,7 +1,9 @@
 /** Serves the agent's install script, and the agent's bundle, a static asset of the deployment. */
+
 import { edgeErrors } from "../../api/edge-errors.ts";
 import { type Route, readOnly } from "../context.ts";
 import { installScript } from "../install-script.ts";
+import { targetOf } from "../target.ts";
 
 export interface Assets {
   fetch(request: Request): Promise<Response>;
@@ -26,7 +28,8 @@ export function installRoute(assets: Assets | undefined): Route {
     if (file === undefined) return edgeErrors.NO_AGENT_FILE();
     const hash = new Uint8Array(await crypto.subtle.digest("SHA-256", file));
     const digest = [...hash].map((byte) => byte.toString(16).padStart(2, "0")).join("");
-    return uncached("text/x-shellscript", installScript({ controlPlane: origin, digest }));
+    const controlPlane = origin + targetOf(req.url).prefix;
+    return uncached("text/x-shellscript", installScript({ controlPlane, digest }));
   });
 }
 

@@ -47,8 +47,9 @@ export const linkRoutes = {
   "/agent-link/*": ({ req }: EdgeContext) => linkError(linkErrors.NOT_FOUND(req.path)),
 };
 
-export function linkError({ status, code, body: message }: ErrorAnswer): Answer {
-  return { ...messageAnswer("rimrock.link.ErrorResponse", { code, message }), status };
+export function linkError({ status, code, headers, body: message }: ErrorAnswer): Answer {
+  const answer = messageAnswer("rimrock.link.ErrorResponse", { code, message });
+  return { status, headers: { ...headers, ...answer.headers }, body: answer.body };
 }
 
 function unreadable(error: ErrorAnswer): Answer {

@@ -3,12 +3,12 @@
  * method is which call; this file reads the call's required field from the request and renders the
  * answer. As in Mesos, the Content-Type of these requests is ignored.
  */
+
 import { type Answer, answerOf, messageAnswer } from "../../api/answer.ts";
 import type { CallEntry, PartOf } from "../../api/call.ts";
 import { edgeErrors } from "../../api/edge-errors.ts";
 import { masterCalls, rimrockCalls } from "../../api/master-calls.ts";
 import type { EndpointCall } from "../../api/master-endpoints.ts";
-import { refusedCall } from "../../api/master-errors.ts";
 import {
   type Checked,
   checkCallback,
@@ -21,13 +21,13 @@ import type { MessageName, Messages } from "../../protocol/descriptors.ts";
 import { REQUEST_JSON } from "../../protocol/limits.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import type * as master from "../../protocol/v1/master.ts";
-import { decodeJson, decodeJsonValue, encodeJson } from "../../protocol/wire/json.ts";
+import { decodeJsonValue, encodeJson } from "../../protocol/wire/json.ts";
 import { parseJson } from "../../protocol/wire/json-text.ts";
 import { nearest } from "../../std/nearest.ts";
 import { err, ok } from "../../std/result.ts";
-import { type EdgeContext, type Route, readText } from "../context.ts";
+import { type EdgeContext, type Route, readJson, readText } from "../context.ts";
 import { whatIfInWords, whyInWords } from "../why-sentences.ts";
-import { appliedAnswer, change, readShort } from "./master-api.ts";
+import { change, changeRimrock, readRimrock, readShort } from "./master-api.ts";
 
 type RimrockType = EndpointCall & rimrock.CallType;
 type MesosChange = Exclude<EndpointCall, RimrockType | keyof typeof documents>;
@@ -126,16 +126,11 @@ async function serveRimrock(context: EdgeContext, type: RimrockType): Promise<An
   if (!part.ok) return part.error;
   const { kind, needs }: CallEntry<rimrock.Call> = rimrockCalls[type];
   const call = needs === undefined ? { type } : { type, [needs]: part.value };
-  const { cluster, principal } = context.var;
-  if (kind === "CHANGE") {
-    return appliedAnswer(await cluster.master.apply(principal, { type: "OWN_CALL", call }));
-  }
-  const asked = await cluster.master.ask(principal, call);
-  if (asked.type === "REFUSED") return refusedCall(asked.error);
-  if (asked.type === "BUSY") return edgeErrors.TOO_MANY_READS();
-  if (asked.type !== "ANSWERED") return edgeErrors.TURN_FAILED();
-  const { why, what_if, policy, priorities, audit, task_command } = asked.answer;
-  const agents = asked.answer.unavailable_agents;
+  if (kind === "CHANGE") return changeRimrock(context, call);
+  const asked = await readRimrock(context, call);
+  if (!asked.ok) return asked.error;
+  const { why, what_if, policy, priorities, audit, task_command } = asked.value;
+  const agents = asked.value.unavailable_agents;
   if (why) return messageAnswer("rimrock.operator.WhyAnswer", whyInWords(why));
   if (what_if) return messageAnswer("rimrock.operator.WhatIfAnswer", whatIfInWords(what_if));
   if (policy) return messageAnswer("rimrock.operator.Policy", policy);
@@ -154,7 +149,7 @@ function chain<A, B>(read: Reader<A>, next: (value: A) => Checked<B>): Reader<B>
 }
 
 function json<N extends MessageName>(name: N): Reader<Messages[N]> {
-  return chain(readText, (text) => decoded(decodeJson(name, text)));
+  return (context) => readJson(context, name);
 }
 
 /** The body is the JSON list in one field of the message. */

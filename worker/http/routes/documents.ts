@@ -2,6 +2,7 @@
  * The master's JSON documents, and the endpoints about its process. As in Mesos, most take any
  * method. The file endpoints answer like a Mesos without a log file: our log goes to the platform.
  */
+
 import { type Answer, answerOf, DONE, PLAIN_TEXT } from "../../api/answer.ts";
 import { edgeErrors } from "../../api/edge-errors.ts";
 import {
@@ -14,6 +15,7 @@ import {
 import { asLine, requestErrors } from "../../api/request-errors.ts";
 import type { DocumentPath } from "../../ports.ts";
 import { type EdgeContext, type Route, readOnly } from "../context.ts";
+import { targetOf } from "../target.ts";
 import { longAnswer, notServed, readShort, setLoggingLevel } from "./master-api.ts";
 
 export const documentRoutes = {
@@ -86,7 +88,7 @@ function redirect({ req }: EdgeContext): Answer {
   if (req.path !== "/redirect") return edgeErrors.NOT_FOUND(req.path);
   // Echo the host unparsed: `URL` would throw on a port above 65535, for example.
   const [, , host = ""] = req.url.split("/");
-  return { status: 307, headers: { Location: `//${host}` }, body: "" };
+  return { status: 307, headers: { Location: `//${host}${targetOf(req.url).prefix}` }, body: "" };
 }
 
 async function toggleLogging(context: EdgeContext): Promise<Answer> {

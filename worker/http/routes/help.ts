@@ -1,8 +1,10 @@
 /** `/help` lists the endpoint table, grouped by the actor that serves each endpoint in Mesos. */
+
 import { type Answer, answerOf } from "../../api/answer.ts";
 import { edgeErrors } from "../../api/edge-errors.ts";
 import { listedPaths } from "../../api/master-endpoints.ts";
 import type { EdgeContext } from "../context.ts";
+import { targetOf } from "../target.ts";
 
 /** First path segments that name an actor. All other paths belong to the master. */
 const ACTORS: ReadonlySet<string> = new Set([
@@ -38,8 +40,9 @@ export function helpRoute({ req }: EdgeContext): Answer {
     }));
     return answerOf("application/json", JSON.stringify({ processes }));
   }
-  // The paths come from our table, so they need no escaping.
-  const items = found.map(({ text }) => `<li><a href="${text}">${text}</a></li>`).join("");
+  // The paths come from our table and the prefix is a valid name, so they need no escaping.
+  const { prefix } = targetOf(req.url);
+  const items = found.map(({ text }) => `<li><a href="${prefix}${text}">${text}</a></li>`).join("");
   const html = `<!DOCTYPE html><title>Endpoints</title><h1>Endpoints</h1><ul>${items}</ul>`;
   return answerOf("text/html", html);
 }

@@ -3,12 +3,13 @@
  * Mesos' `Master::Http::scheduler` and `Master::Http::api`. Checks that need state come afterwards,
  * in the master.
  */
+
 import { ACCEPTED, type Answer, DONE, type ErrorAnswer, messageAnswer } from "../../api/answer.ts";
 import type { CallEntry } from "../../api/call.ts";
 import { edgeErrors } from "../../api/edge-errors.ts";
 import { masterCalls } from "../../api/master-calls.ts";
 import { refusedCall } from "../../api/master-errors.ts";
-import { checkPermission } from "../../api/permission.ts";
+import { checkPermission, type Permission } from "../../api/permission.ts";
 import {
   answerType,
   type Checked,
@@ -17,8 +18,10 @@ import {
   readPost,
 } from "../../api/request.ts";
 import { invalidCall } from "../../api/request-errors.ts";
+import type { RimrockFacts } from "../../core/operator/rimrock/reads.ts";
 import type { Applied, RefusedRead } from "../../ports.ts";
 import type { StreamId } from "../../protocol/ids.ts";
+import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import type * as master from "../../protocol/v1/master.ts";
 import type { MessageEncoding } from "../../protocol/wire/encoding.ts";
 import { err, ok } from "../../std/result.ts";
@@ -83,7 +86,7 @@ async function serve(
     return setLoggingLevel(context, { level, durationMs: Number(duration.nanoseconds) / 1e6 });
   }
   if (type !== "LIST_FILES" && type !== "READ_FILE") return notServed(type);
-  return checkPermission(principal, permission) ?? edgeErrors.FILE_NOT_FOUND();
+  return (await checkAtEdge(context, type, permission)) ?? edgeErrors.FILE_NOT_FOUND();
 }
 
 export function notServed(callType = "UNKNOWN"): ErrorAnswer {
@@ -117,6 +120,37 @@ export async function change(context: EdgeContext, call: master.Call): Promise<A
   if (tooLong) return invalidCall("master", tooLong);
   const { cluster, principal } = context.var;
   return appliedAnswer(await cluster.master.apply(principal, { type: "OPERATOR_CALL", call }));
+}
+
+export async function changeRimrock(context: EdgeContext, call: rimrock.Call): Promise<Answer> {
+  const { cluster, principal } = context.var;
+  return appliedAnswer(await cluster.master.apply(principal, { type: "OWN_CALL", call }));
+}
+
+export async function readRimrock(
+  context: EdgeContext,
+  call: rimrock.Call,
+): Promise<Checked<RimrockFacts>> {
+  const { cluster, principal } = context.var;
+  const asked = await cluster.master.ask(principal, call);
+  if (asked.type === "ANSWERED") return ok(asked.answer);
+  if (asked.type === "REFUSED") return err(refusedCall(asked.error));
+  return err(asked.type === "BUSY" ? edgeErrors.TOO_MANY_READS() : edgeErrors.TURN_FAILED());
+}
+
+/** Guards what the edge answers itself. Only the master knows whether a credential is revoked. */
+export async function checkAtEdge(
+  context: EdgeContext,
+  call: string,
+  permission: Permission,
+): Promise<ErrorAnswer | undefined> {
+  const { cluster, principal } = context.var;
+  // The administrator must be able to restore or delete a cluster whose master does not start.
+  if (principal.proof === undefined || principal.proof.type === "ROOT") {
+    return checkPermission(principal, permission);
+  }
+  const refusal = await cluster.master.authorize(principal, call, permission);
+  return refusal && refusedCall(refusal);
 }
 
 export function appliedAnswer(applied: Applied): Answer {

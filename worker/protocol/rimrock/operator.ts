@@ -12,6 +12,9 @@ export interface Call {
   readonly get_audit?: GetAudit;
   readonly kill_task?: KillTask;
   readonly get_task_command?: GetTaskCommand;
+  readonly create_token?: CreateToken;
+  readonly revoke_token?: RevokeToken;
+  readonly set_passwords?: SetPasswords;
 }
 
 /** `rimrock.operator.Call.Type` */
@@ -26,7 +29,12 @@ export type CallType =
   | "GET_AUDIT"
   | "KILL_TASK"
   | "GET_UNAVAILABLE_AGENTS"
-  | "GET_TASK_COMMAND";
+  | "GET_TASK_COMMAND"
+  | "WHOAMI"
+  | "GET_TOKENS"
+  | "CREATE_TOKEN"
+  | "REVOKE_TOKEN"
+  | "SET_PASSWORDS";
 
 /** `rimrock.operator.Answer` */
 export interface Answer {
@@ -37,6 +45,8 @@ export interface Answer {
   readonly audit?: Audit;
   readonly unavailable_agents?: UnavailableAgents;
   readonly task_command?: TaskCommand;
+  readonly caller?: Caller;
+  readonly tokens?: Tokens;
 }
 
 /** `rimrock.operator.Why` */
@@ -306,6 +316,9 @@ export interface AuditEntry {
   readonly call: string;
   readonly changes?: readonly AuditChange[];
   readonly changes_left_out?: number;
+  readonly source?: string;
+  readonly credential?: string;
+  readonly refusal?: string;
 }
 
 /** `rimrock.operator.AuditChange` */
@@ -383,4 +396,119 @@ export interface FrameworkStanding {
   readonly allocated?: Readonly<Record<string, number>>;
   readonly offered?: Readonly<Record<string, number>>;
   readonly offers: number;
+}
+
+/** `rimrock.operator.Caller` */
+export interface Caller {
+  readonly kind: string;
+  readonly principal?: string;
+  readonly roles?: readonly string[];
+  readonly credential?: string;
+  readonly expires?: number;
+  readonly cluster?: string;
+  readonly open?: readonly string[];
+}
+
+/** `rimrock.operator.Token` */
+export interface Token {
+  readonly id: string;
+  readonly kind: string;
+  readonly principal: string;
+  readonly form: string;
+  readonly roles?: readonly string[];
+  readonly description?: string;
+  readonly created: number;
+  readonly created_by?: string;
+  readonly expires?: number;
+  readonly uses_left?: number;
+  readonly name_pattern?: string;
+  readonly attributes?: string;
+}
+
+/** `rimrock.operator.Tokens` */
+export interface Tokens {
+  readonly tokens?: readonly Token[];
+}
+
+/** `rimrock.operator.CreateToken` */
+export interface CreateToken {
+  readonly kind: string;
+  readonly principal?: string;
+  readonly roles?: readonly string[];
+  readonly description?: string;
+  readonly lifetime_seconds?: number;
+  readonly uses?: number;
+  readonly name_pattern?: string;
+  readonly attributes?: string;
+  readonly id?: string;
+}
+
+/** `rimrock.operator.CreatedToken` */
+export interface CreatedToken {
+  readonly id: string;
+  readonly token: string;
+  readonly expires?: number;
+}
+
+/** `rimrock.operator.RevokeToken` */
+export interface RevokeToken {
+  readonly id: string;
+}
+
+/** `rimrock.operator.ImportCredentials` */
+export interface ImportCredentials {
+  readonly credentials?: readonly mesos.Credential[];
+  readonly kind?: string;
+  readonly roles?: readonly string[];
+  readonly replace?: boolean;
+}
+
+/** `rimrock.operator.Password` */
+export interface Password {
+  readonly principal: string;
+  readonly salt: string;
+  readonly hash: string;
+}
+
+/** `rimrock.operator.SetPasswords` */
+export interface SetPasswords {
+  readonly passwords?: readonly Password[];
+  readonly kind: string;
+  readonly roles?: readonly string[];
+  readonly replace?: boolean;
+}
+
+/** `rimrock.operator.Cluster` */
+export interface Cluster {
+  readonly name: string;
+  readonly hosts?: readonly string[];
+  readonly created?: number;
+}
+
+/** `rimrock.operator.Clusters` */
+export interface Clusters {
+  readonly clusters?: readonly Cluster[];
+}
+
+/** `rimrock.operator.Issuer` */
+export interface Issuer {
+  readonly name: string;
+  readonly issuer: string;
+  readonly audience: string;
+  readonly jwks_uri?: string;
+  readonly rules?: readonly IssuerRule[];
+}
+
+/** `rimrock.operator.Issuers` */
+export interface Issuers {
+  readonly issuers?: readonly Issuer[];
+}
+
+/** `rimrock.operator.IssuerRule` */
+export interface IssuerRule {
+  readonly claims?: Readonly<Record<string, string>>;
+  readonly cluster?: string;
+  readonly kind: string;
+  readonly principal: string;
+  readonly roles?: readonly string[];
 }

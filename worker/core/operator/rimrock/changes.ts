@@ -18,6 +18,7 @@ import { authorized, carryOut, reply, type Turn } from "../../state/turn.ts";
 import { enqueueKill } from "../../task/kill.ts";
 import { audited } from "../audit.ts";
 import { type PriorityUpdate, parsePriorities, setPriorities } from "../weights.ts";
+import { createToken, revokeToken, setPasswords } from "./credentials.ts";
 import type { CallsOfKind } from "./reads.ts";
 
 type Handler = (turn: Turn, call: rimrock.Call) => void;
@@ -26,6 +27,9 @@ const changes: Partial<Record<rimrock.CallType, Handler>> = {
   SET_POLICY: setPolicy,
   SET_PRIORITIES: setPrioritiesCall,
   KILL_TASK: killTask,
+  CREATE_TOKEN: createToken,
+  REVOKE_TOKEN: revokeToken,
+  SET_PASSWORDS: setPasswords,
 } satisfies Record<CallsOfKind<"CHANGE">, Handler>;
 
 export function rimrockChange(turn: Turn, call: rimrock.Call): void {

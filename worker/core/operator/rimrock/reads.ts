@@ -63,20 +63,11 @@ export function* getAudit(
   return ok({ audit: { entries, kept_most: AUDIT_ENTRIES_MAX } });
 }
 
-function entryMessage({
-  seq,
-  atMs,
-  principal,
-  call,
-  changes,
-  leftOut,
-}: AuditRow): rimrock.AuditEntry {
+function entryMessage({ seq, atMs, leftOut, ...entry }: AuditRow): rimrock.AuditEntry {
   return {
     number: BigInt(seq),
     time: atMs / 1_000,
-    ...(principal !== undefined && { principal }),
-    call,
-    changes,
+    ...entry,
     ...(leftOut !== undefined && { changes_left_out: leftOut }),
   };
 }

@@ -1,0 +1,67 @@
+/** Why a caller is not admitted, and why credentials or the directory cannot be changed. */
+import { failure, withStatus } from "./answer.ts";
+
+/** The edge adds the challenge to a 401. */
+export const admissionErrors = {
+  ...withStatus(401, {
+    CREDENTIALS_MISSING: () =>
+      "This call needs credentials. Send a bearer token, or HTTP Basic with principal and " +
+      "secret; `rimrock login URL` stores a token.",
+    CREDENTIALS_WRONG: () =>
+      "The credentials are not valid for this cluster. Check them, and the cluster's address.",
+    CREDENTIALS_EXPIRED: () => "The token has expired. Get a new one.",
+    CREDENTIALS_REVOKED: () => "The credentials were revoked or replaced. Get new ones.",
+  }),
+  OVER_LIMIT: ({ what, waitSeconds }: { what: string; waitSeconds: number }) =>
+    failure("OVER_LIMIT", 429, `Too many ${what}. Try again in ${waitSeconds} s.`, {
+      "Retry-After": String(waitSeconds),
+    }),
+};
+
+/** Only the edge finds these. */
+export const entranceErrors = {
+  ...withStatus(401, {
+    ISSUER_TOKEN_REFUSED: (why: string) => `The issuer's token is not accepted: ${why}.`,
+  }),
+  ...withStatus(403, {
+    CROSS_SITE: () => "Pages of other sites may not use the browser's credentials here.",
+  }),
+  ...withStatus(
+    503,
+    {
+      ISSUER_UNREACHED: (issuer: string) =>
+        `The keys of the issuer ${issuer} could not be fetched; the log says why. Try again.`,
+    },
+    { "Retry-After": "5" },
+  ),
+};
+
+export const credentialErrors = {
+  ...withStatus(400, { CREDENTIAL_INVALID: ({ problem }: { problem: string }) => problem }),
+  ...withStatus(404, {
+    CREDENTIAL_NOT_FOUND: () =>
+      "There is no credential with this id. `rimrock token list` shows the ids.",
+  }),
+  ...withStatus(409, {
+    TOO_MANY_CREDENTIALS: ({ most }: { most: number }) =>
+      `A cluster holds at most ${most} tokens and passwords. Revoke some.`,
+    NO_SIGNING_KEY: () => "This deployment has no root secret. Set RIMROCK_SECRET first.",
+  }),
+};
+
+export const directoryErrors = {
+  ...withStatus(400, { ENTRY_INVALID: (problem: string) => problem }),
+  ...withStatus(404, {
+    CLUSTER_NOT_FOUND: (name: string) =>
+      `There is no cluster '${name}'. \`rimrock cluster list\` shows the names.`,
+    ISSUER_NOT_FOUND: (name: string) =>
+      `There is no issuer '${name}'. \`rimrock issuer list\` shows the names.`,
+  }),
+  ...withStatus(409, {
+    CLUSTER_EXISTS: (name: string) => `The cluster '${name}' exists already.`,
+    HOST_TAKEN: (host: string, cluster: string) =>
+      `The host name ${host} leads to the cluster '${cluster}'. Remove it there first.`,
+    DIRECTORY_FULL: (bytes: number) =>
+      `Clusters, host names and issuers may take ${bytes} bytes together. Remove some.`,
+  }),
+};

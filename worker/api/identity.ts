@@ -1,0 +1,86 @@
+/** Who a caller is. The edge verifies its proof, and the master checks that it is not revoked. */
+import { ANY_ROLE, checkRole } from "../resources/roles.ts";
+import { err, ok, type Result } from "../std/result.ts";
+
+export type CallerKind =
+  /** Creates clusters, and is an operator in each. */
+  | "admin"
+  | "operator"
+  /** From a Mesos credentials file: an operator that cannot change credentials or access lists. */
+  | "mesos"
+  | "viewer"
+  | "framework"
+  | "agent"
+  /** May only add machines. */
+  | "join";
+
+/** A caller in an open realm is anonymous, and has none of these fields. */
+export interface Identity {
+  /** The principal's name. */
+  readonly value?: string;
+  /** For a stored credential, the master sets it from the credential's row. */
+  readonly kind?: CallerKind;
+  /** The roles that a framework may use. `a/%` covers the roles below `a`. */
+  readonly roles?: readonly string[];
+  readonly proof?: Proof;
+}
+
+/** The credential that a caller has shown, without anything secret. */
+export interface Proof {
+  /** What vouches for it: a row of the master, the root secret, or an OpenID Connect issuer. */
+  readonly type: "STORED" | "ROOT" | "ISSUER";
+  readonly id: string;
+  /** Distinguishes a password from the principal's earlier ones. */
+  readonly salt?: string;
+  readonly expiresMs?: number;
+}
+
+/** PBKDF2-SHA-256: see `auth/passwords.ts`. */
+export interface PasswordHash {
+  readonly salt: string;
+  readonly hash: string;
+}
+
+/** What a new credential, or a rule of an issuer, makes of its holder. */
+export interface Grant {
+  readonly kind: CallerKind;
+  readonly principal: string;
+  readonly roles?: readonly string[];
+}
+
+export const PRINCIPAL_LENGTH_MAX = 256;
+const ROLES_MAX = 100;
+
+export function passwordId(principal: string): string {
+  return `password:${principal}`;
+}
+
+export function hasExpired(
+  credential: Pick<Proof, "expiresMs"> | undefined,
+  nowMs: number,
+): boolean {
+  return credential?.expiresMs !== undefined && credential.expiresMs <= nowMs;
+}
+
+/** A framework without roles gets the default role. The error is a sentence. */
+export function parseGrant(
+  asked: { readonly kind: string; readonly principal?: string; readonly roles?: readonly string[] },
+  kinds: readonly CallerKind[],
+): Result<Grant, string> {
+  const { principal = "", roles = [] } = asked;
+  const kind = kinds.find((known) => known === asked.kind);
+  if (kind === undefined) return err(`The kind must be one of ${kinds.join(", ")}.`);
+  if (principal === "" || principal.length > PRINCIPAL_LENGTH_MAX || /\p{Cc}/u.test(principal)) {
+    return err(`The principal needs a name of 1 to ${PRINCIPAL_LENGTH_MAX} printable characters.`);
+  }
+  if (kind !== "framework") {
+    return roles.length === 0 ? ok({ kind, principal }) : err("Only a framework has roles.");
+  }
+  if (roles.length > ROLES_MAX) return err(`Name at most ${ROLES_MAX} roles; 'a/%' covers many.`);
+  for (const role of roles) {
+    const problem = checkRole(role.replace(/\/%$/, ""));
+    if (problem !== undefined)
+      return err(`The role '${role.slice(0, 100)}' is not valid: ${problem}.`);
+  }
+  return ok({ kind, principal, roles: roles.length === 0 ? [ANY_ROLE] : roles });
+}

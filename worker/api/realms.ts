@@ -1,0 +1,46 @@
+/** The parts of the API that can be opened to callers without credentials, as in Mesos. */
+import { defined } from "../std/assert.ts";
+import { type Endpoint, type MasterPath, masterEndpoints } from "./master-endpoints.ts";
+
+/** `access` manages credentials, secrets and clusters. It is open only if everything is. */
+export const realms = ["readonly", "readwrite", "frameworks", "agents", "access"] as const;
+export type Realm = (typeof realms)[number];
+
+/** PUBLIC: no credentials and no cluster. OWN_PROOF: the route checks a proof of its own. */
+export type EndpointRealm = Realm | "PUBLIC" | "OWN_PROOF";
+
+const exceptions: { readonly [P in MasterPath]?: EndpointRealm } = {
+  "/health/*": "PUBLIC",
+  "/agent/install": "PUBLIC",
+  "/agent/rimrock-agent.mjs": "PUBLIC",
+  "/front-door/v1/hang-up": "OWN_PROOF",
+  "/api/v1/scheduler/*": "frameworks",
+  "/tokens/*": "access",
+  "/credentials/*": "access",
+  "/clusters/*": "access",
+  "/issuers/*": "access",
+  "/maintenance/status/*": "readonly",
+};
+
+/** `path` is a key of the endpoint table. */
+export function realmOf(path: string): EndpointRealm {
+  const named: Readonly<Record<string, EndpointRealm>> = exceptions;
+  const endpoints: Readonly<Record<string, Endpoint>> = masterEndpoints;
+  if (named[path] !== undefined) return named[path];
+  if (path.startsWith("/agent-link/")) return "agents";
+  const endpoint = defined(endpoints[path], `${path} is an endpoint`);
+  const isRead = "kind" in endpoint && (endpoint.kind === "READ" || endpoint.kind === "LONG_READ");
+  return isRead ? "readonly" : "readwrite";
+}
+
+/** The value of `WWW-Authenticate`, with Mesos' name of the realm. */
+export function challengeOf(realm: Realm): string {
+  if (realm === "agents") return 'Bearer realm="rimrock-agents"';
+  const name = {
+    readonly: "readonly",
+    readwrite: "readwrite",
+    frameworks: "scheduler",
+    access: "readwrite",
+  }[realm];
+  return `Basic realm="mesos-master-${name}"`;
+}

@@ -1,0 +1,149 @@
+/** Verifies tokens of OpenID Connect issuers, and maps their claims to a principal. */
+
+import { createRemoteJWKSet, errors, type JWTPayload, type JWTVerifyGetKey, jwtVerify } from "jose";
+import { admissionErrors, entranceErrors } from "../api/access-errors.ts";
+import { type CallerKind, type Identity, parseGrant } from "../api/identity.ts";
+import type { Checked } from "../api/request.ts";
+import type * as rimrock from "../protocol/rimrock/operator.ts";
+import { matchesGlob } from "../std/glob.ts";
+import { Recent } from "../std/recent.ts";
+import { err, ok } from "../std/result.ts";
+import type { Secret } from "../std/secret.ts";
+
+export const ISSUER_KINDS: readonly CallerKind[] = ["operator", "viewer", "framework"];
+/** No HMAC: the issuer's public key would serve as its secret. */
+const ALGORITHMS = [
+  "RS256",
+  "RS384",
+  "RS512",
+  "PS256",
+  "PS384",
+  "PS512",
+  "ES256",
+  "ES384",
+  "ES512",
+  "EdDSA",
+  "Ed25519",
+];
+/** A token with an unknown key causes at most one fetch in this time. */
+const REFETCH_MS = 1_000;
+const FETCH_TIMEOUT_MS = 5_000;
+const CLOCK_TOLERANCE_SECONDS = 30;
+const CACHED_ISSUERS = 100;
+
+/** The issuer's keys could not be fetched, which says nothing about the token. */
+class KeysUnavailable extends Error {}
+
+export class IssuerVerifier {
+  readonly #keySets = new Recent<string, JWTVerifyGetKey>(CACHED_ISSUERS);
+
+  /** `issuer.rules` must be those of the requested cluster. The first that matches decides. */
+  async verify(token: Secret, issuer: rimrock.Issuer): Promise<Checked<Identity>> {
+    try {
+      const { payload } = await jwtVerify(token.reveal(), this.#keyFinder(issuer), {
+        algorithms: ALGORITHMS,
+        issuer: issuer.issuer,
+        audience: issuer.audience,
+        requiredClaims: ["exp"],
+        clockTolerance: CLOCK_TOLERANCE_SECONDS,
+      });
+      return identityOf(payload, issuer);
+    } catch (error) {
+      if (error instanceof errors.JWTExpired) return err(admissionErrors.CREDENTIALS_EXPIRED());
+      // Claims are checked after the signature, so only the issuer's own users learn these.
+      if (error instanceof errors.JWTClaimValidationFailed) {
+        return err(entranceErrors.ISSUER_TOKEN_REFUSED(error.message));
+      }
+      if (!(error instanceof KeysUnavailable)) return err(admissionErrors.CREDENTIALS_WRONG());
+      console.error(`the keys of ${issuer.issuer} could not be fetched: ${error.message}`);
+      return err(entranceErrors.ISSUER_UNREACHED(issuer.issuer));
+    }
+  }
+
+  #keyFinder({ issuer, jwks_uri }: rimrock.Issuer): JWTVerifyGetKey {
+    const name = `${issuer} ${jwks_uri}`;
+    const options = { cooldownDuration: REFETCH_MS, timeoutDuration: FETCH_TIMEOUT_MS };
+    return async (header, token) => {
+      try {
+        const keySet =
+          this.#keySets.get(name) ??
+          createRemoteJWKSet(new URL(jwks_uri ?? (await discover(issuer))), options);
+        this.#keySets.set(name, keySet);
+        return await keySet(header, token);
+      } catch (error) {
+        const isUnknown =
+          error instanceof errors.JWKSNoMatchingKey ||
+          error instanceof errors.JWKSMultipleMatchingKeys;
+        throw isUnknown ? error : new KeysUnavailable(String(error));
+      }
+    };
+  }
+}
+
+/** HTTPS, or HTTP on this machine. */
+export function isSafeUrl(text: string): boolean {
+  if (!URL.canParse(text)) return false;
+  const { protocol, hostname } = new URL(text);
+  const isLocal = ["localhost", "127.0.0.1", "[::1]"].includes(hostname);
+  return protocol === "https:" || (protocol === "http:" && isLocal);
+}
+
+/** The address of the issuer's keys. Source: OpenID Connect Discovery 1.0, section 4. */
+async function discover(issuer: string): Promise<string> {
+  if (new URL(issuer).origin === issuer && issuer.endsWith(".cloudflareaccess.com")) {
+    return `${issuer}/cdn-cgi/access/certs`;
+  }
+  const url = `${issuer.replace(/\/$/, "")}/.well-known/openid-configuration`;
+  const answer = await fetch(url, {
+    redirect: "manual",
+    signal: AbortSignal.timeout(FETCH_TIMEOUT_MS),
+  });
+  const text = await answer.text();
+  if (!answer.ok) throw new Error(`${url} answers ${answer.status}`);
+  const found: { issuer?: unknown; jwks_uri?: unknown } = JSON.parse(text);
+  if (found.issuer !== issuer) throw new Error(`${url} names another issuer`);
+  if (typeof found.jwks_uri === "string" && isSafeUrl(found.jwks_uri)) return found.jwks_uri;
+  throw new Error(`${url} names no HTTPS jwks_uri`);
+}
+
+function identityOf(claims: JWTPayload, { name, rules = [] }: rimrock.Issuer): Checked<Identity> {
+  const refused = (why: string): Checked<never> => err(entranceErrors.ISSUER_TOKEN_REFUSED(why));
+  const rule = rules.find((candidate) =>
+    Object.entries(candidate.claims ?? {}).every(([claim, pattern]) =>
+      textsOf(claims[claim]).some((text) => matchesGlob(pattern, text)),
+    ),
+  );
+  if (rule === undefined) return refused("no rule for this cluster matches its claims");
+  // At some issuers, users can enter any address.
+  const usesEmail = rule.claims?.email !== undefined || rule.principal.includes("{email}");
+  if (usesEmail && String(claims.email_verified) === "false")
+    return refused("its email is not verified");
+  let missing: string | undefined;
+  const principal = rule.principal.replace(/\{([^{}]+)\}/g, (_, claim: string) => {
+    const texts = textsOf(claims[claim]);
+    if (texts.length !== 1) missing = claim;
+    return texts.join();
+  });
+  if (missing !== undefined)
+    return refused(`its principal needs one value in the claim '${missing}'`);
+  const grant = parseGrant({ ...rule, principal }, ISSUER_KINDS);
+  if (!grant.ok) return refused("its claims give no valid name for a principal");
+  const { kind, roles } = grant.value;
+  const expiresMs = ((claims.exp ?? 0) + CLOCK_TOLERANCE_SECONDS) * 1_000;
+  return ok({
+    value: principal,
+    kind,
+    roles,
+    proof: { type: "ISSUER", id: `issuer:${name}`, expiresMs },
+  });
+}
+
+/** A claim's value, or the values of a list. Empty texts and objects match nothing. */
+function textsOf(claim: unknown): readonly string[] {
+  const isScalar = (value: unknown): boolean =>
+    ["string", "number", "boolean"].includes(typeof value);
+  return [claim]
+    .flat()
+    .filter((value) => isScalar(value) && value !== "")
+    .map(String);
+}

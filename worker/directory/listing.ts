@@ -1,0 +1,124 @@
+/** The directory's content, and the rules for changing it. Every edge holds a copy of all of it. */
+
+import { directoryErrors } from "../api/access-errors.ts";
+import { parseGrant } from "../api/identity.ts";
+import type { Checked } from "../api/request.ts";
+import { ISSUER_KINDS, isSafeUrl } from "../auth/issuers.ts";
+import { CLUSTER_NAME, DEFAULT_CLUSTER } from "../protocol/deployment.ts";
+import type * as rimrock from "../protocol/rimrock/operator.ts";
+import { utf8Length } from "../protocol/wire/utf8.ts";
+import { unreachable } from "../std/assert.ts";
+import { err, ok } from "../std/result.ts";
+
+export interface Listing {
+  /** Rises with every change. */
+  readonly version: number;
+  readonly clusters: readonly ClusterEntry[];
+  readonly issuers: readonly rimrock.Issuer[];
+}
+
+export interface ClusterEntry {
+  readonly name: string;
+  /** Names its objects and keys. A later cluster with the same name has another id. */
+  readonly id: string;
+  /** Host names that lead to it without `/c/NAME`. */
+  readonly hosts: readonly string[];
+  /** Absent for the default cluster. */
+  readonly createdMs?: number;
+}
+
+export type ListingChange =
+  | { readonly type: "CREATE_CLUSTER"; readonly cluster: ClusterEntry }
+  | { readonly type: "SET_HOSTS"; readonly name: string; readonly hosts: readonly string[] }
+  | { readonly type: "SET_ISSUER"; readonly issuer: rimrock.Issuer }
+  | { readonly type: "REMOVE_ISSUER"; readonly name: string };
+
+export const defaultEntry: ClusterEntry = { name: DEFAULT_CLUSTER, id: DEFAULT_CLUSTER, hosts: [] };
+export const firstListing: Listing = { version: 0, clusters: [defaultEntry], issuers: [] };
+
+/** As JSON. One stored value holds 2 MB, and may take two bytes for a character. */
+const LISTING_BYTES = 900_000;
+const NAME_RULE = "A name has 1 to 63 lower-case letters, digits and inner hyphens.";
+
+export function changeListing(listing: Listing, change: ListingChange): Checked<Listing> {
+  const changed = changedPart(listing, change);
+  if (!changed.ok) return changed;
+  const next = { ...listing, ...changed.value, version: listing.version + 1 };
+  const fits = utf8Length(JSON.stringify(next)) <= LISTING_BYTES;
+  return fits ? ok(next) : err(directoryErrors.DIRECTORY_FULL(LISTING_BYTES));
+}
+
+export function clusterNamed({ clusters }: Listing, name: string): ClusterEntry | undefined {
+  return clusters.find((cluster) => cluster.name === name);
+}
+
+function changedPart(listing: Listing, change: ListingChange): Checked<Partial<Listing>> {
+  switch (change.type) {
+    case "CREATE_CLUSTER": {
+      const { name } = change.cluster;
+      if (!CLUSTER_NAME.test(name)) return err(directoryErrors.ENTRY_INVALID(NAME_RULE));
+      if (clusterNamed(listing, name)) return err(directoryErrors.CLUSTER_EXISTS(name));
+      return putCluster(listing, change.cluster);
+    }
+    case "SET_HOSTS": {
+      const cluster = clusterNamed(listing, change.name);
+      if (cluster === undefined) return err(directoryErrors.CLUSTER_NOT_FOUND(change.name));
+      return putCluster(listing, { ...cluster, hosts: change.hosts });
+    }
+    case "SET_ISSUER": {
+      const problem = checkIssuer(listing, change.issuer);
+      if (problem !== undefined) return err(directoryErrors.ENTRY_INVALID(problem));
+      return ok({ issuers: withEntry(listing.issuers, change.issuer) });
+    }
+    case "REMOVE_ISSUER": {
+      const issuers = listing.issuers.filter(({ name }) => name !== change.name);
+      const isKnown = issuers.length < listing.issuers.length;
+      return isKnown ? ok({ issuers }) : err(directoryErrors.ISSUER_NOT_FOUND(change.name));
+    }
+    default:
+      return unreachable(change);
+  }
+}
+
+function putCluster({ clusters }: Listing, cluster: ClusterEntry): Checked<Partial<Listing>> {
+  const hosts = [...new Set(cluster.hosts.map((host) => host.toLowerCase().replace(/\.$/, "")))];
+  for (const host of hosts) {
+    if (!host.split(".").every((label) => CLUSTER_NAME.test(label))) {
+      const problem = `'${host.slice(0, 100)}' is not a host name. Leave out scheme, port and path.`;
+      return err(directoryErrors.ENTRY_INVALID(problem));
+    }
+    const owner = clusters.find(
+      (other) => other.name !== cluster.name && other.hosts.includes(host),
+    );
+    if (owner !== undefined) return err(directoryErrors.HOST_TAKEN(host, owner.name));
+  }
+  return ok({ clusters: withEntry(clusters, { ...cluster, hosts }) });
+}
+
+/** Replaces the entry of the same name, or appends. */
+function withEntry<T extends { readonly name: string }>(
+  entries: readonly T[],
+  entry: T,
+): readonly T[] {
+  const at = entries.findIndex(({ name }) => name === entry.name);
+  return at === -1 ? [...entries, entry] : entries.with(at, entry);
+}
+
+function checkIssuer(listing: Listing, entry: rimrock.Issuer): string | undefined {
+  const { name, issuer, audience, jwks_uri = issuer, rules = [] } = entry;
+  if (!CLUSTER_NAME.test(name)) return NAME_RULE;
+  if (!isSafeUrl(issuer) || !isSafeUrl(jwks_uri))
+    return "The issuer and its keys need HTTPS addresses.";
+  if (audience === "") return "Name an audience, or tokens meant for other services would pass.";
+  if (rules.length === 0) return "An issuer needs at least one rule.";
+  for (const [at, rule] of rules.entries()) {
+    const { claims = {}, cluster = DEFAULT_CLUSTER } = rule;
+    const grant = parseGrant(rule, ISSUER_KINDS);
+    if (!grant.ok) return `Rule ${at + 1}: ${grant.error}`;
+    if (!clusterNamed(listing, cluster)) return `Rule ${at + 1}: There is no cluster '${cluster}'.`;
+    if (Object.keys(claims).length === 0) {
+      return `Rule ${at + 1} names no claims, so it would admit every user of the issuer.`;
+    }
+  }
+  return undefined;
+}

@@ -1,0 +1,122 @@
+/**
+ * Verifies tokens and passwords at the edge, and remembers the verified ones by a keyed digest.
+ * Remembering delays no revocation: the master checks for that in every call.
+ */
+
+import { admissionErrors } from "../api/access-errors.ts";
+import { type Identity, passwordId } from "../api/identity.ts";
+import { refusedCall } from "../api/master-errors.ts";
+import type { Checked } from "../api/request.ts";
+import { IssuerVerifier } from "../auth/issuers.ts";
+import type { Keys } from "../auth/keys.ts";
+import { isPassword } from "../auth/passwords.ts";
+import { peekClaims, TOKEN_ISSUER, verifyToken } from "../auth/tokens.ts";
+import type { DirectoryCache } from "../directory/cache.ts";
+import type { ClusterEntry } from "../directory/listing.ts";
+import type { MasterPort } from "../ports.ts";
+import { DEFAULT_CLUSTER } from "../protocol/deployment.ts";
+import { Recent } from "../std/recent.ts";
+import { err, ok } from "../std/result.ts";
+import type { Rate } from "../std/token-buckets.ts";
+import { TokenBuckets } from "../std/token-buckets.ts";
+import type { Shown } from "./shown.ts";
+
+export interface Attempt {
+  readonly shown: Shown;
+  /** Undefined if the request names a cluster that does not exist. */
+  readonly cluster: (ClusterEntry & { readonly master: MasterPort }) | undefined;
+  readonly source: string | undefined;
+}
+
+export interface Verified {
+  readonly identity: Identity;
+  /** The master has refused it, so verify it anew next time. */
+  forget(): void;
+}
+
+const REMEMBERED = 10_000;
+/** Bounds how long a token outlives the issuer's key that signed it. */
+const REMEMBER_MS = 600_000;
+/** Wrong passwords from one address for one principal. The master counts different guesses. */
+const FAILURES: Rate = { burst: 10, perSecond: 0.2 };
+
+export class Authenticator {
+  readonly #keys: Keys;
+  readonly #directory: DirectoryCache;
+  readonly #issuers = new IssuerVerifier();
+  readonly #verified = new Recent<
+    string,
+    Verified & { readonly untilMs: number; readonly version: number }
+  >(REMEMBERED);
+  readonly #failures = new TokenBuckets(FAILURES);
+
+  constructor(keys: Keys, directory: DirectoryCache) {
+    this.#keys = keys;
+    this.#directory = directory;
+  }
+
+  async verify(attempt: Attempt): Promise<Checked<Verified>> {
+    const { shown, cluster } = attempt;
+    const digest = await this.#keys.digest(
+      JSON.stringify([cluster?.id, shown.principal, shown.secret.reveal()]),
+    );
+    const known = this.#verified.get(digest);
+    // A change of the directory may have removed an issuer's rule.
+    const { version } = this.#directory;
+    if (known?.version === version && Date.now() < known.untilMs) return ok(known);
+    const checked = await this.#check(attempt, digest);
+    if (!checked.ok) return checked;
+    const identity = checked.value;
+    if (shown.principal && shown.principal !== identity.value) return wrong();
+    const untilMs = Math.min(
+      Date.now() + REMEMBER_MS,
+      identity.proof?.expiresMs ?? Number.POSITIVE_INFINITY,
+    );
+    const verified = { identity, untilMs, version, forget: () => this.#verified.delete(digest) };
+    this.#verified.set(digest, verified);
+    return ok(verified);
+  }
+
+  async #check(attempt: Attempt, digest: string): Promise<Checked<Identity>> {
+    const { shown, cluster } = attempt;
+    const claims = peekClaims(shown.secret);
+    if (claims?.iss === TOKEN_ISSUER) return verifyToken(this.#keys, shown.secret, cluster?.id);
+    const issuer =
+      claims &&
+      (await this.#directory.find(({ issuers }) => {
+        const named = issuers.filter((entry) => entry.issuer === claims.iss);
+        return named.find(({ audience }) => [claims.aud].flat().includes(audience)) ?? named[0];
+      }));
+    if (issuer === undefined) return this.#checkPassword(attempt, digest);
+    const rules = issuer.rules?.filter(
+      (rule) => (rule.cluster ?? DEFAULT_CLUSTER) === cluster?.name,
+    );
+    return this.#issuers.verify(shown.secret, { ...issuer, rules });
+  }
+
+  /** Hashes at the edge, where it holds up no other caller of the cluster. */
+  async #checkPassword(
+    { shown, cluster, source }: Attempt,
+    guess: string,
+  ): Promise<Checked<Identity>> {
+    const { principal: value, secret } = shown;
+    if (!value || cluster === undefined) return wrong();
+    const who = `${cluster.id} ${source} ${value}`;
+    const waitSeconds = this.#failures.waitSeconds(who, Date.now());
+    if (waitSeconds > 0)
+      return err(admissionErrors.OVER_LIMIT({ what: "failed logins", waitSeconds }));
+    const stored = await cluster.master.passwordOf({ value, source }, guess);
+    if (stored !== undefined && "refused" in stored) return err(refusedCall(stored.refused));
+    if (await isPassword(this.#keys, secret, stored)) {
+      return ok({ value, proof: { type: "STORED", id: passwordId(value), salt: stored?.salt } });
+    }
+    this.#failures.spend(who, Date.now());
+    // An unknown name may be a password that was typed into the wrong field.
+    await cluster.master.loginFailed({ value: stored && value, source });
+    return wrong();
+  }
+}
+
+function wrong(): Checked<never> {
+  return err(admissionErrors.CREDENTIALS_WRONG());
+}

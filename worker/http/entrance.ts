@@ -1,0 +1,127 @@
+/**
+ * The way into every route: finds the request's cluster and its caller.
+ *
+ * 1. A request without credentials reaches no object unless its realm is open.
+ * 2. Only the objects of listed clusters are called, so strangers create none.
+ * 3. In a closed realm, only the administrator is told that a cluster does not exist.
+ */
+
+import { admissionErrors, directoryErrors, entranceErrors } from "../api/access-errors.ts";
+import type { Answer, ErrorAnswer } from "../api/answer.ts";
+import type { Identity } from "../api/identity.ts";
+import { challengeOf, type EndpointRealm, type Realm } from "../api/realms.ts";
+import type { Checked } from "../api/request.ts";
+import { Keys } from "../auth/keys.ts";
+import { DirectoryCache } from "../directory/cache.ts";
+import { type ClusterEntry, clusterNamed, defaultEntry } from "../directory/listing.ts";
+import type { Cluster, Deployment } from "../ports.ts";
+import { DEFAULT_CLUSTER } from "../protocol/deployment.ts";
+import { Recent } from "../std/recent.ts";
+import { err, ok } from "../std/result.ts";
+import type { Secret } from "../std/secret.ts";
+import { Authenticator, type Verified } from "./authenticator.ts";
+import type { EdgeAnswer, EdgeContext, Route } from "./context.ts";
+import { linkError } from "./routes/agent-link.ts";
+import { isOwnToken, shownIn } from "./shown.ts";
+import { targetOf } from "./target.ts";
+
+export interface EntranceOptions {
+  /** The root secrets, newest first. */
+  readonly secrets: readonly Secret[];
+  readonly openRealms: readonly Realm[];
+}
+
+const CACHED_CLUSTERS = 1_000;
+
+export class Entrance {
+  readonly #deployment: Deployment;
+  readonly #openRealms: readonly Realm[];
+  readonly #keys: Keys;
+  readonly #directory: DirectoryCache;
+  readonly #authenticator: Authenticator;
+  readonly #clusters = new Recent<string, Cluster>(CACHED_CLUSTERS);
+
+  constructor(deployment: Deployment, { secrets, openRealms }: EntranceOptions) {
+    this.#deployment = deployment;
+    this.#openRealms = openRealms;
+    this.#keys = new Keys(secrets);
+    this.#directory = new DirectoryCache(deployment.directory);
+    this.#authenticator = new Authenticator(this.#keys, this.#directory);
+  }
+
+  async serve(context: EdgeContext, realm: EndpointRealm, route: Route): Promise<EdgeAnswer> {
+    if (realm === "PUBLIC") return route(this.#prepared(context, defaultEntry, {}));
+    if (realm === "OWN_PROOF") {
+      const entry = await this.#findCluster(context);
+      return entry
+        ? route(this.#prepared(context, entry, {}))
+        : admissionErrors.CREDENTIALS_WRONG();
+    }
+    const entered = await this.#enter(context, realm);
+    const refusal = (error: ErrorAnswer): Answer => (realm === "agents" ? linkError(error) : error);
+    const answer = entered.ok ? await route(context) : refusal(entered.error);
+    if (answer.status !== 401 || answer instanceof Response) return answer;
+    if (entered.ok) entered.value.forget();
+    return { ...answer, headers: { ...answer.headers, "WWW-Authenticate": challengeOf(realm) } };
+  }
+
+  async #enter(context: EdgeContext, realm: Realm): Promise<Checked<Verified>> {
+    const { headers, url } = context.req.raw;
+    const isOpen = this.#openRealms.includes(realm);
+    const shown = shownIn(headers);
+    if (shown === undefined && !isOpen) return err(admissionErrors.CREDENTIALS_MISSING());
+    const entry = await this.#findCluster(context);
+    let verified: Checked<Verified> = ok({ identity: {}, forget: () => {} });
+    // As in Mesos, an open realm ignores passwords: some clients always send one. Our own tokens
+    // count, so that clients and machines can get theirs before the realm closes.
+    if (shown !== undefined && (!isOpen || (this.#keys.hasSecret && isOwnToken(shown)))) {
+      if (shown.isAmbient && isCrossSite(headers, url)) return err(entranceErrors.CROSS_SITE());
+      const cluster = entry && { ...entry, master: this.#cluster(entry).master };
+      verified = await this.#authenticator.verify({ shown, cluster, source: sourceOf(headers) });
+    }
+    if (!verified.ok) return verified;
+    if (entry === undefined)
+      return err(directoryErrors.CLUSTER_NOT_FOUND(targetOf(url).clusterName ?? ""));
+    this.#prepared(context, entry, verified.value.identity);
+    return verified;
+  }
+
+  /** The path's prefix wins over the host name. */
+  #findCluster({ req }: EdgeContext): Promise<ClusterEntry | undefined> {
+    const { clusterName, host } = targetOf(req.url);
+    return this.#directory.find((listing) => {
+      const mapped =
+        clusterName ?? listing.clusters.find(({ hosts }) => hosts.includes(host))?.name;
+      return clusterNamed(listing, mapped ?? DEFAULT_CLUSTER);
+    });
+  }
+
+  #cluster({ id }: ClusterEntry): Cluster {
+    return this.#clusters.of(id, () => this.#deployment.cluster(id));
+  }
+
+  #prepared(context: EdgeContext, entry: ClusterEntry, identity: Identity): EdgeContext {
+    const { headers, url } = context.req.raw;
+    const cluster = this.#cluster(entry);
+    const source = sourceOf(headers);
+    context.set("principal", source === undefined ? identity : { ...identity, source });
+    context.set("cluster", cluster.reachedAt?.(url) ?? cluster);
+    context.set("entry", entry);
+    context.set("directory", this.#directory);
+    context.set("keys", this.#keys);
+    return context;
+  }
+}
+
+/** The platform, or the local front door, overwrites this header. */
+function sourceOf(headers: Headers): string | undefined {
+  return headers.get("CF-Connecting-IP") ?? undefined;
+}
+
+/** Whether a page of another site has caused the request. Only browsers send these headers. */
+function isCrossSite(headers: Headers, url: string): boolean {
+  const site = headers.get("Sec-Fetch-Site");
+  if (site !== null) return site !== "same-origin" && site !== "none";
+  const page = headers.get("Origin") ?? headers.get("Referer");
+  return page !== null && page.split("/")[2] !== url.split("/")[2];
+}

@@ -1,0 +1,56 @@
+/** The administrator's endpoints: clusters with their host names, and issuers. */
+
+import { type Answer, DONE, messageAnswer } from "../../api/answer.ts";
+import { randomHex } from "../../auth/keys.ts";
+import type { ListingChange } from "../../directory/listing.ts";
+import type { MessageName, Messages } from "../../protocol/descriptors.ts";
+import { byMethod, type EdgeContext, pathArgument, type Route, readJson } from "../context.ts";
+
+export const directoryRoutes = {
+  "/clusters/*": byMethod({
+    GET: listClusters,
+    POST: changing("rimrock.operator.Cluster", ({ name, hosts = [] }) => ({
+      type: "CREATE_CLUSTER",
+      cluster: { name, id: `${name}~${randomHex(8)}`, hosts, createdMs: Date.now() },
+    })),
+    PUT: changing("rimrock.operator.Cluster", ({ name, hosts = [] }) => ({
+      type: "SET_HOSTS",
+      name,
+      hosts,
+    })),
+  }),
+  "/issuers/*": byMethod({
+    GET: async (context) => {
+      const { issuers } = await context.get("directory").fresh();
+      return messageAnswer("rimrock.operator.Issuers", { issuers });
+    },
+    PUT: changing("rimrock.operator.Issuer", (issuer) => ({ type: "SET_ISSUER", issuer })),
+    DELETE: (context) =>
+      changeDirectory(context, { type: "REMOVE_ISSUER", name: pathArgument(context) }),
+  }),
+};
+
+async function listClusters(context: EdgeContext): Promise<Answer> {
+  const listing = await context.get("directory").fresh();
+  const clusters = listing.clusters.map(({ name, hosts, createdMs }) => ({
+    name,
+    hosts,
+    created: createdMs && createdMs / 1_000,
+  }));
+  return messageAnswer("rimrock.operator.Clusters", { clusters });
+}
+
+function changing<N extends MessageName>(
+  name: N,
+  changeOf: (message: Messages[N]) => ListingChange,
+): Route {
+  return async (context) => {
+    const asked = await readJson(context, name);
+    return asked.ok ? changeDirectory(context, changeOf(asked.value)) : asked.error;
+  };
+}
+
+async function changeDirectory(context: EdgeContext, change: ListingChange): Promise<Answer> {
+  const changed = await context.get("directory").change(change);
+  return changed.ok ? DONE : changed.error;
+}
