@@ -50,6 +50,7 @@ export function loadState(rows: StoredRows, options: StateOptions): MasterState 
     audit: table("audit"),
     credential: table("credential"),
     machine: table("machine"),
+    secret: table("secret"),
     inverseOffer: table("inverseOffer"),
     inverseAnswer: table("inverseAnswer"),
     subscriber: table("subscriber"),

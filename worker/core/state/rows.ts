@@ -22,6 +22,7 @@ import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Quantities, Resources } from "../../resources/resource.ts";
 import type { Row } from "../../std/table.ts";
 import type { CredentialRow } from "./access-rows.ts";
+import type { SecretRow } from "./secret-rows.ts";
 
 /** The cluster itself: one row, made at the first start. */
 export interface ClusterRow extends Row {
@@ -403,6 +404,7 @@ export interface Rows {
   audit: AuditRow;
   credential: CredentialRow;
   machine: MachineRow;
+  secret: SecretRow;
   inverseOffer: InverseOfferRow;
   inverseAnswer: InverseAnswerRow;
   subscriber: SubscriberRow;
@@ -438,6 +440,7 @@ export const durable: { readonly [T in TableName]: (row: Rows[T]) => boolean } =
   audit: () => true,
   credential: () => true,
   machine: () => true,
+  secret: () => true,
   inverseOffer: () => false,
   inverseAnswer: () => true,
   subscriber: () => false,

@@ -11,6 +11,7 @@ export const keyOf: { readonly [T in TableName]: (row: Rows[T]) => string } = {
   counter: (row) => row.name,
   role: (row) => row.name,
   audit: (row) => String(row.seq),
+  secret: (row) => row.name,
   machine: (row) => machineKey(row.hostname, row.ip),
   credential: (row) => row.id,
   relay: (row) => row.id,

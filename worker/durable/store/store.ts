@@ -39,6 +39,7 @@ const rowTables: { readonly [T in TableName]: Table | undefined } = {
   role: schema.role,
   audit: schema.audit,
   credential: schema.credential,
+  secret: schema.secret,
   machine: schema.machine,
   inverseOffer: undefined,
   inverseAnswer: schema.inverseAnswer,

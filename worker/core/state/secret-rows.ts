@@ -1,0 +1,18 @@
+/** The secrets of tasks, as the master stores them. It never opens one. */
+
+import type { Row } from "../../std/table.ts";
+
+export interface SecretRow extends Row {
+  readonly name: string;
+  /** See `auth/sealing.ts`. */
+  readonly sealed: string;
+  /** Counts the values that were set, from 1. */
+  readonly version: number;
+  /** When the value was set, and by which principal. */
+  readonly updatedMs: number;
+  readonly updatedBy?: string;
+  /** Tasks in these roles may use it. `a/%` covers the roles below `a`. */
+  readonly roles: readonly string[];
+  /** So may the tasks that these principals launch. `*` stands for any characters. */
+  readonly principals: readonly string[];
+}
