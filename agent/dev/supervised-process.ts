@@ -164,8 +164,23 @@ export async function untilEnded(
 export async function cleanUpWard({ identity, sweep }: Ward): Promise<void> {
   if (sweep === undefined) {
     if (identity !== undefined) killNow(identity);
-  } else if (identity === undefined || !isAlive(identity)) {
+  } else if (identity === undefined || isKilled(identity) || !isAlive(identity)) {
+    if (identity !== undefined) await untilEnded([identity], KILLED_WAIT_MS);
     await runSweep(sweep);
+  }
+}
+
+const KILLED_WAIT_MS = 5_000;
+const SIGKILL_BIT = 1 << 8;
+
+/** On a busy machine, a killed process still looks alive until it gets a turn to exit. */
+function isKilled({ pid }: ProcessIdentity): boolean {
+  try {
+    const status = readFileSync(`/proc/${pid}/status`, "latin1");
+    const pending = /^ShdPnd:.*(\w{3})$/m.exec(status)?.[1] ?? "0";
+    return (Number.parseInt(pending, 16) & SIGKILL_BIT) !== 0;
+  } catch {
+    return false;
   }
 }
 
