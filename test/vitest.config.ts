@@ -11,8 +11,14 @@ mkdirSync(fileURLToPath(new URL("../dist/public", import.meta.url)), { recursive
 // A search may try many times as many seeds as usual (support/search.ts).
 const patience = Number(process.env.RIMROCK_SEARCH ?? 1);
 
+/** The default of one second would make every `expect.poll` a timed test. */
+const expect = { poll: { timeout: 15_000 } };
 /** Loading the sources anew for every file would take as long as the tests themselves. */
-const sharedModules = { isolate: false, setupFiles: ["test/support/restore-environment.ts"] };
+const sharedModules = {
+  expect,
+  isolate: false,
+  setupFiles: ["test/support/restore-environment.ts"],
+};
 
 /** Node parses extra certificates at every start, and these tests start it hundreds of times. */
 const loopbackOnly = { NODE_EXTRA_CA_CERTS: "" };
@@ -26,6 +32,7 @@ const inWorkerd = (files: { name: string; include: string[]; exclude?: string[] 
   ],
   test: {
     ...files,
+    expect,
     // An object that a test has aborted may still log, but cannot send the line to vitest.
     disableConsoleIntercept: true,
     setupFiles: ["test/worker/uncaught.ts"],
@@ -93,6 +100,7 @@ export default defineConfig({
         // Too expensive for every commit; CI runs them.
         test: {
           name: "slow",
+          expect,
           include: slow,
           exclude: [...emulated, "test/worker/**"],
           testTimeout: 300_000,

@@ -15,6 +15,7 @@ import { memory } from "./memory.ts";
 import { offers } from "./offers.ts";
 import { reads } from "./reads.ts";
 import { restart } from "./restart.ts";
+import { supervisor } from "./supervisor.ts";
 import { tasks } from "./tasks.ts";
 import { why } from "./why.ts";
 
@@ -27,6 +28,7 @@ const benchmarks: readonly Benchmark[] = [
   tasks,
   agent,
   restart,
+  supervisor,
   declines,
   reads,
   why,

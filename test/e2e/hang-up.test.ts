@@ -37,7 +37,6 @@ test("a client that hangs up starts only its own failover timeout, at once", asy
     await subscribe(cluster.url, "stays", 3_600),
   ];
   const gone = await subscribe(cluster.url, "ends with its stream", 0);
-  const leftAtMs = performance.now();
   leaves.destroy();
   gone.destroy();
   const known = await until(
@@ -47,7 +46,12 @@ test("a client that hangs up starts only its own failover timeout, at once", asy
     },
     { what: () => "the master knows" },
   );
-  expect(performance.now() - leftAtMs).toBeLessThan(2_000);
+  // Without the front door's report, the master would notice only when it sends a heartbeat.
+  const metrics = Object(await (await fetch(`${cluster.url}/metrics/snapshot`)).json());
+  const heartbeats = Object.keys(metrics).filter((key) =>
+    /\/leaves\/.*\/events\/heartbeat$/.test(key),
+  );
+  expect(heartbeats.map((key) => metrics[key])).toEqual([1]);
   const facts = known.map(({ name, connected }) => `${name} ${connected}`);
   expect(facts.sort()).toEqual(["leaves false", "stays true"]);
 });

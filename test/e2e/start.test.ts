@@ -148,11 +148,11 @@ describe("an output that its reader closes early", () => {
 });
 
 describe("process exits", () => {
-  test("each process is started again within a second, with one line, on the same port", async () => {
+  test("each process is started again, with one line, on the same port", async () => {
     const cluster = await startCluster({ agents: 2 });
     for (const name of ["control-plane", "front-door", "agent-1", "agent-2"]) {
       const before = cluster.err.length;
-      expect(await killAndAwaitRestart(cluster, name)).toBeLessThan(1_000);
+      await killAndAwaitRestart(cluster, name);
       const answer = await until(() => fetch(`${cluster.url}/health`).catch(() => undefined), {
         what: () => `${cluster.url} answers after ${name} was killed`,
       });
@@ -161,7 +161,7 @@ describe("process exits", () => {
     }
   });
 
-  test("Ctrl-C ends everything within 2 s with exit code 0, and the next start goes on from there", async () => {
+  test("Ctrl-C ends everything with exit code 0, and the next start goes on from there", async () => {
     const first = await startCluster({ agents: 2 });
     const port = Number(new URL(first.url).port);
     const agentsOf = async (master: string): Promise<readonly (string | undefined)[]> => {
@@ -170,22 +170,19 @@ describe("process exits", () => {
     };
     const before = await agentsOf(first.url);
     expect(before.length).toBe(2);
-    const askedMs = performance.now();
     process.kill(first.pid, "SIGINT");
     expect(await first.ended).toBe(0);
-    expect(performance.now() - askedMs).toBeLessThan(2_000);
     expect(commandsIn(first.dataDir)).toEqual([]);
     const second = await startCluster({ agents: 2, dataDir: first.dataDir, port });
     expect(await agentsOf(second.url)).toEqual(before);
   });
 
-  test("when the supervisor is killed, nothing is left after 2 s", async () => {
+  test("when the supervisor is killed, nothing is left", async () => {
     const cluster = await startCluster({ agents: 2 });
     expect(commandsIn(cluster.dataDir).length).toBeGreaterThanOrEqual(4);
     process.kill(cluster.pid, "SIGKILL");
     await until(() => commandsIn(cluster.dataDir).length === 0, {
       what: () => `nothing runs: ${commandsIn(cluster.dataDir).join("\n")}`,
-      withinMs: 2_000,
     });
   });
 
@@ -210,7 +207,6 @@ describe("process exits", () => {
     await npm.ended;
     await until(() => commandsIn(dataDir).length === 0, {
       what: () => `nothing runs: ${commandsIn(dataDir).join("\n")}`,
-      withinMs: 2_000,
     });
   });
 });

@@ -138,11 +138,11 @@ test("a download stops when no task waits for it", async () => {
   });
   const killed = new AbortController();
   const only = fetch(cache, { value: `${url}/f` }, killed.signal);
-  await vi.waitFor(() => expect(asked).toHaveLength(1));
+  await expect.poll(() => asked).toHaveLength(1);
   killed.abort();
   await only;
   await closed;
-  await vi.waitFor(() => expect(readdirSync(join(folder, "fetch"))).toEqual([]));
+  await expect.poll(() => readdirSync(join(folder, "fetch"))).toEqual([]);
 });
 
 test("accounts do not share files, and a new process begins with an empty cache", async () => {
