@@ -63,7 +63,6 @@ test("what is short to send and long to compile is refused before it is compiled
     "[]x]{1000}".repeat(400),
     "\\Q)\\E(a{1000}){1}".repeat(200),
     "\\pL{1000}".repeat(400),
-    `${"(".repeat(2_000)}${")".repeat(2_000)}`,
   ];
   const compile = vi.spyOn(RE2JS, "compile");
   onTestFinished(() => compile.mockRestore());
@@ -71,6 +70,10 @@ test("what is short to send and long to compile is refused before it is compiled
     expect(refusal(expression), expression.slice(0, 40)).toBeDefined();
     expect(compile.mock.calls.length, expression.slice(0, 40)).toBe(0);
   }
+});
+
+test("the parser refuses deep nesting", () => {
+  expect(refusal(`${"(".repeat(2_000)}${")".repeat(2_000)}`)).toBe("EXPRESSION_MALFORMED");
 });
 
 test("a quotation, a class or a code in braces is not taken for a repetition", () => {

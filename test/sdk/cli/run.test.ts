@@ -213,19 +213,6 @@ describe("Ctrl-C", () => {
     expect(cli.out).toBe("w-1 | bye\n");
     expect(cli.master.callsOf("TEARDOWN")).toHaveLength(1);
   });
-
-  test("twice leaves at once, with tasks that do not end and a master that does not answer", async () => {
-    const { cli, done } = await running("--", "sleep", "9");
-    cli.master.update("sleep-5e1f00", "TASK_RUNNING");
-    cli.interrupt();
-    await cli.master.until(() => cli.master.callsOf("KILL").length === 1);
-    cli.master.away = true;
-    cli.master.cut();
-    const startMs = Date.now();
-    cli.interrupt();
-    expect(await done.exitCode, cli.err).toBe(130);
-    expect(Date.now() - startMs).toBeLessThan(1_500);
-  });
 });
 
 test("--timeout kills what still runs and exits with 124", async () => {
@@ -297,6 +284,19 @@ describe("a run ends, whatever the cluster does:", () => {
     expect(await done.exitCode).toBe(1);
     expect(cli.err).toContain("rimrock: cannot write to standard output (ENOSPC)\n");
     expect(cli.master.callsOf("TEARDOWN")).toHaveLength(1);
+  });
+
+  test("a second signal leaves at once, with tasks that do not end and a master that does not answer", async () => {
+    const { cli, done } = await running("--", "sleep", "9");
+    cli.master.update("sleep-5e1f00", "TASK_RUNNING");
+    cli.interrupt();
+    await cli.master.until(() => cli.master.callsOf("KILL").length === 1);
+    cli.master.away = true;
+    cli.master.cut();
+    const startMs = Date.now();
+    cli.interrupt();
+    expect(await done.exitCode, cli.err).toBe(130);
+    expect(Date.now() - startMs).toBeLessThan(1_500);
   });
 
   test("a signal after --timeout leaves at once", async () => {
