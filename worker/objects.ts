@@ -73,6 +73,8 @@ function masterPort(stubs: Stubs, url?: string): MasterPort {
     apply: (principal, input) =>
       reached(async (master) => {
         if (input.type === "OWN_CALL") await assertServed(master, input.call);
+        // Both came with the same release.
+        if (input.type === "DIRECTORY_CHANGED") await assertServed(master, { type: "WHOAMI" });
         return await master.apply(principal, input);
       }),
     read: (principal, call) => reached((master) => master.read(reader(principal), call)),

@@ -33,7 +33,14 @@ export type RimrockAnswer =
 /** The inputs that the edge may hand in; the others arise within the objects. */
 export type EdgeInput = Extract<
   Input,
-  { readonly type: "SCHEDULER_CALL" | "OPERATOR_CALL" | "OWN_CALL" | "AGENT_REGISTER" }
+  {
+    readonly type:
+      | "SCHEDULER_CALL"
+      | "OPERATOR_CALL"
+      | "OWN_CALL"
+      | "DIRECTORY_CHANGED"
+      | "AGENT_REGISTER";
+  }
 >;
 
 /** The JSON documents, by path. */

@@ -12,6 +12,11 @@ export const admissionErrors = {
     CREDENTIALS_EXPIRED: () => "The token has expired. Get a new one.",
     CREDENTIALS_REVOKED: () => "The credentials were revoked or replaced. Get new ones.",
   }),
+  ...withStatus(
+    503,
+    { ISSUER_CHANGED: () => "The issuer's rules have just changed. Try again." },
+    { "Retry-After": "5" },
+  ),
   OVER_LIMIT: ({ what, waitSeconds }: { what: string; waitSeconds: number }) =>
     failure("OVER_LIMIT", 429, `Too many ${what}. Try again in ${waitSeconds} s.`, {
       "Retry-After": String(waitSeconds),
@@ -50,6 +55,11 @@ export const credentialErrors = {
 };
 
 export const directoryErrors = {
+  ...withStatus(502, {
+    MASTERS_UNINFORMED: (count: number) =>
+      `The change is stored and holds within 30 s, but ${count} of the masters did not answer: ` +
+      "their audit may lack it, and their open streams may last until their tokens expire.",
+  }),
   ...withStatus(400, { ENTRY_INVALID: (problem: string) => problem }),
   ...withStatus(404, {
     CLUSTER_NOT_FOUND: (name: string) =>

@@ -32,6 +32,8 @@ export interface Proof {
   readonly id: string;
   /** Distinguishes a password from the principal's earlier ones. */
   readonly salt?: string;
+  /** The version of the directory that the issuer's rules came from. */
+  readonly version?: number;
   readonly expiresMs?: number;
 }
 
@@ -53,6 +55,10 @@ const ROLES_MAX = 100;
 
 export function passwordId(principal: string): string {
   return `password:${principal}`;
+}
+
+export function issuerId(name: string): string {
+  return `issuer:${name}`;
 }
 
 export function hasExpired(

@@ -2,7 +2,7 @@
 
 import { createRemoteJWKSet, errors, type JWTPayload, type JWTVerifyGetKey, jwtVerify } from "jose";
 import { admissionErrors, entranceErrors } from "../api/access-errors.ts";
-import { type CallerKind, type Identity, parseGrant } from "../api/identity.ts";
+import { type CallerKind, type Identity, issuerId, parseGrant } from "../api/identity.ts";
 import type { Checked } from "../api/request.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import { matchesGlob } from "../std/glob.ts";
@@ -38,7 +38,7 @@ export class IssuerVerifier {
   readonly #keySets = new Recent<string, JWTVerifyGetKey>(CACHED_ISSUERS);
 
   /** `issuer.rules` must be those of the requested cluster. The first that matches decides. */
-  async verify(token: Secret, issuer: rimrock.Issuer): Promise<Checked<Identity>> {
+  async verify(token: Secret, issuer: rimrock.Issuer, version: number): Promise<Checked<Identity>> {
     try {
       const { payload } = await jwtVerify(token.reveal(), this.#keyFinder(issuer), {
         algorithms: ALGORITHMS,
@@ -47,7 +47,7 @@ export class IssuerVerifier {
         requiredClaims: ["exp"],
         clockTolerance: CLOCK_TOLERANCE_SECONDS,
       });
-      return identityOf(payload, issuer);
+      return identityOf(payload, issuer, version);
     } catch (error) {
       if (error instanceof errors.JWTExpired) return err(admissionErrors.CREDENTIALS_EXPIRED());
       // Claims are checked after the signature, so only the issuer's own users learn these.
@@ -106,7 +106,11 @@ async function discover(issuer: string): Promise<string> {
   throw new Error(`${url} names no HTTPS jwks_uri`);
 }
 
-function identityOf(claims: JWTPayload, { name, rules = [] }: rimrock.Issuer): Checked<Identity> {
+function identityOf(
+  claims: JWTPayload,
+  { name, rules = [] }: rimrock.Issuer,
+  version: number,
+): Checked<Identity> {
   const refused = (why: string): Checked<never> => err(entranceErrors.ISSUER_TOKEN_REFUSED(why));
   const rule = rules.find((candidate) =>
     Object.entries(candidate.claims ?? {}).every(([claim, pattern]) =>
@@ -134,7 +138,7 @@ function identityOf(claims: JWTPayload, { name, rules = [] }: rimrock.Issuer): C
     value: principal,
     kind,
     roles,
-    proof: { type: "ISSUER", id: `issuer:${name}`, expiresMs },
+    proof: { type: "ISSUER", id: issuerId(name), version, expiresMs },
   });
 }
 

@@ -10,6 +10,7 @@ import { unreachable } from "../std/assert.ts";
 import { prng } from "../std/prng.ts";
 import type { Change } from "../std/table.ts";
 import { uuid } from "../std/uuid.ts";
+import { directoryChanged } from "./access/directory.ts";
 import { registerAgent } from "./agent/register.ts";
 import { forgetAgent } from "./agent/remove.ts";
 import { introduceAgents, relayBatch, relaySilent, watchAllRelays } from "./agent/reports.ts";
@@ -113,6 +114,9 @@ function handle(turn: Turn, input: Input): void {
       return;
     case "RELAY_BATCH":
       relayBatch(turn, input);
+      return;
+    case "DIRECTORY_CHANGED":
+      directoryChanged(turn, input);
       return;
     case "CALLER_REFUSED":
       auditRefusal(turn, input.callName, input.error);

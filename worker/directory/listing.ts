@@ -52,6 +52,14 @@ export function clusterNamed({ clusters }: Listing, name: string): ClusterEntry 
   return clusters.find((cluster) => cluster.name === name);
 }
 
+/** The issuer with only its rules for this cluster. */
+export function issuerFor(issuer: rimrock.Issuer, cluster: string | undefined): rimrock.Issuer {
+  return {
+    ...issuer,
+    rules: issuer.rules?.filter((rule) => (rule.cluster ?? DEFAULT_CLUSTER) === cluster),
+  };
+}
+
 function changedPart(listing: Listing, change: ListingChange): Checked<Partial<Listing>> {
   switch (change.type) {
     case "CREATE_CLUSTER": {
@@ -110,6 +118,10 @@ function checkIssuer(listing: Listing, entry: rimrock.Issuer): string | undefine
   if (!isSafeUrl(issuer) || !isSafeUrl(jwks_uri))
     return "The issuer and its keys need HTTPS addresses.";
   if (audience === "") return "Name an audience, or tokens meant for other services would pass.";
+  const twin = listing.issuers.find(
+    (other) => other.name !== name && other.issuer === issuer && other.audience === audience,
+  );
+  if (twin) return `'${twin.name}' has the same issuer and audience. Add the rules there.`;
   if (rules.length === 0) return "An issuer needs at least one rule.";
   for (const [at, rule] of rules.entries()) {
     const { claims = {}, cluster = DEFAULT_CLUSTER } = rule;

@@ -48,6 +48,8 @@ export class Gate {
   readonly #guessesBySource = new TokenBuckets(GUESSES_PER_SOURCE);
   readonly #guesses = new Recent<string, true>(REMEMBERED_GUESSES);
   readonly #audits = new TokenBuckets(AUDITS_PER_CALLER);
+  /** Only needed for the seconds in which edges may still have an older directory. */
+  readonly #issuerVersions = new Map<string, number>();
 
   constructor({ calls, bytes, registrations, streams }: PrincipalLimits, ports: GatePorts) {
     const limit = (perSecond: number): TokenBuckets =>
@@ -76,8 +78,8 @@ export class Gate {
   }
 
   /**
-   * Counts an attempt to log in. Repeating a guess teaches nothing and is free, so a client that
-   * has logged in before passes even while its password is being guessed.
+   * Counts an attempt to log in. Repeating a guess from the same address is free, so a client
+   * that has logged in before passes even while its password is being guessed.
    */
   guess({ value = "", source = "" }: Principal, digest: string): CallError | undefined {
     const waitSeconds = this.#guesses.get(digest)
@@ -89,7 +91,14 @@ export class Gate {
   }
 
   #check(caller: Principal, passage: Passage): CallError | undefined {
-    if ("input" in passage) return this.#checkLimits(caller, passage.input.type);
+    const { id = "", version = 0 } = caller.proof ?? {};
+    if (version < (this.#issuerVersions.get(id) ?? 0)) return { code: "ISSUER_CHANGED" };
+    if ("input" in passage) {
+      const { input } = passage;
+      if (input.type !== "DIRECTORY_CHANGED") return this.#checkLimits(caller, input.type);
+      if (input.issuer) this.#issuerVersions.set(input.issuer.id, input.issuer.version);
+      return undefined;
+    }
     return this.#checkLimits(caller) ?? permissionError(caller, passage.permission);
   }
 

@@ -13,8 +13,8 @@ import { isPassword } from "../auth/passwords.ts";
 import { peekClaims, TOKEN_ISSUER, verifyToken } from "../auth/tokens.ts";
 import type { DirectoryCache } from "../directory/cache.ts";
 import type { ClusterEntry } from "../directory/listing.ts";
+import { issuerFor } from "../directory/listing.ts";
 import type { MasterPort } from "../ports.ts";
-import { DEFAULT_CLUSTER } from "../protocol/deployment.ts";
 import { Recent } from "../std/recent.ts";
 import { err, ok } from "../std/result.ts";
 import type { Rate } from "../std/token-buckets.ts";
@@ -56,14 +56,15 @@ export class Authenticator {
   }
 
   async verify(attempt: Attempt): Promise<Checked<Verified>> {
-    const { shown, cluster } = attempt;
-    const digest = await this.#keys.digest(
-      JSON.stringify([cluster?.id, shown.principal, shown.secret.reveal()]),
-    );
+    const { shown, cluster, source } = attempt;
+    // Remembered per address, or a remembered password would confirm guesses beyond all limits.
+    const parts = [cluster?.id, source, shown.principal, shown.secret.reveal()];
+    const digest = await this.#keys.digest(JSON.stringify(parts));
     const known = this.#verified.get(digest);
     // A change of the directory may have removed an issuer's rule.
     const { version } = this.#directory;
-    if (known?.version === version && Date.now() < known.untilMs) return ok(known);
+    const isSlowed = shown.principal !== undefined && this.#waitSeconds(attempt) > 0;
+    if (known?.version === version && Date.now() < known.untilMs && !isSlowed) return ok(known);
     const checked = await this.#check(attempt, digest);
     if (!checked.ok) return checked;
     const identity = checked.value;
@@ -88,33 +89,42 @@ export class Authenticator {
         return named.find(({ audience }) => [claims.aud].flat().includes(audience)) ?? named[0];
       }));
     if (issuer === undefined) return this.#checkPassword(attempt, digest);
-    const rules = issuer.rules?.filter(
-      (rule) => (rule.cluster ?? DEFAULT_CLUSTER) === cluster?.name,
+    return this.#issuers.verify(
+      shown.secret,
+      issuerFor(issuer, cluster?.name),
+      this.#directory.version,
     );
-    return this.#issuers.verify(shown.secret, { ...issuer, rules });
   }
 
   /** Hashes at the edge, where it holds up no other caller of the cluster. */
-  async #checkPassword(
-    { shown, cluster, source }: Attempt,
-    guess: string,
-  ): Promise<Checked<Identity>> {
+  async #checkPassword(attempt: Attempt, guess: string): Promise<Checked<Identity>> {
+    const { shown, cluster, source } = attempt;
     const { principal: value, secret } = shown;
     if (!value || cluster === undefined) return wrong();
-    const who = `${cluster.id} ${source} ${value}`;
-    const waitSeconds = this.#failures.waitSeconds(who, Date.now());
+    const waitSeconds = this.#waitSeconds(attempt);
     if (waitSeconds > 0)
       return err(admissionErrors.OVER_LIMIT({ what: "failed logins", waitSeconds }));
     const stored = await cluster.master.passwordOf({ value, source }, guess);
-    if (stored !== undefined && "refused" in stored) return err(refusedCall(stored.refused));
+    if (stored !== undefined && "refused" in stored) {
+      this.#failures.spend(guesserOf(attempt), Date.now());
+      return err(refusedCall(stored.refused));
+    }
     if (await isPassword(this.#keys, secret, stored)) {
       return ok({ value, proof: { type: "STORED", id: passwordId(value), salt: stored?.salt } });
     }
-    this.#failures.spend(who, Date.now());
+    this.#failures.spend(guesserOf(attempt), Date.now());
     // An unknown name may be a password that was typed into the wrong field.
     await cluster.master.loginFailed({ value: stored && value, source });
     return wrong();
   }
+
+  #waitSeconds(attempt: Attempt): number {
+    return this.#failures.waitSeconds(guesserOf(attempt), Date.now());
+  }
+}
+
+function guesserOf({ cluster, source, shown }: Attempt): string {
+  return `${cluster?.id} ${source} ${shown.principal}`;
 }
 
 function wrong(): Checked<never> {

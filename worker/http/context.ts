@@ -16,7 +16,7 @@ import type { Keys } from "../auth/keys.ts";
 import type { Principal } from "../core/state/input.ts";
 import type { DirectoryCache } from "../directory/cache.ts";
 import type { ClusterEntry } from "../directory/listing.ts";
-import type { Cluster } from "../ports.ts";
+import type { Cluster, Deployment } from "../ports.ts";
 import type { MessageName, Messages } from "../protocol/descriptors.ts";
 import { REQUEST_BYTES } from "../protocol/limits.ts";
 import { decodeJson } from "../protocol/wire/json.ts";
@@ -29,6 +29,8 @@ export interface EdgeEnv {
     /** The cluster's entry in the directory. */
     entry: ClusterEntry;
     directory: DirectoryCache;
+    /** For changes of the directory, which concern other clusters than the request's. */
+    deployment: Deployment;
     keys: Keys;
     /** Whether an object last reported a full disk. Only then does `/health` call the master. */
     disk: { isFull: boolean };

@@ -108,6 +108,7 @@ export class Entrance {
     context.set("cluster", cluster.reachedAt?.(url) ?? cluster);
     context.set("entry", entry);
     context.set("directory", this.#directory);
+    context.set("deployment", this.#deployment);
     context.set("keys", this.#keys);
     return context;
   }

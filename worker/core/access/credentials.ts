@@ -35,7 +35,7 @@ export function passwordHashOf(state: MasterState, principal: string): PasswordH
 }
 
 /** Deletes the credential and ends its streams. */
-export function revokeCredential(turn: Turn, { id }: CredentialRow): void {
+export function revokeCredential(turn: Turn, { id }: Pick<CredentialRow, "id">): void {
   const { credential, stream, subscriber } = turn.state.tables;
   credential.delete(id);
   for (const row of stream.rows()) if (row.proof?.id === id) cutStream(turn, row.id);

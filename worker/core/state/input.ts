@@ -2,6 +2,7 @@
  * Everything that can reach the master. One Input is one turn: one `step`, one transaction, one
  * answer. (Not "event": in Mesos an Event is what the master sends to a scheduler.)
  */
+
 import type { Identity } from "../../api/identity.ts";
 import type { CallError } from "../../api/master-errors.ts";
 import type { AgentId, RelayId, SessionId, StreamId } from "../../protocol/ids.ts";
@@ -9,6 +10,7 @@ import type * as link from "../../protocol/link/messages.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import type * as master from "../../protocol/v1/master.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
+import type { AuditChange } from "./rows.ts";
 import type { MasterSettings } from "./settings.ts";
 
 /** Who is calling, and how. */
@@ -51,6 +53,14 @@ export type Input =
     }
   /** The host has refused a caller between two turns; the audit log records it. */
   | { readonly type: "CALLER_REFUSED"; readonly callName: string; readonly error: CallError }
+  /** The administrator has changed what the directory says about this cluster. */
+  | {
+      readonly type: "DIRECTORY_CHANGED";
+      readonly callName: string;
+      readonly change: AuditChange;
+      /** Set if an issuer's rules have changed: its proofs from earlier versions are void. */
+      readonly issuer?: { readonly id: string; readonly version: number };
+    }
   /** The object has just loaded its rows; all streams and volatile rows are gone. */
   | { readonly type: "RESTARTED" }
   /** A row may be due; an early wake-up does nothing. */

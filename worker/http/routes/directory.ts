@@ -1,9 +1,10 @@
 /** The administrator's endpoints: clusters with their host names, and issuers. */
 
-import { type Answer, DONE, messageAnswer } from "../../api/answer.ts";
+import { type Answer, messageAnswer } from "../../api/answer.ts";
 import { randomHex } from "../../auth/keys.ts";
 import type { ListingChange } from "../../directory/listing.ts";
 import type { MessageName, Messages } from "../../protocol/descriptors.ts";
+import { changeDirectory } from "../change-directory.ts";
 import { byMethod, type EdgeContext, pathArgument, type Route, readJson } from "../context.ts";
 
 export const directoryRoutes = {
@@ -48,9 +49,4 @@ function changing<N extends MessageName>(
     const asked = await readJson(context, name);
     return asked.ok ? changeDirectory(context, changeOf(asked.value)) : asked.error;
   };
-}
-
-async function changeDirectory(context: EdgeContext, change: ListingChange): Promise<Answer> {
-  const changed = await context.get("directory").change(change);
-  return changed.ok ? DONE : changed.error;
 }
