@@ -78,7 +78,6 @@ export class Connection {
 
   /** Keeps a stream open until `signal` aborts (then undefined) or trying again cannot help. */
   async run(sink: Sink, signal: AbortSignal): Promise<SchedulerError | undefined> {
-    const { backOff, random } = this.#options;
     this.#running = true;
     let end: SchedulerError | undefined;
     let attempt = -1;
@@ -91,7 +90,7 @@ export class Connection {
         break;
       }
       attempt = wasUp ? 0 : attempt + 1;
-      const retryMs = backOffMs(backOff, attempt, random());
+      const retryMs = this.#retryMs(error, attempt);
       sink.lost(error, retryMs);
       await pause(retryMs, signal);
     }
@@ -130,7 +129,6 @@ export class Connection {
    * For calls that may reach the master twice: waits for a stream, and repeats after a lost one.
    */
   async repeated(call: SchedulerCall, options: CallOptions): Promise<void> {
-    const { backOff, random } = this.#options;
     for (let attempt = 0; ; attempt++) {
       const live = await this.#untilLive(options.signal);
       try {
@@ -138,7 +136,7 @@ export class Connection {
       } catch (error) {
         if (!SchedulerError.is(error) || !error.retryable || attempt >= REPEATS_MAX) throw error;
         const signal = options.signal ?? new AbortController().signal;
-        if (this.#live === live) await pause(backOffMs(backOff, attempt, random()), signal);
+        if (this.#live === live) await pause(this.#retryMs(error, attempt), signal);
       }
     }
   }
@@ -148,17 +146,21 @@ export class Connection {
    * or there is none, the call is done.
    */
   async whileLive(call: SchedulerCall, options: CallOptions): Promise<void> {
-    const { backOff, random } = this.#options;
     const live = this.#live;
     for (let attempt = 0; live !== undefined; attempt++) {
       try {
         return await this.#post(live, call, options);
       } catch (error) {
         if (!SchedulerError.is(error) || !error.retryable || attempt >= REPEATS_MAX) throw error;
-        await pause(backOffMs(backOff, attempt, random()), options.signal ?? live.abort.signal);
+        await pause(this.#retryMs(error, attempt), options.signal ?? live.abort.signal);
         if (this.#live !== live) return;
       }
     }
+  }
+
+  #retryMs({ retryAfterMs = 0 }: SchedulerError, attempt: number): number {
+    const { backOff, random } = this.#options;
+    return retryAfterMs + backOffMs(backOff, attempt, random());
   }
 
   async #post(live: LiveStream, call: SchedulerCall, options: CallOptions): Promise<void> {

@@ -55,15 +55,22 @@ export class SchedulerError extends Error {
   readonly code: SchedulerErrorCode;
   /** The HTTP status, when the master answered with one. */
   readonly status: number | undefined;
+  /** How long a 429 asked the caller to wait. */
+  readonly retryAfterMs: number | undefined;
 
   constructor(
     code: SchedulerErrorCode,
     message: string,
-    options: { readonly status?: number; readonly cause?: unknown } = {},
+    options: {
+      readonly status?: number;
+      readonly retryAfterMs?: number;
+      readonly cause?: unknown;
+    } = {},
   ) {
     super(message, { cause: options.cause });
     this.code = code;
     this.status = options.status;
+    this.retryAfterMs = options.retryAfterMs;
   }
 
   /** True: trying again later may succeed. False: something has to be changed first. */

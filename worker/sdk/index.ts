@@ -6,6 +6,7 @@ export type * as master from "../protocol/v1/master.ts";
 export type * as mesos from "../protocol/v1/mesos.ts";
 export type * as scheduler from "../protocol/v1/scheduler.ts";
 export type { BackOffOptions } from "./back-off.ts";
+export { type AccessOptions, type Credentials, credentialsFromEnvironment } from "./credentials.ts";
 export {
   type DelayDecision,
   type DelayPolicy,

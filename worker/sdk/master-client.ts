@@ -2,16 +2,19 @@
  * One request to a master: encode, send, follow redirects, bound the wait, and turn every failure
  * into a `SchedulerError`. Knows no call by name and keeps no subscription.
  */
+
 import type { MessageName, Messages } from "../protocol/descriptors.ts";
 import { ANSWER_JSON } from "../protocol/limits.ts";
 import { decodeJsonWithin, describeDecodeError, encodeJson } from "../protocol/wire/json.ts";
+import { pause, retryAfterMsOf } from "./back-off.ts";
+import { type AccessOptions, withAccess } from "./credentials.ts";
 import { codeOfStatus, SchedulerError } from "./error.ts";
 import { abortable, type Transport } from "./transport.ts";
 
 /** Mesos redirects once, to the leader; more than this is a loop. */
 const REDIRECTS_MAX = 5;
 
-export interface MasterClientOptions {
+export interface MasterClientOptions extends AccessOptions {
   /** Base URL, with a path when the cluster is not the only one: "https://host/c/blue". */
   readonly master: string;
   readonly transport: Transport;
@@ -57,7 +60,7 @@ export class MasterClient {
   constructor(options: MasterClientOptions) {
     this.#configured = baseUrl(options.master);
     this.#leader = this.#configured;
-    this.#transport = options.transport;
+    this.#transport = withAccess(options.transport, options);
     this.#callTimeoutMs = options.callTimeoutMs;
   }
 
@@ -98,6 +101,14 @@ export class MasterClient {
     });
   }
 
+  /** Rejects with a `SchedulerError` unless the status is 2xx. */
+  async delete(path: string, options: CallOptions): Promise<void> {
+    await this.#timed(options.signal, async (signal) => {
+      const response = await this.#follow(path, { method: "DELETE" }, signal);
+      await response.body?.cancel();
+    });
+  }
+
   /** Sends and hands back the 2xx response with its body unread. The caller bounds the wait. */
   async open<N extends MessageName>(post: PostOptions<N>, signal: AbortSignal): Promise<Response> {
     const body = encodeJson(post.name, post.message);
@@ -132,7 +143,7 @@ export class MasterClient {
   async #follow(path: string, init: RequestInit, signal: AbortSignal): Promise<Response> {
     for (let hop = 0; hop <= REDIRECTS_MAX; hop++) {
       const url = `${this.#leader}${path}`;
-      const response = await this.#send(url, init, signal);
+      const response = await this.#sendPatiently(url, init, signal);
       const location = redirectTarget(response, url);
       if (location === undefined) return this.#checked(response, url);
       await response.body?.cancel();
@@ -144,6 +155,19 @@ export class MasterClient {
       "UNAVAILABLE",
       `${url} redirects in a circle: no master there says that it leads`,
     );
+  }
+
+  /** A 429 has changed nothing, so any call is repeated, for up to half of its time limit. */
+  async #sendPatiently(url: string, init: RequestInit, signal: AbortSignal): Promise<Response> {
+    for (let leftMs = this.#callTimeoutMs / 2; ; ) {
+      const response = await this.#send(url, init, signal);
+      const waitMs = retryAfterMsOf(response);
+      if (waitMs === undefined || waitMs > leftMs) return response;
+      leftMs -= waitMs;
+      await response.body?.cancel();
+      await pause(waitMs, signal);
+      if (signal.aborted) throw failure(signal.reason, url, signal);
+    }
   }
 
   async #send(url: string, init: RequestInit, signal: AbortSignal): Promise<Response> {
@@ -162,12 +186,27 @@ export class MasterClient {
 
   async #checked(response: Response, url: string): Promise<Response> {
     if (response.ok) return response;
-    const sentence = (await response.text().catch(() => "")).trim();
+    const body = (await response.text().catch(() => "")).trim();
+    const sentence = this.#explainRedirect(response, url) ?? body;
     const code = codeOfStatus(response.status, sentence);
     const said = sentence === "" ? "" : `: ${sentence.slice(0, 1_000)}`;
     throw new SchedulerError(code, `${url} answered ${response.status}${said}`, {
       status: response.status,
+      retryAfterMs: retryAfterMsOf(response),
     });
+  }
+
+  /** Explains a refusal that a redirect has caused. */
+  #explainRedirect({ status, headers }: Response, url: string): string | undefined {
+    const location = headers.get("Location");
+    if (status < 400 && location !== null) {
+      // The query of a sign-in page may hold a token.
+      const page = location.replace(/\?.*/, "");
+      return `It redirects to ${page}. If that is a sign-in page, send the access policy's headers.`;
+    }
+    const { origin } = new URL(this.#configured);
+    if (status !== 401 || url.startsWith(`${origin}/`)) return undefined;
+    return `Credentials do not follow the redirect from ${origin}. Name this address as the master.`;
   }
 
   /** Runs `work` with a signal that aborts with the caller's, or when the time is up. */

@@ -2,9 +2,11 @@
  * A client for the master's operator API and the agents' APIs. Calls to an agent go through the
  * master, because agents only dial out.
  */
+
 import type { MessageName, Messages } from "../protocol/descriptors.ts";
 import type * as agent from "../protocol/v1/agent.ts";
 import type * as master from "../protocol/v1/master.ts";
+import type { AccessOptions } from "./credentials.ts";
 import { SchedulerError } from "./error.ts";
 import {
   type CallOptions,
@@ -18,7 +20,7 @@ import { httpTransport, type Transport } from "./transport.ts";
 /** Longer than for the master: a call may have to wait for the agent's next poll. */
 const CALL_TIMEOUT_MS = 30_000;
 
-export interface OperatorOptions {
+export interface OperatorOptions extends AccessOptions {
   /** Base URL of the master, or of one cluster. */
   readonly master: string;
   readonly transport?: Transport;
@@ -69,6 +71,11 @@ export class Operator {
   /** Performs an action, such as "/kill-task". The response has no body. */
   act<N extends MessageName>(post: PutOptions<N>, options: CallOptions = {}): Promise<void> {
     return this.#client.post(post, options);
+  }
+
+  /** Removes what the path names, such as "/tokens/ID". */
+  delete({ path }: { readonly path: string }, options: CallOptions = {}): Promise<void> {
+    return this.#client.delete(path, options);
   }
 
   askAgent(agentId: string, call: agent.Call, options: CallOptions = {}): Promise<agent.Response> {

@@ -24,11 +24,13 @@
  *
  * Everything that fails does so with a `SchedulerError`.
  */
+
 import type { FrameworkId } from "../protocol/ids.ts";
 import type * as mesos from "../protocol/v1/mesos.ts";
 import type * as wire from "../protocol/v1/scheduler.ts";
 import type { BackOffOptions } from "./back-off.ts";
 import { Connection } from "./connection.ts";
+import type { AccessOptions } from "./credentials.ts";
 import { SchedulerError } from "./error.ts";
 import type { SchedulerEvent, SchedulerEventType } from "./event.ts";
 import { Inbox } from "./inbox.ts";
@@ -52,7 +54,7 @@ const INBOX_LIMIT = 1_000;
 /** The most acknowledgements in flight at once. */
 const ACKNOWLEDGEMENTS_MAX = 16;
 
-export interface SchedulerOptions {
+export interface SchedulerOptions extends AccessOptions {
   /** Base URL of the master, or of one cluster: "https://host/c/blue". */
   readonly master: string;
   /** With `id` set: the framework that this scheduler takes over. */
@@ -87,7 +89,8 @@ interface Session {
 }
 
 export class Scheduler {
-  readonly #options: Required<Omit<SchedulerOptions, "offerConstraints">>;
+  readonly #options: Required<Omit<SchedulerOptions, "offerConstraints" | keyof AccessOptions>> &
+    AccessOptions;
   readonly #client: MasterClient;
   readonly #connection: Connection;
   readonly #reconciliation: Reconciliation;

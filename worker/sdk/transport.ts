@@ -15,7 +15,7 @@ export interface Transport {
 }
 
 export interface HttpTransportOptions {
-  /** Sent with every request, for example an Authorization header. */
+  /** Sent with every request, even after a redirect to another origin, unlike `AccessOptions`. */
   readonly headers?: Readonly<Record<string, string>>;
 }
 

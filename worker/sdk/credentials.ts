@@ -1,0 +1,91 @@
+/** Adds a caller's credentials and headers to the requests for one origin, and to no others. */
+import { encodeBase64 } from "../protocol/wire/base64.ts";
+import { SchedulerError } from "./error.ts";
+import type { Transport } from "./transport.ts";
+
+export type Credentials =
+  /** A bearer token. A function is called for every request, so it can renew the token. */
+  { readonly token: string | (() => string | Promise<string>) } | Password;
+
+/** Sent with HTTP Basic, as in Mesos. */
+export interface Password {
+  readonly principal: string;
+  readonly secret: string;
+}
+
+/** Both are sent to the master's origin only, even after a redirect. */
+export interface AccessOptions {
+  readonly credentials?: Credentials | undefined;
+  /** For an access policy in front of the master. */
+  readonly headers?: Readonly<Record<string, string>> | undefined;
+}
+
+/**
+ * Reads RIMROCK_TOKEN, or RIMROCK_PRINCIPAL with RIMROCK_PASSWORD. Undefined if none is set. Throws
+ * `INVALID_CALL` for any other combination.
+ */
+export function credentialsFromEnvironment(
+  environment: Readonly<Record<string, string | undefined>>,
+): { readonly token: string } | Password | undefined {
+  const {
+    RIMROCK_TOKEN: token,
+    RIMROCK_PRINCIPAL: principal,
+    RIMROCK_PASSWORD: secret,
+  } = environment;
+  if (!principal && !secret) return token ? { token } : undefined;
+  if (principal && secret && !token) return { principal, secret };
+  throw invalid("set either RIMROCK_TOKEN, or both RIMROCK_PRINCIPAL and RIMROCK_PASSWORD");
+}
+
+export function withAccess(
+  transport: Transport,
+  { master, credentials, headers = {} }: AccessOptions & { readonly master: string },
+): Transport {
+  const extra = Object.entries(headers);
+  if (credentials === undefined && extra.length === 0) return transport;
+  const origin = `${new URL(master).origin}/`;
+  return {
+    send: async (request, signal) => {
+      if (!request.url.startsWith(origin)) return transport.send(request, signal);
+      // A browser that follows a redirect to another origin drops Authorization, but no others.
+      if (request.redirect !== "follow") setHeaders(request, extra);
+      if (credentials) request.headers.set("Authorization", await authorizationOf(credentials));
+      return transport.send(request, signal);
+    },
+  };
+}
+
+function setHeaders(request: Request, headers: readonly (readonly [string, string])[]): void {
+  try {
+    for (const [name, value] of headers) request.headers.set(name, value);
+  } catch {
+    // The platform's message would quote the value.
+    throw invalid("one of the extra headers has a name or value that HTTP cannot send");
+  }
+}
+
+async function authorizationOf(credentials: Credentials): Promise<string> {
+  if ("principal" in credentials) {
+    const { principal, secret } = credentials;
+    return `Basic ${encodeBase64(new TextEncoder().encode(`${principal}:${secret}`))}`;
+  }
+  const { token } = credentials;
+  // JavaScript callers may pass an unset variable.
+  const text = ((typeof token === "function" ? await renewed(token) : token) ?? "").trim();
+  if (/^[\x21-\x7e]+$/.test(text)) return `Bearer ${text}`;
+  throw invalid("the token is empty, or has blanks or characters that no token has");
+}
+
+/** The failure is retryable: a scheduler has to outlast a short outage of its issuer. */
+async function renewed(token: () => string | Promise<string>): Promise<string> {
+  try {
+    return await token();
+  } catch (cause) {
+    const why = cause instanceof Error ? cause.message : String(cause);
+    throw new SchedulerError("UNAVAILABLE", `cannot get a token: ${why}`, { cause });
+  }
+}
+
+function invalid(message: string): SchedulerError {
+  return new SchedulerError("INVALID_CALL", message);
+}
