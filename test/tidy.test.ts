@@ -151,6 +151,9 @@ const mayImport: { readonly [R in Room]: readonly Room[] } = {
     "agent/shell",
   ],
   "agent/cli": [
+    "worker/api",
+    "worker/auth",
+    "agent/shell",
     "worker/std",
     "worker/protocol",
     "worker/resources",

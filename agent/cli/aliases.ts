@@ -23,6 +23,10 @@ const NOUNS: Readonly<Record<string, string>> = {
   quotas: "quota",
   weights: "weight",
   policies: "policy",
+  tokens: "token",
+  clusters: "cluster",
+  contexts: "context",
+  issuers: "issuer",
 };
 
 const VERBS: Readonly<Record<string, readonly string[]>> = {
@@ -105,6 +109,9 @@ const REMOVE_COMMANDS: Readonly<Record<string, string>> = {
   agent: "agent drain",
   framework: "framework teardown",
   quota: "quota remove",
+  token: "token revoke",
+  issuer: "issuer remove",
+  context: "logout",
 };
 
 /** The command that the user probably meant. It is only suggested, never run. */

@@ -4,10 +4,11 @@ import { printJson, printListing } from "./print.ts";
 
 export const audit = defineCommand({
   name: "audit",
-  summary: "List operators' changes, with time, author, and old and new values",
+  summary: "List changes and refused calls, with time, author, and old and new values",
   description: `The newest first. A cluster remembers the last thousand calls that changed something: quotas,
 weights, priorities, the policy, reservations and volumes, maintenance, agents that are drained or
-gone, tasks that are killed, frameworks that are torn down.`,
+gone, tasks that are killed, frameworks that are torn down, credentials. It also remembers the
+last thousand refusals.`,
   flags: {
     limit: {
       kind: "integer",
@@ -29,6 +30,10 @@ gone, tasks that are killed, frameworks that are torn down.`,
       columns: {
         TIME: ({ time }) => time,
         WHO: ({ who }) => who,
+        ...(plain.some(({ source }) => source) && { FROM: ({ source }: Line) => source }),
+        ...(plain.some(({ credential }) => credential) && {
+          CREDENTIAL: ({ credential }: Line) => credential,
+        }),
         CALL: ({ call }) => call,
         WHAT: ({ what }) => what,
         BEFORE: ({ before }) => before,
@@ -44,25 +49,32 @@ function plainEntry(entry: rimrock.AuditEntry) {
     number: Number(entry.number),
     time: new Date(entry.time * 1_000).toISOString(),
     principal: entry.principal ?? null,
+    source: entry.source ?? null,
+    credential: entry.credential ?? null,
     call: entry.call,
+    refusal: entry.refusal ?? null,
     changes: entry.changes ?? [],
     changes_left_out: entry.changes_left_out ?? 0,
   };
 }
 
+type Line = ReturnType<typeof lines>[number];
+
 /** One line per change, without the cells that repeat the line above. */
-function lines({
-  time,
-  principal,
-  call,
-  changes,
-  changes_left_out,
-}: ReturnType<typeof plainEntry>) {
-  const head = { time, who: principal ?? "-", call };
-  const rest = { time: "", who: "", call: "" };
+function lines(entry: ReturnType<typeof plainEntry>) {
+  const { time, principal, source, credential, call, refusal, changes, changes_left_out } = entry;
+  const head = {
+    time,
+    who: principal ?? "-",
+    source: source ?? "-",
+    credential: credential ?? "-",
+    call,
+  };
+  const rest = { time: "", who: "", source: "", credential: "", call: "" };
   const rows = changes.map(({ subject, field, before = "-", after = "-" }) => {
     return { what: `${subject}: ${field}`, before, after };
   });
+  if (refusal !== null) rows.push({ what: `refused: ${refusal}`, before: "", after: "" });
   if (rows.length === 0) rows.push({ what: "nothing", before: "", after: "" });
   if (changes_left_out > 0) {
     rows.push({ what: `and ${changes_left_out} more`, before: "", after: "" });

@@ -5,21 +5,19 @@
 
 import { version } from "../../package.json";
 import { SchedulerError, type SchedulerErrorCode } from "../../worker/sdk/error.ts";
-import { Operator } from "../../worker/sdk/operator.ts";
-import type { Transport } from "../../worker/sdk/transport.ts";
 import { expandAliases, suggestCommand } from "./aliases.ts";
 import type { Command, CommandContext, Terminal } from "./command.ts";
-import { CommandExit, EXIT_FAILED, EXIT_USAGE } from "./command.ts";
+import { CommandExit, type Environment, EXIT_FAILED, EXIT_USAGE } from "./command.ts";
 import { helpOf, helpOfAll } from "./help.ts";
 import { parseCommandLine } from "./parse.ts";
 import { printable, warn } from "./print.ts";
+import { type ChosenTarget, chooseTarget, connect } from "./target.ts";
 
 export interface CliHost {
   readonly terminal: Terminal;
   readonly keyboard: CommandContext["keyboard"];
-  readonly environment: Readonly<Record<string, string | undefined>>;
-  /** `caFile`: certificates to trust besides the public ones. Throws a sentence. */
-  transport(caFile: string | undefined): Transport;
+  readonly environment: Environment;
+  transport: CommandContext["openTransport"];
   onInterrupt: CommandContext["onInterrupt"];
   onReaderGone: CommandContext["onReaderGone"];
 }
@@ -49,11 +47,26 @@ export async function runCli(
     terminal.out("name" in shown ? helpOf(shown) : helpOfAll(shown));
     return 0;
   }
-  const { command, values, operands, json, master, ca } = line.value;
+  const { command, values, operands, json, master, globals } = line.value;
+  let context: CommandContext | undefined;
   try {
-    const transport = host.transport(ca);
-    const operator = new Operator({ master: master.url, transport });
-    const context = { ...host, transport, operator, commands, operands, json, master };
+    const { target, source, contextName }: ChosenTarget = command.isLocal
+      ? { target: { url: master.url }, source: master.source }
+      : chooseTarget({ master, globals, environment });
+    const reached = {
+      ...connect(target, host.transport),
+      master: { url: target.url, source },
+      contextName,
+    };
+    context = {
+      ...host,
+      ...reached,
+      openTransport: host.transport,
+      commands,
+      operands,
+      json,
+      globals,
+    };
     return await command.run(values, context);
   } catch (error) {
     if (error instanceof CommandExit) {
@@ -61,7 +74,9 @@ export async function runCli(
       warn(host, error.exitCode === EXIT_FAILED ? printable(error.message) : error.message);
       return error.exitCode;
     }
-    terminal.err(`${errorLine(error)}\n`);
+    const login = SchedulerError.is(error, "UNAUTHENTICATED") && context?.contextName;
+    const advice = login ? ` (context "${login}": log in again, or log out)` : "";
+    terminal.err(`${errorLine(error)}${advice}\n`);
     // Print a stack trace for bugs, but not for expected failures.
     const isBug =
       error instanceof TypeError || (error instanceof Error && error.name === "AssertionError");
@@ -127,10 +142,13 @@ function isSentence(text: string): boolean {
 
 /** A master that answers with a sentence is running and gives its own advice. */
 function hintFor({ code, status, message }: SchedulerError): string {
-  const isOurs = /\/(kill-task|policy|priorities|audit|why|what-if)\b\S* answered (404|501)/.test(
-    message,
-  );
+  const isOurs =
+    /\/(kill-task|policy|priorities|audit|why|what-if|whoami|tokens|credentials|clusters|issuers)\b\S* answered (404|501)/.test(
+      message,
+    );
   if (isOurs) return "a master of Mesos has no such call, and one of an older Rimrock may not";
   const [, said = ""] = / answered \d+: (.+)$/.exec(message.trim()) ?? [];
-  return code === "UNAVAILABLE" && status !== undefined && isSentence(said) ? "" : HINTS[code];
+  if (status === 429 || message.startsWith("cannot get a token")) return "";
+  const mayAdvise = code === "UNAVAILABLE" || code === "UNAUTHENTICATED";
+  return mayAdvise && status !== undefined && isSentence(said) ? "" : HINTS[code];
 }

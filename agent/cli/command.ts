@@ -99,14 +99,35 @@ export interface WindowSize {
   readonly columns: number;
 }
 
+export type Environment = Readonly<Record<string, string | undefined>>;
+
+/** The global flags that, besides --master, choose the cluster and the credentials. */
+export interface GlobalValues {
+  readonly context: string | undefined;
+  readonly cluster: string | undefined;
+  readonly tokenFile: string | undefined;
+  readonly headers: readonly string[];
+  /** Path of a file with certificates. */
+  readonly ca: string | undefined;
+}
+
 export interface CommandContext {
   readonly terminal: Terminal;
-  readonly environment: Readonly<Record<string, string | undefined>>;
+  readonly environment: Environment;
   /** The cluster to talk to, and where its URL came from. */
-  readonly master: { readonly url: string; readonly source: "flag" | "environment" | "default" };
+  readonly master: {
+    readonly url: string;
+    readonly source: "flag" | "environment" | "context" | "default";
+  };
+  /** Set if the credentials come from a stored context. */
+  readonly contextName?: string | undefined;
+  readonly globals: GlobalValues;
   readonly json: boolean;
   readonly operands: OperandValues;
+  /** Adds the credentials and headers to requests for the master's origin. */
   readonly transport: Transport;
+  /** A transport without them. `caFile`: more certificates to trust. Throws a sentence. */
+  openTransport(caFile: string | undefined): Transport;
   readonly operator: Operator;
   readonly keyboard: Keyboard;
   /** All commands, for the help. */
@@ -130,6 +151,8 @@ export interface CommandDefinition<F extends Flags> {
   readonly flags?: F;
   readonly operands?: Operands;
   readonly examples: readonly string[];
+  /** It does not call the chosen cluster, so it gets no context's address and no credentials. */
+  readonly isLocal?: true;
   /** Returns the exit code. A thrown error is printed as one line and exits with 1. */
   run(values: FlagValues<F>, context: CommandContext): Promise<number>;
 }

@@ -46,7 +46,7 @@ export const demo = defineCommand({
   summary: `Run ${TASKS} example tasks on a temporary cluster`,
   description: `Starts a cluster in a temporary folder, launches ${TASKS} tasks spread over its agents (one
 fails, one is killed, one prints for a while), shows how each ended, and removes everything.
-With --master it uses an existing cluster.`,
+With --master, --context or --cluster it uses an existing cluster.`,
   examples: ["rimrock demo", "rimrock demo --master http://127.0.0.1:5050 --json"],
   run: async (_values, context) => {
     const abort = new AbortController();
@@ -54,7 +54,7 @@ With --master it uses an existing cluster.`,
     context.onReaderGone(() => abort.abort("INTERRUPTED"));
     const timer = setTimeout(() => abort.abort("TIME_UP"), LIMIT_MS);
     try {
-      if (context.master.source !== "default") {
+      if (isClusterNamed(context)) {
         return await onCluster(context.master.url, context, abort.signal);
       }
       return await withCluster(context, (url) => onCluster(url, context, abort.signal));
@@ -68,6 +68,11 @@ With --master it uses an existing cluster.`,
     }
   },
 });
+
+/** The current context does not count: a demo must not reach production by surprise. */
+function isClusterNamed({ master }: CommandContext): boolean {
+  return master.source === "flag" || master.source === "environment";
+}
 
 async function withCluster(
   context: CommandContext,
@@ -93,7 +98,7 @@ async function onCluster(
 ): Promise<number> {
   const { terminal, transport, json } = context;
   const startMs = Date.now();
-  const wanted = context.master.source === "default" ? AGENTS : 1;
+  const wanted = isClusterNamed(context) ? 1 : AGENTS;
   if (signal.aborted) return stopped(signal);
   const operator = new Operator({ master: url, transport });
   const agents = await waitForAgents(wanted, () => activeAgents(operator, signal));

@@ -11,6 +11,7 @@ export const help = defineCommand({
   summary: "Show help for all commands, a group or one command",
   operands: { kind: "words", placeholder: "[command]" },
   examples: ["rimrock help", "rimrock help agent", "rimrock help agent list"],
+  isLocal: true,
   run: async (_values, { terminal, commands, operands: { words } }) => {
     const names = commands.map(({ name }) => name);
     const isGroup = commands.some(({ name }) => name.startsWith(`${words.join(" ")} `));

@@ -2,18 +2,22 @@
 
 import { agentCommands } from "./agent.ts";
 import { audit } from "./audit.ts";
+import { clusterCommands } from "./cluster.ts";
 import type { Command } from "./command.ts";
 import { demo } from "./demo.ts";
 import { exec } from "./exec.ts";
 import { filesCommands } from "./files.ts";
 import { frameworkCommands } from "./framework.ts";
 import { help } from "./help.ts";
+import { issuerCommands } from "./issuer.ts";
+import { loginCommands } from "./login.ts";
 import { logs } from "./logs.ts";
 import { maintenanceCommands } from "./maintenance.ts";
 import { roleCommands } from "./role.ts";
 import { run } from "./run.ts";
 import { start } from "./start.ts";
 import { taskCommands } from "./task.ts";
+import { tokenCommands } from "./token.ts";
 import { version } from "./version.ts";
 import { whatIf } from "./what-if.ts";
 import { whyCommands } from "./why.ts";
@@ -33,6 +37,10 @@ export const commands: readonly Command[] = [
   ...whyCommands,
   whatIf,
   ...maintenanceCommands,
+  ...loginCommands,
+  ...tokenCommands,
+  ...clusterCommands,
+  ...issuerCommands,
   version,
   help,
 ];

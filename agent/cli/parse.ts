@@ -5,6 +5,7 @@
  *
  * A flag's value follows it or stands after "=". Everything after `--` is left as it is.
  */
+
 import { BYTES_FORM, parseBytes } from "../../worker/std/bytes.ts";
 import { DURATION_FORM, formatDuration, parseDurationMs } from "../../worker/std/duration.ts";
 import { nearest } from "../../worker/std/nearest.ts";
@@ -14,9 +15,11 @@ import type {
   AnyFlagValues,
   Command,
   CommandContext,
+  Environment,
   Flag,
   Flags,
   FlagValue,
+  GlobalValues,
   OperandValues,
 } from "./command.ts";
 
@@ -26,7 +29,19 @@ export const GLOBAL_FLAGS = {
   master: {
     kind: "text",
     placeholder: "URL",
-    help: `the cluster's master (or set RIMROCK_MASTER; else ${DEFAULT_MASTER})`,
+    help: `the cluster's master (or set RIMROCK_MASTER; else the current context, or ${DEFAULT_MASTER})`,
+  },
+  context: { kind: "text", placeholder: "NAME", help: "a stored login (or set RIMROCK_CONTEXT)" },
+  cluster: { kind: "text", placeholder: "NAME", help: "another cluster of the same deployment" },
+  "token-file": {
+    kind: "text",
+    placeholder: "FILE",
+    help: "holds the token (or set RIMROCK_TOKEN, or RIMROCK_PRINCIPAL and RIMROCK_PASSWORD)",
+  },
+  header: {
+    kind: "texts",
+    placeholder: "@FILE",
+    help: "lines of 'Name: value' to send, besides those of RIMROCK_HEADERS",
   },
   ca: {
     kind: "text",
@@ -51,8 +66,7 @@ export type CommandLine =
       readonly operands: OperandValues;
       readonly json: boolean;
       readonly master: CommandContext["master"];
-      /** Path of a file with certificates. */
-      readonly ca: string | undefined;
+      readonly globals: GlobalValues;
     };
 
 /** A sentence for the user: what is wrong, and the nearest thing that would be right. */
@@ -64,7 +78,7 @@ export interface UsageError {
 export function parseCommandLine(
   argv: readonly string[],
   commands: readonly Command[],
-  environment: Readonly<Record<string, string | undefined>>,
+  environment: Environment,
 ): Result<CommandLine, UsageError> {
   const dashes = argv.indexOf("--");
   const own = dashes < 0 ? argv : argv.slice(0, dashes);
@@ -96,7 +110,13 @@ export function parseCommandLine(
     operands: { ...operands.value, afterDashes },
     json: given.has("json"),
     master: master.value,
-    ca: given.get("ca")?.[0] ?? (environment.RIMROCK_CA || undefined),
+    globals: {
+      context: given.get("context")?.[0],
+      cluster: given.get("cluster")?.[0],
+      tokenFile: given.get("token-file")?.[0],
+      headers: given.get("header") ?? [],
+      ca: given.get("ca")?.[0] ?? (environment.RIMROCK_CA || undefined),
+    },
   });
 }
 
@@ -147,6 +167,9 @@ function unknownCommand(typed: readonly string[], commands: readonly Command[]):
 
 function describeArgumentError(error: ArgumentError, flags: Flags): string {
   if (error.code === "UNKNOWN") {
+    if (error.typed === "--token" || error.typed === "--password") {
+      return "other users can read a command line: use rimrock login, --token-file or RIMROCK_TOKEN";
+    }
     const hint = error.near === undefined ? "see --help" : `did you mean --${error.near}?`;
     return `there is no flag ${error.typed}: ${hint}`;
   }
@@ -216,7 +239,7 @@ function targetOf(
 
 function masterOf(
   flag: string | undefined,
-  environment: Readonly<Record<string, string | undefined>>,
+  environment: Environment,
 ): Result<CommandContext["master"], string> {
   const variable = environment.RIMROCK_MASTER;
   const text = flag ?? (variable || DEFAULT_MASTER);
@@ -288,9 +311,10 @@ function sizeValue({ minimum }: FlagOf<"size">, text: string): Result<number, st
 
 /** Index of the first word after the leading global flags. */
 export function commandStart(line: readonly string[]): number {
+  const flags: Flags = GLOBAL_FLAGS;
   let start = 0;
   while (line[start]?.startsWith("-")) {
-    start += line[start] === "--master" || line[start] === "--ca" ? 2 : 1;
+    start += flags[line[start]?.slice(2) ?? ""]?.placeholder === undefined ? 1 : 2;
   }
   return start;
 }

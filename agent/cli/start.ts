@@ -1,11 +1,14 @@
 /** `rimrock start`: a cluster on this machine, kept up until Ctrl-C. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { SchedulerError } from "../../worker/sdk/error.ts";
-import { Operator } from "../../worker/sdk/operator.ts";
+import type { Operator } from "../../worker/sdk/operator.ts";
 import { mesosContainerizerKinds } from "../containerizer/index.ts";
 import { type Cluster, startCluster } from "../dev/cluster.ts";
+import { adminTokenPath } from "../dev/root-secret.ts";
 import { type CommandContext, defineCommand } from "./command.ts";
 import { plainResources, scalarIn } from "./print.ts";
+import { connect } from "./target.ts";
 
 const DEFAULT_PORT = 5050;
 const MAX_PORT = 65_535;
@@ -69,6 +72,7 @@ folder, and the next start goes on from it.`,
     },
   },
   examples: ["rimrock start", "rimrock start --agents 4 --cpus 1 --mem 512 --port 0"],
+  isLocal: true,
   run: async (values, context) => {
     const kinds: readonly string[] = mesosContainerizerKinds;
     if (!kinds.includes(values.containerizer)) {
@@ -115,12 +119,13 @@ function untilInterrupted(context: CommandContext): Promise<void> {
 
 async function announce(
   { url }: Cluster,
-  { agents, data, port }: { agents: number; data: string; port: number },
-  { terminal, json, transport }: CommandContext,
+  { agents, data }: { agents: number; data: string },
+  { terminal, json, openTransport }: CommandContext,
 ): Promise<void> {
+  const { operator } = connect({ url, tokenFile: adminTokenPath(data) }, openTransport);
   if (!json) terminal.out(`Rimrock runs at ${url}, its state in ${data}\n`);
   const joined = await waitForAgents(agents, () =>
-    activeAgents(new Operator({ master: url, transport })).catch((error: unknown) => {
+    activeAgents(operator).catch((error: unknown) => {
       // The control plane is restarting; ask again.
       if (SchedulerError.is(error)) return [];
       throw error;
@@ -139,7 +144,8 @@ async function announce(
       `${agents - joined.length} of ${agents} agents have not joined: see ${data}/logs\n`,
     );
   }
-  const master = port === DEFAULT_PORT ? "" : ` --master ${url}`;
+  // Without it, the commands would reach the current context.
+  const master = ` --master ${url}`;
   terminal.out(
     [
       "",

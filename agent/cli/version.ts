@@ -1,10 +1,15 @@
 import { version as packageVersion } from "../../package.json";
-import { SchedulerError } from "../../worker/sdk/error.ts";
+import { SchedulerError, type SchedulerErrorCode } from "../../worker/sdk/error.ts";
 import { Operator } from "../../worker/sdk/operator.ts";
 import { defineCommand } from "./command.ts";
 
 /** A slower master counts as unreachable. */
 const MASTER_TIMEOUT_MS = 3_000;
+
+const REFUSALS: { readonly [C in SchedulerErrorCode]?: string } = {
+  UNAUTHENTICATED: "needs valid credentials: rimrock login",
+  FORBIDDEN: "does not show its version to this caller",
+};
 
 export const version = defineCommand({
   name: "version",
@@ -18,24 +23,28 @@ export const version = defineCommand({
       rimrock: packageVersion,
       node: process.versions.node,
       master_url: master.url,
-      master: masterVersion ?? null,
+      master: masterVersion.version,
     };
     if (json) terminal.out(`${JSON.stringify(all, null, 2)}\n`);
     else {
-      const said = masterVersion ?? "not reachable";
+      const said = masterVersion.text;
       terminal.out(`rimrock ${packageVersion} (Node ${all.node})\nmaster ${master.url}: ${said}\n`);
     }
     return 0;
   },
 });
 
-/** Undefined without an answer: the command must also work when the master is down. */
-async function versionOfMaster(operator: Operator): Promise<string | undefined> {
+/** No version without an answer: the command must also work when the master is down. */
+async function versionOfMaster(
+  operator: Operator,
+): Promise<{ version: string | null; text: string }> {
   try {
     const { get_version } = await operator.ask({ type: "GET_VERSION" });
-    return get_version?.version_info.version;
+    const version = get_version?.version_info.version ?? null;
+    return { version, text: version ?? "not reachable" };
   } catch (error) {
-    if (SchedulerError.is(error)) return undefined;
+    if (SchedulerError.is(error))
+      return { version: null, text: REFUSALS[error.code] ?? "not reachable" };
     throw error;
   }
 }

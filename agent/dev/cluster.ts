@@ -2,6 +2,7 @@
  * A local cluster: workerd with the control plane, the front door, and agents. All are children of
  * this process, restart when they die, and end with it.
  */
+
 import type { ChildProcess } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { statfsSync } from "node:fs";
@@ -14,6 +15,7 @@ import { errnoOf } from "../shell/errno.ts";
 import { type ControlPlane, startControlPlane } from "./control-plane.ts";
 import { type DataFolder, openDataFolder } from "./data-folder.ts";
 import type { FromFrontDoor, ToFrontDoor } from "./front-door-main.ts";
+import { takeRootSecrets, writeAdminToken } from "./root-secret.ts";
 import {
   runSweep,
   type SupervisedProcess,
@@ -76,6 +78,8 @@ const GIVEN_VARIABLES = [
   "RIMROCK_HOSTNAME",
   "RIMROCK_IP",
   "RIMROCK_PORT",
+  "RIMROCK_OPEN",
+  "RIMROCK_PRINCIPAL_LIMITS",
   "RIMROCK_POLICY",
   "RIMROCK_OFFER_TIMEOUT",
   "RIMROCK_MAX_OFFERS_PER_FRAMEWORK",
@@ -109,7 +113,7 @@ class LocalCluster implements Cluster {
   }
 
   async start(): Promise<void> {
-    const { host = LOCAL_HOST, port, agents } = this.#options;
+    const { host = LOCAL_HOST, port, agents, dataDir } = this.#options;
     if (REFUSED_PORTS.has(port)) {
       const why = "belongs to another protocol: browsers and fetch refuse to call it";
       throw new Error(`port ${port} ${why}; choose another with --port`);
@@ -117,10 +121,15 @@ class LocalCluster implements Cluster {
     this.#port = await freePort(host, port);
     const address = clusterAddress(host, this.#port);
     this.url = address.url;
+    const secrets = takeRootSecrets(dataDir, process.env);
     const listening = this.#startFrontDoor(host);
     for (let number = 1; number <= agents; number++) this.#startAgent(number);
-    // Let both settle: a half-started process could not be stopped.
-    const starts = await Promise.allSettled([listening, this.#startControlPlane(address)]);
+    // Let all settle: a half-started process could not be stopped.
+    const starts = await Promise.allSettled([
+      listening,
+      this.#startControlPlane(address, secrets),
+      writeAdminToken(dataDir, secrets),
+    ]);
     for (const start of starts) if (start.status === "rejected") throw start.reason;
   }
 
@@ -137,7 +146,10 @@ class LocalCluster implements Cluster {
     this.#folder.release();
   }
 
-  async #startControlPlane(address: ClusterAddress): Promise<void> {
+  async #startControlPlane(
+    address: ClusterAddress,
+    secrets: Readonly<Record<string, string>>,
+  ): Promise<void> {
     const logFile = this.#folder.logFile("control-plane");
     try {
       this.#controlPlane = await startControlPlane({
@@ -150,6 +162,7 @@ class LocalCluster implements Cluster {
           RIMROCK_PORT: String(this.#port),
           RIMROCK_OPEN: "yes",
           RIMROCK_FRONT_DOOR_KEY: this.#frontDoorKey,
+          ...secrets,
           ...givenVariables(process.env),
         },
         logFile,

@@ -4,6 +4,8 @@
  *   control-plane/    the control plane's state
  *   agents/<n>/       an agent's work directory
  *   logs/<name>.log   what each process prints
+ *   root-secret       signs tokens, unless the environment has a root secret
+ *   admin-token       the administrator's token
  *   processes.json    who runs now: the supervisor and its children
  *
  * 1. One supervisor at a time. The lock is an abstract socket named after the folder's inode, which

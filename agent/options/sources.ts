@@ -216,7 +216,7 @@ function parseObject(text: string): Result<Readonly<Record<string, unknown>>, st
   return err('it is not an object; write one like {"master": "https://HOST"}');
 }
 
-function jsonMistake(text: string, error: DecodeError): string {
+export function jsonMistake(text: string, error: DecodeError): string {
   if (error.code !== "JSON_MALFORMED") return describeDecodeError(error);
   const line = text.slice(0, error.offset).split("\n").length;
   return `it is not JSON: in line ${line} there should be ${error.expected}`;
@@ -232,7 +232,7 @@ export function readTextFile(path: string): Result<string, string> {
 }
 
 /** Decodes UTF-8, or UTF-16 as Windows saves it, and drops the byte-order mark. */
-function decodeText(bytes: Uint8Array): string {
+export function decodeText(bytes: Uint8Array): string {
   const [first, second] = bytes;
   // Without a mark, a zero byte reveals UTF-16: ordinary text contains none.
   const isLittle = (first === 0xff && second === 0xfe) || (first !== 0 && second === 0);

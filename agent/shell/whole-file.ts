@@ -1,9 +1,15 @@
 /** Writes small files atomically, even across a crash or a power failure. */
 import { closeSync, fsyncSync, openSync, renameSync, writeFileSync } from "node:fs";
 
-/** Replaces `path` with a file that only its owner can read. Throws file system errors. */
-export function writeWholeFile(path: string, data: string | Uint8Array): void {
-  const fresh = `${path}.new`;
+/**
+ * Replaces `path` with a file that only its owner can read. Throws file system errors. Processes
+ * that may write at the same time each need their own temporary file `fresh`.
+ */
+export function writeWholeFile(
+  path: string,
+  data: string | Uint8Array,
+  fresh = `${path}.new`,
+): void {
   const file = openSync(fresh, "w", 0o600);
   try {
     writeFileSync(file, data);

@@ -18,6 +18,8 @@ import { identifyProcess } from "../../agent/dev/supervised-process.ts";
 export const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const MARK = `RIMROCK_TEST=${randomUUID()}`;
 const [MARK_NAME = "", MARK_VALUE = ""] = MARK.split("=");
+/** Keeps commands away from the logins of the user who runs the tests. */
+const XDG_CONFIG_HOME = join(tmpdir(), `rimrock-test-${MARK_VALUE}`);
 const folders: string[] = [];
 
 export interface TestProcess {
@@ -40,7 +42,7 @@ export function startProcess(
     cwd: options.cwd ?? ROOT,
     detached: true,
     stdio: ["ignore", "pipe", "pipe"],
-    env: { ...process.env, ...options.env, [MARK_NAME]: MARK_VALUE },
+    env: { ...process.env, XDG_CONFIG_HOME, ...options.env, [MARK_NAME]: MARK_VALUE },
   });
   const out: string[] = [];
   const err: string[] = [];
@@ -226,7 +228,8 @@ export async function endEverything(): Promise<void> {
     return running.length === 0;
   };
   await until(end, { what: () => `all have ended: ${JSON.stringify(runningProcesses())}` });
-  for (const folder of folders.splice(0)) rmSync(folder, { recursive: true, force: true });
+  for (const folder of [...folders.splice(0), XDG_CONFIG_HOME])
+    rmSync(folder, { recursive: true, force: true });
 }
 
 function readProc(pid: number, file: string): string {

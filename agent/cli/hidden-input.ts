@@ -1,0 +1,54 @@
+/** Reads a secret from a prompt that does not show it, or from piped standard input. */
+import { type CommandContext, CommandExit, fail } from "./command.ts";
+import { EXIT_INTERRUPTED } from "./exit-code.ts";
+
+const [CTRL_C, CTRL_D, CTRL_U, DELETE] = ["\x03", "\x04", "\x15", "\x7f"];
+
+/** One line from a terminal; all the bytes of a pipe or file. */
+export async function readHidden(
+  { keyboard, terminal }: CommandContext,
+  { prompt, bytesMax }: { readonly prompt: string; readonly bytesMax: number },
+): Promise<Uint8Array> {
+  const input = bounded(keyboard.bytes(), bytesMax);
+  if (!keyboard.isTerminal) {
+    const pieces: Uint8Array[] = [];
+    for await (const piece of input) pieces.push(piece);
+    return Buffer.concat(pieces);
+  }
+  const leaveRaw = keyboard.raw();
+  try {
+    terminal.err(prompt);
+    return Buffer.from(await typedLine(input));
+  } finally {
+    leaveRaw();
+    terminal.err("\n");
+  }
+}
+
+async function* bounded(
+  input: AsyncIterable<Uint8Array>,
+  bytesMax: number,
+): AsyncGenerator<Uint8Array, void> {
+  let bytes = 0;
+  for await (const piece of input) {
+    bytes += piece.length;
+    if (bytes > bytesMax) fail(`the input has more than ${bytesMax} bytes`);
+    yield piece;
+  }
+}
+
+/** Leaves the input open, which `for await` would not: a closed terminal stays in raw mode. */
+async function typedLine(input: AsyncIterator<Uint8Array, void>): Promise<string> {
+  const decoder = new TextDecoder();
+  const typed: string[] = [];
+  for (let read = await input.next(); !read.done; read = await input.next()) {
+    for (const key of decoder.decode(read.value, { stream: true })) {
+      if (key === CTRL_C) throw new CommandExit("nothing was done", EXIT_INTERRUPTED);
+      if (key === "\r" || key === "\n" || key === CTRL_D) return typed.join("");
+      if (key === DELETE || key === "\b") typed.pop();
+      else if (key === CTRL_U) typed.length = 0;
+      else typed.push(key);
+    }
+  }
+  return typed.join("");
+}

@@ -1,0 +1,127 @@
+/** `rimrock token`, `cluster`, `issuer` and `audit`, against the production edge. */
+import { expect, test } from "vitest";
+import { importPasswords, readPasswords } from "../../agent/cli/passwords.ts";
+import { Operator } from "../../worker/sdk/operator.ts";
+import { inProcessTransport } from "../../worker/sdk/transport.ts";
+import { SITE, User } from "./user.ts";
+
+test("a token stands alone on stdout and works until revoked; the audit shows its refusal", async () => {
+  const user = await User.admin();
+  const { out, err } = await user.run("token create --kind viewer --principal vi --lifetime 30d");
+  expect(out).toMatch(/^eyJ\S+\n$/);
+  expect(err).toContain(`rimrock login ${SITE}`);
+  expect(err).not.toContain(out.trim());
+  const env = { RIMROCK_TOKEN: out };
+  const { credential } = await user.json("whoami", { env });
+  expect(await user.json("token revoke vi")).toEqual([credential]);
+  expect(await user.refusal("whoami", { env })).toContain("revoked");
+  expect((await user.run("audit")).out).toMatch(
+    new RegExp(`vi +192.0.2.1 +${credential} +WHOAMI +refused: CREDENTIALS_REVOKED`),
+  );
+});
+
+test("a join token comes with the install line of its cluster", async () => {
+  const user = await User.admin();
+  await user.json("cluster create blue");
+  const { out, err } = await user.run("token create --cluster blue --kind join --uses 2");
+  expect(err).toContain(`${SITE}/c/blue/agent/install | sudo sh -s -- --join ${out}`);
+  expect((await user.run("tokens --cluster blue")).out).toContain("2 uses left");
+  expect(await user.json("token list")).toEqual([]);
+});
+
+test("revoke changes nothing if one name is unknown or ambiguous", async () => {
+  const user = await User.admin();
+  const create = () => user.json("token create --kind viewer --principal vi --lifetime forever");
+  const [{ id, token }] = [await create(), await create()];
+  expect(await user.refusal(`token revoke ${id} vi`)).toContain("one of 2 credentials");
+  expect(await user.refusal(`token revoke ${id} ${id.slice(0, 8)}`)).toContain("no credential");
+  expect(await user.json("token list")).toMatchObject([{ expires: null }, { expires: null }]);
+  expect(await user.json(`token revoke ${token}`)).toEqual([id]);
+});
+
+test.each([
+  ["token create", "--kind"],
+  ["token create --kind viewer", "--principal"],
+  ["token create --kind viewer --principal v --lifetime 500ms", "from 1s"],
+  ["token create --kind viewer --principal v --uses 2", "Only a join token"],
+  ["token create --kind join --lifetime forever", "must expire"],
+  ["token revoke admin", "root secret"],
+  ['token import {"credentials":[]}', "into a file"],
+  ["cluster create default", "exists already"],
+  ["cluster hosts red", "no cluster"],
+  ["issuer remove x", "no issuer"],
+  ["issuer set x --issuer https://i.example --audience a", "--rules FILE"],
+])("%s is refused", async (line, why) => {
+  expect(await (await User.admin()).refusal(line)).toContain(why);
+});
+
+test("both forms of Mesos' file are imported, and --replace revokes only passwords", async () => {
+  const user = await User.admin();
+  await user.json("token create --kind viewer --principal vi");
+  await user.json(`token import file://${user.file("# a\r\nold/%ä s1\r\n\r\n")}`);
+  expect(await user.site.status("/whoami", { as: ["old/%ä", "s1"] })).toBe(200);
+  const json = Buffer.from('\ufeff{"credentials":[{"principal":"p","secret":"s"}]}', "utf16le");
+  expect(await user.json(`token import ${user.file(json)} --replace`)).toEqual({
+    imported: 1,
+    revoked: ["old/%ä"],
+  });
+  expect(await user.json("token list")).toMatchObject([
+    { principal: "vi" },
+    { principal: "p", kind: "mesos" },
+  ]);
+});
+
+test("a large file is sent whole, in calls that the edge accepts", async () => {
+  const user = await User.admin();
+  const path = user.file(Array.from({ length: 250 }, (_, at) => `p${at} s\n`).join(""));
+  const sizes: number[] = [];
+  const transport = inProcessTransport(async (request) => {
+    sizes.push(JSON.parse(await request.text()).credentials.length);
+    return new Response();
+  });
+  await importPasswords(new Operator({ master: SITE, transport }), {
+    credentials: readPasswords(path),
+  });
+  expect(sizes).toEqual([100, 100, 50]);
+});
+
+test.each([
+  ["", "holds no credentials"],
+  ["a b\nhunter2", "line 2"],
+  ["a:hunter2 b", "entry 1"],
+  ['{"credentials":\n[{"secret": hunter2', "line 2"],
+  ['{"credentials":["hunter2"]}', "not like"],
+  ['{"credentials":[{"principal":"hunter2"}]}', "no secret"],
+  ["a hunter2\xe4", "UTF-8"],
+])("the file %j is refused without quoting it", async (text, why) => {
+  const user = await User.admin();
+  const said = await user.refusal(`token import ${user.file(Buffer.from(text, "latin1"))}`);
+  expect(said).toContain(why);
+  expect(said).not.toContain("hunter2");
+});
+
+test("host names are shown unless new ones or --none are given", async () => {
+  const user = await User.admin();
+  await user.json("cluster create blue --host a.example");
+  expect(await user.json("cluster hosts blue")).toEqual(["a.example"]);
+  expect(await user.json("cluster hosts blue b.example")).toEqual(["b.example"]);
+  await user.json("cluster hosts blue --none");
+  expect((await user.json("clusters"))[1]).toMatchObject({ url: `${SITE}/c/blue`, hosts: [] });
+});
+
+test("an issuer's rules hold for the cluster that was called, unless they name one", async () => {
+  const user = await User.admin();
+  await user.json("cluster create blue");
+  const set = "issuer set ci --cluster blue --issuer https://i.example --audience a";
+  await user.json(`${set} --claim ref=main --kind viewer --principal {sub}`);
+  expect((await user.run("issuers")).out).toMatch(/blue +viewer +\{sub\} +- +ref=main/);
+  const rule = { claims: { ref: "*" }, kind: "viewer", principal: "p" };
+  const withRules = (...rules: object[]) => `${set} --rules ${user.file(JSON.stringify(rules))}`;
+  await user.json(withRules(rule, { ...rule, cluster: "default" }));
+  expect(await user.refusal(withRules({ ...rule, clusters: "red" }))).toContain('no "clusters"');
+  expect(await user.json("issuer list")).toMatchObject([
+    { rules: [{ cluster: "blue" }, { cluster: "default" }] },
+  ]);
+  await user.json("issuer remove ci");
+  expect(await user.json("issuer list")).toEqual([]);
+});
