@@ -51,6 +51,12 @@ export interface RefusedRead {
   readonly refused: CallError;
 }
 
+/** The agent's relay, for a call that the agent has to authorize too. */
+export interface RestrictedRelay {
+  readonly relayId: RelayId;
+  readonly rights: link.CallerRights;
+}
+
 export interface MasterPort {
   apply(principal: Principal, input: EdgeInput): Promise<Applied>;
   /** Returns the event stream in `encoding`, or the reason why there is none. */
@@ -87,7 +93,9 @@ export interface MasterPort {
     agentId: AgentId,
     principal: Principal,
     type: agent.CallType,
-  ): Promise<RelayId | RefusedRead | undefined>;
+  ): Promise<RelayId | RestrictedRelay | RefusedRead | undefined>;
+  /** Records in the audit log that an agent has refused the caller. */
+  agentRefused(principal: Principal, type: agent.CallType): Promise<void>;
   /** For what the edge answers itself. `call` names it in the audit log. Undefined: allowed. */
   authorize(
     principal: Principal,
@@ -132,6 +140,8 @@ export interface RelayedCall {
   readonly records?: string;
   /** The caller, for the agent's authorizer. */
   readonly principal?: string;
+  /** The real call, if `call` is only its cover: see `http/routes/agent-api.ts`. */
+  readonly restricted?: link.RestrictedCall;
 }
 
 export type CallInputAnswer =

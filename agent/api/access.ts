@@ -3,6 +3,7 @@
  * other sites, DNS rebinding included, and callers without the token. `authorize` then asks the
  * authorizer, for local and relayed calls alike.
  */
+
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
 import { chmodSync, readFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
@@ -11,17 +12,16 @@ import type { AgentEndpoint } from "../../worker/api/agent-calls.ts";
 import { agentErrors } from "../../worker/api/agent-errors.ts";
 import type { ErrorAnswer } from "../../worker/api/answer.ts";
 import { sightOf } from "../../worker/api/authorizer.ts";
+import { firstError } from "../../worker/api/call.ts";
 import type { Identity } from "../../worker/api/identity.ts";
-import { checkPermission, type Permission, type Place } from "../../worker/api/permission.ts";
+import { checkPermission, type Permission } from "../../worker/api/permission.ts";
 import type { Checked } from "../../worker/api/request.ts";
-import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { chainOf } from "../shell/containers/client-container.ts";
 import { errnoOf } from "../shell/errno.ts";
-import { sandboxFramework } from "../shell/files.ts";
 import { pageHost } from "../shell/page-host.ts";
 import { writeWholeFile } from "../shell/whole-file.ts";
-import { type AgentView, filesRoot, userOf } from "./view.ts";
+import { placesOf } from "./places.ts";
+import type { AgentView } from "./view.ts";
 
 export interface Access {
   /** The agent's host names with its port, in lower case. */
@@ -97,29 +97,17 @@ function readOrMake(path: string): string {
 }
 
 /** The agent as `caller` may see it, or the 403. `part` is the call's required field. */
-export function authorize(
+export async function authorize(
   view: AgentView,
   caller: Identity,
   permission: Permission,
   part: object = {},
-): Checked<AgentView> {
-  const place = permission.kind === "CONTAINER" ? placeOf(view, part) : {};
-  const denied = checkPermission(caller, permission, place);
+): Promise<Checked<AgentView>> {
+  // Only a restricted call comes with lists; the others need not read the history.
+  const needsPlace = permission.kind === "CONTAINER" && caller.acls !== undefined;
+  const places = needsPlace ? await placesOf(view, part) : [{}];
+  const denied = firstError(places, (place) => checkPermission(caller, permission, place));
   if (denied !== undefined) return err(denied);
   const sees = sightOf(caller);
   return ok(sees === undefined ? view : { ...view, sees });
-}
-
-/** The container or the sandbox that a call names. An unknown one has no user. */
-function placeOf(
-  view: AgentView,
-  part: { container_id?: mesos.ContainerID; path?: string },
-): Place {
-  if (part.container_id === undefined) {
-    return { user: userOf(view.state, sandboxFramework(filesRoot(view), part.path ?? "")) };
-  }
-  const chain = chainOf(part.container_id);
-  if (!chain.ok) return {};
-  const user = userOf(view.state, view.containers.taskAround(chain.value)?.frameworkId);
-  return { isNested: chain.value.length > 1, user };
 }

@@ -37,7 +37,7 @@ export async function attachInput(
     for await (const record of recordsOf(body, encoding.value)) {
       if (!record.ok) return record.error;
       if (input === undefined) {
-        const attached = attach(view, caller, record.value);
+        const attached = await attach(view, caller, record.value);
         if (!attached.ok) return attached.error;
         input = attached.value;
       } else {
@@ -71,9 +71,18 @@ function decodeRecord(record: Uint8Array, encoding: MessageEncoding): Checked<In
   return part === undefined ? missing("attach_container_input") : ok(part);
 }
 
-function attach(view: AgentView, caller: Identity, first: InputRecord): Checked<ContainerInput> {
+async function attach(
+  view: AgentView,
+  caller: Identity,
+  first: InputRecord,
+): Promise<Checked<ContainerInput>> {
   const { type, container_id } = first;
-  const allowed = authorize(view, caller, agentCalls.ATTACH_CONTAINER_INPUT.permission, first);
+  const allowed = await authorize(
+    view,
+    caller,
+    agentCalls.ATTACH_CONTAINER_INPUT.permission,
+    first,
+  );
   if (!allowed.ok) return allowed;
   if (type !== "CONTAINER_ID")
     return wrong("the first record has to be one of the type CONTAINER_ID");

@@ -2,10 +2,12 @@
  * Takes a call of the agent's operator API from its request to its answer, over HTTP or through the
  * link. The order of the checks is Mesos': semantics.md#agent-calls, semantics.md#operator-calls.
  */
+
 import { agentCalls } from "../../worker/api/agent-calls.ts";
 import { agentErrors } from "../../worker/api/agent-errors.ts";
 import { messageAnswer } from "../../worker/api/answer.ts";
 import type { CallEntry } from "../../worker/api/call.ts";
+import { relayedCaller } from "../../worker/api/relayed-rights.ts";
 import {
   answerType,
   type Checked,
@@ -50,10 +52,13 @@ export async function answerCall(view: AgentView, request: AgentRequest): Promis
 /** The edge has already decoded the call, unless its body is a stream of records. */
 export async function answerLinkedCall(
   view: AgentView,
-  { call: { call, accept, message_accept, records, principal }, body, signal }: LinkedRequest,
+  { call: command, body, signal }: LinkedRequest,
   log: Log,
 ): Promise<AgentAnswer> {
-  const caller = principal === undefined ? {} : { value: principal };
+  const { restricted } = command;
+  const { call, accept, message_accept, records, principal } = restricted?.call ?? command;
+  const caller = relayedCaller(principal, restricted?.rights);
+  if (caller === undefined) return agentErrors.NOT_SERVED("these access lists");
   const header = (name: string) => ({ accept, "message-accept": message_accept })[name];
   const request = agentRequest({ method: "POST", header, caller, body, signal });
   try {
@@ -82,7 +87,7 @@ async function answerDecoded(
   if (kind === "NOT_SERVED") return agentErrors.NOT_SERVED(`the call ${type}`);
   const part = needs === undefined ? call : call[needs];
   if (typeof part !== "object") return fieldMissing("agent", needs ?? "type");
-  const seen = authorize(view, request.caller, permission, part);
+  const seen = await authorize(view, request.caller, permission, part);
   if (!seen.ok) return seen.error;
   if (exchange === undefined) return await rawFile(view, defined(call.read_file, "it is required"));
   // Every served call has a handler, which takes the part that the call requires.

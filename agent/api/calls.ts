@@ -1,6 +1,8 @@
 /** The handlers of the agent's operator API (semantics.md#agent-calls). */
+
 import { fileErrors } from "../../worker/api/agent-errors.ts";
 import { DONE, errorAnswer } from "../../worker/api/answer.ts";
+import { resourcesSeen } from "../../worker/api/rights/seen-roles.ts";
 import type * as agent from "../../worker/protocol/v1/agent.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { taskWithHistory } from "../core/task.ts";
@@ -73,11 +75,12 @@ export const handlers: CallHandlers = {
   },
 };
 
-function getAgent({ state }: AgentView): agent.ResponseGetAgent {
+function getAgent({ state, sees }: AgentView): agent.ResponseGetAgent {
   const id = agentId(state);
   const drain = state.drain.get("drain");
   const info: mesos.AgentInfo = {
     ...state.facts.agentInfo,
+    ...(sees && { resources: resourcesSeen(sees, state.facts.agentInfo.resources ?? []) }),
     ...(id !== undefined && { id: { value: id } }),
   };
   return {

@@ -1,13 +1,17 @@
 /** The agent's live containers and their resource usage. */
+
+import type { FrameworkId } from "../../worker/protocol/ids.ts";
 import type * as agent from "../../worker/protocol/v1/agent.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
+import { frameworkOf } from "../core/container-launch.ts";
 import { customExecutor, mayHaveContainer } from "../core/facts.ts";
 import type { ExecutorRow } from "../core/rows.ts";
 import { decodeStored } from "../core/stored.ts";
 import { messageOf } from "../shell/containers/client-container.ts";
 import { withAllocation } from "./allocation.ts";
 import { liveExecutors, type ShownExecutor } from "./executors.ts";
-import { type AgentView, userOf } from "./view.ts";
+import { namedUser } from "./places.ts";
+import type { AgentView } from "./view.ts";
 
 export interface ShownContainer {
   readonly executor: ShownExecutor;
@@ -21,14 +25,22 @@ export async function shownContainers(
   view: AgentView,
   { withNested }: { readonly withNested: boolean },
 ): Promise<readonly ShownContainer[]> {
-  const { state, sees } = view;
   const shown = liveExecutors(view).flatMap((executor) => {
-    const user = userOf(state, executor.frameworkId) ?? "";
-    if (sees?.({ type: "VIEW_CONTAINER", user }) === false) return [];
+    if (!isSeen(view, executor.frameworkId, executor.info.command?.user)) return [];
     const own = executorContainer(view, executor);
     return withNested ? [own, ...nestedContainers(view, executor)] : [own];
   });
   return await Promise.all(shown);
+}
+
+function isSeen(
+  { state, sees }: AgentView,
+  frameworkId: FrameworkId,
+  user: string | undefined,
+): boolean {
+  if (sees === undefined) return true;
+  const framework = frameworkOf(state, frameworkId);
+  return sees({ type: "VIEW_CONTAINER", user: user || framework.user, owner: framework.principal });
 }
 
 export async function getContainers(
@@ -52,16 +64,17 @@ export async function getContainers(
 
 /** The standalone and nested containers that clients launched. */
 async function clientContainers(
-  { containers, containerizer, state, sees }: AgentView,
+  view: AgentView,
   { show_nested = false, show_standalone = false }: agent.CallGetContainers,
 ): Promise<readonly agent.ResponseGetContainersContainer[]> {
+  const { containers, containerizer, sees } = view;
   const shown = containers
     .alive()
     .filter(({ chain }) => (chain.length > 1 ? show_nested : show_standalone))
     .filter(({ chain }) => {
-      const user = userOf(state, containers.taskAround(chain)?.frameworkId);
-      if (user === undefined) return sees?.({ type: "VIEW_STANDALONE_CONTAINER" }) !== false;
-      return sees?.({ type: "VIEW_CONTAINER", user }) !== false;
+      const around = containers.taskAround(chain);
+      if (around === undefined) return sees?.({ type: "VIEW_STANDALONE_CONTAINER" }) !== false;
+      return isSeen(view, around.frameworkId, namedUser(around));
     });
   return await Promise.all(
     shown.map(async ({ id, chain }) => {

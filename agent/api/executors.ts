@@ -4,6 +4,7 @@
  * The agent runs command tasks and task groups itself. Clients see one executor per command task,
  * and for a group the executor that its framework named.
  */
+
 import type { FrameworkId } from "../../worker/protocol/ids.ts";
 import { executorWithoutSecrets } from "../../worker/protocol/secrets.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
@@ -19,6 +20,7 @@ import {
 } from "../core/rows.ts";
 import type { AgentState } from "../core/state.ts";
 import { decodeStored } from "../core/stored.ts";
+import { namedUser } from "./places.ts";
 import type { AgentView } from "./view.ts";
 
 /** A TERMINATED task has ended, but its last update is not acknowledged yet. */
@@ -56,7 +58,7 @@ export async function shownFrameworks(view: AgentView): Promise<readonly ShownFr
     if (row === undefined) continue;
     const info = decodeStored("mesos.v1.FrameworkInfo", row.info);
     const isCompleted = ofFramework.every((executor) => executor.isCompleted);
-    const executors = seenExecutors(view, info.user, ofFramework);
+    const executors = seenExecutors(view, info, ofFramework);
     if (executors !== undefined) shown.push({ info, isCompleted, executors });
   }
   return shown;
@@ -65,13 +67,19 @@ export async function shownFrameworks(view: AgentView): Promise<readonly ShownFr
 /** Undefined: the framework itself is hidden. */
 function seenExecutors(
   { sees }: AgentView,
-  user: string,
+  { user, principal: owner }: mesos.FrameworkInfo,
   all: readonly ShownExecutor[],
 ): readonly ShownExecutor[] | undefined {
   if (sees === undefined) return all;
-  if (!sees({ type: "VIEW_FRAMEWORK", user })) return undefined;
-  if (!sees({ type: "VIEW_EXECUTOR", user })) return [];
-  return sees({ type: "VIEW_TASK", user }) ? all : all.map((each) => ({ ...each, tasks: [] }));
+  if (!sees({ type: "VIEW_FRAMEWORK", user, owner })) return undefined;
+  return all.flatMap((executor) => {
+    const inherited = executor.info.command?.user || user;
+    if (!sees({ type: "VIEW_EXECUTOR", user: inherited, owner })) return [];
+    const tasks = executor.tasks.filter(({ run }) =>
+      sees({ type: "VIEW_TASK", user: namedUser(run) || inherited, owner }),
+    );
+    return { ...executor, tasks };
+  });
 }
 
 export function liveExecutors({ state }: AgentView): readonly ShownExecutor[] {

@@ -87,11 +87,11 @@ function withPath(route: Route): Route {
   return (view, request) => (request.query.path ? route(view, request) : missing);
 }
 
-function toggleLogging(view: AgentView, { query, caller }: HttpRequest): Answer {
+async function toggleLogging(view: AgentView, { query, caller }: HttpRequest): Promise<Answer> {
   const toggle = readLoggingToggle(query);
   if (!toggle.ok) return toggle.error;
   if (toggle.value === undefined) return answerOf(PLAIN_TEXT, `${view.verbosity.level}\n`);
-  const allowed = authorize(view, caller, agentCalls.SET_LOGGING_LEVEL.permission);
+  const allowed = await authorize(view, caller, agentCalls.SET_LOGGING_LEVEL.permission);
   if (!allowed.ok) return allowed.error;
   view.verbosity.raise(toggle.value);
   return DONE;

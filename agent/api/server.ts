@@ -104,7 +104,7 @@ async function answerTo(
   const query: Query = Object.fromEntries([...new URLSearchParams(search)].reverse());
   // The token of the local port names no principal.
   const caller = {};
-  const seen = authorize(view, caller, permission, { path: query.path });
+  const seen = await authorize(view, caller, permission, { path: query.path });
   if (!seen.ok) return seen.error;
   // Keep the socket when reading stops early: the answer still has to go out.
   const body = incoming.iterator({ destroyOnReturn: false });

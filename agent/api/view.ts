@@ -2,14 +2,13 @@
  * The parts of the agent that its API uses. The API sets the logging level and runs clients'
  * containers; only the master launches tasks.
  */
-import type { Sight } from "../../worker/api/authorizer.ts";
+import type { Sight } from "../../worker/api/rights/actions.ts";
 import type { VersionFacts } from "../../worker/protocol/build-facts.ts";
 import type { Config } from "../config.ts";
 import type { ComposingContainerizer } from "../containerizer/composing.ts";
 import type { Containerizer } from "../containerizer/containerizer.ts";
 import type { Isolator } from "../containerizer/isolators.ts";
 import type { AgentState } from "../core/state.ts";
-import { decodeStored } from "../core/stored.ts";
 import type { ClientContainers } from "../shell/containers/client-containers.ts";
 import type { ContainerInputs } from "../shell/containers/container-input.ts";
 import type { FetchCache } from "../shell/fetcher/cache.ts";
@@ -41,12 +40,6 @@ export interface AgentView {
   readonly startedMs: number;
   /** What the caller may see; absent if it sees everything. */
   readonly sees?: Sight | undefined;
-}
-
-/** The framework's user; undefined if the agent does not know the framework. */
-export function userOf({ framework }: AgentState, id: string | undefined): string | undefined {
-  const row = id === undefined ? undefined : framework.get(id);
-  return row && decodeStored("mesos.v1.FrameworkInfo", row.info).user;
 }
 
 export function filesRoot({ state, config }: AgentView): FilesRoot {

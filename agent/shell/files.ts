@@ -11,6 +11,7 @@
  * File names may contain any bytes. Internally a path has one character per byte (latin1);
  * `file-name.ts` defines how the API shows it.
  */
+
 import { type BigIntStats, constants, lstatSync } from "node:fs";
 import {
   type FileHandle,
@@ -28,6 +29,7 @@ import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { getent } from "../containerizer/supervisor/users.ts";
 import { errnoOf } from "./errno.ts";
+import type { SandboxPlace } from "./sandbox.ts";
 
 export type FilesError =
   | { readonly code: "NOT_FOUND"; readonly path: string }
@@ -210,9 +212,15 @@ async function openedPath(file: FileHandle): Promise<string> {
   return await readlink(`/proc/self/fd/${file.fd}`, { encoding: "latin1" });
 }
 
-/** The framework whose sandbox `path` leads into. */
-export function sandboxFramework(root: FilesRoot, path: string): string | undefined {
-  return sandboxNames(root, path)?.[2];
+/** The ids of the sandbox that `path` leads into. The container's may be `latest`. */
+export function sandboxIdsOf(root: FilesRoot, path: string): SandboxPlace | undefined {
+  // Escaped bytes can spell a folder's name in a second way.
+  const names = sandboxNames(root, path)?.map((name) =>
+    Buffer.from(fileNameBytes(name)).toString(),
+  );
+  if (names === undefined) return undefined;
+  const [agentId = "", , frameworkId = "", , executorId = "", , containerId = ""] = names;
+  return { agentId, frameworkId, executorId, containerId };
 }
 
 /** Both paths have one character for each byte. */

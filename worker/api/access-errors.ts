@@ -41,6 +41,19 @@ export const entranceErrors = {
   ),
 };
 
+export const aclErrors = {
+  ...withStatus(400, {
+    ACLS_INVALID: ({ problem }: { problem: string }) =>
+      `The access lists are not valid: ${problem}.`,
+    ACCESS_QUESTION_INVALID: ({ problem }: { problem: string }) => problem,
+  }),
+  ...withStatus(409, {
+    ACLS_LOCK_OUT: () =>
+      "With these access lists you could not change them again. Add yourself to manage_access, " +
+      "or let the administrator set them.",
+  }),
+};
+
 export const credentialErrors = {
   ...withStatus(400, { CREDENTIAL_INVALID: ({ problem }: { problem: string }) => problem }),
   ...withStatus(404, {

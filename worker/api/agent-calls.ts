@@ -5,9 +5,9 @@
 import type * as agent from "../protocol/v1/agent.ts";
 import type * as executor from "../protocol/v1/executor.ts";
 import { containerErrors, executorErrors, fileErrors, malformed } from "./agent-errors.ts";
-import type { ContainerActionType, View } from "./authorizer.ts";
 import { type CallTable, type EndpointEntry, NOT_SERVED } from "./call.ts";
 import { may, mayGet, mayOn, type Permission, PUBLIC, SECRET, sees } from "./permission.ts";
+import type { ContainerActionType, View } from "./rights/actions.ts";
 
 const read = (permission: Permission) => ({ kind: "READ", permission }) as const;
 
@@ -42,7 +42,7 @@ export const agentCalls = {
   GET_FRAMEWORKS: shows(),
   GET_EXECUTORS: shows("VIEW_EXECUTOR"),
   GET_TASKS: shows("VIEW_TASK"),
-  GET_AGENT: read(sees("VIEW_AGENT")),
+  GET_AGENT: read(sees("VIEW_AGENT", "VIEW_ROLE")),
   // Both lists are always empty.
   GET_OPERATIONS: shows("VIEW_AGENT"),
   GET_RESOURCE_PROVIDERS: read(sees("VIEW_AGENT")),

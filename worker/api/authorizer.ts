@@ -1,97 +1,121 @@
 /**
- * Master and agent ask here who a caller is and what it may do. Everything is allowed until access
- * lists exist.
+ * Decides what a caller may do and see, on the master and on agents.
  *
- * An action has Mesos' name and carries the object that access lists match on. A denied action
- * refuses the call (403); a denied `View` omits one object from the answer.
+ * 1. The caller's kind grants rights (`rights/table.ts`); access lists only take some away.
+ * 2. Access lists never limit the administrator, who can therefore always repair them.
+ * 3. A caller with a proof but no kind has no rights.
  */
 
 import type { Identity } from "./identity.ts";
+import {
+  type AclRequest,
+  type Acls,
+  AUTHORIZABLE_PATHS,
+  aclsFor,
+  coversRole,
+  type ListName,
+  objectFields,
+  type Ruling,
+  rulingOf,
+} from "./rights/acls.ts";
+import type { Action, Question, Sight } from "./rights/actions.ts";
+import { FRAMEWORK_PATHS, RECORD_LISTS, rights, VIEW_LISTS } from "./rights/table.ts";
 
-export type Action =
-  | { readonly type: "REGISTER_FRAMEWORK"; readonly roles: readonly string[] }
-  | { readonly type: "CALL_AS_FRAMEWORK"; readonly callType: string }
-  | { readonly type: "RUN_TASK"; readonly user: string }
-  | { readonly type: "TEARDOWN_FRAMEWORK"; readonly frameworkPrincipal: string | undefined }
-  | { readonly type: "REGISTER_AGENT" }
-  | { readonly type: "RESERVE_RESOURCES" | "CREATE_VOLUME"; readonly role: string }
-  | { readonly type: "RESIZE_VOLUME"; readonly role: string }
-  | { readonly type: "UNRESERVE_RESOURCES"; readonly reserverPrincipal: string | undefined }
-  | { readonly type: "DESTROY_VOLUME"; readonly creatorPrincipal: string | undefined }
-  | { readonly type: "UPDATE_QUOTA" | "UPDATE_WEIGHT"; readonly roles: readonly string[] }
-  /** Ours: Mesos has no priorities. */
-  | { readonly type: "UPDATE_PRIORITIES"; readonly roles: readonly string[] }
-  /** Ours, too: in Mesos only a framework kills its tasks. */
-  | { readonly type: "KILL_TASK"; readonly frameworkPrincipal: string | undefined }
-  | ContainerAction
-  | PlainAction;
-
-/** An action on a container or its sandbox. */
-export interface ContainerAction {
-  readonly type: ContainerActionType;
-  /**
-   * The user of the container's framework. Absent for a standalone container, and on the master,
-   * which knows no containers and asks whether the action is allowed on any.
-   */
-  readonly user?: string | undefined;
+export function isAuthorized(identity: Identity, action: Action): boolean {
+  return isAllowed(identity, action);
 }
 
-export type ContainerActionType =
-  | "ACCESS_SANDBOX"
-  | "ATTACH_CONTAINER_INPUT"
-  | "ATTACH_CONTAINER_OUTPUT"
-  | "LAUNCH_NESTED_CONTAINER_SESSION"
-  | `${"LAUNCH" | "WAIT" | "KILL" | "REMOVE"}_${"NESTED" | "STANDALONE"}_CONTAINER`;
-
-/** Actions that do not depend on the cluster's objects. */
-export type PlainAction =
-  /** A call without an action of its own uses the path of the equivalent endpoint. */
-  | { readonly type: "GET_ENDPOINT_WITH_PATH"; readonly path: string }
-  | {
-      readonly type:
-        | "VIEW_FLAGS"
-        | "SET_LOG_LEVEL"
-        | "ACCESS_MESOS_LOG"
-        /** Ours: Mesos cannot change its policy at run time. */
-        | "UPDATE_POLICY"
-        /** Ours: tokens, passwords and access lists of one cluster. */
-        | "MANAGE_ACCESS"
-        /** Ours: the deployment's clusters, host names and issuers. */
-        | "ADMINISTER"
-        | "PRUNE_IMAGES"
-        | "UPDATE_MAINTENANCE_SCHEDULE"
-        | "START_MAINTENANCE"
-        | "STOP_MAINTENANCE"
-        | "DRAIN_AGENT"
-        | "DEACTIVATE_AGENT"
-        | "REACTIVATE_AGENT"
-        | "MARK_AGENT_GONE";
-    };
-
-/** Whether an object is shown. */
-export type View =
-  /** `user` is the user of the object's framework. */
-  | {
-      readonly type: "VIEW_FRAMEWORK" | "VIEW_TASK" | "VIEW_EXECUTOR" | "VIEW_CONTAINER";
-      readonly user: string;
-    }
-  | { readonly type: "VIEW_ROLE" | "GET_QUOTA"; readonly role: string }
-  | {
-      readonly type: "GET_MAINTENANCE_SCHEDULE" | "GET_MAINTENANCE_STATUS";
-      readonly machine: string;
-    }
-  | { readonly type: "VIEW_STANDALONE_CONTAINER" | "VIEW_FLAGS" }
-  /** Ours: Mesos shows agents to every authenticated caller. */
-  | { readonly type: "VIEW_AGENT" };
-
-/** What one principal sees. */
-export type Sight = (view: View) => boolean;
-
-export function isAuthorized(_identity: Identity, _action: Action): boolean {
-  return true;
+/** Whether the caller's kind may make a call that takes this action on some object. */
+export function mayAttempt(identity: Identity, type: Action["type"]): boolean {
+  return holds(identity, type) && !(identity.kind === "framework" && rights[type].needsOffer);
 }
 
-/** Undefined if the principal sees everything, so that reads can skip filtering. */
-export function sightOf(_identity: Identity): Sight | undefined {
-  return undefined;
+/** An event stream asks in every turn. */
+const sights = new WeakMap<Identity, Sight | undefined>();
+
+/** Undefined if the caller sees everything, so that reads can skip filtering. */
+export function sightOf(identity: Identity): Sight | undefined {
+  if (!sights.has(identity)) {
+    const limited = limitedBy(identity, VIEW_LISTS);
+    sights.set(identity, limited && ((view) => isAllowed(limited, view)));
+  }
+  return sights.get(identity);
+}
+
+/** The caller with its own entries of these lists. Undefined if objects make no difference. */
+export function limitedBy(identity: Identity, lists: readonly ListName[]): Identity | undefined {
+  const { value, kind } = identity;
+  const all = bindingAcls(identity);
+  const acls = all && aclsFor(all, value, lists);
+  const isLimited =
+    kind === "framework" ||
+    !holds(identity, "READ_CLUSTER") ||
+    (acls !== undefined && lists.some((list) => !rulingOf(acls, value, { list }).isAllowed));
+  return isLimited ? { ...identity, acls } : undefined;
+}
+
+function isAllowed(identity: Identity, question: Question): boolean {
+  return (
+    isGranted(identity, question) &&
+    rulingsOn(identity, question).every((ruling) => ruling.isAllowed)
+  );
+}
+
+/** What the caller may do without access lists. */
+export function isGranted(identity: Identity, question: Question): boolean {
+  const { type, role, owner, path } = question;
+  if (!holds(identity, type)) return false;
+  if (identity.kind !== "framework") return true;
+  if (path !== undefined) return FRAMEWORK_PATHS.includes(path);
+  if (!rolesIn(question).every((named) => coversRole(identity.roles ?? [], named))) return false;
+  if (!rights[type].isOwned) return true;
+  // A reservation or a volume without a principal belongs to its role.
+  return owner === undefined ? role !== undefined : owner === identity.value;
+}
+
+/** What the access lists say. All rulings must allow the action. */
+export function rulingsOn(identity: Identity, question: Question): readonly Ruling[] {
+  const acls = bindingAcls(identity);
+  if (acls === undefined) return [];
+  const requests = [...objectRequests(acls, question), ...launchRequests(acls, question)];
+  return requests.map((request) => rulingOf(acls, identity.value, request));
+}
+
+function holds({ kind, proof }: Identity, type: Question["type"]): boolean {
+  if (kind === undefined && proof !== undefined) return false;
+  return rights[type].holders.includes(kind ?? "anonymous");
+}
+
+function bindingAcls({ kind, acls }: Identity): Acls | undefined {
+  return kind === "admin" ? undefined : acls;
+}
+
+function rolesIn({ role, roles = [] }: Question): readonly string[] {
+  return role === undefined ? roles : [role];
+}
+
+function objectRequests(acls: Acls, question: Question): readonly AclRequest[] {
+  const { type, path, user, owner = "" } = question;
+  if (type === "READ_AUDIT" || type === "READ_REGISTRY")
+    return RECORD_LISTS.map((list) => ({ list }));
+  const { list, isOptional } = rights[type];
+  if (list === undefined || (isOptional && acls.lists[list] === undefined)) return [];
+  if (path !== undefined) return AUTHORIZABLE_PATHS.includes(path) ? [{ list, object: path }] : [];
+  const field = objectFields[list];
+  if (field !== "roles") return [{ list, object: field === "users" ? user : owner }];
+  const roles = rolesIn(question);
+  if (roles.length > 0) return roles.map((object) => ({ list, object }));
+  // As in Mesos, `permissive` admits a framework without roles. The policy concerns every role.
+  return question.roles !== undefined && acls.permissive ? [] : [{ list }];
+}
+
+/**
+ * The file of a Mesos master says nothing about containers, because only agents launch them there.
+ * So `run_tasks` limits their users unless the file has the proper list.
+ */
+function launchRequests(acls: Acls, { type, user, asUser }: Question): readonly AclRequest[] {
+  const list = rights[type].asUser;
+  if (list === undefined) return [];
+  const own = { list, object: asUser || user };
+  return acls.lists[list] === undefined ? [own, { ...own, list: "run_tasks" }] : [own];
 }

@@ -67,6 +67,10 @@ function retryAfter<Code extends string>(seconds: number, sentences: Record<Code
 
 /** Why a relayed call got no answer from its agent. */
 export const relayErrors = {
+  ...withStatus(403, {
+    AGENT_TOO_OLD: (id: string) =>
+      `Agent ${id} is too old to limit this call to what the caller may use. Update the agent.`,
+  }),
   ...withStatus(404, {
     AGENT_NOT_FOUND: (id: string) =>
       `There is no agent ${id} in this cluster. ${nameHint("agent")}`,

@@ -1,6 +1,8 @@
 /** Who a caller is. The edge verifies its proof, and the master checks that it is not revoked. */
+
 import { ANY_ROLE, checkRole } from "../resources/roles.ts";
 import { err, ok, type Result } from "../std/result.ts";
+import type { Acls } from "./rights/acls.ts";
 
 export type CallerKind =
   /** Creates clusters, and is an operator in each. */
@@ -23,6 +25,8 @@ export interface Identity {
   /** The roles that a framework may use. `a/%` covers the roles below `a`. */
   readonly roles?: readonly string[];
   readonly proof?: Proof;
+  /** The access lists that bind the caller. The master adds them when it admits a call. */
+  readonly acls?: Acls | undefined;
 }
 
 /** The credential that a caller has shown, without anything secret. */

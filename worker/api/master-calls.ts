@@ -4,9 +4,8 @@ import { OPERATION_BYTES } from "../protocol/limits.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import type * as master from "../protocol/v1/master.ts";
 import type * as scheduler from "../protocol/v1/scheduler.ts";
-import { credentialErrors } from "./access-errors.ts";
+import { aclErrors, credentialErrors } from "./access-errors.ts";
 import type { ErrorTable } from "./answer.ts";
-import type { Action } from "./authorizer.ts";
 import { type CallTable, NOT_SERVED } from "./call.ts";
 import {
   frameworkErrors,
@@ -22,6 +21,7 @@ import {
   trialErrors,
 } from "./master-errors.ts";
 import { may, mayGet, mayWith, type Permission, PUBLIC, sees } from "./permission.ts";
+import type { Action } from "./rights/actions.ts";
 
 export const WHOLE_STATE = sees(
   "VIEW_FRAMEWORK",
@@ -69,11 +69,14 @@ export const masterCalls = {
   GET_FRAMEWORKS: { kind: "LONG_READ", permission: sees("VIEW_FRAMEWORK") },
   GET_EXECUTORS: { kind: "LONG_READ", permission: sees("VIEW_FRAMEWORK", "VIEW_EXECUTOR") },
   GET_TASKS: { kind: "LONG_READ", permission: sees("VIEW_FRAMEWORK", "VIEW_TASK") },
-  GET_OPERATIONS: { kind: "READ", permission: sees("VIEW_FRAMEWORK", "VIEW_AGENT") },
-  GET_ROLES: { kind: "LONG_READ", permission: sees("VIEW_ROLE") },
+  GET_OPERATIONS: { kind: "READ", permission: sees("VIEW_FRAMEWORK", "VIEW_AGENT", "VIEW_ROLE") },
+  GET_ROLES: { kind: "LONG_READ", permission: sees("VIEW_ROLE", "VIEW_FRAMEWORK") },
   GET_WEIGHTS: { kind: "READ", permission: sees("VIEW_ROLE") },
   GET_QUOTA: { kind: "READ", permission: sees("GET_QUOTA") },
-  GET_MAINTENANCE_STATUS: { kind: "READ", permission: sees("GET_MAINTENANCE_STATUS") },
+  GET_MAINTENANCE_STATUS: {
+    kind: "READ",
+    permission: sees("GET_MAINTENANCE_STATUS", "VIEW_FRAMEWORK"),
+  },
   GET_MAINTENANCE_SCHEDULE: { kind: "READ", permission: sees("GET_MAINTENANCE_SCHEDULE") },
   UPDATE_WEIGHTS: change("update_weights", mayWith("UPDATE_WEIGHT"), roleErrors),
   UPDATE_QUOTA: change("update_quota", mayWith("UPDATE_QUOTA"), roleErrors, quotaErrors),
@@ -118,10 +121,13 @@ export const rimrockCalls = {
   SET_POLICY: change("set_policy", may("UPDATE_POLICY"), policyErrors),
   GET_PRIORITIES: { kind: "READ", permission: sees("VIEW_ROLE") },
   SET_PRIORITIES: change("set_priorities", mayWith("UPDATE_PRIORITIES"), roleErrors),
-  GET_AUDIT: read("get_audit", mayGet("/audit")),
-  GET_UNAVAILABLE_AGENTS: { kind: "READ", permission: sees("VIEW_AGENT") },
+  GET_AUDIT: read("get_audit", may("READ_AUDIT")),
+  GET_UNAVAILABLE_AGENTS: { kind: "READ", permission: sees("VIEW_AGENT", "VIEW_ROLE") },
   GET_TASK_COMMAND: read("get_task_command", sees("VIEW_FRAMEWORK", "VIEW_TASK"), taskErrors),
   KILL_TASK: change("kill_task", mayWith("KILL_TASK"), taskErrors),
+  GET_ACLS: { kind: "READ", permission: may("MANAGE_ACCESS") },
+  SET_ACLS: change("set_acls", may("MANAGE_ACCESS"), aclErrors),
+  CHECK_ACCESS: read("check_access", may("MANAGE_ACCESS"), aclErrors),
   WHOAMI: { kind: "READ", permission: PUBLIC },
   GET_TOKENS: { kind: "READ", permission: may("MANAGE_ACCESS") },
   CREATE_TOKEN: change("create_token", may("MANAGE_ACCESS"), credentialErrors),

@@ -1,17 +1,19 @@
 /** The permission column of the call tables: what to ask the authorizer, and when. */
+import { unreachable } from "../std/assert.ts";
 import type { ErrorAnswer } from "./answer.ts";
-import {
-  type Action,
-  type ContainerActionType,
-  isAuthorized,
-  type PlainAction,
-  type View,
-} from "./authorizer.ts";
+import { isAuthorized, mayAttempt } from "./authorizer.ts";
 import type { Identity } from "./identity.ts";
 import { requestErrors } from "./request-errors.ts";
+import type {
+  Action,
+  ContainerAction,
+  ContainerActionType,
+  PlainAction,
+  View,
+} from "./rights/actions.ts";
 
 export type Permission =
-  /** Any caller that the endpoint's realm admits: the answer reveals nothing about the cluster. */
+  /** Any caller but machines and join tokens: the answer reveals nothing about the cluster. */
   | { readonly kind: "PUBLIC" }
   /** Checked once, before the handler runs. */
   | { readonly kind: "ACTION"; readonly action: PlainAction }
@@ -46,7 +48,7 @@ export const sees = (...views: readonly View["type"][]): Permission => ({ kind: 
 export const SECRET: Permission = { kind: "SECRET" };
 
 /** Calls that take both kinds of container need these actions for a nested one. */
-const ifNested: { readonly [A in ContainerActionType]?: ContainerActionType } = {
+export const ifNested: { readonly [A in ContainerActionType]?: ContainerActionType } = {
   LAUNCH_STANDALONE_CONTAINER: "LAUNCH_NESTED_CONTAINER",
   WAIT_STANDALONE_CONTAINER: "WAIT_NESTED_CONTAINER",
   KILL_STANDALONE_CONTAINER: "KILL_NESTED_CONTAINER",
@@ -54,20 +56,39 @@ const ifNested: { readonly [A in ContainerActionType]?: ContainerActionType } = 
 };
 
 /** The container or sandbox that a call names. */
-export interface Place {
+export interface Place extends Omit<ContainerAction, "type"> {
   readonly isNested?: boolean;
-  /** The user of its framework. */
-  readonly user?: string | undefined;
 }
 
-/** Checks ACTION and CONTAINER permissions; returns the action if it is denied. */
+/**
+ * Returns the action if it is denied. While the objects are unknown it checks the caller's kind, so
+ * that a caller without the right learns nothing from other errors. Only an agent knows `place`.
+ */
 export function deniedAction(
   identity: Identity,
   permission: Permission,
-  place: Place = {},
+  place?: Place,
 ): Action["type"] | undefined {
-  const action = actionOf(permission, place);
-  return action === undefined || isAuthorized(identity, action) ? undefined : action.type;
+  const check = (action: Action) => (isAuthorized(identity, action) ? undefined : action.type);
+  switch (permission.kind) {
+    case "PUBLIC":
+    case "VIEW":
+      return check({ type: "READ_CLUSTER" });
+    case "ACTION":
+      return check(permission.action);
+    case "OBJECTS":
+      return mayAttempt(identity, permission.action) ? undefined : permission.action;
+    case "CONTAINER": {
+      const { action } = permission;
+      const nested = ifNested[action] ?? action;
+      if (place === undefined) return mayAttempt(identity, nested) ? undefined : action;
+      return check({ ...place, type: place.isNested ? nested : action });
+    }
+    case "SECRET":
+      return undefined;
+    default:
+      return unreachable(permission);
+  }
 }
 
 /** The 403 for a denied action. */
@@ -78,11 +99,4 @@ export function checkPermission(
 ): ErrorAnswer | undefined {
   const action = deniedAction(identity, permission, place);
   return action && requestErrors.NOT_AUTHORIZED({ action });
-}
-
-function actionOf(permission: Permission, { isNested, user }: Place): Action | undefined {
-  if (permission.kind === "ACTION") return permission.action;
-  if (permission.kind !== "CONTAINER") return undefined;
-  const { action } = permission;
-  return { type: (isNested === true && ifNested[action]) || action, user };
 }

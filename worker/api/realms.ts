@@ -15,6 +15,8 @@ const exceptions: { readonly [P in MasterPath]?: EndpointRealm } = {
   "/agent/rimrock-agent.mjs": "PUBLIC",
   "/front-door/v1/hang-up": "OWN_PROOF",
   "/api/v1/scheduler/*": "frameworks",
+  "/acls/check/*": "access",
+  "/acls/*": "access",
   "/tokens/*": "access",
   "/credentials/*": "access",
   "/clusters/*": "access",

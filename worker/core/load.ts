@@ -46,6 +46,7 @@ export function loadState(rows: StoredRows, options: StateOptions): MasterState 
     operation: table("operation"),
     update: table("update"),
     command: table("command"),
+    acl: table("acl"),
     role: table("role"),
     audit: table("audit"),
     credential: table("credential"),

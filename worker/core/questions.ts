@@ -2,8 +2,10 @@
  * Rimrock's own calls that read. The shell runs them between turns; each step of one sees the state
  * as it is then. The table lives above the master because WHAT_IF steps the master.
  */
+
 import type { Identity } from "../api/identity.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
+import { explainAccess, getAcls } from "./operator/rimrock/acls.ts";
 import { getTokens, whoami } from "./operator/rimrock/credentials.ts";
 import * as reads from "./operator/rimrock/reads.ts";
 import { whatIfCall } from "./operator/rimrock/what-if/what-if.ts";
@@ -20,9 +22,11 @@ type Question = (
 
 export const questions: Partial<Record<rimrock.CallType, Question>> = {
   WHY: why,
-  WHAT_IF: (state, nowMs, call) => whatIfCall(state, nowMs, call, rehearse),
+  WHAT_IF: (state, nowMs, call, caller) => whatIfCall(state, nowMs, call, { rehearse, caller }),
   WHOAMI: whoami,
   GET_TOKENS: getTokens,
+  GET_ACLS: getAcls,
+  CHECK_ACCESS: explainAccess,
   GET_POLICY: reads.getPolicy,
   GET_PRIORITIES: reads.getPriorities,
   GET_AUDIT: reads.getAudit,

@@ -7,6 +7,7 @@
 import { admissionErrors } from "../api/access-errors.ts";
 import type { CallError } from "../api/master-errors.ts";
 import type { Permission } from "../api/permission.ts";
+import { withAcls } from "../core/access/acls.ts";
 import { admitCaller, streamCountOf } from "../core/access/credentials.ts";
 import { permissionError } from "../core/operator/sight.ts";
 import type { Input, Principal } from "../core/state/input.ts";
@@ -61,7 +62,8 @@ export class Gate {
 
   /** Returns the caller as the core must see it. */
   enter(claimed: Principal, passage: Passage): Result<Principal, CallError> {
-    const caller = admitCaller(this.#ports.state(), claimed, this.#ports.runtime.nowMs());
+    const state = this.#ports.state();
+    const caller = admitCaller(state, withAcls(state, claimed), this.#ports.runtime.nowMs());
     const error = caller.ok ? this.#check(caller.value, passage) : caller.error;
     if (error === undefined) return caller;
     this.refused(claimed, passage.call, error);

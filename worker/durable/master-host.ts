@@ -13,6 +13,7 @@ import type { PasswordHash } from "../api/identity.ts";
 import { masterCalls, rimrockCalls } from "../api/master-calls.ts";
 import type { CallError } from "../api/master-errors.ts";
 import type { Permission } from "../api/permission.ts";
+import { rightsToRelay } from "../api/relayed-rights.ts";
 import { passwordHashOf } from "../core/access/credentials.ts";
 import { nextDueMs } from "../core/master.ts";
 import { snapshotFor } from "../core/operator/events.ts";
@@ -22,7 +23,14 @@ import type { Input, Principal } from "../core/state/input.ts";
 import type { MasterSettings } from "../core/state/settings.ts";
 import { Unfinished } from "../core/what-if.ts";
 import { type MasterRpc, NO_STREAM_HEADER, type ObjectRequest, WHOLE_HEADER } from "../objects.ts";
-import type { Applied, EdgeInput, RefusedRead, RimrockAnswer, Served } from "../ports.ts";
+import type {
+  Applied,
+  EdgeInput,
+  RefusedRead,
+  RestrictedRelay,
+  RimrockAnswer,
+  Served,
+} from "../ports.ts";
 import type { AgentId, RelayId, StreamId } from "../protocol/ids.ts";
 import { ANSWER_JSON } from "../protocol/limits.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
@@ -156,10 +164,17 @@ export class MasterHost implements Served<MasterRpc> {
     agentId: AgentId,
     principal: Principal = self,
     type: agent.CallType = "UNKNOWN",
-  ): RelayId | RefusedRead | undefined {
-    const refused = this.authorize(principal, type, agentCalls[type].permission);
-    if (refused !== undefined) return { refused };
-    return this.#current().state.tables.agent.get(agentId)?.relayId;
+  ): RelayId | RestrictedRelay | RefusedRead | undefined {
+    const { permission } = agentCalls[type];
+    const caller = this.#gate.enter(principal, { call: type, permission });
+    if (!caller.ok) return { refused: caller.error };
+    const relayId = this.#current().state.tables.agent.get(agentId)?.relayId;
+    const rights = rightsToRelay(caller.value, type);
+    return relayId && rights ? { relayId, rights } : relayId;
+  }
+
+  agentRefused(principal: Principal, type: agent.CallType): void {
+    this.#gate.refused(principal, type, { code: "NOT_AUTHORIZED", action: type });
   }
 
   read(principal: Principal, call: master.Call): master.Response | RefusedRead | undefined {

@@ -58,6 +58,10 @@ export class MasterObject extends DurableObject<Env> implements Served<MasterRpc
     return this.#host.hungUp(...args);
   }
 
+  agentRefused(...args: Parameters<MasterHost["agentRefused"]>) {
+    return this.#host.agentRefused(...args);
+  }
+
   relayOf(...args: Parameters<MasterHost["relayOf"]>) {
     return this.#host.relayOf(...args);
   }

@@ -1,9 +1,11 @@
 /** Reads the master's state between two turns, for operator calls and JSON documents. */
+
 import type { Identity } from "../api/identity.ts";
 import { masterCalls, rimrockCalls } from "../api/master-calls.ts";
 import { masterEndpoints } from "../api/master-endpoints.ts";
 import type { Permission } from "../api/permission.ts";
-import { measure, metricsResponse, metricsText } from "../core/metrics/snapshot.ts";
+import { sees } from "../api/permission.ts";
+import { type Measuring, measure, metricsResponse, metricsText } from "../core/metrics/snapshot.ts";
 import { systemStats } from "../core/metrics/vitals.ts";
 import { documents } from "../core/operator/documents/index.ts";
 import type { LongText } from "../core/operator/documents/long-text.ts";
@@ -116,16 +118,20 @@ function atOnce(text: string): LongText {
   return { pieces: [text], close: () => {} };
 }
 
+function measureSeen(reading: Reading): Measuring {
+  return measure({ ...reading, seen: seen(reading, sees("VIEW_FRAMEWORK")) });
+}
+
 /** Starts to measure at once, before the first piece is requested. */
 function snapshotPieces(reading: Reading): Iterable<string> {
-  const measuring = measure(reading);
+  const measuring = measureSeen(reading);
   return (function* pieces(): Generator<string> {
     yield metricsText(yield* pausing(measuring));
   })();
 }
 
 function metricsPieces(reading: Reading, encoding: MessageEncoding): Iterable<Piece> {
-  const measuring = measure(reading);
+  const measuring = measureSeen(reading);
   return (function* pieces(): Generator<Piece> {
     const response = metricsResponse(yield* pausing(measuring));
     yield encodeMessage("mesos.v1.master.Response", response, encoding);

@@ -14,6 +14,7 @@ import { type Deployment, DiskFull, ObjectOlder, ObjectUnreached } from "../port
 import { defined } from "../std/assert.ts";
 import { type EdgeContext, type EdgeEnv, type Route, toResponse } from "./context.ts";
 import { Entrance, type EntranceOptions } from "./entrance.ts";
+import { aclRoutes } from "./routes/acls.ts";
 import { agentApiRoute } from "./routes/agent-api.ts";
 import { type Assets, agentFileRoute, installRoute } from "./routes/agent-install.ts";
 import { linkError, linkRoutes } from "./routes/agent-link.ts";
@@ -70,6 +71,7 @@ function routesOf({ frontDoorKey, assets }: AppOptions): { readonly [P in Routed
     "/agent/rimrock-agent.mjs": agentFileRoute(assets),
     "/agent/:agent/api/v1/*": agentApiRoute,
     "/help/*": helpRoute,
+    ...aclRoutes,
     ...credentialRoutes,
     ...directoryRoutes,
     ...linkRoutes,

@@ -1,7 +1,9 @@
 /** The sentences of WHY: each reason, and the call or command that would remove it. */
+
 import type { RefusingCall } from "../core/allocator/rules.ts";
 import type { WhatIfFacts } from "../core/operator/rimrock/what-if/what-if.ts";
 import type { Explained, Finding } from "../core/operator/rimrock/why/finding.ts";
+import { HIDDEN_NAME } from "../core/operator/rimrock/why/hidden.ts";
 import type { WhyFacts } from "../core/operator/rimrock/why/why.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import { unreachable } from "../std/assert.ts";
@@ -373,6 +375,7 @@ function refusalWords(finding: Of<"REFUSED" | "BRAKED">, latest: number): Words 
 }
 
 function client({ framework_name, framework_id, role }: rimrock.ClientName): string {
+  if (framework_id === HIDDEN_NAME) return "another framework";
   return `'${framework_name}' (${framework_id}) in '${role}'`;
 }
 

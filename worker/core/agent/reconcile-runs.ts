@@ -132,6 +132,7 @@ function adoptTask(
     // Agents omit the executor of a command task.
     ...(task.executor_id !== undefined && { hasOwnExecutor: true as const }),
     name: task.name,
+    ...(task.user && { user: task.user }),
     role,
     resources: resources.value,
     state: task.state,

@@ -1,6 +1,6 @@
 /** Admits and dispatches scheduler calls except SUBSCRIBE (semantics.md#scheduler-calls). */
 
-import { isAuthorized } from "../../api/authorizer.ts";
+import { isGranted } from "../../api/authorizer.ts";
 import type { CallError } from "../../api/master-errors.ts";
 import type { ExecutorId, StreamId } from "../../protocol/ids.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
@@ -10,7 +10,7 @@ import { acknowledgeOperation, reconcileOperations } from "../operation/feedback
 import { enqueueCommand } from "../relay/commands.ts";
 import { count, countFor, countValidity } from "../state/counters.ts";
 import type { FrameworkRow } from "../state/rows.ts";
-import { refuse, reply, sendCommands, type Turn } from "../state/turn.ts";
+import { authorized, refuse, reply, sendCommands, type Turn } from "../state/turn.ts";
 import { kill } from "../task/kill.ts";
 import { reconcile } from "../task/reconcile.ts";
 import { acknowledge } from "../task/update.ts";
@@ -88,10 +88,6 @@ export function schedulerCall(
     refuse(turn, { code: "CALL_NOT_SERVED", callType: type });
     return;
   }
-  if (!isAuthorized(turn.principal, { type: "CALL_AS_FRAMEWORK", callType: type })) {
-    refuse(turn, { code: "NOT_AUTHORIZED", action: type });
-    return;
-  }
   // UPDATE_FRAMEWORK sends its own reply; other calls report their outcome as events.
   if (type !== "UPDATE_FRAMEWORK") {
     reply(turn, { type: "ACCEPTED" });
@@ -107,12 +103,18 @@ function admit(
   streamId: StreamId | undefined,
   call: scheduler.Call,
 ): Result<FrameworkRow, CallError> {
+  const allowed = authorized(turn, { type: "CALL_AS_FRAMEWORK" }, undefined);
+  if (!allowed.ok) return allowed;
   const frameworkId = call.framework_id?.value ?? "";
   const framework = turn.state.tables.framework.get(frameworkId);
   if (framework === undefined) return err({ code: "FRAMEWORK_NOT_FOUND", frameworkId });
   const principal = turn.principal.value;
   if (principal !== undefined && principal !== framework.principal) {
     return err({ code: "PRINCIPAL_MISMATCH", frameworkId, principal });
+  }
+  // Two tokens of one principal may have different roles.
+  if (!isGranted(turn.principal, { type: "REGISTER_FRAMEWORK", roles: framework.roles })) {
+    return err({ code: "NOT_AUTHORIZED", action: "CALL_AS_FRAMEWORK" });
   }
   if (framework.connection.state !== "CONNECTED") {
     return err({ code: "FRAMEWORK_NOT_SUBSCRIBED", frameworkId });

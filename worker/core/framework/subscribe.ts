@@ -1,8 +1,9 @@
 /** SUBSCRIBE (new, returning or failing over) and UPDATE_FRAMEWORK (semantics.md#subscribing). */
 
-import { isAuthorized } from "../../api/authorizer.ts";
+import { mayAttempt } from "../../api/authorizer.ts";
 import type { FrameworkId, StreamId } from "../../protocol/ids.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
+import { err, ok } from "../../std/result.ts";
 import {
   type FrameworkRequest,
   frameworkFacts,
@@ -15,22 +16,23 @@ import { rescindOffer, withdrawOffers } from "../offer/offer.ts";
 import { dropAllFilters, dropFilters, liftFilters } from "../offer/refuse.ts";
 import { resendOperations } from "../operation/feedback.ts";
 import { enqueueCommand } from "../relay/commands.ts";
+import { auditRefusal } from "../state/audit-log.ts";
 import { HEARTBEAT_INTERVAL_MS } from "../state/constants.ts";
 import { count, countFor } from "../state/counters.ts";
 import type { FrameworkConnection, FrameworkRow } from "../state/rows.ts";
 import { clusterId, newSeq, takeNumber } from "../state/state.ts";
-import {
-  authorized,
-  carryOut,
-  refuse,
-  reply,
-  sendCommands,
-  sendEvent,
-  type Turn,
-} from "../state/turn.ts";
+import { carryOut, refuse, reply, sendCommands, sendEvent, type Turn } from "../state/turn.ts";
+import { auditAdoption, checkClaim, isAdoption, mayUseRoles, withPrincipal } from "./ownership.ts";
 import { validateSubscribe, validateUpdate } from "./validate.ts";
 
-export function subscribe(turn: Turn, streamId: StreamId, call: scheduler.CallSubscribe): void {
+const DENIED = { code: "NOT_AUTHORIZED", action: "REGISTER_FRAMEWORK" } as const;
+
+export function subscribe(turn: Turn, streamId: StreamId, asked: scheduler.CallSubscribe): void {
+  if (!mayAttempt(turn.principal, "REGISTER_FRAMEWORK")) {
+    refuse(turn, DENIED);
+    return;
+  }
+  const call = withPrincipal(turn, asked);
   reply(turn, { type: "STREAMING", streamId });
   const info = call.framework_info;
   count(turn, info.id ? "messages_reregister_framework" : "messages_register_framework");
@@ -44,6 +46,7 @@ export function subscribe(turn: Turn, streamId: StreamId, call: scheduler.CallSu
   const framework =
     known === undefined ? admit(turn, streamId, call) : resubscribe(turn, streamId, call, known);
   countFor(turn, framework.id, "calls", "subscribe");
+  if (known !== undefined && isAdoption(turn, known)) auditAdoption(turn, framework);
   greet(turn, framework, streamId);
   if (known !== undefined) catchUp(turn, framework, known.connection);
 }
@@ -53,13 +56,20 @@ function checkSubscribe(
   call: scheduler.CallSubscribe,
   known: FrameworkRow | undefined,
 ): string | undefined {
-  const invalid = validateSubscribe(turn.state, call, known);
+  const { framework_info: info } = call;
+  const deny = (message: string): string => {
+    auditRefusal(turn, "SUBSCRIBE", DENIED);
+    return message;
+  };
+  const foreign = checkClaim(turn, info, known);
+  if (foreign !== undefined) return deny(foreign);
+  const owned = known && isAdoption(turn, known) ? { ...known, principal: info.principal } : known;
+  const invalid = validateSubscribe(turn.state, call, owned);
   if (invalid !== undefined) return invalid;
-  const roles = rolesOf(call.framework_info);
-  if (!isAuthorized(turn.principal, { type: "REGISTER_FRAMEWORK", roles })) {
-    return `Not authorized to register a framework in roles ${roles.join(", ")}`;
+  if (!mayUseRoles(turn, info)) {
+    return deny(`Not authorized to register a framework in roles ${rolesOf(info).join(", ")}`);
   }
-  const id = idOf(call.framework_info);
+  const id = idOf(info);
   if (id !== undefined && turn.state.tables.completedFramework.has(id)) {
     return "Framework has been removed";
   }
@@ -177,15 +187,15 @@ function updateAgents(turn: Turn, { id }: FrameworkRow): void {
 export function updateFramework(
   turn: Turn,
   framework: FrameworkRow,
-  call: scheduler.CallUpdateFramework,
+  asked: scheduler.CallUpdateFramework,
 ): void {
+  const call = withPrincipal(turn, asked);
   const problem = validateUpdate(turn.state, call, framework);
   if (problem !== undefined) {
     refuse(turn, { code: "FRAMEWORK_INVALID", problem });
     return;
   }
-  const action = { type: "REGISTER_FRAMEWORK", roles: rolesOf(call.framework_info) } as const;
-  carryOut(turn, authorized(turn, action, call), () => {
+  carryOut(turn, mayUseRoles(turn, call.framework_info) ? ok(call) : err(DENIED), () => {
     countFor(turn, framework.id, "calls", "update_framework");
     replaceFacts(turn, framework, call);
   });

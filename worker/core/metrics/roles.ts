@@ -1,5 +1,7 @@
 /** Per-role allocator metrics in units, not thousandths. A role includes its descendants. */
 
+import type { Sight } from "../../api/rights/actions.ts";
+import { isRoleSeen } from "../../api/rights/seen-roles.ts";
 import { isMetered } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { ANY_ROLE, ancestorsOf } from "../../resources/roles.ts";
@@ -15,19 +17,21 @@ import { type Metrics, ScalarSums } from "./gauges.ts";
  */
 export class RoleSums {
   readonly #own = new Map<string, RoleAmounts>();
-  /** Held resources by framework id. */
+  /** Held resources of the frameworks that the caller sees, by id. */
   readonly #frameworks = new Map<string, ScalarSums>();
   readonly #total = new ScalarSums();
   readonly #filters: ReadonlyMap<string, number>;
   readonly #set: readonly RoleRow[];
+  readonly #sees: Sight | undefined;
 
-  constructor(state: MasterState) {
+  constructor(state: MasterState, seen: MasterState) {
+    this.#sees = seen.sees;
     const { framework, executor, offer, role } = state.tables;
     this.#filters = state.filters.countByRole();
     this.#set = [...role.values()];
     for (const { name } of this.#set) this.#named(name);
     for (const { id, roles } of framework.values()) {
-      this.#frameworks.set(id, new ScalarSums());
+      if (seen.tables.framework.has(id)) this.#frameworks.set(id, new ScalarSums());
       for (const name of roles) this.#named(name).hasFrameworks = true;
     }
     for (const row of executor.values()) this.#hold(row);
@@ -52,7 +56,11 @@ export class RoleSums {
 
   metrics(): Metrics {
     const metrics: Record<string, number> = {};
-    const roles = withDescendants(this.#own);
+    const roles = new Map(
+      [...withDescendants(this.#own)].filter(
+        ([name]) => name === ROOT || isRoleSeen(this.#sees, name),
+      ),
+    );
     for (const [name, role] of roles) {
       if (name !== ROOT) {
         metrics[`allocator/mesos/offer_filters/roles/${name}/active`] =
@@ -67,7 +75,11 @@ export class RoleSums {
         metrics[`${prefix}/${kind}/consumed`] = amount / 1_000;
       }
     }
-    for (const row of this.#set) Object.assign(metrics, quotaMetrics(row, roles.get(row.name)));
+    for (const row of this.#set) {
+      const isSeen =
+        roles.has(row.name) && this.#sees?.({ type: "GET_QUOTA", role: row.name }) !== false;
+      if (isSeen) Object.assign(metrics, quotaMetrics(row, roles.get(row.name)));
+    }
     return { ...metrics, ...this.#ownMetrics(roles) };
   }
 
@@ -94,9 +106,7 @@ export class RoleSums {
   }
 
   #hold({ role, frameworkId, resources }: Hold): void {
-    const framework = this.#frameworks.get(frameworkId) ?? new ScalarSums();
-    this.#frameworks.set(frameworkId, framework);
-    framework.add(resources);
+    this.#frameworks.get(frameworkId)?.add(resources);
     const amounts = this.#named(role);
     amounts.hasFrameworks = true;
     amounts.held.add(resources);

@@ -12,6 +12,8 @@ import { RoleSums } from "./roles.ts";
 
 export interface Measured {
   readonly state: MasterState;
+  /** The state as the caller sees it. Hidden frameworks and roles count only in the totals. */
+  readonly seen?: MasterState;
   readonly nowMs: number;
   /** If absent, only gauges are reported. */
   readonly counters?: Counters;
@@ -31,18 +33,19 @@ export type Measuring = Generator<undefined, readonly Metric[]>;
 const TASKS_AT_ONCE = 256;
 
 /** Call between steps: captures the state now and sums it later. */
-export function measure({ state, nowMs, counters, shell }: Measured): Measuring {
+export function measure({ state, seen = state, nowMs, counters, shell }: Measured): Measuring {
   const metrics = new Map(Object.entries(gauges(state, nowMs)));
   const add = (some: Iterable<readonly [string, number]>, prefix = ""): void => {
     for (const [name, value] of some) metrics.set(`${prefix}${name}`, value);
   };
   add(counters?.master ?? [], "master/");
   add(Object.entries(operationMetrics(state, counters)), "master/");
-  add(Object.entries(frameworkMetrics(state, counters)));
+  add(Object.entries(frameworkMetrics(seen, counters)));
   add(Object.entries(shell ?? {}));
   const frameworks = [...state.tables.framework.values()];
+  const shown = seen.tables.framework.rows();
   const tasks = [...state.tables.task.values()];
-  const roles = new RoleSums(state);
+  const roles = new RoleSums(state, seen);
   return addUp();
 
   function* addUp(): Measuring {
@@ -53,7 +56,7 @@ export function measure({ state, nowMs, counters, shell }: Measured): Measuring 
       if (at % TASKS_AT_ONCE === TASKS_AT_ONCE - 1) yield;
     }
     add(Object.entries(taskMetrics(frameworks, tally)));
-    add(Object.entries(activeTaskMetrics(frameworks, tally)));
+    add(Object.entries(activeTaskMetrics(shown, tally)));
     add(Object.entries(roles.metrics()));
     return [...metrics]
       .sort(([a], [b]) => (a < b ? -1 : 1))

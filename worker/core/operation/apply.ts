@@ -4,7 +4,8 @@
  * has checkpointed it (docs/decisions/0012).
  */
 
-import { type Action, isAuthorized } from "../../api/authorizer.ts";
+import { isAuthorized } from "../../api/authorizer.ts";
+import type { Action } from "../../api/rights/actions.ts";
 import type { OperationFacts, OperationType } from "../../operation/operation.ts";
 import type { OperationError } from "../../operation/operation-error.ts";
 import type { OperationUuid } from "../../protocol/ids.ts";
@@ -103,9 +104,10 @@ const actions: {
       .filter(({ disk }) => disk?.persistence !== undefined)
       .map((volume) => ({ type: "CREATE_VOLUME", role: roleOf(volume) })),
   DESTROY: ({ consumed }) =>
-    consumed.map(({ disk }) => ({
+    consumed.map((volume) => ({
       type: "DESTROY_VOLUME",
-      creatorPrincipal: disk?.persistence?.principal,
+      role: roleOf(volume),
+      owner: volume.disk?.persistence?.principal,
     })),
   GROW_VOLUME: resizing,
   SHRINK_VOLUME: resizing,
@@ -123,8 +125,8 @@ export function forbiddenAction(
 }
 
 function unreserving(resource: Resource): Action {
-  const reserverPrincipal = resource.reservations.at(-1)?.principal;
-  return { type: "UNRESERVE_RESOURCES", reserverPrincipal };
+  const owner = resource.reservations.at(-1)?.principal;
+  return { type: "UNRESERVE_RESOURCES", role: roleOf(resource), owner };
 }
 
 /** Matches dynamic reservations that nothing in `made` refines. */

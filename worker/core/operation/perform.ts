@@ -1,4 +1,5 @@
 /** An offer operation of an ACCEPT, carried out on what is left of the accepted offers. */
+
 import { checkForm, operations } from "../../operation/index.ts";
 import type { OperationType, TypedOperation } from "../../operation/operation.ts";
 import { describeOperationError } from "../../operation/operation-error.ts";
@@ -8,9 +9,11 @@ import type { Resources } from "../../resources/resource.ts";
 import { covers } from "../../resources/shared.ts";
 import { formatResources } from "../../resources/text.ts";
 import { type Pool, rescindOffer } from "../offer/offer.ts";
+import { auditRefusal } from "../state/audit-log.ts";
 import { countOperation } from "../state/counters.ts";
 import type { AgentRow, FrameworkRow } from "../state/rows.ts";
 import type { Turn } from "../state/turn.ts";
+import { frameworkCaller } from "../state/turn.ts";
 import { applyOperation, forbiddenAction, operationFacts, totalAfter } from "./apply.ts";
 import { sendStatus } from "./feedback.ts";
 
@@ -49,8 +52,15 @@ export function performOperation(
     return fail(`${what}; on agent ${id} (${hostname})`);
   }
   const { consumed, converted } = conversion.value;
-  const forbidden = forbiddenAction({ value: framework.principal }, type, conversion.value);
-  if (forbidden !== undefined) return fail(`Not authorized to ${forbidden}`);
+  const forbidden = forbiddenAction(
+    frameworkCaller(turn, framework.principal),
+    type,
+    conversion.value,
+  );
+  if (forbidden !== undefined) {
+    auditRefusal(turn, type, { code: "NOT_AUTHORIZED", action: forbidden });
+    return fail(`Not authorized to ${forbidden}`);
+  }
   if (!covers(pool.resources, consumed)) {
     const [left, needed] = [formatResources(pool.resources), formatResources(consumed)];
     return fail(`The accepted offers have ${left} left, which does not contain ${needed}`);

@@ -59,6 +59,19 @@ const auditedTables: {
   };
 } = {
   cluster: { subject: () => "cluster", facts: ({ policy }) => ({ policy }), whenDeleted: false },
+  acl: {
+    subject: () => "access lists",
+    facts: ({ permissive, lists }) => {
+      const entries = Object.entries(lists).flatMap(([name, list]) =>
+        list.map(({ principals, objects }, at) => [
+          `${name}[${at}]`,
+          `${JSON.stringify(principals)} on ${JSON.stringify(objects)}`,
+        ]),
+      );
+      return { permissive: String(permissive), ...Object.fromEntries(entries) };
+    },
+    whenDeleted: true,
+  },
   role: {
     subject: ({ name }) => `role ${name}`,
     facts: ({ weight, priority, quota }) => ({

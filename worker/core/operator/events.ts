@@ -10,25 +10,28 @@
 import { sightOf } from "../../api/authorizer.ts";
 import { hasExpired } from "../../api/identity.ts";
 import { masterCalls } from "../../api/master-calls.ts";
+import type { Sight } from "../../api/rights/actions.ts";
 import type { StreamId } from "../../protocol/ids.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import type * as master from "../../protocol/v1/master.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
+import { encodeJson } from "../../protocol/wire/json.ts";
 import { type LongMessage, longMessage } from "../../protocol/wire/long-message.ts";
 import { defined } from "../../std/assert.ts";
 import type { Change } from "../../std/table.ts";
 import { frameworkInfo } from "../facts/framework.ts";
+import { agentSeen, holdingSeen, isFrameworkSeen, isPartSeen } from "../facts/seen.ts";
 import { holdsResources, shownState } from "../facts/task.ts";
 import { cutStream } from "../framework/connection.ts";
 import { HEARTBEAT_INTERVAL_MS, SUBSCRIBERS_MAX } from "../state/constants.ts";
 import type { AgentRow, FrameworkRow, SubscriberRow, TaskRow } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { taskKey } from "../state/tables.ts";
-import { nanoseconds, reply, type Turn, timestamp } from "../state/turn.ts";
+import { nanoseconds, refuse, reply, type Turn, timestamp } from "../state/turn.ts";
 import { decodeStatus } from "../task/complete.ts";
 import { agentMessage, getAgents } from "./agents.ts";
 import { frameworkBasics, getFrameworks } from "./frameworks.ts";
-import { isEventSeen, stateSeenBy } from "./sight.ts";
+import { permissionError, stateSeenBy } from "./sight.ts";
 import { type Snapshot, sumByRole, takeSnapshot } from "./snapshot.ts";
 import { getExecutors, getTasks, shownTask } from "./tasks.ts";
 
@@ -56,15 +59,7 @@ export function publishEvents(turn: Turn): void {
   if (state.tables.subscriber.size === 0) return;
   const events = new Events(turn);
   for (const change of state.changes) events.follow(change);
-  const limited = [...state.tables.subscriber.values()].flatMap(({ id, principal }) => {
-    const sees = sightOf(principal);
-    return sees === undefined ? [] : [{ id, sees }];
-  });
-  for (const event of events.inOrder()) {
-    const hidden = limited.filter(({ sees }) => !isEventSeen(state, sees, event));
-    const hiddenFrom = new Set(hidden.map(({ id }) => id));
-    turn.effects.push({ type: "PUBLISH", event, ...(hidden.length > 0 && { hiddenFrom }) });
-  }
+  for (const published of events.inOrder()) publish(turn, published);
   for (const { table, before, after } of state.changes) {
     if (table !== "subscriber" || before !== undefined || after === undefined) continue;
     // A new subscriber starts from the state after this turn, so it skips this turn's events.
@@ -74,9 +69,36 @@ export function publishEvents(turn: Turn): void {
   }
 }
 
+interface Published {
+  readonly event: master.Event;
+  /** The event for a reader with a limited sight, if that reader gets one. */
+  seenWith(sees: Sight): master.Event | undefined;
+}
+
+/** Publishes each form of the event once, hidden from the readers of the other forms. */
+function publish({ state, effects }: Turn, { event, seenWith }: Published): void {
+  const forms = new Map<string, master.Event>();
+  const readers = state.tables.subscriber.rows().map(({ id, principal }) => {
+    const sees = sightOf(principal);
+    const seen = sees === undefined ? event : seenWith(sees);
+    if (seen === undefined) return { id };
+    const key = seen === event ? "" : encodeJson("mesos.v1.master.Event", seen);
+    forms.set(key, seen);
+    return { id, key };
+  });
+  for (const [key, form] of forms) {
+    const others = readers.filter((reader) => reader.key !== key).map(({ id }) => id);
+    effects.push({
+      type: "PUBLISH",
+      event: form,
+      ...(others.length > 0 && { hiddenFrom: new Set(others) }),
+    });
+  }
+}
+
 class Events {
   readonly #turn: Turn;
-  readonly #events: master.Event[] = [];
+  readonly #events: Published[] = [];
   /** Frameworks that this turn removes: their tasks end with them. */
   readonly #removed = new Map<string, FrameworkRow>();
   /** AGENT_ADDED comes last, after the agent's tasks, as in Mesos. */
@@ -100,10 +122,24 @@ class Events {
     }
   }
 
-  inOrder(): readonly master.Event[] {
+  inOrder(): readonly Published[] {
     const { tables } = this.#turn.state;
     const agents = [...this.#agents].flatMap((id) => tables.agent.get(id) ?? []);
-    return [...this.#events, ...agents.map((agent) => this.#agentAdded(agent))];
+    const added = agents.map((agent) => ({
+      event: this.#agentAdded(agent),
+      seenWith: (sees: Sight) => this.#agentAdded(agentSeen(sees, agent), sees),
+    }));
+    return [...this.#events, ...added];
+  }
+
+  #add(event: master.Event, about: { framework?: FrameworkRow; task?: TaskRow } = {}): void {
+    const { task, framework = task && this.#frameworkOf(task) } = about;
+    const isSeen = (sees: Sight): boolean => {
+      if (framework === undefined) return true;
+      if (!isFrameworkSeen(sees, framework)) return false;
+      return !task || isPartSeen(sees, framework, { type: "VIEW_TASK", user: task.user });
+    };
+    this.#events.push({ event, seenWith: (sees) => (isSeen(sees) ? event : undefined) });
   }
 
   #task(before: TaskRow | undefined, after: TaskRow | undefined): void {
@@ -155,19 +191,17 @@ class Events {
   #taskAdded(row: TaskRow): void {
     const { state } = this.#turn;
     const task = shownTask(state, this.#frameworkOf(row), row);
-    this.#events.push({ type: "TASK_ADDED", task_added: { task } });
+    this.#add({ type: "TASK_ADDED", task_added: { task } }, { task: row });
   }
 
   #taskUpdated(task: TaskRow, status: mesos.TaskStatus, state: mesos.TaskState): void {
     const framework = this.#frameworkOf(task);
-    this.#events.push({
-      type: "TASK_UPDATED",
-      task_updated: {
-        framework_id: { value: task.frameworkId },
-        status: { ...status, state: shownState(framework, status.state) },
-        state: shownState(framework, state),
-      },
-    });
+    const task_updated = {
+      framework_id: { value: task.frameworkId },
+      status: { ...status, state: shownState(framework, status.state) },
+      state: shownState(framework, state),
+    };
+    this.#add({ type: "TASK_UPDATED", task_updated }, { task });
   }
 
   #frameworkOf({ frameworkId }: TaskRow): FrameworkRow {
@@ -179,13 +213,19 @@ class Events {
     if (after === undefined) {
       const removed = defined(before, "a change has a row before or after it");
       const framework_info = frameworkInfo(removed);
-      this.#events.push({ type: "FRAMEWORK_REMOVED", framework_removed: { framework_info } });
+      this.#add(
+        { type: "FRAMEWORK_REMOVED", framework_removed: { framework_info } },
+        { framework: removed },
+      );
     } else if (before === undefined) {
       const framework = frameworkMessage(after);
-      this.#events.push({ type: "FRAMEWORK_ADDED", framework_added: { framework } });
+      this.#add({ type: "FRAMEWORK_ADDED", framework_added: { framework } }, { framework: after });
     } else if (isNews(before, after)) {
       const framework = frameworkMessage(after);
-      this.#events.push({ type: "FRAMEWORK_UPDATED", framework_updated: { framework } });
+      this.#add(
+        { type: "FRAMEWORK_UPDATED", framework_updated: { framework } },
+        { framework: after },
+      );
     }
   }
 
@@ -195,17 +235,19 @@ class Events {
       this.#agents.delete(id);
       // Operators learn of gone and unreachable agents through their tasks.
       if (this.#turn.state.tables.goneAgent.has(id)) return;
-      this.#events.push({ type: "AGENT_REMOVED", agent_removed: { agent_id: { value: id } } });
+      this.#add({ type: "AGENT_REMOVED", agent_removed: { agent_id: { value: id } } });
     } else if (after.connection.state === "CONNECTED" && before?.connection.state !== "CONNECTED") {
       this.#agents.add(after.id);
     }
   }
 
-  #agentAdded(agent: AgentRow): master.Event {
+  #agentAdded(agent: AgentRow, sees?: Sight): master.Event {
     const { index } = this.#turn.state;
     const tasks = index.tasksOfAgent(agent.id).filter(holdsResources);
-    const used = sumByRole([...tasks, ...index.executorsOfAgent(agent.id)]);
-    const offered = sumByRole(index.offersOfAgent(agent.id));
+    const used = sumByRole(
+      [...tasks, ...index.executorsOfAgent(agent.id)].map((row) => holdingSeen(sees, row)),
+    );
+    const offered = sumByRole(index.offersOfAgent(agent.id).map((row) => holdingSeen(sees, row)));
     const message = agentMessage(agent, { used, offered });
     return { type: "AGENT_ADDED", agent_added: { agent: message } };
   }
@@ -235,6 +277,11 @@ export function getState(snapshot: Snapshot): LongMessage<"mesos.v1.master.Respo
 
 /** The snapshot and the first HEARTBEAT follow at the end of the turn: see `publishEvents`. */
 export function subscribeOperator(turn: Turn, streamId: StreamId): void {
+  const denied = permissionError(turn.principal, masterCalls.SUBSCRIBE.permission);
+  if (denied !== undefined) {
+    refuse(turn, denied);
+    return;
+  }
   const { subscriber } = turn.state.tables;
   for (const oldest of [...subscriber.values()]) {
     if (subscriber.size < SUBSCRIBERS_MAX) break;

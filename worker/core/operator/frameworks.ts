@@ -83,6 +83,6 @@ export function teardown(turn: Turn, call: master.Call): void {
     refuse(turn, { code: "FRAMEWORK_NOT_FOUND", frameworkId });
     return;
   }
-  const action = { type: "TEARDOWN_FRAMEWORK", frameworkPrincipal: framework.principal } as const;
+  const action = { type: "TEARDOWN_FRAMEWORK", owner: framework.principal } as const;
   carryOut(turn, authorized(turn, action, framework), (row) => removeFramework(turn, row));
 }

@@ -3,6 +3,7 @@
  * reservations or operator settings. Amounts include its descendants, as quota does.
  */
 
+import { isRoleSeen } from "../../api/rights/seen-roles.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { type LongMessage, longMessage } from "../../protocol/wire/long-message.ts";
@@ -17,7 +18,13 @@ import { type DominantShare, dominantShare } from "../facts/role.ts";
 import { holdsResources } from "../facts/task.ts";
 import { increment } from "../state/counters.ts";
 import type { AgentRow } from "../state/rows.ts";
-import { type AllocatedResources, addTo, inSteps, type Snapshot } from "./snapshot.ts";
+import {
+  type AllocatedResources,
+  addTo,
+  inSteps,
+  type Snapshot,
+  type SnapshotRows,
+} from "./snapshot.ts";
 
 /** Per resource: units of a scalar, or the size of ranges or a set. */
 export type Amounts = Readonly<Record<string, number>>;
@@ -44,20 +51,21 @@ export interface RoleOverview {
 
 /** Sorted by name. Yields where the reader may pause. */
 export function* rolesOverview(snapshot: Snapshot): Generator<undefined, readonly RoleOverview[]> {
-  const sums = yield* sumsOf(snapshot);
+  const sums = yield* sumsOf(snapshot.whole);
+  const seen = new Set<string>(snapshot.frameworks.map(({ id }) => id));
   const { used, offered, reserved, frameworks, total } = sums;
   const known = new Map(snapshot.roles.map((row) => [row.name, row]));
   const names = new Set([...frameworks.keys(), ...reserved.keys(), ...known.keys()]);
   const overview: RoleOverview[] = [];
   for (const name of [...names].sort(compareText)) {
-    if (snapshot.sees?.({ type: "VIEW_ROLE", role: name }) === false) continue;
+    if (!isRoleSeen(snapshot.sees, name)) continue;
     const allocated = subtree(used, name);
     const offers = subtree(offered, name);
     const own = subtree(reserved, name);
     const weight = known.get(name)?.weight ?? DEFAULT_ROLE_SETTINGS.weight;
     const priority = known.get(name)?.priority ?? DEFAULT_ROLE_SETTINGS.priority;
     const has = addQuantities(quantitiesOf(allocated), quantitiesOf(offers));
-    const holders = [...(frameworks.get(name) ?? [])];
+    const holders = [...(frameworks.get(name) ?? [])].filter(([id]) => seen.has(id));
     const unreserved = allocated.filter(({ reservations, revocable }) => {
       return reservations.length === 0 && !revocable;
     });
@@ -156,7 +164,7 @@ interface Holding {
   offers: number;
 }
 
-function* sumsOf(snapshot: Snapshot): Generator<undefined, RoleHoldings> {
+function* sumsOf(snapshot: SnapshotRows): Generator<undefined, RoleHoldings> {
   const used = new Map<string, Resources>();
   const offered = new Map<string, Resources>();
   const reserved = new Map<string, Resources>();

@@ -1,13 +1,17 @@
 /** Filters the state by what a principal may see. A principal who sees everything costs nothing. */
-import { type Sight, sightOf, type View } from "../../api/authorizer.ts";
+
+import { sightOf } from "../../api/authorizer.ts";
 import type { Identity } from "../../api/identity.ts";
 import type { CallError } from "../../api/master-errors.ts";
 import { deniedAction, type Permission } from "../../api/permission.ts";
-import type * as master from "../../protocol/v1/master.ts";
+import type { Sight, View } from "../../api/rights/actions.ts";
+import { resourcesSeen } from "../../api/rights/seen-roles.ts";
+import { defined } from "../../std/assert.ts";
 import { Table } from "../../std/table.ts";
-import { frameworkInfo } from "../facts/framework.ts";
-import type { AgentRow, AnyFramework, Rows, TableName } from "../state/rows.ts";
+import { agentSeen, isFrameworkSeen, isPartSeen } from "../facts/seen.ts";
+import type { AnyFramework, OperationRow, Rows, TableName } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
+import { decodeStored } from "../state/stored.ts";
 import { keyOf, type Tables } from "../state/tables.ts";
 
 /** Checks the part of a permission that does not depend on the state. */
@@ -26,29 +30,7 @@ export function stateSeenBy(
   if (permission.kind !== "VIEW" || sees === undefined) return state;
   const tables = { ...state.tables };
   for (const view of permission.views) Object.assign(tables, visible[view]?.(tables, sees));
-  return { ...state, tables, sees };
-}
-
-/** Whether a subscriber may see the event. */
-export function isEventSeen({ tables }: MasterState, sees: Sight, event: master.Event): boolean {
-  const { task_added, task_updated, agent_added } = event;
-  const frameworkId = task_added?.task.framework_id ?? task_updated?.framework_id;
-  if (frameworkId !== undefined) {
-    const user = userOf(tables, frameworkId.value);
-    return sees({ type: "VIEW_FRAMEWORK", user }) && sees({ type: "VIEW_TASK", user });
-  }
-  const info =
-    event.framework_added?.framework.framework_info ??
-    event.framework_updated?.framework.framework_info ??
-    event.framework_removed?.framework_info;
-  if (info !== undefined) return sees({ type: "VIEW_FRAMEWORK", user: info.user });
-  if (event.type !== "AGENT_ADDED" && event.type !== "AGENT_REMOVED") return true;
-  const reserved = (agent_added?.agent.total_resources ?? []).flatMap(
-    ({ reservations }) => reservations?.at(-1)?.role ?? [],
-  );
-  return (
-    sees({ type: "VIEW_AGENT" }) && reserved.every((role) => sees({ type: "VIEW_ROLE", role }))
-  );
+  return { ...state, tables, sees, whole: state.tables };
 }
 
 /** The tables that each view filters. */
@@ -56,8 +38,7 @@ const visible: {
   readonly [V in View["type"]]?: (tables: Tables, sees: Sight) => Partial<Tables>;
 } = {
   VIEW_FRAMEWORK: (tables, sees) => {
-    const isSeen = (row: AnyFramework): boolean =>
-      sees({ type: "VIEW_FRAMEWORK", user: frameworkInfo(row).user });
+    const isSeen = (row: AnyFramework): boolean => isFrameworkSeen(sees, row);
     const framework = only(tables, "framework", isSeen);
     const isOfSeen = ({ frameworkId }: { readonly frameworkId?: string }): boolean =>
       frameworkId === undefined || framework.has(frameworkId);
@@ -66,19 +47,21 @@ const visible: {
       completedFramework: only(tables, "completedFramework", isSeen),
       task: only(tables, "task", isOfSeen),
       executor: only(tables, "executor", isOfSeen),
+      inverseAnswer: only(tables, "inverseAnswer", isOfSeen),
       offer: only(tables, "offer", isOfSeen),
       operation: only(tables, "operation", isOfSeen),
     };
   },
   VIEW_TASK: (tables, sees) => ({
-    task: only(tables, "task", ({ frameworkId }) =>
-      sees({ type: "VIEW_TASK", user: userOf(tables, frameworkId) }),
+    task: only(tables, "task", ({ frameworkId, user }) =>
+      isPartSeen(sees, frameworkIn(tables, frameworkId), { type: "VIEW_TASK", user }),
     ),
   }),
   VIEW_EXECUTOR: (tables, sees) => ({
-    executor: only(tables, "executor", ({ frameworkId }) =>
-      sees({ type: "VIEW_EXECUTOR", user: userOf(tables, frameworkId) }),
-    ),
+    executor: only(tables, "executor", ({ frameworkId, info }) => {
+      const user = decodeStored("mesos.v1.ExecutorInfo", info).command?.user;
+      return isPartSeen(sees, frameworkIn(tables, frameworkId), { type: "VIEW_EXECUTOR", user });
+    }),
   }),
   VIEW_AGENT: (tables, sees) =>
     sees({ type: "VIEW_AGENT" }) ? {} : { agent: only(tables, "agent", () => false) },
@@ -88,8 +71,9 @@ const visible: {
       tables,
       "agent",
       () => true,
-      (row) => withoutHiddenRoles(row, sees),
+      (row) => agentSeen(sees, row),
     ),
+    operation: only(tables, "operation", (row) => isOperationSeen(sees, row)),
   }),
   GET_QUOTA: (tables, sees) => ({
     role: only(tables, "role", ({ name: role }) => sees({ type: "GET_QUOTA", role })),
@@ -118,15 +102,23 @@ function only<T extends TableName>(
   return table;
 }
 
-function userOf({ framework, completedFramework }: Tables, id: string): string {
-  const row = framework.get(id) ?? completedFramework.get(id);
-  return row === undefined ? "" : frameworkInfo(row).user;
+function frameworkIn({ framework }: Tables, id: string): AnyFramework {
+  return defined(framework.get(id), "a task or executor has its framework");
 }
 
-/** Drops reservations for hidden roles. */
-function withoutHiddenRoles(agent: AgentRow, sees: Sight): AgentRow {
-  const total = agent.total.filter(({ reservations }) =>
-    reservations.every(({ role }) => sees({ type: "VIEW_ROLE", role })),
+function isOperationSeen(sees: Sight, { info }: OperationRow): boolean {
+  const { reserve, unreserve, create, destroy, grow_volume, shrink_volume } = decodeStored(
+    "mesos.v1.Offer.Operation",
+    info,
   );
-  return total.length === agent.total.length ? agent : { ...agent, total };
+  const resources = [
+    reserve?.source,
+    reserve?.resources,
+    unreserve?.resources,
+    create?.volumes,
+    destroy?.volumes,
+    grow_volume?.volume,
+    shrink_volume?.volume,
+  ].flatMap((part) => part ?? []);
+  return resourcesSeen(sees, resources).length === resources.length;
 }

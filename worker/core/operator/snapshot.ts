@@ -2,12 +2,14 @@
  * A consistent snapshot for long reads: references to the immutable rows, and a view of the cold
  * texts that the reader must close. Taking one copies only the lists that changed since the last.
  */
-import type { Sight } from "../../api/authorizer.ts";
+
+import type { Sight } from "../../api/rights/actions.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { add } from "../../resources/algebra.ts";
 import { renderForDocuments } from "../../resources/render.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { isRegistered } from "../facts/agent.ts";
+import { holdingSeen } from "../facts/seen.ts";
 import { holdsResources } from "../facts/task.ts";
 import type { ColdView } from "../state/cold.ts";
 import type {
@@ -20,8 +22,9 @@ import type {
   TaskRow,
 } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
+import type { Tables } from "../state/tables.ts";
 
-export interface Snapshot {
+export interface SnapshotRows {
   /** Includes unreachable agents. */
   readonly agents: readonly AgentRow[];
   readonly frameworks: readonly FrameworkRow[];
@@ -31,13 +34,23 @@ export interface Snapshot {
   readonly offers: readonly OfferRow[];
   /** Roles with operator settings. */
   readonly roles: readonly RoleRow[];
+}
+
+export interface Snapshot extends SnapshotRows {
+  /** Includes the rows that the reader may not see, for sums. */
+  readonly whole: SnapshotRows;
   readonly cold: ColdView;
   /** See `MasterState.sees`. */
   readonly sees?: Sight;
 }
 
 /** Only between steps. */
-export function takeSnapshot({ tables, cold, sees }: MasterState): Snapshot {
+export function takeSnapshot({ tables, cold, sees, whole }: MasterState): Snapshot {
+  const rows = rowsOf(tables);
+  return { ...rows, whole: whole ? rowsOf(whole) : rows, cold: cold.view(), ...(sees && { sees }) };
+}
+
+function rowsOf(tables: Tables): SnapshotRows {
   return {
     agents: tables.agent.rows(),
     frameworks: tables.framework.rows(),
@@ -46,8 +59,6 @@ export function takeSnapshot({ tables, cold, sees }: MasterState): Snapshot {
     executors: tables.executor.rows(),
     offers: tables.offer.rows(),
     roles: tables.role.rows(),
-    cold: cold.view(),
-    ...(sees !== undefined && { sees }),
   };
 }
 
@@ -96,21 +107,16 @@ export function* groupsOf(snapshot: Snapshot): Generator<undefined, Groups> {
   const hold = (part: keyof Holdings, row: TaskRow | ExecutorRow | OfferRow): void => {
     const agent = ofAgent.get(row.agentId) ?? { used: new Map(), offered: new Map() };
     ofAgent.set(row.agentId, agent);
-    addTo(agent[part], row);
+    addTo(agent[part], holdingSeen(snapshot.sees, row));
     addTo(framework(row.frameworkId)[part], row);
   };
-  yield* inSteps(snapshot.tasks, (task) => {
-    framework(task.frameworkId).tasks.push(task);
-    if (holdsResources(task)) hold("used", task);
-  });
-  yield* inSteps(snapshot.executors, (executor) => {
-    framework(executor.frameworkId).executors.push(executor);
-    hold("used", executor);
-  });
-  yield* inSteps(snapshot.offers, (offer) => {
-    framework(offer.frameworkId).offers.push(offer);
-    hold("offered", offer);
-  });
+  yield* inSteps(snapshot.tasks, (row) => framework(row.frameworkId).tasks.push(row));
+  yield* inSteps(snapshot.executors, (row) => framework(row.frameworkId).executors.push(row));
+  yield* inSteps(snapshot.offers, (row) => framework(row.frameworkId).offers.push(row));
+  const { tasks, executors, offers } = snapshot.whole;
+  yield* inSteps(tasks, (task) => holdsResources(task) && hold("used", task));
+  yield* inSteps(executors, (executor) => hold("used", executor));
+  yield* inSteps(offers, (offer) => hold("offered", offer));
   const frameworks = new Map(snapshot.frameworks.map((row) => [row.id, row]));
   const agents = new Map(snapshot.agents.map((row) => [row.id, row]));
   const groups = { frameworks, agents, ofAgent, ofFramework };
@@ -122,7 +128,7 @@ export function* groupsOf(snapshot: Snapshot): Generator<undefined, Groups> {
 export type AllocatedResources = ReadonlyMap<string, Resources>;
 
 export function sumByRole(
-  rows: Iterable<TaskRow | ExecutorRow | OfferRow>,
+  rows: Iterable<Pick<TaskRow, "role" | "resources">>,
 ): Map<string, Resources> {
   const byRole = new Map<string, Resources>();
   for (const row of rows) addTo(byRole, row);

@@ -7,7 +7,7 @@ import { executorWithoutSecrets } from "../../protocol/secrets.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { type LongMessage, longMessage } from "../../protocol/wire/long-message.ts";
 import { defined } from "../../std/assert.ts";
-import { frameworkInfo } from "../facts/framework.ts";
+import { isPartSeen } from "../facts/seen.ts";
 import { shownState } from "../facts/task.ts";
 import type { AnyFramework, ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
 import { decodeStored } from "../state/stored.ts";
@@ -58,17 +58,21 @@ export function* completedTasksOfAll(snapshot: Snapshot): Generator<mesos.Task |
 export function* completedTasksOf(
   snapshot: Snapshot,
   framework: AnyFramework,
-): Generator<mesos.Task> {
-  for (const { task } of completedEntriesOf(snapshot, framework)) yield task;
+): Generator<mesos.Task | undefined> {
+  for (const entry of completedEntriesOf(snapshot, framework)) yield entry?.task;
 }
 
-export function completedEntriesOf(
+/** Yields undefined in place of a hidden task. */
+export function* completedEntriesOf(
   { cold, sees }: Snapshot,
   framework: AnyFramework,
-): Iterable<CompletedTask> {
-  if (sees?.({ type: "VIEW_TASK", user: frameworkInfo(framework).user }) === false) return [];
+): Generator<CompletedTask | undefined> {
   const seq = "frameworkSeq" in framework ? framework.frameworkSeq : framework.seq;
-  return completedTasks(cold, ringOf(seq));
+  for (const entry of completedTasks(cold, ringOf(seq))) {
+    const isSeen =
+      !sees || isPartSeen(sees, framework, { type: "VIEW_TASK", user: entry.task.user });
+    yield isSeen ? entry : undefined;
+  }
 }
 
 /** Operators see TASK_LOST wherever the task's framework does. */

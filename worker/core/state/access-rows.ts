@@ -1,7 +1,11 @@
 /** The rows that say who may call the cluster. */
 
 import type { Grant, PasswordHash } from "../../api/identity.ts";
+import type { Acls } from "../../api/rights/acls.ts";
 import type { Row } from "../../std/table.ts";
+
+/** The cluster's access lists: one row, or none. */
+export interface AclRow extends Row, Acls {}
 
 /** A token, a password or a machine's key. It is valid only while its row exists. */
 export interface CredentialRow extends Row, Grant {

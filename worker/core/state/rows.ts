@@ -21,7 +21,7 @@ import type {
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Quantities, Resources } from "../../resources/resource.ts";
 import type { Row } from "../../std/table.ts";
-import type { CredentialRow } from "./access-rows.ts";
+import type { AclRow, CredentialRow } from "./access-rows.ts";
 import type { SecretRow } from "./secret-rows.ts";
 
 /** The cluster itself: one row, made at the first start. */
@@ -182,6 +182,8 @@ export interface TaskRow extends Row {
   /** Its LAUNCH_GROUP; all tasks of a group have the same `run`. */
   readonly group?: { readonly executorId: ExecutorId; readonly taskIds: readonly TaskId[] };
   readonly name: string;
+  /** The user that the task or its executor names instead of the framework's. */
+  readonly user?: string;
   /** The role its resources are allocated to. */
   readonly role: string;
   readonly resources: Resources;
@@ -400,6 +402,7 @@ export interface Rows {
   operation: OperationRow;
   update: UpdateRow;
   command: CommandRow;
+  acl: AclRow;
   role: RoleRow;
   audit: AuditRow;
   credential: CredentialRow;
@@ -436,6 +439,7 @@ export const durable: { readonly [T in TableName]: (row: Rows[T]) => boolean } =
   update: () => false,
   // `launchCommands` rebuilds launches from the task rows.
   command: ({ command }) => command.type !== "RUN_TASK" && command.type !== "RUN_TASK_GROUP",
+  acl: () => true,
   role: () => true,
   audit: () => true,
   credential: () => true,

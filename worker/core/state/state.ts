@@ -2,7 +2,7 @@
  * The master's state. Tables and cold texts are the source of truth; indexes follow their Changes
  * and equal what a fresh load would build (see `checkInvariants`).
  */
-import type { Sight } from "../../api/authorizer.ts";
+import type { Sight } from "../../api/rights/actions.ts";
 import type { AgentId, ClusterId, RelayId } from "../../protocol/ids.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { assert, defined } from "../../std/assert.ts";
@@ -47,6 +47,8 @@ export interface MasterState {
   readonly outflow: Outflow;
   /** Set on a copy that is filtered for one principal (`operator/sight.ts`). */
   readonly sees?: Sight;
+  /** On such a copy, the unfiltered tables: sums include what is hidden. */
+  readonly whole?: Tables;
   /** Changes since the current step began. */
   changes: Change[];
   /** The time of RESTARTED; all volatile rows are younger. */

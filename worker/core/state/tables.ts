@@ -9,6 +9,7 @@ export type Tables = { readonly [T in TableName]: Table<Rows[T]> };
 export const keyOf: { readonly [T in TableName]: (row: Rows[T]) => string } = {
   cluster: () => "cluster",
   counter: (row) => row.name,
+  acl: () => "acl",
   role: (row) => row.name,
   audit: (row) => String(row.seq),
   secret: (row) => row.name,

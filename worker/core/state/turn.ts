@@ -3,8 +3,9 @@
  * change rows through `turn.state.tables` and push effects.
  */
 
-import { type Action, isAuthorized } from "../../api/authorizer.ts";
+import { isAuthorized } from "../../api/authorizer.ts";
 import type { CallError } from "../../api/master-errors.ts";
+import type { Action } from "../../api/rights/actions.ts";
 import type { TaskId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
@@ -91,6 +92,11 @@ export function carryOut<T>(
 export function authorized<T>(turn: Turn, action: Action, value: T): Result<T, CallError> {
   if (isAuthorized(turn.principal, action)) return ok(value);
   return err({ code: "NOT_AUTHORIZED", action: action.type });
+}
+
+/** As in Mesos, access lists take an anonymous framework for the principal that it names. */
+export function frameworkCaller({ principal: caller }: Turn, named: string | undefined): Principal {
+  return caller.value === undefined ? { ...caller, value: named } : caller;
 }
 
 export function nanoseconds(ms: number): mesos.TimeInfo {

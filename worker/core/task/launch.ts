@@ -16,12 +16,13 @@ import { frameworkInfo } from "../facts/framework.ts";
 import { shownState } from "../facts/task.ts";
 import type { Pool } from "../offer/offer.ts";
 import { enqueueNumbered } from "../relay/commands.ts";
+import { auditRefusal } from "../state/audit-log.ts";
 import { countTask } from "../state/counters.ts";
 import type { ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { decodeStored } from "../state/stored.ts";
 import { executorKey } from "../state/tables.ts";
-import { sendEvent, type Turn, timestamp } from "../state/turn.ts";
+import { frameworkCaller, sendEvent, type Turn, timestamp } from "../state/turn.ts";
 import {
   notLeft,
   validateCustomExecutor,
@@ -140,14 +141,28 @@ export function afterUse(left: Resources, used: Resources): Resources {
   return subtract(left, notShared(used));
 }
 
-/** The task's user, if the principal may not run tasks as that user. */
-export function forbiddenUser(
+/** Finds and audits a user of the task, its executor or its checks that the caller may not use. */
+function forbiddenUser(
   turn: Turn,
   framework: FrameworkRow,
   task: mesos.TaskInfo,
 ): string | undefined {
-  const user = task.command?.user ?? task.executor?.command?.user ?? frameworkInfo(framework).user;
-  return isAuthorized(turn.principal, { type: "RUN_TASK", user }) ? undefined : user;
+  const { command, executor, check, health_check } = task;
+  const inherited = executor?.command?.user || frameworkInfo(framework).user;
+  const own = command?.user || inherited;
+  const users = new Set([
+    own,
+    executor?.command ? inherited : own,
+    check?.command?.command.user || own,
+    health_check?.command?.user || own,
+  ]);
+  const caller = frameworkCaller(turn, framework.principal);
+  for (const user of users) {
+    if (isAuthorized(caller, { type: "RUN_TASK", user })) continue;
+    auditRefusal(turn, "LAUNCH", { code: "NOT_AUTHORIZED", action: "RUN_TASK" });
+    return user;
+  }
+  return undefined;
 }
 
 /** Adds a staging task and returns the number for its launch command. */
@@ -168,6 +183,7 @@ export function addTask(
   const seq = newSeq(state);
   const run = group?.run ?? newSeq(state);
   state.cold.put("taskBody", seq, encodeJson("mesos.v1.TaskInfo", withRole(task, pool.role)));
+  const user = task.command?.user || task.executor?.command?.user;
   state.tables.task.put({
     seq,
     frameworkId: framework.id,
@@ -178,6 +194,7 @@ export function addTask(
     ...(hasOwnExecutor === true && { hasOwnExecutor }),
     group: group && { executorId, taskIds: group.taskIds },
     name: task.name,
+    ...(user && { user }),
     role: pool.role,
     resources,
     state: "TASK_STAGING",
@@ -282,7 +299,7 @@ function validateGroup(
     const problem = ids.has(id) ? "is named twice" : problemInGroup(task, info, pool.role);
     if (problem !== undefined) return fail(`Task '${id}' of the group ${problem}`);
     ids.add(id);
-    const forbidden = forbiddenUser(turn, framework, task);
+    const forbidden = forbiddenUser(turn, framework, { ...task, executor: info });
     if (forbidden !== undefined) {
       const message = `Not authorized to run tasks as user '${forbidden}'`;
       const reason = "REASON_TASK_GROUP_UNAUTHORIZED";

@@ -36,6 +36,7 @@ const rowTables: { readonly [T in TableName]: Table | undefined } = {
   operation: schema.operation,
   update: undefined,
   command: schema.command,
+  acl: schema.acl,
   role: schema.role,
   audit: schema.audit,
   credential: schema.credential,

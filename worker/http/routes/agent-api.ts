@@ -3,6 +3,7 @@
  * agents only dial out. The agent's answer is streamed back as it arrives. The records of an
  * ATTACH_CONTAINER_INPUT are streamed to the agent, which decodes them.
  */
+
 import { agentCalls } from "../../api/agent-calls.ts";
 import { checkNeeds } from "../../api/call.ts";
 import { relayErrors } from "../../api/edge-errors.ts";
@@ -11,6 +12,7 @@ import { JSON_ONLY, readPost } from "../../api/request.ts";
 import { fieldMissing, invalidCall } from "../../api/request-errors.ts";
 import type { RelayedCall } from "../../ports.ts";
 import type { AgentId } from "../../protocol/ids.ts";
+import type * as link from "../../protocol/link/messages.ts";
 import { type EdgeAnswer, type EdgeContext, requestOf } from "../context.ts";
 import { notServed } from "./master-api.ts";
 
@@ -39,9 +41,11 @@ async function relayed(
   // Any text will do: the master looks it up.
   const agentId = (context.req.param("agent") ?? "") as AgentId;
   const { cluster, principal } = context.var;
-  const relayId = await cluster.master.relayOf(agentId, principal, call.call.type ?? "UNKNOWN");
-  if (relayId === undefined) return relayErrors.AGENT_NOT_FOUND(agentId);
-  if (typeof relayId !== "string") return refusedCall(relayId.refused);
+  const { type = "UNKNOWN" } = call.call;
+  const found = await cluster.master.relayOf(agentId, principal, type);
+  if (found === undefined) return relayErrors.AGENT_NOT_FOUND(agentId);
+  if (typeof found !== "string" && "refused" in found) return refusedCall(found.refused);
+  const { relayId, rights } = typeof found === "string" ? { relayId: found } : found;
   const { accept, "message-accept": message_accept } = context.req.header();
   const complete = {
     ...call,
@@ -49,6 +53,20 @@ async function relayed(
     ...(message_accept !== undefined && { message_accept }),
     ...(principal.value !== undefined && { principal: principal.value }),
   };
-  const answer = await cluster.relay(relayId).call(relayId, agentId, complete, body);
-  return answer instanceof Response ? answer : relayErrors[answer](agentId);
+  const sent = rights === undefined ? complete : covered(complete, rights);
+  const answer = await cluster.relay(relayId).call(relayId, agentId, sent, body);
+  if (!(answer instanceof Response)) return relayErrors[answer](agentId);
+  if (rights === undefined) return answer;
+  if (answer.status === 403) await cluster.master.agentRefused(principal, type);
+  if (answer.status !== 501) return answer;
+  await answer.body?.cancel();
+  return relayErrors.AGENT_TOO_OLD(agentId);
+}
+
+/**
+ * Agents, relays and edges of older releases drop unknown fields. Call and rights share one field,
+ * so that no agent gets one without the other; it answers the bare cover with 501.
+ */
+function covered(call: RelayedCall, rights: link.CallerRights): RelayedCall {
+  return { call: { type: "UNKNOWN" }, restricted: { call: { ...call, call_id: "" }, rights } };
 }

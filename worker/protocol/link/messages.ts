@@ -192,6 +192,20 @@ export interface CommandCall {
   readonly message_accept?: string;
   readonly records?: string;
   readonly principal?: string;
+  readonly restricted?: RestrictedCall;
+}
+
+/** `rimrock.link.RestrictedCall` */
+export interface RestrictedCall {
+  readonly call: CommandCall;
+  readonly rights: CallerRights;
+}
+
+/** `rimrock.link.CallerRights` */
+export interface CallerRights {
+  readonly is_framework: boolean;
+  readonly roles?: readonly string[];
+  readonly acls: string;
 }
 
 /** `rimrock.link.ReportRequest` */

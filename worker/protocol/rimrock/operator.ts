@@ -15,6 +15,8 @@ export interface Call {
   readonly create_token?: CreateToken;
   readonly revoke_token?: RevokeToken;
   readonly set_passwords?: SetPasswords;
+  readonly set_acls?: AclFile;
+  readonly check_access?: AccessQuestion;
 }
 
 /** `rimrock.operator.Call.Type` */
@@ -34,7 +36,10 @@ export type CallType =
   | "GET_TOKENS"
   | "CREATE_TOKEN"
   | "REVOKE_TOKEN"
-  | "SET_PASSWORDS";
+  | "SET_PASSWORDS"
+  | "GET_ACLS"
+  | "SET_ACLS"
+  | "CHECK_ACCESS";
 
 /** `rimrock.operator.Answer` */
 export interface Answer {
@@ -47,6 +52,8 @@ export interface Answer {
   readonly task_command?: TaskCommand;
   readonly caller?: Caller;
   readonly tokens?: Tokens;
+  readonly acls?: AclFile;
+  readonly access?: AccessAnswer;
 }
 
 /** `rimrock.operator.Why` */
@@ -396,6 +403,35 @@ export interface FrameworkStanding {
   readonly allocated?: Readonly<Record<string, number>>;
   readonly offered?: Readonly<Record<string, number>>;
   readonly offers: number;
+}
+
+/** `rimrock.operator.AclFile` */
+export interface AclFile {
+  readonly json: string;
+}
+
+/** `rimrock.operator.AccessQuestion` */
+export interface AccessQuestion {
+  readonly action: string;
+  readonly object?: string;
+  readonly principal?: string;
+  readonly kind?: string;
+  readonly roles?: readonly string[];
+  readonly acls?: AclFile;
+}
+
+/** `rimrock.operator.AccessAnswer` */
+export interface AccessAnswer {
+  readonly allowed: boolean;
+  readonly verdicts?: readonly AccessVerdict[];
+}
+
+/** `rimrock.operator.AccessVerdict` */
+export interface AccessVerdict {
+  readonly allowed: boolean;
+  readonly reason: string;
+  readonly kind?: string;
+  readonly roles?: readonly string[];
 }
 
 /** `rimrock.operator.Caller` */

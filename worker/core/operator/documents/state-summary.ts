@@ -100,7 +100,7 @@ function* talliesOf(snapshot: Snapshot): Generator<undefined, Tallies> {
       yield;
     }
     for (const task of completedTasksOf(snapshot, framework)) {
-      note(framework.id, task.agent_id.value, task.state);
+      if (task !== undefined) note(framework.id, task.agent_id.value, task.state);
       yield;
     }
   }

@@ -54,7 +54,12 @@ function* tasksAsked(
   const live = snapshot.frameworks.filter(isAsked);
   yield* liveTasksAsked(snapshot, live, taskId);
   for (const row of [...live, ...snapshot.completedFrameworks.filter(isAsked)]) {
-    for (const { number, task } of completedEntriesOf(snapshot, row)) {
+    for (const entry of completedEntriesOf(snapshot, row)) {
+      if (entry === undefined) {
+        yield undefined;
+        continue;
+      }
+      const { number, task } = entry;
       const isWanted = taskId === undefined || task.task_id.value === taskId;
       const show = (): mesos.Task => completedTaskAt(snapshot.cold, number);
       yield isWanted ? { firstTime: firstTime(task.statuses?.[0]), show } : undefined;

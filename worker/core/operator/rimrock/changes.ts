@@ -18,6 +18,7 @@ import { authorized, carryOut, reply, type Turn } from "../../state/turn.ts";
 import { enqueueKill } from "../../task/kill.ts";
 import { audited } from "../audit.ts";
 import { type PriorityUpdate, parsePriorities, setPriorities } from "../weights.ts";
+import { setAcls } from "./acls.ts";
 import { createToken, revokeToken, setPasswords } from "./credentials.ts";
 import type { CallsOfKind } from "./reads.ts";
 
@@ -26,6 +27,7 @@ type Handler = (turn: Turn, call: rimrock.Call) => void;
 const changes: Partial<Record<rimrock.CallType, Handler>> = {
   SET_POLICY: setPolicy,
   SET_PRIORITIES: setPrioritiesCall,
+  SET_ACLS: setAcls,
   KILL_TASK: killTask,
   CREATE_TOKEN: createToken,
   REVOKE_TOKEN: revokeToken,
@@ -96,11 +98,13 @@ function killTask(turn: Turn, { kill_task: call }: rimrock.Call): void {
 
 function checkKill(turn: Turn, frameworkId: string, taskId: string): Result<TaskRow, CallError> {
   const { task, framework } = turn.state.tables;
+  const owner = framework.get(frameworkId)?.principal;
+  const allowed = authorized(turn, { type: "KILL_TASK", owner }, undefined);
+  if (!allowed.ok) return allowed;
   const row = task.get(taskKey(frameworkId, taskId));
   if (row === undefined) return err({ code: "TASK_NOT_ALIVE", frameworkId, taskId });
   if (isTerminal(row.state)) {
     return err({ code: "TASK_NOT_ALIVE", frameworkId, taskId, state: row.state });
   }
-  const frameworkPrincipal = framework.get(frameworkId)?.principal;
-  return authorized(turn, { type: "KILL_TASK", frameworkPrincipal }, row);
+  return ok(row);
 }

@@ -8,6 +8,7 @@ import { err, ok, type Result } from "../../../../std/result.ts";
 import type { AgentRow, FrameworkRow } from "../../../state/rows.ts";
 import type { MasterState } from "../../../state/state.ts";
 import { agentNamed, frameworkNamed, type Steps, shapeOf } from "../names.ts";
+import { mayAskAbout } from "../why/hidden.ts";
 
 export interface TasksWish {
   readonly text: string;
@@ -37,7 +38,11 @@ const ROWS_MOST = 20_000;
 const OFFERS_MOST = 1_000;
 
 /** Yields where the reader may pause. */
-export function* trialOf(state: MasterState, asked: rimrock.WhatIf): Steps<Trial> {
+export function* trialOf(
+  state: MasterState,
+  asked: rimrock.WhatIf,
+  seen: MasterState,
+): Steps<Trial> {
   const tooLarge = tooLargeFor(state, asked);
   if (tooLarge !== undefined) return err(tooLarge);
   const agents: Trial["agents"][number][] = [];
@@ -52,11 +57,16 @@ export function* trialOf(state: MasterState, asked: rimrock.WhatIf): Steps<Trial
   if (!drained.ok) return drained;
   const tasks: TasksWish[] = [];
   for (const wish of asked.tasks ?? []) {
-    const parsed = yield* tasksOf(state, wish);
+    const parsed = yield* tasksOf(seen, wish);
     if (!parsed.ok) return parsed;
     tasks.push(parsed.value);
   }
   const { quotas = [], weights = [], priorities = [] } = asked;
+  if (
+    ![...quotas, ...weights, ...priorities, ...tasks].every(({ role }) => mayAskAbout(seen, role))
+  ) {
+    return err({ code: "NOT_AUTHORIZED", action: "VIEW_ROLE" });
+  }
   const trial = { quotas, weights, priorities, agents, tasks };
   return ok({ ...trial, gone: gone.value, drained: drained.value });
 }

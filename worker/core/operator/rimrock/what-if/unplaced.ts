@@ -23,11 +23,12 @@ export function unplaced(
   state: MasterState,
   nowMs: number,
   all: readonly Placed[],
+  seen: MasterState,
 ): readonly Unplaced[] {
   const lacking = all.filter(({ wish, count }) => count < wish.count);
   const none = { groups: [], ifDeclined: 0 };
   if (lacking.length === 0) return all.map(() => none);
-  const scene = atOnce(sceneOf(state, nowMs));
+  const scene = atOnce(sceneOf(state, nowMs, seen));
   const agents = state.tables.agent.rows().slice(0, Math.ceil(AGENTS_MOST / lacking.length));
   return all.map((placed) => (lacking.includes(placed) ? lack(scene, placed, agents) : none));
 }

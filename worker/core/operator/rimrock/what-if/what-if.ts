@@ -5,6 +5,7 @@
  * (`core/what-if.ts`). Agents are allocated in random order, so other outcomes may be possible.
  */
 
+import type { Identity } from "../../../../api/identity.ts";
 import type { CallError } from "../../../../api/master-errors.ts";
 import type * as rimrock from "../../../../protocol/rimrock/operator.ts";
 import { assert } from "../../../../std/assert.ts";
@@ -13,6 +14,7 @@ import type { StampedInput } from "../../../state/input.ts";
 import type { MasterState } from "../../../state/state.ts";
 import type { Steps } from "../names.ts";
 import type { Explained } from "../why/finding.ts";
+import { isClientSeen, mayAskAbout, namesSeenBy } from "../why/hidden.ts";
 import { Books } from "./books.ts";
 import { compareClients, compareRoles, settingsOf } from "./compare.ts";
 import { type Placed, placeTasks } from "./place-tasks.ts";
@@ -45,13 +47,14 @@ export function* whatIfCall(
   state: MasterState,
   nowMs: number,
   call: rimrock.Call,
-  rehearse: Rehearse,
+  { rehearse, caller }: { readonly rehearse: Rehearse; readonly caller: Identity },
 ): Steps<{ what_if: WhatIfFacts }> {
-  const trial = yield* trialOf(state, call.what_if ?? {});
+  const seen = namesSeenBy(state, caller);
+  const trial = yield* trialOf(state, call.what_if ?? {}, seen);
   if (!trial.ok) return trial;
   const stamp = { turn: 0, nowMs, seed: SEED, principal: {} };
   const answer = rehearse(state, stamp, (play) =>
-    tried(state, nowMs, { play, trial: trial.value }),
+    tried(state, nowMs, { play, trial: trial.value, seen }),
   );
   return answer.ok ? ok({ what_if: answer.value }) : answer;
 }
@@ -113,7 +116,7 @@ class Course {
 function tried(
   state: MasterState,
   nowMs: number,
-  { play, trial }: { readonly play: Play; readonly trial: Trial },
+  { play, trial, seen }: { readonly play: Play; readonly trial: Trial; readonly seen: MasterState },
 ): Result<WhatIfFacts, CallError> {
   const course = new Course(state, play);
   // Offers that are already due must not count as a result of the change.
@@ -138,9 +141,13 @@ function tried(
   const pictures = { before, after: course.books.picture() };
   return ok({
     policy: state.tables.cluster.get("cluster")?.policy ?? "",
-    roles: compareRoles(state, { trial, pictures, settingsBefore }),
-    frameworks: compareClients(state, pictures, course),
-    tasks: placedFacts(placed, unplaced(state, nowMs, placed)),
+    roles: compareRoles(state, { trial, pictures, settingsBefore }).filter(({ role }) =>
+      mayAskAbout(seen, role),
+    ),
+    frameworks: compareClients(state, pictures, course).filter(
+      ({ client, is_new }) => !seen.sees || is_new || isClientSeen(seen, client),
+    ),
+    tasks: placedFacts(placed, unplaced(state, nowMs, placed, seen)),
     offers_made: sumOf(course.made),
     offers_rescinded: sumOf(course.rescinded),
     tasks_lost: tasksLost,

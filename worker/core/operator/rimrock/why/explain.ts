@@ -2,6 +2,7 @@
  * Explains one client on one agent by asking the allocator's rules: about what is free, and if that
  * is too little, about what would be free without the outstanding offers.
  */
+
 import type * as rimrock from "../../../../protocol/rimrock/operator.ts";
 import { add, reservedRole, resourcesFor } from "../../../../resources/algebra.ts";
 import { quantitiesOf } from "../../../../resources/quantities.ts";
@@ -25,6 +26,7 @@ import type {
 } from "../../../state/rows.ts";
 import type { MasterState } from "../../../state/state.ts";
 import { ANY_FRAMEWORK, type Finding, type Problem } from "./finding.ts";
+import { findingSeen } from "./hidden.ts";
 import { Standings } from "./standings.ts";
 
 /** The client in question. If the question names resources, they replace its minimum. */
@@ -37,13 +39,19 @@ export interface Asker {
 
 export interface Scene {
   readonly state: MasterState;
+  /** The state as the caller sees it. */
+  readonly seen: MasterState;
   readonly nowMs: number;
   readonly standings: Standings;
   nameOf(client: { readonly frameworkId: string; readonly role: string }): rimrock.ClientName;
 }
 
 /** Yields where the reader may pause. */
-export function* sceneOf(state: MasterState, nowMs: number): Generator<undefined, Scene> {
+export function* sceneOf(
+  state: MasterState,
+  nowMs: number,
+  seen: MasterState,
+): Generator<undefined, Scene> {
   // A name has to be decoded from the FrameworkInfo, so cache it.
   const names = new Map<string, string>();
   const nameOf: Scene["nameOf"] = ({ frameworkId, role }) => {
@@ -52,7 +60,7 @@ export function* sceneOf(state: MasterState, nowMs: number): Generator<undefined
     names.set(frameworkId, name);
     return { framework_id: frameworkId, framework_name: name, role };
   };
-  return { state, nowMs, standings: yield* Standings.read(state), nameOf };
+  return { state, seen, nowMs, standings: yield* Standings.read(state), nameOf };
 }
 
 /** The facts about an agent that are the same for all clients. */
@@ -104,6 +112,10 @@ function standingFinding(standing: AgentStanding | undefined, nowMs: number): Fi
 }
 
 export function explain(scene: Scene, asker: Asker, place: AgentScene): Finding {
+  return findingSeen(scene.seen, findingOf(scene, asker, place));
+}
+
+function findingOf(scene: Scene, asker: Asker, place: AgentScene): Finding {
   const { framework, role } = asker;
   const own = place.offers.filter((offer) => isOf(asker, offer));
   const offered = own.find(({ resources }) => isAllocatable(framework, role, resources));

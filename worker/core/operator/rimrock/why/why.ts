@@ -4,9 +4,12 @@
  * Reads the live state, so other turns may run while a large answer is made. Examines at most
  * `PAIRS_MAX` pairs of client and agent, and only counts the remaining clients.
  */
+
+import type { Identity } from "../../../../api/identity.ts";
+import { resourcesSeen } from "../../../../api/rights/seen-roles.ts";
 import type * as rimrock from "../../../../protocol/rimrock/operator.ts";
 import { formatResources } from "../../../../resources/text.ts";
-import { ok } from "../../../../std/result.ts";
+import { err, ok } from "../../../../std/result.ts";
 import { unavailabilityOf } from "../../../facts/agent.ts";
 import type { AgentRow, Client } from "../../../state/rows.ts";
 import type { MasterState } from "../../../state/state.ts";
@@ -21,6 +24,7 @@ import {
 } from "./explain.ts";
 import { ANY_FRAMEWORK, type Explained, type Problem } from "./finding.ts";
 import { Groups } from "./groups.ts";
+import { mayAskAbout, namesSeenBy } from "./hidden.ts";
 import { questionOf } from "./question.ts";
 
 const PAIRS_MAX = 100_000;
@@ -39,11 +43,18 @@ export function* why(
   state: MasterState,
   nowMs: number,
   call: rimrock.Call,
+  caller: Identity,
 ): Steps<{ why: WhyFacts }> {
-  const question = yield* questionOf(state, nowMs, call.why ?? {});
+  const seen = namesSeenBy(state, caller);
+  if (!mayAskAbout(seen, call.why?.role))
+    return err({ code: "NOT_AUTHORIZED", action: "VIEW_ROLE" });
+  const question = yield* questionOf(seen, nowMs, call.why ?? {});
   if (!question.ok) return question;
-  const { askers, agent, isOfOne } = question.value;
-  const scene = yield* sceneOf(state, nowMs);
+  const { agent: named, isOfOne } = question.value;
+  const askers = question.value.askers.filter(({ role }) => mayAskAbout(seen, role));
+  // The caller's copy of the row lacks hidden reservations.
+  const agent = named && (state.tables.agent.get(named.id) ?? named);
+  const scene = yield* sceneOf(state, nowMs, seen);
   const agents = agent === undefined ? state.tables.agent.rows() : [agent];
   const examined = askers.slice(0, Math.max(1, Math.floor(PAIRS_MAX / Math.max(1, agents.length))));
   const groups = yield* grouped(scene, examined, { agents, isOfOne });
@@ -108,13 +119,13 @@ function standingOf(scene: Scene, asker: Asker): StandingFacts {
   };
 }
 
-function agentFacts({ state, nowMs }: Scene, { agent, free }: AgentScene): rimrock.WhyAgent {
+function agentFacts({ state, seen, nowMs }: Scene, { agent, free }: AgentScene): rimrock.WhyAgent {
   const start = unavailabilityOf(state, agent)?.start;
   const startMs = start === undefined ? undefined : Number(start.nanoseconds / 1_000_000n);
   return {
     name: { id: agent.id, hostname: agent.hostname },
-    total: formatResources(agent.total),
-    free: formatResources(free ?? []),
+    total: formatResources(resourcesSeen(seen.sees, agent.total)),
+    free: formatResources(resourcesSeen(seen.sees, free ?? [])),
     unavailable_in_seconds: startMs === undefined ? undefined : (startMs - nowMs) / 1_000,
   };
 }
