@@ -2,6 +2,7 @@
  * Turns the agent's options into a typed configuration, and reports all mistakes together. Uses no
  * network, and reads only the files that options name.
  */
+
 import { homedir, hostname } from "node:os";
 import { isAbsolute, join } from "node:path";
 import type { Resources } from "../worker/resources/resource.ts";
@@ -18,6 +19,7 @@ import {
 } from "./options/containers.ts";
 import { type GivenOptions, type OptionSources, readOptions } from "./options/sources.ts";
 import { agentOptions } from "./options/table.ts";
+import { type ExtraHeaders, readHeaders } from "./outward/headers.ts";
 
 /** `options/table.ts` documents each option and its default. Paths are absolute. */
 export type Config = Readonly<ReturnType<typeof readConfig>>;
@@ -44,20 +46,22 @@ export function readCommandLine(sources: OptionSources): Result<CommandLine, rea
   if (given.has("shutdown")) {
     return ok({ type: "SHUT_DOWN", workDirectory: workDirectoryOf(given, sources.env) });
   }
-  const config = readConfig(given, sources.env);
+  const config = readConfig(given, sources);
   const { mistakes } = given;
   if (given.command === "check") return ok({ type: "CHECK", config, mistakes });
   return mistakes.length > 0 ? err(mistakes) : ok({ type: "RUN", config });
 }
 
-function readConfig(given: GivenOptions, env: OptionSources["env"]) {
+function readConfig(given: GivenOptions, sources: OptionSources) {
   const master = readMaster(given) ?? new URL("http://127.0.0.1:5050");
   const defaultRole = given.value("default-role");
   const isRoot = process.geteuid?.() === 0;
   return {
     master,
+    joinToken: given.value("join"),
+    headers: readExtraHeaders(given, sources),
     ...readContainerOptions(given, { isRoot }),
-    workDirectory: workDirectoryOf(given, env),
+    workDirectory: workDirectoryOf(given, sources.env),
     hostname: given.value("hostname", given.text("hostname") ?? hostname()) ?? "",
     ip: given.value("ip") ?? defaultIp(master),
     listen: readListen(given) ?? agentOptions.listen.fallback,
@@ -124,6 +128,12 @@ function readMaster(given: GivenOptions): URL | undefined {
   if (given.text("master")) return given.value("master");
   given.mistakes.push("no master: give --master http://HOST:PORT or set RIMROCK_MASTER");
   return undefined;
+}
+
+function readExtraHeaders(given: GivenOptions, sources: OptionSources): ExtraHeaders {
+  const read = readHeaders({ ...sources, options: given.text("header")?.split("\n") ?? [] });
+  if (!read.ok) given.mistakes.push(read.error);
+  return read.ok ? read.value : new Map();
 }
 
 function readListen(given: GivenOptions): string | undefined {

@@ -15,7 +15,8 @@ import { runChecks } from "./check/run-checks.ts";
 import { type Config, readCommandLine } from "./config.ts";
 import { newState } from "./core/state.ts";
 import { readTextFile } from "./options/sources.ts";
-import { helpText } from "./options/table.ts";
+import { helpText, variableOf } from "./options/table.ts";
+import { HEADERS_VARIABLE } from "./outward/headers.ts";
 import { Outward } from "./outward/outward.ts";
 import { waitForFarHosts } from "./outward/proxy.ts";
 import {
@@ -25,6 +26,7 @@ import {
   launchParts,
   MESOS_VERSION,
   makeContainerizer,
+  makeTransport,
   makeUpkeep,
   openApi,
   type Setup,
@@ -59,6 +61,8 @@ async function main(): Promise<void> {
     env: process.env,
     readFile: readTextFile,
   });
+  // No program that the agent starts may inherit these.
+  for (const name of [HEADERS_VARIABLE, variableOf("join")]) delete process.env[name];
   if (!read.ok) return refuse(read.error);
   switch (read.value.type) {
     case "HELP":
@@ -116,7 +120,7 @@ async function run(setup: Setup): Promise<void> {
     ...parts,
     clock,
     checkpoint,
-    master: config.master,
+    transport: orRefuse(makeTransport(setup, state)),
     executorStreams: streams,
     executorApi: { endpoint, tokens },
     answerCall: (request) => answerLinkedCall(view, request, log),

@@ -1,4 +1,5 @@
 /** Builds the parts of an agent from its configuration. Errors are sentences for the operator. */
+
 import { randomUUID } from "node:crypto";
 import { realpathSync } from "node:fs";
 import { join } from "node:path";
@@ -24,7 +25,12 @@ import { ClientContainers } from "./shell/containers/client-containers.ts";
 import { TerminalInputs } from "./shell/containers/input.ts";
 import { ExecutorTokens, readExecutorKey } from "./shell/executor-tokens.ts";
 import { FetchCache } from "./shell/fetcher/cache.ts";
+import { keyFile } from "./shell/link/machine-key.ts";
+import { pollTransport } from "./shell/link/poll.ts";
+import { createPoster } from "./shell/link/poster.ts";
+import { TokenPoster } from "./shell/link/token-poster.ts";
 import type { Log } from "./shell/log.ts";
+import type { Transport } from "./shell/ports.ts";
 import type { SteadyClock } from "./shell/steady-clock.ts";
 import { ImageCollector, SandboxCollector } from "./shell/upkeep/sandbox-collector.ts";
 import { Upkeep } from "./shell/upkeep/upkeep.ts";
@@ -118,6 +124,24 @@ export async function openApi({ config, work }: Setup) {
     tokens: new ExecutorTokens(key.value),
     endpoint: `${listen === "0.0.0.0" ? ip : listen}:${port}`,
   });
+}
+
+export function makeTransport(
+  { config, work, outward, log }: Setup,
+  state: AgentState,
+): Result<Transport, string> {
+  const keys = keyFile(work.path);
+  const stored = keys.read();
+  if (!stored.ok) return stored;
+  const poster = new TokenPoster({
+    ...config,
+    poster: createPoster(config.master, outward, config.headers),
+    keys,
+    agentId: () => state.agent.get("agent")?.id,
+    monotonicMs: () => performance.now(),
+    log,
+  });
+  return ok(pollTransport(config.master, poster));
 }
 
 export function agentFacts({ config, gpus }: Setup, port: number, clock: SteadyClock): AgentFacts {

@@ -72,7 +72,7 @@ const mayImport: { readonly [R in Room]: readonly Room[] } = {
     "worker/core",
     "worker/",
   ],
-  "worker/relay": ["worker/std", "worker/protocol", "worker/core", "worker/"],
+  "worker/relay": ["worker/std", "worker/protocol", "worker/api", "worker/core", "worker/"],
   "worker/http": [
     "worker/auth",
     "worker/directory",
@@ -238,6 +238,7 @@ const pureFiles = [
   "poll",
   "calls",
   "master-queue",
+  "revocation",
 ].map((name) => `worker/relay/${name}.ts`);
 
 const impure: readonly (readonly [RegExp, string])[] = [

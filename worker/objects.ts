@@ -1,5 +1,6 @@
 /** Implements the ports of a cluster on the stubs of its objects. */
 
+import type { Proof } from "./api/identity.ts";
 import { addressIn } from "./config.ts";
 import type { MasterCall, RelayBatch, RelayBatchAnswer } from "./core/relay/exchange.ts";
 import type { Principal } from "./core/state/input.ts";
@@ -10,6 +11,7 @@ import {
   type DirectoryPort,
   DiskFull,
   type DocumentPath,
+  type EdgeInput,
   type MasterPort,
   ObjectOlder,
   ObjectUnreached,
@@ -26,6 +28,8 @@ export interface MasterRpc
   extends Omit<MasterPort, "subscribe" | "subscribeOperator" | "readLong" | "document"> {
   /** The edge asks this before it makes a call that objects of the first release do not know. */
   serves(type: rimrock.CallType): Promise<boolean>;
+  /** Like `apply`, but answers only when the relays have received the turn's messages. */
+  applyEverywhere: MasterPort["apply"];
   /** Undefined: the turn failed, and no part of the batch was applied. */
   relayBatch(batch: RelayBatch): Promise<RelayBatchAnswer | undefined>;
 }
@@ -75,8 +79,10 @@ function masterPort(stubs: Stubs, url?: string): MasterPort {
         if (input.type === "OWN_CALL") await assertServed(master, input.call);
         // Both came with the same release.
         if (input.type === "DIRECTORY_CHANGED") await assertServed(master, { type: "WHOAMI" });
-        return await master.apply(principal, input);
+        return await master[revokes(input) ? "applyEverywhere" : "apply"](principal, input);
       }),
+    admitMachine: (...asked) => reached((master) => master.admitMachine(...asked)),
+    hasRelay: (relayId) => reached((master) => master.hasRelay(relayId)).catch(trueIfOlder),
     read: (principal, call) => reached((master) => master.read(reader(principal), call)),
     ask: (principal, call) =>
       reached(async (master) => {
@@ -106,6 +112,17 @@ function masterPort(stubs: Stubs, url?: string): MasterPort {
   };
 }
 
+function revokes(input: EdgeInput): boolean {
+  if (input.type === "DIRECTORY_CHANGED") return input.issuer !== undefined;
+  return input.type === "OWN_CALL" && ["REVOKE_TOKEN", "SET_PASSWORDS"].includes(input.call.type);
+}
+
+/** An older master cannot confirm its relays, and its agents must not be cut off. */
+function trueIfOlder(error: unknown): true {
+  if (error instanceof ObjectOlder) return true;
+  throw error;
+}
+
 function relayPort(stubs: Stubs, relayId: RelayId): RelayPort {
   const reached = <T>(use: (relay: RelayRpc & Fetchable) => Promise<T>): Promise<T> =>
     reach(relayId, () => use(stubs.relay(relayId)));
@@ -115,10 +132,10 @@ function relayPort(stubs: Stubs, relayId: RelayId): RelayPort {
     callReply: (...asked) => reached((relay) => relay.callReply(...asked)),
     callInput: (...asked) => reached((relay) => relay.callInput(...asked)),
     callerHungUp: (...asked) => reached((relay) => relay.callerHungUp(...asked)),
-    call: (id, agentId, call, body) =>
+    call: (id, agentId, { proof, ...call }, body) =>
       reached(async (relay) => {
         const text = encodeJson("rimrock.link.Command.Call", { ...call, call_id: "" });
-        const request = callRequest({ relayId: id, agentId, call: text }, body);
+        const request = callRequest({ relayId: id, agentId, call: text, proof }, body);
         const response = await relay.fetch(OBJECT_URL, request);
         const refusal = response.headers.get(CALL_REFUSAL_HEADER);
         // The relay object sets it, to one of these.
@@ -194,6 +211,7 @@ export const CALL_HEADER = "Rimrock-Call";
 export interface RelayObjectCall {
   readonly relayId: RelayId;
   readonly agentId: AgentId;
+  readonly proof?: Proof | undefined;
   /** A Command.Call as JSON text. */
   readonly call: string;
 }

@@ -2,14 +2,14 @@
  * The edge's interface to the objects. It has no platform types, so tests can replace either side.
  */
 
-import type { PasswordHash } from "./api/identity.ts";
+import type { PasswordHash, Proof } from "./api/identity.ts";
 import type { CallError } from "./api/master-errors.ts";
 import type { Permission } from "./api/permission.ts";
 import type { Checked } from "./api/request.ts";
 import type { DocumentPath as StateDocumentPath } from "./core/operator/documents/index.ts";
 import type { RimrockFacts } from "./core/operator/rimrock/reads.ts";
 import type { Reply } from "./core/state/effect.ts";
-import type { Input, Principal } from "./core/state/input.ts";
+import type { Input, MachineInput, Principal } from "./core/state/input.ts";
 import type { Listing, ListingChange } from "./directory/listing.ts";
 import type { AgentId, RelayId, StreamId } from "./protocol/ids.ts";
 import type * as link from "./protocol/link/messages.ts";
@@ -59,6 +59,9 @@ export interface RestrictedRelay {
 
 export interface MasterPort {
   apply(principal: Principal, input: EdgeInput): Promise<Applied>;
+  /** Like `apply`, which in older objects would fail on these inputs and drop every stream. */
+  admitMachine(principal: Principal, input: MachineInput): Promise<Applied>;
+  hasRelay(relayId: RelayId): Promise<boolean>;
   /** Returns the event stream in `encoding`, or the reason why there is none. */
   subscribe(
     principal: Principal,
@@ -119,13 +122,18 @@ export type PollAnswer =
   | { readonly type: "COMMANDS"; readonly commands: readonly link.Command[] }
   | LinkRefusal;
 export type LinkAnswer = { readonly type: "DONE" } | LinkRefusal;
-export interface LinkRefusal {
-  readonly type: "REFUSED";
-  readonly code: "REGISTER_AGAIN" | "TRY_AGAIN" | "CALL_UNKNOWN";
-}
+export type LinkRefusal = { readonly type: "REFUSED" } & (
+  | { readonly code: "REGISTER_AGAIN" | "TRY_AGAIN" | "CALL_UNKNOWN" | "WRONG_KEY" }
+  | Extract<CallError, { readonly code: "OVER_LIMIT" }>
+);
 
 /** Why an operator's call to an agent failed. */
-export type CallRefusal = "AGENT_NOT_CONNECTED" | "AGENT_LOST" | "TIMED_OUT" | "TOO_MANY_CALLS";
+export type CallRefusal =
+  | "AGENT_NOT_CONNECTED"
+  | "AGENT_LOST"
+  | "TIMED_OUT"
+  | "TOO_MANY_CALLS"
+  | "CALLER_REFUSED";
 
 /** `<relay>/<call>` on an agent's answer. The local front door reports a hang-up by this name. */
 export const CALL_NAME_HEADER = "Rimrock-Call-Name";
@@ -133,6 +141,8 @@ export const CALL_NAME_HEADER = "Rimrock-Call-Name";
 /** An operator's call as it goes to the agent. */
 export interface RelayedCall {
   readonly call: agent.Call;
+  /** The relay keeps this to itself, and ends the call with the credential. */
+  readonly proof?: Proof;
   /** The operator's headers Accept and Message-Accept. */
   readonly accept?: string;
   readonly message_accept?: string;

@@ -1,8 +1,10 @@
 /** Checks of the host: account, work directory, programs, and the link to the control plane. */
+
 import { existsSync, mkdtempSync, rmdirSync, statfsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Config } from "../config.ts";
 import { findHostTools, findProgram } from "../containerizer/supervisor/host-tools.ts";
+import { describeRedirect, revealHeaders } from "../outward/headers.ts";
 import { proxyFor, proxyShown } from "../outward/proxy.ts";
 import { outwardTransport } from "../outward/transport.ts";
 import { errnoOf } from "../shell/errno.ts";
@@ -107,9 +109,16 @@ export const linkCheck: Check = {
     const beganMs = Date.now();
     try {
       const transport = outwardTransport(config.certificates);
-      const answer = await transport.send(new Request(url), AbortSignal.timeout(TIMEOUT_MS));
+      const request = new Request(url, {
+        headers: revealHeaders(config.headers),
+        redirect: "manual",
+      });
+      const answer = await transport.send(request, AbortSignal.timeout(TIMEOUT_MS));
       await answer.arrayBuffer();
       const tookMs = Date.now() - beganMs;
+      const location = answer.headers.get("location");
+      if (location)
+        return { state: "FAILED", detail: `${where}: ${describeRedirect(location, url)}` };
       if (!answer.ok) {
         const advice = "is this the URL of a Rimrock control plane?";
         return { state: "FAILED", detail: `${where} answers ${answer.status}`, advice };

@@ -1,4 +1,5 @@
 /** `rimrock-agent check`: runs every check and prints one line for each. */
+import { credentialsCheck } from "./credentials.ts";
 import {
   cgroupsCheck,
   containerizerChecks,
@@ -34,6 +35,7 @@ export const checks: readonly Check[] = [
   ...containerizerChecks,
   isolationCheck,
   imagesCheck,
+  credentialsCheck,
   linkCheck,
 ];
 

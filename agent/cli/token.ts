@@ -154,8 +154,10 @@ const list = defineCommand({
 });
 
 function termsText(token: Omit<rimrock.Token, "created" | "expires">): string {
-  const { roles = [], uses_left, name_pattern, attributes } = token;
+  const { roles = [], uses_left, name_pattern, attributes, machine, joined_with } = token;
   const terms = [
+    machine && `machine ${machine}`,
+    joined_with && `joined with ${joined_with}`,
     roles.length > 0 && `roles ${roles.join(" ")}`,
     uses_left !== undefined && `${counted(uses_left, "use")} left`,
     name_pattern && `names ${name_pattern}`,
@@ -168,14 +170,14 @@ const credentialNoun: Noun<rimrock.Token> = {
   noun: "credential",
   list: "rimrock token list",
   idsOf: ({ id }) => [id],
-  namesOf: ({ principal }) => [principal],
+  namesOf: ({ principal, machine }) => (machine ? [principal, machine] : [principal]),
   textOf: ({ id }) => id,
 };
 
 const revoke = defineCommand({
   name: "token revoke",
   summary: "Revoke tokens, passwords or keys of machines, and end their open streams",
-  description: "Name each by its id, or by its principal if that has only one.",
+  description: "Name each by its id, or by its principal or machine if that has only one.",
   operands: { kind: "words", placeholder: "ID..." },
   examples: ["rimrock token revoke 5f0c2a9e41d7b368", "rimrock token revoke alice"],
   run: async (_values, context) => {

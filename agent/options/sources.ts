@@ -123,7 +123,8 @@ function readLine(args: readonly string[]): Result<{ command?: string; given: Gi
   if (stray !== undefined) return err(`'${stray}' is one word too many`);
   const given = new Map<string, Setting>();
   for (const [name, values] of split.value.given) {
-    given.set(name, { value: values.at(-1) ?? "", label: `--${name}` });
+    const value = specs[name]?.isRepeated ? values.join("\n") : (values.at(-1) ?? "");
+    given.set(name, { value, label: `--${name}` });
   }
   for (const found of args.flatMap((word) => mesosSwitch(word) ?? [])) given.set(found.name, found);
   return ok({ command, given });

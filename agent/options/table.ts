@@ -20,6 +20,8 @@ export interface AgentOption extends OptionSpec {
   readonly otherwise?: string;
   /** The value is a path, so `file:///PATH` means that path instead of the file's content. */
   readonly isPath?: true;
+  /** It may be given several times. Its text then has one value per line. */
+  readonly isRepeated?: true;
   readonly parse?: (text: string, readFile: values.ReadFile) => values.Parsed<unknown>;
 }
 
@@ -30,6 +32,17 @@ export const agentOptions = {
     placeholder: "URL",
     help: "URL of the control plane; required",
     parse: values.masterUrl,
+  },
+  join: {
+    placeholder: "TOKEN",
+    help: "from `rimrock token create --kind join`; needed only until the machine has joined",
+    parse: values.joinToken,
+  },
+  header: {
+    placeholder: "@FILE",
+    help: "lines of 'Name: value' for an access policy in front of the control plane; RIMROCK_HEADERS may hold such lines too",
+    isPath: true,
+    isRepeated: true,
   },
   "work-dir": {
     placeholder: "DIR",

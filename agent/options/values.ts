@@ -1,6 +1,8 @@
 /** Parsers for the values of the agent's options. Each sees one value and no other option. */
+
 import { isAbsolute, resolve } from "node:path";
 import { parseDomainText } from "../../worker/protocol/domain-text.ts";
+import { HOST_NAME } from "../../worker/protocol/identifiers.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { isObject } from "../../worker/protocol/wire/descriptor.ts";
 import {
@@ -11,6 +13,7 @@ import {
 import { BYTES_FORM, parseBytes } from "../../worker/std/bytes.ts";
 import { DURATION_FORM, formatDuration, parseDurationMs } from "../../worker/std/duration.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
+import { Secret } from "../../worker/std/secret.ts";
 import type { ContainerizerName } from "../containerizer/composing.ts";
 import type { ImageSource } from "../containerizer/images/options.ts";
 import { type ReconfigurationPolicy, reconfigurationPolicies } from "../shell/reconfiguration.ts";
@@ -39,7 +42,7 @@ export function masterUrl(text: string): Parsed<URL> {
 }
 
 export function hostname(text: string): Parsed<string> {
-  if (/^[A-Za-z0-9]([A-Za-z0-9.-]{0,252}[A-Za-z0-9])?$/.test(text)) return ok(text);
+  if (HOST_NAME.test(text)) return ok(text);
   return err(`'${text}' is not a host name; use letters, digits, '-' and '.'`);
 }
 
@@ -125,6 +128,14 @@ function secretJson(text: string): unknown {
   } catch {
     return undefined;
   }
+}
+
+/** Refuses other kinds of token, which must not be left on a machine. */
+export function joinToken(text: string): Parsed<Secret> {
+  const [token = "", payload = ""] = /^[\w-]+\.([\w-]+)\.[\w-]+$/.exec(text.trim()) ?? [];
+  const claims = secretJson(Buffer.from(payload, "base64url").toString());
+  if (isObject(claims) && claims.kind === "join") return ok(new Secret(token));
+  return err("is not a join token; make one with `rimrock token create --kind join`");
 }
 
 /** Returns inline JSON as it is, or the absolute path of the file that holds it. */

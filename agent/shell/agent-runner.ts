@@ -26,10 +26,9 @@ import {
   type LocalEffect,
 } from "./host.ts";
 import { Launcher, type LauncherOptions } from "./launcher.ts";
-import { pollTransport } from "./link/poll.ts";
 import { type CallHandler, callPort, serveLinkedCall } from "./linked-call.ts";
 import { type Log, taskLines } from "./log.ts";
-import type { Runtime } from "./ports.ts";
+import type { Runtime, Transport } from "./ports.ts";
 import type { SteadyClock } from "./steady-clock.ts";
 import { makeVolume, removeVolume, sweepRemovedVolumes } from "./volumes.ts";
 
@@ -38,7 +37,7 @@ interface AgentRunnerOptions extends LauncherOptions {
   readonly clock: SteadyClock;
   readonly checkpoint: Checkpoint;
   readonly history: History;
-  readonly master: URL;
+  readonly transport: Transport;
   readonly executorStreams: ExecutorStreams;
   readonly log: Log;
   readonly answerCall: CallHandler;
@@ -87,7 +86,7 @@ export class AgentRunner {
     });
     this.host = new AgentHost(options.state, {
       runtime: nodeRuntime(options),
-      transport: pollTransport(options.master, options.outward),
+      transport: options.transport,
       commit: (batch) => this.#commit(batch),
       perform: (effect) => void this.#perform(effect),
       serveCall: ({ callId, call }) =>

@@ -41,7 +41,7 @@ export interface LinkedRequest {
 export type CallHandler = (request: LinkedRequest) => Promise<CallAnswer | CallStream>;
 
 /** GONE: the caller has left. AGAIN: a retry may succeed. */
-type Failure = { readonly type: "GONE" } | { readonly type: "AGAIN" };
+type Failure = { readonly type: "GONE" | "AGAIN"; readonly waitMs?: number };
 
 /** The relay, as far as one call is concerned. Never throws. */
 export interface CallPort {
@@ -64,9 +64,8 @@ export function callPort(session: Session, callId: string): CallPort {
   const relayId = registration?.relayId;
   const send = <V extends Verb>(request: LinkRequest<V>): Promise<LinkAnswer<V>> =>
     new Promise((resolve) => transport.send({ ...request, relayId }, resolve));
-  const failure = ({ code }: LinkError): Failure => ({
-    type: code === "FAILED" ? "AGAIN" : "GONE",
-  });
+  const failure = (error: LinkError): Failure =>
+    error.code === "FAILED" ? { type: "AGAIN", waitMs: error.waitMs } : { type: "GONE" };
   return {
     async reply(piece) {
       if (!registration || registration !== session.registration) return { type: "GONE" };
@@ -226,7 +225,7 @@ class LinkedCall {
   async #wait(failure: Failure, failures: number): Promise<boolean> {
     if (failure.type === "GONE" || performance.now() - this.#lastAnswerMs > LOST_MS) this.close();
     const { signal } = this;
-    const delayMs = backoffMs(failures, BACKOFF_CAP_MS, Math.random());
+    const delayMs = (failure.waitMs ?? 0) + backoffMs(failures, BACKOFF_CAP_MS, Math.random());
     return await sleep(delayMs, true, { signal }).catch(() => false);
   }
 }

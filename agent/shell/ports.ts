@@ -43,7 +43,12 @@ export type LinkError =
   /** The master refuses this agent for good. */
   | { readonly code: "GONE"; readonly message: string }
   /** FAILED: a retry may succeed. REFUSED: the request is at fault. `why`: a clause for the log. */
-  | { readonly code: "FAILED" | "REFUSED"; readonly why: string };
+  | {
+      readonly code: "FAILED" | "REFUSED";
+      readonly why: string;
+      /** The master asks for at least this pause. */
+      readonly waitMs?: number;
+    };
 
 /** Carries the session's requests. It may lose, repeat and reorder them. */
 export interface Transport {

@@ -65,6 +65,33 @@ export const credentialErrors = {
       `A cluster holds at most ${most} tokens and passwords. Revoke some.`,
     NO_SIGNING_KEY: () => "This deployment has no root secret. Set RIMROCK_SECRET first.",
   }),
+  ...withStatus(503, {
+    RELAYS_UNREACHED: () =>
+      "The change is stored, and new calls are refused. But a relay has not confirmed it, so " +
+      "streams to agents may still be open. The master keeps trying.",
+  }),
+};
+
+/** A machine asks for more than its join token or its key allows. */
+export const claimErrors = withStatus(403, {
+  JOIN_TOKEN_SPENT: () => "The join token has no uses left. Make a new one.",
+  NAME_FIXED: ({ name, allowed }: { name: string; allowed: string }) =>
+    `The machine is named '${name}', but its credentials are for '${allowed}'. Set its name ` +
+    "with --hostname (the installer's --name).",
+  ATTRIBUTE_FIXED: ({ name, fixed }: { name: string; fixed: string }) =>
+    `The join token fixes the attributes '${fixed}'. Leave '${name}' out of --attributes.`,
+  AGENT_ID_TAKEN: ({ agentId }: { agentId: string }) =>
+    `These credentials are not those of agent ${agentId}. If its machine has lost its key, ` +
+    "revoke that key (see `rimrock token list`); otherwise start with an empty work directory.",
+});
+
+/** Agents act on these codes. */
+export const machineErrors = {
+  ...claimErrors,
+  ...withStatus(401, {
+    CHALLENGE: () => "Sign this challenge with the machine's key.",
+    KEY_UNKNOWN: () => "The key has not joined this cluster, or was revoked. Use a join token.",
+  }),
 };
 
 export const directoryErrors = {

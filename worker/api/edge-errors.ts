@@ -71,6 +71,10 @@ export const relayErrors = {
     AGENT_TOO_OLD: (id: string) =>
       `Agent ${id} is too old to limit this call to what the caller may use. Update the agent.`,
   }),
+  ...withStatus(401, {
+    CALLER_REFUSED: (id: string) =>
+      `The credentials expired or were revoked before agent ${id} answered. Get new ones.`,
+  }),
   ...withStatus(404, {
     AGENT_NOT_FOUND: (id: string) =>
       `There is no agent ${id} in this cluster. ${nameHint("agent")}`,
@@ -94,6 +98,10 @@ export const linkErrors = {
     PROTOCOL_VERSION: ({ agent, master }: { agent: number; master: number }) =>
       `The agent speaks version ${agent} of the link, the master version ${master}. ` +
       "Install the same release on both sides.",
+  }),
+  ...withStatus(403, {
+    WRONG_KEY: () =>
+      "An agent must use the credentials of its own machine, as at its registration.",
   }),
   ...withStatus(404, {
     NOT_FOUND: (path: string) => `There is nothing at ${path} for agents.`,

@@ -2,7 +2,7 @@
  * Every path that the edge serves, in the order in which the router tries them. A pattern that ends
  * in a star also matches the path without it.
  */
-import { directoryErrors } from "./access-errors.ts";
+import { credentialErrors, directoryErrors, machineErrors } from "./access-errors.ts";
 import type { ErrorTable } from "./answer.ts";
 import type { EndpointEntry } from "./call.ts";
 import { linkErrors, relayErrors } from "./edge-errors.ts";
@@ -21,7 +21,7 @@ export type Endpoint =
   /** Takes all calls of an API. */
   | { readonly api: "SCHEDULER" | "OPERATOR" | "AGENT"; readonly errors?: readonly ErrorTable[] };
 
-/** A registered agent's secret is its session id. */
+/** A registered agent's secret is its session id, which is valid only with its key's token. */
 const bySession = { kind: "CHANGE", permission: SECRET, errors: [linkErrors] } as const;
 const document = (permission: Permission) => ({ kind: "LONG_READ", permission }) as const;
 /** The edge answers without calling the master. */
@@ -45,7 +45,18 @@ export const masterEndpoints = {
   "/agent-link/v1/register": {
     kind: "CHANGE",
     permission: mayWith("REGISTER_AGENT"),
-    errors: [linkErrors, registrationErrors],
+    errors: [linkErrors, registrationErrors, machineErrors],
+  },
+  "/agent-link/v1/join": {
+    kind: "CHANGE",
+    permission: may("JOIN"),
+    errors: [linkErrors, machineErrors, credentialErrors],
+  },
+  // The secret is the machine's key.
+  "/agent-link/v1/token": {
+    kind: "CHANGE",
+    permission: SECRET,
+    errors: [linkErrors, machineErrors, credentialErrors, registrationErrors],
   },
   "/agent-link/v1/relay/:relay/poll": bySession,
   "/agent-link/v1/relay/:relay/report": bySession,

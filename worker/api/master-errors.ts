@@ -7,7 +7,7 @@ import { describeOperationError, type OperationError } from "../operation/operat
 import type { TaskState } from "../protocol/v1/mesos.ts";
 import type { Resources } from "../resources/resource.ts";
 import { describeTextError, formatResources, type TextError } from "../resources/text.ts";
-import { aclErrors, admissionErrors, credentialErrors } from "./access-errors.ts";
+import { aclErrors, admissionErrors, credentialErrors, machineErrors } from "./access-errors.ts";
 import { type ErrorAnswer, type ErrorOf, errorAnswer, withStatus } from "./answer.ts";
 import { requestErrors } from "./request-errors.ts";
 
@@ -275,6 +275,7 @@ export const callErrors = {
   ...maintenanceErrors,
   ...serviceErrors,
   ...registrationErrors,
+  ...machineErrors,
   ...operationErrors,
   ...taskErrors,
   ...questionErrors,

@@ -14,6 +14,7 @@ const exceptions: { readonly [P in MasterPath]?: EndpointRealm } = {
   "/agent/install": "PUBLIC",
   "/agent/rimrock-agent.mjs": "PUBLIC",
   "/front-door/v1/hang-up": "OWN_PROOF",
+  "/agent-link/v1/token": "OWN_PROOF",
   "/api/v1/scheduler/*": "frameworks",
   "/acls/check/*": "access",
   "/acls/*": "access",

@@ -116,6 +116,7 @@ function launchCommands({ task: tasks = [], framework = [] }: StoredRows): Rows[
   for (const task of tasks) {
     const { run: seq, agentId, frameworkId, id, group } = task;
     if (task.statusState !== "TASK_STAGING" || isTerminal(task.state)) continue;
+    if (task.isAdopted) continue;
     // The launch was cancelled when the task was reported lost.
     if (task.unreachableMs !== undefined && expectLost.has(frameworkId)) continue;
     commands.set(seq, {

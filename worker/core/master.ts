@@ -11,6 +11,7 @@ import { prng } from "../std/prng.ts";
 import type { Change } from "../std/table.ts";
 import { uuid } from "../std/uuid.ts";
 import { directoryChanged } from "./access/directory.ts";
+import { joinMachine, logInMachine } from "./access/machines.ts";
 import { registerAgent } from "./agent/register.ts";
 import { forgetAgent } from "./agent/remove.ts";
 import { introduceAgents, relayBatch, relaySilent, watchAllRelays } from "./agent/reports.ts";
@@ -110,7 +111,13 @@ function handle(turn: Turn, input: Input): void {
       subscribeOperator(turn, input.streamId);
       return;
     case "AGENT_REGISTER":
-      registerAgent(turn, input.request);
+      registerAgent(turn, input);
+      return;
+    case "AGENT_JOIN":
+      joinMachine(turn, input);
+      return;
+    case "AGENT_LOGIN":
+      logInMachine(turn, input.challengeMs);
       return;
     case "RELAY_BATCH":
       relayBatch(turn, input);

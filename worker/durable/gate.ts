@@ -4,14 +4,17 @@
  * row, and a restart resets them.
  */
 
-import { admissionErrors } from "../api/access-errors.ts";
+import { admissionErrors, claimErrors } from "../api/access-errors.ts";
 import type { CallError } from "../api/master-errors.ts";
 import type { Permission } from "../api/permission.ts";
 import { withAcls } from "../core/access/acls.ts";
 import { admitCaller, streamCountOf } from "../core/access/credentials.ts";
 import { permissionError } from "../core/operator/sight.ts";
+import type { RelayBatch } from "../core/relay/exchange.ts";
+import type { RelayReply } from "../core/state/effect.ts";
 import type { Input, Principal } from "../core/state/input.ts";
 import type { PrincipalLimits } from "../core/state/settings.ts";
+import { BURST_SECONDS } from "../core/state/settings.ts";
 import type { MasterState } from "../core/state/state.ts";
 import type { Runtime } from "../runtime.ts";
 import { Recent } from "../std/recent.ts";
@@ -31,7 +34,6 @@ type Passage = { readonly call: string } & (
   | { readonly input: Input }
 );
 
-const BURST_SECONDS = 10;
 /** A guess at when one of a principal's streams may have ended. */
 const STREAM_WAIT_SECONDS = 10;
 /** Different passwords tried for one principal, and from one address. */
@@ -73,7 +75,12 @@ export class Gate {
   /** Audits the refusal if it concerns the caller, and not a mistake in the call. */
   refused(principal: Principal, call: string, error: CallError): void {
     const { code } = error;
-    if (code !== "NOT_AUTHORIZED" && code !== "PRINCIPAL_MISMATCH" && !(code in admissionErrors))
+    if (
+      code !== "NOT_AUTHORIZED" &&
+      code !== "PRINCIPAL_MISMATCH" &&
+      !(code in admissionErrors) &&
+      !(code in claimErrors)
+    )
       return;
     const who = principal.proof?.id ?? principal.source ?? "";
     if (this.#spend(this.#audits, who) === 0) this.#ports.audit(principal, call, error);
@@ -92,9 +99,25 @@ export class Gate {
     return undefined;
   }
 
+  /** Answers a relay's questions about the callers of its open calls. */
+  revokedIn({ messages }: RelayBatch): readonly RelayReply[] {
+    const { state, runtime } = this.#ports;
+    return messages
+      .filter((message) => message.type === "CHECK_CALLER")
+      .filter(
+        ({ proof }) =>
+          this.#isOutdated({ proof }) || !admitCaller(state(), { proof }, runtime.nowMs()).ok,
+      )
+      .map(({ proof }) => ({ type: "REVOKED", proof }));
+  }
+
+  #isOutdated({ proof }: Principal): boolean {
+    const { id = "", version = 0 } = proof ?? {};
+    return version < (this.#issuerVersions.get(id) ?? 0);
+  }
+
   #check(caller: Principal, passage: Passage): CallError | undefined {
-    const { id = "", version = 0 } = caller.proof ?? {};
-    if (version < (this.#issuerVersions.get(id) ?? 0)) return { code: "ISSUER_CHANGED" };
+    if (this.#isOutdated(caller)) return { code: "ISSUER_CHANGED" };
     if ("input" in passage) {
       const { input } = passage;
       if (input.type !== "DIRECTORY_CHANGED") return this.#checkLimits(caller, input.type);

@@ -15,11 +15,12 @@ import type { CallError } from "../api/master-errors.ts";
 import type { Permission } from "../api/permission.ts";
 import { rightsToRelay } from "../api/relayed-rights.ts";
 import { passwordHashOf } from "../core/access/credentials.ts";
+import { unknownKeyError } from "../core/access/machines.ts";
 import { nextDueMs } from "../core/master.ts";
 import { snapshotFor } from "../core/operator/events.ts";
 import type { RelayBatch, RelayBatchAnswer } from "../core/relay/exchange.ts";
 import type { Reply } from "../core/state/effect.ts";
-import type { Input, Principal } from "../core/state/input.ts";
+import type { Input, MachineInput, Principal } from "../core/state/input.ts";
 import type { MasterSettings } from "../core/state/settings.ts";
 import { Unfinished } from "../core/what-if.ts";
 import { type MasterRpc, NO_STREAM_HEADER, type ObjectRequest, WHOLE_HEADER } from "../objects.ts";
@@ -115,14 +116,33 @@ export class MasterHost implements Served<MasterRpc> {
     this.#current().vitals.fetched(this.#runtime.monotonicMs() - beganMs);
   }
 
-  apply(claimed: Principal, input: EdgeInput | Subscription): Applied {
+  apply(claimed: Principal, input: EdgeInput | MachineInput | Subscription): Applied {
     const call = ("call" in input && input.call.type) || input.type;
     const caller = this.#gate.enter(claimed, { call, input });
-    if (!caller.ok) return { type: "REPLIED", reply: { type: "REFUSED", error: caller.error } };
+    if (!caller.ok) return refusal(caller.error);
     const reply = this.#turn(caller.value, input);
     if (reply === "FAILED") return { type: "FAILED" };
     if (reply?.type === "REFUSED") this.#gate.refused(caller.value, call, reply.error);
     return { type: "REPLIED", reply: defined(reply, `${input.type} is answered`) };
+  }
+
+  async applyEverywhere(claimed: Principal, input: EdgeInput): Promise<Applied> {
+    const applied = this.apply(claimed, input);
+    if (applied.type === "FAILED" || applied.reply.type === "REFUSED") return applied;
+    const isConfirmed = await this.#relays.confirm(this.#outbox.flushed());
+    return isConfirmed ? applied : refusal({ code: "RELAYS_UNREACHED" });
+  }
+
+  admitMachine(claimed: Principal, input: MachineInput): Applied {
+    const error = unknownKeyError(this.#current().state, claimed, input);
+    if (error === undefined) return this.apply(claimed, input);
+    // Anybody can make up keys, so the audit log must not count them as credentials.
+    this.#gate.refused({ source: claimed.source }, input.type, { code: "CREDENTIALS_WRONG" });
+    return refusal(error);
+  }
+
+  hasRelay(relayId: RelayId): boolean {
+    return this.#current().state.tables.relay.has(relayId);
   }
 
   authorize(claimed: Principal, call: string, permission: Permission): CallError | undefined {
@@ -152,7 +172,8 @@ export class MasterHost implements Served<MasterRpc> {
     if (reply === "FAILED") return undefined;
     assert(reply?.type === "RELAY_REPLY", "a relay's batch is answered with its replies");
     const life = this.#relays.lifeFor(batch.relayId);
-    return { life, turn: this.#current().turn, replies: reply.replies };
+    const replies = [...reply.replies, ...this.#gate.revokedIn(batch)];
+    return { life, turn: this.#current().turn, replies };
   }
 
   hungUp(streamId: StreamId): void {
@@ -425,6 +446,10 @@ export class MasterHost implements Served<MasterRpc> {
 type Subscription = Extract<Input, { readonly type: "SUBSCRIBE" | "OPERATOR_SUBSCRIBE" }>;
 
 type AskedOf<T extends ObjectRequest["type"]> = Extract<ObjectRequest, { readonly type: T }>;
+
+function refusal(error: CallError): Applied {
+  return { type: "REPLIED", reply: { type: "REFUSED", error } };
+}
 
 function streamHeaders(encoding: MessageEncoding): Readonly<Record<string, string>> {
   return {

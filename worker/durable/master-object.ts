@@ -34,6 +34,18 @@ export class MasterObject extends DurableObject<Env> implements Served<MasterRpc
     return this.#host.apply(...args);
   }
 
+  applyEverywhere(...args: Parameters<MasterHost["applyEverywhere"]>) {
+    return this.#host.applyEverywhere(...args);
+  }
+
+  admitMachine(...args: Parameters<MasterHost["admitMachine"]>) {
+    return this.#host.admitMachine(...args);
+  }
+
+  hasRelay(...args: Parameters<MasterHost["hasRelay"]>) {
+    return this.#host.hasRelay(...args);
+  }
+
   relayBatch(...args: Parameters<MasterHost["relayBatch"]>) {
     return this.#host.relayBatch(...args);
   }

@@ -26,7 +26,7 @@ interface Options {
 
 export class Outbox {
   readonly #options: Options;
-  #waiting: { readonly turn: number; readonly delivery: Delivery }[] = [];
+  #waiting: { readonly turn: number; readonly delivery: Delivery; sent?: (() => void)[] }[] = [];
   #draining = false;
   #generation = 0;
 
@@ -48,6 +48,15 @@ export class Outbox {
     }
   }
 
+  /** Resolves when the effects that wait now have left; never if they are dropped. */
+  flushed(): Promise<void> {
+    const last = this.#waiting.at(-1);
+    return new Promise((resolve) => {
+      if (last === undefined) resolve();
+      else last.sent = [...(last.sent ?? []), resolve];
+    });
+  }
+
   /** Drops the pending effects of a life that has ended. */
   clear(): void {
     this.#waiting = [];
@@ -61,9 +70,10 @@ export class Outbox {
       await this.#options.sync();
       // After `clear`, the waiting effects belong to a new life and need their own sync.
       if (this.#generation !== generation) continue;
-      for (const { turn, delivery } of this.#waiting.splice(0, count)) {
+      for (const { turn, delivery, sent } of this.#waiting.splice(0, count)) {
         if (this.#generation !== generation) break;
         this.#options.deliver(delivery, turn);
+        for (const resolve of sent ?? []) resolve();
       }
     }
     this.#draining = false;

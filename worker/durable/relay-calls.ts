@@ -18,6 +18,7 @@ const RETRY_LAST_MS = 5_000;
  * update. The agent resends an update only after 10 s.
  */
 const ACKNOWLEDGE_DELAY_MS = 50;
+const CONFIRM_TIMEOUT_MS = 10_000;
 const WAITING_MESSAGES = 10_000;
 const MESSAGES_PER_CALL = 1_000;
 /** In characters, roughly: an RPC carries at most 32 MiB. */
@@ -43,6 +44,7 @@ export class RelayCalls {
   /** A random name that distinguishes this life of the master from its others. */
   readonly #life: string;
   readonly #links = new Map<RelayId, Link>();
+  readonly #receipts = new WeakMap<TurnMessage, (() => void)[]>();
   #closed = false;
 
   constructor(ports: RelayCallPorts) {
@@ -74,6 +76,18 @@ export class RelayCalls {
     this.#send(relayId, this.#link(relayId));
   }
 
+  /** Whether the relays receive, in time, every message that is pushed until `pushed` resolves. */
+  confirm(pushed: Promise<void>): Promise<boolean> {
+    return new Promise((resolve) => {
+      const cancel = this.#ports.runtime.after(CONFIRM_TIMEOUT_MS, () => resolve(false));
+      void pushed.then(async () => {
+        await Promise.all([...this.#links].map(([id, link]) => this.#received(id, link)));
+        cancel();
+        resolve(true);
+      });
+    });
+  }
+
   /** Stops sending, because the life has ended. */
   close(): void {
     this.#closed = true;
@@ -83,6 +97,15 @@ export class RelayCalls {
     const link = this.#links.get(relayId) ?? { waiting: [], busy: false, failures: 0, epoch: 0 };
     this.#links.set(relayId, link);
     return link;
+  }
+
+  #received(relayId: RelayId, link: Link): Promise<void> {
+    const last = link.waiting.at(-1);
+    if (last === undefined) return Promise.resolve();
+    this.#send(relayId, link);
+    return new Promise((resolve) => {
+      this.#receipts.set(last, [...(this.#receipts.get(last) ?? []), resolve]);
+    });
   }
 
   #send(relayId: RelayId, link: Link): void {
@@ -96,6 +119,7 @@ export class RelayCalls {
       () => {
         link.busy = false;
         link.failures = 0;
+        for (const resolve of messages.flatMap((sent) => this.#receipts.get(sent) ?? [])) resolve();
         if (link.epoch === epoch) link.waiting.splice(0, messages.length);
         if (link.waiting.length > 0) this.#send(relayId, link);
       },

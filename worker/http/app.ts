@@ -24,6 +24,7 @@ import { directoryRoutes } from "./routes/directory.ts";
 import { documentRoutes } from "./routes/documents.ts";
 import { hangUpRoute } from "./routes/front-door.ts";
 import { helpRoute } from "./routes/help.ts";
+import { machineRoutes } from "./routes/machines.ts";
 import { checkAtEdge, operatorRoute, schedulerRoute } from "./routes/master-api.ts";
 import { targetOf } from "./target.ts";
 
@@ -75,6 +76,7 @@ function routesOf({ frontDoorKey, assets }: AppOptions): { readonly [P in Routed
     ...credentialRoutes,
     ...directoryRoutes,
     ...linkRoutes,
+    ...machineRoutes,
     ...documentRoutes,
   };
 }

@@ -1,13 +1,14 @@
 /**
- * The script behind `curl -fsSL https://<control plane>/agent/install | sh -s -- --name rack1-07`:
+ * The script behind `curl -fsSL https://<control plane>/agent/install | sh -s -- --join TOKEN`:
  * POSIX sh, run as root, with or without systemd.
  *
  * 1. A partial download runs nothing: only the last line calls a function.
  * 2. The script changes nothing until the agent's bundle has arrived, matches the digest, starts,
  *    and passes its own check.
  * 3. A second run upgrades. Tasks keep running, because systemd stops only the agent, and the
- *    configuration stays unless options are given.
+ *    configuration stays unless options are given. `--join` and `--header` only add to it.
  * 4. `apply` lists the steps once, and either prints or runs them.
+ * 5. The values of headers appear in no command line, and follow no redirect.
  */
 
 export interface InstallFacts {
@@ -41,6 +42,9 @@ Installs the Rimrock agent for the control plane $control_plane.
 
   curl -fsSL $control_plane/agent/install | sh -s -- [options]
 
+  --join TOKEN           admits this machine; from: rimrock token create --kind join
+  --header @FILE         lines of 'Name: value' for an access policy in front of the control plane
+                         (or set RIMROCK_HEADERS)
   --name NAME            advertised name of this machine (default: its host name)
   --resources TEXT       like 'cpus:4;mem:8192' (default: what the machine has)
   --attributes TEXT      like 'rack:r1;zone:z1'
@@ -80,7 +84,7 @@ do_it() {
 # put FILE MODE: standard input becomes FILE, all at once.
 put() {
   mkdir -p "$(dirname "$1")"
-  cat >"$1.new"
+  (umask 077 && cat >"$1.new")
   chmod "$2" "$1.new"
   mv -f "$1.new" "$1"
 }
@@ -92,15 +96,57 @@ find_node() {
     fail "$node is $("$node" --version); the agent needs 20.19 or newer: https://nodejs.org/en/download"
 }
 
+# Prints standard input as UTF-8 with plain line ends, also if Windows has saved it.
+plain_text() {
+  "$node" -e '
+    const bytes = require("node:fs").readFileSync(0);
+    const isLittle = bytes[0] === 0xff || bytes[1] === 0, isBig = bytes[0] === 0xfe || bytes[0] === 0;
+    const text = new TextDecoder(isLittle ? "utf-16le" : isBig ? "utf-16be" : "utf-8").decode(bytes);
+    console.log(text.replace(/\r\n?/g, "\n"));
+  '
+}
+
+# Collects the given headers in $headers, or else those of the last installation.
+collect_headers() {
+  printenv RIMROCK_HEADERS >"$work/lines" || true
+  unset RIMROCK_HEADERS
+  while IFS= read -r file; do plain_text <"$file"; done <"$work/header-files" >>"$work/lines"
+  if [ -s "$work/header-files" ] || grep -q . "$work/lines"; then
+    adds=yes
+  elif [ -r "$root/etc/rimrock/headers" ]; then
+    plain_text <"$root/etc/rimrock/headers" >"$work/lines"
+  fi
+  # Of two lines with one name the last counts, as in the agent.
+  sed 's/^[[:space:]]*//; s/[[:space:]]*$//; /^#/d; /^$/d' "$work/lines" |
+    awk -F: '{ last[tolower($1)] = $0 } END { for (name in last) print last[name] }' >"$headers"
+  if LC_ALL=C grep -qv '^[!-9;-~][!-9;-~]*:.' "$headers"; then fail "a line of the headers is not like 'Name: value'"; fi
+  if [ -s "$work/header-files" ] && [ ! -s "$headers" ]; then fail "the file of --header holds no header"; fi
+}
+
+with_curl() {
+  [ -z "$ca" ] || set -- --cacert "$ca" "$@"
+  [ ! -s "$headers" ] || set -- --max-redirs 0 -H "@$headers" "$@"
+  curl -fsSL "$@"
+}
+
+with_wget() {
+  [ -z "$ca" ] || set -- --ca-certificate="$ca" "$@"
+  sed 's/^/header = /' "$headers" >"$work/wgetrc"
+  [ ! -s "$headers" ] || set -- --config="$work/wgetrc" --max-redirect=0 "$@"
+  wget -q "$@"
+}
+
 download() {
   url=$control_plane/agent/rimrock-agent.mjs
+  policy="if an access policy redirects to its login page, give a valid service token with --header @FILE"
   if command -v curl >/dev/null; then
-    if [ -n "$ca" ]; then curl -fsSL --cacert "$ca" -o "$1" "$url"; else curl -fsSL -o "$1" "$url"; fi
+    with_curl -o "$1" "$url"
   elif command -v wget >/dev/null; then
-    if [ -n "$ca" ]; then wget -q --ca-certificate="$ca" -O "$1" "$url"; else wget -qO "$1" "$url"; fi
+    with_wget -O "$1" "$url"
   else
     fail "neither curl nor wget is here; install one of them"
-  fi || fail "could not download $url"
+  fi || fail "could not download $url; $policy"
+  if head -c 64 "$1" | grep -q '^[[:space:]]*<'; then fail "$url answers with a web page; $policy"; fi
   "$node" -e '
     const { createHash } = require("node:crypto");
     const bytes = require("node:fs").readFileSync(process.argv[1]);
@@ -118,6 +164,19 @@ configuration() {
     if (ca !== "") options.ca = ca;
     console.log(JSON.stringify(options, null, 2));
   ' "$@"
+}
+
+# add_access FILE PATH: adds the join token, and PATH as the file of headers, to a configuration.
+add_access() {
+  header=
+  [ ! -s "$headers" ] || header=@$2
+  [ -n "$join$header" ] || return 0
+  plain_text <"$1" | "$node" -e '
+    const [join, header] = process.argv.slice(1);
+    const options = JSON.parse(require("node:fs").readFileSync(0, "utf8"));
+    console.log(JSON.stringify({ ...options, ...(join && { join }), ...(header && { header }) }, null, 2));
+  ' -- "$join" "$header" >"$1.new" 2>/dev/null || fail "$root/etc/rimrock/agent.json is not JSON"
+  mv "$1.new" "$1"
 }
 
 proxies() {
@@ -180,11 +239,12 @@ apply() {
   do_it "put the agent into $root/opt/rimrock/rimrock-agent.mjs" put "$root/opt/rimrock/rimrock-agent.mjs" 644 <"$agent"
   command_file | do_it "put the command into $root/usr/local/bin/rimrock-agent" put "$root/usr/local/bin/rimrock-agent" 755
   [ -z "$ca" ] || do_it "put $ca into $root/etc/rimrock/ca.pem" put "$root/etc/rimrock/ca.pem" 644 <"$ca"
-  if [ -e "$config" ] && [ "$options_given" = no ]; then
+  [ ! -s "$headers" ] || do_it "put the headers into $root/etc/rimrock/headers" put "$root/etc/rimrock/headers" 600 <"$headers"
+  if [ -e "$config" ] && [ "$options_given" = no ] && [ "$adds" = no ]; then
     say "$config stays as it is"
   else
     do_it "write $config" put "$config" 600 <"$work/agent.json"
-    if [ "$dry_run" = yes ]; then sed 's/^/    /' "$work/agent.json"; fi
+    if [ "$dry_run" = yes ]; then sed 's/"join": "[^"]*"/"join": "[secret]"/; s/^/    /' "$work/agent.json"; fi
   fi
   if [ -n "$(proxies)" ]; then
     proxies | do_it "write the proxies into $root/etc/rimrock/agent.env" put "$root/etc/rimrock/agent.env" 600
@@ -212,7 +272,7 @@ uninstall() {
     do_it "stop $service" systemctl disable --now --quiet "$service" || true
   fi
   for file in etc/systemd/system/$service usr/local/bin/rimrock-agent opt/rimrock/rimrock-agent.mjs \
-    etc/rimrock/agent.json etc/rimrock/agent.env etc/rimrock/ca.pem; do
+    etc/rimrock/agent.json etc/rimrock/agent.env etc/rimrock/ca.pem etc/rimrock/headers; do
     [ ! -e "$root/$file" ] || do_it "remove $root/$file" rm -f "$root/$file"
   done
   for folder in opt/rimrock etc/rimrock; do
@@ -220,17 +280,20 @@ uninstall() {
   done
   if has_systemd && [ "$dry_run" = no ]; then systemctl daemon-reload; fi
   say "the work directory stays; remove it when nobody needs its sandboxes any more"
+  say "if this machine has joined, its key is in there; revoke it: rimrock token list"
 }
 
 need_value() { [ "$2" -ge 2 ] || fail "$1 needs a value; see --help"; }
 
 main() {
-  dry_run=no start=yes force=no root= ca= remove=no options_given=no containerizer=cgroups
+  dry_run=no start=yes force=no root= ca= remove=no options_given=no adds=no join= containerizer=cgroups
   work=$(mktemp -d)
   trap 'rm -rf "$work"' EXIT
   agent=$work/rimrock-agent.mjs
   pairs=$work/pairs
+  headers=$work/headers
   : >"$pairs"
+  : >"$work/header-files"
   while [ $# -gt 0 ]; do
     case $1 in
       --name | --hostname | --resources | --attributes | --domain | --containerizer | --work-dir)
@@ -243,6 +306,21 @@ main() {
         options_given=yes
         shift
         ;;
+      --join)
+        need_value "$1" $#
+        [ -n "$2" ] || fail "--join is empty; make a token with: rimrock token create --kind join"
+        join=$2 adds=yes
+        shift
+        ;;
+      --header)
+        need_value "$1" $#
+        case $2 in @?*) ;; *) fail "--header takes @FILE, because other users can read a command line" ;; esac
+        file=$(printf '%s' "$2" | sed 's/^@//')
+        [ -r "$file" ] && [ ! -d "$file" ] || fail "--header $2 cannot be read"
+        printf '%s\n' "$file" >>"$work/header-files"
+        shift
+        ;;
+      --join=* | --header=*) fail "put a space, not '=', after --join and --header" ;;
       --ca) need_value "$1" $#; ca=$2; options_given=yes; shift ;;
       --root) need_value "$1" $#; root=$(printf '%s' "$2" | sed 's:/*$::'); shift ;;
       --no-start) start=no ;;
@@ -264,6 +342,7 @@ main() {
   fi
   if [ -n "$ca" ] && [ ! -r "$ca" ]; then fail "--ca $ca cannot be read"; fi
   find_node
+  collect_headers
   download "$agent"
   [ -z "$containerizer" ] || printf '%s\n%s\n' containerizer "$containerizer" >>"$pairs"
   set --
@@ -273,9 +352,12 @@ main() {
   configuration "$ca_installed" master "$control_plane" "$@" >"$work/agent.json"
   if [ -e "$root/etc/rimrock/agent.json" ] && [ "$options_given" = no ]; then
     cp "$root/etc/rimrock/agent.json" "$work/check.json"
+    cp "$work/check.json" "$work/agent.json"
   else
     configuration "$ca" master "$control_plane" "$@" >"$work/check.json"
   fi
+  add_access "$work/agent.json" /etc/rimrock/headers
+  add_access "$work/check.json" "$headers"
   say "what the agent finds on this machine:"
   if ! "$node" "$agent" check --config "$work/check.json"; then
     [ "$force" = yes ] || fail "nothing is installed; mend what is FAILED, or leave it out (see --help), or give --force"

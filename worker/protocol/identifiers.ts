@@ -28,3 +28,5 @@ function checkWithin(id: string, limitBytes: number): string | undefined {
   }
   return undefined;
 }
+
+export const HOST_NAME = /^[A-Za-z0-9]([A-Za-z0-9.-]{0,252}[A-Za-z0-9])?$/;

@@ -23,7 +23,8 @@ const CALLS_PER_AGENT = 64;
 
 type CallInput = RelayInput & { readonly type: "CALL" };
 
-export function takeCall(turn: RelayTurn, { callId, agentId, call }: CallInput): void {
+export function takeCall(turn: RelayTurn, { callId, agentId, call: asked }: CallInput): void {
+  const { proof, ...call } = asked;
   const { state } = turn;
   const agent = state.agents.get(agentId);
   if (agent?.hasLeft ?? !state.rosterAsked) {
@@ -35,7 +36,13 @@ export function takeCall(turn: RelayTurn, { callId, agentId, call }: CallInput):
     turn.effects.push({ type: "FAIL_CALL", callId, reason: "TOO_MANY_CALLS" });
     return;
   }
-  state.calls.set(callId, { agentId, call, inputRequestId: undefined, nextSequence: undefined });
+  state.calls.set(callId, {
+    agentId,
+    proof,
+    call,
+    inputRequestId: undefined,
+    nextSequence: undefined,
+  });
   state.timers.set(`call|${callId}`, turn.nowMs + CALL_TIMEOUT_MS);
   if (agent !== undefined) attachCalls(turn, agent);
 }
@@ -121,9 +128,9 @@ export function releaseCallInput(turn: RelayTurn, callId: string): void {
 export function forgetCall(turn: RelayTurn, callId: string): void {
   const inputRequestId = turn.state.calls.get(callId)?.inputRequestId;
   if (inputRequestId !== undefined) refuse(turn, inputRequestId, "CALL_UNKNOWN");
-  turn.state.timers.delete(`input|${callId}`);
   turn.state.calls.delete(callId);
-  turn.state.timers.delete(`call|${callId}`);
+  for (const timer of ["input", "call", "caller", "expiry"])
+    turn.state.timers.delete(`${timer}|${callId}`);
 }
 
 export function failCall(turn: RelayTurn, callId: string, reason: CallRefusal): void {

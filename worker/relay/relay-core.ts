@@ -24,6 +24,7 @@ import type { RefusalCode, RelayEffect } from "./effect.ts";
 import type { RelayInput } from "./input.ts";
 import { batchFailed, enqueue, retryBatch, sendBatch, takeAnswered } from "./master-queue.ts";
 import { Poll } from "./poll.ts";
+import { askAboutCaller, endCallsWith, watchCaller } from "./revocation.ts";
 import {
   agentLeaves,
   agentSilent,
@@ -73,6 +74,7 @@ function handle(turn: RelayTurn, input: RelayInput): void {
       return;
     case "CALL":
       takeCall(turn, input);
+      watchCaller(turn, input.callId);
       return;
     case "CALL_REPLY":
       takeCallReply(turn, input.requestId, input.reply);
@@ -133,6 +135,9 @@ function handleAnswer(
       case "KNOWN":
         applyEntry(turn, reply.agent, asOfTurn);
         break;
+      case "REVOKED":
+        endCallsWith(turn, reply.proof);
+        break;
       case "REPLACED":
         turn.effects.push({ type: "RETIRE" });
         break;
@@ -182,6 +187,8 @@ function runKeyedTimer(turn: RelayTurn, kind: string, key: string): void {
   if (kind === "life") agentSilent(turn, key as AgentId);
   else if (kind === "wait") takeStranger(turn, key)?.close(turn, "TRY_AGAIN");
   else if (kind === "call") failCall(turn, key, "TIMED_OUT");
+  else if (kind === "caller") askAboutCaller(turn, key);
+  else if (kind === "expiry") failCall(turn, key, "CALLER_REFUSED");
   else if (kind === "input") releaseCallInput(turn, key);
   else if (kind === "report") {
     // Drop the report if it is still queued: the agent will send it again.

@@ -5,6 +5,7 @@
  * It stores only its id, which it needs when the alarm wakes it, and the number of its lives. While
  * it has agents the alarm fires every minute, so an evicted relay notices even if all fall silent.
  */
+
 import type { MasterCall } from "../core/relay/exchange.ts";
 import type { MasterSettings } from "../core/state/settings.ts";
 import {
@@ -18,6 +19,7 @@ import {
   CALL_NAME_HEADER,
   type CallInputAnswer,
   type LinkAnswer,
+  type LinkRefusal,
   type PollAnswer,
   type Served,
 } from "../ports.ts";
@@ -27,12 +29,13 @@ import type * as link from "../protocol/link/messages.ts";
 import { decodeJsonWithin } from "../protocol/wire/json.ts";
 import { type CancelTimer, type ObjectPorts, stackOf } from "../runtime.ts";
 import { assert, unreachable } from "../std/assert.ts";
+import { AgentGate } from "./agent-gate.ts";
 import { CallBody } from "./call-body.ts";
 import { type CallAnswer, Callers } from "./callers.ts";
 import type { RelayEffect } from "./effect.ts";
 import type { BatchFailure, RelayInput } from "./input.ts";
 import { stepRelay } from "./relay-core.ts";
-import { createRelay, type RelayState, relaySettings } from "./state.ts";
+import { createRelay, type RelayState, relaySettings, type Sender, sessionOf } from "./state.ts";
 
 const ALARM_INTERVAL_MS = 60_000;
 
@@ -52,6 +55,7 @@ export interface RelayPorts extends ObjectPorts {
 export class RelayHost implements Served<RelayRpc> {
   readonly #ports: RelayPorts;
   readonly #state: RelayState;
+  readonly #gate: AgentGate;
   readonly #callers = new Callers({
     onAbandoned: (callId) => this.#step({ type: "CALL_ABANDONED", callId }),
   });
@@ -69,6 +73,7 @@ export class RelayHost implements Served<RelayRpc> {
   constructor(ports: RelayPorts, settings: MasterSettings) {
     this.#ports = ports;
     this.#state = createRelay(relaySettings(settings));
+    this.#gate = new AgentGate(this.#state, settings.principalLimits);
   }
 
   /** Must finish before any other method is called. */
@@ -82,6 +87,8 @@ export class RelayHost implements Served<RelayRpc> {
   }
 
   async poll(relayId: RelayId, request: link.PollRequest): Promise<PollAnswer> {
+    const refusal = this.#refusal(request, 0);
+    if (refusal !== undefined) return refusal;
     const requestId = this.#nextRequestId++;
     const answer = await this.#hold(relayId, { type: "POLL", requestId, request });
     assert(answer.type === "COMMANDS" || answer.type === "REFUSED", "a poll returns commands");
@@ -89,16 +96,22 @@ export class RelayHost implements Served<RelayRpc> {
   }
 
   async report(relayId: RelayId, report: link.ReportRequest, bytes: number): Promise<LinkAnswer> {
+    const refusal = this.#refusal(report, bytes);
+    if (refusal !== undefined) return refusal;
     const requestId = this.#nextRequestId++;
     return linkAnswer(await this.#hold(relayId, { type: "REPORT", requestId, report, bytes }));
   }
 
   async callReply(relayId: RelayId, reply: link.CallReply): Promise<LinkAnswer> {
+    const refusal = this.#refusal(reply, reply.data?.length ?? 0);
+    if (refusal !== undefined) return refusal;
     const requestId = this.#nextRequestId++;
     return linkAnswer(await this.#hold(relayId, { type: "CALL_REPLY", requestId, reply }));
   }
 
   async callInput(relayId: RelayId, request: link.CallInputRequest): Promise<CallInputAnswer> {
+    const refusal = this.#refusal(request, 0);
+    if (refusal !== undefined) return refusal;
     const requestId = this.#nextRequestId++;
     const answer = await this.#hold(relayId, { type: "CALL_INPUT", requestId, request });
     assert(answer.type !== "COMMANDS" && answer.type !== "DONE", "a body is asked for in pieces");
@@ -116,7 +129,7 @@ export class RelayHost implements Served<RelayRpc> {
     const streamed = header === null ? undefined : (request.body ?? undefined);
     const text = header === null ? await request.text() : decodeURIComponent(header);
     const asked: RelayObjectCall = JSON.parse(text);
-    const { relayId, agentId } = asked;
+    const { relayId, agentId, proof } = asked;
     // As JSON the call may be longer than the client's original.
     const decoded = decodeJsonWithin("rimrock.link.Command.Call", asked.call, ANSWER_JSON);
     assert(decoded.ok, "the edge has decoded the call");
@@ -125,7 +138,7 @@ export class RelayHost implements Served<RelayRpc> {
     const body = streamed && new CallBody(streamed, () => this.#callers.hungUp(callId));
     const parked = this.#callers.park(callId, body);
     const { call_id: _unnamed, ...call } = decoded.value;
-    this.#step({ type: "CALL", callId, agentId, call });
+    this.#step({ type: "CALL", callId, agentId, call: { ...call, proof } });
     const answer = await parked;
     if (answer.type === "ANSWERED") return answered(answer, `${relayId}/${callId}`);
     return new Response(null, { headers: { [CALL_REFUSAL_HEADER]: answer.reason } });
@@ -147,6 +160,10 @@ export class RelayHost implements Served<RelayRpc> {
     if (this.#relayId !== undefined) return;
     this.#relayId = relayId;
     this.#step({ type: "STARTED" });
+  }
+
+  #refusal(sender: Sender, bytes: number): LinkRefusal | undefined {
+    return this.#gate.refusal(sessionOf(sender), { bytes, nowMs: this.#ports.runtime.nowMs() });
   }
 
   #hold(relayId: RelayId, input: RelayInput & { readonly requestId: number }): Promise<Answer> {

@@ -11,6 +11,7 @@ import { unreachable } from "../std/assert.ts";
 import { attachCalls, failCallsOf } from "./calls.ts";
 import { closeChannel, deliver, noteSignOfLife, queueCommands } from "./delivery.ts";
 import { ALIVE_INTERVAL_MS, enqueue, isAsked } from "./master-queue.ts";
+import { askAboutCaller, endCallsWith } from "./revocation.ts";
 import {
   type Channel,
   liveAgent,
@@ -38,6 +39,7 @@ export function noteLife(
   // Turn numbers restart, so every answer of this life is newer than the current roster.
   for (const agent of state.agents.values()) agent.knownSinceTurn = -1;
   if (known && !bringsRoster) askRoster(turn);
+  if (known) for (const callId of state.calls.keys()) askAboutCaller(turn, callId);
 }
 
 export function handleFromMaster(turn: RelayTurn, messages: readonly TurnMessage[]): void {
@@ -76,8 +78,9 @@ function updateRoster(turn: RelayTurn, { message, turn: masterTurn }: TurnMessag
       endSession(turn, message);
       return;
     case "WAKE_RELAY":
+      if (message.revoked !== undefined) endCallsWith(turn, message.revoked);
       // The master expects agents here. If there are none, a message was lost.
-      if (state.agents.size > 0) enqueue(turn, "alive", { type: "ALIVE" });
+      else if (state.agents.size > 0) enqueue(turn, "alive", { type: "ALIVE" });
       else if (!state.rosterAsked) askRoster(turn);
       return;
     default:

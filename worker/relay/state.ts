@@ -1,4 +1,5 @@
 /** A relay's memory. The master's roster and the agents' next messages rebuild all of it. */
+import type { Proof } from "../api/identity.ts";
 import type { TurnMessage } from "../core/relay/exchange.ts";
 import type { RelayMessage } from "../core/state/input.ts";
 import { agentSilenceMs, defaultSettings, type MasterSettings } from "../core/state/settings.ts";
@@ -41,6 +42,8 @@ export interface RelayedAgent extends Session {
 /** An operator's call that waits for (more of) its answer. */
 export interface ParkedCall {
   readonly agentId: AgentId;
+  /** The caller's credential; undefined in an open realm. */
+  readonly proof: Proof | undefined;
   /** Set until the command is handed to the agent's session. */
   call: RelayedCall | undefined;
   /** The agent's request for a piece of its body, while it is held. */
@@ -124,7 +127,7 @@ export function createRelay(settings = relaySettings(defaultSettings)): RelaySta
   };
 }
 
-type Sender = Pick<link.ReportRequest, "agent_id" | "session_id">;
+export type Sender = Pick<link.ReportRequest, "agent_id" | "session_id">;
 
 export function sessionOf({ agent_id, session_id }: Sender): Session {
   // The casts brand ids that come from the wire as plain strings.

@@ -101,7 +101,9 @@ export class Session {
     this.#send("report", message, (answer) => {
       this.#logTrouble(answer);
       if (answer.ok) return this.#submit({ type: "REPORT_DONE", reportNumber });
-      this.#submit({ type: "REPORT_FAILED", reportNumber });
+      const fail = (): void => this.#submit({ type: "REPORT_FAILED", reportNumber });
+      if ("waitMs" in answer.error) return this.#backOff(1, fail, answer.error.waitMs);
+      fail();
       if (answer.error.code === "REGISTER_AGAIN") this.#submit({ type: "REGISTER_AGAIN" });
     });
   }
@@ -191,14 +193,14 @@ export class Session {
       const { error } = outcome;
       if (error.code === "REGISTER_AGAIN") this.#submit({ type: "REGISTER_AGAIN" });
       else if (error.code === "GONE") this.#submit({ type: "GONE", message: error.message });
-      else this.#backOff(failures + 1, () => this.#retry(attempt, failures + 1));
+      else this.#backOff(failures + 1, () => this.#retry(attempt, failures + 1), error.waitMs);
     });
   }
 
-  #backOff(failures: number, then: () => void): void {
+  #backOff(failures: number, then: () => void, waitMs = 0): void {
     const epoch = this.#epoch;
     const delayMs = backoffMs(failures, this.transport.backoffCapMs, this.#runtime.random());
-    this.#runtime.after(delayMs, () => {
+    this.#runtime.after(waitMs + delayMs, () => {
       if (epoch === this.#epoch) then();
     });
   }

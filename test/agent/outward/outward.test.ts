@@ -16,7 +16,7 @@ import {
 } from "vitest";
 import { Outward } from "../../../agent/outward/outward.ts";
 import { outwardTransport } from "../../../agent/outward/transport.ts";
-import { createPoster } from "../../../agent/shell/link/poll.ts";
+import { createPoster } from "../../../agent/shell/link/poster.ts";
 import { type Authority, makeAuthority } from "../../support/authority.ts";
 import { startProxy, type TestProxy } from "../../support/http-proxy.ts";
 

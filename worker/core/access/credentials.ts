@@ -3,6 +3,8 @@
 import { hasExpired, type PasswordHash, passwordId } from "../../api/identity.ts";
 import type { CallError } from "../../api/master-errors.ts";
 import { err, ok, type Result } from "../../std/result.ts";
+import { disconnectMachine } from "../agent/key-binding.ts";
+import { credentialOf } from "../facts/credential.ts";
 import { cutStream } from "../framework/connection.ts";
 import type { CredentialRow } from "../state/access-rows.ts";
 import type { Principal } from "../state/input.ts";
@@ -23,9 +25,8 @@ export function admitCaller(
       : err({ code: "CREDENTIALS_MISSING" });
   }
   if (proof.type !== "STORED") return ok(claimed);
-  const row = state.tables.credential.get(proof.id);
-  if (row === undefined || row.password?.salt !== proof.salt)
-    return err({ code: "CREDENTIALS_REVOKED" });
+  const row = credentialOf(state, proof);
+  if (row === undefined) return err({ code: "CREDENTIALS_REVOKED" });
   if (hasExpired(row, nowMs)) return err({ code: "CREDENTIALS_EXPIRED" });
   return ok({ ...claimed, value: row.principal, kind: row.kind, roles: row.roles });
 }
@@ -34,12 +35,18 @@ export function passwordHashOf(state: MasterState, principal: string): PasswordH
   return state.tables.credential.get(passwordId(principal))?.password;
 }
 
-/** Deletes the credential and ends its streams. */
+/** Deletes the credential and ends its streams, its relayed calls and its agent's session. */
 export function revokeCredential(turn: Turn, { id }: Pick<CredentialRow, "id">): void {
-  const { credential, stream, subscriber } = turn.state.tables;
+  const { credential, stream, subscriber, relay } = turn.state.tables;
+  const held = credential.get(id);
   credential.delete(id);
   for (const row of stream.rows()) if (row.proof?.id === id) cutStream(turn, row.id);
   for (const row of subscriber.rows()) if (row.principal.proof?.id === id) cutStream(turn, row.id);
+  if (held?.machine) disconnectMachine(turn, held);
+  if (held?.machine || held?.join) return;
+  const revoked = { id, salt: held?.password?.salt };
+  for (const row of relay.values())
+    turn.effects.push({ type: "WAKE_RELAY", relayId: row.id, revoked });
 }
 
 /** The open streams of the principal's frameworks, and its operator streams. */

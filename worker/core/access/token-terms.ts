@@ -2,6 +2,7 @@
 
 import { type CallerKind, parseGrant } from "../../api/identity.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
+import { describeTextError, parseAttributesText } from "../../resources/text.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import type { CredentialRow } from "../state/access-rows.ts";
 
@@ -47,6 +48,13 @@ export function parseTokenTerms(
     return err(`A join token must expire within ${JOIN_DAYS_MAX} days.`);
   }
   if (uses === 0) return err("A join token needs at least one use.");
+  if (/[^A-Za-z0-9.*-]/.test(namePattern ?? "")) {
+    return err("A name pattern has letters, digits, '-' and '.', and '*' for any characters.");
+  }
+  const parsed = parseAttributesText(attributes ?? "");
+  if (!parsed.ok) return err(`The attributes are not valid: ${describeTextError(parsed.error)}`);
+  const infinite = parsed.value.find(({ scalar }) => scalar && !Number.isFinite(scalar.value));
+  if (infinite) return err(`The attribute '${infinite.name}' is too large a number.`);
   const join = {
     usesLeft: uses ?? 1,
     ...(namePattern && { namePattern }),

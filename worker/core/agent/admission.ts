@@ -36,7 +36,7 @@ export function checkAdmission(
   return { code: "AGENT_INVALID", field: "agent_info.id", message };
 }
 
-/** No master issues higher numbers, and they would leave too little room to count on. */
+/** An agent cannot raise the master's numbers further: there must be room to count on. */
 export const COMMAND_NUMBER_MAX = 2n ** 50n;
 
 /** Characters of an address or a version. */
@@ -51,16 +51,21 @@ export interface OutOfBounds {
   readonly message: string;
 }
 
-export function outOfBounds(request: link.RegisterRequest): OutOfBounds | undefined {
-  if ((request.last_command ?? 0n) > COMMAND_NUMBER_MAX) {
-    return { field: "last_command", message: `must be at most ${COMMAND_NUMBER_MAX}` };
+export function outOfBounds(
+  { state }: Turn,
+  request: link.RegisterRequest,
+): OutOfBounds | undefined {
+  // An agent that raises the numbers to the limit must not lock out those that get the next ones.
+  const most = Math.max(Number(COMMAND_NUMBER_MAX), state.next.get("seq") ?? 0);
+  if ((request.last_command ?? 0n) > most) {
+    return { field: "last_command", message: `must be at most ${most}` };
   }
   const long = (["ip", "version"] as const).find((name) => request[name].length > FACT_LENGTH_MAX);
   if (long !== undefined) {
     return { field: long, message: `must have at most ${FACT_LENGTH_MAX} characters` };
   }
   for (const named of request.tasks ?? []) {
-    const wrong = checkTask(named);
+    const wrong = checkTask(named, most);
     if (wrong !== undefined) return wrong;
   }
   for (const { framework_id, executor } of request.executors ?? []) {
@@ -87,9 +92,9 @@ function isWithin<N extends MessageName>(name: N, message: Messages[N], most: nu
   return utf8Length(encodeJson(name, message)) <= most + ADDED_BYTES;
 }
 
-function checkTask({ task, run_number }: link.AgentTask): OutOfBounds | undefined {
-  if (run_number > COMMAND_NUMBER_MAX) {
-    return { field: "tasks.run_number", message: `must be at most ${COMMAND_NUMBER_MAX}` };
+function checkTask({ task, run_number }: link.AgentTask, most: number): OutOfBounds | undefined {
+  if (run_number > most) {
+    return { field: "tasks.run_number", message: `must be at most ${most}` };
   }
   if (utf8Length(task.name) > TASK_INFO_BYTES) return tooLong("tasks.task.name", TASK_INFO_BYTES);
   const executorId = task.executor_id?.value;

@@ -1,6 +1,7 @@
 /** Custom and task group executors. A row holds resources from launch until the reported exit. */
 
 import type { ExecutorId } from "../../protocol/ids.ts";
+import { keyOfSession } from "../../protocol/link/keys.ts";
 import type * as link from "../../protocol/link/messages.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
@@ -131,10 +132,17 @@ export function messageFromExecutor(
   const framework = turn.state.tables.framework.get(message.framework_id.value);
   const isConnected = framework?.connection.state === "CONNECTED";
   countValidity(turn, "executor_to_framework_messages", isConnected);
-  if (framework === undefined) return;
+  if (framework === undefined || !mayAddress(turn, agent, framework)) return;
   const { executor_id, data } = message;
   sendEvent(turn, framework, {
     type: "MESSAGE",
     message: { agent_id: { value: agent.id }, executor_id, data },
   });
+}
+
+/** An authenticated agent may send data only to frameworks that run something on it. */
+function mayAddress({ state: { index } }: Turn, agent: AgentRow, { id }: FrameworkRow): boolean {
+  if (keyOfSession(agent.sessionId) === undefined) return true;
+  const running = [...index.executorsOfAgent(agent.id), ...index.tasksOfAgent(agent.id)];
+  return running.some(({ frameworkId }) => frameworkId === id);
 }

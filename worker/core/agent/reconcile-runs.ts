@@ -128,6 +128,7 @@ function adoptTask(
     id: task.task_id.value as TaskId,
     agentId: agent.id,
     run,
+    isAdopted: true,
     executorId: (task.executor_id?.value ?? task.task_id.value) as TaskRow["executorId"],
     // Agents omit the executor of a command task.
     ...(task.executor_id !== undefined && { hasOwnExecutor: true as const }),

@@ -23,21 +23,27 @@ import { assignRelay, removeFromRelay } from "../relay/assign.ts";
 import { pendingCommands } from "../relay/commands.ts";
 import { AGENT_INFO_LENGTH_MAX } from "../state/constants.ts";
 import { count } from "../state/counters.ts";
+import type { Registration } from "../state/input.ts";
 import type { AgentRow } from "../state/rows.ts";
 import { leanAgentRow } from "../state/shared-values.ts";
 import { clusterId, countAbove, newSeq, takeNumber } from "../state/state.ts";
 import { refuse, reply, type Turn } from "../state/turn.ts";
 import { checkAdmission, outOfBounds } from "./admission.ts";
+import { bindKey, checkKey } from "./key-binding.ts";
 import { reconcileRuns } from "./reconcile-runs.ts";
 import { connectionAtRegistration } from "./service.ts";
 
-export function registerAgent(turn: Turn, request: link.RegisterRequest): void {
-  count(turn, request.agent_info.id ? "messages_reregister_slave" : "messages_register_slave");
-  const checked = check(turn, request);
+export function registerAgent(turn: Turn, input: Registration): void {
+  count(
+    turn,
+    input.request.agent_info.id ? "messages_reregister_slave" : "messages_register_slave",
+  );
+  const checked = check(turn, input);
   if (!checked.ok) {
     refuse(turn, checked.error);
     return;
   }
+  const { request } = checked.value;
   countAbove(turn.state, "seq", Number(request.last_command ?? 0n));
   const agents = turn.state.tables.agent;
   const known = knownAgent(turn, request);
@@ -55,6 +61,7 @@ export function registerAgent(turn: Turn, request: link.RegisterRequest): void {
     if (!isSame || !isInService(agent)) rescindOffersOfAgent(turn, agent.id);
   }
   reply(turn, { type: "REGISTERED", agentId: agent.id, relayId: agent.relayId });
+  bindKey(turn, agent.id);
   reconcileRuns(turn, agent, request, known);
   if (known?.connection.state === "UNREACHABLE") operationsReturned(turn, agent);
   const { relayId, sessionId } = agent;
@@ -73,13 +80,16 @@ function knownAgent(
 }
 
 interface Checked {
+  /** As `checkKey` has completed it. */
+  readonly request: link.RegisterRequest;
   /** The resources that the agent was started with. */
   readonly configured: Resources;
   /** The resources after the operations that the agent has checkpointed, if any. */
   readonly checkpointed?: Resources;
 }
 
-function check(turn: Turn, request: link.RegisterRequest): Result<Checked, CallError> {
+function check(turn: Turn, input: Registration): Result<Checked, CallError> {
+  const { request } = input;
   if (!isAuthorized(turn.principal, { type: "REGISTER_AGENT" })) {
     return err({ code: "NOT_AUTHORIZED", action: "REGISTER_AGENT" });
   }
@@ -93,7 +103,7 @@ function check(turn: Turn, request: link.RegisterRequest): Result<Checked, CallE
   if (idProblem !== undefined) return invalid("agent_info.id", idProblem);
   const sessionProblem = checkIdentifier(request.session_id);
   if (sessionProblem !== undefined) return invalid("session_id", sessionProblem);
-  const beyond = outOfBounds(request);
+  const beyond = outOfBounds(turn, request);
   if (beyond !== undefined) return invalid(beyond.field, beyond.message);
   if (info.hostname === "") return invalid("agent_info.hostname", "must not be empty");
   const length = encodeJson("mesos.v1.AgentInfo", info).length;
@@ -111,6 +121,8 @@ function check(turn: Turn, request: link.RegisterRequest): Result<Checked, CallE
   if (infinite !== undefined) {
     return invalid("agent_info.attributes", `'${infinite.name}' is infinite; use a number`);
   }
+  const keyed = checkKey(turn, input);
+  if (!keyed.ok) return keyed;
   const refusal = checkAdmission(turn, request);
   if (refusal !== undefined) return err(refusal);
   const total = parseResources(info.resources);
@@ -122,10 +134,11 @@ function check(turn: Turn, request: link.RegisterRequest): Result<Checked, CallE
     const what = `has ${converted.name} that operations made; these belong into 'resources'`;
     return invalid("agent_info.resources", what);
   }
-  if (request.resources === undefined) return ok({ configured: total.value });
+  const checked = { request: keyed.value, configured: total.value };
+  if (request.resources === undefined) return ok(checked);
   const checkpointed = parseResources(request.resources);
   if (!checkpointed.ok) return invalid("resources", describeResourceError(checkpointed.error));
-  return ok({ configured: total.value, checkpointed: checkpointed.value });
+  return ok({ ...checked, checkpointed: checkpointed.value });
 }
 
 function newAgent(turn: Turn, request: link.RegisterRequest, total: Resources): AgentRow {
@@ -149,7 +162,9 @@ function newAgentId(turn: Turn): string {
     // `join` makes a flat string; concatenation would keep the parts in memory.
     const id = [prefix, "-S", takeNumber(turn.state, "agent")].join("");
     // An agent adopted after the master lost its disk may already have this id.
-    if (!turn.state.tables.agent.has(id)) return id;
+    const { tables, index } = turn.state;
+    if (!tables.agent.has(id) && !tables.goneAgent.has(id) && index.keysOfAgent(id).length === 0)
+      return id;
   }
 }
 

@@ -3,6 +3,7 @@
  * Unreachable and gone agents are remembered for a while, as in Mesos (semantics.md#lost-agents).
  */
 
+import { keyOfSession } from "../../protocol/link/keys.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { defined } from "../../std/assert.ts";
@@ -105,10 +106,17 @@ export function boundUnreachable(turn: Turn, most: number): void {
   for (const { row } of excess) forgetAgent(turn, row);
 }
 
-/** Irreversible: its id is refused from now on, and whatever it ran counts as lost. */
+/** Irreversible: its id and its key are refused from now on, and whatever it ran counts as lost. */
 export function markGone(turn: Turn, agent: AgentRow): void {
-  const { goneAgent } = turn.state.tables;
-  goneAgent.put({ seq: newSeq(turn.state), id: agent.id, goneMs: turn.nowMs });
+  const { goneAgent, credential } = turn.state.tables;
+  for (const { id } of turn.state.index.keysOfAgent(agent.id)) credential.delete(id);
+  const keyId = keyOfSession(agent.sessionId);
+  goneAgent.put({
+    seq: newSeq(turn.state),
+    id: agent.id,
+    goneMs: turn.nowMs,
+    ...(keyId && { keyId }),
+  });
   for (const oldest of goneAgent.values()) {
     if (goneAgent.size <= GONE_AGENTS_MAX) break;
     goneAgent.delete(oldest.id);

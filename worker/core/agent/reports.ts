@@ -23,6 +23,8 @@ export function relayBatch(turn: Turn, { relayId, relayLife, messages }: RelayBa
   const replies: RelayReply[] = isReplaced ? [{ type: "REPLACED" }] : [];
   for (const message of messages) {
     if (message.type === "ALIVE" || (isReplaced && message.type === "SILENT")) continue;
+    // The host's gate answers this.
+    if (message.type === "CHECK_CALLER") continue;
     if (message.type === "STARTED") {
       if (message.acceptsTaskText === true) turn.state.taskTextRelays.add(relayId);
       else turn.state.taskTextRelays.delete(relayId);
@@ -50,7 +52,7 @@ function noteRelayLife(
   return "LATEST";
 }
 
-type AgentMessage = Exclude<RelayMessage, { type: "STARTED" | "ALIVE" }>;
+type AgentMessage = Exclude<RelayMessage, { type: "STARTED" | "ALIVE" | "CHECK_CALLER" }>;
 
 function agentMessage(turn: Turn, message: AgentMessage): RelayReply | undefined {
   const isReport = message.type === "REPORT";

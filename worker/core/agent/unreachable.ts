@@ -46,7 +46,7 @@ function loseTask(turn: Turn, agent: AgentRow, task: TaskRow): void {
   if (framework === undefined) return;
   sendUnreachable(turn, framework, row);
   // The framework will relaunch the task elsewhere, so cancel a launch that is still pending.
-  const wasHeardOf = task.statusState !== "TASK_STAGING";
+  const wasHeardOf = task.statusState !== "TASK_STAGING" || task.isAdopted;
   if (!wasHeardOf && expectsTaskLost(framework)) tables.command.delete(String(row.run));
 }
 

@@ -88,7 +88,8 @@ const auditedTables: {
   },
   credential: {
     subject: ({ id }) => `credential ${id}`,
-    facts: ({ kind, principal, roles, createdMs }) => ({
+    facts: ({ kind, principal, roles, createdMs, machine }) => ({
+      machine: machine?.name,
       grant: [`${kind} ${principal}`, ...(roles ?? [])].join(", "),
       created: new Date(createdMs).toISOString(),
     }),

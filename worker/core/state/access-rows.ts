@@ -2,6 +2,7 @@
 
 import type { Grant, PasswordHash } from "../../api/identity.ts";
 import type { Acls } from "../../api/rights/acls.ts";
+import type { AgentId } from "../../protocol/ids.ts";
 import type { Row } from "../../std/table.ts";
 
 /** The cluster's access lists: one row, or none. */
@@ -16,6 +17,20 @@ export interface CredentialRow extends Row, Grant {
   readonly description?: string;
   readonly password?: PasswordHash;
   readonly join?: JoinTerms;
+  readonly machine?: JoinedMachine;
+}
+
+/** The machine that a key belongs to; see `agent/key-binding.ts`. */
+export interface JoinedMachine {
+  readonly name: string;
+  /** The id of its join token, and the attributes that the token fixed. */
+  readonly joinedWith: string;
+  readonly attributes?: string;
+  /** Absent until its first registration. */
+  readonly agentId?: AgentId;
+  readonly formerAgentId?: AgentId;
+  /** When the last challenge that it answered was issued. */
+  readonly challengeMs?: number;
 }
 
 /** What a join token demands of the machines that use it. */

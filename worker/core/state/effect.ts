@@ -3,6 +3,7 @@
  * it in a crash after the transaction is harmless.
  */
 
+import type { Proof } from "../../api/identity.ts";
 import type { CallError } from "../../api/master-errors.ts";
 import type { AgentId, RelayId, SessionId, StreamId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
@@ -57,8 +58,16 @@ export type Effect =
       readonly agentId: AgentId;
       readonly sessionId: SessionId;
     }
-  /** Wakes a silent relay so that it checks its agents. Lost: the watch row fires again. */
-  | { readonly type: "WAKE_RELAY"; readonly relayId: RelayId };
+  /**
+   * Wakes a silent relay so that it checks its agents. Lost: the watch row fires again.
+   * With `revoked`, it ends that credential's calls instead (older relays would fail on a new
+   * type). Lost: the relay asks the restarted master about its callers.
+   */
+  | {
+      readonly type: "WAKE_RELAY";
+      readonly relayId: RelayId;
+      readonly revoked?: Pick<Proof, "id" | "salt">;
+    };
 
 /** An agent's live session and unacknowledged commands, for its relay. */
 export interface RosterEntry {
@@ -84,6 +93,8 @@ export type RelayReply =
   | { readonly type: "ROSTER"; readonly agents: readonly RosterEntry[] }
   /** To WHO_IS: the session is the agent's live one. */
   | { readonly type: "KNOWN"; readonly agent: RosterEntry }
+  /** To CHECK_CALLER. */
+  | { readonly type: "REVOKED"; readonly proof: Proof }
   /** To any batch: a newer instance of the relay has taken over. */
   | { readonly type: "REPLACED" }
   /** To WHO_IS, ACKNOWLEDGED or REPORT: the session is stale. */

@@ -59,6 +59,7 @@ export class Index {
   readonly streamsOfFramework = this.#by("stream", (row) => row.frameworkId);
   readonly agentsOfRelay = this.#by("agent", (row) => row.relayId, this.#agentsByRelay);
   readonly agentsOfSession = this.#by("agent", (row) => row.sessionId);
+  readonly keysOfAgent = this.#by("credential", (row) => row.machine?.agentId ?? "");
 
   constructor(tables: Tables) {
     this.#tables = tables;

@@ -3,7 +3,7 @@
  * answer. (Not "event": in Mesos an Event is what the master sends to a scheduler.)
  */
 
-import type { Identity } from "../../api/identity.ts";
+import type { Identity, Proof } from "../../api/identity.ts";
 import type { CallError } from "../../api/master-errors.ts";
 import type { AgentId, RelayId, SessionId, StreamId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
@@ -42,7 +42,8 @@ export type Input =
   | { readonly type: "OWN_CALL"; readonly call: rimrock.Call }
   /** SUBSCRIBE of the operator API: the shell has opened a stream and given it this id. */
   | { readonly type: "OPERATOR_SUBSCRIBE"; readonly streamId: StreamId }
-  | { readonly type: "AGENT_REGISTER"; readonly request: link.RegisterRequest }
+  | Registration
+  | MachineInput
   /** The messages that a relay has collected since its last batch, in arrival order. */
   | {
       readonly type: "RELAY_BATCH";
@@ -66,6 +67,18 @@ export type Input =
   /** A row may be due; an early wake-up does nothing. */
   | { readonly type: "TIMER_DUE" };
 
+export interface Registration {
+  readonly type: "AGENT_REGISTER";
+  readonly request: link.RegisterRequest;
+  /** The deployment can verify no key, so an agent may return without the one that it has. */
+  readonly lacksRootSecret?: boolean;
+}
+
+export type MachineInput =
+  | { readonly type: "AGENT_JOIN"; readonly keyId: string; readonly request: link.JoinRequest }
+  /** The caller's key has signed a challenge that was issued at `challengeMs`. */
+  | { readonly type: "AGENT_LOGIN"; readonly challengeMs: number; readonly agentId?: string };
+
 export type RelayMessage =
   /** The relay has (re)started with an empty memory and wants its list of agents. */
   | { readonly type: "STARTED"; readonly acceptsTaskText?: boolean }
@@ -81,6 +94,8 @@ export type RelayMessage =
   | { readonly type: "REPORT"; readonly report: link.ReportRequest }
   /** No sign of life for 75 s. */
   | { readonly type: "SILENT"; readonly agentId: AgentId; readonly sessionId: SessionId }
+  /** Asks whether the credential of an open call is still valid. */
+  | { readonly type: "CHECK_CALLER"; readonly proof: Proof }
   /** Keeps the master from waking an idle relay. */
   | { readonly type: "ALIVE" };
 

@@ -155,6 +155,8 @@ export interface AgentRow extends Row {
 export interface GoneAgentRow extends Row {
   readonly id: AgentId;
   readonly goneMs: number;
+  /** The key that its machine had. */
+  readonly keyId?: string;
 }
 
 /** An outstanding offer (volatile). */
@@ -179,6 +181,8 @@ export interface TaskRow extends Row {
   readonly executorId?: ExecutorId;
   /** Launched with a custom executor, whose id may equal the task's. */
   readonly hasOwnExecutor?: true;
+  /** Known only from its agent, so `run` may also be the number of an unrelated command. */
+  readonly isAdopted?: true;
   /** Its LAUNCH_GROUP; all tasks of a group have the same `run`. */
   readonly group?: { readonly executorId: ExecutorId; readonly taskIds: readonly TaskId[] };
   readonly name: string;

@@ -28,7 +28,10 @@ export interface MasterSettings {
   readonly principalLimits: PrincipalLimits;
 }
 
-/** What one authenticated principal may use. It may spend ten seconds' worth of a rate at once. */
+/** A principal may spend so many seconds' worth of a rate at once. */
+export const BURST_SECONDS = 10;
+
+/** What one authenticated principal may use. */
 export interface PrincipalLimits {
   /** Per second. */
   readonly calls: number;

@@ -81,7 +81,7 @@ export function completeTask(turn: Turn, task: TaskRow): void {
     state.tables.update.delete(String(update.seq));
   }
   // Without its task the launch cannot be resent, so it would never be acknowledged.
-  state.tables.command.delete(String(task.run));
+  if (!task.isAdopted) state.tables.command.delete(String(task.run));
   state.tables.task.delete(key);
 }
 

@@ -94,13 +94,15 @@ function updateReported(
 }
 
 function queueUpdate(turn: Turn, task: TaskRow, update: link.StatusUpdate, uuid: string): void {
+  // An agent cannot report in another agent's name.
+  const agent_id = update.status.agent_id && { value: task.agentId };
   turn.state.tables.update.put({
     seq: newSeq(turn.state),
     frameworkId: task.frameworkId,
     taskId: task.id,
     agentId: task.agentId,
     uuid,
-    status: encodeJson("mesos.v1.TaskStatus", withKiller(task, update.status)),
+    status: encodeJson("mesos.v1.TaskStatus", withKiller(task, { ...update.status, agent_id })),
     state: update.status.state,
     acknowledged: false,
   });

@@ -49,6 +49,7 @@ async function relayed(
   const { accept, "message-accept": message_accept } = context.req.header();
   const complete = {
     ...call,
+    ...(principal.proof && { proof: principal.proof }),
     ...(accept !== undefined && { accept }),
     ...(message_accept !== undefined && { message_accept }),
     ...(principal.value !== undefined && { principal: principal.value }),

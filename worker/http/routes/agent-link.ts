@@ -2,6 +2,7 @@
  * The agents' link. A registration goes to the master, whose answer names the relay that takes all
  * the agent's other requests. Messages and errors are JSON.
  */
+
 import { type Answer, type ErrorAnswer, messageAnswer } from "../../api/answer.ts";
 import { linkErrors } from "../../api/edge-errors.ts";
 import { refusedCall } from "../../api/master-errors.ts";
@@ -13,16 +14,20 @@ import {
   type PollAnswer,
   type RelayPort,
 } from "../../ports.ts";
-import type { MessageName, Messages } from "../../protocol/descriptors.ts";
+import type { Messages } from "../../protocol/descriptors.ts";
+import { checkIdentifier } from "../../protocol/identifiers.ts";
 import type { RelayId } from "../../protocol/ids.ts";
 import { CALL_REPLY_BYTES, REQUEST_BYTES } from "../../protocol/limits.ts";
+import { sessionUnder } from "../../protocol/link/keys.ts";
 import { unreachable } from "../../std/assert.ts";
+import { Recent } from "../../std/recent.ts";
 import { type EdgeContext, type Route, requestOf } from "../context.ts";
 
 const PROTOCOL_VERSION = 1;
 
-/** Only the master creates relay ids; the pattern keeps other names from creating objects. */
 const RELAY_ID = /^relay-[1-9]\d{0,5}$/;
+/** The relays that a master has confirmed to this isolate, as `<cluster id>/<relay id>`. */
+const knownRelays = new Recent<string, true>(10_000);
 
 /** A CallReply in JSON: its data in base64, plus the other fields. */
 const CALL_REPLY_BODY_BYTES = Math.ceil((CALL_REPLY_BYTES * 4) / 3) + 64 * 1024;
@@ -47,12 +52,15 @@ export const linkRoutes = {
   "/agent-link/*": ({ req }: EdgeContext) => linkError(linkErrors.NOT_FOUND(req.path)),
 };
 
-export function linkError({ status, code, headers, body: message }: ErrorAnswer): Answer {
-  const answer = messageAnswer("rimrock.link.ErrorResponse", { code, message });
+export function linkError(
+  { status, code, headers, body: message }: ErrorAnswer,
+  challenge?: string,
+): Answer {
+  const answer = messageAnswer("rimrock.link.ErrorResponse", { code, message, challenge });
   return { status, headers: { ...headers, ...answer.headers }, body: answer.body };
 }
 
-function unreadable(error: ErrorAnswer): Answer {
+export function unreadable(error: ErrorAnswer): Answer {
   return linkError(error.code === "METHOD_NOT_ALLOWED" ? error : linkErrors.BAD_REQUEST(error));
 }
 
@@ -62,8 +70,12 @@ async function register(context: EdgeContext): Promise<Answer> {
   const request = posted.value.message;
   const versions = { agent: request.protocol_version, master: PROTOCOL_VERSION };
   if (versions.agent !== versions.master) return linkError(linkErrors.PROTOCOL_VERSION(versions));
-  const { master } = context.get("cluster");
-  const applied = await master.apply(context.get("principal"), { type: "AGENT_REGISTER", request });
+  const { cluster, principal, keys } = context.var;
+  const applied = await cluster.master.apply(principal, {
+    type: "AGENT_REGISTER",
+    request,
+    ...(request.agent_info.id && !keys.hasSecret && { lacksRootSecret: true }),
+  });
   const reply = applied.type === "REPLIED" ? applied.reply : undefined;
   if (reply?.type === "REFUSED") return linkError(refusedCall(reply.error));
   if (reply?.type !== "REGISTERED") return linkError(linkErrors.MASTER_FAILED());
@@ -76,25 +88,48 @@ async function register(context: EdgeContext): Promise<Answer> {
 
 type RelayAnswer = PollAnswer | LinkAnswer | CallInputAnswer;
 
-function toRelay<N extends MessageName>(
+type RelayRequest =
+  `rimrock.link.${"PollRequest" | "ReportRequest" | "CallReply" | "CallInputRequest"}`;
+
+function toRelay<N extends RelayRequest>(
   name: N,
   send: (relay: RelayPort, id: RelayId, posted: Posted<Messages[N]>) => Promise<RelayAnswer>,
   limit = REQUEST_BYTES,
 ): Route {
   return async (context) => {
+    const { kind, proof } = context.get("principal");
+    if (proof !== undefined && kind !== "agent") return linkError(linkErrors.WRONG_KEY());
     // The next line checks the id.
     const id = (context.req.param("relay") ?? "") as RelayId;
-    if (!RELAY_ID.test(id)) return linkError(linkErrors.RELAY_NOT_FOUND(id));
+    if (!(await isRelay(context, id))) return linkError(linkErrors.RELAY_NOT_FOUND(id));
     const posted = await readPost(requestOf(context), name, { ...JSON_ONLY, limit });
     if (!posted.ok) return unreadable(posted.error);
-    return relayAnswer(await send(context.get("cluster").relay(id), id, posted.value));
+    const { agent_id, session_id } = posted.value.message;
+    // No registration has such ids. With a slash, a caller could pose as another key.
+    if (checkIdentifier(agent_id.value) ?? checkIdentifier(session_id))
+      return linkError(linkErrors.REGISTER_AGAIN());
+    const message = { ...posted.value.message, session_id: sessionUnder(proof?.id, session_id) };
+    return relayAnswer(
+      await send(context.get("cluster").relay(id), id, { ...posted.value, message }),
+    );
   };
+}
+
+/** The first call to an object creates it, so the master confirms every relay beyond its first. */
+async function isRelay(context: EdgeContext, id: RelayId): Promise<boolean> {
+  const name = `${context.get("entry").id}/${id}`;
+  if (id === "relay-1" || knownRelays.get(name)) return true;
+  const isKnown = RELAY_ID.test(id) && (await context.get("cluster").master.hasRelay(id));
+  if (isKnown) knownRelays.set(name, true);
+  return isKnown;
 }
 
 function relayAnswer(answer: RelayAnswer): Answer {
   switch (answer.type) {
     case "REFUSED":
-      return linkError(linkErrors[answer.code]());
+      return linkError(
+        answer.code === "OVER_LIMIT" ? refusedCall(answer) : linkErrors[answer.code](),
+      );
     case "COMMANDS":
       return messageAnswer("rimrock.link.PollResponse", { commands: answer.commands });
     case "DONE":

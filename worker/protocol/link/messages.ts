@@ -282,4 +282,33 @@ export interface CallInputResponse {
 export interface ErrorResponse {
   readonly code: string;
   readonly message: string;
+  readonly challenge?: string;
+}
+
+/** `rimrock.link.JoinRequest` */
+export interface JoinRequest {
+  readonly public_key: Uint8Array;
+  readonly hostname: string;
+  readonly attributes?: readonly mesos.Attribute[];
+  readonly dry_run?: boolean;
+}
+
+/** `rimrock.link.SignedChallenge` */
+export interface SignedChallenge {
+  readonly challenge: string;
+  readonly public_key: Uint8Array;
+  readonly signature: Uint8Array;
+}
+
+/** `rimrock.link.TokenRequest` */
+export interface TokenRequest {
+  readonly signed?: SignedChallenge;
+  readonly agent_id?: mesos.AgentID;
+}
+
+/** `rimrock.link.TokenResponse` */
+export interface TokenResponse {
+  readonly token: string;
+  readonly lifetime_seconds: number;
+  readonly key_id: string;
 }

@@ -459,6 +459,9 @@ export interface Token {
   readonly uses_left?: number;
   readonly name_pattern?: string;
   readonly attributes?: string;
+  readonly machine?: string;
+  readonly agent_id?: string;
+  readonly joined_with?: string;
 }
 
 /** `rimrock.operator.Tokens` */

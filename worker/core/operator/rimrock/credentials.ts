@@ -117,7 +117,7 @@ export function* getTokens({ tables }: MasterState, nowMs: number): RimrockReadi
 }
 
 function tokenMessage(row: CredentialRow): rimrock.Token {
-  const { id, kind, principal, roles, description, expiresMs, join } = row;
+  const { id, kind, principal, roles, description, expiresMs, join, machine } = row;
   const plainForm = kind === "agent" ? "key" : "token";
   return {
     id,
@@ -131,7 +131,10 @@ function tokenMessage(row: CredentialRow): rimrock.Token {
     expires: expiresMs && expiresMs / 1_000,
     uses_left: join?.usesLeft,
     name_pattern: join?.namePattern,
-    attributes: join?.attributes,
+    attributes: (join ?? machine)?.attributes,
+    machine: machine?.name,
+    agent_id: machine?.agentId,
+    joined_with: machine?.joinedWith,
   };
 }
 

@@ -1,0 +1,132 @@
+/**
+ * Posts JSON to the control plane over a keep-alive connection, and follows no redirect. It uses
+ * node:http because `fetch` costs 60 MB of resident memory and three times the latency (measured on
+ * Node 20.20: 0.13 ms against 0.33 ms).
+ */
+
+import { request as httpRequest, type IncomingMessage } from "node:http";
+import { request as httpsRequest } from "node:https";
+import type * as link from "../../../worker/protocol/link/messages.ts";
+import { decodeJson } from "../../../worker/protocol/wire/json.ts";
+import { err, ok, type Result } from "../../../worker/std/result.ts";
+import type { Secret } from "../../../worker/std/secret.ts";
+import { describeRedirect, type ExtraHeaders, revealHeaders } from "../../outward/headers.ts";
+import type { Outward } from "../../outward/outward.ts";
+import { errnoOf } from "../errno.ts";
+
+export type Posted = Result<string, PostError>;
+
+export type PostError =
+  /** No answer: refused, broken, or none in time. */
+  | { readonly code: "UNREACHABLE"; readonly errno: string }
+  /** The operator has to act. `why` is a clause. */
+  | { readonly code: "REFUSED"; readonly why: string }
+  /** An answer that is not 2xx. */
+  | {
+      readonly code: "STATUS";
+      readonly status: number;
+      readonly body: string;
+      readonly retryAfter?: string;
+    };
+
+export interface PostOptions {
+  /** Until the whole answer is there. */
+  readonly timeoutMs: number;
+  readonly signal?: AbortSignal;
+  readonly token?: Secret | undefined;
+}
+
+export interface Poster {
+  /** Never throws. */
+  post(path: string, body: string, options: PostOptions): Promise<Posted>;
+  close(): void;
+}
+
+/** An answer beyond this is not one of the link's. */
+const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
+
+/** `base`: http or https, a path of its own is kept as a prefix. */
+export function createPoster(base: URL, outward: Outward, extra: ExtraHeaders = new Map()): Poster {
+  const common = { ...revealHeaders(extra), "content-type": "application/json" };
+  const agent = outward.agentFor(base);
+  const request = base.protocol === "https:" ? httpsRequest : httpRequest;
+  const prefix = base.pathname.replace(/\/+$/, "");
+
+  const once = (path: string, body: string, options: PostOptions): Promise<Attempt> =>
+    new Promise((resolve) => {
+      const bytes = Buffer.from(body);
+      const headers = {
+        ...common,
+        "content-length": bytes.length,
+        ...(options.token && { authorization: `Bearer ${options.token.reveal()}` }),
+      };
+      const sent = request(
+        new URL(`${prefix}${path}`, base),
+        { method: "POST", agent, headers, signal: options.signal },
+        (response) => void readAnswer(response, base).then(settle),
+      );
+      const timer = setTimeout(() => sent.destroy(new Error("ETIMEDOUT")), options.timeoutMs);
+      function settle(result: Posted, stale = false): void {
+        clearTimeout(timer);
+        resolve({ result, stale });
+      }
+      sent.once("error", (cause) => {
+        const errno = errnoOf(cause);
+        // The other side closed a kept connection in the same moment: nothing was wrong with the
+        // request.
+        const stale = sent.reusedSocket && (errno === "ECONNRESET" || errno === "EPIPE");
+        settle(err({ code: "UNREACHABLE", errno }), stale);
+      });
+      sent.end(bytes);
+    });
+
+  return {
+    async post(path, body, options) {
+      const first = await once(path, body, options);
+      // Every message of the link may come twice.
+      return first.stale ? (await once(path, body, options)).result : first.result;
+    },
+    close: () => outward.close(),
+  };
+}
+
+interface Attempt {
+  readonly result: Posted;
+  /** The connection was kept from an earlier request and turned out to be closed. */
+  readonly stale: boolean;
+}
+
+function readAnswer(response: IncomingMessage, base: URL): Promise<Posted> {
+  return new Promise((resolve) => {
+    const chunks: Buffer[] = [];
+    let length = 0;
+    response.on("data", (chunk: Buffer) => {
+      chunks.push(chunk);
+      length += chunk.length;
+      if (length > ANSWER_BYTES_MAX) response.destroy(new Error("the answer is too long"));
+    });
+    response.on("end", () => {
+      const body = Buffer.concat(chunks).toString("utf8");
+      const status = response.statusCode ?? 0;
+      const { location, "retry-after": retryAfter } = response.headers;
+      if (status >= 200 && status < 300) resolve(ok(body));
+      else if (location) resolve(err({ code: "REFUSED", why: describeRedirect(location, base) }));
+      else resolve(err({ code: "STATUS", status, body, retryAfter }));
+    });
+    response.on("error", (cause) => resolve(err({ code: "UNREACHABLE", errno: errnoOf(cause) })));
+    response.on("aborted", () => resolve(err({ code: "UNREACHABLE", errno: "ECONNRESET" })));
+  });
+}
+
+/** The link's own error, if that is the answer. */
+export function refusalOf(posted: Result<unknown, PostError>): link.ErrorResponse | undefined {
+  if (posted.ok || posted.error.code !== "STATUS") return undefined;
+  const decoded = decodeJson("rimrock.link.ErrorResponse", posted.error.body);
+  return decoded.ok ? decoded.value : undefined;
+}
+
+/** Whether the control plane itself, and not a proxy, has answered 401. */
+export function isUnauthenticated(posted: Posted): boolean {
+  if (posted.ok || posted.error.code !== "STATUS") return false;
+  return posted.error.status === 401 && refusalOf(posted) !== undefined;
+}

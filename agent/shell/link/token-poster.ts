@@ -1,0 +1,98 @@
+/**
+ * Sends the link's requests with the machine's token. It renews the token after half its lifetime
+ * and after a 401, and never reads the date, which may be wrong on this machine.
+ */
+import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { JOIN_ADVICE, type Login, type LoginOptions, logIn } from "./login.ts";
+import {
+  isUnauthenticated,
+  type PostError,
+  type Posted,
+  type Poster,
+  type PostOptions,
+  refusalOf,
+} from "./poster.ts";
+
+const RENEWAL_RETRY_MS = 60_000;
+/** How often an agent without a token tries to get one. */
+const WITHOUT_TOKEN_MS = 600_000;
+
+interface Options extends LoginOptions {
+  monotonicMs(): number;
+}
+
+export class TokenPoster implements Poster {
+  readonly #options: Options;
+  #login: Login | undefined;
+  #renewAtMs = 0;
+  /** Requests share one renewal. */
+  #renewal: Promise<Result<Login, PostError>> | undefined;
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  async post(path: string, body: string, options: PostOptions): Promise<Posted> {
+    const { poster, monotonicMs, joinToken, log } = this.#options;
+    const deadlineMs = monotonicMs() + options.timeoutMs;
+    const leftMs = (): number => Math.max(1, deadlineMs - monotonicMs());
+    const send = async (login: Login): Promise<Posted> => {
+      const token = login.type === "TOKEN" ? login.token : undefined;
+      const posted = await poster.post(path, body, { ...options, token, timeoutMs: leftMs() });
+      if (isRejected(login, posted) && this.#login === login) this.#login = undefined;
+      return posted;
+    };
+    const held = this.#login;
+    if (held !== undefined) {
+      if (monotonicMs() >= this.#renewAtMs) void this.#renew();
+      const posted = await send(held);
+      if (!isRejected(held, posted)) return posted;
+    }
+    const renewed = this.#login ? ok(this.#login) : await within(leftMs(), this.#renew());
+    if (!renewed.ok) return renewed;
+    const login = renewed.value;
+    const posted = await send(login);
+    if (login.type !== "NONE") return posted;
+    if (isRejected(login, posted))
+      return err({ code: "REFUSED", why: `${login.why}; ${JOIN_ADVICE}` });
+    if (posted.ok && joinToken) log(`${login.why}; the agent works without credentials`);
+    return posted;
+  }
+
+  close(): void {
+    this.#options.poster.close();
+  }
+
+  /** If it fails, the old token serves for as long as it is accepted. */
+  #renew(): Promise<Result<Login, PostError>> {
+    this.#renewal ??= logIn(this.#options).then((outcome) => {
+      this.#renewal = undefined;
+      if (outcome.ok) this.#login = outcome.value;
+      this.#renewAtMs = this.#options.monotonicMs() + renewalDelayMs(outcome);
+      return outcome;
+    });
+    return this.#renewal;
+  }
+}
+
+function renewalDelayMs(outcome: Result<Login, PostError>): number {
+  if (!outcome.ok) return RENEWAL_RETRY_MS;
+  return outcome.value.type === "TOKEN" ? outcome.value.lifetimeMs / 2 : WITHOUT_TOKEN_MS;
+}
+
+function isRejected(login: Login, posted: Posted): boolean {
+  return (
+    isUnauthenticated(posted) ||
+    (login.type === "NONE" && refusalOf(posted)?.code === "AGENT_ID_TAKEN")
+  );
+}
+
+function within<T>(timeoutMs: number, work: Promise<Result<T, PostError>>): typeof work {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(
+      () => resolve(err({ code: "UNREACHABLE", errno: "ETIMEDOUT" })),
+      timeoutMs,
+    );
+    work.then(resolve, reject).finally(() => clearTimeout(timer));
+  });
+}

@@ -1,0 +1,146 @@
+/** A machine in memory: the agent's production login and transport, without its core. */
+import type { KeyStore, MachineKey } from "../../agent/shell/link/machine-key.ts";
+import { pollTransport } from "../../agent/shell/link/poll.ts";
+import type { Poster } from "../../agent/shell/link/poster.ts";
+import { TokenPoster } from "../../agent/shell/link/token-poster.ts";
+import type { LinkAnswer, LinkRequest, Verb } from "../../agent/shell/ports.ts";
+import type * as link from "../../worker/protocol/link/messages.ts";
+import type { CreateToken } from "../../worker/protocol/rimrock/operator.ts";
+import type * as mesos from "../../worker/protocol/v1/mesos.ts";
+import { err, ok } from "../../worker/std/result.ts";
+import { Secret } from "../../worker/std/secret.ts";
+import type { TestDeployment } from "../control-plane/deployment.ts";
+
+export class Machine {
+  hostname = "rack1-07";
+  attributes: mesos.Attribute[] = [];
+  prefix = "";
+  key: MachineKey | undefined;
+  agentId: string | undefined;
+  monotonicMs = 0;
+  /** The last token that it has sent, and all its requests. */
+  token: string | undefined;
+  readonly sent: { path: string; body: string }[] = [];
+  /** Runs while a request is under way. True loses the answer. */
+  fault: (path: string) => boolean | Promise<boolean> = () => false;
+  readonly #deployment: TestDeployment;
+  #poster: Poster;
+  #starts = 0;
+  #polls = 0;
+
+  constructor(deployment: TestDeployment, joinToken?: string, facts: Partial<Machine> = {}) {
+    Object.assign(this, facts);
+    this.#deployment = deployment;
+    this.#poster = this.restart(joinToken);
+  }
+
+  /** A machine that has joined with a new token, and registered. */
+  static async joined(deployment: TestDeployment, terms: Partial<CreateToken> = {}) {
+    const machine = new Machine(
+      deployment,
+      (await deployment.token({ kind: "join", ...terms })).token,
+    );
+    const outcome = await machine.register();
+    if (outcome !== "ok") throw new Error(outcome);
+    return machine;
+  }
+
+  get sender() {
+    return { agent_id: { value: this.agentId ?? "" }, session_id: `session-${this.#starts}` };
+  }
+
+  /** What the default cluster stores of it. */
+  get row() {
+    return this.#deployment.plane().state.tables.agent.get(this.agentId ?? "");
+  }
+
+  get keyId(): string | undefined {
+    return this.#deployment.plane().state.index.keysOfAgent(this.agentId ?? "-")[0]?.id;
+  }
+
+  restart(joinToken?: string): Poster {
+    const keys: KeyStore = {
+      read: () => ok(this.key),
+      write: (key) => ok(void Object.assign(this, { key })),
+    };
+    this.#starts++;
+    this.#poster = new TokenPoster({
+      poster: { post: (...request) => this.#post(...request), close: () => {} },
+      keys,
+      joinToken: joinToken === undefined ? undefined : new Secret(joinToken),
+      hostname: this.hostname,
+      attributes: this.attributes,
+      agentId: () => this.agentId,
+      monotonicMs: () => this.monotonicMs,
+      log: () => {},
+    });
+    return this.#poster;
+  }
+
+  /** Returns "ok", or what the agent would log or do. */
+  async register(more: Partial<link.RegisterRequest> = {}): Promise<string> {
+    const { hostname, attributes, agentId, sender } = this;
+    const resources = ["cpus", "mem"].map(
+      (name): mesos.Resource => ({ name, type: "SCALAR", scalar: { value: 64 } }),
+    );
+    const answer = await this.send("register", {
+      protocol_version: 1,
+      session_id: sender.session_id,
+      agent_info: { hostname, attributes, resources, ...(agentId && { id: sender.agent_id }) },
+      ip: "10.0.0.7",
+      version: "1.12.0",
+      ...more,
+    });
+    if (answer.ok) this.agentId = answer.value.agent_id.value;
+    return outcomeOf(answer);
+  }
+
+  async report(more: Partial<link.ReportRequest> = {}): Promise<string> {
+    return outcomeOf(await this.send("report", { ...this.sender, report_number: 1, ...more }));
+  }
+
+  poll(): Promise<LinkAnswer<"poll">> {
+    return this.send("poll", {
+      ...this.sender,
+      poll_number: ++this.#polls,
+      acknowledged_command: 0n,
+    });
+  }
+
+  send<V extends Verb>(verb: V, message: LinkRequest<V>["message"]): Promise<LinkAnswer<V>> {
+    const transport = pollTransport(new URL("http://master.example"), this.#poster);
+    const relayId = verb === "register" ? undefined : "relay-1";
+    return new Promise((done) =>
+      transport.send({ verb, relayId, message, timeoutMs: 600_000 }, done),
+    );
+  }
+
+  async #post(...[path, body, { token }]: Parameters<Poster["post"]>): ReturnType<Poster["post"]> {
+    this.sent.push({ path, body });
+    this.token = token?.reveal() ?? this.token;
+    const asked = this.#deployment.request(this.prefix + path, { as: token?.reveal(), body });
+    const [answer, isLost] = await Promise.all([asked, this.fault(path)]);
+    if (isLost) return err({ code: "UNREACHABLE", errno: "ECONNRESET" });
+    const text = await answer.text();
+    const retryAfter = answer.headers.get("Retry-After") ?? undefined;
+    return answer.ok
+      ? ok(text)
+      : err({ code: "STATUS", status: answer.status, body: text, retryAfter });
+  }
+}
+
+function outcomeOf(answer: LinkAnswer<Verb>): string {
+  if (answer.ok) return "ok";
+  return "why" in answer.error ? answer.error.why : answer.error.code;
+}
+
+export function revoke(deployment: TestDeployment, id: string | undefined): Promise<number> {
+  return deployment.status(`/tokens/${id}`, { as: deployment.admin, method: "DELETE" });
+}
+
+/** The part of a registration that names a task of the framework "f". */
+export function withTask(id: string, state: mesos.TaskState = "TASK_RUNNING", run_number = 7n) {
+  const framework_id = { value: "f" };
+  const task = { name: id, task_id: { value: id }, framework_id, agent_id: { value: "a" }, state };
+  return { tasks: [{ task, run_number }], frameworks: [{ id: framework_id, name: id, user: "u" }] };
+}
