@@ -1,5 +1,6 @@
 /** Every command, in the order in which the help shows them. */
 
+import { aclCommands } from "./acl.ts";
 import { agentCommands } from "./agent.ts";
 import { audit } from "./audit.ts";
 import { clusterCommands } from "./cluster.ts";
@@ -39,6 +40,7 @@ export const commands: readonly Command[] = [
   ...maintenanceCommands,
   ...loginCommands,
   ...tokenCommands,
+  ...aclCommands,
   ...clusterCommands,
   ...issuerCommands,
   version,

@@ -38,6 +38,13 @@ export interface GetOptions<A extends MessageName> {
   readonly answer: A;
 }
 
+/** A request whose JSON is not a message of the wire tables. */
+export interface JsonOptions {
+  readonly path: string;
+  readonly method?: "PUT";
+  readonly body?: string;
+}
+
 export interface UploadOptions {
   /** Below the base URL. */
   readonly path: string;
@@ -91,6 +98,14 @@ export class MasterClient {
       const headers = { ...post.headers, Accept: "application/json" };
       return this.#decoded(post, await this.open({ ...post, headers }, signal));
     });
+  }
+
+  /** Returns the answer's text. Rejects with a `SchedulerError`. */
+  async json({ path, ...init }: JsonOptions, options: CallOptions): Promise<string> {
+    const headers = { "Content-Type": "application/json" };
+    return this.#timed(options.signal, async (signal) =>
+      (await this.#follow(path, { ...init, headers }, signal)).text(),
+    );
   }
 
   /** Asks with GET and decodes the answer as `answer`. Rejects with a `SchedulerError`. */

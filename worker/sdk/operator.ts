@@ -11,6 +11,7 @@ import { SchedulerError } from "./error.ts";
 import {
   type CallOptions,
   type GetOptions,
+  type JsonOptions,
   MasterClient,
   type PostOptions,
 } from "./master-client.ts";
@@ -53,6 +54,11 @@ export class Operator {
   /** Reads one of Rimrock's endpoints: "/policy", "/audit?limit=5". */
   get<A extends MessageName>(get: GetOptions<A>, options: CallOptions = {}): Promise<Messages[A]> {
     return this.#client.get(get, options);
+  }
+
+  /** Reads or replaces a document as JSON text: "/acls". */
+  json(request: JsonOptions, options: CallOptions = {}): Promise<string> {
+    return this.#client.json(request, options);
   }
 
   /** Queries an endpoint that takes a message: "/what-if". */
