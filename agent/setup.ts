@@ -31,6 +31,7 @@ import { createPoster } from "./shell/link/poster.ts";
 import { TokenPoster } from "./shell/link/token-poster.ts";
 import type { Log } from "./shell/log.ts";
 import type { Transport } from "./shell/ports.ts";
+import { SecretFiles } from "./shell/secrets/secret-files.ts";
 import type { SteadyClock } from "./shell/steady-clock.ts";
 import { ImageCollector, SandboxCollector } from "./shell/upkeep/sandbox-collector.ts";
 import { Upkeep } from "./shell/upkeep/upkeep.ts";
@@ -176,6 +177,7 @@ export function launchParts(
     ...common,
     specs: new ContainerSpecs(common),
     fetchCache: new FetchCache(join(workDirectory, "fetch"), config.fetchCacheBytes),
+    secretFiles: new SecretFiles(workDirectory),
     inputs: new TerminalInputs(join(metaDirectory, "inputs")),
   };
   const containers = new ClientContainers({

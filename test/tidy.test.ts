@@ -211,6 +211,7 @@ const layers: Readonly<Record<string, readonly (readonly string[])[]>> = {
       "docker-spec",
       "mesos-container",
       "mesos-image",
+      "secret-volumes",
       "volumes",
     ],
     ["facts", "status", "task", "container-launch"],

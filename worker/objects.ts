@@ -102,6 +102,7 @@ function masterPort(stubs: Stubs, url?: string): MasterPort {
     loginFailed: (...asked) => reached((master) => master.loginFailed(...asked)),
     hungUp: (streamId) => reached((master) => master.hungUp(streamId)),
     agentRefused: (...asked) => reached((master) => master.agentRefused(...asked)),
+    sealedSecrets: (...asked) => reached((master) => master.sealedSecrets(...asked)),
     relayOf: (...asked) => reached((master) => master.relayOf(...asked)),
     subscribe: (principal, sent, encoding) => {
       const call = encodeJson("mesos.v1.scheduler.Call", sent);

@@ -114,6 +114,11 @@ export interface MasterPort {
   ): Promise<readonly (PasswordHash | undefined)[] | RefusedRead>;
   /** Records a wrong password in the audit log. */
   loginFailed(claimed: Principal): Promise<void>;
+  /** For an agent's own tasks. Undefined: the request is not from the agent's live session. */
+  sealedSecrets(
+    principal: Principal,
+    request: link.SecretsRequest,
+  ): Promise<readonly rimrock.SealedSecret[] | RefusedRead | undefined>;
   /** The client of a framework's stream has gone; a stream that is not open changes nothing. */
   hungUp(streamId: StreamId): Promise<void>;
 }

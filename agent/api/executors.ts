@@ -169,7 +169,8 @@ function groupExecutor(row: ExecutorRow, facts: Facts): ShownExecutor {
 
 function commandExecutor(run: RunRow, facts: Facts): ShownExecutor {
   const { containerId, agentId, frameworkId } = run;
-  return { containerId, agentId, frameworkId, info: commandExecutorInfo(run), ...facts };
+  const info = executorWithoutSecrets(commandExecutorInfo(run));
+  return { containerId, agentId, frameworkId, info, ...facts };
 }
 
 /**

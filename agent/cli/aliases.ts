@@ -20,6 +20,7 @@ const NOUNS: Readonly<Record<string, string>> = {
   pods: "task",
   frameworks: "framework",
   roles: "role",
+  secrets: "secret",
   quotas: "quota",
   weights: "weight",
   policies: "policy",
@@ -107,6 +108,7 @@ const REMOVE_VERBS = ["delete", "rm", "remove", "stop", "cancel", "terminate", "
 const REMOVE_COMMANDS: Readonly<Record<string, string>> = {
   task: "task kill",
   agent: "agent drain",
+  secret: "secret remove",
   framework: "framework teardown",
   quota: "quota remove",
   token: "token revoke",

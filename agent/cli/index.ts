@@ -16,6 +16,7 @@ import { logs } from "./logs.ts";
 import { maintenanceCommands } from "./maintenance.ts";
 import { roleCommands } from "./role.ts";
 import { run } from "./run.ts";
+import { secretCommands } from "./secret.ts";
 import { start } from "./start.ts";
 import { taskCommands } from "./task.ts";
 import { tokenCommands } from "./token.ts";
@@ -32,6 +33,7 @@ export const commands: readonly Command[] = [
   logs,
   exec,
   ...filesCommands,
+  ...secretCommands,
   ...frameworkCommands,
   ...roleCommands,
   audit,

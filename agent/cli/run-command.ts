@@ -2,6 +2,7 @@
  * Builds the task of `rimrock run` from its flags: command, environment, container and files. Files
  * travel inside the task as `data:` URIs, so no server is needed.
  */
+
 import { readFileSync, statSync } from "node:fs";
 import { basename } from "node:path";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
@@ -9,20 +10,23 @@ import { formatBytes } from "../../worker/std/bytes.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { OperandValues } from "./command.ts";
 import { parseEach } from "./parse.ts";
+import type { RunSecrets } from "./run-secrets.ts";
 
 export interface CommandFlags {
   readonly environment: ReadonlyMap<string, string>;
   readonly user: string | undefined;
   readonly workdir: string | undefined;
   readonly uris: readonly mesos.CommandInfoURI[];
+  readonly secrets: RunSecrets;
 }
 
 export function commandInfo(
   { words, afterDashes }: OperandValues,
-  { environment, user, workdir, uris }: CommandFlags,
+  { environment, user, workdir, uris, secrets }: CommandFlags,
 ): mesos.CommandInfo {
   const [first = ""] = words;
-  const variables = [...environment].map(([name, value]) => ({ name, value }));
+  const plain = [...environment].map(([name, value]) => ({ name, value }));
+  const variables = [...plain, ...secrets.variables];
   const argv = afterDashes ? words : ["sh", "-c", first];
   return {
     // Mesos has no field for the working directory.
@@ -42,17 +46,20 @@ const ENTER = 'cd -- "$0" && exec "$@"';
 /** Undefined if the task needs no ContainerInfo. The error is a sentence for the user. */
 export function containerInfo(
   image: string | undefined,
-  volumes: readonly string[],
+  hostVolumes: readonly string[],
+  { volumes: secretVolumes, config }: RunSecrets,
 ): Result<mesos.ContainerInfo | undefined, string> {
-  if (image === undefined && volumes.length === 0) return ok(undefined);
+  if (image === undefined && config) return err("--image-secret needs an --image");
   if (image === "") return err("--image names no image: write one like alpine:3");
-  const parsed = parseEach(volumes, volumeOf);
+  const parsed = parseEach(hostVolumes, volumeOf);
   if (!parsed.ok) return parsed;
+  const volumes = [...parsed.value, ...secretVolumes];
+  if (image === undefined && volumes.length === 0) return ok(undefined);
   return ok({
     type: "MESOS",
-    ...(volumes.length > 0 && { volumes: parsed.value }),
+    ...(volumes.length > 0 && { volumes }),
     ...(image !== undefined && {
-      mesos: { image: { type: "DOCKER", docker: { name: image } } },
+      mesos: { image: { type: "DOCKER", docker: { name: image, config } } },
     }),
   });
 }

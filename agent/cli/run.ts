@@ -11,6 +11,7 @@ import {
   taskName,
 } from "./run-command.ts";
 import { type RunPrinter, runPrinter } from "./run-printer.ts";
+import { runSecrets, secretFlags } from "./run-secrets.ts";
 import { FAILOVER_SECONDS, type InstanceEnd, RunFramework } from "./run-tasks.ts";
 
 /** When to first explain a wait, and how often to repeat it. */
@@ -76,6 +77,7 @@ With --json every line of stdout is one event: STATE, OUTPUT and, last, EXIT.`,
       placeholder: "HOST:CONTAINER[:ro]",
       help: "folder of the agent's machine that the task sees",
     },
+    ...secretFlags,
     user: {
       kind: "text",
       short: "u",
@@ -110,6 +112,7 @@ With --json every line of stdout is one event: STATE, OUTPUT and, last, EXIT.`,
     "rimrock run --cpus 0.5 --mem 64 -- sh -c 'echo hi; exit 3'",
     "rimrock run --instances 4 --env LEVEL=debug --file worker -- ./worker --once",
     "rimrock run --image python:3 --file job.py --mem 512M --timeout 10m -- python job.py",
+    "rimrock run --secret PGPASSWORD=db-password --secret-file key.pem=tls-key -- ./serve",
     "rimrock run --agent-attribute rack=r1 'hostname; nproc'",
   ],
   run: async (values, context) => {
@@ -117,13 +120,14 @@ With --json every line of stdout is one event: STATE, OUTPUT and, last, EXIT.`,
     const environment = new Map(orFail(pairs("env", values.env), refuse));
     const attributes = new Map(orFail(pairs("agent-attribute", values["agent-attribute"]), refuse));
     const name = orFail(taskName(values.name, context.operands), refuse);
-    const container = orFail(containerInfo(values.image, values.volume), refuse);
+    const secrets = orFail(runSecrets(values), refuse);
+    const container = orFail(containerInfo(values.image, values.volume, secrets), refuse);
     const uris = orFail(readFiles(values.file), refuse);
     const { cpus, mem, disk, instances, role, timeout, user, workdir } = values;
     const names = Array.from({ length: instances }, (_, at) =>
       instances === 1 ? name : `${name}-${at + 1}`,
     );
-    const command = commandInfo(context.operands, { environment, user, workdir, uris });
+    const command = commandInfo(context.operands, { environment, user, workdir, uris, secrets });
     const printer = runPrinter(context, { areMany: instances > 1 });
     const framework = new RunFramework({
       master: context.master.url,

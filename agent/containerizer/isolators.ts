@@ -33,6 +33,7 @@ const SYNONYMS: { readonly [name: string]: readonly Isolator[] } = {
   "posix/mem": [],
   "filesystem/posix": [],
   environment_secret: [],
+  "volume/secret": [],
   // These keep a container with an image away from the host.
   "docker/runtime": ["filesystem/linux", "namespaces/pid", "linux/capabilities"],
 };

@@ -187,22 +187,24 @@ function isBound(value: number | undefined): value is number {
 }
 
 /**
- * A CommandInfo's variables, including secrets; the last duplicate wins. `command` has passed
- * `launchObstacle`, so every secret has a value.
+ * A CommandInfo's variables, including secrets; the last duplicate wins. A reference that
+ * has not been resolved is left out.
  */
 export function commandEnvironment(
   command: mesos.CommandInfo | undefined,
 ): Readonly<Record<string, string>> {
   const variables = command?.environment?.variables ?? [];
-  return Object.fromEntries(variables.map((variable) => [variable.name, textOf(variable)]));
+  return Object.fromEntries(
+    variables.flatMap((variable) =>
+      variable.secret?.reference
+        ? []
+        : [[variable.name, variable.value ?? secretText(variable) ?? ""]],
+    ),
+  );
 }
 
 /** Undefined: the secret is a reference, or its value is not text. */
 export function secretText({ secret }: mesos.EnvironmentVariable): string | undefined {
   const data = secret?.value?.data;
   return data === undefined ? undefined : decodeUtf8(data);
-}
-
-function textOf(variable: mesos.EnvironmentVariable): string {
-  return variable.value ?? secretText(variable) ?? "";
 }

@@ -2,7 +2,10 @@
  * Derives a Docker container from a task. The rules and their order follow Mesos' Docker
  * containerizer (`src/docker/docker.cpp`, RunOptions).
  */
+
+import { secretVariables } from "../../worker/protocol/secrets.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
+import { decodeUtf8 } from "../../worker/protocol/wire/utf8.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { ContainerCommand } from "../containerizer/containerizer.ts";
 import {
@@ -11,9 +14,11 @@ import {
   type DockerPortMapping,
   type DockerSpec,
   type DockerVolume,
+  SECRETS_LABEL,
 } from "../containerizer/docker/spec.ts";
 import { amountOf } from "./amount.ts";
 import { readParameters } from "./docker-parameters.ts";
+import { plainVolumes } from "./secret-volumes.ts";
 
 /** The parts of a container's spec that are Docker's own. */
 interface DockerPart {
@@ -60,7 +65,8 @@ export function dockerPart(task: DockerSource): Result<DockerPart, string> {
   if (container?.type !== "DOCKER" || docker === undefined) {
     return err("a container of type DOCKER needs `docker`");
   }
-  const absent = unsupported(container);
+  const login = container.mesos?.image?.docker;
+  const absent = unsupported(container) ?? (login && credentialsObstacle(login));
   if (absent !== undefined) return err(absent);
   const network = networkOf(container);
   if (!network.ok) return network;
@@ -81,8 +87,10 @@ export function dockerPart(task: DockerSource): Result<DockerPart, string> {
     return err("the Docker parameters 'ip', 'ip6' and 'network-alias' need the network USER");
   }
   const privileged = docker.privileged === true;
+  const secretNames = secretVariables({ command: task.command }).map(({ name }) => name);
   const spec: DockerSpec = {
     image: docker.image,
+    ...(login && { credentials: credentialsOf(login) }),
     forcePull: docker.force_pull_image === true,
     network: network.value,
     ...(hostname !== undefined && { hostname }),
@@ -91,16 +99,33 @@ export function dockerPart(task: DockerSource): Result<DockerPart, string> {
     gpus,
     privileged,
     privileges: [...(privileged ? ["`privileged`"] : []), ...read.value.privileges],
-    labels: {},
+    labels: secretNames.length === 0 ? {} : { [SECRETS_LABEL]: JSON.stringify(secretNames) },
     overrides: read.value.overrides,
   };
   return ok({ command: dockerCommand(task.command), docker: spec });
 }
 
+/** The registry credentials. Undefined: there are none, or they are still a reference. */
+export function credentialsOf({ config }: mesos.ImageDocker): string | undefined {
+  const data = config?.value?.data;
+  // `trim` also removes a byte order mark.
+  return data && decodeUtf8(data)?.trim();
+}
+
+export function credentialsObstacle(image: mesos.ImageDocker): string | undefined {
+  const { config } = image;
+  if (!config || config.reference || credentialsOf(image) !== undefined) return undefined;
+  return "the image's `docker.config` is neither text of type VALUE nor a reference";
+}
+
 /** Refuses the features that only containers of type MESOS support. */
 function unsupported(container: mesos.ContainerInfo): string | undefined {
   const none = "a Docker container has no";
-  if (container.mesos !== undefined) return `${none} \`mesos\`; leave it out`;
+  // DockerInfo has no field for registry credentials, so `mesos` may carry those of the same image.
+  const login = container.mesos?.image?.docker;
+  if (container.mesos && !(login?.config && login.name === container.docker?.image)) {
+    return `${none} \`mesos\`; leave it out, or name the same image there with its \`config\``;
+  }
   if (container.linux_info !== undefined) {
     return `${none} \`linux_info\`; use Docker parameters like 'cap-drop'`;
   }
@@ -171,7 +196,7 @@ function portMappingsOf(
 function volumesOf(container: mesos.ContainerInfo): Result<readonly DockerVolume[], string> {
   const volumes: DockerVolume[] = [];
   const driver = container.docker?.volume_driver;
-  for (const volume of container.volumes ?? []) {
+  for (const volume of plainVolumes(container)) {
     const path = volume.container_path;
     const source = sourceOf(volume, driver);
     if (!source.ok) return source;

@@ -43,7 +43,7 @@ interface CustomExecutor {
 
 export type Effect =
   /**
-   * Makes the sandbox afresh, fetches the task's URIs into it, and its image. Lost: the run is
+   * Makes the sandbox afresh, and fetches the task's secrets, URIs and image. Lost: the run is
    * FETCHING, and recovery does it again.
    */
   | ({ readonly type: "FETCH" } & Launch)

@@ -2,8 +2,10 @@
  * RUN_TASK and RUN_TASK_GROUP: from a command to runs. The tasks of one command are launched,
  * dropped or refused together.
  */
+
 import type { ExecutorId, FrameworkId, TaskId } from "../../worker/protocol/ids.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
+import { type SecretHolder, secretVariables } from "../../worker/protocol/secrets.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { encodeJson } from "../../worker/protocol/wire/json.ts";
 import { emptyStatus } from "./check-plan.ts";
@@ -17,6 +19,7 @@ import { type ContainerPlace, mesosContainerObstacle, terminalSize } from "./mes
 import { hasImage, imageObstacle } from "./mesos-image.ts";
 import { missingVolume } from "./operations.ts";
 import { type ExecutorRow, isLive, type RunRow } from "./rows.ts";
+import { isSecretVolume, plainVolumes, secretVolumeObstacle } from "./secret-volumes.ts";
 import {
   type AgentState,
   newContainerId,
@@ -201,17 +204,11 @@ export function launchObstacle(
   task: mesos.TaskInfo,
   place: ContainerPlace,
 ): string | undefined {
-  const { command, check, health_check, container } = task;
+  const { command, container } = task;
   if (command?.value === undefined && !hasImage(container)) {
     return "the task's `command` has no `value`; say what to run";
   }
-  return (
-    idObstacle(framework, task) ??
-    secretObstacle(command) ??
-    secretObstacle(check?.command?.command) ??
-    secretObstacle(health_check?.command) ??
-    containerObstacle(task, place)
-  );
+  return idObstacle(framework, task) ?? secretObstacle(task) ?? containerObstacle(task, place);
 }
 
 /** Why this executor cannot launch any task; undefined if it can. */
@@ -222,7 +219,10 @@ function executorObstacle(executor: mesos.ExecutorInfo): string | undefined {
   if (type !== "DEFAULT" && command?.value === undefined && !hasImage(container)) {
     return "the executor's `command` has no `value`; say what to run";
   }
-  return secretObstacle(command) ?? containerObstacle(executor, { isNested: false });
+  if (type === "DEFAULT" && container?.volumes?.some(isSecretVolume)) {
+    return "the default executor has no files of its own; give the SECRET volume to a task";
+  }
+  return secretObstacle(executor) ?? containerObstacle(executor, { isNested: false });
 }
 
 function idObstacle(
@@ -234,13 +234,13 @@ function idObstacle(
   return `the id '${badId}' cannot be the name of a sandbox folder`;
 }
 
-/** The agent has no resolver for secret references. */
-function secretObstacle(command: mesos.CommandInfo | undefined): string | undefined {
-  const found = command?.environment?.variables?.find(
-    (variable) => variable.type === "SECRET" && secretText(variable) === undefined,
+/** The shell checks a reference once it has fetched the value. */
+function secretObstacle(holder: SecretHolder): string | undefined {
+  const found = secretVariables(holder).find(
+    (variable) => variable.secret?.reference === undefined && secretText(variable) === undefined,
   );
-  if (found === undefined) return undefined;
-  return `the secret of '${found.name}' is no text of type VALUE; this agent resolves no others`;
+  if (found !== undefined) return `the secret of '${found.name}' is neither text nor a reference`;
+  return holder.container && secretVolumeObstacle(holder.container);
 }
 
 function containerObstacle(source: DockerSource, place: ContainerPlace): string | undefined {
@@ -259,7 +259,7 @@ function containerObstacle(source: DockerSource, place: ContainerPlace): string 
   }
   const terminal = container.tty_info && terminalSize(container.tty_info);
   if (terminal !== undefined && !terminal.ok) return terminal.error;
-  return mesosContainerObstacle(container, place);
+  return mesosContainerObstacle({ ...container, volumes: plainVolumes(container) }, place);
 }
 
 function isFolderName(id: string): boolean {

@@ -4,6 +4,7 @@
  * include/mesos/v1/mesos.proto (LinuxInfo, RLimitInfo, Volume), docs/container-volume.md,
  * docs/linux_capabilities.md, docs/posix_rlimits.md.
  */
+
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type {
@@ -14,6 +15,7 @@ import type {
   TerminalSize,
   VolumeMount,
 } from "../containerizer/containerizer.ts";
+import { plainVolumes } from "./secret-volumes.ts";
 
 const BYTES_PER_MEGABYTE = 1024n * 1024n;
 
@@ -38,7 +40,8 @@ export function mesosContainerParts(
   container: mesos.ContainerInfo | undefined,
 ): MesosContainerParts {
   if (container === undefined) return {};
-  const { hostname, volumes = [], linux_info, rlimit_info } = container;
+  const { hostname, linux_info, rlimit_info } = container;
+  const volumes = plainVolumes(container);
   const capabilities = capabilitiesOf(linux_info);
   const sharedMemory = sharedMemoryOf(linux_info);
   const seccomp = seccompOf(linux_info?.seccomp);

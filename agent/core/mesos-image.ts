@@ -3,12 +3,19 @@
  * where the task leaves it to the image. Sources: include/mesos/v1/mesos.proto (Image),
  * docs/container-image.md.
  */
+
+import { referencesOf, type SecretHolder } from "../../worker/protocol/secrets.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
-import { decodeUtf8 } from "../../worker/protocol/wire/utf8.ts";
 import type { ContainerSpec, ImageSpec } from "../containerizer/containerizer.ts";
 import { imageName } from "../containerizer/docker/image-name.ts";
 import { DOCKER_SANDBOX } from "../containerizer/docker/spec.ts";
-import { type DockerSource, dockerCommand, dockerEnvironment } from "./docker-spec.ts";
+import {
+  credentialsObstacle,
+  credentialsOf,
+  type DockerSource,
+  dockerCommand,
+  dockerEnvironment,
+} from "./docker-spec.ts";
 
 /** The sentence says what the task has to change; undefined: nothing. */
 export function imageObstacle({ type, docker }: mesos.Image): string | undefined {
@@ -19,11 +26,7 @@ export function imageObstacle({ type, docker }: mesos.Image): string | undefined
   if (!imageName(docker.name).ok) {
     return `'${docker.name}' is no image name; write one like registry.example.com/team/image:tag`;
   }
-  if (docker.config === undefined) return undefined;
-  if (docker.config.value?.data === undefined || credentialsOf(docker) === undefined) {
-    return "the image's `docker.config` is no text of type VALUE; this agent resolves no others";
-  }
-  return undefined;
+  return credentialsObstacle(docker);
 }
 
 /** The parts of a spec that an image overrides. The task has passed `launchObstacle`. */
@@ -41,8 +44,9 @@ export function imageParts(
 }
 
 /** Whether the launch needs a fetch first. A fetch is safe to repeat after a crash. */
-export function hasToFetch({ command, container }: DockerSource): boolean {
-  return (command?.uris?.length ?? 0) > 0 || imageOf(container) !== undefined;
+export function hasToFetch(task: SecretHolder): boolean {
+  const hasUris = (task.command?.uris?.length ?? 0) > 0;
+  return hasUris || imageOf(task.container) !== undefined || referencesOf(task).length > 0;
 }
 
 /** The image in the containerizer's terms. */
@@ -62,9 +66,4 @@ export function hasImage(container: mesos.ContainerInfo | undefined): boolean {
 function placesOf({ command }: DockerSource): Readonly<Record<string, string>> {
   const isNamed = command?.environment?.variables?.some(({ name }) => name === "MESOS_SANDBOX");
   return isNamed === true ? {} : { MESOS_SANDBOX: DOCKER_SANDBOX };
-}
-
-function credentialsOf({ config }: mesos.ImageDocker): string | undefined {
-  const data = config?.value?.data;
-  return data === undefined ? undefined : decodeUtf8(data);
 }

@@ -33,6 +33,7 @@ export function registerRequest(state: AgentState): link.RegisterRequest {
       agentId === undefined ? facts.agentInfo : { ...facts.agentInfo, id: { value: agentId } },
     ip: facts.ip,
     version: facts.version,
+    resolves_secrets: true,
     ...(resources === undefined ? {} : { resources }),
     capabilities: facts.capabilities.map((type) => ({ type })),
     ...(state.standing.number > 0 && { standing: state.standing }),

@@ -1,5 +1,8 @@
 /** Renders runs as the API's tasks. */
-import { healthCheckWithoutSecrets } from "../../worker/protocol/secrets.ts";
+import {
+  containerWithoutSecrets,
+  healthCheckWithoutSecrets,
+} from "../../worker/protocol/secrets.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { decodeBase64 } from "../../worker/protocol/wire/base64.ts";
 import { assert } from "../../worker/std/assert.ts";
@@ -26,7 +29,7 @@ export function taskOf(run: RunRow): mesos.Task {
     resources: info.resources,
     labels: info.labels,
     discovery: info.discovery,
-    container: info.container,
+    container: info.container && containerWithoutSecrets(info.container),
     limits: info.limits,
     user: info.command?.user,
     kill_policy: info.kill_policy,

@@ -1,5 +1,7 @@
 /** Runs the agent's host on Node: real timers, the checkpoint, containers, volumes and checks. */
+
 import { randomInt } from "node:crypto";
+import { referencesOf, secretVariables } from "../../worker/protocol/secrets.ts";
 import { defined, unreachable } from "../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { Change } from "../../worker/std/table.ts";
@@ -8,7 +10,9 @@ import {
   describeLaunchError,
   type ResourceLimits,
 } from "../containerizer/containerizer.ts";
+import { launchOf } from "../core/container-launch.ts";
 import type { Launch } from "../core/effect.ts";
+import { containerOwner } from "../core/facts.ts";
 import { containersToRecover } from "../core/recovery.ts";
 import { outlivesMachine, type VolumeName, volumeKey } from "../core/rows.ts";
 import { type AgentState, save } from "../core/state.ts";
@@ -29,6 +33,7 @@ import { Launcher, type LauncherOptions } from "./launcher.ts";
 import { type CallHandler, callPort, serveLinkedCall } from "./linked-call.ts";
 import { type Log, taskLines } from "./log.ts";
 import type { Runtime, Transport } from "./ports.ts";
+import { TaskSecrets } from "./secrets/task-secrets.ts";
 import type { SteadyClock } from "./steady-clock.ts";
 import { makeVolume, removeVolume, sweepRemovedVolumes } from "./volumes.ts";
 
@@ -70,6 +75,9 @@ export class AgentRunner {
   readonly #options: AgentRunnerOptions;
   readonly #launcher: Launcher;
   readonly #checker: Checker;
+  readonly #secrets: TaskSecrets;
+  /** The recovered containers whose secrets are being fetched again. */
+  readonly #restorations = new Map<ContainerId, Promise<void>>();
   /** The `volumeKey`s of volumes whose removal has failed. */
   readonly #unremoved = new Set<string>();
   readonly #removals = new Map<ContainerId, Promise<void>>();
@@ -81,8 +89,9 @@ export class AgentRunner {
       containerizer: options.containerizer,
       specInside: (containerId, command) => {
         const run = defined(options.state.run.get(containerId), "a run that is checked is there");
-        return options.specs.inside(run, command);
+        return options.specs.inside(run, this.#secrets.resolvedCheck(containerId, command));
       },
+      pending: (containerId) => this.#restorations.get(containerId),
     });
     this.host = new AgentHost(options.state, {
       runtime: nodeRuntime(options),
@@ -96,6 +105,7 @@ export class AgentRunner {
       stop: () => this.#stop(),
       exit: options.exit,
     });
+    this.#secrets = new TaskSecrets(this.host.session);
   }
 
   /** Finds what the last process left, then registers. */
@@ -113,14 +123,42 @@ export class AgentRunner {
     const alive = containers.filter(({ state }) => state === "RUNNING");
     if (known.length > 0) log(`recovered ${alive.length} running of ${known.length} tasks`);
     if (orphans.length > 0) log(`removed ${orphans.length} containers that no task belongs to`);
+    this.#recoverSecrets(alive.map(({ containerId }) => containerId));
     this.host.submit({ type: "RECOVERED", containers });
     for (const { containerId } of alive) void this.#watch(containerId);
+  }
+
+  /** Checks and sessions inherit a container's variables, which the last process held in memory. */
+  #recoverSecrets(alive: readonly ContainerId[]): void {
+    const { secretFiles, state } = this.#options;
+    const kept = new Set<string>(alive);
+    for (const id of secretFiles.containers)
+      if (!kept.has(id)) this.#logFailure(secretFiles.remove(id));
+    for (const containerId of alive) {
+      const owner = containerOwner(state, containerId);
+      // Most tasks have no reference, and searching their text is cheaper than decoding it.
+      if (!owner?.info.includes('"reference"')) continue;
+      const launch = launchOf(state, owner);
+      if (!secretVariables(launch.task).some(({ secret }) => secret?.reference)) continue;
+      this.#restorations.set(containerId, this.#restoreSecrets(launch));
+    }
+  }
+
+  async #restoreSecrets(launch: Launch): Promise<void> {
+    const { specs, log } = this.#options;
+    const fetched = await this.#secrets.fetch(launch);
+    this.#restorations.delete(launch.containerId);
+    if (fetched === undefined) return;
+    if (!fetched.ok)
+      log(`the checks of ${launch.task.task_id.value} lack a secret: ${fetched.error}`);
+    specs.launch(this.#secrets.resolved(launch));
   }
 
   #stop(): void {
     this.#options.executorStreams.closeAll();
     this.#checker.close();
     this.#launcher.close();
+    this.#secrets.close();
     this.#options.containerizer.close?.();
   }
 
@@ -147,9 +185,11 @@ export class AgentRunner {
     const { containerizer, executorStreams, workDirectory } = this.#options;
     switch (effect.type) {
       case "LAUNCH":
-        return this.#launch(effect);
+        return this.#launch(this.#secrets.resolved(effect));
       case "FETCH":
-        return this.#fetch(effect);
+        return referencesOf(effect.task).length > 0
+          ? this.#fetchWithSecrets(effect)
+          : this.#fetch(effect);
       case "CANCEL_FETCH":
         return this.#launcher.cancelFetch(effect.containerId);
       case "TERMINATE":
@@ -178,10 +218,21 @@ export class AgentRunner {
   }
 
   async #remove(containerId: ContainerId): Promise<void> {
+    this.#secrets.forget(containerId);
+    this.#logFailure(this.#options.secretFiles.remove(containerId));
     const removed = this.#options.containerizer.remove(containerId);
     this.#removals.set(containerId, removed);
     await removed;
     this.#removals.delete(containerId);
+  }
+
+  /** The REMOVE that follows a CANCEL_FETCH ends the wait for the secrets. */
+  async #fetchWithSecrets(launch: Launch): Promise<void> {
+    const { containerId } = launch;
+    const fetched = await this.#secrets.fetch(launch);
+    if (fetched === undefined) return;
+    if (fetched.ok) await this.#fetch(this.#secrets.resolved(launch));
+    else this.host.submit({ type: "LAUNCH_FAILED", containerId, message: fetched.error });
   }
 
   async #fetch(launch: Launch): Promise<void> {

@@ -1,4 +1,5 @@
 /** Performs FETCH and LAUNCH: creates a sandbox, fetches into it, then starts a container in it. */
+
 import { closeSync, rmSync } from "node:fs";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import {
@@ -16,7 +17,7 @@ import { openOutput, tellTask } from "../containerizer/supervisor/output.ts";
 import { findUser, ownerOf } from "../containerizer/supervisor/users.ts";
 import { commandEnvironment } from "../core/container-spec.ts";
 import type { Launch } from "../core/effect.ts";
-import { imageOf } from "../core/mesos-image.ts";
+import { hasImage, imageOf } from "../core/mesos-image.ts";
 import type { Outward } from "../outward/outward.ts";
 import {
   type ContainerSpecs,
@@ -31,6 +32,13 @@ import { type ExecutorApiPlace, executorEnvironment } from "./executor-tokens.ts
 import type { FetchCache } from "./fetcher/cache.ts";
 import { fetchUris } from "./fetcher/fetcher.ts";
 import { linkLatest, makeExecutorSandbox, makeSandbox, makeTaskSandbox } from "./sandbox.ts";
+import {
+  type SecretFile,
+  type SecretFiles,
+  secretFilesOf,
+  withSecretMounts,
+} from "./secrets/secret-files.ts";
+import { Semaphore } from "./semaphore.ts";
 
 /** Further fetches wait in line. */
 const FETCHES_AT_ONCE = 16;
@@ -44,6 +52,7 @@ export interface LauncherOptions {
   readonly users: UserRange | undefined;
   readonly outward: Outward;
   readonly fetchCache: FetchCache;
+  readonly secretFiles: SecretFiles;
   readonly executorApi: ExecutorApiPlace;
   /** What clients type into tasks with a terminal. */
   readonly inputs: TerminalInputs;
@@ -96,7 +105,9 @@ export class Launcher {
     const { containerizer, executorApi, specs } = this.#options;
     const own = executorEnvironment(executorApi, launch);
     if (!own.ok) return own;
-    const made = specs.launch(launch);
+    const files = this.#writeSecrets(launch);
+    if (!files.ok) return files;
+    const made = withSecretMounts(specs.launch(launch), files.value);
     const named = commandEnvironment(launch.task.command);
     const environment = { ...made.environment, ...own.value, ...named };
     // The fetch has already contacted the registry.
@@ -109,6 +120,16 @@ export class Launcher {
     // The link only helps with browsing, so it must not delay the launch.
     if (fetched === undefined) this.#linkLatest(launch);
     return started;
+  }
+
+  /** Runs after the fetch, which therefore cannot reach the files through their links. */
+  #writeSecrets(launch: Launch): Result<readonly SecretFile[], string> {
+    const files = secretFilesOf(this.#options.workDirectory, launch);
+    if (files.length === 0) return ok(files);
+    const reader = hasImage(launch.task.container) ? ok("IMAGE" as const) : this.#ownerOf(launch);
+    if (!reader.ok) return err(describeLaunchError(reader.error));
+    const written = this.#options.secretFiles.write(launch.containerId, files, reader.value);
+    return written.ok ? ok(files) : written;
   }
 
   /** Without the link, the sandbox can still be found by its container's id. */
@@ -192,7 +213,7 @@ export class Launcher {
       users: this.#usersOf(launch),
     };
     const { own, group } = volumesFor(launch);
-    const content = { ...owner, volumes: own };
+    const content = { ...owner, volumes: own, secrets: secretFilesOf(workDirectory, launch) };
     if (executor === undefined) return makeSandbox(workDirectory, place, content);
     const shared = { ...owner, volumes: group };
     const outer = makeExecutorSandbox(workDirectory, place, shared);
@@ -220,27 +241,5 @@ function clear(path: string): Result<void, string> {
     return ok(undefined);
   } catch (cause) {
     return err(`cannot clear the sandbox ${path}: ${errnoOf(cause)}`);
-  }
-}
-
-/** Limits concurrency. Waiting work starts in order of arrival. */
-class Semaphore {
-  #free: number;
-  readonly #waiting: (() => void)[] = [];
-
-  constructor(atOnce: number) {
-    this.#free = atOnce;
-  }
-
-  async run<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#free > 0) this.#free--;
-    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    try {
-      return await work();
-    } finally {
-      const next = this.#waiting.shift();
-      if (next === undefined) this.#free++;
-      else next();
-    }
   }
 }

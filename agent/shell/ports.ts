@@ -23,6 +23,7 @@ export const exchanges = {
   register: ["rimrock.link.RegisterRequest", "rimrock.link.RegisterResponse"],
   poll: ["rimrock.link.PollRequest", "rimrock.link.PollResponse"],
   report: ["rimrock.link.ReportRequest", "rimrock.link.ReportResponse"],
+  secrets: ["rimrock.link.SecretsRequest", "rimrock.link.SecretsResponse"],
   "call-reply": ["rimrock.link.CallReply", "rimrock.link.ReportResponse"],
   "call-input": ["rimrock.link.CallInputRequest", "rimrock.link.CallInputResponse"],
 } as const;
@@ -30,7 +31,7 @@ export type Verb = keyof typeof exchanges;
 
 export interface LinkRequest<V extends Verb> {
   readonly verb: V;
-  /** Absent in a registration, which goes to the master. */
+  /** Absent in the requests that go to the master. */
   readonly relayId?: string;
   readonly message: Messages[(typeof exchanges)[V][0]];
   readonly timeoutMs: number;

@@ -11,6 +11,7 @@
  * A task's user owns a folder only if the agent creates nothing in it after the task starts. So the
  * agent keeps ownership of an executor's sandbox.
  */
+
 import { randomUUID } from "node:crypto";
 import { chmodSync, chownSync, existsSync, mkdirSync, renameSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -19,6 +20,8 @@ import type { Account, UserRange } from "../containerizer/containerizer.ts";
 import { ownerOf } from "../containerizer/supervisor/users.ts";
 import type { MountedVolume } from "../core/volumes.ts";
 import { errnoOf } from "./errno.ts";
+import { folderNames, makeFolders } from "./folders.ts";
+import type { SecretFile } from "./secrets/secret-files.ts";
 import { linkVolumes } from "./volumes.ts";
 
 /** Each is a valid folder name. */
@@ -43,6 +46,7 @@ interface SandboxContent {
   /** The id range of the container's user namespace. Undefined: the machine's ids. */
   readonly users: UserRange | undefined;
   readonly volumes: readonly MountedVolume[];
+  readonly secrets?: readonly SecretFile[];
 }
 
 /** Makes the sandbox of a command task. The error is a sentence. */
@@ -114,6 +118,14 @@ function fill(
   const account = accountOf(content);
   const linked = linkVolumes(workDirectory, path, { volumes: content.volumes, account });
   if (!linked.ok) return linked;
+  for (const secret of content.secrets ?? []) {
+    const names = folderNames(secret.containerPath);
+    // An absolute path needs a mount in the container.
+    if (names === undefined) continue;
+    makeFolders(path, names.slice(0, -1), account);
+    // An interrupted launch may have left the link.
+    link(join(path, ...names), secret.path);
+  }
   if (account !== undefined) chownSync(path, account.userId, account.groupId);
   // Keep other users' tasks out.
   chmodSync(path, 0o700);

@@ -21,6 +21,8 @@ export interface CheckerOptions {
   readonly containerizer: Containerizer;
   /** The spec for a command nested in the task's container, with the task's environment. */
   readonly specInside: (containerId: ContainerId, command: mesos.CommandInfo) => ContainerSpec;
+  /** Set while that environment is incomplete. A command check waits, outside its timeout. */
+  readonly pending?: (containerId: ContainerId) => Promise<void> | undefined;
 }
 
 /** `pid`: any process of the task. */
@@ -41,6 +43,10 @@ export class Checker {
     if (check === undefined) return { kind: "NONE", why: "the task has no such check" };
     const cancelled = new AbortController();
     this.#running.set(key, cancelled);
+    const pending =
+      check.definition.type === "COMMAND" && this.#options.pending?.(request.containerId);
+    if (pending) await pending;
+    if (cancelled.signal.aborted) return undefined;
     const timeout = new AbortController();
     const timer =
       check.timeoutMs === undefined
@@ -67,7 +73,9 @@ export class Checker {
   }
 
   cancel(containerId: ContainerId, kind: CheckKind): void {
-    this.#running.get(keyOf(containerId, kind))?.abort();
+    const key = keyOf(containerId, kind);
+    this.#running.get(key)?.abort();
+    this.#running.delete(key);
   }
 
   /** The next agent process removes any remaining check commands as orphans. */

@@ -48,6 +48,8 @@ export class ControlPlane {
   store = new MemoryStore();
   /** The master's turns, over all its lives. */
   turns = 0;
+  /** What the hosts have logged, apart from errors. */
+  readonly logged: string[] = [];
   readonly #options: ControlPlaneOptions;
   readonly #relays = new Map<RelayId, MemoryObject<RelayHost>>();
   readonly #stubs: Stubs = {
@@ -139,6 +141,7 @@ export class ControlPlane {
     const runtime = {
       uuid: () => uuid(this.random),
       seed: () => this.random.below(2 ** 32),
+      log: (line: string) => void this.logged.push(line),
       logError: (line: string) => {
         if (expectsError?.() !== true) this.clock.fail(line);
       },

@@ -53,7 +53,7 @@ interface Created<H> {
 
 export interface ObjectOptions<H> {
   readonly clock: Clock;
-  readonly runtime: Pick<Runtime, "uuid" | "seed" | "logError">;
+  readonly runtime: Pick<Runtime, "uuid" | "seed" | "log" | "logError">;
   readonly create: (ports: ObjectPorts, instance: Instance) => Created<H>;
   /** Sees the arguments and the result of each RPC. */
   readonly onRpc?: (value: unknown) => void;
@@ -136,7 +136,7 @@ export class MemoryObject<H extends Host> {
     };
     const nowMs = (): number => clock.nowMs;
     return {
-      runtime: { ...runtime, nowMs, monotonicMs: nowMs, after, log: () => {} },
+      runtime: { ...runtime, nowMs, monotonicMs: nowMs, after },
       alarm: {
         getAlarm: async () => this.#alarm?.atMs ?? null,
         setAlarm: (atMs) => instance.write(() => this.#setAlarm(atMs)),

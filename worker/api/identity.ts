@@ -80,17 +80,26 @@ export function parseGrant(
   const { principal = "", roles = [] } = asked;
   const kind = kinds.find((known) => known === asked.kind);
   if (kind === undefined) return err(`The kind must be one of ${kinds.join(", ")}.`);
-  if (principal === "" || principal.length > PRINCIPAL_LENGTH_MAX || /\p{Cc}/u.test(principal)) {
-    return err(`The principal needs a name of 1 to ${PRINCIPAL_LENGTH_MAX} printable characters.`);
-  }
+  const problem = principalProblem(principal) ?? rolesProblem(roles);
+  if (problem !== undefined) return err(problem);
   if (kind !== "framework") {
     return roles.length === 0 ? ok({ kind, principal }) : err("Only a framework has roles.");
   }
-  if (roles.length > ROLES_MAX) return err(`Name at most ${ROLES_MAX} roles; 'a/%' covers many.`);
+  return ok({ kind, principal, roles: roles.length === 0 ? [ANY_ROLE] : roles });
+}
+
+/** A sentence, if the name is not valid. */
+export function principalProblem(name: string): string | undefined {
+  if (name !== "" && name.length <= PRINCIPAL_LENGTH_MAX && !/\p{Cc}/u.test(name)) return undefined;
+  return `The principal needs a name of 1 to ${PRINCIPAL_LENGTH_MAX} printable characters.`;
+}
+
+/** A sentence, unless each is a role or a pattern like `a/%`. */
+export function rolesProblem(roles: readonly string[]): string | undefined {
+  if (roles.length > ROLES_MAX) return `Name at most ${ROLES_MAX} roles; 'a/%' covers many.`;
   for (const role of roles) {
     const problem = checkRole(role.replace(/\/%$/, ""));
-    if (problem !== undefined)
-      return err(`The role '${role.slice(0, 100)}' is not valid: ${problem}.`);
+    if (problem !== undefined) return `The role '${role.slice(0, 100)}' is not valid: ${problem}.`;
   }
-  return ok({ kind, principal, roles: roles.length === 0 ? [ANY_ROLE] : roles });
+  return undefined;
 }

@@ -22,6 +22,7 @@ import {
 } from "./master-errors.ts";
 import { may, mayGet, mayWith, type Permission, PUBLIC, sees } from "./permission.ts";
 import type { Action } from "./rights/actions.ts";
+import { secretErrors } from "./secret-errors.ts";
 
 export const WHOLE_STATE = sees(
   "VIEW_FRAMEWORK",
@@ -128,6 +129,11 @@ export const rimrockCalls = {
   GET_ACLS: { kind: "READ", permission: may("MANAGE_ACCESS") },
   SET_ACLS: change("set_acls", may("MANAGE_ACCESS"), aclErrors),
   CHECK_ACCESS: read("check_access", may("MANAGE_ACCESS"), aclErrors),
+  GET_SECRETS: { kind: "READ", permission: may("MANAGE_SECRETS") },
+  SET_SECRET: change("set_secret", may("MANAGE_SECRETS"), secretErrors, credentialErrors),
+  REMOVE_SECRET: change("remove_secret", may("MANAGE_SECRETS"), secretErrors),
+  GET_SEALED_SECRETS: { kind: "READ", permission: may("MANAGE_SECRETS") },
+  RESEAL_SECRETS: change("reseal_secrets", may("MANAGE_SECRETS")),
   WHOAMI: { kind: "READ", permission: PUBLIC },
   GET_TOKENS: { kind: "READ", permission: may("MANAGE_ACCESS") },
   CREATE_TOKEN: change("create_token", may("MANAGE_ACCESS"), credentialErrors),

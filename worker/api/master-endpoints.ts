@@ -62,6 +62,7 @@ export const masterEndpoints = {
   "/agent-link/v1/relay/:relay/report": bySession,
   "/agent-link/v1/relay/:relay/call-reply": bySession,
   "/agent-link/v1/relay/:relay/call-input": bySession,
+  "/agent-link/v1/secrets": { ...bySession, kind: "READ", permission: mayWith("REGISTER_AGENT") },
   "/agent-link/*": open,
   "/health/*": open,
   "/redirect/*": open,
@@ -114,6 +115,9 @@ export const masterEndpoints = {
   "/audit/*": { methods: { GET: "GET_AUDIT" } },
   "/acls/check/*": { calls: ["CHECK_ACCESS"] },
   "/acls/*": { calls: ["GET_ACLS", "SET_ACLS"] },
+  "/secrets/*": {
+    calls: ["GET_SECRETS", "SET_SECRET", "REMOVE_SECRET", "GET_SEALED_SECRETS", "RESEAL_SECRETS"],
+  },
   "/whoami/*": { calls: ["WHOAMI"] },
   "/tokens/*": { calls: ["GET_TOKENS", "CREATE_TOKEN", "REVOKE_TOKEN"] },
   "/credentials/*": { calls: ["SET_PASSWORDS"] },

@@ -10,6 +10,7 @@ import { describeTextError, formatResources, type TextError } from "../resources
 import { aclErrors, admissionErrors, credentialErrors, machineErrors } from "./access-errors.ts";
 import { type ErrorAnswer, type ErrorOf, errorAnswer, withStatus } from "./answer.ts";
 import { requestErrors } from "./request-errors.ts";
+import { secretErrors } from "./secret-errors.ts";
 
 type Framework = { frameworkId: string };
 type Agent = { agentId: string };
@@ -18,6 +19,7 @@ type Role = { role: string };
 /** Any call can meet these. */
 export const commonErrors = {
   NOT_AUTHORIZED: requestErrors.NOT_AUTHORIZED,
+  ...secretErrors,
   ...admissionErrors,
   ...withStatus(501, {
     CALL_NOT_SERVED: ({ callType }: { callType: string }) =>

@@ -18,6 +18,7 @@ const exceptions: { readonly [P in MasterPath]?: EndpointRealm } = {
   "/api/v1/scheduler/*": "frameworks",
   "/acls/check/*": "access",
   "/acls/*": "access",
+  "/secrets/*": "access",
   "/tokens/*": "access",
   "/credentials/*": "access",
   "/clusters/*": "access",

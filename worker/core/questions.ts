@@ -8,6 +8,7 @@ import type * as rimrock from "../protocol/rimrock/operator.ts";
 import { explainAccess, getAcls } from "./operator/rimrock/acls.ts";
 import { getTokens, whoami } from "./operator/rimrock/credentials.ts";
 import * as reads from "./operator/rimrock/reads.ts";
+import { getSealedSecrets, getSecrets } from "./operator/rimrock/secrets.ts";
 import { whatIfCall } from "./operator/rimrock/what-if/what-if.ts";
 import { why } from "./operator/rimrock/why/why.ts";
 import type { MasterState } from "./state/state.ts";
@@ -29,6 +30,8 @@ export const questions: Partial<Record<rimrock.CallType, Question>> = {
   CHECK_ACCESS: explainAccess,
   GET_POLICY: reads.getPolicy,
   GET_PRIORITIES: reads.getPriorities,
+  GET_SECRETS: getSecrets,
+  GET_SEALED_SECRETS: getSealedSecrets,
   GET_AUDIT: reads.getAudit,
   GET_UNAVAILABLE_AGENTS: reads.getUnavailableAgents,
   GET_TASK_COMMAND: reads.getTaskCommand,

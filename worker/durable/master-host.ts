@@ -11,6 +11,7 @@
 import { agentCalls } from "../api/agent-calls.ts";
 import type { PasswordHash } from "../api/identity.ts";
 import { masterCalls, rimrockCalls } from "../api/master-calls.ts";
+import { masterEndpoints } from "../api/master-endpoints.ts";
 import type { CallError } from "../api/master-errors.ts";
 import type { Permission } from "../api/permission.ts";
 import { rightsToRelay } from "../api/relayed-rights.ts";
@@ -22,6 +23,7 @@ import type { RelayBatch, RelayBatchAnswer } from "../core/relay/exchange.ts";
 import type { Reply } from "../core/state/effect.ts";
 import type { Input, MachineInput, Principal } from "../core/state/input.ts";
 import type { MasterSettings } from "../core/state/settings.ts";
+import { secretsForAgent } from "../core/task/secrets.ts";
 import { Unfinished } from "../core/what-if.ts";
 import { type MasterRpc, NO_STREAM_HEADER, type ObjectRequest, WHOLE_HEADER } from "../objects.ts";
 import type {
@@ -34,6 +36,7 @@ import type {
 } from "../ports.ts";
 import type { AgentId, RelayId, StreamId } from "../protocol/ids.ts";
 import { ANSWER_JSON } from "../protocol/limits.ts";
+import type * as link from "../protocol/link/messages.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import type * as agent from "../protocol/v1/agent.ts";
 import type * as master from "../protocol/v1/master.ts";
@@ -219,6 +222,16 @@ export class MasterHost implements Served<MasterRpc> {
       this.#beginAgain();
       return { type: "FAILED" };
     }
+  }
+
+  sealedSecrets(
+    claimed: Principal,
+    request: link.SecretsRequest,
+  ): readonly rimrock.SealedSecret[] | RefusedRead | undefined {
+    const { permission } = masterEndpoints["/agent-link/v1/secrets"];
+    const caller = this.#gate.enter(claimed, { call: "FETCH_SECRETS", permission });
+    if (!caller.ok) return { refused: caller.error };
+    return secretsForAgent(this.#current().state, caller.value, request);
   }
 
   serves(type: rimrock.CallType): boolean {

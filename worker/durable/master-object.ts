@@ -86,6 +86,10 @@ export class MasterObject extends DurableObject<Env> implements Served<MasterRpc
     return this.#host.ask(...args);
   }
 
+  sealedSecrets(...args: Parameters<MasterHost["sealedSecrets"]>) {
+    return this.#host.sealedSecrets(...args);
+  }
+
   serves(...args: Parameters<MasterHost["serves"]>) {
     return this.#host.serves(...args);
   }

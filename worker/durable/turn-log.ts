@@ -1,11 +1,14 @@
 /**
  * The master's log. Level 0, the default, logs failed turns only. Level 1 adds a line for every
  * turn, and level 2 the turn's input as a reproduction: a line of JSON that can be replayed.
+ * `redaction.ts` keeps secrets out of it.
  */
+
 import type { StampedInput } from "../core/state/input.ts";
 import { decodeBase64, encodeBase64 } from "../protocol/wire/base64.ts";
 import { type Runtime, stackOf } from "../runtime.ts";
 import type { TakenTurn, TurnFault } from "./life.ts";
+import { redacted } from "./redaction.ts";
 
 export function logTurn(runtime: Runtime, level: number, { stamped, outcome }: TakenTurn): void {
   if (level < 1) return;
@@ -23,7 +26,7 @@ export function logFault(runtime: Runtime, { stamped, thrown }: TurnFault): void
 
 /** JSON lacks 64-bit integers and bytes: they become `{"$bigint": "12"}` and `{"$bytes": "…"}`. */
 function formatReproduction(stamped: StampedInput): string {
-  return JSON.stringify(stamped, (_, value: unknown) => {
+  return JSON.stringify(redacted(stamped), (_, value: unknown) => {
     if (typeof value === "bigint") return { $bigint: String(value) };
     if (value instanceof Uint8Array) return { $bytes: encodeBase64(value) };
     return value;

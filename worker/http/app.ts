@@ -26,6 +26,7 @@ import { hangUpRoute } from "./routes/front-door.ts";
 import { helpRoute } from "./routes/help.ts";
 import { machineRoutes } from "./routes/machines.ts";
 import { checkAtEdge, operatorRoute, schedulerRoute } from "./routes/master-api.ts";
+import { secretRoutes } from "./routes/secrets.ts";
 import { targetOf } from "./target.ts";
 
 export interface AppOptions extends EntranceOptions {
@@ -78,6 +79,7 @@ function routesOf({ frontDoorKey, assets }: AppOptions): { readonly [P in Routed
     ...linkRoutes,
     ...machineRoutes,
     ...documentRoutes,
+    ...secretRoutes,
   };
 }
 

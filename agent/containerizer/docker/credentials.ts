@@ -28,6 +28,8 @@ export interface RegistryLogin {
 export interface CredentialSource {
   /** A path, or the file's JSON itself; undefined: `$DOCKER_CONFIG` or `~/.docker`. */
   readonly config: string | undefined;
+  /** The JSON of the task's `docker.config`, which is preferred to `config` and names no helper. */
+  readonly own?: string | undefined;
   readonly sandboxDirectory: string;
 }
 
@@ -48,7 +50,7 @@ export async function credentialsFor(
 
 export async function findLogin(
   registry: string,
-  { config, sandboxDirectory }: CredentialSource,
+  { config, own, sandboxDirectory }: CredentialSource,
 ): Promise<Result<RegistryLogin | undefined, DockerError>> {
   for (const names of IN_SANDBOX) {
     const read = readOwn(sandboxDirectory, names);
@@ -56,6 +58,10 @@ export async function findLogin(
     const found = read.value && inFile(read.value, registry);
     if (found !== undefined) return ok(found);
   }
+  const given = parse(own ?? "{}", "the image's `docker.config`");
+  if (!given.ok) return given;
+  const login = inFile(given.value, registry);
+  if (login !== undefined) return ok(login);
   const read = readConfig(config);
   if (!read.ok || read.value === undefined) return read.ok ? ok(undefined) : read;
   const { file, from } = read.value;

@@ -163,7 +163,7 @@ async function create(
     const created = await calls.create(spec.containerId, body, platform);
     if (!lacksImage(created)) return created;
   }
-  const credentials = { config, sandboxDirectory: spec.sandboxDirectory };
+  const credentials = { config, own: docker.credentials, sandboxDirectory: spec.sandboxDirectory };
   const { signal } = container.cancel;
   const pulled = await images.pull({ image, platform, credentials, signal });
   return pulled.ok ? calls.create(spec.containerId, body, platform) : pulled;

@@ -1,8 +1,10 @@
 /** Parses the Engine's inspect and stats responses. */
+
 import type { ResourceStatistics } from "../../../worker/protocol/v1/mesos.ts";
 import type { ContainerTermination, Limitation } from "../containerizer.ts";
 import { megabytes } from "../disk-watch.ts";
 import { type Json, listOf, number, objectOf, text } from "./json.ts";
+import { SECRETS_LABEL } from "./spec.ts";
 
 export interface Inspected {
   readonly dockerId: string;
@@ -19,7 +21,7 @@ export interface Inspected {
   readonly memoryLimitBytes: number;
   /** Empty on the host's network. */
   readonly ipAddresses: readonly string[];
-  /** As `docker inspect` prints it. */
+  /** As `docker inspect` prints it, without the variables that are secrets. */
   readonly document: string;
 }
 
@@ -38,8 +40,18 @@ export function inspected(container: Json): Inspected {
     user: text(config.User) ?? "",
     memoryLimitBytes: number(objectOf(container.HostConfig).Memory) ?? 0,
     ipAddresses: addressesOf(objectOf(container.NetworkSettings)),
-    document: JSON.stringify([container]),
+    document: JSON.stringify([withoutSecrets(container)]),
   };
+}
+
+/** The document goes to the framework, to operators' streams and into the checkpoint. */
+function withoutSecrets(container: Json): Json {
+  const config = objectOf(container.Config);
+  const names = text(objectOf(config.Labels)[SECRETS_LABEL]);
+  if (names === undefined) return container;
+  const isShown = (entry: unknown): boolean =>
+    !names.includes(JSON.stringify(String(entry).split("=")[0]));
+  return { ...container, Config: { ...config, Env: listOf(config.Env).filter(isShown) } };
 }
 
 function statusOf(state: Json): Inspected["status"] {

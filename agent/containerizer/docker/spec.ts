@@ -42,6 +42,8 @@ export interface DockerOverrides {
 export interface DockerSpec {
   /** As the task names it: a name with a tag or a digest. */
   readonly image: string;
+  /** The task's registry credentials: JSON as `docker login` writes it. */
+  readonly credentials?: string | undefined;
   /** Pulled even when this machine has it. */
   readonly forcePull: boolean;
   readonly network: DockerNetwork;
@@ -59,3 +61,6 @@ export interface DockerSpec {
 
 /** Where a task's sandbox is in its container, as in Mesos. */
 export const DOCKER_SANDBOX = "/mnt/mesos/sandbox";
+
+/** Holds the names of the secret variables as a JSON list, so that recovery knows them too. */
+export const SECRETS_LABEL = "org.rimrock.secrets";

@@ -10,7 +10,6 @@ import type { ImageSpec } from "../containerizer.ts";
 import { findLogin, type RegistryLogin } from "../docker/credentials.ts";
 import { describeDockerError } from "../docker/errors.ts";
 import type { ImageName } from "../docker/image-name.ts";
-import { parseJson } from "../docker/json.ts";
 import { errnoOf } from "../host/files.ts";
 import { SharedJobs } from "../host/waiting.ts";
 import { importArchive } from "./archive.ts";
@@ -194,20 +193,8 @@ async function loginFor(
   { spec, sandboxDirectory }: PullRequest,
   config: string | undefined,
 ): Promise<Result<RegistryLogin | undefined, string>> {
-  const configs = [config];
-  if (spec.credentials !== undefined) {
-    const own = parseJson(spec.credentials);
-    if (own === undefined) return err("the credentials in its `docker.config` are not JSON");
-    // A task must not name a helper program for the agent to run.
-    const { credHelpers: _helpers, credsStore: _store, ...data } = own;
-    configs.unshift(JSON.stringify(data));
-  }
-  for (const each of configs) {
-    const login = await findLogin(registry, { config: each, sandboxDirectory });
-    if (!login.ok) return err(describeDockerError(login.error));
-    if (login.value !== undefined) return login;
-  }
-  return ok(undefined);
+  const login = await findLogin(registry, { config, own: spec.credentials, sandboxDirectory });
+  return login.ok ? login : err(describeDockerError(login.error));
 }
 
 /** Interval between progress lines. */

@@ -117,8 +117,11 @@ export const EMPTY_COMMAND = "it is empty; set command.value";
 /** Why exec could not pass the command or its environment on, if so. */
 export function invalidText({ command, environment }: ContainerSpec): string | undefined {
   const words = command.shell ? [command.value] : [command.value, ...command.arguments];
-  const bad = [...words, ...Object.values(environment)].find((text) => text.includes("\0"));
+  const bad = words.find((text) => text.includes("\0"));
   if (bad !== undefined) return `'${bad.replaceAll("\0", "\\0")}' has a NUL byte`;
+  // A variable's value may be a secret.
+  const [holder] = Object.entries(environment).find(([, value]) => value.includes("\0")) ?? [];
+  if (holder !== undefined) return `the variable '${holder}' has a NUL byte`;
   const name = Object.keys(environment).find((key) => key === "" || /[=\0]/.test(key));
   if (name !== undefined) return `'${name}' is no name for an environment variable`;
   return undefined;

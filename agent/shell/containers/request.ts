@@ -67,7 +67,7 @@ function commandObstacle(command: mesos.CommandInfo | undefined): string | undef
     (variable) => variable.type === "SECRET" && secretText(variable) === undefined,
   );
   if (secret === undefined) return undefined;
-  return `the secret of '${secret.name}' is no text of type VALUE; this agent resolves no others`;
+  return `the secret of '${secret.name}' must be text of type VALUE; only tasks and executors use references`;
 }
 
 function containerObstacle(
@@ -79,6 +79,9 @@ function containerObstacle(
     return `'container.type' is ${type}; containers that clients launch are of the type MESOS`;
   }
   if (docker !== undefined) return "'container.docker' is for the type DOCKER; leave it out";
+  if (own?.image?.docker?.config?.reference !== undefined) {
+    return "the image's `docker.config` must be of type VALUE; only tasks and executors use references";
+  }
   const image = own?.image && imageObstacle(own.image);
   if (image !== undefined) return image;
   if (network_infos.length > 0) {

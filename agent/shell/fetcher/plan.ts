@@ -1,4 +1,5 @@
 /** Plans the fetch of one URI: source, file name, unpacking (semantics.md#fetching). Pure. */
+import { withoutUriPasswords } from "../../../worker/protocol/secrets.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { folderNames, isFolderName } from "../folders.ts";
@@ -83,7 +84,7 @@ export function planFetch(
 /** Hides the password and truncates inline data. */
 export function shownUri(uri: string): string {
   if (isDataUri(uri)) return shownDataUri(uri);
-  return uri.replace(/^([^:/]+:\/\/[^:/@]*):[^/@]*@/, "$1:...@");
+  return withoutUriPasswords(uri);
 }
 
 const NOWHERE: FetchPlaces = { frameworksHome: undefined, hadoopHome: undefined };

@@ -12,6 +12,7 @@ import { pullInto } from "../containerizer/images/pull-into.ts";
 import { beforeStart, endMasters, joined } from "./agent-lab.ts";
 import { cleanUp, startAgent, temporaryDirectory } from "./agent-process.ts";
 import { archiveFor, ownerOf, volumeOf, WRITES_EVERYWHERE } from "./owned.ts";
+import { privateTask } from "./secret-parts.ts";
 
 const docker = requirement("docker");
 
@@ -67,6 +68,22 @@ describe.skipIf(docker.missing)(docker.title("a task of type DOCKER"), () => {
     expect(readFileSync(join(runs, "stdout"), "utf8")).toBe("out /mnt/mesos/sandbox\n");
     expect(readFileSync(join(runs, "stderr"), "utf8")).toBe("err\n");
     await expect.poll(containers, { timeout: 5_000 }).toEqual([]);
+  });
+
+  test("it gets its login, variables and files from secrets, which its inspect data omits", async () => {
+    const { master } = await joined(...flags);
+    registry.push("private/app:1", {
+      layers: [daemon.files],
+      config: { Env: ["PATH=/bin"], User: "1234" },
+    });
+    const { command, container } = privateTask(registry, "private/app:1", master.secrets);
+    const docker = { image: container.mesos.image.docker.name };
+    master.run("t1", "", { command, container: { ...container, type: "DOCKER", docker } });
+    const inspected = Buffer.from((await master.state("t1", "TASK_RUNNING")).data ?? []).toString();
+    expect(inspected).toContain("MESOS_SANDBOX=");
+    expect(inspected).not.toContain("swordfish");
+    await master.state("t1", "TASK_FINISHED");
+    await expect.poll(containers, { timeout: 10_000 }).toEqual([]);
   });
 
   test("it finishes on a clean exit during a check, and fails after an OOM kill", async () => {

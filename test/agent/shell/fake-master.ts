@@ -29,6 +29,10 @@ export class FakeMaster {
   isMute = false;
   /** The next message of each kind of path is answered with this status instead. */
   readonly refusals = new Map<string, Answer>();
+  /** Undefined stands for a secret that cannot be opened. */
+  readonly secrets = new Map<string, Uint8Array | undefined>();
+  /** Requests for secrets are never answered. */
+  holdsSecrets = false;
   readonly #server: Server;
   #port = 0;
   #number = 0n;
@@ -183,6 +187,14 @@ export class FakeMaster {
         this.#report(decoded("rimrock.link.ReportRequest", text));
         if (this.isMute) return;
         return answer(response, "rimrock.link.ReportResponse", {});
+      case "secrets": {
+        if (this.holdsSecrets) return;
+        const { names = [] } = decoded("rimrock.link.SecretsRequest", text);
+        const secrets = [...this.secrets].flatMap(([name, value]) =>
+          names.includes(name) ? { name, value } : [],
+        );
+        return answer(response, "rimrock.link.SecretsResponse", { secrets });
+      }
       case "call-input":
         // Hold the request, like an idle relay: the caller is connected but sends nothing more.
         return;

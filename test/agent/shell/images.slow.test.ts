@@ -15,6 +15,7 @@ import { busyboxLayer } from "../containerizer/images/image-lab.ts";
 import { endMasters, joined } from "./agent-lab.ts";
 import { cleanUp, startAgent } from "./agent-process.ts";
 import { archiveFor, ownerOf, runWithGroupVolume, volumeOf, WRITES_EVERYWHERE } from "./owned.ts";
+import { privateTask } from "./secret-parts.ts";
 
 const docker = requirement("docker");
 
@@ -51,6 +52,16 @@ describe.skipIf(docker.missing)(docker.title("a task of type MESOS with an image
   }
   const sandboxOf = (workDirectory: string, executorId: string): string =>
     join(workDirectory, "slaves/test-S0/frameworks/f1/executors", executorId, "runs/latest");
+
+  test("gets its login, variables and files from secrets", async () => {
+    const { master } = await joined("--containerizer", "cgroups");
+    registry.push("private/app:1", {
+      layers: [busyboxLayer()],
+      config: { Env: ["PATH=/bin"], User: "app" },
+    });
+    master.run("t1", "", privateTask(registry, "private/app:1", master.secrets));
+    await master.state("t1", "TASK_FINISHED");
+  });
 
   test("runs in it, with the agent's credentials, its volumes and its checks", async () => {
     const { master, workDirectory } = await joined(...flags);

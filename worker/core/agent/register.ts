@@ -202,6 +202,7 @@ function agentFacts(request: link.RegisterRequest, total: Resources): AgentFacts
     ip: request.ip,
     port: info.port ?? 5051,
     version: request.version,
+    resolvesSecrets: request.resolves_secrets,
     capabilities: [...new Set((request.capabilities ?? []).flatMap(({ type }) => type ?? []))],
     total,
     sessionId: request.session_id as SessionId,

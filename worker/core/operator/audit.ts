@@ -105,6 +105,15 @@ const auditedTables: {
     facts: ({ killedBy }) => ({ killed: killedBy && new Date(killedBy.atMs).toISOString() }),
     whenDeleted: false,
   },
+  secret: {
+    subject: ({ name }) => `secret ${name}`,
+    facts: ({ version, roles, principals }) => ({
+      version: String(version),
+      roles: roles.join(", ") || undefined,
+      principals: principals.join(", ") || undefined,
+    }),
+    whenDeleted: true,
+  },
   machine: {
     subject: ({ hostname, ip }) => `machine ${[hostname, ip].filter(Boolean).join(" / ")}`,
     facts: ({ mode, startNs, durationNs }) => ({

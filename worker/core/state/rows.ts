@@ -22,7 +22,7 @@ import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Quantities, Resources } from "../../resources/resource.ts";
 import type { Row } from "../../std/table.ts";
 import type { AclRow, CredentialRow } from "./access-rows.ts";
-import type { SecretRow } from "./secret-rows.ts";
+import type { SecretRow, SecretUse } from "./secret-rows.ts";
 
 /** The cluster itself: one row, made at the first start. */
 export interface ClusterRow extends Row {
@@ -141,6 +141,8 @@ export interface AgentRow extends Row {
   readonly port: number;
   readonly version: string;
   readonly capabilities: readonly mesos.AgentInfoCapabilityType[];
+  /** It fetches secrets of type REFERENCE; agents of older releases do not. */
+  readonly resolvesSecrets?: boolean | undefined;
   /** The registered resources, as converted by offer operations since. */
   readonly total: Resources;
   readonly relayId: RelayId;
@@ -200,6 +202,8 @@ export interface TaskRow extends Row {
   readonly statuses: readonly string[];
   /** When the task was reported unreachable; absent while it is reachable. */
   readonly unreachableMs?: number;
+  /** Absent if it refers to no secret. */
+  readonly secretUse?: SecretUse;
   /** The latest kill request by an operator; `principal` is absent if anonymous. */
   readonly killedBy?: { readonly principal?: string; readonly atMs: number };
 }

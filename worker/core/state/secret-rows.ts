@@ -16,3 +16,12 @@ export interface SecretRow extends Row {
   /** So may the tasks that these principals launch. `*` stands for any characters. */
   readonly principals: readonly string[];
 }
+
+/** The secrets that a task and its executor refer to, and who launched the task. */
+export interface SecretUse {
+  readonly names: readonly string[];
+  /** Absent for an anonymous caller. */
+  readonly principal?: string;
+  /** The caller manages secrets. It may use all, since it could grant itself each. */
+  readonly isByOperator: boolean;
+}

@@ -112,6 +112,7 @@ export function leanAgentRow(row: AgentRow, shared: SharedValues): AgentRow {
     port: row.port,
     version: shared.text(row.version),
     capabilities: shared.json(row.capabilities),
+    resolvesSecrets: row.resolvesSecrets,
     total: shared.resources(row.total),
     relayId: shared.text(row.relayId),
     sessionId: row.sessionId,

@@ -6,7 +6,7 @@
  * 2. Its text begins with n, so the write position can be recovered from the ring itself.
  */
 
-import { healthCheckWithoutSecrets } from "../../protocol/secrets.ts";
+import { containerWithoutSecrets, healthCheckWithoutSecrets } from "../../protocol/secrets.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
@@ -136,7 +136,7 @@ export function taskMessage(texts: BodyTexts, task: TaskRow): mesos.Task {
     status_update_uuid: task.statusUuid === undefined ? undefined : storedUuid(task.statusUuid),
     labels: info?.labels,
     discovery: info?.discovery,
-    container: info?.container,
+    container: info?.container && containerWithoutSecrets(info.container),
     health_check: info?.health_check && healthCheckWithoutSecrets(info.health_check),
     kill_policy: info?.kill_policy,
     user: info?.command?.user ?? info?.executor?.command?.user,
@@ -232,5 +232,7 @@ export function completedTaskAt(cold: ColdReader, number: number): mesos.Task {
 }
 
 function taskIn(text: string): mesos.Task {
-  return decodeStored("mesos.v1.Task", text.slice(text.indexOf(" ") + 1));
+  const task = decodeStored("mesos.v1.Task", text.slice(text.indexOf(" ") + 1));
+  // Older releases stored the container with its secrets.
+  return task.container ? { ...task, container: containerWithoutSecrets(task.container) } : task;
 }

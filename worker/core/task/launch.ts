@@ -19,10 +19,12 @@ import { enqueueNumbered } from "../relay/commands.ts";
 import { auditRefusal } from "../state/audit-log.ts";
 import { countTask } from "../state/counters.ts";
 import type { ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
+import type { SecretUse } from "../state/secret-rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { decodeStored } from "../state/stored.ts";
 import { executorKey } from "../state/tables.ts";
 import { frameworkCaller, sendEvent, type Turn, timestamp } from "../state/turn.ts";
+import { secretUseOf } from "./secrets.ts";
 import {
   notLeft,
   validateCustomExecutor,
@@ -65,7 +67,7 @@ export function launchTasks(
 }
 
 function launchTask(turn: Turn, framework: FrameworkRow, task: mesos.TaskInfo, pool: Pool): Pool {
-  const valid = validateTask(turn.state, framework, task, pool);
+  const valid = validateTask(turn, framework, task, pool);
   if (!valid.ok) {
     refuseTask(turn, framework, task, invalidTask(valid.error));
     return pool;
@@ -77,7 +79,7 @@ function launchTask(turn: Turn, framework: FrameworkRow, task: mesos.TaskInfo, p
     refuseTask(turn, framework, task, { state: "TASK_ERROR", reason, message });
     return pool;
   }
-  const { resources, executor } = valid.value;
+  const { resources, executor, secretUse } = valid.value;
   if (executor !== undefined) addExecutor(turn, framework, executor, pool);
   const taskId = task.task_id.value as TaskId;
   // The agent gets the executor as it was validated.
@@ -88,6 +90,7 @@ function launchTask(turn: Turn, framework: FrameworkRow, task: mesos.TaskInfo, p
     resources,
     executorId: executorId as ExecutorId,
     hasOwnExecutor: executor !== undefined,
+    secretUse,
   });
   enqueueNumbered(turn, pool.agent, { type: "RUN_TASK", frameworkId: framework.id, taskId }, run);
   return { ...pool, resources: afterUse(pool.resources, neededBy(valid.value)) };
@@ -97,6 +100,7 @@ interface ValidTask {
   readonly resources: Resources;
   /** Absent: the task has a command. */
   readonly executor?: TaskExecutor;
+  readonly secretUse?: SecretUse;
 }
 
 function neededBy({ resources, executor }: ValidTask): Resources {
@@ -105,19 +109,21 @@ function neededBy({ resources, executor }: ValidTask): Resources {
 
 /** The error is the message of the TASK_ERROR. */
 function validateTask(
-  state: MasterState,
+  turn: Turn,
   framework: FrameworkRow,
   task: mesos.TaskInfo,
   pool: Pool,
 ): Result<ValidTask, string> {
-  const resources = validateTaskItself(state, framework, task, pool);
+  const resources = validateTaskItself(turn.state, framework, task, pool);
   if (!resources.ok) return resources;
   if ((task.command === undefined) === (task.executor === undefined)) {
     return err("Task should have exactly one of command and executor");
   }
-  const executor = executorOfTask(state, framework, task, pool);
+  const executor = executorOfTask(turn.state, framework, task, pool);
   if (!executor.ok) return executor;
-  const valid = { resources: resources.value, executor: executor.value };
+  const use = secretUseOf(turn, { task, executor: task.executor }, pool);
+  if (!use.ok) return use;
+  const valid = { resources: resources.value, executor: executor.value, secretUse: use.value };
   const needed = neededBy(valid);
   return covers(pool.resources, needed) ? ok(valid) : err(`Task needs ${notLeft(needed, pool)}`);
 }
@@ -175,11 +181,12 @@ export function addTask(
     readonly resources: Resources;
     readonly executorId: ExecutorId;
     readonly hasOwnExecutor?: boolean;
+    readonly secretUse?: SecretUse;
     readonly group?: TaskRow["group"] & { readonly run: number };
   },
 ): number {
   const { state } = turn;
-  const { pool, resources, executorId, hasOwnExecutor, group } = facts;
+  const { pool, resources, executorId, hasOwnExecutor, secretUse, group } = facts;
   const seq = newSeq(state);
   const run = group?.run ?? newSeq(state);
   state.cold.put("taskBody", seq, encodeJson("mesos.v1.TaskInfo", withRole(task, pool.role)));
@@ -192,6 +199,7 @@ export function addTask(
     run,
     executorId,
     ...(hasOwnExecutor === true && { hasOwnExecutor }),
+    ...(secretUse && { secretUse }),
     group: group && { executorId, taskIds: group.taskIds },
     name: task.name,
     ...(user && { user }),
@@ -245,9 +253,11 @@ export function invalidGroup(message: string): TaskRefusal {
   return { state: "TASK_ERROR", reason: "REASON_TASK_GROUP_INVALID", message };
 }
 
+type GroupTask = Omit<ValidTask, "executor"> & { readonly info: mesos.TaskInfo };
+
 interface ValidGroup {
   readonly executor: TaskExecutor;
-  readonly tasks: readonly { readonly info: mesos.TaskInfo; readonly resources: Resources }[];
+  readonly tasks: readonly GroupTask[];
 }
 
 /** The error message for a malformed operation. */
@@ -290,7 +300,7 @@ function validateGroup(
   const info = withRole(asked.executor, pool.role);
   const executorResources = validateGroupExecutor(framework, asked.executor, pool);
   if (!executorResources.ok) return fail(executorResources.error);
-  const tasks: { info: mesos.TaskInfo; resources: Resources }[] = [];
+  const tasks: GroupTask[] = [];
   const ids = new Set<string>();
   for (const task of asked.task_group.tasks ?? []) {
     const id = task.task_id.value;
@@ -305,8 +315,14 @@ function validateGroup(
       const reason = "REASON_TASK_GROUP_UNAUTHORIZED";
       return err({ state: "TASK_ERROR", reason, message });
     }
+    const use = secretUseOf(turn, { task, executor: info }, pool);
+    if (!use.ok) return fail(`Task '${id}' of the group: ${use.error}`);
     // The command carries the executor once for the whole group.
-    tasks.push({ info: { ...task, executor: undefined }, resources: resources.value });
+    tasks.push({
+      info: { ...task, executor: undefined },
+      resources: resources.value,
+      secretUse: use.value,
+    });
   }
   const resources = executorResources.value;
   const executor = taskExecutor(turn.state, framework, { info, resources }, pool);
@@ -350,9 +366,9 @@ function addGroup(turn: Turn, framework: FrameworkRow, group: ValidGroup, pool: 
   addExecutor(turn, framework, executor, pool);
   const taskIds = tasks.map(({ info }) => info.task_id.value as TaskId);
   const run = newSeq(turn.state);
-  for (const { info, resources: own } of tasks) {
+  for (const { info, resources: own, secretUse } of tasks) {
     const place = { executorId, taskIds, run };
-    addTask(turn, framework, info, { pool, resources: own, executorId, group: place });
+    addTask(turn, framework, info, { pool, resources: own, executorId, secretUse, group: place });
   }
   enqueueNumbered(
     turn,

@@ -2,6 +2,7 @@
  * Validates commands, containers and health checks (semantics.md#validation). The
  * agent validates whatever depends on its machine or configuration.
  */
+import { SECRET_NAME } from "../../protocol/secrets.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { unreachable } from "../../std/assert.ts";
 
@@ -31,17 +32,21 @@ function problemOf(variable: mesos.EnvironmentVariable): string | undefined {
     case "SECRET":
       if (value !== undefined) return "is a SECRET and has a plain value; leave one of them out";
       if (secret === undefined) return "is a SECRET and has no secret";
-      if (secret.type === "REFERENCE" || secret.reference !== undefined) {
-        return "is a SECRET of type REFERENCE, which no agent resolves; use the type VALUE";
-      }
-      if (secret.type !== "VALUE") return "has a secret of no known type; use the type VALUE";
-      if (secret.value === undefined) return "has a secret without a value";
       break;
     default:
       return unreachable(type);
   }
   const hasNul = secret?.value?.data.includes(0) ?? value?.includes("\0");
-  return hasNul ? "contains a NUL character" : undefined;
+  return hasNul ? "contains a NUL character" : secret && secretMistake(secret);
+}
+
+/** The end of an error message. A bad name is not quoted: it may be a value in the wrong field. */
+function secretMistake({ type, reference, value }: mesos.Secret): string | undefined {
+  if (reference && value) return "has a secret with a reference and a value; leave one of them out";
+  if (type === "VALUE") return value ? undefined : "has a secret without a value";
+  if (type !== "REFERENCE") return "has a secret of no known type; use REFERENCE or VALUE";
+  if (reference === undefined) return "has a secret without a reference";
+  return SECRET_NAME.test(reference.name) ? undefined : "refers to a name that no secret can have";
 }
 
 /** `owner`: "Task" or "Executor". */
@@ -63,6 +68,9 @@ function whyInvalid(container: mesos.ContainerInfo): string | undefined {
   if (image?.type === "DOCKER" && image.docker === undefined) {
     return "an image of type DOCKER needs 'docker'";
   }
+  const config = image?.docker?.config;
+  const mistake = config?.reference && secretMistake(config);
+  if (mistake !== undefined) return `the image ${mistake}`;
   if (container.type !== "DOCKER") return undefined;
   if (container.docker === undefined) return "one of type DOCKER needs 'docker'";
   const isNamed = (container.docker.parameters ?? []).some(({ key }) => key === "name");
@@ -78,7 +86,8 @@ function volumeMistake({ host_path, image, source }: mesos.Volume): string | und
   if (source === undefined) return undefined;
   const member = MEMBERS[source.type ?? "UNKNOWN"];
   if (member === undefined) return "has a 'source' without a type";
-  return source[member] === undefined ? `has a 'source' without '${member}'` : undefined;
+  if (source[member] === undefined) return `has a 'source' without '${member}'`;
+  return source.secret && secretMistake(source.secret);
 }
 
 /** The field that each type of volume source requires. */

@@ -17,6 +17,7 @@ export interface RegisterRequest {
   readonly resources?: readonly mesos.Resource[];
   readonly executors?: readonly AgentExecutor[];
   readonly standing?: Standing;
+  readonly resolves_secrets?: boolean;
 }
 
 /** `rimrock.link.RegisterResponse` */
@@ -276,6 +277,25 @@ export interface CallInputRequest {
 export interface CallInputResponse {
   readonly data?: Uint8Array;
   readonly last?: boolean;
+}
+
+/** `rimrock.link.SecretsRequest` */
+export interface SecretsRequest {
+  readonly agent_id: mesos.AgentID;
+  readonly session_id: string;
+  readonly framework_id: mesos.FrameworkID;
+  readonly names?: readonly string[];
+}
+
+/** `rimrock.link.SecretsResponse` */
+export interface SecretsResponse {
+  readonly secrets?: readonly SecretValue[];
+}
+
+/** `rimrock.link.SecretValue` */
+export interface SecretValue {
+  readonly name: string;
+  readonly value?: Uint8Array;
 }
 
 /** `rimrock.link.ErrorResponse` */

@@ -12,6 +12,9 @@ export interface Call {
   readonly get_audit?: GetAudit;
   readonly kill_task?: KillTask;
   readonly get_task_command?: GetTaskCommand;
+  readonly set_secret?: SetSecret;
+  readonly remove_secret?: RemoveSecret;
+  readonly reseal_secrets?: SealedSecrets;
   readonly create_token?: CreateToken;
   readonly revoke_token?: RevokeToken;
   readonly set_passwords?: SetPasswords;
@@ -39,7 +42,12 @@ export type CallType =
   | "SET_PASSWORDS"
   | "GET_ACLS"
   | "SET_ACLS"
-  | "CHECK_ACCESS";
+  | "CHECK_ACCESS"
+  | "GET_SECRETS"
+  | "SET_SECRET"
+  | "REMOVE_SECRET"
+  | "GET_SEALED_SECRETS"
+  | "RESEAL_SECRETS";
 
 /** `rimrock.operator.Answer` */
 export interface Answer {
@@ -50,6 +58,8 @@ export interface Answer {
   readonly audit?: Audit;
   readonly unavailable_agents?: UnavailableAgents;
   readonly task_command?: TaskCommand;
+  readonly secrets?: Secrets;
+  readonly sealed_secrets?: SealedSecrets;
   readonly caller?: Caller;
   readonly tokens?: Tokens;
   readonly acls?: AclFile;
@@ -403,6 +413,64 @@ export interface FrameworkStanding {
   readonly allocated?: Readonly<Record<string, number>>;
   readonly offered?: Readonly<Record<string, number>>;
   readonly offers: number;
+}
+
+/** `rimrock.operator.SecretUsers` */
+export interface SecretUsers {
+  readonly roles?: readonly string[];
+  readonly principals?: readonly string[];
+}
+
+/** `rimrock.operator.PutSecret` */
+export interface PutSecret {
+  readonly value?: Uint8Array;
+  readonly allow?: SecretUsers;
+  readonly deny?: SecretUsers;
+}
+
+/** `rimrock.operator.SetSecret` */
+export interface SetSecret {
+  readonly name: string;
+  readonly sealed?: string;
+  readonly allow?: SecretUsers;
+  readonly deny?: SecretUsers;
+}
+
+/** `rimrock.operator.RemoveSecret` */
+export interface RemoveSecret {
+  readonly name: string;
+}
+
+/** `rimrock.operator.SecretInfo` */
+export interface SecretInfo {
+  readonly name: string;
+  readonly version: number;
+  readonly updated: number;
+  readonly updated_by?: string;
+  readonly users: SecretUsers;
+}
+
+/** `rimrock.operator.Secrets` */
+export interface Secrets {
+  readonly secrets?: readonly SecretInfo[];
+}
+
+/** `rimrock.operator.SealedSecret` */
+export interface SealedSecret {
+  readonly name: string;
+  readonly sealed: string;
+  readonly replaces?: string;
+}
+
+/** `rimrock.operator.SealedSecrets` */
+export interface SealedSecrets {
+  readonly secrets?: readonly SealedSecret[];
+}
+
+/** `rimrock.operator.Resealed` */
+export interface Resealed {
+  readonly resealed: number;
+  readonly unopened?: readonly string[];
 }
 
 /** `rimrock.operator.AclFile` */

@@ -95,9 +95,10 @@ function describeFault(error: Fault): string {
     case "ENUM_UNKNOWN":
       return `should be a name of ${error.enumName}; there is none called '${error.text}'`;
     case "BASE64_MALFORMED":
+      // The text may be a secret, so not even one character is quoted.
       return error.character === ""
         ? "should be base64, but ends in the middle of a byte"
-        : `should be base64, in which there is no character '${error.character}'`;
+        : "should be base64, which has only letters, digits, '+', '/' and a final '='";
     case "TEXT_MALFORMED":
       return "holds half of a surrogate pair; send whole Unicode characters";
     case "PROTOBUF_MALFORMED":

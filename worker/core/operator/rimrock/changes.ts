@@ -21,6 +21,7 @@ import { type PriorityUpdate, parsePriorities, setPriorities } from "../weights.
 import { setAcls } from "./acls.ts";
 import { createToken, revokeToken, setPasswords } from "./credentials.ts";
 import type { CallsOfKind } from "./reads.ts";
+import { removeSecret, resealSecrets, setSecret } from "./secrets.ts";
 
 type Handler = (turn: Turn, call: rimrock.Call) => void;
 
@@ -29,6 +30,9 @@ const changes: Partial<Record<rimrock.CallType, Handler>> = {
   SET_PRIORITIES: setPrioritiesCall,
   SET_ACLS: setAcls,
   KILL_TASK: killTask,
+  SET_SECRET: setSecret,
+  REMOVE_SECRET: removeSecret,
+  RESEAL_SECRETS: resealSecrets,
   CREATE_TOKEN: createToken,
   REVOKE_TOKEN: revokeToken,
   SET_PASSWORDS: setPasswords,

@@ -1,0 +1,104 @@
+/**
+ * Fetches the secrets that a container refers to, and holds them in memory until it has ended. The
+ * core sees only references, so no value reaches the checkpoint or the history.
+ */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import {
+  mapCommandSecrets,
+  mapContainerSecrets,
+  referencesOf,
+} from "../../../worker/protocol/secrets.ts";
+import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
+import { err, ok, type Result } from "../../../worker/std/result.ts";
+import type { ContainerId } from "../../containerizer/containerizer.ts";
+import type { Launch } from "../../core/effect.ts";
+import { backoffMs, REQUEST_TIMEOUT_MS, type Session } from "../link/session.ts";
+import type { LinkAnswer } from "../ports.ts";
+import { Semaphore } from "../semaphore.ts";
+import { SecretValues } from "./secret-values.ts";
+
+const REQUESTS_AT_ONCE = 8;
+
+export class TaskSecrets {
+  readonly #session: Session;
+  readonly #fetches = new Map<ContainerId, AbortController>();
+  readonly #values = new Map<ContainerId, SecretValues>();
+  readonly #slots = new Semaphore(REQUESTS_AT_ONCE);
+
+  constructor(session: Session) {
+    this.#session = session;
+  }
+
+  /**
+   * Waits while the master is unreachable. Undefined: the container was forgotten meanwhile. The
+   * error is a sentence; the values that did arrive are kept even then.
+   */
+  async fetch(launch: Launch): Promise<Result<void, string> | undefined> {
+    const { containerId, task } = launch;
+    const abort = new AbortController();
+    this.#fetches.set(containerId, abort);
+    const answer = await this.#slots.run(() => this.#ask(launch, abort.signal));
+    if (answer === undefined || abort.signal.aborted) return undefined;
+    this.#fetches.delete(containerId);
+    if (!answer.ok) return answer;
+    this.#values.set(containerId, answer.value);
+    const obstacle = answer.value.obstacle(task);
+    return obstacle === undefined ? ok(undefined) : err(obstacle);
+  }
+
+  /** The launch with values in place of references. */
+  resolved(launch: Launch): Launch {
+    const values = this.#values.get(launch.containerId);
+    if (values === undefined) return launch;
+    const { task } = launch;
+    const command = task.command && mapCommandSecrets(task.command, values.resolve);
+    const container = task.container && mapContainerSecrets(task.container, values.resolve);
+    return { ...launch, task: { ...task, command, container } };
+  }
+
+  resolvedCheck(containerId: ContainerId, command: mesos.CommandInfo): mesos.CommandInfo {
+    const values = this.#values.get(containerId);
+    return values === undefined ? command : mapCommandSecrets(command, values.resolve);
+  }
+
+  forget(containerId: ContainerId): void {
+    this.#fetches.get(containerId)?.abort();
+    this.#fetches.delete(containerId);
+    this.#values.delete(containerId);
+  }
+
+  close(): void {
+    for (const abort of this.#fetches.values()) abort.abort();
+  }
+
+  async #ask(
+    launch: Launch,
+    signal: AbortSignal,
+  ): Promise<Result<SecretValues, string> | undefined> {
+    for (let failures = 1; !signal.aborted; failures++) {
+      const answer = await this.#send(launch);
+      if (answer.ok) return ok(new SecretValues(answer.value.secrets ?? []));
+      const { error } = answer;
+      if (error.code === "REFUSED") return err(`the master sends no secrets: ${error.why}`);
+      const delayMs = backoffMs(failures, this.#session.transport.backoffCapMs, Math.random());
+      const waitMs = ("waitMs" in error && error.waitMs) || 0;
+      await sleep(delayMs + waitMs, undefined, { signal }).catch(() => {});
+    }
+    return undefined;
+  }
+
+  /** The session's own poll notices when it has to register again. */
+  async #send({ framework, task }: Launch): Promise<LinkAnswer<"secrets">> {
+    const { registration, transport } = this.#session;
+    if (registration === undefined) return err({ code: "REGISTER_AGAIN" });
+    const message = {
+      ...registration.sender,
+      framework_id: framework.id ?? { value: "" },
+      names: [...new Set(referencesOf(task).map(({ name }) => name))],
+    };
+    return await new Promise((resolve) =>
+      transport.send({ verb: "secrets", message, timeoutMs: REQUEST_TIMEOUT_MS }, resolve),
+    );
+  }
+}

@@ -1,0 +1,81 @@
+/** `rimrock secret`, and the flags of `rimrock run` that use secrets. */
+import { expect, test } from "vitest";
+import { runSecrets } from "../../agent/cli/run-secrets.ts";
+import { Keys } from "../../worker/auth/keys.ts";
+import { openSecret } from "../../worker/auth/sealing.ts";
+import { SECRET_BYTES } from "../../worker/protocol/secrets.ts";
+import { FakeKeyboard } from "../sdk/cli/fake-cli.ts";
+import { User } from "./user.ts";
+
+async function stored({ site }: User, name: string): Promise<Buffer> {
+  const sealed = site.plane().state.tables.secret.get(name)?.sealed ?? "";
+  const opened = await openSecret(new Keys(site.secrets), { clusterId: "default", name }, sealed);
+  return Buffer.from(opened?.value ?? []);
+}
+
+test("a value from a file, a pipe or the prompt is stored exactly, and never shown", async () => {
+  const user = await User.admin();
+  const bytes = Buffer.of(0xff, 0xfe, 0, 13, 10);
+  expect((await user.run(`secret set a/b --from-file ${user.file(bytes)}`)).err).toContain(
+    "byte order mark",
+  );
+  expect(await stored(user, "a/b")).toEqual(bytes);
+  expect((await user.run("secret set db", { input: "swordfish\n" })).err).toContain("line break");
+  expect(String(await stored(user, "db"))).toBe("swordfish\n");
+  const keyboard = Object.assign(new FakeKeyboard(), { isTerminal: true });
+  expect(await user.run("secret set db --role web", { input: "swordfish\r", keyboard })).toEqual({
+    code: 0,
+    out: "db: version 2, usable by operators, role web\n",
+    err: "Value of db (one line): \n",
+  });
+  expect(String(await stored(user, "db"))).toBe("swordfish");
+});
+
+test("grants are added and taken back one by one", async () => {
+  const user = await User.admin();
+  await user.json("secret set db --role a", { input: "x" });
+  await user.json("secret allow db --role b --principal p");
+  await user.json("secret deny db --role a");
+  expect(await user.json("secret list")).toMatchObject([
+    { version: 1, roles: ["b"], principals: ["p"] },
+  ]);
+  expect(await user.json("secret reseal")).toEqual({ resealed: 0, unopened: [] });
+  await user.json("secret remove db");
+  expect(await user.json("secret list")).toEqual([]);
+});
+
+test("mistakes are explained without quoting what may be a value", async () => {
+  const user = await User.admin();
+  const mistakes = {
+    "secret set db swordfish": "standard input",
+    "secret set db=swordfish": "A secret's name",
+    "secret set db": "empty",
+    [`secret set db --from-file ${user.home}`]: "EISDIR",
+    [`secret set db --from-file ${user.file("x".repeat(SECRET_BYTES + 1))}`]: "more than",
+    "secret allow db": "--role",
+    "secret remove db": "no secret of this name",
+    "run --secret A=swordfish! true": "K=SECRET",
+    "run --image-secret login true": "needs an --image",
+  };
+  for (const [line, expected] of Object.entries(mistakes)) {
+    const message = await user.refusal(line);
+    expect(message).toContain(expected);
+    expect(message).not.toContain("swordfish");
+  }
+});
+
+test("the flags of run become references", () => {
+  const secrets = runSecrets({
+    secret: ["A=db:user", "TOKEN"],
+    "secret-file": ["a/b=key"],
+    "image-secret": "login",
+  });
+  expect(secrets.ok && secrets.value).toMatchObject({
+    variables: [
+      { name: "A", secret: { reference: { name: "db", key: "user" } } },
+      { name: "TOKEN", secret: { reference: { name: "TOKEN" } } },
+    ],
+    volumes: [{ container_path: "a/b", source: { secret: { reference: { name: "key" } } } }],
+    config: { reference: { name: "login" } },
+  });
+});

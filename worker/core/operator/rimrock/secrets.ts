@@ -1,0 +1,115 @@
+/** The calls that set, list, remove and reseal secrets. Values arrive and leave sealed. */
+
+import { principalProblem, rolesProblem } from "../../../api/identity.ts";
+import type { CallError } from "../../../api/master-errors.ts";
+import type * as rimrock from "../../../protocol/rimrock/operator.ts";
+import { SECRET_NAME, SECRET_NAME_RULE, SECRETS_PER_CLUSTER } from "../../../protocol/secrets.ts";
+import { quoted } from "../../../protocol/wire/decode-error.ts";
+import { err, ok, type Result } from "../../../std/result.ts";
+import type { SecretRow } from "../../state/secret-rows.ts";
+import { type MasterState, newSeq } from "../../state/state.ts";
+import { carryOut, refuse, type Turn } from "../../state/turn.ts";
+import type { RimrockReading } from "./reads.ts";
+
+/** The rows stay in memory, and one call reseals them all. */
+const MEGABYTES_MAX = 4;
+const PRINCIPALS_MAX = 100;
+
+/** Without a value, it changes only who may use the secret. */
+export function setSecret(turn: Turn, { set_secret: asked = { name: "" } }: rimrock.Call): void {
+  carryOut(turn, changedRow(turn, asked), (row) => {
+    const { secret } = turn.state.tables;
+    secret.put({ ...row, seq: secret.get(row.name)?.seq ?? newSeq(turn.state) });
+  });
+}
+
+type NewRow = Omit<SecretRow, "seq">;
+
+function changedRow(
+  { state, nowMs, principal }: Turn,
+  asked: rimrock.SetSecret,
+): Result<NewRow, CallError> {
+  const { name, sealed } = asked;
+  if (!SECRET_NAME.test(name)) return err({ code: "SECRET_INVALID", problem: SECRET_NAME_RULE });
+  const old = state.tables.secret.get(name);
+  const update = {
+    version: (old?.version ?? 0) + 1,
+    updatedMs: nowMs,
+    ...(principal.value && { updatedBy: principal.value }),
+  };
+  const content = sealed === undefined ? old : { name, sealed, ...update };
+  if (content === undefined) return err({ code: "SECRET_NOT_FOUND" });
+  const users = changedUsers(old ?? {}, asked);
+  if (!users.ok) return err({ code: "SECRET_INVALID", problem: users.error });
+  const row = { ...content, ...users.value };
+  const all = [row, ...state.tables.secret.rows().filter((other) => other !== old)];
+  const length = all.reduce((sum, each) => sum + lengthOf(each), 0);
+  if (all.length <= SECRETS_PER_CLUSTER && length <= MEGABYTES_MAX * 1024 ** 2) return ok(row);
+  return err({ code: "TOO_MANY_SECRETS", most: SECRETS_PER_CLUSTER, megabytes: MEGABYTES_MAX });
+}
+
+/** Base64 takes four characters for three bytes. */
+function lengthOf({ sealed, roles, principals }: NewRow): number {
+  return (sealed.length * 3) / 4 + [...roles, ...principals].join().length;
+}
+
+/** Denying what is not listed is an error: a pattern or a role may still allow it. */
+function changedUsers(
+  old: rimrock.SecretUsers,
+  { allow, deny }: rimrock.SetSecret,
+): Result<Required<rimrock.SecretUsers>, string> {
+  const users = { roles: new Set(old.roles), principals: new Set(old.principals) };
+  for (const list of ["roles", "principals"] as const) {
+    for (const each of allow?.[list] ?? []) users[list].add(each);
+    for (const each of new Set(deny?.[list])) {
+      if (!users[list].delete(each))
+        return err(
+          `'${quoted(each)}' is not among the secret's ${list}; see \`rimrock secret list\`.`,
+        );
+    }
+  }
+  const [roles, principals] = [[...users.roles], [...users.principals]];
+  if (principals.length > PRINCIPALS_MAX)
+    return err(`Name at most ${PRINCIPALS_MAX} principals; 'ci-*' covers many.`);
+  const problem = rolesProblem(roles) ?? principals.map(principalProblem).find(Boolean);
+  return problem === undefined ? ok({ roles, principals }) : err(problem);
+}
+
+export function removeSecret(turn: Turn, { remove_secret: asked }: rimrock.Call): void {
+  const { secret } = turn.state.tables;
+  const row = secret.get(asked?.name ?? "");
+  if (row === undefined) refuse(turn, { code: "SECRET_NOT_FOUND" });
+  else carryOut(turn, ok(row), ({ name }) => secret.delete(name));
+}
+
+/** Skips a secret that was set or removed since the edge read it. */
+export function resealSecrets(turn: Turn, { reseal_secrets: asked }: rimrock.Call): void {
+  const { secret } = turn.state.tables;
+  carryOut(turn, ok(asked?.secrets ?? []), (secrets) => {
+    for (const { name, sealed, replaces } of secrets) {
+      const row = secret.get(name);
+      if (row !== undefined && row.sealed === replaces) secret.put({ ...row, sealed });
+    }
+  });
+}
+
+export function* getSecrets({ tables }: MasterState): RimrockReading {
+  const secrets = tables.secret
+    .rows()
+    .map(({ name, version, updatedMs, updatedBy, roles, principals }) => ({
+      name,
+      version,
+      updated: updatedMs / 1_000,
+      updated_by: updatedBy,
+      users: { roles, principals },
+    }));
+  yield;
+  return ok({ secrets: { secrets: secrets.sort((a, b) => (a.name < b.name ? -1 : 1)) } });
+}
+
+/** Only for the edge, which reseals them: no endpoint returns this answer. */
+export function* getSealedSecrets({ tables }: MasterState): RimrockReading {
+  const secrets = tables.secret.rows().map(({ name, sealed }) => ({ name, sealed }));
+  yield;
+  return ok({ sealed_secrets: { secrets } });
+}

@@ -1,0 +1,103 @@
+/**
+ * Which task may use which secret, and which agent receives it.
+ *
+ * 1. The authenticated caller of the launch counts, never the principal that a framework claims.
+ * 2. An agent receives only what the master noted at a launch, never what the agent has reported.
+ * 3. The right is checked again at each delivery, because an agent asks again after its restart.
+ */
+
+import { isAuthorized } from "../../api/authorizer.ts";
+import type { Identity } from "../../api/identity.ts";
+import { coversRole } from "../../api/rights/acls.ts";
+import { checkIdentifier } from "../../protocol/identifiers.ts";
+import { sessionUnder } from "../../protocol/link/keys.ts";
+import type * as link from "../../protocol/link/messages.ts";
+import type * as rimrock from "../../protocol/rimrock/operator.ts";
+import { referencesOf } from "../../protocol/secrets.ts";
+import { isTerminal } from "../../protocol/task-state.ts";
+import type * as mesos from "../../protocol/v1/mesos.ts";
+import { matchesGlob } from "../../std/glob.ts";
+import { err, ok, type Result } from "../../std/result.ts";
+import type { Pool } from "../offer/offer.ts";
+import { auditRefusal } from "../state/audit-log.ts";
+import type { SecretRow, SecretUse } from "../state/secret-rows.ts";
+import type { MasterState } from "../state/state.ts";
+import type { Turn } from "../state/turn.ts";
+
+/** What the task's row must note; undefined without references. The error is for the TASK_ERROR. */
+export function secretUseOf(
+  turn: Turn,
+  { task, executor }: { readonly task: mesos.TaskInfo; readonly executor?: mesos.ExecutorInfo },
+  { agent, role }: Pool,
+): Result<SecretUse | undefined, string> {
+  const references = executor ? [task, executor].flatMap(referencesOf) : referencesOf(task);
+  if (references.length === 0) return ok(undefined);
+  const { state, principal: caller } = turn;
+  const { proof, value: principal } = caller;
+  const reachesSecrets = proof !== undefined || state.settings.openRealms.includes("access");
+  const use: SecretUse = {
+    names: [...new Set(references.map(({ name }) => name))],
+    ...(principal !== undefined && { principal }),
+    isByOperator: reachesSecrets && isAuthorized(caller, { type: "MANAGE_SECRETS" }),
+  };
+  const name = use.names.find((each) => !mayUse(state.tables.secret.get(each), use, role));
+  if (name !== undefined) {
+    if (state.tables.secret.has(name))
+      auditRefusal(turn, "LAUNCH", { code: "NOT_AUTHORIZED", action: `USE_SECRET ${name}` });
+    return err(refusal(name, use, role));
+  }
+  if (agent.resolvesSecrets) return ok(use);
+  return err(
+    `Agent ${agent.id} does not resolve secrets of type REFERENCE; upgrade and restart it`,
+  );
+}
+
+/** Only operators learn whether a secret exists. */
+function refusal(name: string, { principal, isByOperator }: SecretUse, role: string): string {
+  if (isByOperator)
+    return `Secret '${name}' does not exist; create it with \`rimrock secret set ${name}\``;
+  const who = principal === undefined ? "an anonymous framework" : `principal '${principal}'`;
+  return (
+    `Secret '${name}' does not exist, or ${who} may not use it in role '${role}'; ` +
+    "an operator grants that with `rimrock secret allow`"
+  );
+}
+
+function mayUse(
+  secret: SecretRow | undefined,
+  { principal, isByOperator }: SecretUse,
+  role: string,
+): boolean {
+  if (secret === undefined) return false;
+  if (isByOperator || coversRole(secret.roles, role)) return true;
+  return (
+    principal !== undefined && secret.principals.some((pattern) => matchesGlob(pattern, principal))
+  );
+}
+
+/**
+ * The requested secrets that the framework's live tasks on this agent may use. Undefined if the
+ * request does not come from the agent's live session.
+ */
+export function secretsForAgent(
+  { tables, index }: MasterState,
+  caller: Identity,
+  { agent_id, session_id, framework_id, names }: link.SecretsRequest,
+): readonly rimrock.SealedSecret[] | undefined {
+  const agent = tables.agent.get(agent_id.value);
+  // With a slash, a caller could pose as another key.
+  if (checkIdentifier(session_id) !== undefined) return undefined;
+  const sessionId = sessionUnder(caller.proof?.id, session_id);
+  if (agent?.sessionId !== sessionId || agent.connection.state !== "CONNECTED") return undefined;
+  const wanted = new Set(names);
+  const found: rimrock.SealedSecret[] = [];
+  for (const { frameworkId, state, role, secretUse: use } of index.tasksOfAgent(agent.id)) {
+    if (use === undefined || frameworkId !== framework_id.value || isTerminal(state)) continue;
+    for (const name of use.names) {
+      const secret = tables.secret.get(name);
+      if (secret && mayUse(secret, use, role) && wanted.delete(name))
+        found.push({ name, sealed: secret.sealed });
+    }
+  }
+  return found;
+}

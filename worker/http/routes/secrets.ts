@@ -1,0 +1,104 @@
+/** The secrets of tasks. The edge seals and opens them, so no object ever sees a value. */
+
+import { credentialErrors } from "../../api/access-errors.ts";
+import { type Answer, DONE, messageAnswer } from "../../api/answer.ts";
+import { linkErrors } from "../../api/edge-errors.ts";
+import { refusedCall } from "../../api/master-errors.ts";
+import { JSON_ONLY, readPost } from "../../api/request.ts";
+import { secretErrors } from "../../api/secret-errors.ts";
+import { openSecret, sealSecret } from "../../auth/sealing.ts";
+import type * as link from "../../protocol/link/messages.ts";
+import type * as rimrock from "../../protocol/rimrock/operator.ts";
+import { SECRET_BYTES, SECRETS_PER_CLUSTER } from "../../protocol/secrets.ts";
+import { byMethod, type EdgeContext, pathArgument, readJson, requestOf } from "../context.ts";
+import { linkError, unreadable } from "./agent-link.ts";
+import { changeRimrock, readRimrock } from "./master-api.ts";
+
+export const secretRoutes = {
+  "/secrets/*": byMethod({
+    GET: listSecrets,
+    PUT: putSecret,
+    POST: reseal,
+    DELETE: (context) =>
+      changeRimrock(context, {
+        type: "REMOVE_SECRET",
+        remove_secret: { name: pathArgument(context) },
+      }),
+  }),
+  "/agent-link/v1/secrets": deliverSecrets,
+};
+
+function invalid(problem: string): Answer {
+  return secretErrors.SECRET_INVALID({ problem });
+}
+
+async function listSecrets(context: EdgeContext): Promise<Answer> {
+  if (pathArgument(context) !== "")
+    return invalid("A secret cannot be read. GET /secrets lists the names.");
+  const read = await readRimrock(context, { type: "GET_SECRETS" });
+  return read.ok ? messageAnswer("rimrock.operator.Secrets", read.value.secrets ?? {}) : read.error;
+}
+
+async function putSecret(context: EdgeContext): Promise<Answer> {
+  const asked = await readJson(context, "rimrock.operator.PutSecret");
+  if (!asked.ok) return asked.error;
+  const { value, allow, deny } = asked.value;
+  if (!value && !allow && !deny) return invalid("Send 'value' in base64, 'allow' or 'deny'.");
+  if (value && (value.length === 0 || value.length > SECRET_BYTES)) {
+    return invalid(`A secret has 1 to ${SECRET_BYTES} bytes.`);
+  }
+  const { keys, entry } = context.var;
+  if (!keys.hasSecret) return credentialErrors.NO_SIGNING_KEY();
+  const name = pathArgument(context);
+  const sealed = value && (await sealSecret(keys, { clusterId: entry.id, name }, value));
+  return changeRimrock(context, { type: "SET_SECRET", set_secret: { name, sealed, allow, deny } });
+}
+
+/** Moves every secret that an older root secret has sealed to the newest one. */
+async function reseal(context: EdgeContext): Promise<Answer> {
+  if (pathArgument(context) !== "reseal") return invalid("Set a secret with PUT /secrets/NAME.");
+  const read = await readRimrock(context, { type: "GET_SEALED_SECRETS" });
+  if (!read.ok) return read.error;
+  const { keys, entry } = context.var;
+  const secrets: rimrock.SealedSecret[] = [];
+  const unopened: string[] = [];
+  for (const { name, sealed } of read.value.sealed_secrets?.secrets ?? []) {
+    const place = { clusterId: entry.id, name };
+    const opened = await openSecret(keys, place, sealed);
+    if (opened === undefined) unopened.push(name);
+    else if (!opened.isCurrent) {
+      secrets.push({ name, sealed: await sealSecret(keys, place, opened.value), replaces: sealed });
+    }
+  }
+  if (secrets.length > 0) {
+    const stored = await changeRimrock(context, {
+      type: "RESEAL_SECRETS",
+      reseal_secrets: { secrets },
+    });
+    if (stored !== DONE) return stored;
+  }
+  return messageAnswer("rimrock.operator.Resealed", { resealed: secrets.length, unopened });
+}
+
+/** Room for the longest names of all secrets. */
+const SECRETS_REQUEST_BYTES = 300 * SECRETS_PER_CLUSTER;
+
+/** Omits a secret that the agent may not have, and the value of one that cannot be opened. */
+async function deliverSecrets(context: EdgeContext): Promise<Answer> {
+  const posted = await readPost(requestOf(context), "rimrock.link.SecretsRequest", {
+    ...JSON_ONLY,
+    limit: SECRETS_REQUEST_BYTES,
+  });
+  if (!posted.ok) return unreadable(posted.error);
+  const { keys, entry, cluster, principal } = context.var;
+  const found = await cluster.master.sealedSecrets(principal, posted.value.message);
+  if (found === undefined) return linkError(linkErrors.REGISTER_AGAIN());
+  if ("refused" in found) return linkError(refusedCall(found.refused));
+  const secrets: link.SecretValue[] = [];
+  for (const { name, sealed } of found) {
+    const opened = await openSecret(keys, { clusterId: entry.id, name }, sealed);
+    secrets.push({ name, value: opened?.value });
+  }
+  const answer = messageAnswer("rimrock.link.SecretsResponse", { secrets });
+  return { ...answer, headers: { ...answer.headers, "Cache-Control": "no-store" } };
+}
