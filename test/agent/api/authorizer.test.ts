@@ -6,20 +6,11 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Readable } from "node:stream";
 import { afterAll, beforeAll, beforeEach, expect, test, vi } from "vitest";
 import { hostsOf } from "../../../agent/api/access.ts";
-import { answerLinkedCall } from "../../../agent/api/call-request.ts";
-import { Counters } from "../../../agent/api/counters.ts";
 import type { ExecutorApiPorts } from "../../../agent/api/executor-request.ts";
 import { type Listener, listen } from "../../../agent/api/server.ts";
-import { Verbosity } from "../../../agent/api/verbosity.ts";
 import type { AgentView } from "../../../agent/api/view.ts";
-import { readCommandLine } from "../../../agent/config.ts";
-import { containerId } from "../../../agent/containerizer/containerizer.ts";
-import { defaultExecutorTimes } from "../../../agent/core/limits.ts";
-import { newSeq, newState, noRows } from "../../../agent/core/state.ts";
-import { History } from "../../../agent/shell/history.ts";
 import {
   type AgentPath,
   agentCalls,
@@ -28,12 +19,10 @@ import {
 } from "../../../worker/api/agent-calls.ts";
 import * as authorizer from "../../../worker/api/authorizer.ts";
 import type { CallEntry } from "../../../worker/api/call.ts";
-import type { AgentId, ExecutorId, FrameworkId, TaskId } from "../../../worker/protocol/ids.ts";
 import type * as agent from "../../../worker/protocol/v1/agent.ts";
 import { encodeJson } from "../../../worker/protocol/wire/json.ts";
 import { encodeRecord } from "../../../worker/protocol/wire/record-io.ts";
-import { defined } from "../../../worker/std/assert.ts";
-import { ok } from "../../../worker/std/result.ts";
+import { addRun, answerOf, paperView } from "./paper-view.ts";
 
 type Question = { readonly type: string; readonly user?: string };
 
@@ -42,9 +31,10 @@ const rules = {
   denies: (_action: Question): boolean => false,
   asked: [] as unknown[],
 };
-vi.spyOn(authorizer, "authenticate").mockReturnValue({ value: "p" });
 vi.spyOn(authorizer, "isAuthorized").mockImplementation((identity, action) => {
   rules.asked.push(identity);
+  // The master refuses the callers that lack this right.
+  if (action.type === "READ_CLUSTER") return true;
   return !rules.deniesAll && !rules.denies(action);
 });
 vi.spyOn(authorizer, "sightOf").mockImplementation((identity) => {
@@ -60,62 +50,11 @@ let view: AgentView;
 let listener: Listener;
 
 beforeAll(async () => {
-  const args = ["--master", "http://127.0.0.1:1", "--hostname", `${MARK}-host`, "--insecure-local"];
-  const read = readCommandLine({ args, env: {}, readFile: () => ok("") });
-  if (!read.ok || read.value.type !== "RUN") throw new Error(JSON.stringify(read));
-  const { config } = read.value;
-  const state = newState(
-    {
-      agentInfo: { hostname: `${MARK}-host`, port: 5051 },
-      ip: "127.0.0.1",
-      version: "1.12.0",
-      capabilities: [],
-      sessionId: "s",
-      executorTimes: defaultExecutorTimes,
-      hasMachineRestarted: false,
-    },
-    noRows,
-  );
-  const frameworkId = `${MARK}-framework` as FrameworkId;
-  const info = JSON.stringify({ user: "u", name: frameworkId, id: { value: frameworkId } });
-  state.framework.put({ seq: newSeq(state), id: frameworkId, info, capabilities: [] });
-  const id = containerId(`${MARK}-container`);
-  const taskId = `${MARK}-task`;
-  const agentId = "a" as AgentId;
-  state.agent.put({ seq: newSeq(state), id: agentId, lastCommand: "0" });
-  const task = { name: taskId, task_id: { value: taskId }, agent_id: { value: agentId } };
-  state.run.put({
-    seq: newSeq(state),
-    agentId,
-    frameworkId,
-    runNumber: "1",
-    containerId: defined(id.ok ? id.value : undefined, "a container's id"),
-    taskId: taskId as TaskId,
-    executorId: taskId as ExecutorId,
-    info: JSON.stringify({ ...task, command: { value: "true" } }),
-    stage: { state: "RUNNING", startedMs: 1 },
-  });
-  const counters = new Counters();
-  counters.recoverySeconds = 0;
+  view = paperView(directory, `${MARK}-host`);
+  addRun(view, MARK, {});
   const opened = await listen({ host: "127.0.0.1", port: 0 });
   if (!opened.ok) throw new Error(opened.error);
   listener = opened.value;
-  // The view omits the parts that no denied call may reach.
-  view = {
-    state,
-    config,
-    counters,
-    isolators: [],
-    port: listener.port,
-    startedMs: 0,
-    history: new History(directory),
-    containers: { alive: () => [], taskAround: () => undefined },
-    containerizer: { usage: async () => ({ ok: false, error: "GONE" }) },
-    collector: {},
-    fetchCache: {},
-    version: { version: "1.12.0", build_date: "", build_time: 0, build_user: "" },
-    verbosity: new Verbosity(),
-  } as unknown as AgentView;
   const access = { hosts: hostsOf(listener.port, []), token: undefined };
   listener.serve(view, { access, log: () => {}, executors: {} as ExecutorApiPorts });
 });
@@ -142,13 +81,11 @@ async function linked(
 ): Promise<[number, string]> {
   const { needs }: CallEntry<agent.Call> = agentCalls[type];
   const part = needs === undefined ? {} : { [needs]: parts[needs] ?? { container_id } };
-  const request = {
-    call: { call_id: "c", call: { type, ...part }, principal: "p", ...more },
-    body: Readable.from(input.map((each) => encodeRecord(Buffer.from(JSON.stringify(each))))),
-    signal: new AbortController().signal,
-  };
-  const answer = await answerLinkedCall(view, request, () => {});
-  return [answer.status, "body" in answer ? String(answer.body) : "a stream"];
+  return await answerOf(
+    view,
+    { call_id: "c", call: { type, ...part }, principal: "p", ...more },
+    input,
+  );
 }
 
 async function get(path: string, init?: RequestInit): Promise<[number, string]> {
@@ -156,9 +93,11 @@ async function get(path: string, init?: RequestInit): Promise<[number, string]> 
   return [answer.status, await answer.text()];
 }
 
-function expectCallerWasAuthorized(): void {
-  expect(rules.asked).not.toEqual([]);
-  for (const identity of rules.asked) expect(identity).toEqual({ value: "p" });
+const [LINKED, LOCAL] = [{ value: "p" }, {}];
+
+function expectAskedAbout(...callers: readonly object[]): void {
+  const asked = new Map(rules.asked.map((identity) => [JSON.stringify(identity), identity]));
+  expect([...asked.values()]).toEqual(callers);
 }
 
 test("while nothing is denied there is something to see", async () => {
@@ -189,7 +128,7 @@ test.each(served)("with everything denied, %s shows and does nothing", async (ty
   expect(text).not.toContain(MARK);
   const { kind } = agentCalls[type].permission;
   expect([status, text]).toEqual([kind === "ACTION" || kind === "CONTAINER" ? 403 : 200, text]);
-  expectCallerWasAuthorized();
+  expectAskedAbout(LINKED);
 });
 
 test("raw files and container input are denied like messages", async () => {
@@ -204,7 +143,7 @@ test("raw files and container input are denied like messages", async () => {
   };
   const body = Buffer.from(encodeRecord(Buffer.from(JSON.stringify(record))));
   expect((await get("/api/v1", { method: "POST", headers, body }))[0]).toBe(403);
-  expectCallerWasAuthorized();
+  expectAskedAbout(LINKED, LOCAL);
 });
 
 test.each(Object.keys(agentEndpoints) as AgentPath[])(
@@ -216,7 +155,7 @@ test.each(Object.keys(agentEndpoints) as AgentPath[])(
     expect(text).not.toContain(MARK);
     if (kind === "ACTION" || kind === "CONTAINER") expect([status, text]).toEqual([403, text]);
     if (kind === "VIEW") expect(status).toBe(200);
-    expectCallerWasAuthorized();
+    expectAskedAbout(LOCAL);
   },
 );
 
@@ -227,7 +166,7 @@ test.each(served)("with everything denied, %s gets the same answer over HTTP", a
   const body = encodeJson("mesos.v1.agent.Call", { type, ...part });
   const headers = { "Content-Type": "application/json" };
   expect(await get("/api/v1", { method: "POST", headers, body })).toEqual(await linked(type));
-  expectCallerWasAuthorized();
+  expectAskedAbout(LOCAL, LINKED);
 });
 
 test.each(Object.keys(executorCalls))("an executor's %s needs its token", async (type) => {
@@ -243,16 +182,15 @@ test("reading the logging level does not permit setting it", async () => {
   expect(await get("/logging/toggle")).toEqual([200, "0\n"]);
 });
 
-const run = `${MARK}-framework/executors/e/runs/latest`;
+const run = `${MARK}/executors/${MARK}/runs/latest`;
 
-test.each([
-  `path=/frameworks/${run}`,
-  `path=frameworks/${run}`,
-  `path=/frameworks//${run}`,
-  `path=/frameworks/${run}&path=/`,
-  `path=/frameworks/${run}&container_id=c`,
-])("the authorizer learns whose sandbox is read by ?%s", async (query) => {
-  rules.deniesAll = false;
-  rules.denies = ({ user }) => user === "u";
-  expect((await get(`/files/browse?${query}`))[0]).toBe(403);
-});
+test.each([`/frameworks/${run}`, `frameworks/${run}`, `/frameworks//${run}`])(
+  "the authorizer learns whose sandbox %s is",
+  async (path) => {
+    rules.deniesAll = false;
+    rules.denies = ({ user }) => user === "u";
+    const call = { call_id: "", call: { type: "LIST_FILES", list_files: { path } } };
+    const restricted = { call, rights: { is_framework: false, acls: "{}" } };
+    expect((await linked("UNKNOWN", { restricted }))[0]).toBe(403);
+  },
+);

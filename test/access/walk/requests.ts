@@ -1,0 +1,201 @@
+/** A valid request for each row of the tables, aimed at the lab's agent, framework and role. */
+import { sandboxOf } from "../../agent/api/paper-view.ts";
+import type { Sent } from "../../control-plane/deployment.ts";
+import {
+  container_id,
+  down,
+  draining,
+  infoOf,
+  type Lab,
+  MARK,
+  OWNER,
+  registration,
+  reserved,
+  ROLE as role,
+  scalar,
+  schedule,
+  TASK,
+  volume,
+} from "./lab.ts";
+
+export interface Asked extends Sent {
+  readonly path: string;
+}
+
+type Parts = Readonly<Record<string, object>>;
+
+const level = { level: 0, duration: { nanoseconds: 1 } };
+const quota = { role: "other", guarantee: [scalar("cpus", 1)] };
+const weights = [{ role, weight: 3 }];
+
+/** The required fields of the operator API, by name. */
+export function masterParts({ session: { agent_id }, framework }: Lab): Parts {
+  return {
+    get_metrics: {},
+    set_logging_level: level,
+    list_files: { path: "/" },
+    read_file: { path: "/master/log", offset: 0 },
+    update_weights: { weight_infos: weights },
+    update_quota: { quota_configs: [{ role, limits: { cpus: { value: 3 } } }] },
+    set_quota: { quota_request: quota },
+    remove_quota: { role },
+    reserve_resources: { agent_id, resources: [reserved] },
+    unreserve_resources: { agent_id, resources: [reserved] },
+    create_volumes: { agent_id, volumes: [volume("new")] },
+    destroy_volumes: { agent_id, volumes: [volume("v")] },
+    grow_volume: { agent_id, volume: volume("v"), addition: reserved },
+    shrink_volume: { agent_id, volume: volume("v"), subtract: { value: 1 } },
+    update_maintenance_schedule: { schedule },
+    start_maintenance: { machines: [draining] },
+    stop_maintenance: { machines: [down] },
+    drain_agent: { agent_id },
+    deactivate_agent: { agent_id },
+    reactivate_agent: { agent_id },
+    mark_agent_gone: { agent_id },
+    teardown: { framework_id: { value: framework.frameworkId } },
+  };
+}
+
+export function schedulerParts({ session: { agent_id }, framework }: Lab): Parts {
+  const framework_info = { ...infoOf("renamed", role), id: { value: framework.frameworkId } };
+  const [task_id, executor_id] = [{ value: TASK }, { value: `${MARK}-executor` }];
+  const uuid = "AAAAAAAAAAAAAAAAAAAAAA==";
+  return {
+    subscribe: { framework_info },
+    update_framework: { framework_info },
+    accept: {},
+    decline: {},
+    kill: { task_id },
+    shutdown: { executor_id, agent_id },
+    acknowledge: { agent_id, task_id, uuid },
+    reconcile: {},
+    message: { agent_id, executor_id, data: "" },
+    request: {},
+    accept_inverse_offers: {},
+    decline_inverse_offers: {},
+    acknowledge_operation_status: { agent_id, operation_id: { value: "o" }, uuid },
+    reconcile_operations: {},
+  };
+}
+
+const launch = { container_id, command: { value: "true" } };
+
+export const agentParts: Parts = {
+  get_metrics: {},
+  set_logging_level: level,
+  list_files: { path: sandboxOf(TASK) },
+  read_file: { path: `${sandboxOf(TASK)}/stdout`, offset: 0 },
+  attach_container_output: { container_id },
+  launch_nested_container_session: launch,
+  launch_container: launch,
+  launch_nested_container: launch,
+  wait_container: { container_id },
+  wait_nested_container: { container_id },
+  kill_container: { container_id },
+  kill_nested_container: { container_id },
+  remove_container: { container_id },
+  remove_nested_container: { container_id },
+};
+
+/** `path` is what follows the endpoint's own path. */
+const get = (path = ""): Asked => ({ path });
+const post = (body: unknown, path = ""): Asked => ({ path, body });
+const put = (body: unknown, path = ""): Asked => ({ path, body, method: "PUT" });
+const remove = (path: string): Asked => ({ path, method: "DELETE" });
+
+function form(fields: Record<string, string>): Asked {
+  const headers = { "Content-Type": "application/x-www-form-urlencoded" };
+  return { path: "", headers, body: String(new URLSearchParams(fields)) };
+}
+
+/** Endpoints that a plain GET covers. */
+const PLAIN = `/agent/install /agent/rimrock-agent.mjs /agent-link /health /redirect /version /state
+  /state-summary /slaves /frameworks /tasks /roles /registrar(1)/registry /maintenance/status /help
+  /allocator/offer_constraints_debug /__processes__ /flags /metrics/snapshot /system/stats.json
+  /files/debug /profiler/start /profiler/stop /memory-profiler/start /memory-profiler/stop
+  /memory-profiler/statistics /memory-profiler/state /memory-profiler/download /unavailable-agents
+  /audit /whoami`.split(/\s+/);
+
+type Requests = Readonly<Record<string, readonly Asked[]>>;
+
+/** By path: one request for each call of the endpoint, in the order of its row. */
+export function endpointRequests(lab: Lab): Requests {
+  const { frameworkId } = lab.framework;
+  const slaveId = lab.session.agent_id.value;
+  const resources = JSON.stringify([reserved]);
+  return {
+    ...Object.fromEntries(PLAIN.map((path) => [path, [get()]])),
+    ...linkRequests(lab),
+    ...accessRequests(lab),
+    "/front-door/v1/hang-up": [post({ stream_id: lab.framework.id })],
+    "/teardown": [form({ frameworkId })],
+    "/quota": [get(), post(quota), remove(`/${role}`)],
+    "/weights": [get(), put(weights)],
+    "/maintenance/schedule": [get(), post(schedule)],
+    "/machine/down": [post([draining])],
+    "/machine/up": [post([down])],
+    "/logging/toggle": [get(), get("?level=0&duration=1secs")],
+    "/files/browse": [get("?path=/")],
+    "/files/download": [get("?path=/master/log")],
+    "/files/read": [get("?path=/master/log")],
+    "/reserve": [form({ slaveId, resources })],
+    "/unreserve": [form({ slaveId, resources })],
+    "/create-volumes": [form({ slaveId, volumes: JSON.stringify([volume("new")]) })],
+    "/destroy-volumes": [form({ slaveId, volumes: JSON.stringify([volume("v")]) })],
+    "/why": [get(`?agent=${slaveId}`), post({ framework: frameworkId })],
+    "/what-if": [post({ tasks: [{ resources: "cpus:4" }, { resources: "cpus:8" }] })],
+    "/policy": [get(), put({ policy: "random" })],
+    "/priorities": [get(), put({ priorities: [{ role, priority: 3 }] })],
+    "/task-command": [get(`?framework=${frameworkId}&task=${TASK}`)],
+    "/kill-task": [post({ framework_id: frameworkId, task_id: TASK })],
+  };
+}
+
+const KEY = Buffer.alloc(32, 1).toString("base64");
+
+/** These name the machine's true session. */
+function linkRequests({ session, framework }: Lab): Requests {
+  const piece = { ...session, call_id: "c", sequence: 0 };
+  const relay = "/agent-link/v1/relay/relay-1";
+  return {
+    "/agent-link/v1/join": [post({ public_key: KEY, hostname: "new" })],
+    "/agent-link/v1/token": [post({ agent_id: session.agent_id })],
+    "/agent-link/v1/register": [post(registration(session.session_id, session.agent_id))],
+    "/agent-link/v1/secrets": [
+      post({ ...session, framework_id: { value: framework.frameworkId }, names: ["s"] }),
+    ],
+    [`${relay}/poll`]: [post({ ...session, poll_number: 1, acknowledged_command: 0 })],
+    [`${relay}/report`]: [post({ ...session, report_number: 9 })],
+    [`${relay}/call-reply`]: [post(piece)],
+    [`${relay}/call-input`]: [post(piece)],
+  };
+}
+
+function accessRequests({ site }: Lab): Requests {
+  const [credential] = site.plane().state.tables.credential.rows();
+  const rules = [{ claims: { sub: "s" }, kind: "viewer", principal: "v" }];
+  const issuer = { name: "new", issuer: "https://issuer.example", audience: "a", rules };
+  return {
+    "/acls/check": [post({ principal: OWNER, action: "view_flags" })],
+    "/acls": [get(), put({ view_flags: [] })],
+    "/tokens": [get(), post({ kind: "operator", principal: "new" }), remove(`/${credential?.id}`)],
+    "/credentials": [post({ credentials: [{ principal: "new", secret: "s" }] })],
+    "/secrets": [
+      get(),
+      put({ value: KEY }, "/s"),
+      remove("/s"),
+      post({}, "/reseal"),
+      post({}, "/reseal"),
+    ],
+    "/clusters": [
+      get(),
+      post({ name: "new" }),
+      put({ name: "default", hosts: ["a.example"] }),
+      remove("/new"),
+    ],
+    "/issuers": [get(), put(issuer), remove("/new")],
+    "/export": [post({}), post({ key: KEY, salt: KEY })],
+    "/import": [post({ line: "{}" })],
+    "/restore": [post({ undo: true })],
+  };
+}
