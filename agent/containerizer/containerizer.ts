@@ -92,13 +92,13 @@ export interface VolumeMount {
   readonly containerPath: string;
   readonly readOnly: boolean;
   /**
-   * HOST, AGENT: an absolute path; AGENT is a persistent volume in the work directory.
+   * HOST, AGENT: an absolute path; AGENT is a persistent volume or a secret's file.
    * SANDBOX, GROUP: a directory created in the sandbox of the container or of its group.
    */
   readonly source: { readonly kind: "HOST" | "AGENT" | "SANDBOX" | "GROUP"; readonly path: string };
 }
 
-/** A persistent volume. */
+/** A persistent volume, or the folder of the container's secrets. */
 export interface AgentFolder {
   readonly path: string;
   readonly readOnly: boolean;

@@ -4,6 +4,7 @@ import { masterCalls } from "../../worker/api/master-calls.ts";
 import { listedPaths } from "../../worker/api/master-endpoints.ts";
 import { redacted } from "../../worker/durable/redaction.ts";
 import { withoutUriPasswords } from "../../worker/protocol/secrets.ts";
+import { ControlPlane } from "../control-plane/control-plane.ts";
 import {
   addAgent,
   addFramework,
@@ -113,6 +114,14 @@ test("a reproduction keeps equal ids equal, and drops inline files and queries",
   expect(redacted({ uris: [{ value: "data:,abc" }, { value: "https://h/a?sig=1" }] })).toEqual({
     uris: [{ value: "data:..." }, { value: "https://h/a?..." }],
   });
+});
+
+test("a failed turn logs no secret, even of an input that this release does not know", async () => {
+  const plane = new ControlPlane({ expectsError: () => true });
+  const input = JSON.parse(`{"type": "NEWER", "secret": "${MARKER}"}`);
+  expect(await plane.cluster.master.apply({}, input)).toEqual({ type: "FAILED" });
+  expect(plane.logged.filter((line) => line.includes("NEWER"))).toHaveLength(2);
+  expect(plane.logged.join()).not.toContain(MARKER);
 });
 
 test.each([

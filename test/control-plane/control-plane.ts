@@ -48,7 +48,7 @@ export class ControlPlane {
   store = new MemoryStore();
   /** The master's turns, over all its lives. */
   turns = 0;
-  /** What the hosts have logged, apart from errors. */
+  /** What the hosts have logged. */
   readonly logged: string[] = [];
   readonly #options: ControlPlaneOptions;
   readonly #relays = new Map<RelayId, MemoryObject<RelayHost>>();
@@ -143,6 +143,7 @@ export class ControlPlane {
       seed: () => this.random.below(2 ** 32),
       log: (line: string) => void this.logged.push(line),
       logError: (line: string) => {
+        this.logged.push(line);
         if (expectsError?.() !== true) this.clock.fail(line);
       },
     };

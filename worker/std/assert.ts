@@ -10,7 +10,9 @@ export function assert(condition: unknown, fact: string): asserts condition {
 
 /** Ends a switch over a union: deleting a case above it breaks the build. */
 export function unreachable(value: never): never {
-  throw new AssertionError(`no case for ${JSON.stringify(value)}`);
+  // The value may be an input from a newer release, with secrets in it. Show only its tag.
+  const tag = JSON.stringify(value, ["type", "kind", "state", "code"]);
+  throw new AssertionError(`no case for ${tag}`);
 }
 
 /** Asserts that the value is defined. */
