@@ -185,9 +185,9 @@ const revoke = defineCommand({
     const words = someOperands(context, "credential");
     const stored = await listCredentials(operator);
     const chosen = [...new Set(words.map((word) => credentialNamed(word, stored)))];
-    for (const { id, principal } of chosen) {
+    for (const { id, principal, machine } of chosen) {
       await revokeById(operator, id);
-      if (!json) terminal.out(`${printable(`${id} of ${principal}`)} is revoked\n`);
+      if (!json) terminal.out(`${printable(`${id} of ${machine ?? principal}`)} is revoked\n`);
     }
     return json
       ? printJson(
@@ -202,7 +202,9 @@ const revoke = defineCommand({
 function credentialNamed(typed: string, stored: readonly rimrock.Token[]): rimrock.Token {
   const word = peekClaims(new Secret(typed))?.jti ?? typed;
   const byId = stored.find(({ id }) => id === word);
-  const found = byId ? [byId] : stored.filter(({ principal }) => principal === word);
+  const found = byId
+    ? [byId]
+    : stored.filter(({ principal, machine }) => principal === word || machine === word);
   if (found.length > 0) return orFail(onlyOne(word, found, credentialNoun));
   if (/^admin(-[\da-f]+)?$/.test(word))
     fail("the administrator's token ends only with its root secret: rotate that");

@@ -77,7 +77,7 @@ export const claimErrors = withStatus(403, {
   JOIN_TOKEN_SPENT: () => "The join token has no uses left. Make a new one.",
   NAME_FIXED: ({ name, allowed }: { name: string; allowed: string }) =>
     `The machine is named '${name}', but its credentials are for '${allowed}'. Set its name ` +
-    "with --hostname (the installer's --name).",
+    "with --hostname (the installer's --name). To rename a joined machine, revoke its key first.",
   ATTRIBUTE_FIXED: ({ name, fixed }: { name: string; fixed: string }) =>
     `The join token fixes the attributes '${fixed}'. Leave '${name}' out of --attributes.`,
   AGENT_ID_TAKEN: ({ agentId }: { agentId: string }) =>
