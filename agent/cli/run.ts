@@ -134,7 +134,7 @@ With --json every line of stdout is one event: STATE, OUTPUT and, last, EXIT.`,
       transport: context.transport,
       framework: longLived({
         // An empty user means the agent's own.
-        user: "",
+        user: user ?? "",
         name: `rimrock run ${name}`,
         roles: [role],
         failover_timeout: FAILOVER_SECONDS,

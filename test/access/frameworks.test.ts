@@ -162,3 +162,26 @@ test("an agent's refusal reaches the audit log", async () => {
   ).toBe(403);
   expect(await lastAudit(lab)).toMatchObject({ call: "LIST_FILES", principal: OWNER });
 });
+
+test("revoking a framework's token ends its call to an agent", async () => {
+  const { site, session, tokens } = await Lab.start();
+  const { id, token } = await site.token({ kind: "framework", principal: OWNER });
+  const status = site.status(`/agent/${session.agent_id.value}/api/v1`, {
+    as: token,
+    body: { type: "GET_TASKS" },
+  });
+  const body = { ...session, poll_number: 0, acknowledged_command: 0 };
+  for (let hasArrived = false; !hasArrived; ) {
+    body.poll_number++;
+    const { commands } = await site.json("/agent-link/v1/relay/relay-1/poll", {
+      as: tokens.agent,
+      body,
+    });
+    for (const { number, call } of commands) {
+      body.acknowledged_command = number ?? body.acknowledged_command;
+      hasArrived ||= call?.restricted !== undefined;
+    }
+  }
+  await site.json(`/tokens/${id}`, { method: "DELETE" });
+  expect(await status).toBe(401);
+});

@@ -143,6 +143,7 @@ async function firstEvent(answer: Response): Promise<string> {
 function isRefusal({ name, kind, permission }: Step, status: number, text: string): boolean {
   if (status === 401 || status === 403) return true;
   if (kind === "NOT_SERVED" && status === 501) return true;
+  if (status === 409 && text.includes("REGISTER_AGAIN")) return true;
   if (permission.kind === "SECRET") return [404, 409, 410].includes(status);
   if (name === "scheduler SUBSCRIBE") return text.includes('"message":"Not authorized');
   // Mesos answers another principal's call with 400.

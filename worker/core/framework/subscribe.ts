@@ -67,7 +67,11 @@ function checkSubscribe(
   const invalid = validateSubscribe(turn.state, call, owned);
   if (invalid !== undefined) return invalid;
   if (!mayUseRoles(turn, info)) {
-    return deny(`Not authorized to register a framework in roles ${rolesOf(info).join(", ")}`);
+    const granted = turn.principal.roles?.join(", ");
+    const hint = granted === undefined ? "" : ` (the credential has the roles ${granted})`;
+    return deny(
+      `Not authorized to register a framework in roles ${rolesOf(info).join(", ")}${hint}`,
+    );
   }
   const id = idOf(info);
   if (id !== undefined && turn.state.tables.completedFramework.has(id)) {

@@ -17,11 +17,12 @@ import { type Metrics, ScalarSums } from "./gauges.ts";
  */
 export class RoleSums {
   readonly #own = new Map<string, RoleAmounts>();
-  /** Held resources of the frameworks that the caller sees, by id. */
+  /** Held resources by framework id. */
   readonly #frameworks = new Map<string, ScalarSums>();
   readonly #total = new ScalarSums();
   readonly #filters: ReadonlyMap<string, number>;
   readonly #set: readonly RoleRow[];
+  readonly #hiddenFrameworks = new Set<string>();
   readonly #sees: Sight | undefined;
 
   constructor(state: MasterState, seen: MasterState) {
@@ -31,7 +32,8 @@ export class RoleSums {
     this.#set = [...role.values()];
     for (const { name } of this.#set) this.#named(name);
     for (const { id, roles } of framework.values()) {
-      if (seen.tables.framework.has(id)) this.#frameworks.set(id, new ScalarSums());
+      if (!seen.tables.framework.has(id)) this.#hiddenFrameworks.add(id);
+      this.#frameworks.set(id, new ScalarSums());
       for (const name of roles) this.#named(name).hasFrameworks = true;
     }
     for (const row of executor.values()) this.#hold(row);
@@ -94,7 +96,8 @@ export class RoleSums {
         metrics[`rimrock/roles/${name}/offered/${kind}`] = amount / 1_000;
       }
     }
-    const byFramework = [...this.#frameworks].map(([name, held]) => {
+    const shown = [...this.#frameworks].filter(([id]) => !this.#hiddenFrameworks.has(id));
+    const byFramework = shown.map(([name, held]) => {
       return { name, share: dominantShare({ held }, this.#total) };
     });
     for (const { name, share } of largest(byFramework)) {
@@ -106,7 +109,9 @@ export class RoleSums {
   }
 
   #hold({ role, frameworkId, resources }: Hold): void {
-    this.#frameworks.get(frameworkId)?.add(resources);
+    const framework = this.#frameworks.get(frameworkId) ?? new ScalarSums();
+    this.#frameworks.set(frameworkId, framework);
+    framework.add(resources);
     const amounts = this.#named(role);
     amounts.hasFrameworks = true;
     amounts.held.add(resources);

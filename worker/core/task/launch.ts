@@ -74,7 +74,7 @@ function launchTask(turn: Turn, framework: FrameworkRow, task: mesos.TaskInfo, p
   }
   const forbidden = forbiddenUser(turn, framework, task);
   if (forbidden !== undefined) {
-    const message = `Not authorized to run tasks as user '${forbidden}'`;
+    const message = userRefusal(forbidden);
     const reason = "REASON_TASK_UNAUTHORIZED";
     refuseTask(turn, framework, task, { state: "TASK_ERROR", reason, message });
     return pool;
@@ -169,6 +169,11 @@ function forbiddenUser(
     return user;
   }
   return undefined;
+}
+
+function userRefusal(user: string): string {
+  const who = user === "" ? "the agent's own user; name another user" : `user '${user}'`;
+  return `Not authorized to run tasks as ${who}`;
 }
 
 /** Adds a staging task and returns the number for its launch command. */
@@ -311,7 +316,7 @@ function validateGroup(
     ids.add(id);
     const forbidden = forbiddenUser(turn, framework, { ...task, executor: info });
     if (forbidden !== undefined) {
-      const message = `Not authorized to run tasks as user '${forbidden}'`;
+      const message = userRefusal(forbidden);
       const reason = "REASON_TASK_GROUP_UNAUTHORIZED";
       return err({ state: "TASK_ERROR", reason, message });
     }

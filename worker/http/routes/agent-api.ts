@@ -68,6 +68,11 @@ async function relayed(
  * Agents, relays and edges of older releases drop unknown fields. Call and rights share one field,
  * so that no agent gets one without the other; it answers the bare cover with 501.
  */
-function covered(call: RelayedCall, rights: link.CallerRights): RelayedCall {
-  return { call: { type: "UNKNOWN" }, restricted: { call: { ...call, call_id: "" }, rights } };
+function covered({ proof, ...call }: RelayedCall, rights: link.CallerRights): RelayedCall {
+  // The relay needs the proof, to end the call when its credential is revoked.
+  return {
+    call: { type: "UNKNOWN" },
+    proof,
+    restricted: { call: { ...call, call_id: "" }, rights },
+  };
 }
