@@ -24,6 +24,7 @@ const rooms = [
   "worker/operation",
   "worker/api",
   "worker/auth",
+  "worker/backup",
   "worker/core",
   "worker/directory",
   "worker/durable",
@@ -55,6 +56,7 @@ const mayImport: { readonly [R in Room]: readonly Room[] } = {
   "worker/operation": ["worker/std", "worker/protocol", "worker/resources"],
   "worker/api": ["worker/std", "worker/protocol", "worker/resources", "worker/operation"],
   "worker/auth": ["worker/std", "worker/protocol", "worker/api"],
+  "worker/backup": ["worker/std", "worker/protocol"],
   "worker/directory": ["worker/std", "worker/auth", "worker/protocol", "worker/api", "worker/"],
   "worker/core": [
     "worker/std",
@@ -74,6 +76,7 @@ const mayImport: { readonly [R in Room]: readonly Room[] } = {
   ],
   "worker/relay": ["worker/std", "worker/protocol", "worker/api", "worker/core", "worker/"],
   "worker/http": [
+    "worker/backup",
     "worker/auth",
     "worker/directory",
     "worker/std",
@@ -154,6 +157,7 @@ const mayImport: { readonly [R in Room]: readonly Room[] } = {
     "worker/api",
     "worker/auth",
     "agent/shell",
+    "worker/backup",
     "worker/std",
     "worker/protocol",
     "worker/resources",

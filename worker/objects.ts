@@ -1,6 +1,7 @@
 /** Implements the ports of a cluster on the stubs of its objects. */
 
 import type { Proof } from "./api/identity.ts";
+import { CLUSTER_DELETED, type ExportCall, type KeeperPort } from "./backup-ports.ts";
 import { addressIn } from "./config.ts";
 import type { MasterCall, RelayBatch, RelayBatchAnswer } from "./core/relay/exchange.ts";
 import type { Principal } from "./core/state/input.ts";
@@ -8,6 +9,7 @@ import {
   type Applied,
   type CallRefusal,
   type Cluster,
+  ClusterDeleted,
   type DirectoryPort,
   DiskFull,
   type DocumentPath,
@@ -23,9 +25,12 @@ import type * as rimrock from "./protocol/rimrock/operator.ts";
 import type { MessageEncoding } from "./protocol/wire/encoding.ts";
 import { encodeJson } from "./protocol/wire/json.ts";
 
-/** The RPC methods of the master's object. It serves the other methods of its port by `fetch`. */
+/** The RPC methods of the master's host. It serves the other methods of its port by `fetch`. */
 export interface MasterRpc
-  extends Omit<MasterPort, "subscribe" | "subscribeOperator" | "readLong" | "document"> {
+  extends Omit<
+    MasterPort,
+    "subscribe" | "subscribeOperator" | "readLong" | "document" | "readExport" | keyof KeeperPort
+  > {
   /** The edge asks this before it makes a call that objects of the first release do not know. */
   serves(type: rimrock.CallType): Promise<boolean>;
   /** Like `apply`, but answers only when the relays have received the turn's messages. */
@@ -34,7 +39,7 @@ export interface MasterRpc
   relayBatch(batch: RelayBatch): Promise<RelayBatchAnswer | undefined>;
 }
 
-export interface RelayRpc extends Omit<RelayPort, "call"> {
+export interface RelayRpc extends Omit<RelayPort, "call" | "wipe"> {
   fromMaster(call: MasterCall): Promise<void>;
 }
 
@@ -46,12 +51,13 @@ interface Fetchable {
   fetch(url: string, init: RequestInit): Promise<Response>;
 }
 
-type MasterStub = MasterRpc & Fetchable;
+type MasterStub = MasterRpc & KeeperPort & Fetchable;
+type RelayStub = RelayRpc & Pick<RelayPort, "wipe"> & Fetchable;
 
 /** A stub is broken after its first failed call, so each use gets a new one. */
 export interface Stubs {
   master(): MasterStub;
-  relay(relayId: RelayId): RelayRpc & Fetchable;
+  relay(relayId: RelayId): RelayStub;
 }
 
 /** `hasAddress`: the deployment configures the address at which clients reach it. */
@@ -100,6 +106,11 @@ function masterPort(stubs: Stubs, url?: string): MasterPort {
     passwordOf: (...asked) => reached((master) => master.passwordOf(...asked)),
     passwords: (...asked) => reached((master) => master.passwords(...asked)),
     loginFailed: (...asked) => reached((master) => master.loginFailed(...asked)),
+    readExport: (principal, call) => post({ type: "EXPORT", principal, call }, readOf),
+    stage: (...asked) => reached((master) => master.stage(...asked)),
+    renew: (...asked) => reached((master) => master.renew(...asked)),
+    census: (...asked) => reached((master) => master.census(...asked)),
+    wipe: () => reached((master) => master.wipe()),
     hungUp: (streamId) => reached((master) => master.hungUp(streamId)),
     agentRefused: (...asked) => reached((master) => master.agentRefused(...asked)),
     sealedSecrets: (...asked) => reached((master) => master.sealedSecrets(...asked)),
@@ -125,7 +136,7 @@ function trueIfOlder(error: unknown): true {
 }
 
 function relayPort(stubs: Stubs, relayId: RelayId): RelayPort {
-  const reached = <T>(use: (relay: RelayRpc & Fetchable) => Promise<T>): Promise<T> =>
+  const reached = <T>(use: (relay: RelayStub) => Promise<T>): Promise<T> =>
     reach(relayId, () => use(stubs.relay(relayId)));
   return {
     poll: (...asked) => reached((relay) => relay.poll(...asked)),
@@ -133,6 +144,7 @@ function relayPort(stubs: Stubs, relayId: RelayId): RelayPort {
     callReply: (...asked) => reached((relay) => relay.callReply(...asked)),
     callInput: (...asked) => reached((relay) => relay.callInput(...asked)),
     callerHungUp: (...asked) => reached((relay) => relay.callerHungUp(...asked)),
+    wipe: () => reached((relay) => relay.wipe()),
     call: (id, agentId, { proof, ...call }, body) =>
       reached(async (relay) => {
         const text = encodeJson("rimrock.link.Command.Call", { ...call, call_id: "" });
@@ -149,6 +161,13 @@ export function directoryPort(stub: () => DirectoryPort): DirectoryPort {
   return {
     listing: () => reach("directory", () => stub().listing()),
     change: (change) => reach("directory", () => stub().change(change)),
+    lifeOf: (...asked) => reach("directory", () => stub().lifeOf(...asked)),
+    setLife: (...asked) => reach("directory", () => stub().setLife(...asked)),
+    carry: (...asked) => reach("directory", () => stub().carry(...asked)),
+    carried: (...asked) => reach("directory", () => stub().carried(...asked)),
+    addRelay: (...asked) => reach("directory", () => stub().addRelay(...asked)),
+    relaysOf: (...asked) => reach("directory", () => stub().relaysOf(...asked)),
+    removeRelay: (...asked) => reach("directory", () => stub().removeRelay(...asked)),
   };
 }
 
@@ -166,6 +185,7 @@ async function reach<T>(name: string, use: () => Promise<T>): Promise<T> {
 function failureClass(message: string): typeof ObjectUnreached {
   // A failed write aborts the object, and all its callers get SQLite's message.
   if (message.includes("SQLITE_FULL")) return DiskFull;
+  if (message.includes(CLUSTER_DELETED)) return ClusterDeleted;
   return message.includes("does not implement the method") ? ObjectOlder : ObjectUnreached;
 }
 
@@ -191,6 +211,7 @@ const OBJECT_URL = "https://object/";
 export type ObjectRequest = { readonly principal: Principal } & (
   | { readonly type: "SUBSCRIBE"; readonly call: string; readonly encoding: MessageEncoding }
   | { readonly type: "OPERATOR_SUBSCRIBE"; readonly encoding: MessageEncoding }
+  | { readonly type: "EXPORT"; readonly call: ExportCall }
   | { readonly type: "READ"; readonly call: string; readonly encoding: MessageEncoding }
   | {
       readonly type: "DOCUMENT";

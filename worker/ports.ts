@@ -6,6 +6,7 @@ import type { PasswordHash, Proof } from "./api/identity.ts";
 import type { CallError } from "./api/master-errors.ts";
 import type { Permission } from "./api/permission.ts";
 import type { Checked } from "./api/request.ts";
+import type { ExportCall, KeeperPort, LivesPort } from "./backup-ports.ts";
 import type { DocumentPath as StateDocumentPath } from "./core/operator/documents/index.ts";
 import type { RimrockFacts } from "./core/operator/rimrock/reads.ts";
 import type { Reply } from "./core/state/effect.ts";
@@ -57,7 +58,7 @@ export interface RestrictedRelay {
   readonly rights: link.CallerRights;
 }
 
-export interface MasterPort {
+export interface MasterPort extends KeeperPort {
   apply(principal: Principal, input: EdgeInput): Promise<Applied>;
   /** Like `apply`, which in older objects would fail on these inputs and drop every stream. */
   admitMachine(principal: Principal, input: MachineInput): Promise<Applied>;
@@ -84,6 +85,8 @@ export interface MasterPort {
     path: DocumentPath,
     query: Readonly<Record<string, string>>,
   ): Promise<Response | RefusedRead | string>;
+  /** The records of a backup, one per line, in a body like that of `readLong`. */
+  readExport(principal: Principal, call: ExportCall): Promise<Response | RefusedRead>;
   /** One of Rimrock's own calls that changes nothing. */
   ask(principal: Principal, call: rimrock.Call): Promise<RimrockAnswer>;
   /** How much the master logs, for a while; see GET_LOGGING_LEVEL. Undefined: done. */
@@ -185,6 +188,7 @@ export interface RelayPort {
   ): Promise<Response | CallRefusal>;
   /** The caller has gone. Ignored unless the call is open. */
   callerHungUp(relayId: RelayId, callId: string): Promise<void>;
+  wipe(): Promise<void>;
 }
 
 /** An object did not answer: it is restarting or overloaded, or the connection broke. */
@@ -194,6 +198,9 @@ export class ObjectUnreached extends Error {
 
 /** The object could not write because its disk is full. */
 export class DiskFull extends ObjectUnreached {}
+
+/** The object has ended for good. An edge's copy of the directory may still list its cluster. */
+export class ClusterDeleted extends ObjectUnreached {}
 
 /** The object does not know the call: old code may run for five minutes after a deployment. */
 export class ObjectOlder extends ObjectUnreached {}
@@ -206,7 +213,7 @@ export interface Cluster {
   relay(relayId: RelayId): RelayPort;
 }
 
-export interface DirectoryPort {
+export interface DirectoryPort extends LivesPort {
   listing(): Promise<Listing>;
   change(change: ListingChange): Promise<Checked<Listing>>;
 }

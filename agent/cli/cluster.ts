@@ -10,7 +10,7 @@ import {
   oneOperand,
   someOperands,
 } from "./command.ts";
-import { printListing, timeOf } from "./print.ts";
+import { printListing, timeOf, warn } from "./print.ts";
 
 const ENDPOINT = { path: "/clusters", name: "rimrock.operator.Cluster" } as const;
 
@@ -76,11 +76,13 @@ this deployment.`,
   },
 });
 
-async function listClusters({ operator, master }: CommandContext) {
-  const { clusters = [] } = await operator.get({
+async function listClusters({ operator, master, terminal }: CommandContext) {
+  const { clusters = [], deleting = [] } = await operator.get({
     path: ENDPOINT.path,
     answer: "rimrock.operator.Clusters",
   });
+  for (const name of deleting)
+    warn({ terminal }, `a deletion is not finished: rimrock cluster delete ${name}`);
   return clusters.map(({ name, hosts = [], created }) => ({
     name,
     url: clusterUrl(master.url, name),

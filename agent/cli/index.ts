@@ -3,6 +3,7 @@
 import { aclCommands } from "./acl.ts";
 import { agentCommands } from "./agent.ts";
 import { audit } from "./audit.ts";
+import { backupCommands } from "./backup.ts";
 import { clusterCommands } from "./cluster.ts";
 import type { Command } from "./command.ts";
 import { demo } from "./demo.ts";
@@ -44,6 +45,7 @@ export const commands: readonly Command[] = [
   ...tokenCommands,
   ...aclCommands,
   ...clusterCommands,
+  ...backupCommands,
   ...issuerCommands,
   version,
   help,

@@ -5,8 +5,10 @@
  * `openApp(plane.cluster)` puts the edge in front of it, and `plane.clock.runUntil` lets time
  * pass. That call throws once a host has thrown or logged an error.
  */
+
 import { defaultSettings, type MasterSettings } from "../../worker/core/state/settings.ts";
 import type { MasterState } from "../../worker/core/state/state.ts";
+import type { LivesPorts } from "../../worker/durable/backup/lives.ts";
 import type { LifePorts } from "../../worker/durable/life.ts";
 import { MasterHost, type MasterPorts } from "../../worker/durable/master-host.ts";
 import { clusterOf, type Stubs } from "../../worker/objects.ts";
@@ -19,10 +21,13 @@ import { type Prng, prng } from "../../worker/std/prng.ts";
 import { uuid } from "../../worker/std/uuid.ts";
 import { Clock } from "../simulator/clock.ts";
 import { Disk } from "../support/disk.ts";
+import { FakeRecovery, keptHost } from "./kept-host.ts";
 import { type Instance, MemoryObject, type ObjectOptions } from "./object.ts";
 import { FaultyStore, MemoryStore, type StoreFaults } from "./store.ts";
 
 export interface ControlPlaneOptions {
+  /** Absent: the master runs without its keeper, so it has no imports and restores. */
+  readonly listed?: Pick<LivesPorts, "clusterId" | "directory">;
   readonly clock?: Clock;
   readonly random?: Prng;
   readonly settings?: Partial<MasterSettings>;
@@ -42,6 +47,7 @@ export class ControlPlane {
   readonly settings: MasterSettings;
   readonly cluster: Cluster;
   readonly master: MemoryObject<MasterHost>;
+  readonly recovery = new FakeRecovery(() => this.#durable);
   /** The source of seeds and ids. */
   random: Prng;
   /** The store of the master's latest instance. */
@@ -85,6 +91,7 @@ export class ControlPlane {
   }
 
   #createMaster(objectPorts: ObjectPorts, instance: Instance) {
+    this.#durable = this.recovery.nextSession();
     const store = this.#openStore(instance);
     this.store = store;
     const ports: MasterPorts = {
@@ -99,7 +106,22 @@ export class ControlPlane {
         return this.#options.observeMaster?.(state, stamped) ?? (() => {});
       },
     };
-    return { host: new MasterHost(ports, this.settings), sync: () => store.sync() };
+    const { settings, recovery } = this;
+    const { listed } = this.#options;
+    const host = new MasterHost(ports, settings);
+    const kept =
+      listed &&
+      keptHost(host, {
+        ...objectPorts,
+        ...listed,
+        store,
+        settings,
+        recovery,
+        onListed: () => {},
+        exclusively: (work) => work(),
+        deleteAll: async () => store.disk.become(new Disk()),
+      });
+    return { host: kept ?? host, sync: () => store.sync() };
   }
 
   #openStore(instance: Instance): MemoryStore {

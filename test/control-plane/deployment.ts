@@ -3,13 +3,15 @@ import { type Realm, realms } from "../../worker/api/realms.ts";
 import { Keys, newRootSecret } from "../../worker/auth/keys.ts";
 import { signAdminToken } from "../../worker/auth/tokens.ts";
 import type { MasterSettings } from "../../worker/core/state/settings.ts";
-import { changeListing, firstListing } from "../../worker/directory/listing.ts";
+import { Directory } from "../../worker/directory/directory.ts";
 import { type AppOptions, createApp } from "../../worker/http/app.ts";
+import { directoryPort } from "../../worker/objects.ts";
 import type { Cluster, DirectoryPort } from "../../worker/ports.ts";
 import type { CreatedToken, CreateToken } from "../../worker/protocol/rimrock/operator.ts";
 import { prng } from "../../worker/std/prng.ts";
 import { Clock } from "../simulator/clock.ts";
 import { ControlPlane } from "./control-plane.ts";
+import { memoryValues } from "./values.ts";
 
 /** An open edge in front of one cluster. */
 export function openApp(cluster: Cluster, options: Partial<AppOptions> = {}) {
@@ -18,19 +20,12 @@ export function openApp(cluster: Cluster, options: Partial<AppOptions> = {}) {
 }
 
 function memoryDirectory(onCall = () => {}): DirectoryPort {
-  let listing = firstListing;
-  return {
-    listing: async () => {
-      onCall();
-      return listing;
-    },
-    change: async (change) => {
-      onCall();
-      const changed = changeListing(listing, change);
-      if (changed.ok) listing = changed.value;
-      return changed;
-    },
-  };
+  const directory = new Directory(memoryValues());
+  return directoryPort(() => {
+    onCall();
+    // The port awaits each result, as it would that of a stub.
+    return directory as unknown as DirectoryPort;
+  });
 }
 
 export interface Sent {
@@ -50,6 +45,8 @@ export class TestDeployment {
   readonly planes = new Map<string, ControlPlane>();
   readonly directory = memoryDirectory(() => this.directoryCalls++);
   directoryCalls = 0;
+  /** Whether the objects may log errors. */
+  expectsErrors = false;
   /** The arguments and the results of all RPCs. */
   readonly rpcs: unknown[] = [];
   /** Call `newEdge` after a change. */
@@ -81,6 +78,8 @@ export class TestDeployment {
     const plane =
       this.planes.get(id) ??
       new ControlPlane({
+        listed: { clusterId: id, directory: this.directory },
+        expectsError: () => this.expectsErrors,
         clock: this.clock,
         random: prng(this.planes.size + 1),
         settings: this.#settings,

@@ -1,10 +1,13 @@
 /** The master's store in memory. */
-import type { MasterStore } from "../../worker/durable/life.ts";
+
+import type { ColdTableName, Rows, TableName } from "../../worker/core/state/rows.ts";
+import type { WholeStore } from "../../worker/durable/backup/records.ts";
 import type { Clock } from "../simulator/clock.ts";
 import { Disk, type Writes } from "../support/disk.ts";
+import { memoryValues } from "./values.ts";
 
 /** Every write is durable at once. */
-export class MemoryStore implements MasterStore {
+export class MemoryStore implements WholeStore {
   readonly disk: Disk;
   readonly sizeBytes = 0;
   /** Whether the latest turn changed anything that is stored. */
@@ -33,6 +36,32 @@ export class MemoryStore implements MasterStore {
   }
 
   async sync(): Promise<void> {}
+
+  get values() {
+    return memoryValues(this.disk.values);
+  }
+
+  transaction(run: () => void): void {
+    const before = this.disk.copy();
+    try {
+      run();
+    } catch (error) {
+      this.disk.become(before);
+      throw error;
+    }
+  }
+
+  scan<T extends TableName>(table: T): Iterable<Rows[T]> {
+    return this.disk.rows()[table] ?? [];
+  }
+
+  count(table: TableName): number {
+    return [...this.scan(table)].length;
+  }
+
+  clear(table: TableName | ColdTableName): void {
+    this.disk.clear(table);
+  }
 }
 
 export interface StoreFaults {

@@ -15,6 +15,7 @@ export type Writes = Pick<Outcome, "changes" | "coldChanges">;
 export class Disk {
   readonly #rows = new Map<string, Row>();
   readonly #cold = new Map<string, string>();
+  readonly values = new Map<string, unknown>();
   rowsWritten = 0;
 
   readonly cold: ColdReader = {
@@ -57,9 +58,21 @@ export class Disk {
   /** Another disk with the same content. */
   copy(): Disk {
     const disk = new Disk();
-    for (const [name, row] of this.#rows) disk.#rows.set(name, row);
-    for (const [name, text] of this.#cold) disk.#cold.set(name, text);
+    disk.become(this);
     return disk;
+  }
+
+  become(other: Disk): void {
+    for (const map of [this.#rows, this.#cold, this.values]) map.clear();
+    for (const [name, row] of other.#rows) this.#rows.set(name, row);
+    for (const [name, text] of other.#cold) this.#cold.set(name, text);
+    for (const [name, value] of other.values) this.values.set(name, value);
+  }
+
+  clear(table: TableName | ColdTableName): void {
+    for (const map of [this.#rows, this.#cold]) {
+      for (const name of map.keys()) if (name.split(/[|/]/)[0] === table) map.delete(name);
+    }
   }
 
   *#range(table: ColdTableName, first: number, last: number): Iterable<readonly [number, string]> {

@@ -109,6 +109,8 @@ export const directoryErrors = {
   }),
   ...withStatus(409, {
     CLUSTER_EXISTS: (name: string) => `The cluster '${name}' exists already.`,
+    DELETION_UNFINISHED: (name: string) =>
+      `The deletion of '${name}' is not finished. Run \`rimrock cluster delete ${name}\` again.`,
     HOST_TAKEN: (host: string, cluster: string) =>
       `The host name ${host} leads to the cluster '${cluster}'. Remove it there first.`,
     DIRECTORY_FULL: (bytes: number) =>

@@ -134,6 +134,9 @@ export const rimrockCalls = {
   REMOVE_SECRET: change("remove_secret", may("MANAGE_SECRETS"), secretErrors),
   GET_SEALED_SECRETS: { kind: "READ", permission: may("MANAGE_SECRETS") },
   RESEAL_SECRETS: change("reseal_secrets", may("MANAGE_SECRETS")),
+  // These only write the audit entry; the edge then reads the records.
+  EXPORT: { kind: "CHANGE", permission: may("MANAGE_ACCESS") },
+  EXPORT_SECRETS: { kind: "CHANGE", permission: may("ADMINISTER") },
   WHOAMI: { kind: "READ", permission: PUBLIC },
   GET_TOKENS: { kind: "READ", permission: may("MANAGE_ACCESS") },
   CREATE_TOKEN: change("create_token", may("MANAGE_ACCESS"), credentialErrors),

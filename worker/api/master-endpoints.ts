@@ -4,6 +4,7 @@
  */
 import { credentialErrors, directoryErrors, machineErrors } from "./access-errors.ts";
 import type { ErrorTable } from "./answer.ts";
+import { backupErrors } from "./backup-errors.ts";
 import type { EndpointEntry } from "./call.ts";
 import { linkErrors, relayErrors } from "./edge-errors.ts";
 import { type masterCalls, type rimrockCalls, WHOLE_STATE } from "./master-calls.ts";
@@ -30,7 +31,7 @@ const open = atEdge(PUBLIC);
 const administer = {
   kind: "CHANGE",
   permission: may("ADMINISTER"),
-  errors: [directoryErrors],
+  errors: [directoryErrors, backupErrors],
   isAtEdge: true,
 } as const;
 
@@ -123,6 +124,9 @@ export const masterEndpoints = {
   "/credentials/*": { calls: ["SET_PASSWORDS"] },
   "/clusters/*": administer,
   "/issuers/*": administer,
+  "/export/*": { calls: ["EXPORT", "EXPORT_SECRETS"] },
+  "/import/*": administer,
+  "/restore/*": administer,
 } as const satisfies Readonly<Record<string, Endpoint>>;
 
 type Endpoints = typeof masterEndpoints;

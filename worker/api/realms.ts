@@ -23,6 +23,9 @@ const exceptions: { readonly [P in MasterPath]?: EndpointRealm } = {
   "/credentials/*": "access",
   "/clusters/*": "access",
   "/issuers/*": "access",
+  "/export/*": "access",
+  "/import/*": "access",
+  "/restore/*": "access",
   "/maintenance/status/*": "readonly",
 };
 

@@ -1,18 +1,45 @@
-/** The deployment's one directory object, which stores the listing as a single value. */
+/** The deployment's one directory object. Every method with a string name is open to RPC. */
 
 import { DurableObject } from "cloudflare:workers";
-import type { Checked } from "../api/request.ts";
 import type { DirectoryPort, Served } from "../ports.ts";
-import { changeListing, firstListing, type Listing, type ListingChange } from "./listing.ts";
+import { Directory } from "./directory.ts";
 
 export class DirectoryObject extends DurableObject implements Served<DirectoryPort> {
-  listing(): Listing {
-    return this.ctx.storage.kv.get<Listing>("listing") ?? firstListing;
+  readonly #directory = new Directory(this.ctx.storage.kv);
+
+  listing(...args: Parameters<Directory["listing"]>) {
+    return this.#directory.listing(...args);
   }
 
-  change(change: ListingChange): Checked<Listing> {
-    const changed = changeListing(this.listing(), change);
-    if (changed.ok) this.ctx.storage.kv.put("listing", changed.value);
-    return changed;
+  change(...args: Parameters<Directory["change"]>) {
+    return this.#directory.change(...args);
+  }
+
+  lifeOf(...args: Parameters<Directory["lifeOf"]>) {
+    return this.#directory.lifeOf(...args);
+  }
+
+  setLife(...args: Parameters<Directory["setLife"]>) {
+    return this.#directory.setLife(...args);
+  }
+
+  carry(...args: Parameters<Directory["carry"]>) {
+    return this.#directory.carry(...args);
+  }
+
+  carried(...args: Parameters<Directory["carried"]>) {
+    return this.#directory.carried(...args);
+  }
+
+  addRelay(...args: Parameters<Directory["addRelay"]>) {
+    return this.#directory.addRelay(...args);
+  }
+
+  relaysOf(...args: Parameters<Directory["relaysOf"]>) {
+    return this.#directory.relaysOf(...args);
+  }
+
+  removeRelay(...args: Parameters<Directory["removeRelay"]>) {
+    return this.#directory.removeRelay(...args);
   }
 }

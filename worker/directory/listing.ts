@@ -15,6 +15,8 @@ export interface Listing {
   readonly version: number;
   readonly clusters: readonly ClusterEntry[];
   readonly issuers: readonly rimrock.Issuer[];
+  /** Deleted clusters whose objects may still hold data. */
+  readonly deleting?: readonly ClusterEntry[] | undefined;
 }
 
 export interface ClusterEntry {
@@ -29,6 +31,8 @@ export interface ClusterEntry {
 
 export type ListingChange =
   | { readonly type: "CREATE_CLUSTER"; readonly cluster: ClusterEntry }
+  /** The beginning and the end of a deletion. Both may be repeated. */
+  | { readonly type: "DELETE_CLUSTER" | "FORGET_CLUSTER"; readonly id: string }
   | { readonly type: "SET_HOSTS"; readonly name: string; readonly hosts: readonly string[] }
   | { readonly type: "SET_ISSUER"; readonly issuer: rimrock.Issuer }
   | { readonly type: "REMOVE_ISSUER"; readonly name: string };
@@ -44,7 +48,8 @@ export function changeListing(listing: Listing, change: ListingChange): Checked<
   const changed = changedPart(listing, change);
   if (!changed.ok) return changed;
   const next = { ...listing, ...changed.value, version: listing.version + 1 };
-  const fits = utf8Length(JSON.stringify(next)) <= LISTING_BYTES;
+  // A full directory must not stop a deletion.
+  const fits = "id" in change || utf8Length(JSON.stringify(next)) <= LISTING_BYTES;
   return fits ? ok(next) : err(directoryErrors.DIRECTORY_FULL(LISTING_BYTES));
 }
 
@@ -66,8 +71,14 @@ function changedPart(listing: Listing, change: ListingChange): Checked<Partial<L
       const { name } = change.cluster;
       if (!CLUSTER_NAME.test(name)) return err(directoryErrors.ENTRY_INVALID(NAME_RULE));
       if (clusterNamed(listing, name)) return err(directoryErrors.CLUSTER_EXISTS(name));
+      if (listing.deleting?.some((cluster) => cluster.name === name))
+        return err(directoryErrors.DELETION_UNFINISHED(name));
       return putCluster(listing, change.cluster);
     }
+    case "DELETE_CLUSTER":
+      return ok(withoutCluster(listing, change.id));
+    case "FORGET_CLUSTER":
+      return ok({ deleting: listing.deleting?.filter(({ id }) => id !== change.id) });
     case "SET_HOSTS": {
       const cluster = clusterNamed(listing, change.name);
       if (cluster === undefined) return err(directoryErrors.CLUSTER_NOT_FOUND(change.name));
@@ -101,6 +112,25 @@ function putCluster({ clusters }: Listing, cluster: ClusterEntry): Checked<Parti
     if (owner !== undefined) return err(directoryErrors.HOST_TAKEN(host, owner.name));
   }
   return ok({ clusters: withEntry(clusters, { ...cluster, hosts }) });
+}
+
+/** Its rules go too, or they would admit their callers to the next cluster of that name. */
+function withoutCluster(
+  { clusters, issuers, deleting = [] }: Listing,
+  id: string,
+): Partial<Listing> {
+  const entry = clusters.find((cluster) => cluster.id === id);
+  if (entry === undefined) return {};
+  return {
+    clusters: clusters.filter((cluster) => cluster !== entry),
+    deleting: [...deleting, { ...entry, hosts: [] }],
+    issuers: issuers
+      .map((issuer) => ({
+        ...issuer,
+        rules: issuer.rules?.filter(({ cluster }) => cluster !== entry.name),
+      }))
+      .filter(({ rules }) => rules?.length),
+  };
 }
 
 /** Replaces the entry of the same name, or appends. */

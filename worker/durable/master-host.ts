@@ -44,6 +44,7 @@ import type { MessageEncoding } from "../protocol/wire/encoding.ts";
 import { decodeJsonWithin } from "../protocol/wire/json.ts";
 import { type ObjectPorts, type Runtime, stackOf } from "../runtime.ts";
 import { assert, defined, unreachable } from "../std/assert.ts";
+import { readExport } from "./backup/export.ts";
 import { Gate } from "./gate.ts";
 import { Life, type LifePorts, type TakenTurn } from "./life.ts";
 import { LongReads } from "./long-reads.ts";
@@ -260,6 +261,8 @@ export class MasterHost implements Served<MasterRpc> {
         return this.#subscribeOperator(asked);
       case "READ":
         return this.#readLong(asked);
+      case "EXPORT":
+        return this.#readExport(asked);
       case "DOCUMENT":
         return this.#readDocument(asked);
       default:
@@ -323,6 +326,13 @@ export class MasterHost implements Served<MasterRpc> {
       readLong(this.#reading(caller.value), call.value, encoding),
     );
     return readAnswer(body, { "Content-Type": encoding });
+  }
+
+  async #readExport({ principal, call }: AskedOf<"EXPORT">): Promise<Response> {
+    const refused = this.authorize(principal, call, rimrockCalls[call].permission);
+    if (refused !== undefined) return refusedAnswer(refused);
+    const body = await this.#longReads.body(() => readExport(this.#current().state, call));
+    return readAnswer(body, {});
   }
 
   /** Never throws: the platform would retry the alarm, and give up after six attempts. */

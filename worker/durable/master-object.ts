@@ -1,24 +1,28 @@
 /** Runs the master's host in a Durable Object. Every method with a string name is open to RPC. */
 
 import { DurableObject } from "cloudflare:workers";
+import type { KeeperPort } from "../backup-ports.ts";
 import { settingsOf } from "../config.ts";
-import { clusterOfObject, type Env, stubsOf } from "../env.ts";
+import { clusterOfObject, directoryOf, type Env, rememberCluster, stubsOf } from "../env.ts";
 import type { MasterRpc } from "../objects.ts";
 import type { Served } from "../ports.ts";
 import { systemRuntime } from "../runtime.ts";
+import { Keeper } from "./backup/keeper.ts";
 import { MasterHost, type MasterPorts } from "./master-host.ts";
 import { Store } from "./store/store.ts";
 
 /** Gives tests the object's store. RPC cannot reach a symbol. */
 export const store = Symbol("store");
 
-export class MasterObject extends DurableObject<Env> implements Served<MasterRpc> {
+export class MasterObject extends DurableObject<Env> implements Served<MasterRpc & KeeperPort> {
   readonly [store] = new Store(this.ctx.storage);
-  readonly #host: MasterHost;
+  readonly #keeper: Keeper;
 
   constructor(ctx: DurableObjectState, env: Env) {
     super(ctx, env);
-    const stubs = stubsOf(env, clusterOfObject(ctx));
+    const clusterId = clusterOfObject(ctx, env, "MASTER");
+    const settings = settingsOf(env);
+    const stubs = stubsOf(env, clusterId);
     const ports: MasterPorts = {
       runtime: systemRuntime,
       store: this[store],
@@ -26,84 +30,109 @@ export class MasterObject extends DurableObject<Env> implements Served<MasterRpc
       abort: (reason) => ctx.abort(reason),
       callRelay: (call) => stubs.relay(call.relayId).fromMaster(call),
     };
-    this.#host = new MasterHost(ports, settingsOf(env));
-    ctx.blockConcurrencyWhile(() => this.#host.start());
+    this.#keeper = new Keeper(new MasterHost(ports, settings), {
+      ...ports,
+      clusterId,
+      settings,
+      store: this[store],
+      directory: directoryOf(env),
+      recovery: ctx.storage,
+      exclusively: (work) => ctx.blockConcurrencyWhile(work),
+      deleteAll: () => ctx.storage.deleteAll(),
+      onListed: () => rememberCluster(ctx, clusterId),
+    });
+  }
+
+  stage(...args: Parameters<Keeper["stage"]>) {
+    return this.#keeper.stage(...args);
+  }
+
+  renew(...args: Parameters<Keeper["renew"]>) {
+    return this.#keeper.renew(...args);
+  }
+
+  census(...args: Parameters<Keeper["census"]>) {
+    return this.#keeper.census(...args);
+  }
+
+  wipe(...args: Parameters<Keeper["wipe"]>) {
+    return this.#keeper.wipe(...args);
   }
 
   apply(...args: Parameters<MasterHost["apply"]>) {
-    return this.#host.apply(...args);
+    return this.#keeper.serve((host) => host.apply(...args));
   }
 
   applyEverywhere(...args: Parameters<MasterHost["applyEverywhere"]>) {
-    return this.#host.applyEverywhere(...args);
+    return this.#keeper.serve((host) => host.applyEverywhere(...args));
   }
 
   admitMachine(...args: Parameters<MasterHost["admitMachine"]>) {
-    return this.#host.admitMachine(...args);
+    return this.#keeper.serve((host) => host.admitMachine(...args));
   }
 
   hasRelay(...args: Parameters<MasterHost["hasRelay"]>) {
-    return this.#host.hasRelay(...args);
+    return this.#keeper.serve((host) => host.hasRelay(...args));
   }
 
   relayBatch(...args: Parameters<MasterHost["relayBatch"]>) {
-    return this.#host.relayBatch(...args);
+    return this.#keeper.serve((host) => host.relayBatch(...args));
   }
 
   authorize(...args: Parameters<MasterHost["authorize"]>) {
-    return this.#host.authorize(...args);
+    return this.#keeper.serve((host) => host.authorize(...args));
   }
 
   passwordOf(...args: Parameters<MasterHost["passwordOf"]>) {
-    return this.#host.passwordOf(...args);
+    return this.#keeper.serve((host) => host.passwordOf(...args));
   }
 
   passwords(...args: Parameters<MasterHost["passwords"]>) {
-    return this.#host.passwords(...args);
+    return this.#keeper.serve((host) => host.passwords(...args));
   }
 
   loginFailed(...args: Parameters<MasterHost["loginFailed"]>) {
-    return this.#host.loginFailed(...args);
+    return this.#keeper.serve((host) => host.loginFailed(...args));
   }
 
   hungUp(...args: Parameters<MasterHost["hungUp"]>) {
-    return this.#host.hungUp(...args);
+    return this.#keeper.serve((host) => host.hungUp(...args));
   }
 
   agentRefused(...args: Parameters<MasterHost["agentRefused"]>) {
-    return this.#host.agentRefused(...args);
+    return this.#keeper.serve((host) => host.agentRefused(...args));
   }
 
   relayOf(...args: Parameters<MasterHost["relayOf"]>) {
-    return this.#host.relayOf(...args);
+    return this.#keeper.serve((host) => host.relayOf(...args));
   }
 
   read(...args: Parameters<MasterHost["read"]>) {
-    return this.#host.read(...args);
+    return this.#keeper.serve((host) => host.read(...args));
   }
 
   ask(...args: Parameters<MasterHost["ask"]>) {
-    return this.#host.ask(...args);
+    return this.#keeper.serve((host) => host.ask(...args));
   }
 
   sealedSecrets(...args: Parameters<MasterHost["sealedSecrets"]>) {
-    return this.#host.sealedSecrets(...args);
+    return this.#keeper.serve((host) => host.sealedSecrets(...args));
   }
 
   serves(...args: Parameters<MasterHost["serves"]>) {
-    return this.#host.serves(...args);
+    return this.#keeper.serve((host) => host.serves(...args));
   }
 
   setLoggingLevel(...args: Parameters<MasterHost["setLoggingLevel"]>) {
-    return this.#host.setLoggingLevel(...args);
+    return this.#keeper.serve((host) => host.setLoggingLevel(...args));
   }
 
   /** RPC could return a stream too, but would not cancel it when the client has gone. */
-  override fetch(request: Request): Promise<Response> {
-    return this.#host.fetch(request);
+  override fetch(request: Request): Response | Promise<Response> {
+    return this.#keeper.serve((host) => host.fetch(request));
   }
 
-  override alarm(): void {
-    this.#host.alarm();
+  override alarm(): void | Promise<void> {
+    return this.#keeper.serve((host) => host.alarm());
   }
 }

@@ -6,11 +6,18 @@
  */
 
 import { Hono } from "hono";
+import { directoryErrors } from "../api/access-errors.ts";
 import type { Answer } from "../api/answer.ts";
 import { edgeErrors, linkErrors } from "../api/edge-errors.ts";
 import { masterEndpoints, type RoutedPath } from "../api/master-endpoints.ts";
 import { realmOf } from "../api/realms.ts";
-import { type Deployment, DiskFull, ObjectOlder, ObjectUnreached } from "../ports.ts";
+import {
+  ClusterDeleted,
+  type Deployment,
+  DiskFull,
+  ObjectOlder,
+  ObjectUnreached,
+} from "../ports.ts";
 import { defined } from "../std/assert.ts";
 import { type EdgeContext, type EdgeEnv, type Route, toResponse } from "./context.ts";
 import { Entrance, type EntranceOptions } from "./entrance.ts";
@@ -18,6 +25,7 @@ import { aclRoutes } from "./routes/acls.ts";
 import { agentApiRoute } from "./routes/agent-api.ts";
 import { type Assets, agentFileRoute, installRoute } from "./routes/agent-install.ts";
 import { linkError, linkRoutes } from "./routes/agent-link.ts";
+import { backupRoutes } from "./routes/backup.ts";
 import { callRoute } from "./routes/call-endpoints.ts";
 import { credentialRoutes } from "./routes/credentials.ts";
 import { directoryRoutes } from "./routes/directory.ts";
@@ -74,6 +82,7 @@ function routesOf({ frontDoorKey, assets }: AppOptions): { readonly [P in Routed
     "/agent/:agent/api/v1/*": agentApiRoute,
     "/help/*": helpRoute,
     ...aclRoutes,
+    ...backupRoutes,
     ...credentialRoutes,
     ...directoryRoutes,
     ...linkRoutes,
@@ -93,6 +102,11 @@ async function headOnly(answer: Response): Promise<Response> {
 function failed(error: Error, context: EdgeContext): Answer {
   const { method, path } = context.req;
   const isLink = path.startsWith("/agent-link/");
+  if (error instanceof ClusterDeleted) {
+    const { clusterName, host } = targetOf(context.req.url);
+    const answer = directoryErrors.CLUSTER_NOT_FOUND(clusterName ?? host);
+    return isLink ? linkError(answer) : answer;
+  }
   if (error instanceof DiskFull) {
     const answer = edgeErrors.DISK_FULL();
     context.get("disk").isFull = true;

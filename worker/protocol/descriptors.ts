@@ -494,7 +494,11 @@ export const messageRows: Readonly<Record<string, readonly FieldRow[]>> = {
   "rimrock.operator.Password": [["principal",1,"string","required","",false], ["salt",2,"string","required","",false], ["hash",3,"string","required","",false]],
   "rimrock.operator.SetPasswords": [["passwords",1,"message:rimrock.operator.Password","repeated","",false], ["kind",2,"string","required","",false], ["roles",3,"string","repeated","",false], ["replace",4,"bool","optional","",false]],
   "rimrock.operator.Cluster": [["name",1,"string","required","",false], ["hosts",2,"string","repeated","",false], ["created",3,"double","optional","",false]],
-  "rimrock.operator.Clusters": [["clusters",1,"message:rimrock.operator.Cluster","repeated","",false]],
+  "rimrock.operator.Clusters": [["clusters",1,"message:rimrock.operator.Cluster","repeated","",false], ["deleting",60,"string","repeated","",false]],
+  "rimrock.operator.Export": [["key",1,"bytes","optional","",false], ["salt",2,"string","optional","",false]],
+  "rimrock.operator.Import": [["line",1,"string","required","",false], ["previous",2,"string","optional","",false], ["key",3,"bytes","optional","",false]],
+  "rimrock.operator.Restore": [["to",1,"double","optional","",false], ["undo",2,"bool","optional","",false]],
+  "rimrock.operator.Census": [["agents",1,"uint32","required","",false], ["frameworks",2,"uint32","required","",false], ["tasks",3,"uint32","required","",false], ["credentials",4,"uint32","required","",false]],
   "rimrock.operator.Issuer": [["name",1,"string","required","",false], ["issuer",2,"string","required","",false], ["audience",3,"string","required","",false], ["jwks_uri",4,"string","optional","",false], ["rules",5,"message:rimrock.operator.IssuerRule","repeated","",false]],
   "rimrock.operator.Issuers": [["issuers",1,"message:rimrock.operator.Issuer","repeated","",false]],
   "rimrock.operator.IssuerRule": [["claims",1,"map:rimrock.operator.IssuerRule.ClaimsEntry","repeated","",false], ["cluster",2,"string","optional","",false], ["kind",3,"string","required","",false], ["principal",4,"string","required","",false], ["roles",5,"string","repeated","",false]],
@@ -558,7 +562,7 @@ export const enumRows: Readonly<Record<string, Readonly<Record<string, number>>>
   "mesos.v1.executor.Event.Type": { "UNKNOWN": 0, "SUBSCRIBED": 1, "LAUNCH": 2, "KILL": 3, "ACKNOWLEDGED": 4, "MESSAGE": 5, "ERROR": 6, "SHUTDOWN": 7, "LAUNCH_GROUP": 8, "HEARTBEAT": 9 },
   "mesos.v1.executor.Call.Type": { "UNKNOWN": 0, "SUBSCRIBE": 1, "UPDATE": 2, "MESSAGE": 3, "HEARTBEAT": 4 },
   "rimrock.link.Command.Type": { "UNKNOWN": 0, "RUN_TASK": 1, "KILL_TASK": 2, "ACKNOWLEDGE": 3, "RECONCILE_TASKS": 4, "SHUTDOWN_FRAMEWORK": 5, "SHUTDOWN_EXECUTOR": 6, "FRAMEWORK_MESSAGE": 7, "RESUME_UPDATES": 8, "CALL": 9, "SHUTDOWN": 10, "RUN_TASK_GROUP": 11, "APPLY_OPERATION": 12, "DRAIN": 13, "UPDATE_FRAMEWORK": 14 },
-  "rimrock.operator.Call.Type": { "UNKNOWN": 0, "WHY": 1, "WHAT_IF": 2, "GET_POLICY": 10, "SET_POLICY": 11, "GET_PRIORITIES": 12, "SET_PRIORITIES": 13, "GET_AUDIT": 14, "KILL_TASK": 15, "GET_UNAVAILABLE_AGENTS": 16, "GET_TASK_COMMAND": 17, "WHOAMI": 20, "GET_TOKENS": 21, "CREATE_TOKEN": 22, "REVOKE_TOKEN": 23, "SET_PASSWORDS": 24, "GET_ACLS": 30, "SET_ACLS": 31, "CHECK_ACCESS": 32, "GET_SECRETS": 50, "SET_SECRET": 51, "REMOVE_SECRET": 52, "GET_SEALED_SECRETS": 53, "RESEAL_SECRETS": 54 },
+  "rimrock.operator.Call.Type": { "UNKNOWN": 0, "WHY": 1, "WHAT_IF": 2, "GET_POLICY": 10, "SET_POLICY": 11, "GET_PRIORITIES": 12, "SET_PRIORITIES": 13, "GET_AUDIT": 14, "KILL_TASK": 15, "GET_UNAVAILABLE_AGENTS": 16, "GET_TASK_COMMAND": 17, "WHOAMI": 20, "GET_TOKENS": 21, "CREATE_TOKEN": 22, "REVOKE_TOKEN": 23, "SET_PASSWORDS": 24, "GET_ACLS": 30, "SET_ACLS": 31, "CHECK_ACCESS": 32, "GET_SECRETS": 50, "SET_SECRET": 51, "REMOVE_SECRET": 52, "GET_SEALED_SECRETS": 53, "RESEAL_SECRETS": 54, "EXPORT": 60, "EXPORT_SECRETS": 61 },
   "rimrock.operator.WhyReason": { "UNKNOWN": 0, "OFFERED": 1, "AVAILABLE": 2, "FRAMEWORK_AWAY": 3, "NOT_SUBSCRIBED_TO_ROLE": 4, "SUPPRESSED": 5, "AT_OFFER_CAP": 6, "AGENT_UNREACHABLE": 7, "AGENT_DEACTIVATED": 8, "AGENT_DRAINING": 9, "AGENT_DRAINED": 10, "AGENT_OVERCOMMITTED": 11, "AGENT_NOT_MULTI_ROLE": 12, "AGENT_NOT_HIERARCHICAL": 13, "FRAMEWORK_NOT_GPU_AWARE": 14, "FRAMEWORK_NOT_REGION_AWARE": 15, "CONSTRAINED": 16, "TOO_SMALL": 17, "RESERVED": 18, "NOT_UNDERSTOOD": 19, "IN_USE": 20, "LOWER_SHARE": 21, "HIGHER_PRIORITY": 22, "EQUAL_SHARE": 23, "DRAWN": 24, "CAME_LATER": 25, "OFFERED_TO_OTHER": 26, "QUOTA_LIMIT": 27, "QUOTA_HEADROOM": 28, "REFUSED": 29, "BRAKED": 30, "AGENT_OBSTRUCTED": 31, "AGENT_LEFT": 32 },
   "rimrock.operator.AgentAbsence": { "UNKNOWN": 0, "UNREACHABLE": 1, "LEFT": 2, "OBSTRUCTED": 3 },
 };
@@ -1018,6 +1022,10 @@ export interface Messages {
   "rimrock.operator.SetPasswords": operator.SetPasswords;
   "rimrock.operator.Cluster": operator.Cluster;
   "rimrock.operator.Clusters": operator.Clusters;
+  "rimrock.operator.Export": operator.Export;
+  "rimrock.operator.Import": operator.Import;
+  "rimrock.operator.Restore": operator.Restore;
+  "rimrock.operator.Census": operator.Census;
   "rimrock.operator.Issuer": operator.Issuer;
   "rimrock.operator.Issuers": operator.Issuers;
   "rimrock.operator.IssuerRule": operator.IssuerRule;

@@ -1,8 +1,9 @@
 /** Runs a relay's host in a Durable Object. Every method with a string name is open to RPC. */
 
 import { DurableObject } from "cloudflare:workers";
+import { CLUSTER_DELETED } from "../backup-ports.ts";
 import { settingsOf } from "../config.ts";
-import { clusterOfObject, type Env, stubsOf } from "../env.ts";
+import { clusterOfObject, type Env, enlistRelay, stubsOf } from "../env.ts";
 import type { RelayRpc } from "../objects.ts";
 import type { Served } from "../ports.ts";
 import { systemRuntime } from "../runtime.ts";
@@ -13,7 +14,8 @@ export class RelayObject extends DurableObject<Env> implements Served<RelayRpc> 
 
   constructor(ctx: DurableObjectState, env: Env) {
     super(ctx, env);
-    const stubs = stubsOf(env, clusterOfObject(ctx));
+    const clusterId = clusterOfObject(ctx, env, "RELAY");
+    const stubs = stubsOf(env, clusterId);
     const ports: RelayPorts = {
       runtime: systemRuntime,
       store: ctx.storage,
@@ -22,7 +24,19 @@ export class RelayObject extends DurableObject<Env> implements Served<RelayRpc> 
       callMaster: (batch) => stubs.master().relayBatch(batch),
     };
     this.#host = new RelayHost(ports, settingsOf(env));
-    ctx.blockConcurrencyWhile(() => this.#host.start());
+    ctx.blockConcurrencyWhile(async () => {
+      if (!(await enlistRelay(ctx, env, clusterId))) ctx.abort(CLUSTER_DELETED);
+      await this.#host.start();
+    });
+  }
+
+  wipe(): Promise<void> {
+    const { ctx } = this;
+    return ctx.blockConcurrencyWhile(async () => {
+      await ctx.storage.deleteAll();
+      await ctx.storage.sync();
+      ctx.abort(CLUSTER_DELETED);
+    });
   }
 
   poll(...args: Parameters<RelayHost["poll"]>) {

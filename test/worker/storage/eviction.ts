@@ -152,6 +152,7 @@ test("the rows of a cluster are where the migrations put them", async () => {
   const known = migrations.journal.entries.length;
   expect(tables).toMatchObject({ migrations: known, frameworks: 1, agents: 1 });
   await abortAllDurableObjects();
+  await masterStub().census();
   const after = await runInDurableObject(masterStub(), (_, state) =>
     state.storage.sql.exec<{ n: number }>("SELECT count(*) AS n FROM __drizzle_migrations").one(),
   );

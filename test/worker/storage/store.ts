@@ -16,7 +16,7 @@ afterEach(reset);
 
 /** A store on a disk of its own: the object's class is the relay's, which uses no SQL. */
 function inStore<T>(run: (store: Store, reopen: () => Store) => T): Promise<T> {
-  const stub = env.RELAY.get(env.RELAY.idFromName("a disk"));
+  const stub = env.RELAY.get(env.RELAY.idFromName("default/a disk"));
   return runInDurableObject(stub, async (_, state) => {
     const store = new Store(state.storage);
     await store.migrate();
@@ -88,17 +88,20 @@ test("a key that is deleted and made again in one turn leaves one row, the new o
 
 /** Loads a database that `fill` wrote when only the first `count` migrations existed. */
 function migrated(count: number, fill: (sql: SqlStorage) => void) {
-  return runInDurableObject(env.RELAY.get(env.RELAY.idFromName("old")), async (_, { storage }) => {
-    const journal = { entries: migrations.journal.entries.slice(0, count) };
-    await migrate(drizzle(storage), { ...migrations, journal });
-    fill(storage.sql);
-    const store = new Store(storage);
-    await store.migrate();
-    const leftovers = `SELECT name FROM sqlite_master WHERE name = 'filter'
+  return runInDurableObject(
+    env.RELAY.get(env.RELAY.idFromName("default/old")),
+    async (_, { storage }) => {
+      const journal = { entries: migrations.journal.entries.slice(0, count) };
+      await migrate(drizzle(storage), { ...migrations, journal });
+      fill(storage.sql);
+      const store = new Store(storage);
+      await store.migrate();
+      const leftovers = `SELECT name FROM sqlite_master WHERE name = 'filter'
       UNION SELECT owner FROM long_text WHERE owner = 'filter'`;
-    expect(storage.sql.exec(leftovers).toArray()).toEqual([]);
-    return store.load();
-  });
+      expect(storage.sql.exec(leftovers).toArray()).toEqual([]);
+      return store.load();
+    },
+  );
 }
 
 test.each([
@@ -245,6 +248,7 @@ test("cold texts are scanned in the order of their numbers, and deleted ones are
 });
 
 test("tasks completed before each framework had a ring are forgotten, frameworks are not", async () => {
+  await masterStub().census();
   const rows = await runInDurableObject(masterStub(), (_, { storage: { sql } }) => {
     sql.exec("INSERT INTO completed_task (number, text) VALUES (3, '{}')");
     sql.exec(`INSERT INTO completed_framework (seq, row) VALUES (7, '{"seq":7,"id":"f"}')`);

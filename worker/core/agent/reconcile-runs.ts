@@ -9,6 +9,7 @@ import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { parseResources } from "../../resources/parse.ts";
 import { frameworkFacts } from "../facts/framework.ts";
+import { isStale } from "../facts/stale.ts";
 import { enqueueCommand } from "../relay/commands.ts";
 import { RECOVERED_FRAMEWORK_WAIT_MS } from "../state/constants.ts";
 import type { AgentRow, FrameworkRow, RunKey, TaskRow } from "../state/rows.ts";
@@ -18,7 +19,7 @@ import { sendEvent, type Turn } from "../state/turn.ts";
 import { decodeStatus, putTaskState, withStatus } from "../task/complete.ts";
 import { reconcileExecutors } from "./executors.ts";
 
-/** UNKNOWN: the master has no row for the agent, possibly because it lost its disk. */
+/** UNKNOWN: the master has a stale row for the agent or none, possibly after losing its disk. */
 type Origin = "KNOWN" | "UNKNOWN";
 
 export function reconcileRuns(
@@ -27,8 +28,8 @@ export function reconcileRuns(
   request: link.RegisterRequest,
   before: AgentRow | undefined,
 ): void {
-  const origin = before === undefined ? "UNKNOWN" : "KNOWN";
-  const wasLost = before?.connection.state !== "CONNECTED";
+  const origin = before === undefined || isStale(before) ? "UNKNOWN" : "KNOWN";
+  const wasLost = origin === "UNKNOWN" || before?.connection.state !== "CONNECTED";
   // If a known agent names an unknown framework, that framework was removed.
   const infos = origin === "UNKNOWN" ? (request.frameworks ?? []) : [];
   const listed = new Set<string>();
@@ -98,7 +99,7 @@ function reconcileRun(
     return;
   }
   const end = [known.state, task.state].find(isTerminal);
-  if (known.unreachableMs !== undefined) {
+  if (known.unreachableMs !== undefined || origin === "UNKNOWN") {
     // The agent reports an end with its own update, which needs acknowledging.
     if (end === undefined) reportReturned(turn, framework, known, task.state);
     else putTaskState(turn, { ...known, state: end, unreachableMs: undefined });

@@ -17,6 +17,7 @@ import type { Resource, Resources } from "../../resources/resource.ts";
 import { assert } from "../../std/assert.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import { agentInfo, infoTexts, isInService } from "../facts/agent.ts";
+import { isStale } from "../facts/stale.ts";
 import { rescindOffersOfAgent } from "../offer/offer.ts";
 import { operationsReturned } from "../operation/feedback.ts";
 import { assignRelay, removeFromRelay } from "../relay/assign.ts";
@@ -29,6 +30,7 @@ import { leanAgentRow } from "../state/shared-values.ts";
 import { clusterId, countAbove, newSeq, takeNumber } from "../state/state.ts";
 import { refuse, reply, type Turn } from "../state/turn.ts";
 import { checkAdmission, outOfBounds } from "./admission.ts";
+import { catchUpAgent, forgetEarlierRuns } from "./catch-up.ts";
 import { bindKey, checkKey } from "./key-binding.ts";
 import { reconcileRuns } from "./reconcile-runs.ts";
 import { connectionAtRegistration } from "./service.ts";
@@ -48,10 +50,12 @@ export function registerAgent(turn: Turn, input: Registration): void {
   const agents = turn.state.tables.agent;
   const known = knownAgent(turn, request);
   count(turn, known === undefined ? "slave_registrations" : "slave_reregistrations");
+  if (known !== undefined && isStale(known)) catchUpAgent(turn, known, request);
+  if (known === undefined || isStale(known)) forgetEarlierRuns(turn, request);
   const agent = agents.put(
     known === undefined
       ? newAgent(turn, request, checked.value.checkpointed ?? checked.value.configured)
-      : returned(turn, known, request, totalAtReturn(known, checked.value.configured)),
+      : returned(turn, known, request, totalOfKnown(turn, known, checked.value)),
   );
   if (known !== undefined) {
     const replaced = known.sessionId !== agent.sessionId || known.relayId !== agent.relayId;
@@ -213,6 +217,18 @@ function agentFacts(request: link.RegisterRequest, total: Resources): AgentFacts
 function sameOffer(before: AgentRow, after: AgentFacts): boolean {
   const facts = ["info", "attributes", "hostname", "ip"] as const;
   return facts.every((fact) => before[fact] === after[fact]) && equals(before.total, after.total);
+}
+
+/** A stale row lacks the operations of the lost time, unless its own have yet to be applied. */
+function totalOfKnown(
+  { state }: Turn,
+  known: AgentRow,
+  { configured, checkpointed }: Checked,
+): Resources {
+  const isBehind =
+    isStale(known) &&
+    state.index.operationsOfAgent(known.id).every((row) => row.state !== "OPERATION_PENDING");
+  return isBehind ? (checkpointed ?? configured) : totalAtReturn(known, configured);
 }
 
 /** A reconfigured agent keeps the reservations that still fit, and all volumes: they hold data. */

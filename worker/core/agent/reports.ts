@@ -2,6 +2,7 @@
 
 import type { AgentId, RelayId, SessionId } from "../../protocol/ids.ts";
 import { unreachable } from "../../std/assert.ts";
+import { isStale } from "../facts/stale.ts";
 import { operationApplied } from "../operation/feedback.ts";
 import { watch } from "../relay/assign.ts";
 import { pendingCommands } from "../relay/commands.ts";
@@ -100,7 +101,7 @@ function roster(turn: Turn, relayId: RelayId): RosterEntry[] {
 }
 
 function entry(turn: Turn, agent: AgentRow): RosterEntry {
-  const commands = pendingCommands(turn.state, agent.id);
+  const commands = isStale(agent) ? [] : pendingCommands(turn.state, agent.id);
   return { agentId: agent.id, sessionId: agent.sessionId, commands };
 }
 

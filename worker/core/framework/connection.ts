@@ -52,9 +52,12 @@ function disconnect(turn: Turn, framework: FrameworkRow): void {
 }
 
 function recover(turn: Turn, framework: FrameworkRow): void {
+  deactivate(turn, framework, recoveredConnection(framework, turn.nowMs));
+}
+
+export function recoveredConnection(framework: FrameworkRow, nowMs: number): FrameworkConnection {
   const waitMs = Math.max(RECOVERED_FRAMEWORK_WAIT_MS, framework.failoverTimeoutMs);
-  const removeAtMs = turn.nowMs + waitMs;
-  deactivate(turn, framework, { state: "RECOVERED", sinceMs: turn.nowMs, removeAtMs });
+  return { state: "RECOVERED", sinceMs: nowMs, removeAtMs: nowMs + waitMs };
 }
 
 function deactivate(turn: Turn, framework: FrameworkRow, connection: FrameworkConnection): void {

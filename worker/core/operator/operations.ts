@@ -9,6 +9,7 @@ import { add, common, isEmpty, subtract } from "../../resources/algebra.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { covers, leftOf } from "../../resources/shared.ts";
 import { assert } from "../../std/assert.ts";
+import { isStale } from "../facts/stale.ts";
 import { rescindOffer } from "../offer/offer.ts";
 import { addFilter } from "../offer/refuse.ts";
 import { applyOperation, forbiddenAction, operationFacts, totalAfter } from "../operation/apply.ts";
@@ -83,7 +84,8 @@ function tryConversion(
   const malformed = checkForm(type, operation);
   if (malformed !== undefined) return { code: "OPERATION_MALFORMED", reason: malformed };
   const agent = turn.state.tables.agent.get(agentId);
-  if (agent?.connection.state !== "CONNECTED") return { code: "AGENT_UNKNOWN", agentId };
+  if (agent?.connection.state !== "CONNECTED" || isStale(agent))
+    return { code: "AGENT_UNKNOWN", agentId };
   const facts = operationFacts(turn.state, agent, { principal: turn.principal.value });
   const conversion = operations[type].convert(operation, facts);
   if (!conversion.ok) return { code: "OPERATION_INVALID", agentId, reason: conversion.error };

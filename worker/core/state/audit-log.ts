@@ -48,7 +48,9 @@ export function auditText(text: string): string {
   return text.length <= TEXT_LENGTH ? text : `${text.slice(0, TEXT_LENGTH - 1)}…`;
 }
 
-function callerOf({ principal }: Turn): Pick<AuditRow, "principal" | "source" | "credential"> {
+export function callerOf({
+  principal,
+}: Pick<Turn, "principal">): Pick<AuditRow, "principal" | "source" | "credential"> {
   const { value, source, proof } = principal;
   return {
     ...(value !== undefined && { principal: auditText(value) }),

@@ -30,6 +30,14 @@ export interface ClusterRow extends Row {
   readonly createdMs: number;
   /** Name of the allocation policy. */
   readonly policy: string;
+  /** The latest import or restore, each of which replaces `id`. */
+  readonly renewal?: {
+    readonly atMs: number;
+    /** Rows with a lower seq come from before it. */
+    readonly firstSeq: number;
+    /** The id before the first one. */
+    readonly firstId: ClusterId;
+  };
 }
 
 /** Sequences that must never repeat. Numbers are reserved on disk a block at a time. */

@@ -4,6 +4,7 @@ import type { StreamId, TaskId } from "../../protocol/ids.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { unreachable } from "../../std/assert.ts";
+import { isAwaited } from "../facts/stale.ts";
 import { executorOf } from "../facts/task.ts";
 import type { FrameworkRow, TaskRow } from "../state/rows.ts";
 import { taskKey } from "../state/tables.ts";
@@ -71,6 +72,8 @@ export function reconcileTask(
     answerKnown(turn, framework, task);
     return;
   }
+  // As in Mesos after a failover, no answer is better than a wrong one; frameworks ask again.
+  if (isAwaited(turn, agentId ?? "")) return;
   const facts = { task_id: { value: taskId }, agent_id: agentId ? { value: agentId } : undefined };
   answer(turn, framework, { ...facts, ...statusOfUnknown(turn, agentId ?? "") });
 }
@@ -104,6 +107,7 @@ function statusOfUnknown(
 
 /** Reports the last state released to the framework, not a newer one that is still queued. */
 function answerKnown(turn: Turn, framework: FrameworkRow, task: TaskRow): void {
+  if (isAwaited(turn, task.agentId)) return;
   const isUnreachable = task.unreachableMs !== undefined;
   const known = lastStatus(task);
   const executorId = executorOf(task);

@@ -60,6 +60,11 @@ export class LongTexts {
     }
   }
 
+  clear(table: string): void {
+    this.#run("DELETE FROM long_text WHERE owner = ?", table);
+    this.#known = undefined;
+  }
+
   /** The transaction that called this was undone. */
   forget(): void {
     this.#known = undefined;

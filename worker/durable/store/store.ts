@@ -11,12 +11,13 @@ import { getTableName, type Table } from "drizzle-orm";
 import { drizzle } from "drizzle-orm/durable-sqlite";
 import { migrate } from "drizzle-orm/durable-sqlite/migrator";
 import migrations from "../../../migrations/master/migrations.js";
+import type { Values } from "../../backup-ports.ts";
 import type { ColdChange, ColdReader } from "../../core/state/cold.ts";
 import type { ColdTableName, Rows, TableName } from "../../core/state/rows.ts";
 import type { StoredRows } from "../../core/state/state.ts";
 import { defined } from "../../std/assert.ts";
 import type { Change, Row } from "../../std/table.ts";
-import type { MasterStore } from "../life.ts";
+import type { WholeStore } from "../backup/records.ts";
 import { ALWAYS_FITTING_LENGTH, LongTexts } from "./long-texts.ts";
 import { pendingWrites, type RowWrites, type TextWrites } from "./pending-writes.ts";
 import * as schema from "./schema.ts";
@@ -56,8 +57,9 @@ const textTables: { readonly [T in ColdTableName]: Table } = {
 
 /** What is written in lists: in JSON once more, a text gets twice as long at most. */
 const LISTED_LENGTH = ALWAYS_FITTING_LENGTH / 2;
+const SCANNED_ROWS = 100;
 
-export class Store implements MasterStore {
+export class Store implements WholeStore {
   readonly #storage: DurableObjectStorage;
   readonly #longTexts: LongTexts;
   rowsWritten = 0;
@@ -96,19 +98,51 @@ export class Store implements MasterStore {
   save(changes: readonly Change[], coldChanges: readonly ColdChange[]): void {
     const writes = pendingWrites(changes, coldChanges);
     if (writes.rows.size === 0 && writes.texts.size === 0) return;
+    this.transaction(() => {
+      for (const [name, ofTable] of writes.rows) this.#writeRows(name, ofTable);
+      for (const [name, ofTable] of writes.texts) this.#writeTexts(name, ofTable);
+      if (this.failsNext) {
+        this.failsNext = false;
+        throw new Error("this transaction was told to fail");
+      }
+    });
+  }
+
+  transaction(run: () => void): void {
     try {
-      this.#storage.transactionSync(() => {
-        for (const [name, ofTable] of writes.rows) this.#writeRows(name, ofTable);
-        for (const [name, ofTable] of writes.texts) this.#writeTexts(name, ofTable);
-        if (this.failsNext) {
-          this.failsNext = false;
-          throw new Error("this transaction was told to fail");
-        }
-      });
+      this.#storage.transactionSync(run);
     } catch (error) {
       this.#longTexts.forget();
       throw error;
     }
+  }
+
+  get values(): Values {
+    return this.#storage.kv;
+  }
+
+  *scan<T extends TableName>(name: T): Generator<Rows[T]> {
+    const table = sqlName(name);
+    const query = `SELECT seq AS number, row AS text FROM ${table} WHERE seq > ? ORDER BY seq LIMIT ?`;
+    for (let last: number | undefined = -1; last !== undefined; ) {
+      const page: readonly Put[] = [
+        ...this.#texts(table, this.#storage.sql.exec(query, last, SCANNED_ROWS)),
+      ];
+      for (const [, text] of page) yield JSON.parse(text);
+      last = page.at(-1)?.[0];
+    }
+  }
+
+  count(name: TableName): number {
+    return this.#storage.sql.exec<{ n: number }>(`SELECT count(*) AS n FROM ${sqlName(name)}`).one()
+      .n;
+  }
+
+  clear(name: TableName | ColdTableName): void {
+    const table = { ...rowTables, ...textTables }[name];
+    if (table === undefined) return;
+    this.#run(`DELETE FROM ${getTableName(table)}`);
+    this.#longTexts.clear(getTableName(table));
   }
 
   /** The texts that are kept on disk only, read one by one while a turn runs. */
@@ -149,7 +183,7 @@ export class Store implements MasterStore {
   }
 
   #writeRows(name: TableName, { puts, deletes }: RowWrites): void {
-    const table = getTableName(defined(rowTables[name], `${name} is a table on disk`));
+    const table = sqlName(name);
     this.#delete(table, "seq", deletes);
     const texts = puts.map((row) => [row.seq, JSON.stringify(row)] as const);
     // An element that is an object comes out of json_each as its own text, unchanged.
@@ -203,6 +237,10 @@ interface Target {
   readonly columns: readonly [key: string, value: string];
   readonly selected: string;
   readonly element: (put: Put) => string;
+}
+
+function sqlName(name: TableName): string {
+  return getTableName(defined(rowTables[name], `${name} is a table on disk`));
 }
 
 function textOf([, text]: Put): string {

@@ -6,10 +6,12 @@ import type { ListingChange } from "../../directory/listing.ts";
 import type { MessageName, Messages } from "../../protocol/descriptors.ts";
 import { changeDirectory } from "../change-directory.ts";
 import { byMethod, type EdgeContext, pathArgument, type Route, readJson } from "../context.ts";
+import { deleteCluster } from "./delete-cluster.ts";
 
 export const directoryRoutes = {
   "/clusters/*": byMethod({
     GET: listClusters,
+    DELETE: deleteCluster,
     POST: changing("rimrock.operator.Cluster", ({ name, hosts = [] }) => ({
       type: "CREATE_CLUSTER",
       cluster: { name, id: `${name}~${randomHex(8)}`, hosts, createdMs: Date.now() },
@@ -38,7 +40,8 @@ async function listClusters(context: EdgeContext): Promise<Answer> {
     hosts,
     created: createdMs && createdMs / 1_000,
   }));
-  return messageAnswer("rimrock.operator.Clusters", { clusters });
+  const deleting = listing.deleting?.map(({ name }) => name);
+  return messageAnswer("rimrock.operator.Clusters", { clusters, deleting });
 }
 
 function changing<N extends MessageName>(

@@ -47,7 +47,9 @@ export type CallType =
   | "SET_SECRET"
   | "REMOVE_SECRET"
   | "GET_SEALED_SECRETS"
-  | "RESEAL_SECRETS";
+  | "RESEAL_SECRETS"
+  | "EXPORT"
+  | "EXPORT_SECRETS";
 
 /** `rimrock.operator.Answer` */
 export interface Answer {
@@ -595,6 +597,34 @@ export interface Cluster {
 /** `rimrock.operator.Clusters` */
 export interface Clusters {
   readonly clusters?: readonly Cluster[];
+  readonly deleting?: readonly string[];
+}
+
+/** `rimrock.operator.Export` */
+export interface Export {
+  readonly key?: Uint8Array;
+  readonly salt?: string;
+}
+
+/** `rimrock.operator.Import` */
+export interface Import {
+  readonly line: string;
+  readonly previous?: string;
+  readonly key?: Uint8Array;
+}
+
+/** `rimrock.operator.Restore` */
+export interface Restore {
+  readonly to?: number;
+  readonly undo?: boolean;
+}
+
+/** `rimrock.operator.Census` */
+export interface Census {
+  readonly agents: number;
+  readonly frameworks: number;
+  readonly tasks: number;
+  readonly credentials: number;
 }
 
 /** `rimrock.operator.Issuer` */

@@ -33,6 +33,8 @@ const changes: Partial<Record<rimrock.CallType, Handler>> = {
   SET_SECRET: setSecret,
   REMOVE_SECRET: removeSecret,
   RESEAL_SECRETS: resealSecrets,
+  EXPORT: (turn) => reply(turn, { type: "DONE" }),
+  EXPORT_SECRETS: (turn) => reply(turn, { type: "DONE" }),
   CREATE_TOKEN: createToken,
   REVOKE_TOKEN: revokeToken,
   SET_PASSWORDS: setPasswords,

@@ -1,0 +1,80 @@
+/**
+ * Makes rows from the past fit to be loaded in the present.
+ *
+ * 1. The cluster has a new id, so no id of an agent, framework or offer is made twice.
+ * 2. Every agent is stale (`core/facts/stale.ts`): it has no session and is not offered.
+ * 3. Every framework has the whole recovery wait to subscribe again.
+ */
+
+import type { StoreLife } from "../../backup-ports.ts";
+import { staleSession } from "../../core/facts/stale.ts";
+import { recoveredConnection } from "../../core/framework/connection.ts";
+import type { AgentConnection } from "../../core/state/rows.ts";
+import { counterNames } from "../../core/state/state.ts";
+import type { ClusterId } from "../../protocol/ids.ts";
+import type { Runtime } from "../../runtime.ts";
+import { putRecords, type RowRecord, recordsOf, type WholeStore } from "./records.ts";
+
+export interface Revival {
+  /** The first seq of the new life. */
+  readonly seq: number;
+  readonly audit: StoreLife["audit"];
+  /** For a store from before the cluster's first turn. */
+  readonly policy: string;
+}
+
+const ROWS_AT_ONCE = 100;
+
+export type Reviver = (record: RowRecord) => RowRecord;
+
+/** Revives agents and frameworks, and returns other rows as they are. */
+export function reviverOf(runtime: Runtime): Reviver {
+  const nowMs = runtime.nowMs();
+  const random = runtime.uuid();
+  const obstacle = "it has not registered since the cluster was imported or restored";
+  const awaited: AgentConnection = {
+    state: "CONNECTED",
+    standing: { state: "OBSTRUCTED", number: 0, obstacle, sinceMs: nowMs },
+  };
+  return (record) => {
+    const { table, row } = record;
+    if (table === "framework")
+      return { table, row: { ...row, connection: recoveredConnection(row, nowMs) } };
+    if (table !== "agent") return record;
+    const connection =
+      row.connection.state === "CONNECTED" ? awaited : { ...row.connection, sinceMs: nowMs };
+    return { table, row: { ...row, sessionId: staleSession(row, random), connection } };
+  };
+}
+
+export function reviveStored(store: WholeStore, revive: Reviver): void {
+  const batch: RowRecord[] = [];
+  for (const table of ["framework", "agent"] as const) {
+    for (const record of recordsOf(table, store.scan(table))) {
+      if (batch.push(revive(record)) === ROWS_AT_ONCE) putRecords(store, batch.splice(0));
+    }
+  }
+  putRecords(store, batch);
+}
+
+export function reviveCluster(
+  store: WholeStore,
+  runtime: Runtime,
+  { seq, audit, policy }: Revival,
+): void {
+  const nowMs = runtime.nowMs();
+  // The cast brands an id that is made here.
+  const id = runtime.uuid() as ClusterId;
+  const [old] = store.scan("cluster");
+  const renewal = { atMs: nowMs, firstSeq: seq, firstId: old?.renewal?.firstId ?? old?.id ?? id };
+  const counters = counterNames.map((name, at) => ({
+    seq: at,
+    name,
+    reserved: name === "seq" ? seq + 2 : 0,
+  }));
+  putRecords(store, [
+    { table: "cluster", row: { seq, createdMs: nowMs, policy, ...old, id, renewal } },
+    { table: "audit", row: { ...audit, seq: seq + 1 } },
+    ...recordsOf("counter", counters),
+  ]);
+}

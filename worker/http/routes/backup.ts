@@ -1,0 +1,114 @@
+/** The endpoints of backups. An import and a restore end in a restart of the master's object. */
+
+import { credentialErrors } from "../../api/access-errors.ts";
+import { type Answer, DONE, messageAnswer } from "../../api/answer.ts";
+import { backupErrors } from "../../api/backup-errors.ts";
+import type { Checked } from "../../api/request.ts";
+import { randomHex } from "../../auth/keys.ts";
+import { sealSecret } from "../../auth/sealing.ts";
+import { readLine } from "../../backup/file.ts";
+import type { Renewal } from "../../backup-ports.ts";
+import { ObjectOlder } from "../../ports.ts";
+import { decodeBase64 } from "../../protocol/wire/base64.ts";
+import { err, ok } from "../../std/result.ts";
+import { byMethod, type EdgeContext, readJson } from "../context.ts";
+import { exportCluster } from "./export.ts";
+
+/** How far the platform's point-in-time recovery reaches. */
+const RECOVERY_DAYS = 30;
+
+export const backupRoutes = {
+  "/export/*": byMethod({ POST: exportCluster }),
+  "/import/*": byMethod({ POST: importLine }),
+  "/restore/*": byMethod({ POST: restoreCluster }),
+};
+
+/** One line per request, because the platform bounds a request's length and its CPU time. */
+async function importLine(context: EdgeContext): Promise<Answer> {
+  const asked = await readJson(context, "rimrock.operator.Import");
+  // The decoder's message may quote the key.
+  if (!asked.ok) {
+    const form = 'Send JSON like {"line":"…","previous":"…"}.';
+    return asked.error.status === 400 ? backupErrors.BACKUP_CALL_INVALID(form) : asked.error;
+  }
+  const { line, previous = "", key } = asked.value;
+  const read = await readLine(line, { previous, key });
+  if (!read.ok) return backupErrors.BACKUP_REFUSED(read.error);
+  const { part, digest } = read.value;
+  const records: unknown[] = [];
+  for (const record of part.type === "RECORDS" ? part.records : []) {
+    const stored = isSecret(record) ? await sealed(context, record) : ok(record);
+    if (!stored.ok) return stored.error;
+    records.push(stored.value);
+  }
+  const staged = await context.var.cluster.master.stage({
+    previous,
+    digest,
+    records: JSON.stringify(records),
+  });
+  if (!staged.ok) return staged.error;
+  return part.type === "END" ? renew(context, { type: "IMPORT", digest }) : DONE;
+}
+
+interface SecretRecord {
+  readonly row?: { readonly name?: unknown };
+  readonly value?: unknown;
+}
+
+function isSecret(record: unknown): record is SecretRecord {
+  return (
+    typeof record === "object" && record !== null && "table" in record && record.table === "secret"
+  );
+}
+
+async function sealed(
+  { var: { keys, entry } }: EdgeContext,
+  { row, value }: SecretRecord,
+): Promise<Checked<unknown>> {
+  if (!keys.hasSecret) return err(credentialErrors.NO_SIGNING_KEY());
+  const bytes = typeof value === "string" ? decodeBase64(value) : undefined;
+  if (!bytes?.ok || typeof row?.name !== "string")
+    return err(backupErrors.BACKUP_REFUSED("a secret lacks its name or value"));
+  const place = { clusterId: entry.id, name: row.name };
+  return ok({
+    table: "secret",
+    row: { ...row, sealed: await sealSecret(keys, place, bytes.value) },
+  });
+}
+
+async function restoreCluster(context: EdgeContext): Promise<Answer> {
+  const asked = await readJson(context, "rimrock.operator.Restore");
+  if (!asked.ok) return asked.error;
+  const { to, undo = false } = asked.value;
+  if (undo === (to !== undefined))
+    return backupErrors.BACKUP_CALL_INVALID('Send {"to":SECONDS} or {"undo":true}.');
+  if (to === undefined) return renew(context, { type: "UNDO_RESTORE" });
+  const toMs = Math.round(to * 1_000);
+  const earliestMs = Math.max(
+    Date.now() - RECOVERY_DAYS * 86_400_000,
+    context.var.entry.createdMs ?? 0,
+  );
+  if (toMs >= earliestMs && toMs <= Date.now()) return renew(context, { type: "RESTORE", toMs });
+  return backupErrors.BACKUP_CALL_INVALID(
+    `Name a time between ${new Date(earliestMs).toISOString()} and now: ` +
+      `a cluster goes back ${RECOVERY_DAYS} days at most, and not beyond its creation.`,
+  );
+}
+
+async function renew(
+  { var: { cluster, principal } }: EdgeContext,
+  renewal: Renewal,
+): Promise<Answer> {
+  const { master } = cluster;
+  const life = randomHex(8);
+  try {
+    const begun = await master.renew(principal, life, renewal);
+    if (!begun.ok) return begun.error;
+  } catch (error) {
+    // The restart fails the call. Only the next instance knows how far it got.
+    if (error instanceof ObjectOlder) throw error;
+  }
+  // The first call may still reach the instance that is ending.
+  const census = await master.census(life).catch(() => master.census(life));
+  return census.ok ? messageAnswer("rimrock.operator.Census", census.value) : census.error;
+}

@@ -1,0 +1,95 @@
+/** Makes a backup file of the master's records, as fast as its reader takes it. */
+
+import { DONE } from "../../api/answer.ts";
+import { backupErrors } from "../../api/backup-errors.ts";
+import { openSecret } from "../../auth/sealing.ts";
+import { BACKUP_VERSION, type Header, KEY_BYTES, type Part, writeLine } from "../../backup/file.ts";
+import { linesOf } from "../../backup/lines.ts";
+import { EXPORT_END } from "../../backup-ports.ts";
+import type { SecretRow } from "../../core/state/secret-rows.ts";
+import { encodeBase64 } from "../../protocol/wire/base64.ts";
+import { type EdgeAnswer, type EdgeContext, readJson } from "../context.ts";
+import { changeRimrock, longAnswer } from "./master-api.ts";
+
+/** In characters. An import sends one part per request. */
+const PART_LENGTH = 512 * 1024;
+
+export async function exportCluster(context: EdgeContext): Promise<EdgeAnswer> {
+  const asked = await readJson(context, "rimrock.operator.Export");
+  const { key, salt } = asked.ok ? asked.value : {};
+  // The decoder's message may quote the key.
+  if (!asked.ok || key?.length !== (salt === undefined ? undefined : KEY_BYTES)) {
+    return backupErrors.BACKUP_CALL_INVALID(`Send {}, or a salt and a key of ${KEY_BYTES} bytes.`);
+  }
+  const type = key === undefined ? "EXPORT" : "EXPORT_SECRETS";
+  const audited = await changeRimrock(context, { type });
+  if (audited !== DONE) return audited;
+  const { cluster, principal, entry } = context.var;
+  const records = longAnswer(await cluster.master.readExport(principal, type));
+  if (!(records instanceof Response) || records.body === null) return records;
+  const created = new Date().toISOString();
+  const header: Header = {
+    type: "HEADER",
+    version: BACKUP_VERSION,
+    cluster: entry.name,
+    created,
+    salt,
+  };
+  const headers = { "Content-Type": "application/x-ndjson", "Cache-Control": "no-store" };
+  return new Response(fileOf(partsOf(context, header, records.body), key), { headers });
+}
+
+/** If the records break off, the file gets no end, and no import accepts it. */
+async function* partsOf(
+  context: EdgeContext,
+  header: Header,
+  body: AsyncIterable<Uint8Array>,
+): AsyncGenerator<string, void> {
+  const unopened: string[] = [];
+  let records: string | undefined;
+  for await (const line of linesOf(body)) {
+    // Within the loop, so that a reader that leaves after the header cancels the master's read.
+    if (records === undefined) yield JSON.stringify(header);
+    records ??= "";
+    if (records !== "" && (line === EXPORT_END || records.length + line.length > PART_LENGTH)) {
+      yield `{"type":"RECORDS","records":[${records}]}`;
+      records = "";
+    }
+    if (line === EXPORT_END) yield JSON.stringify({ type: "END", unopened } satisfies Part);
+    else {
+      const record = line.startsWith('{"table":"secret"')
+        ? await opened(context, line, unopened)
+        : line;
+      if (record !== undefined) records += `${records && ","}${record}`;
+    }
+  }
+}
+
+/** Only this cluster's key opens a secret, so the file holds its value, under the file's key. */
+async function opened(
+  { var: { keys, entry } }: EdgeContext,
+  line: string,
+  unopened: string[],
+): Promise<string | undefined> {
+  const { sealed, ...row }: SecretRow = JSON.parse(line).row;
+  const secret = await openSecret(keys, { clusterId: entry.id, name: row.name }, sealed);
+  if (secret === undefined) unopened.push(row.name);
+  return secret && JSON.stringify({ table: "secret", row, value: encodeBase64(secret.value) });
+}
+
+function fileOf(
+  parts: AsyncGenerator<string, void>,
+  key: Uint8Array | undefined,
+): ReadableStream<Uint8Array> {
+  let previous = "";
+  return new ReadableStream({
+    pull: async (controller) => {
+      const { done, value } = await parts.next();
+      if (done) return controller.close();
+      const { line, digest } = await writeLine(value, { previous, key });
+      previous = digest;
+      controller.enqueue(new TextEncoder().encode(`${line}\n`));
+    },
+    cancel: async () => void (await parts.return()),
+  });
+}
