@@ -8,6 +8,7 @@ import { agent } from "./agent.ts";
 import { allocator } from "./allocator.ts";
 import { allocatorInWorkerd } from "./allocator-workerd.ts";
 import { codec } from "./codec.ts";
+import { cost } from "./cost.ts";
 import { declines } from "./decline.ts";
 import { type Benchmark, budgetText, keepsBudget, type Measured, median } from "./figure.ts";
 import { manyAgents } from "./many-agents.ts";
@@ -32,6 +33,7 @@ const benchmarks: readonly Benchmark[] = [
   declines,
   reads,
   why,
+  cost,
   manyAgents,
 ];
 

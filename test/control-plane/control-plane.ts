@@ -56,6 +56,7 @@ export class ControlPlane {
   turns = 0;
   /** What the hosts have logged. */
   readonly logged: string[] = [];
+  relayRowsWritten = 0;
   readonly #options: ControlPlaneOptions;
   readonly #relays = new Map<RelayId, MemoryObject<RelayHost>>();
   readonly #stubs: Stubs = {
@@ -145,7 +146,10 @@ export class ControlPlane {
         ...objectPorts,
         store: {
           get: async <T>(key: string) => stored.get(key) as T | undefined,
-          put: (key, value) => instance.write(() => stored.set(key, value)),
+          put: (key, value) => {
+            this.relayRowsWritten++;
+            return instance.write(() => stored.set(key, value));
+          },
         },
         callMaster: (batch) => this.#send(instance, () => this.#stubs.master().relayBatch(batch)),
         observe: this.#options.observeRelay?.(relayId, instance),

@@ -62,6 +62,8 @@ export interface ObjectOptions<H> {
 type Running<H> = Created<H> & { readonly instance: Instance; readonly started: Promise<void> };
 
 export class MemoryObject<H extends Host> {
+  /** What the platform bills. An alarm that runs is a request. */
+  readonly billed = { requests: 0, alarmsSet: 0 };
   readonly #options: ObjectOptions<H>;
   #running: Running<H> | undefined;
   #alarm: { readonly atMs: number; readonly timer: Timer } | undefined;
@@ -92,6 +94,7 @@ export class MemoryObject<H extends Host> {
 
   /** Rejects if the instance ends first. An exception of the host is a bug, and fails the run. */
   call<T>(use: (host: H, instance: Instance) => T | Promise<T>): Promise<T> {
+    this.billed.requests++;
     const { host, instance, started, sync } = this.#wake();
     return new Promise((resolve, reject) => {
       instance.onEnd.add(reject);
@@ -147,6 +150,7 @@ export class MemoryObject<H extends Host> {
 
   #setAlarm(atMs: number): void {
     const { clock } = this.#options;
+    this.billed.alarmsSet++;
     if (this.#alarm !== undefined) this.#alarm.timer.cancelled = true;
     const timer = clock.at(atMs, () => {
       this.#alarm = undefined;

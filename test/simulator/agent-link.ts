@@ -8,10 +8,10 @@ import type { RelayId } from "../../worker/protocol/ids.ts";
 import { equals } from "../../worker/resources/algebra.ts";
 import { parseResources } from "../../worker/resources/parse.ts";
 import { err, ok } from "../../worker/std/result.ts";
+import type { ControlPlane as MemoryPlane } from "../control-plane/control-plane.ts";
 import type { ControlPlane } from "./agent-node.ts";
-import type { FaultyPlane } from "./faulty-plane.ts";
 
-export function clusterLink(plane: FaultyPlane): ControlPlane {
+export function clusterLink(plane: MemoryPlane): ControlPlane {
   const { master, relay } = plane.cluster;
   return {
     serve: {
