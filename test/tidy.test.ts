@@ -44,6 +44,7 @@ const rooms = [
   "agent/cli",
   "agent/dev",
   "agent/bin",
+  "agent/deploy",
   "agent/", // main, config
 ] as const;
 type Room = (typeof rooms)[number];
@@ -176,6 +177,18 @@ const mayImport: { readonly [R in Room]: readonly Room[] } = {
     "agent/shell",
   ],
   "agent/bin": ["agent/dev"],
+  "agent/deploy": [
+    "worker/std",
+    "worker/protocol",
+    "worker/auth",
+    "worker/sdk",
+    "worker/", // config: variables are checked before they are uploaded
+    "agent/options",
+    "agent/outward",
+    "agent/cli",
+    "agent/dev",
+    "agent/bin",
+  ],
   "agent/": [
     "worker/std",
     "worker/protocol",
@@ -389,6 +402,7 @@ test("only the Durable Object classes import the platform", () => {
   expect(importers).toEqual([
     "worker/directory/directory-object.ts",
     "worker/durable/master-object.ts",
+    "worker/frameworks/framework-object.ts",
     "worker/relay/relay-object.ts",
   ]);
 });

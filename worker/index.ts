@@ -15,6 +15,7 @@ import type { Deployment } from "./ports.ts";
 
 export { DirectoryObject } from "./directory/directory-object.ts";
 export { MasterObject } from "./durable/master-object.ts";
+export { FrameworkObject } from "./frameworks/framework-object.ts";
 export { RelayObject } from "./relay/relay-object.ts";
 
 /** One per set of bindings, which the platform keeps for the life of an isolate. */

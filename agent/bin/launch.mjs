@@ -12,10 +12,7 @@ const NEEDED = [20, 19];
 
 /** `name`: of a file in dist/, without its ending. */
 export async function launch(name) {
-  const [major, minor] = process.versions.node.split(".").map(Number);
-  if (major < NEEDED[0] || (major === NEEDED[0] && minor < NEEDED[1])) {
-    fail(`${name} needs Node ${NEEDED.join(".")} or newer; this is Node ${process.versions.node}`);
-  }
+  requireNode(name);
   const bundler = new URL("../dev/bundle.mjs", import.meta.url);
   let folder = new URL("../../dist/", import.meta.url);
   if (existsSync(fileURLToPath(bundler))) {
@@ -28,6 +25,14 @@ export async function launch(name) {
     }
   }
   await import(new URL(`${name}.mjs`, folder).href);
+}
+
+/** Ends the program `name` if this Node is too old. */
+export function requireNode(name) {
+  const [major, minor] = process.versions.node.split(".").map(Number);
+  if (major < NEEDED[0] || (major === NEEDED[0] && minor < NEEDED[1])) {
+    fail(`${name} needs Node ${NEEDED.join(".")} or newer; this is Node ${process.versions.node}`);
+  }
 }
 
 function fail(line) {

@@ -103,12 +103,12 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** The global flags that, besides --master, choose the cluster and the credentials. */
 export interface GlobalValues {
-  readonly context: string | undefined;
-  readonly cluster: string | undefined;
-  readonly tokenFile: string | undefined;
+  readonly context?: string | undefined;
+  readonly cluster?: string | undefined;
+  readonly tokenFile?: string | undefined;
   readonly headers: readonly string[];
   /** Path of a file with certificates. */
-  readonly ca: string | undefined;
+  readonly ca?: string | undefined;
 }
 
 export interface CommandContext {

@@ -68,7 +68,7 @@ export function helpOf(command: Command): string {
   ].join("\n");
 }
 
-function flagLines(flags: Flags): string[] {
+export function flagLines(flags: Flags): string[] {
   const rows = Object.entries(flags).map(([name, flag]) => {
     const short = flag.short === undefined ? "" : `-${flag.short}, `;
     return [`  ${short}--${name} ${flag.placeholder ?? ""}`.trimEnd(), helpText(flag)];

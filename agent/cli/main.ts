@@ -1,8 +1,8 @@
 /** The process of the `rimrock` command. */
-import { readFileSync, writeSync } from "node:fs";
+import { writeSync } from "node:fs";
 import { setFlagsFromString } from "node:v8";
 import { waitForFarHosts } from "../outward/proxy.ts";
-import { outwardTransport } from "../outward/transport.ts";
+import { openTransport } from "../outward/transport.ts";
 import { runCli } from "./cli.ts";
 import type { Keyboard, Terminal } from "./command.ts";
 import { commands } from "./index.ts";
@@ -26,12 +26,7 @@ const exitCode = await runCli(process.argv.slice(2), commands, {
   terminal: processTerminal(readerGone),
   keyboard: processKeyboard(),
   environment: process.env,
-  transport: (caFile) => {
-    if (caFile === undefined) return outwardTransport();
-    const certificates = readFileSync(caFile, "utf8");
-    if (certificates.includes("-----BEGIN CERTIFICATE-----")) return outwardTransport(certificates);
-    throw new Error(`${caFile} holds no certificate in PEM form`);
-  },
+  transport: openTransport,
   onReaderGone: (listener) => {
     cleanUp = listener;
   },

@@ -165,7 +165,7 @@ function unknownCommand(typed: readonly string[], commands: readonly Command[]):
   return `there is no command "${first}": ${hint}`;
 }
 
-function describeArgumentError(error: ArgumentError, flags: Flags): string {
+export function describeArgumentError(error: ArgumentError, flags: Flags): string {
   if (error.code === "UNKNOWN") {
     if (error.typed === "--token" || error.typed === "--password") {
       return "other users can read a command line: use rimrock login, --token-file or RIMROCK_TOKEN";
@@ -178,7 +178,7 @@ function describeArgumentError(error: ArgumentError, flags: Flags): string {
   return `--${name} needs a value: --${name} ${flags[name]?.placeholder}`;
 }
 
-function valuesOf(flags: Flags, given: Arguments["given"]): Result<AnyFlagValues, string> {
+export function valuesOf(flags: Flags, given: Arguments["given"]): Result<AnyFlagValues, string> {
   const values: Record<string, FlagValue> = {};
   for (const [name, flag] of Object.entries(flags)) {
     const value = flagValue(flag, given.get(name));

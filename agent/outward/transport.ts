@@ -1,4 +1,5 @@
 /** The SDK's transport. Uses node:http where `fetch` would ignore our proxy or certificates. */
+import { readFileSync } from "node:fs";
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
 import { Readable } from "node:stream";
@@ -6,6 +7,14 @@ import type { ReadableStream as NodeReadableStream } from "node:stream/web";
 import { httpTransport, type Transport } from "../../worker/sdk/transport.ts";
 import { Outward } from "./outward.ts";
 import { proxyFor } from "./proxy.ts";
+
+/** `caFile`: certificates to trust besides the public ones. Throws a sentence. */
+export function openTransport(caFile?: string): Transport {
+  if (caFile === undefined) return outwardTransport();
+  const certificates = readFileSync(caFile, "utf8");
+  if (certificates.includes("-----BEGIN CERTIFICATE-----")) return outwardTransport(certificates);
+  throw new Error(`${caFile} holds no certificate in PEM form`);
+}
 
 /** `certificates`: PEM, trusted besides the public ones. */
 export function outwardTransport(certificates?: string): Transport {

@@ -1,9 +1,13 @@
 import { createHash } from "node:crypto";
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, expect, test } from "vitest";
+import { afterEach, expect, onTestFinished, test } from "vitest";
 import { unstable_readConfig } from "wrangler";
 import { workerSettings } from "../../agent/dev/control-plane.ts";
+import { Keys } from "../../worker/auth/keys.ts";
+import { verifyToken } from "../../worker/auth/tokens.ts";
+import { Secret } from "../../worker/std/secret.ts";
+import { API_TOKEN, Platform } from "../access/deploy/platform.ts";
 import { startBatch } from "./batch.ts";
 import {
   endEverything,
@@ -12,6 +16,8 @@ import {
   ROOT,
   startAgent,
   startProcess,
+  succeed,
+  textOf,
   until,
 } from "./harness.ts";
 
@@ -23,14 +29,14 @@ test("the local control plane runs the Worker as wrangler.toml deploys it", () =
     new RegExp(`^${name} = "(.*)"$`, "m").exec(toml)?.[1];
   const flags = /^compatibility_flags = (\[.*\])$/m.exec(toml)?.[1] ?? "";
   const objects = [...toml.matchAll(/^name = "(\w+)"\nclass_name = "(\w+)"$/gm)];
-  const [, sqlite = ""] = /^new_sqlite_classes = (\[.*\])$/m.exec(toml) ?? [];
+  const sqlite = toml.match(/(?<=^new_sqlite_classes = ).*/gm)?.flatMap((list) => JSON.parse(list));
   expect({
     compatibilityDate: text("compatibility_date"),
     compatibilityFlags: JSON.parse(flags),
     durableObjects: Object.fromEntries(
       objects.map(([, name, className = ""]) => [
         name,
-        { className, useSQLite: JSON.parse(sqlite).includes(className) },
+        { className, useSQLite: sqlite?.includes(className) },
       ]),
     ),
   }).toEqual(workerSettings);
@@ -83,4 +89,48 @@ test("a framework runs its tasks on `wrangler dev`, which serves the agent too",
   expect(ends.get("good")?.state).toBe("TASK_FINISHED");
   expect(ends.get("bad")?.message).toBe("Command exited with status 7");
   await batch.end();
+});
+
+// In this file because it builds dist/ too, and tests of one file run in turn.
+test("`npm run deploy` upgrades through the real wrangler, and leaves no secret behind", async () => {
+  const platform = new Platform();
+  platform.addOldRelease();
+  const api = await platform.listen();
+  onTestFinished(() => void api.close());
+  const home = newFolder();
+  const env = {
+    ...{ HOME: home, XDG_CONFIG_HOME: home, TMPDIR: home, WRANGLER_CACHE_DIR: home },
+    ...{ CLOUDFLARE_API_BASE_URL: api.url, CLOUDFLARE_API_TOKEN: API_TOKEN },
+    ...{ CLOUDFLARE_API_KEY: "", CLOUDFLARE_ACCOUNT_ID: "", npm_config_update_notifier: "false" },
+    ...{ WRANGLER_SEND_METRICS: "false", WRANGLER_SEND_ERROR_REPORTS: "false" },
+    // These must have no effect.
+    ...{
+      WRANGLER_LOG: "debug",
+      WRANGLER_LOG_SANITIZE: "false",
+      WRANGLER_CI_OVERRIDE_NAME: "other",
+    },
+  };
+  const run = await succeed(
+    startProcess("npm", ["run", "deploy", "--", "--open", "agents"], { env }),
+  );
+
+  const { RIMROCK_SECRET = "", ...variables } = platform.environment();
+  expect(variables).toEqual({ RIMROCK_POLICY: "priority", RIMROCK_OPEN: "agents" });
+  const steps = [{ new_sqlite_classes: ["DirectoryObject", "FrameworkObject"] }];
+  expect(platform.workers.get("rimrock")).toMatchObject({
+    subdomain: { enabled: true, previews_enabled: false },
+    metadata: { limits: { cpu_ms: 30_000 }, migrations: { old_tag: "v1", new_tag: "v2", steps } },
+  });
+  const token = new Secret(run.out.find((line) => line.startsWith("eyJ")) ?? "");
+  const keys = new Keys([new Secret(RIMROCK_SECRET)]);
+  expect(await verifyToken(keys, token, undefined)).toMatchObject({ value: { kind: "admin" } });
+
+  const files = readdirSync(home, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map(({ parentPath, name }) => join(parentPath, name));
+  const holding = (text: string) => files.filter((file) => readFileSync(file).includes(text));
+  expect(holding("Uploaded rimrock")).toHaveLength(1);
+  expect(holding(token.reveal())).toEqual([join(home, "rimrock/contexts.json")]);
+  expect([RIMROCK_SECRET, API_TOKEN].flatMap(holding)).toEqual([]);
+  expect(textOf(run)).not.toContain(RIMROCK_SECRET);
 });

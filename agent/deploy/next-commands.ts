@@ -1,0 +1,13 @@
+/** What the user types after a first `npm run deploy`, up to a first task on a joined agent. */
+export function nextCommands(
+  url: string,
+): readonly { readonly command: string; readonly note: string }[] {
+  return [
+    { command: "npx rimrock token create --kind join", note: "here, to get JOIN_TOKEN" },
+    {
+      command: `curl -fsSL ${url}/agent/install | sudo sh -s -- --join JOIN_TOKEN`,
+      note: "on the machine",
+    },
+    { command: "npx rimrock run -- echo hello", note: "here" },
+  ];
+}

@@ -1,0 +1,95 @@
+/** Where a deployment's objects live. The first deployment fixes it. */
+import { JURISDICTIONS, LOCATIONS } from "../../worker/protocol/deployment.ts";
+import { Secret } from "../../worker/std/secret.ts";
+import { fail, failUsage } from "../cli/command.ts";
+import { alignColumns } from "../cli/print.ts";
+import type { Options } from "./options.ts";
+import type { Bindings, Ports } from "./ports.ts";
+import type { Deployed, Survey } from "./survey.ts";
+
+type Place = Partial<Pick<Options, "location" | "jurisdiction">>;
+
+/** These are secrets because no configuration makes an upgrade drop a secret. */
+const SECRETS = [
+  ["jurisdiction", "RIMROCK_JURISDICTION"],
+  ["location", "RIMROCK_LOCATION"],
+] as const;
+/** Repeats them in a variable, which later runs can read. The Worker ignores it. */
+const RECORD = "RIMROCK_PLACE";
+
+const NAMES: Readonly<Record<string, string>> = {
+  wnam: "western North America",
+  enam: "eastern North America",
+  sam: "South America",
+  weur: "western Europe",
+  eeur: "eastern Europe",
+  apac: "Asia-Pacific",
+  oc: "Oceania",
+  afr: "Africa",
+  me: "the Middle East",
+  eu: "the European Union",
+  us: "the United States",
+  fedramp: "FedRAMP data centres",
+};
+
+export async function placeBindings(survey: Survey, ports: Ports): Promise<Bindings> {
+  const { options, deployed, configuration } = survey;
+  for (const [flag, variable] of SECRETS) {
+    const configured = configuration.variables[variable];
+    if (configured === undefined || configured === deployed?.bindings.get(variable)?.text) continue;
+    fail(`Remove ${variable} from wrangler.toml: only --${flag} sets it, at the first deployment.`);
+  }
+  if (deployed !== undefined) {
+    refuseMove(options, deployed);
+    return {};
+  }
+  const isGiven = (options.location ?? options.jurisdiction) !== undefined;
+  if (!isGiven && options["dry-run"]) {
+    ports.say("A real run first asks for a location or a jurisdiction, and stores it as a secret.");
+    return {};
+  }
+  const place = isGiven ? options : await askForPlace(ports);
+  const chosen = SECRETS.flatMap(([flag, variable]) =>
+    place[flag] ? { variable, text: place[flag] } : [],
+  );
+  return {
+    secrets: Object.fromEntries(chosen.map(({ variable, text }) => [variable, new Secret(text)])),
+    variables: { [RECORD]: chosen.map(({ text }) => text).join(",") },
+  };
+}
+
+/** Repeating the first run's flags is fine, so that one script can deploy and upgrade. */
+function refuseMove(place: Place, { bindings }: Deployed): void {
+  for (const [flag, variable] of SECRETS) {
+    const asked = place[flag];
+    const fixed = bindings.get(variable)?.text ?? bindings.get(RECORD)?.text;
+    if (asked === undefined || fixed?.split(",").includes(asked)) continue;
+    fail(
+      `The deployment's place is fixed${fixed ? ` (${fixed})` : ""}: objects never move, and another ` +
+        `jurisdiction would hide them all.\nLeave out --${flag}, or deploy anew with another --name.`,
+    );
+  }
+}
+
+async function askForPlace({ ask, warn }: Ports): Promise<Place> {
+  if (ask === undefined) {
+    failUsage(
+      "A first deployment needs a place, which cannot be changed later. Give one of:\n" +
+        `  --location ${LOCATIONS.join("|")}\n  --jurisdiction ${JURISDICTIONS.join("|")}`,
+    );
+  }
+  const menu = alignColumns([
+    ...LOCATIONS.map((code) => [`  ${code}`, `in or near ${NAMES[code]}`]),
+    ...JURISDICTIONS.map((code) => [`  ${code}`, `never outside ${NAMES[code]}`]),
+  ]);
+  warn(
+    "Where should the control plane run? Choose near your machines; it cannot be changed later.",
+  );
+  warn(menu.join("\n"));
+  for (;;) {
+    const answer = (await ask("Place: "))?.trim().toLowerCase() ?? fail("Nothing was deployed.");
+    if (LOCATIONS.includes(answer)) return { location: answer };
+    if (JURISDICTIONS.includes(answer)) return { jurisdiction: answer };
+    warn("Type one of the words in the first column.");
+  }
+}

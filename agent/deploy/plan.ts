@@ -1,0 +1,109 @@
+/** Plans a deployment or an upgrade. Whatever can be refused is refused before the first step. */
+import { describeConfigErrors, readConfig } from "../../worker/config.ts";
+import { fail } from "../cli/command.ts";
+import {
+  attachDomains,
+  checkAddresses,
+  domainsToRepeat,
+  newDomains,
+  registerSubdomain,
+  urlsOf,
+} from "./addresses.ts";
+import { contextsAt, saveToken } from "./administrator.ts";
+import { nextCommands } from "./next-commands.ts";
+import { decideOpenness } from "./openness.ts";
+import { placeBindings } from "./place.ts";
+import type { Ports } from "./ports.ts";
+import { newRoot, resealAfterRotation } from "./root-secrets.ts";
+import type { Step } from "./step.ts";
+import { deployCommand, type Survey } from "./survey.ts";
+import { uploadStep } from "./upload.ts";
+
+export async function deploymentSteps(survey: Survey, ports: Ports): Promise<readonly Step[]> {
+  const { name, options } = survey;
+  const root = await newRoot(survey);
+  const openness = decideOpenness(survey);
+  checkVariables(survey, openness.variables);
+  checkAddresses(survey, { mayBeOpen: openness.warning !== undefined });
+  const place = await placeBindings(survey, ports);
+  const upload = {
+    name,
+    secrets: { ...root?.secrets, ...place.secrets, ...openness.secrets },
+    variables: { ...root?.variables, ...place.variables, ...openness.variables },
+    domains: domainsToRepeat(survey),
+  };
+  const { subdomain } = options;
+  const steps: Step[] = [];
+  if (subdomain !== undefined && survey.subdomain === undefined) {
+    steps.push({
+      what: `register ${subdomain}.workers.dev`,
+      run: (account) => registerSubdomain(account, subdomain),
+    });
+  }
+  steps.push(uploadStep({ survey, upload, root }, ports));
+  if (newDomains(survey).length > 0) {
+    steps.push({
+      what: `attach ${newDomains(survey).join(", ")}, unless in use`,
+      run: async (account) => {
+        await attachDomains(account, survey);
+        if (root) saveToken(ports, urlsOf(survey).slice(0, 1), root.adminToken);
+      },
+    });
+  }
+  if (root && options["rotate-secret"]) {
+    steps.push({
+      what: "reseal the secrets of tasks in every cluster",
+      run: () => resealAfterRotation(survey, ports, root.adminToken),
+    });
+  }
+  const warnIfOpen = async (): Promise<void> => {
+    if (openness.warning) ports.warn(`\n${openness.warning}`);
+  };
+  steps.push({
+    what: `serve at ${urlsOf(survey).join(" and ")}`,
+    run: () => {
+      ports.say(advice(survey, ports).join("\n"));
+      return warnIfOpen();
+    },
+    rehearse: warnIfOpen,
+  });
+  return steps;
+}
+
+/** A Worker with a wrong variable refuses every request. */
+function checkVariables({ deployed, configuration }: Survey, changed: object | undefined): void {
+  const kept = [...(deployed?.bindings.values() ?? [])].filter(({ type }) => type === "plain_text");
+  const config = readConfig({
+    ...Object.fromEntries(kept.map(({ name, text }) => [name, text])),
+    ...configuration.variables,
+    ...changed,
+  });
+  if (!config.ok)
+    fail(`Correct these under [vars] in wrangler.toml:\n${describeConfigErrors(config.error)}`);
+}
+
+function advice(survey: Survey, ports: Ports): readonly string[] {
+  if (survey.options["rotate-secret"]) {
+    const retire = deployCommand(survey, "--retire-secret");
+    return [`\nOlder tokens, the administrator's too, stay valid until you run: ${retire}`];
+  }
+  const urls = urlsOf(survey);
+  const [url = ""] = urls;
+  const [context] = contextsAt(ports, urls);
+  const login = context ? `context use ${context.name}` : `login ${url}`;
+  const overriding = [
+    "RIMROCK_MASTER",
+    "RIMROCK_CONTEXT",
+    "RIMROCK_TOKEN",
+    "RIMROCK_TOKEN_FILE",
+  ].filter((variable) => ports.environment[variable]);
+  return [
+    survey.deployed
+      ? "\nUpgraded. Busy objects change over within five minutes; tasks keep running."
+      : "\nDeployed. A new address may need a few minutes before it answers.",
+    "To add a Linux machine with Node 20.19 or newer, and run a task on it:\n",
+    ...(overriding.length > 0 ? [`  unset ${overriding.join(" ")}`] : []),
+    ...(context?.isCurrent ? [] : [`  npx rimrock ${login}`]),
+    ...nextCommands(context?.url ?? url).map(({ command, note }) => `  # ${note}\n  ${command}`),
+  ];
+}

@@ -1,0 +1,173 @@
+/** Adds and retires root secrets. Only the newest two are valid, so a third is never added. */
+import { Keys, newRootSecret } from "../../worker/auth/keys.ts";
+import { peekClaims, signAdminToken } from "../../worker/auth/tokens.ts";
+import { generationOf, rootSecretNames } from "../../worker/protocol/deployment.ts";
+import { SchedulerError } from "../../worker/sdk/error.ts";
+import type { Operator } from "../../worker/sdk/operator.ts";
+import { Secret } from "../../worker/std/secret.ts";
+import { clusterUrl } from "../cli/cluster-url.ts";
+import { fail } from "../cli/command.ts";
+import { counted, printable } from "../cli/print.ts";
+import { connect, type Target } from "../cli/target.ts";
+import { listCredentials } from "../cli/token-calls.ts";
+import { urlsOf } from "./addresses.ts";
+import { administratorTarget } from "./administrator.ts";
+import { messageOf } from "./platform.ts";
+import type { Bindings, Ports } from "./ports.ts";
+import type { Step } from "./step.ts";
+import { deployCommand, type Survey } from "./survey.ts";
+
+/** The newest root secret's name and the time of its making. The Worker ignores this variable. */
+const RECORD = "RIMROCK_ROTATED";
+/** A new version takes some seconds to reach every edge. */
+const RESEAL_ATTEMPTS = 30;
+const RESEAL_PAUSE_MS = 2_000;
+
+export interface NewRoot extends Bindings {
+  readonly name: string;
+  readonly adminToken: Secret;
+}
+
+/** Undefined if the deployment keeps its root secrets. */
+export async function newRoot(survey: Survey): Promise<NewRoot | undefined> {
+  const { options, configuration, deployed } = survey;
+  const [configured] = rootSecretNames(Object.keys(configuration.variables));
+  if (configured) fail(`Remove ${configured} from wrangler.toml: a root secret is not a variable.`);
+  const [newest, older] = deployed?.rootSecrets ?? [];
+  if (!options["rotate-secret"] && newest) return undefined;
+  if (options["rotate-secret"] && !newest)
+    fail(`'${survey.name}' has no root secret to rotate. Check --name, or deploy first.`);
+  if (older) {
+    fail(
+      `A third root secret would push out ${older}, which may still be needed.\nFirst run: ${deployCommand(survey, "--retire-secret")}`,
+    );
+  }
+  const name = newest ? `RIMROCK_SECRET_${generationOf(newest) + 1}` : "RIMROCK_SECRET";
+  const variables = newest ? { [RECORD]: `${name} ${new Date().toISOString()}` } : undefined;
+  const secret = newRootSecret();
+  return {
+    name,
+    variables,
+    secrets: { [name]: secret },
+    adminToken: await signAdminToken(new Keys([secret])),
+  };
+}
+
+/** An edge that accepts the new token also has the new secret. */
+export async function resealAfterRotation(
+  survey: Survey,
+  ports: Ports,
+  token: Secret,
+): Promise<void> {
+  const { url, headers, ca } = administratorTarget(ports, urlsOf(survey));
+  for (let attempt = 1; ; attempt++) {
+    try {
+      await reseal(ports, await clustersAt({ url, headers, ca, token: token.reveal() }, ports));
+      return;
+    } catch (error) {
+      const mayPass =
+        SchedulerError.is(error) && (error.retryable || error.code === "UNAUTHENTICATED");
+      if (!mayPass || attempt === RESEAL_ATTEMPTS) {
+        fail(
+          `Resealing failed: ${messageOf(error)}\nBoth root secrets are valid, so nothing is lost. --retire-secret reseals the rest.`,
+        );
+      }
+      await ports.sleep(RESEAL_PAUSE_MS);
+    }
+  }
+}
+
+export function retirementSteps(survey: Survey, ports: Ports): readonly Step[] {
+  const { name, options, deployed } = survey;
+  const [, ...older] = deployed?.rootSecrets ?? [];
+  if (older.length === 0)
+    fail(`'${name}' has no older root secret. --rotate-secret adds a newer one.`);
+  const check = async (): Promise<void> => {
+    const needs = await remainingNeeds(survey, ports).catch((error) => [
+      `Secrets of tasks and tokens, perhaps. The check needs the administrator's login, and failed: ${messageOf(error)}`,
+    ]);
+    if (needs.length === 0) return;
+    ports.warn(
+      [`These stop working without ${older.join(", ")}:`, ...needs.map(printable)].join("\n  "),
+    );
+    if (!options.force)
+      fail("Nothing was removed. Replace and revoke such tokens, or add --force to give them up.");
+  };
+  // Oldest first: removing the second of three would make the third valid again.
+  const removals = older.reverse().map(
+    (secret): Step => ({
+      what: `remove ${secret}`,
+      run: (account) => account.call("DELETE", `/scripts/${name}/secrets/${secret}`),
+    }),
+  );
+  return [
+    {
+      what: "reseal the secrets of tasks, and look for tokens from before the rotation",
+      run: check,
+    },
+    ...removals,
+  ];
+}
+
+/** Reseals, then lists what still depends on an older root secret. */
+async function remainingNeeds(survey: Survey, ports: Ports): Promise<readonly string[]> {
+  const { rootSecrets = [], bindings } = survey.deployed ?? {};
+  const [recorded, time = ""] = bindings?.get(RECORD)?.text?.split(" ") ?? [];
+  // After a rotation by hand, any token may be older.
+  const rotatedSeconds =
+    (recorded === rootSecrets[0] && Date.parse(time) / 1_000) || Number.POSITIVE_INFINITY;
+  const target = administratorTarget(ports, urlsOf(survey));
+  const clusters = await clustersAt(target, ports);
+  const unopened = await reseal(ports, clusters);
+  // A third secret is not valid, but may be the only way back to these.
+  const needs = rootSecrets.length > 2 ? unopened : [];
+  const issuedSeconds = peekClaims(new Secret(target.token ?? ""))?.iat;
+  if (issuedSeconds !== undefined && issuedSeconds < Math.floor(rotatedSeconds)) {
+    needs.push(
+      "The administrator's token that you use. Log in with the one that the rotation printed.",
+    );
+  }
+  for (const [cluster, operator] of clusters) {
+    for (const { id, kind, principal, form, created, expires, uses_left } of await listCredentials(
+      operator,
+    )) {
+      const isSpent = uses_left === 0 || (expires !== undefined && expires * 1_000 <= Date.now());
+      if (form !== "token" || isSpent || created >= rotatedSeconds) continue;
+      needs.push(`The ${kind} token ${id} of ${principal} in the cluster ${cluster}.`);
+    }
+  }
+  return needs;
+}
+
+type Clusters = ReadonlyMap<string, Operator>;
+
+async function clustersAt(target: Target, { openTransport }: Ports): Promise<Clusters> {
+  const at = (name?: string) =>
+    connect({ ...target, url: clusterUrl(target.url, name) }, openTransport).operator;
+  const { clusters = [] } = await at().get({
+    path: "/clusters",
+    answer: "rimrock.operator.Clusters",
+  });
+  return new Map(clusters.map(({ name }) => [name, at(name)]));
+}
+
+/** Returns a sentence for each secret that no valid root secret opens. */
+async function reseal({ say, warn }: Ports, clusters: Clusters): Promise<string[]> {
+  const lost: string[] = [];
+  for (const [cluster, operator] of clusters) {
+    const { resealed, unopened = [] } = await operator.post({
+      path: "/secrets/reseal",
+      name: "rimrock.operator.Secrets",
+      message: {},
+      answer: "rimrock.operator.Resealed",
+    });
+    say(`${cluster}: ${counted(resealed, "secret")} resealed`);
+    lost.push(
+      ...unopened.map(
+        (name) => `The secret ${name} in the cluster ${cluster} cannot be opened. Set it again.`,
+      ),
+    );
+  }
+  for (const sentence of lost) warn(sentence);
+  return lost;
+}

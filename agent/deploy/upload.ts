@@ -1,0 +1,73 @@
+/** The upload. Secrets travel with the code, so that no version runs without them. */
+import { fail } from "../cli/command.ts";
+import { newDomains, urlsOf } from "./addresses.ts";
+import { saveToken } from "./administrator.ts";
+import type { Account } from "./platform.ts";
+import type { Ports, Upload } from "./ports.ts";
+import type { NewRoot } from "./root-secrets.ts";
+import type { Step } from "./step.ts";
+import { readBindings, type Survey } from "./survey.ts";
+
+/** The free plan refuses the CPU limit of wrangler.toml. No call of a login reports the plan. */
+const FREE_PLAN = "[code: 100328]";
+
+interface Planned {
+  readonly survey: Survey;
+  readonly upload: Upload;
+  readonly root: NewRoot | undefined;
+}
+
+export function uploadStep(planned: Planned, ports: Ports): Step {
+  const { survey, upload, root } = planned;
+  const lines = [
+    survey.deployed
+      ? `upgrade the Worker '${upload.name}', keeping its state, secrets and variables`
+      : `create the Worker '${upload.name}'`,
+    ...Object.keys(upload.secrets).map((name) => `set the secret ${name}`),
+    ...Object.entries(upload.variables).map(([name, text]) => `set ${name}=${text}`),
+    ...(root ? ["print a new administrator's token, and save it for the rimrock command"] : []),
+  ];
+  return {
+    what: lines.join("\n  and "),
+    run: (account) => send(planned, account, ports),
+    rehearse: async () => {
+      if (!(await ports.wrangler.dryRun(upload)).ok) fail("The build failed: see above.");
+    },
+  };
+}
+
+async function send(
+  { survey, upload, root }: Planned,
+  account: Account,
+  ports: Ports,
+): Promise<void> {
+  const has = async ({ name }: NewRoot): Promise<boolean> =>
+    (await readBindings(account, upload.name))?.has(name) === true;
+  // The question may have waited for hours.
+  if (root && (await has(root))) fail(`Another run has just set ${root.name}. Run this again.`);
+  const sent = await ports.wrangler.deploy(upload, account.id);
+  if (root) {
+    // Wrangler can fail after the upload, and nobody can sign this token again.
+    const hasArrived = sent.ok || (await has(root).catch(() => "UNKNOWN"));
+    if (hasArrived)
+      ports.say(`\nThe administrator's token, shown only once:\n\n${root.adminToken.reveal()}\n`);
+    if (hasArrived === "UNKNOWN") {
+      ports.warn(
+        "Keep it for `npx rimrock login`. It is valid if the upload arrived, which is unknown.",
+      );
+    } else if (hasArrived) {
+      // A new domain may yet turn out to lead to somebody else.
+      const ownUrls = urlsOf(survey).filter(
+        (url) => !newDomains(survey).includes(new URL(url).host),
+      );
+      saveToken(ports, ownUrls, root.adminToken);
+    }
+  }
+  if (sent.ok) return;
+  if (!sent.error.includes(FREE_PLAN))
+    fail("Wrangler did not finish: see above. It is safe to run this again.");
+  fail(
+    "The account is on the free plan, which would stop a cluster after some 14 hours each day.\n" +
+      `Choose Workers Paid ($5 a month) at https://dash.cloudflare.com/${account.id}/workers/plans and run this again.`,
+  );
+}

@@ -1,0 +1,140 @@
+/** Runs the checkout's wrangler. Secrets reach it through a pipe, and never a file or its log. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { createRequire } from "node:module";
+import { devNull, tmpdir } from "node:os";
+import { join } from "node:path";
+import { err, ok, type Result } from "../../worker/std/result.ts";
+import { Secret } from "../../worker/std/secret.ts";
+import { fail } from "../cli/command.ts";
+import { type Configuration, type Login, revealAll, type Upload, type Wrangler } from "./ports.ts";
+
+const require = createRequire(import.meta.url);
+const CONFIGURATION_FILE = "wrangler.toml";
+const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+
+/** `commit` tags the uploaded version; the master reports it. */
+export function installedWrangler(commit: string | undefined): Wrangler {
+  const tag = commit === undefined ? [] : [`--tag=${commit}`];
+  return {
+    configuration,
+    login,
+    deploy: (upload, accountId) => deploy(upload, tag, { CLOUDFLARE_ACCOUNT_ID: accountId }),
+    dryRun: (upload) => deploy(upload, ["--dry-run"], {}),
+  };
+}
+
+/** Wrangler's own type of this comes from a package that it does not ship. */
+interface ParsedFile {
+  readonly name: string;
+  readonly account_id?: string;
+  readonly vars: Configuration["variables"];
+  readonly migrations: readonly { readonly tag: string }[];
+  readonly workers_dev?: boolean;
+  readonly route?: Route;
+  readonly routes?: readonly Route[];
+}
+type Route = string | { readonly pattern: string; readonly custom_domain?: boolean };
+
+function configuration(): Configuration {
+  const file: ParsedFile = require("wrangler").unstable_readConfig({ config: CONFIGURATION_FILE });
+  const routes = [file.routes ?? file.route ?? []]
+    .flat()
+    .map((route) => (typeof route === "string" ? { pattern: route } : route));
+  return {
+    name: file.name,
+    accountId: file.account_id,
+    variables: file.vars,
+    migrationTags: file.migrations.map(({ tag }) => tag),
+    hasWorkersDev: file.workers_dev ?? routes.length === 0,
+    domains: routes.filter((route) => route.custom_domain).map(({ pattern }) => pattern),
+    routeHosts: routes.flatMap(
+      ({ pattern }) => /^(?:https?:\/\/)?([^*/]+)\//.exec(pattern)?.[1] ?? [],
+    ),
+  };
+}
+
+async function login(): Promise<Login | undefined> {
+  // Wrangler logs all that it prints, the token too, and takes only a path that ends in ".log".
+  const folder = mkdtempSync(join(tmpdir(), "rimrock-deploy-"));
+  const log = join(folder, "discarded.log");
+  symlinkSync(devNull, log);
+  const printed = await run(["auth", "token", "--json"], {
+    environment: { WRANGLER_LOG_PATH: log },
+  }).finally(() => rmSync(folder, { recursive: true }));
+  if (!printed.ok) {
+    return printed.error.includes("Not logged in")
+      ? undefined
+      : fail(`wrangler failed.\n${printed.error}`);
+  }
+  // A notice about proxies may precede the JSON.
+  const { token, key, email } = JSON.parse(printed.value.slice(printed.value.search(/^\{/m)));
+  if (token) return { Authorization: new Secret(`Bearer ${token}`) };
+  return { "X-Auth-Key": new Secret(key), "X-Auth-Email": new Secret(email) };
+}
+
+async function deploy(
+  { name, variables, secrets, domains }: Upload,
+  flags: readonly string[],
+  environment: Run["environment"],
+): Promise<Result<void, string>> {
+  const args = [
+    ...["deploy", `--name=${name}`, "--keep-vars", "--secrets-file=/dev/stdin", ...flags],
+    ...Object.entries(variables).map(([variable, text]) => `--var=${variable}:${text}`),
+    ...domains.map((domain) => `--domain=${domain}`),
+  ];
+  const printed = await run(args, {
+    // This variable beats --name, and would send a new root secret to an unchecked Worker.
+    environment: { ...environment, WRANGLER_CI_OVERRIDE_NAME: name },
+    input: JSON.stringify(revealAll(secrets)),
+    echo: (text) => process.stderr.write(text),
+  });
+  return printed.ok ? ok(undefined) : printed;
+}
+
+interface Run {
+  readonly environment: Readonly<Record<string, string>>;
+  readonly input?: string;
+  readonly echo?: (text: string) => void;
+}
+
+/** Returns standard output, or as the error standard error. A signal ends only wrangler. */
+async function run(
+  args: readonly string[],
+  { environment, input, echo }: Run,
+): Promise<Result<string, string>> {
+  // Not the package's `bin`, which exits with 0 when wrangler is killed.
+  const wrangler = [process.execPath, "--no-warnings", require.resolve("wrangler")];
+  const logging = {
+    WRANGLER_LOG: "log",
+    WRANGLER_LOG_SANITIZE: "true",
+    WRANGLER_HIDE_BANNER: "true",
+  };
+  // Node's pipes are sockets, which cannot be opened as /dev/stdin; the shell's can.
+  const child = spawn(
+    "sh",
+    ["-c", 'cat | "$@"', "sh", ...wrangler, ...args, `--config=${CONFIGURATION_FILE}`],
+    {
+      env: { ...process.env, ...logging, ...environment },
+      detached: true,
+    },
+  );
+  // The exit code reports a wrangler that ended before it read.
+  child.stdin.on("error", () => {}).end(input);
+  const printed = { stdout: "", stderr: "" };
+  for (const stream of ["stdout", "stderr"] as const) {
+    child[stream].setEncoding("utf8").on("data", (text: string) => {
+      printed[stream] += text;
+      echo?.(text);
+    });
+  }
+  const stop = (): void => {
+    // npm forwards the terminal's Ctrl-C, so the signal comes twice.
+    if (child.pid && child.exitCode === null && child.signalCode === null) process.kill(-child.pid);
+  };
+  for (const signal of SIGNALS) process.on(signal, stop);
+  const [exitCode] = await once(child, "close");
+  for (const signal of SIGNALS) process.off(signal, stop);
+  return exitCode === 0 ? ok(printed.stdout) : err(printed.stderr);
+}

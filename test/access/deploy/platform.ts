@@ -1,0 +1,223 @@
+/**
+ * A stand-in for the calls to Cloudflare's API that wrangler and `npm run deploy` make, for one
+ * account. The shapes follow wrangler's source and Cloudflare's API client.
+ */
+import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { buffer } from "node:stream/consumers";
+import { Hono } from "hono";
+import type { Binding } from "../../../agent/deploy/survey.ts";
+
+export const API_TOKEN = "token-of-the-stand-in";
+const WORKERS = "/accounts/account-1/workers";
+/** For errors whose real code is unknown here. */
+const SOME_CODE = 1;
+
+/** The part of an upload that is not code. */
+export interface Metadata {
+  readonly bindings: readonly Binding[];
+  readonly keep_bindings?: readonly string[];
+  readonly limits?: { readonly cpu_ms: number };
+  readonly migrations?: { readonly old_tag?: string; readonly new_tag: string };
+}
+
+interface Worker {
+  bindings: readonly Binding[];
+  migrationTag: string | undefined;
+  subdomain: { readonly enabled: boolean; readonly previews_enabled?: boolean };
+  readonly metadata: Metadata;
+}
+
+type Origin = { readonly hostname: string };
+
+const success = (result: unknown) =>
+  Response.json({ success: true, errors: [], messages: [], result });
+const failure = (status: number, code: number, message: string) =>
+  Response.json(
+    { success: false, errors: [{ code, message }], messages: [], result: null },
+    { status },
+  );
+const missing = () => failure(404, 10_007, "not found");
+
+export class Platform {
+  accounts = [{ id: "account-1", name: "Acme" }];
+  subdomain: string | undefined = "acme";
+  isFree = false;
+  readonly workers = new Map<string, Worker>();
+  /** The Worker's name by host name. */
+  readonly domains = new Map<string, string>();
+  readonly dnsRecords = new Set<string>();
+  /** May answer in place of the platform. */
+  intercept: (request: Request) => Response | undefined = () => undefined;
+  readonly api = new Hono()
+    .basePath("/client/v4")
+    .use(async ({ req }, next) => {
+      const isKnown = req.header("Authorization") === `Bearer ${API_TOKEN}`;
+      return isKnown
+        ? (this.intercept(req.raw) ?? next())
+        : failure(403, 10_000, "Authentication error");
+    })
+    .get("/memberships", () => success(this.accounts.map((account) => ({ account }))))
+    .route(WORKERS, this.#accountRoutes())
+    .route(`${WORKERS}/scripts`, this.#workerRoutes());
+
+  /** The variables and secrets, as the Worker sees them. */
+  environment(name = "rimrock"): Record<string, string> {
+    const bindings = this.workers.get(name)?.bindings ?? [];
+    return Object.fromEntries(
+      bindings.flatMap(({ name, text }) => (text === undefined ? [] : [[name, text]])),
+    );
+  }
+
+  /** A deployment of the release before credentials, with a variable of its owner's. */
+  addOldRelease(): void {
+    const bindings = [
+      { name: "MASTER", type: "durable_object_namespace", class_name: "MasterObject" },
+      { name: "RIMROCK_POLICY", type: "plain_text", text: "priority" },
+    ];
+    const subdomain = { enabled: true, previews_enabled: true };
+    this.workers.set("rimrock", {
+      bindings,
+      migrationTag: "v1",
+      subdomain,
+      metadata: { bindings },
+    });
+  }
+
+  /** Everything that a call can change. */
+  snapshot(): unknown {
+    return structuredClone([this.subdomain, this.workers, this.domains, this.dnsRecords]);
+  }
+
+  upload(name: string, metadata: Metadata): Response {
+    const { bindings, keep_bindings = [], limits, migrations } = metadata;
+    if (this.isFree && limits) return failure(400, 100_328, "CPU limits need a paid plan");
+    const old = this.workers.get(name);
+    if (migrations && migrations.old_tag !== old?.migrationTag)
+      return failure(412, SOME_CODE, "wrong migration tag");
+    const kept = (old?.bindings ?? [])
+      .filter(({ type }) => type === "secret_text" || keep_bindings.includes(type))
+      .filter(
+        ({ name, type }) => !bindings.some((given) => given.name === name && given.type === type),
+      );
+    const all = [...kept, ...bindings];
+    if (new Set(all.map(({ name }) => name)).size < all.length)
+      return failure(400, SOME_CODE, "binding name in use");
+    const migrationTag = migrations?.new_tag ?? old?.migrationTag;
+    this.workers.set(name, {
+      bindings: all,
+      migrationTag,
+      subdomain: old?.subdomain ?? { enabled: false },
+      metadata,
+    });
+    const id = randomUUID();
+    return success({ id, deployment_id: id.replaceAll("-", ""), resources: { script: {} } });
+  }
+
+  /** Serves the API on loopback, for the real wrangler. */
+  async listen(): Promise<{ readonly url: string; close(): void }> {
+    const server = createServer(async (request, response) => {
+      const body = await buffer(request);
+      const answer = await this.api.request(request.url ?? "", {
+        method: request.method,
+        headers: Object.entries(request.headers).map(([name, value]) => [name, String(value)]),
+        body: body.length > 0 ? body : undefined,
+      });
+      response.writeHead(answer.status, { Connection: "close" }).end(await answer.text());
+    }).listen(0, "127.0.0.1");
+    await once(server, "listening");
+    const { port } = server.address() as AddressInfo;
+    return { url: `http://127.0.0.1:${port}/client/v4`, close: () => server.close() };
+  }
+
+  #accountRoutes(): Hono {
+    const service = {
+      default_environment: { script: { tag: "tag", tags: [], last_deployed_from: "wrangler" } },
+    };
+    const upload = async (name: string, form: Promise<FormData>) =>
+      this.upload(name, JSON.parse(String((await form).get("metadata"))));
+    return new Hono()
+      .get("/subdomain", () =>
+        this.subdomain ? success({ subdomain: this.subdomain }) : missing(),
+      )
+      .put("/subdomain", async ({ req }) => {
+        const { subdomain } = await req.json();
+        if (subdomain === "taken") return failure(409, 10_031, "unavailable");
+        this.subdomain = subdomain;
+        return success({ subdomain });
+      })
+      .get("/domains", () =>
+        success([...this.domains].map(([hostname, service]) => ({ hostname, service }))),
+      )
+      .get("/services/:name", ({ req }) =>
+        this.workers.has(req.param("name")) ? success(service) : missing(),
+      )
+      .get("/scripts", () =>
+        success(
+          [...this.workers].map(([id, worker]) => ({ id, migration_tag: worker.migrationTag })),
+        ),
+      )
+      .put("/scripts/:name", ({ req }) => upload(req.param("name"), req.formData()))
+      .post("/scripts/:name/versions", ({ req }) => upload(req.param("name"), req.formData()))
+      .post("/scripts/:name/assets-upload-session", () =>
+        success({ jwt: "all-known", buckets: [] }),
+      );
+  }
+
+  #workerRoutes() {
+    const hidden = (binding: Binding) =>
+      binding.type === "secret_text" ? { ...binding, text: undefined } : binding;
+    return new Hono<{ Variables: { worker: Worker } }>()
+      .basePath("/:name")
+      .use("/*", async (context, next) => {
+        const worker = this.workers.get(context.req.param("name"));
+        if (worker === undefined) return missing();
+        context.set("worker", worker);
+        return next();
+      })
+      .get("/settings", ({ var: { worker } }) => success({ bindings: worker.bindings.map(hidden) }))
+      .patch("/script-settings", () => success({}))
+      .on(["GET", "POST"], "/deployments", () => success({ deployments: [] }))
+      .on(["GET", "POST"], "/subdomain", async ({ req, var: { worker } }) => {
+        if (req.method === "POST") worker.subdomain = await req.json();
+        return success(worker.subdomain);
+      })
+      .delete("/secrets/:secret", ({ req, var: { worker } }) => {
+        worker.bindings = worker.bindings.filter(({ name }) => name !== req.param("secret"));
+        return success(null);
+      })
+      .post("/domains/changeset", async ({ req }) =>
+        success(this.#changeset(req.param("name"), await req.json())),
+      )
+      .put("/domains/records", async ({ req }) => {
+        const name = req.param("name");
+        const asked = await req.json();
+        const { updated, conflicting } = this.#changeset(name, asked.origins);
+        if (
+          (conflicting.length > 0 && !asked.override_existing_dns_record) ||
+          (updated.some(({ modified }) => modified) && !asked.override_existing_origin)
+        ) {
+          return failure(409, SOME_CODE, "host name in use");
+        }
+        for (const [host, owner] of this.domains) {
+          if (owner === name && asked.override_scope) this.domains.delete(host);
+        }
+        for (const { hostname } of asked.origins) {
+          this.dnsRecords.delete(hostname);
+          this.domains.set(hostname, name);
+        }
+        return success([]);
+      });
+  }
+
+  #changeset(name: string, origins: readonly Origin[]) {
+    return {
+      updated: origins
+        .filter(({ hostname }) => this.domains.has(hostname))
+        .map(({ hostname }) => ({ hostname, modified: this.domains.get(hostname) !== name })),
+      conflicting: origins.filter(({ hostname }) => this.dnsRecords.has(hostname)),
+    };
+  }
+}
