@@ -279,9 +279,11 @@ export class Exchange {
   /** Reports that the client left a stream that the master was still serving. */
   #reportHangUp(incoming: IncomingMessage | undefined): void {
     if (incoming === undefined || incoming.destroyed || incoming.complete) return;
+    if (this.#head.kind === "REFUSED") return;
+    const { host, path } = this.#head;
     for (const header of ["Mesos-Stream-Id", "Rimrock-Call-Name"] as const) {
       const value = incoming.headers[header.toLowerCase()];
-      if (typeof value === "string") this.#options.upstream.hungUp({ header, value });
+      if (typeof value === "string") this.#options.upstream.hungUp({ header, value, host, path });
     }
   }
 

@@ -14,6 +14,7 @@ export type RequestHead =
   | {
       readonly kind: "HEAD";
       readonly path: string;
+      readonly host: string;
       /** End-to-end headers, as alternating names and values. */
       readonly headers: readonly string[];
     }
@@ -47,7 +48,10 @@ export function headOf(request: IncomingMessage): RequestHead {
   if (!path.startsWith("/") || NOT_IN_PATHS.test(path)) {
     return { kind: "REFUSED", refusal: "TARGET_MALFORMED" };
   }
-  const headers = endToEnd(request.rawHeaders);
+  // The Worker trusts this header for the audit and to slow down failed logins.
+  const headers = withoutHeader(endToEnd(request.rawHeaders), "cf-connecting-ip");
+  const { remoteAddress = "unknown" } = request.socket;
+  headers.push("CF-Connecting-IP", remoteAddress.replace(/^::ffff:/, ""));
   const hosts = valuesOf(headers, "host");
   // HTTP/1.0 knows no Host; the parser has refused an HTTP/1.1 request without one.
   if (hosts.length === 0) headers.push("Host", localHost(request));
@@ -56,8 +60,9 @@ export function headOf(request: IncomingMessage): RequestHead {
     return { kind: "REFUSED", refusal: "HOST_MALFORMED" };
   }
   if (isFromForeignPage(request)) return { kind: "REFUSED", refusal: "PAGE_FOREIGN" };
-  if (absolute === null || host === undefined) return { kind: "HEAD", path, headers };
-  return { kind: "HEAD", path, headers: [...withoutHeader(headers, "host"), "Host", host] };
+  if (host === undefined) return { kind: "HEAD", path, host: localHost(request), headers };
+  if (absolute === null) return { kind: "HEAD", path, host, headers };
+  return { kind: "HEAD", path, host, headers: [...withoutHeader(headers, "host"), "Host", host] };
 }
 
 /** Drops hop-by-hop headers from a list of alternating names and values. */
@@ -90,7 +95,7 @@ function localHost({ socket }: IncomingMessage): string {
 
 /**
  * Whether another site's page made the request, by a form or through DNS rebinding. The local
- * cluster has no authentication, so this check keeps web pages from running tasks on a developer's
+ * cluster is open by default, so this check keeps web pages from running tasks on a developer's
  * machine. Only browsers send the headers that it reads.
  */
 function isFromForeignPage(request: IncomingMessage): boolean {

@@ -31,6 +31,9 @@ export interface Upstream {
 export interface StreamName {
   readonly header: "Mesos-Stream-Id" | "Rimrock-Call-Name";
   readonly value: string;
+  /** The Host and the path of its request, which choose the cluster. */
+  readonly host: string;
+  readonly path: string;
 }
 
 /** What the Worker serves for its front door only: `worker/http/routes/front-door.ts`. */
@@ -54,10 +57,16 @@ export function createUpstream(port?: number): Upstream {
       const headers = rawHeaders as unknown as Record<string, string>;
       return request({ agent, host: "127.0.0.1", port: current, method, path, headers });
     },
-    hungUp: ({ header, value }) => {
+    hungUp: ({ header, value, host, path }) => {
       if (current === undefined || currentKey === undefined) return;
-      const headers = { "Rimrock-Front-Door": currentKey, [header]: value };
-      const options = { host: "127.0.0.1", port: current, method: "POST", path: HANG_UP_PATH };
+      const prefix = /^\/c\/[^/?#]+/.exec(path)?.[0] ?? "";
+      const headers = { Host: host, "Rimrock-Front-Door": currentKey, [header]: value };
+      const options = {
+        host: "127.0.0.1",
+        port: current,
+        method: "POST",
+        path: `${prefix}${HANG_UP_PATH}`,
+      };
       const notice = request({ agent, ...options, headers: { ...headers, "Content-Length": 0 } });
       notice.on("error", () => {});
       notice.on("response", (answer) => answer.resume());

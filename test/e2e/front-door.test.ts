@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterEach, describe, expect, test } from "vitest";
+import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import { RecordChunks } from "../../agent/dev/front-door-records.ts";
+import { createUpstream } from "../../agent/dev/front-door-upstream.ts";
 import { prng } from "../../worker/std/prng.ts";
 import {
   bodyOf,
@@ -331,6 +332,36 @@ describe("heads", () => {
       expect(pairs).toContain(line);
     }
     expect(seen).not.toContain("TE");
+  });
+
+  test("CF-Connecting-IP is the client's address, whatever the client claims", async () => {
+    const port = await doorBefore((request, response) =>
+      response.end(request.headers["cf-connecting-ip"]),
+    );
+    const answer = await fetch(`http://127.0.0.1:${port}/`, {
+      headers: { "CF-connecting-IP": "192.0.2.9" },
+    });
+    expect(await answer.text()).toBe("127.0.0.1");
+  });
+
+  test("a hang-up is reported with the Host and the prefix that choose its cluster", async () => {
+    const seen: string[] = [];
+    const upstream = createUpstream();
+    onTestFinished(() => upstream.close());
+    const workerd = await listen(
+      standIn(({ headers, url }, response) => {
+        seen.push(`${headers.host}${url}`);
+        response.writeHead(200, { "Mesos-Stream-Id": "s" }).flushHeaders();
+      }),
+    );
+    upstream.moveTo(workerd, "key");
+    const connection = await connect(await doorTo(workerd, { upstream }));
+    connection.send("POST /c/blue/api/v1/scheduler HTTP/1.1\r\nHost: a.example\r\n\r\n");
+    await connection.readHead();
+    connection.close();
+    await expect
+      .poll(() => seen[1], { timeout: 30_000 })
+      .toBe("a.example/c/blue/front-door/v1/hang-up");
   });
 
   test("an empty 202 keeps its Content-Length: 0 and gets no Content-Type", async () => {
