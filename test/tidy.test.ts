@@ -169,6 +169,7 @@ const mayImport: { readonly [R in Room]: readonly Room[] } = {
     "agent/outward",
   ],
   "agent/dev": [
+    "worker/api",
     "worker/auth",
     "worker/std",
     "worker/protocol",

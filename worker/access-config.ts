@@ -1,6 +1,6 @@
 /** The variables that decide who may call a deployment, how much, and where its objects live. */
 
-import { type Realm, realms } from "./api/realms.ts";
+import { parseOpenRealms, type Realm } from "./api/realms.ts";
 import {
   defaultSettings,
   type MasterSettings,
@@ -66,16 +66,9 @@ function readOpenRealms(
   { RIMROCK_OPEN = "" }: AccessVariables,
   complain: Complain,
 ): readonly Realm[] {
-  const text = String(RIMROCK_OPEN).trim().toLowerCase();
-  if (text === "yes") return realms;
-  if (text === "" || text === "no") return [];
-  const names = new Set(text.split(/\s*,\s*/));
-  const known = realms.filter((realm) => realm !== "access");
-  const open = known.filter((realm) => names.has(realm));
-  if (open.length !== names.size) {
-    complain("RIMROCK_OPEN", `is '${text}'; set yes, no, or some of ${known.join(",")}.`);
-  }
-  return open;
+  const open = parseOpenRealms(String(RIMROCK_OPEN));
+  if (!open.ok) complain("RIMROCK_OPEN", open.error);
+  return open.ok ? open.value : [];
 }
 
 function readLimits(env: AccessVariables, complain: Complain): PrincipalLimits {

@@ -147,6 +147,9 @@ function hintFor({ code, status, message }: SchedulerError): string {
       message,
     );
   if (isOurs) return "a master of Mesos has no such call, and one of an older Rimrock may not";
+  if (code === "REFUSED" && message.includes("Not authorized")) {
+    return "rimrock whoami shows your roles, and rimrock run takes --role";
+  }
   const [, said = ""] = / answered \d+: (.+)$/.exec(message.trim()) ?? [];
   if (status === 429 || message.startsWith("cannot get a token")) return "";
   const mayAdvise = code === "UNAVAILABLE" || code === "UNAUTHENTICATED";

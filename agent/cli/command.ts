@@ -153,6 +153,8 @@ export interface CommandDefinition<F extends Flags> {
   readonly examples: readonly string[];
   /** It does not call the chosen cluster, so it gets no context's address and no credentials. */
   readonly isLocal?: true;
+  /** Rewrites each word of the command line, to accept another program's spelling of a flag. */
+  respell?(word: string): string;
   /** Returns the exit code. A thrown error is printed as one line and exits with 1. */
   run(values: FlagValues<F>, context: CommandContext): Promise<number>;
 }

@@ -3,6 +3,7 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { realms } from "../../worker/api/realms.ts";
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { longLived } from "../../worker/sdk/long-lived.ts";
@@ -83,7 +84,7 @@ async function withCluster(
   let cluster: Cluster | undefined;
   try {
     const options = { port: 0, agents: AGENTS, dataDir, containerizer: "process" };
-    cluster = await startCluster({ ...options, report: () => {} });
+    cluster = await startCluster({ ...options, openRealms: realms, report: () => {} });
     return await use(cluster.url);
   } finally {
     await cluster?.stop();

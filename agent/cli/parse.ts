@@ -91,7 +91,7 @@ export function parseCommandLine(
     return ok({ kind: "VERSION" });
   }
   const flags: Flags = { ...command?.flags, ...GLOBAL_FLAGS };
-  const split = splitArguments(rest, flags, /^--/);
+  const split = splitArguments(command?.respell ? rest.map(command.respell) : rest, flags, /^--/);
   if (!split.ok) return err({ message: describeArgumentError(split.error, flags), command });
   const { given, words } = split.value;
   if (given.has("help") || command === undefined)

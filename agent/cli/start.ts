@@ -1,6 +1,7 @@
 /** `rimrock start`: a cluster on this machine, kept up until Ctrl-C. */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { isWhollyOpen, type Realm } from "../../worker/api/realms.ts";
 import { SchedulerError } from "../../worker/sdk/error.ts";
 import type { Operator } from "../../worker/sdk/operator.ts";
 import { mesosContainerizerKinds } from "../containerizer/index.ts";
@@ -8,7 +9,8 @@ import { type Cluster, startCluster } from "../dev/cluster.ts";
 import { adminTokenPath } from "../dev/root-secret.ts";
 import { type CommandContext, defineCommand } from "./command.ts";
 import { plainResources, scalarIn } from "./print.ts";
-import { connect } from "./target.ts";
+import { administratorAt, hasOtherLogin, planAccess, reportAccess } from "./start-access.ts";
+import { accessFlags, respellMesosSwitch } from "./start-realms.ts";
 
 const DEFAULT_PORT = 5050;
 const MAX_PORT = 65_535;
@@ -22,7 +24,11 @@ export const start = defineCommand({
   name: "start",
   summary: "Start a cluster on this machine: control plane and agents",
   description: `Runs until Ctrl-C, which ends everything, tasks included. The state stays in the data
-folder, and the next start goes on from it.`,
+folder, and the next start goes on from it. The administrator's token is in its admin-token.
+
+On loopback the cluster is open. --credentials or RIMROCK_OPEN=no closes all of it; with
+--authenticate_http_* flags, only their realms are closed, as in Mesos. On another address,
+nothing is open unless you ask for that. A later start without these flags stays closed.`,
   flags: {
     port: {
       kind: "integer",
@@ -35,7 +41,7 @@ folder, and the next start goes on from it.`,
     host: {
       kind: "text",
       placeholder: "ADDRESS",
-      help: "address to listen on; 0.0.0.0 lets other machines in, without any authentication",
+      help: "address to listen on; 0.0.0.0 lets other machines in, and needs --credentials or --open",
       fallback: "127.0.0.1",
     },
     agents: {
@@ -70,8 +76,14 @@ folder, and the next start goes on from it.`,
       help: "memory that each agent offers, such as 2GB; a bare number is MB",
       minimum: 1,
     },
+    ...accessFlags,
   },
-  examples: ["rimrock start", "rimrock start --agents 4 --cpus 1 --mem 512 --port 0"],
+  respell: respellMesosSwitch,
+  examples: [
+    "rimrock start",
+    "rimrock start --agents 4 --cpus 1 --mem 512 --port 0",
+    "rimrock start --host 0.0.0.0 --credentials credentials.json --acls acls.json",
+  ],
   isLocal: true,
   run: async (values, context) => {
     const kinds: readonly string[] = mesosContainerizerKinds;
@@ -81,16 +93,25 @@ folder, and the next start goes on from it.`,
       );
       return 2;
     }
+    const access = planAccess(values, context);
+    // Starting removes the credentials from this process's environment.
+    const environment = { ...context.environment };
     const interrupted = untilInterrupted(context);
     const starting = startCluster({
       ...values,
+      openRealms: access.open,
+      prepare: access.prepare,
       dataDir: values.data,
       report: (line) => context.terminal.err(`${line}\n`),
     });
     const cluster = await Promise.race([starting, interrupted]);
     // Children that have already started end with this process.
     if (cluster === undefined) return 0;
-    await Promise.race([announce(cluster, values, context), interrupted]);
+    reportAccess(access, values.host, context);
+    await Promise.race([
+      announce(cluster, { ...values, open: access.open }, { ...context, environment }),
+      interrupted,
+    ]);
     await interrupted;
     await cluster.stop();
     return 0;
@@ -119,10 +140,10 @@ function untilInterrupted(context: CommandContext): Promise<void> {
 
 async function announce(
   { url }: Cluster,
-  { agents, data }: { agents: number; data: string },
-  { terminal, json, openTransport }: CommandContext,
+  { agents, data, open }: { agents: number; data: string; open: readonly Realm[] },
+  { terminal, json, environment }: CommandContext,
 ): Promise<void> {
-  const { operator } = connect({ url, tokenFile: adminTokenPath(data) }, openTransport);
+  const operator = administratorAt(url, data);
   if (!json) terminal.out(`Rimrock runs at ${url}, its state in ${data}\n`);
   const joined = await waitForAgents(agents, () =>
     activeAgents(operator).catch((error: unknown) => {
@@ -132,7 +153,7 @@ async function announce(
     }),
   );
   if (json) {
-    terminal.out(`${JSON.stringify({ url, data, agents: joined })}\n`);
+    terminal.out(`${JSON.stringify({ url, data, agents: joined, open })}\n`);
     return;
   }
   for (const { id, resources } of joined) {
@@ -144,20 +165,27 @@ async function announce(
       `${agents - joined.length} of ${agents} agents have not joined: see ${data}/logs\n`,
     );
   }
-  // Without it, the commands would reach the current context.
-  const master = ` --master ${url}`;
-  terminal.out(
-    [
-      "",
-      "In another terminal:",
-      `  npx rimrock run${master} --cpus 0.1 --mem 32 -- sh -c 'echo hello; sleep 1; exit 3'`,
-      `  npx rimrock agent list${master}`,
-      "Another agent, which keeps its tasks when this ends:",
-      `  npx rimrock-agent --master ${url}`,
-      "Ctrl-C ends everything here.",
-      "",
-    ].join("\n"),
-  );
+  const needsToken = !isWhollyOpen(open) || hasOtherLogin(url, environment);
+  const lines = nextSteps(url, open, needsToken ? adminTokenPath(data) : undefined);
+  terminal.out(`\n${lines.join("\n")}\nCtrl-C ends everything here.\n`);
+}
+
+/** Every command names the master, because it would otherwise reach the current context. */
+function nextSteps(url: string, open: readonly Realm[], tokenFile: string | undefined): string[] {
+  const master = `--master ${url}`;
+  const token = tokenFile && ` --token-file '${tokenFile.replaceAll("'", "'\\''")}'`;
+  const flags = `${master}${token ?? ""}`;
+  const join = open.includes("agents")
+    ? ""
+    : ` --join "$(npx rimrock token create --kind join ${flags})"`;
+  return [
+    "In another terminal:",
+    `  npx rimrock run ${flags} --cpus 0.1 --mem 32 -- sh -c 'echo hello; sleep 1; exit 3'`,
+    `  npx rimrock agent list ${flags}`,
+    ...(token ? ["To do without these two flags:", `  npx rimrock login ${url}${token}`] : []),
+    "Another agent, which keeps its tasks when this ends:",
+    `  npx rimrock-agent ${master}${join}`,
+  ];
 }
 
 /** Waits until all agents have joined or time runs out, and returns those that joined. */

@@ -10,6 +10,8 @@ import { type AddressInfo, createServer } from "node:net";
 import { availableParallelism, hostname, totalmem } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { isWhollyOpen, type Realm } from "../../worker/api/realms.ts";
+import type { Secret } from "../../worker/std/secret.ts";
 import { outwardAddress } from "../discovery/machine.ts";
 import { errnoOf } from "../shell/errno.ts";
 import { type ControlPlane, startControlPlane } from "./control-plane.ts";
@@ -34,6 +36,12 @@ export interface ClusterOptions {
   /** What each agent offers; its share of the machine when absent. `mem`: MB. */
   readonly cpus?: number;
   readonly mem?: number;
+  readonly openRealms: readonly Realm[];
+  /**
+   * Runs with the control plane's inner URL, before the front door lets any caller in. Returns a
+   * join token if the agents need one.
+   */
+  readonly prepare?: ((url: string) => Promise<Secret | undefined>) | undefined;
   /** Receives a line whenever a process dies. */
   readonly report: (line: string) => void;
 }
@@ -78,7 +86,6 @@ const GIVEN_VARIABLES = [
   "RIMROCK_HOSTNAME",
   "RIMROCK_IP",
   "RIMROCK_PORT",
-  "RIMROCK_OPEN",
   "RIMROCK_PRINCIPAL_LIMITS",
   "RIMROCK_POLICY",
   "RIMROCK_OFFER_TIMEOUT",
@@ -105,6 +112,7 @@ class LocalCluster implements Cluster {
   #frontDoor: SupervisedProcess | undefined;
   #frontDoorChild: ChildProcess | undefined;
   #agents: { readonly process: SupervisedProcess; readonly sweep: readonly string[] }[] = [];
+  #isPrepared = false;
   #stopping = false;
 
   constructor(options: ClusterOptions, folder: DataFolder) {
@@ -113,7 +121,7 @@ class LocalCluster implements Cluster {
   }
 
   async start(): Promise<void> {
-    const { host = LOCAL_HOST, port, agents, dataDir } = this.#options;
+    const { host = LOCAL_HOST, port, dataDir, prepare } = this.#options;
     if (REFUSED_PORTS.has(port)) {
       const why = "belongs to another protocol: browsers and fetch refuse to call it";
       throw new Error(`port ${port} ${why}; choose another with --port`);
@@ -123,7 +131,7 @@ class LocalCluster implements Cluster {
     this.url = address.url;
     const secrets = takeRootSecrets(dataDir, process.env);
     const listening = this.#startFrontDoor(host);
-    for (let number = 1; number <= agents; number++) this.#startAgent(number);
+    if (prepare === undefined) this.#open(undefined);
     // Let all settle: a half-started process could not be stopped.
     const starts = await Promise.allSettled([
       listening,
@@ -131,6 +139,16 @@ class LocalCluster implements Cluster {
       writeAdminToken(dataDir, secrets),
     ]);
     for (const start of starts) if (start.status === "rejected") throw start.reason;
+    if (prepare !== undefined)
+      this.#open(await prepare(`http://${LOCAL_HOST}:${this.#upstreamPort}`));
+  }
+
+  /** Lets callers through the front door, and starts the agents. */
+  #open(joinToken: Secret | undefined): void {
+    this.#isPrepared = true;
+    this.#publishUpstream();
+    for (let number = 1; number <= this.#options.agents; number++)
+      this.#startAgent(number, joinToken);
   }
 
   async stop(): Promise<void> {
@@ -150,6 +168,7 @@ class LocalCluster implements Cluster {
     address: ClusterAddress,
     secrets: Readonly<Record<string, string>>,
   ): Promise<void> {
+    const { openRealms } = this.#options;
     const logFile = this.#folder.logFile("control-plane");
     try {
       this.#controlPlane = await startControlPlane({
@@ -160,7 +179,7 @@ class LocalCluster implements Cluster {
           RIMROCK_HOSTNAME: address.hostname,
           RIMROCK_IP: address.ip,
           RIMROCK_PORT: String(this.#port),
-          RIMROCK_OPEN: "yes",
+          RIMROCK_OPEN: isWhollyOpen(openRealms) ? "yes" : openRealms.join(","),
           RIMROCK_FRONT_DOOR_KEY: this.#frontDoorKey,
           ...secrets,
           ...givenVariables(process.env),
@@ -169,7 +188,7 @@ class LocalCluster implements Cluster {
         report: this.#options.report,
         onStart: (port) => {
           this.#upstreamPort = port;
-          this.#sendToFrontDoor({ kind: "UPSTREAM", port, key: this.#frontDoorKey });
+          this.#publishUpstream();
           this.#publishProcesses();
         },
       });
@@ -203,10 +222,7 @@ class LocalCluster implements Cluster {
             reject(new Error(`the front door did not start (${why}): see ${logFile}`));
           });
           this.#sendToFrontDoor({ kind: "LISTEN", host, port: this.#port });
-          const port = this.#upstreamPort;
-          if (port !== undefined) {
-            this.#sendToFrontDoor({ kind: "UPSTREAM", port, key: this.#frontDoorKey });
-          }
+          this.#publishUpstream();
           this.#publishProcesses();
         },
       });
@@ -214,7 +230,7 @@ class LocalCluster implements Cluster {
     });
   }
 
-  #startAgent(number: number): void {
+  #startAgent(number: number, joinToken: Secret | undefined): void {
     const workDirectory = this.#folder.agent(number);
     const name = `agent-${number}`;
     const argv = [
@@ -224,6 +240,8 @@ class LocalCluster implements Cluster {
     const process = superviseProcess({
       name,
       argv,
+      // Agents that joined earlier leave its uses unspent, so keep it off the command line.
+      variables: joinToken && { RIMROCK_AGENT_JOIN: joinToken.reveal() },
       lifeline: "STDIN",
       logFile: this.#folder.logFile(name),
       report: this.#options.report,
@@ -234,6 +252,12 @@ class LocalCluster implements Cluster {
     });
     this.#agents.push({ process, sweep: argv });
     this.#publishProcesses();
+  }
+
+  #publishUpstream(): void {
+    const port = this.#upstreamPort;
+    if (port === undefined || !this.#isPrepared) return;
+    this.#sendToFrontDoor({ kind: "UPSTREAM", port, key: this.#frontDoorKey });
   }
 
   /** Publishes the current children, for clean-up after the supervisor's death. */
@@ -284,7 +308,10 @@ function listenError(host: string, port: number, errno: string): Error {
  * Local agents share one machine, so each offers its own part of the processors, memory, disk and
  * ports.
  */
-type LocalAgentOptions = Pick<ClusterOptions, "containerizer" | "agents" | "cpus" | "mem"> & {
+type LocalAgentOptions = Pick<
+  ClusterOptions,
+  "containerizer" | "agents" | "cpus" | "mem" | "openRealms"
+> & {
   readonly masterUrl: string;
   readonly workDirectory: string;
   /** From 1 to `agents`. */
@@ -305,7 +332,8 @@ export function localAgentArguments(options: LocalAgentOptions): string[] {
     ...["--work-dir", workDirectory],
     ...["--containerizer", containerizer],
     ...["--resources", resourcesText(options)],
-    "--insecure-local",
+    // An agent's own port must not be a way around the master's credentials.
+    ...(isWhollyOpen(options.openRealms) ? ["--insecure-local"] : []),
     "--die-with-parent",
   ];
 }

@@ -6,6 +6,7 @@
  *   logs/<name>.log   what each process prints
  *   root-secret       signs tokens, unless the environment has a root secret
  *   admin-token       the administrator's token
+ *   closed            exists once a start has required credentials
  *   processes.json    who runs now: the supervisor and its children
  *
  * 1. One supervisor at a time. The lock is an abstract socket named after the folder's inode, which

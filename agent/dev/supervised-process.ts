@@ -14,6 +14,8 @@ export interface ProcessOptions {
   readonly name: string;
   /** Arguments of this same Node, the script first. */
   readonly argv: readonly string[];
+  /** Added to the environment of this process. */
+  readonly variables?: Readonly<Record<string, string>> | undefined;
   /** How the child notices the supervisor's death. */
   readonly lifeline: "STDIN" | "IPC";
   readonly logFile: string;
@@ -66,11 +68,12 @@ export function superviseProcess(options: ProcessOptions): SupervisedProcess {
   };
 }
 
-function spawnChild({ argv, lifeline, logFile }: ProcessOptions): ChildProcess {
+function spawnChild({ argv, variables, lifeline, logFile }: ProcessOptions): ChildProcess {
   const log = openSync(logFile, "a");
   try {
     const child = spawn(process.execPath, argv, {
       detached: true,
+      env: { ...process.env, ...variables },
       stdio: lifeline === "STDIN" ? ["pipe", log, log] : ["ignore", log, log, "ipc"],
     });
     // A failed spawn or write is handled through the exit event.

@@ -61,6 +61,7 @@ describe("the agents of one machine", () => {
   const options = {
     masterUrl: "http://127.0.0.1:5050",
     workDirectory: "/",
+    openRealms: [],
     containerizer: "process",
     agents: 3,
   };

@@ -1,5 +1,7 @@
 /** The parts of the API that can be opened to callers without credentials, as in Mesos. */
+
 import { defined } from "../std/assert.ts";
+import { err, ok, type Result } from "../std/result.ts";
 import { type Endpoint, type MasterPath, masterEndpoints } from "./master-endpoints.ts";
 
 /** `access` manages credentials, secrets and clusters. It is open only if everything is. */
@@ -50,4 +52,21 @@ export function challengeOf(realm: Realm): string {
     access: "readwrite",
   }[realm];
   return `Basic realm="mesos-master-${name}"`;
+}
+
+export function isWhollyOpen(open: readonly Realm[]): boolean {
+  return open.includes("access");
+}
+
+/** Parses the value of RIMROCK_OPEN. The error follows the variable's name. */
+export function parseOpenRealms(value: string): Result<readonly Realm[], string> {
+  const text = value.trim().toLowerCase();
+  if (text === "yes") return ok(realms);
+  if (text === "" || text === "no") return ok([]);
+  const names = new Set(text.split(/\s*,\s*/));
+  const known = realms.filter((realm) => realm !== "access");
+  const open = known.filter((realm) => names.has(realm));
+  return open.length === names.size
+    ? ok(open)
+    : err(`is '${text}'; set yes, no, or some of ${known.join(",")}.`);
 }

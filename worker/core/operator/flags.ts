@@ -3,6 +3,7 @@
  * real value; the others have Mesos' notation for off, none, no wait or forever.
  */
 
+import type { Realm } from "../../api/realms.ts";
 import { versionFacts } from "../../protocol/build-facts.ts";
 import type * as master from "../../protocol/v1/master.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
@@ -49,6 +50,11 @@ const UNBOUNDED = "18446744073709551615";
 const policy = (state: MasterState): string =>
   state.tables.cluster.get("cluster")?.policy ?? state.settings.policy;
 
+const isClosed =
+  (realm: Realm) =>
+  ({ settings }: MasterState): string =>
+    String(!settings.openRealms.includes(realm));
+
 const flags = {
   // There are no pings: only the product with max_agent_ping_timeouts counts.
   agent_ping_timeout: ({ settings }: MasterState) => formatDuration(settings.agentPing.timeoutMs),
@@ -60,11 +66,12 @@ const flags = {
   // The state survives a restart, so offers do not wait for agents to come back.
   allocator_agent_recovery_factor: "0",
   allocator_recovery_timeout: NOT_AWAITED,
-  authenticate_agents: OFF,
+  authenticate_agents: isClosed("agents"),
+  // It concerns Mesos' old drivers, which cannot connect.
   authenticate_frameworks: OFF,
-  authenticate_http_frameworks: OFF,
-  authenticate_http_readonly: OFF,
-  authenticate_http_readwrite: OFF,
+  authenticate_http_frameworks: isClosed("frameworks"),
+  authenticate_http_readonly: isClosed("readonly"),
+  authenticate_http_readwrite: isClosed("readwrite"),
   authentication_v0_timeout: NOT_AWAITED,
   authenticators: NONE,
   authorizers: "local",
@@ -75,7 +82,9 @@ const flags = {
   help: OFF,
   hostname: ({ settings }: MasterState) => settings.address.hostname,
   hostname_lookup: OFF,
-  http_authenticators: NONE,
+  http_authenticators: "basic",
+  http_framework_authenticators: ({ settings }: MasterState) =>
+    settings.openRealms.includes("frameworks") ? undefined : "basic",
   initialize_driver_logging: OFF,
   ip: ({ settings }: MasterState) => settings.address.ip,
   log_auto_initialize: OFF,

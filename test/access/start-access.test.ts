@@ -1,0 +1,86 @@
+/** What `rimrock start` opens, and its root secret. Nothing is started here. */
+import { readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { parseCommandLine } from "../../agent/cli/parse.ts";
+import { start } from "../../agent/cli/start.ts";
+import { type AccessValues, chooseRealms } from "../../agent/cli/start-realms.ts";
+import { adminTokenPath, takeRootSecrets, writeAdminToken } from "../../agent/dev/root-secret.ts";
+import { realms } from "../../worker/api/realms.ts";
+import { TestDeployment } from "../control-plane/deployment.ts";
+import { User } from "./user.ts";
+
+const ALL = realms.join();
+const outside = { host: "0.0.0.0" };
+
+function opened(flags: string, circumstances: object): string {
+  const line = parseCommandLine(`start ${flags}`.trim().split(" "), [start], {});
+  if (!line.ok || line.value.kind !== "RUN") throw new Error(line.ok ? "" : line.error.message);
+  const usual = { host: "127.0.0.1", variable: undefined, wasClosed: false };
+  // The parser has made the values from the same flags.
+  return chooseRealms(line.value.values as AccessValues, {
+    ...usual,
+    ...circumstances,
+  }).open.join();
+}
+
+test.each([
+  ["", {}, ALL],
+  ["", { host: "::1", variable: "" }, ALL],
+  ["", { wasClosed: true }, ""],
+  ["", { ...outside, variable: "no" }, ""],
+  ["--open", { ...outside, wasClosed: true }, ALL],
+  ["--credentials f", {}, ""],
+  ["--credentials f", { variable: "agents" }, "agents"],
+  ["--credentials f --authenticate_frameworks --authenticate_slaves", {}, ""],
+  ["--credentials f --no-authenticate_frameworks", {}, ""],
+  ["--credentials f --no-authenticate_http_readonly", {}, "readonly"],
+  ["--credentials f --authenticate_http_readonly=false", outside, "readonly"],
+  ["--authenticate_http_readwrite=true", {}, "readonly,frameworks,agents"],
+  ["--authenticate_http_readwrite=true", outside, ""],
+  [
+    "--authenticate-http-frameworks --http_framework_authenticators=basic",
+    {},
+    "readonly,readwrite,agents",
+  ],
+])("'%s' with %j opens '%s'", (flags, circumstances, open) => {
+  expect(opened(flags, circumstances)).toBe(open);
+});
+
+test.each([
+  ["", outside, "--credentials FILE"],
+  ["", { host: "" }, "--credentials FILE"],
+  ["", { host: "127.example" }, "--credentials FILE"],
+  ["--acls f --no-authenticate_http_readonly", outside, "--credentials FILE"],
+  ["--open --authenticate_http_readonly", {}, "closes it"],
+  ["--authenticate_agents", { variable: "yes" }, "closes it"],
+  ["", { variable: "true" }, "set yes, no"],
+  ["--authenticate_http_readonly=", {}, "true or false"],
+  ["--no-authenticate_http_readonly=true", {}, "no flag"],
+  ["--http_authenticators=kerberos", {}, "basic"],
+])("'%s' with %j is refused", (flags, circumstances, why) => {
+  expect(() => opened(flags, circumstances)).toThrow(why);
+});
+
+test("the folder's root secret is private and lasts; a damaged one is not replaced", async () => {
+  const user = new User(await TestDeployment.start());
+  expect(takeRootSecrets(user.home, {})).toEqual(takeRootSecrets(user.home, {}));
+  expect(statSync(join(user.home, "root-secret")).mode & 0o777).toBe(0o600);
+  user.file("", "root-secret");
+  expect(() => takeRootSecrets(user.home, {})).toThrow("damaged");
+});
+
+test("the environment's newest root secret signs, and no credential stays there", async () => {
+  const { site, home } = new User(await TestDeployment.start());
+  const environment = {
+    RIMROCK_SECRET: "old",
+    RIMROCK_SECRET_2: site.secrets[0]?.reveal(),
+    RIMROCK_TOKEN: "t",
+    PATH: "p",
+  };
+  await writeAdminToken(home, takeRootSecrets(home, environment));
+  expect(environment).toEqual({ PATH: "p" });
+  expect(
+    await site.status("/clusters", { as: readFileSync(adminTokenPath(home), "utf8").trim() }),
+  ).toBe(200);
+});
