@@ -3,7 +3,7 @@
  * and in protobuf. The cases are Go tests of our own in `mesos-go/`, run one by one against the
  * same cluster; each leaves the cluster as it found it.
  */
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -11,8 +11,11 @@ import {
   endEverything,
   newFolder,
   ROOT,
+  rimrock,
+  startAgent,
   startCluster,
   startProcess,
+  succeed,
   type TestCluster,
   type TestProcess,
 } from "../e2e/harness.ts";
@@ -68,6 +71,31 @@ describe.skipIf(mesosGo.missing)(mesosGo.title("mesos-go"), () => {
       });
     }
   }
+
+  test("with Basic credentials it runs a task below /c/NAME, and with wrong ones it cannot", async () => {
+    const { url, dataDir } = await startCluster({ agents: 0, env: { RIMROCK_OPEN: "no" } });
+    const blue = `${url}/c/blue`;
+    const env = { RIMROCK_TOKEN_FILE: join(dataDir, "admin-token"), RIMROCK_MASTER: blue };
+    const admin = async (...args: string[]) => (await succeed(rimrock(args, { env }))).out;
+    const file = join(newFolder(), "credentials");
+    writeFileSync(file, "go secret\n");
+    await admin("cluster", "create", "blue", "--master", url);
+    startAgent(blue, newFolder(), [
+      "--join",
+      ...(await admin("token", "create", "--kind", "join")),
+    ]);
+    await admin("token", "import", file, "--kind", "framework", "--role", "mesos-go");
+    const run = (name: string, MESOS_SECRET: string) =>
+      startProcess(program, ["-test.v", "-test.run", name], {
+        env: { MESOS_MASTER: blue, MESOS_PRINCIPAL: "go", MESOS_SECRET },
+      });
+    expect(outputOf(await succeed(run("TestTheControllerOfMesosGoRunsATask", "secret")))).toContain(
+      "--- PASS",
+    );
+    await expect(succeed(run("TestAFrameworkSubscribes", "wrong"))).rejects.toThrow(
+      "not authenticated",
+    );
+  });
 });
 
 /** Compiles all cases, and mesos-go, into one program; what was compiled stays for the next run. */

@@ -26,6 +26,21 @@ const RECORDED_WITH: { readonly [family: string]: Readonly<Record<string, string
 /** Recorded masters had no offer timeout unless their family sets one. */
 const RECORDED_WITH_ALL = { RIMROCK_OFFER_TIMEOUT: "none" };
 
+type HeaderValues = Readonly<Record<string, string>>;
+
+/** Family I was recorded with the two files beside the recordings' folder, and mostly as p1. */
+function accessOf(
+  families: readonly string[],
+  folder: string,
+): { args: string[]; headers: HeaderValues } {
+  if (!families.includes("I")) return { args: [], headers: {} };
+  const args = [
+    ...["credentials", "acls"].map((name) => `--${name}=${join(folder, "..", `${name}.json`)}`),
+    ...["frameworks", "readwrite", "readonly"].map((realm) => `--authenticate_http_${realm}`),
+  ];
+  return { args, headers: { Authorization: `Basic ${btoa("p1:s1")}` } };
+}
+
 export interface LiveAgent {
   readonly id: string;
   readonly port: number;
@@ -34,12 +49,20 @@ export interface LiveAgent {
 export class LiveCluster {
   readonly port: number;
   readonly masterId: string;
+  /** For the replay's own calls. */
+  readonly headers: HeaderValues;
   agent: LiveAgent;
   readonly #url: string;
   readonly #workDir: string;
   #process: TestProcess;
 
-  private constructor(url: string, masterId: string, agent: LiveAgent, started: StartedAgent) {
+  private constructor(
+    { url, headers }: Master,
+    masterId: string,
+    agent: LiveAgent,
+    started: StartedAgent,
+  ) {
+    this.headers = headers;
     this.#url = url;
     this.port = Number(new URL(url).port);
     this.masterId = masterId;
@@ -49,18 +72,20 @@ export class LiveCluster {
   }
 
   /** Starts a cluster like the one that the families were recorded with. */
-  static async start(families: readonly string[]): Promise<LiveCluster> {
+  static async start(families: readonly string[], folder: string): Promise<LiveCluster> {
     const given = families.map((family) => RECORDED_WITH[family]).find((env) => env);
     const env = { ...RECORDED_WITH_ALL, ...given };
-    const { url } = await startCluster({ agents: 0, env });
+    const { args, headers } = accessOf(families, folder);
+    const { url } = await startCluster({ agents: 0, env, args });
+    const master = { url, headers };
     const workDir = newFolder();
     const port = await freePort();
     const process = startGoldenAgent(url, workDir, port);
-    const agent = await until(() => firstAgent(url), {
+    const agent = await until(() => firstAgent(master), {
       what: () => `the agent has joined: ${process.out.concat(process.err).join("\n")}`,
     });
-    const { id } = (await read(url, "/state")) as { id: string };
-    return new LiveCluster(url, id, { id: agent, port }, { workDir, process });
+    const { id } = (await read(master, "/state")) as { id: string };
+    return new LiveCluster(master, id, { id: agent, port }, { workDir, process });
   }
 
   /** What the recorder did to the agent's process. */
@@ -80,7 +105,7 @@ export class LiveCluster {
   async #call(text: string): Promise<void> {
     const response = await fetch(`${this.#url}/api/v1`, {
       method: "POST",
-      headers: { "Content-Type": "application/json" },
+      headers: { ...this.headers, "Content-Type": "application/json" },
       body: text.replaceAll("$agent", this.agent.id),
     });
     if (!response.ok) throw new Error(`${text}: ${response.status} ${await response.text()}`);
@@ -88,7 +113,8 @@ export class LiveCluster {
 
   /** It takes as long as the master's flags say. */
   async #awaitAgent({ isActive }: { isActive: boolean }): Promise<void> {
-    await until(async () => ((await firstAgent(this.#url)) !== undefined) === isActive, {
+    const master = { url: this.#url, headers: this.headers };
+    await until(async () => ((await firstAgent(master)) !== undefined) === isActive, {
       what: () => `the agent is ${isActive ? "active" : "lost"}`,
       withinMs: 120_000,
     });
@@ -97,6 +123,11 @@ export class LiveCluster {
   async end(): Promise<void> {
     await endEverything();
   }
+}
+
+interface Master {
+  readonly url: string;
+  readonly headers: HeaderValues;
 }
 
 interface StartedAgent {
@@ -113,12 +144,14 @@ function startGoldenAgent(url: string, workDir: string, port: number): TestProce
   ]);
 }
 
-async function firstAgent(url: string): Promise<string | undefined> {
-  const { slaves } = (await read(url, "/slaves")) as { slaves: { id: string; active: boolean }[] };
+async function firstAgent(master: Master): Promise<string | undefined> {
+  const { slaves } = (await read(master, "/slaves")) as {
+    slaves: { id: string; active: boolean }[];
+  };
   return slaves.find(({ active }) => active)?.id;
 }
 
-async function read(url: string, path: string): Promise<unknown> {
-  const response = await fetch(`${url}${path}`);
+async function read({ url, headers }: Master, path: string): Promise<unknown> {
+  const response = await fetch(`${url}${path}`, { headers });
   return response.json();
 }

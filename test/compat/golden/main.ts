@@ -35,7 +35,8 @@ if (values.help || folder === undefined) {
 
 const known = readKnownDifferences();
 const wanted = values.only.split(",").map(globPattern);
-const recordings = readRecordings(resolve(process.env.INIT_CWD ?? ".", folder));
+const path = resolve(process.env.INIT_CWD ?? ".", folder);
+const recordings = readRecordings(path);
 const failures: Outcome[] = [];
 const counts = new Map<string, { passed: number; failed: number }>();
 
@@ -49,7 +50,9 @@ for (const replay of planReplays(recordings, ROOT)) {
     (step) => step.kind === "recording" && isWanted(step.recording),
   );
   if (last < 0) continue;
-  const steps = replay.steps.slice(0, last + 1);
+  // Actions after the very last request may still end streams.
+  const isWhole = replay.steps.slice(last + 1).every(({ kind }) => kind === "action");
+  const steps = isWhole ? replay.steps : replay.steps.slice(0, last + 1);
   if (values.plan) {
     for (const step of steps) console.log(planLine(step));
     continue;
@@ -57,7 +60,7 @@ for (const replay of planReplays(recordings, ROOT)) {
   const say = (line: string): void => {
     if (values.verbose) console.log(line);
   };
-  const outcomes = await Replayer.run({ ...replay, steps }, recordings, say);
+  const outcomes = await Replayer.run({ ...replay, steps }, recordings, { say, folder: path });
   for (const outcome of outcomes.filter(({ recording }) => isWanted(recording))) report(outcome);
 }
 if (!values.plan) finish();

@@ -14,8 +14,10 @@ const HANG_UP_MS = 17_000;
 
 export class Recorder {
   readonly #url: string;
+  readonly #headers: Readonly<Record<string, string>>;
 
-  constructor(port: number) {
+  constructor(port: number, headers: Readonly<Record<string, string>>) {
+    this.#headers = headers;
     this.#url = `http://127.0.0.1:${port}`;
   }
 
@@ -60,7 +62,11 @@ export class Recorder {
     const body = JSON.stringify({ framework_id: { value: framework.id }, ...call });
     await fetch(`${this.#url}/api/v1/scheduler`, {
       method: "POST",
-      headers: { "Content-Type": "application/json", "Mesos-Stream-Id": framework.streamId },
+      headers: {
+        ...this.#headers,
+        "Content-Type": "application/json",
+        "Mesos-Stream-Id": framework.streamId,
+      },
       body,
     });
   }
@@ -99,7 +105,7 @@ export class Recorder {
   }
 
   async frameworks(): Promise<readonly { id: string; connected: boolean }[]> {
-    const response = await fetch(`${this.#url}/frameworks`);
+    const response = await fetch(`${this.#url}/frameworks`, { headers: this.#headers });
     const { frameworks } = (await response.json()) as {
       frameworks: { id: string; connected: boolean }[];
     };
@@ -128,7 +134,7 @@ export class Recorder {
     const reserve_resources = { agent_id: { value: agentId }, resources };
     const response = await fetch(`${this.#url}/api/v1`, {
       method: "POST",
-      headers: { "Content-Type": "application/json" },
+      headers: { ...this.#headers, "Content-Type": "application/json" },
       body: JSON.stringify({ type: "RESERVE_RESOURCES", reserve_resources }),
     });
     return response.status;

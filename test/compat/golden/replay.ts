@@ -56,7 +56,7 @@ export class Replayer {
 
   constructor(cluster: LiveCluster, recordings: readonly Recording[], say: (line: string) => void) {
     this.#cluster = cluster;
-    this.#recorder = new Recorder(cluster.port);
+    this.#recorder = new Recorder(cluster.port, cluster.headers);
     this.#recordings = recordings;
     this.#say = say;
     this.#readRecordedEvents();
@@ -65,9 +65,9 @@ export class Replayer {
   static async run(
     replay: Replay,
     recordings: readonly Recording[],
-    say: (line: string) => void,
+    { say, folder }: { say: (line: string) => void; folder: string },
   ): Promise<readonly Outcome[]> {
-    const cluster = await LiveCluster.start(replay.families);
+    const cluster = await LiveCluster.start(replay.families, folder);
     try {
       const replayer = new Replayer(cluster, recordings, say);
       for (const step of replay.prelude) await replayer.#step(step);
@@ -282,7 +282,10 @@ export class Replayer {
       await this.#acknowledging;
       if (stream) await this.#recorder.hangUp(stream.live, stream.framework);
     } else if (verb === "launch") await this.#launchLast(what);
-    else await this.#cluster.act(action);
+    else if (action === "tear down") {
+      for (const each of this.#allFrameworks())
+        await this.#recorder.call(each, { type: "TEARDOWN" });
+    } else await this.#cluster.act(action);
   }
 
   async #launchLast(taskId: string): Promise<void> {

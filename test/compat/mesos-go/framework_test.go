@@ -41,6 +41,9 @@ func codec() encoding.Codec {
 
 func newCaller() calls.Caller {
 	client := httpcli.New(httpcli.Endpoint(masterURL("/api/v1/scheduler")), httpcli.Codec(codec()))
+	if principal := os.Getenv("MESOS_PRINCIPAL"); principal != "" {
+		client.With(httpcli.Do(httpcli.With(httpcli.BasicAuth(principal, os.Getenv("MESOS_SECRET")))))
+	}
 	return httpsched.NewCaller(client)
 }
 
