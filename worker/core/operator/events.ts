@@ -59,7 +59,11 @@ export function publishEvents(turn: Turn): void {
   if (state.tables.subscriber.size === 0) return;
   const events = new Events(turn);
   for (const change of state.changes) events.follow(change);
-  for (const published of events.inOrder()) publish(turn, published);
+  const isFiltered = state.tables.subscriber.rows().some(({ principal }) => sightOf(principal));
+  for (const published of events.inOrder()) {
+    if (isFiltered) publishFiltered(turn, published);
+    else turn.effects.push({ type: "PUBLISH", event: published.event });
+  }
   for (const { table, before, after } of state.changes) {
     if (table !== "subscriber" || before !== undefined || after === undefined) continue;
     // A new subscriber starts from the state after this turn, so it skips this turn's events.
@@ -76,7 +80,7 @@ interface Published {
 }
 
 /** Publishes each form of the event once, hidden from the readers of the other forms. */
-function publish({ state, effects }: Turn, { event, seenWith }: Published): void {
+function publishFiltered({ state, effects }: Turn, { event, seenWith }: Published): void {
   const forms = new Map<string, master.Event>();
   const readers = state.tables.subscriber.rows().map(({ id, principal }) => {
     const sees = sightOf(principal);
