@@ -3,7 +3,9 @@
 import { createReadStream } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import type * as rimrock from "../../worker/protocol/rimrock/operator.ts";
+import type { Resealed } from "../../worker/protocol/rimrock/operator.ts";
 import { SECRET_BYTES, SECRET_NAME, SECRET_NAME_RULE } from "../../worker/protocol/secrets.ts";
+import type { Operator } from "../../worker/sdk/operator.ts";
 import { errnoOf } from "../shell/errno.ts";
 import { confirmOrFail, printDone, yesFlag } from "./change.ts";
 import {
@@ -138,18 +140,22 @@ const reseal = defineCommand({
   summary: "Encrypt all secrets under the newest root secret, after a rotation",
   examples: ["rimrock secret reseal"],
   run: async (_values, context) => {
-    const { resealed, unopened = [] } = await context.operator.post({
-      path: "/secrets/reseal",
-      name: "rimrock.operator.Secrets",
-      message: {},
-      answer: "rimrock.operator.Resealed",
-    });
+    const { resealed, unopened = [] } = await resealSecrets(context.operator);
     printDone(context, `resealed ${counted(resealed, "secret")}`, { resealed, unopened });
     return unopened.length === 0
       ? 0
       : fail(`no valid root secret opens these; set them again: ${unopened.join(", ")}`);
   },
 });
+
+export function resealSecrets(operator: Operator): Promise<Resealed> {
+  return operator.post({
+    path: "/secrets/reseal",
+    name: "rimrock.operator.Secrets",
+    message: {},
+    answer: "rimrock.operator.Resealed",
+  });
+}
 
 export const secretCommands = [
   set,

@@ -77,7 +77,10 @@ function apiCaller({ environment, openTransport }: Ports, login: Login): Account
     fail("The Cloudflare token contains a line break or a special character. Copy it again.");
   }
   return async <T>(method: string, path: string, body?: unknown) => {
-    const request = new Request(base + path, { method, headers, body: JSON.stringify(body) });
+    const text = JSON.stringify(body);
+    const request = new Request(base + path, { method, headers, body: text });
+    // As wrangler does. Our transport would send the body in chunks.
+    if (body) request.headers.set("Content-Length", String(Buffer.byteLength(text)));
     const response = await transport
       .send(request, AbortSignal.timeout(TIMEOUT_MS))
       .catch((error) => fail(`Cannot reach ${base}: ${messageOf(error.cause ?? error)}`));

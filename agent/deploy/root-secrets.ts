@@ -8,6 +8,7 @@ import { Secret } from "../../worker/std/secret.ts";
 import { clusterUrl } from "../cli/cluster-url.ts";
 import { fail } from "../cli/command.ts";
 import { counted, printable } from "../cli/print.ts";
+import { resealSecrets } from "../cli/secret.ts";
 import { connect, type Target } from "../cli/target.ts";
 import { listCredentials } from "../cli/token-calls.ts";
 import { urlsOf } from "./addresses.ts";
@@ -84,14 +85,16 @@ export function retirementSteps(survey: Survey, ports: Ports): readonly Step[] {
     fail(`'${name}' has no older root secret. --rotate-secret adds a newer one.`);
   const check = async (): Promise<void> => {
     const needs = await remainingNeeds(survey, ports).catch((error) => [
-      `Secrets of tasks and tokens, perhaps. The check needs the administrator's login, and failed: ${messageOf(error)}`,
+      `Unknown: the check, which needs the administrator's login, failed: ${messageOf(error)}`,
     ]);
     if (needs.length === 0) return;
     ports.warn(
       [`These stop working without ${older.join(", ")}:`, ...needs.map(printable)].join("\n  "),
     );
     if (!options.force)
-      fail("Nothing was removed. Replace and revoke such tokens, or add --force to give them up.");
+      fail(
+        "Nothing was removed. Settle the above (replace and revoke old tokens), or add --force.",
+      );
   };
   // Oldest first: removing the second of three would make the third valid again.
   const removals = older.reverse().map(
@@ -155,12 +158,7 @@ async function clustersAt(target: Target, { openTransport }: Ports): Promise<Clu
 async function reseal({ say, warn }: Ports, clusters: Clusters): Promise<string[]> {
   const lost: string[] = [];
   for (const [cluster, operator] of clusters) {
-    const { resealed, unopened = [] } = await operator.post({
-      path: "/secrets/reseal",
-      name: "rimrock.operator.Secrets",
-      message: {},
-      answer: "rimrock.operator.Resealed",
-    });
+    const { resealed, unopened = [] } = await resealSecrets(operator);
     say(`${cluster}: ${counted(resealed, "secret")} resealed`);
     lost.push(
       ...unopened.map(

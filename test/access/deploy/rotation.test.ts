@@ -130,3 +130,11 @@ test("retiring does not bring back a secret that a rotation by hand has pushed o
   );
   expect(rootsOf(checkout)).toEqual(["RIMROCK_SECRET_3"]);
 });
+
+test("resealing reads its request, so that workerd keeps the connection for the next call", async () => {
+  const checkout = await Checkout.deployed();
+  const requests: Request[] = [];
+  checkout.intercept = (request) => void requests.push(request);
+  await checkout.run("--rotate-secret");
+  expect(requests.find(({ url }) => url.endsWith("/reseal"))?.bodyUsed).toBe(true);
+});
