@@ -39,6 +39,8 @@ type Route = string | { readonly pattern: string; readonly custom_domain?: boole
 
 function configuration(): Configuration {
   const file: ParsedFile = require("wrangler").unstable_readConfig({ config: CONFIGURATION_FILE });
+  // Loading wrangler adds listeners that would exit with 0, even in the middle of an upload.
+  for (const signal of SIGNALS) process.removeAllListeners(signal);
   const routes = [file.routes ?? file.route ?? []]
     .flat()
     .map((route) => (typeof route === "string" ? { pattern: route } : route));
@@ -129,12 +131,14 @@ async function run(
       echo?.(text);
     });
   }
+  let isStopped = false;
   const stop = (): void => {
-    // npm forwards the terminal's Ctrl-C, so the signal comes twice.
+    isStopped = true;
     if (child.pid && child.exitCode === null && child.signalCode === null) process.kill(-child.pid);
   };
   for (const signal of SIGNALS) process.on(signal, stop);
   const [exitCode] = await once(child, "close");
-  for (const signal of SIGNALS) process.off(signal, stop);
+  // npm repeats the terminal's Ctrl-C, which must not end us before the token is handed over.
+  if (!isStopped) for (const signal of SIGNALS) process.off(signal, stop);
   return exitCode === 0 ? ok(printed.stdout) : err(printed.stderr);
 }

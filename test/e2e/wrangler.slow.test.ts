@@ -16,7 +16,6 @@ import {
   ROOT,
   startAgent,
   startProcess,
-  succeed,
   textOf,
   until,
 } from "./harness.ts";
@@ -92,7 +91,7 @@ test("a framework runs its tasks on `wrangler dev`, which serves the agent too",
 });
 
 // In this file because it builds dist/ too, and tests of one file run in turn.
-test("`npm run deploy` upgrades through the real wrangler, and leaves no secret behind", async () => {
+test("`npm run deploy` with the real wrangler saves the token at Ctrl-C, and leaves no secret behind", async () => {
   const platform = new Platform();
   platform.addOldRelease();
   const api = await platform.listen();
@@ -110,15 +109,23 @@ test("`npm run deploy` upgrades through the real wrangler, and leaves no secret 
       WRANGLER_CI_OVERRIDE_NAME: "other",
     },
   };
-  const run = await succeed(
-    startProcess("npm", ["run", "deploy", "--", "--open", "agents"], { env }),
-  );
+  const run = startProcess("npm", ["run", "deploy", "--", "--open", "agents"], { env });
+  // Ctrl-C at wrangler's last call, and again while the command checks what has arrived.
+  let subdomain: Promise<unknown> | undefined;
+  platform.intercept = (request) => {
+    const isLast = request.method === "POST" && request.url.endsWith("/subdomain");
+    if (isLast) subdomain = request.json();
+    if (subdomain) process.kill(-run.pid, "SIGINT");
+    return isLast ? new Promise(() => {}) : undefined;
+  };
+  await run.ended;
+  expect(textOf(run)).toContain("safe to run this again");
+  expect(await subdomain).toEqual({ enabled: true, previews_enabled: false });
 
   const { RIMROCK_SECRET = "", ...variables } = platform.environment();
   expect(variables).toEqual({ RIMROCK_POLICY: "priority", RIMROCK_OPEN: "agents" });
   const steps = [{ new_sqlite_classes: ["DirectoryObject", "FrameworkObject"] }];
   expect(platform.workers.get("rimrock")).toMatchObject({
-    subdomain: { enabled: true, previews_enabled: false },
     metadata: { limits: { cpu_ms: 30_000 }, migrations: { old_tag: "v1", new_tag: "v2", steps } },
   });
   const token = new Secret(run.out.find((line) => line.startsWith("eyJ")) ?? "");
@@ -129,7 +136,7 @@ test("`npm run deploy` upgrades through the real wrangler, and leaves no secret 
     .filter((entry) => entry.isFile())
     .map(({ parentPath, name }) => join(parentPath, name));
   const holding = (text: string) => files.filter((file) => readFileSync(file).includes(text));
-  expect(holding("Uploaded rimrock")).toHaveLength(1);
+  expect(holding("[custom build] Running")).toHaveLength(1);
   expect(holding(token.reveal())).toEqual([join(home, "rimrock/contexts.json")]);
   expect([RIMROCK_SECRET, API_TOKEN].flatMap(holding)).toEqual([]);
   expect(textOf(run)).not.toContain(RIMROCK_SECRET);

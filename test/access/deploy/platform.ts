@@ -50,7 +50,7 @@ export class Platform {
   readonly domains = new Map<string, string>();
   readonly dnsRecords = new Set<string>();
   /** May answer in place of the platform. */
-  intercept: (request: Request) => Response | undefined = () => undefined;
+  intercept: (request: Request) => Response | Promise<Response> | undefined = () => undefined;
   readonly api = new Hono()
     .basePath("/client/v4")
     .use(async ({ req }, next) => {
