@@ -29,7 +29,7 @@ test("the redirect to the leader stays in the cluster", async () => {
   expect(headers.get("Location")).toBe("//master.example/c/prod");
 });
 
-test("unknown names create no objects, and only the administrator learns that they are unknown", async () => {
+test("unknown names create no objects, and give 404 only to the administrator", async () => {
   const site = await withProd();
   const { token } = await site.token({ kind: "operator", principal: "ops" });
   vi.setSystemTime(Date.now() + 1_000);

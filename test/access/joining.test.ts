@@ -156,3 +156,33 @@ test("a joined machine keeps its agent while the deployment has no secret, and a
     ]);
   }
 });
+
+test("logins with unknown keys slow their address, and no other", async () => {
+  const deployment = await TestDeployment.start();
+  setEdgeAhead(0);
+  const { challenge } = Object(await (await deployment.request(TOKEN, { body: {} })).json());
+  const body = encodeJson("rimrock.link.TokenRequest", {
+    signed: signChallenge(newMachineKey(), challenge),
+  });
+  const from = (address: string) =>
+    deployment.status(TOKEN, { body, headers: { "CF-Connecting-IP": address } });
+  for (let n = 0; n < 100; n++) expect(await from("203.0.113.1")).toBe(401);
+  expect([await from("203.0.113.1"), await from("203.0.113.2")]).toEqual([429, 401]);
+});
+
+test("the audit log names who sent a change to an agent, once a minute, and omits reads", async () => {
+  const deployment = await TestDeployment.start();
+  const machine = new Machine(deployment, (await deployment.token({ kind: "join" })).token);
+  await machine.register();
+  const { id } = await deployment.token({ kind: "operator", principal: "ops" });
+  const { cluster, state } = deployment.plane();
+  const agentId = defined(state.tables.agent.rows()[0], "it has registered").id;
+  const call = "LAUNCH_NESTED_CONTAINER_SESSION";
+  for (const type of [call, call, "READ_FILE"] as const) {
+    await cluster.master.relayOf(agentId, { proof: { type: "STORED", id } }, type);
+  }
+  expect((await deployment.json("/audit?limit=2")).entries).toMatchObject([
+    { call, principal: "ops", credential: id, changes: [{ subject: `agent ${agentId}` }] },
+    { call: "CREATE_TOKEN" },
+  ]);
+});

@@ -69,6 +69,18 @@ test("credentials and access lists hold from the first request on, and at later 
 
   const later = await startCluster({ ...same, agents: 0 });
   expect([(await fetch(`${url}/state`)).status, await statusOfMetrics()]).toEqual([401, 403]);
+  // Many clients send a whole call first, and their password only after the challenge.
+  const body = '{"type":"GET_HEALTH"}'.padEnd(200_000);
+  for (let round = 0; round < 20; round++) {
+    for (const [given, status] of [
+      [{}, 401],
+      [headers, 200],
+    ] as const) {
+      const all = { ...given, "Content-Type": "application/json" };
+      const answer = await fetch(`${url}/api/v1`, { method: "POST", headers: all, body });
+      expect(answer.status, await answer.text()).toBe(status);
+    }
+  }
   await stop(later);
   expect(textOf(later)).toContain("stays closed");
 });

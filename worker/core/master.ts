@@ -28,7 +28,7 @@ import { resendStatus } from "./operation/feedback.ts";
 import { operatorHeartbeat, publishEvents, subscribeOperator } from "./operator/events.ts";
 import { operatorCall } from "./operator/index.ts";
 import { rimrockChange } from "./operator/rimrock/changes.ts";
-import { auditRefusal } from "./state/audit-log.ts";
+import { auditAgentCall, auditRefusal } from "./state/audit-log.ts";
 import type { ColdChange } from "./state/cold.ts";
 import type { Counted } from "./state/counters.ts";
 import type { Effect } from "./state/effect.ts";
@@ -124,6 +124,9 @@ function handle(turn: Turn, input: Input): void {
       return;
     case "DIRECTORY_CHANGED":
       directoryChanged(turn, input);
+      return;
+    case "AGENT_CALLED":
+      auditAgentCall(turn, input.callName, input.agentId);
       return;
     case "CALLER_REFUSED":
       auditRefusal(turn, input.callName, input.error);

@@ -40,10 +40,10 @@ import type * as link from "../protocol/link/messages.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import type * as agent from "../protocol/v1/agent.ts";
 import type * as master from "../protocol/v1/master.ts";
-import type { MessageEncoding } from "../protocol/wire/encoding.ts";
 import { decodeJsonWithin } from "../protocol/wire/json.ts";
 import { type ObjectPorts, type Runtime, stackOf } from "../runtime.ts";
 import { assert, defined, unreachable } from "../std/assert.ts";
+import { readAnswer, refusal, refusedAnswer, streamHeaders } from "./answers.ts";
 import { readExport } from "./backup/export.ts";
 import { Gate } from "./gate.ts";
 import { Life, type LifePorts, type TakenTurn } from "./life.ts";
@@ -194,6 +194,9 @@ export class MasterHost implements Served<MasterRpc> {
     const caller = this.#gate.enter(principal, { call: type, permission });
     if (!caller.ok) return { refused: caller.error };
     const relayId = this.#current().state.tables.agent.get(agentId)?.relayId;
+    if (relayId && principal.proof && agentCalls[type].kind === "CHANGE") {
+      this.#turn(caller.value, { type: "AGENT_CALLED", callName: type, agentId });
+    }
     const rights = rightsToRelay(caller.value, type);
     return relayId && rights ? { relayId, rights } : relayId;
   }
@@ -469,28 +472,3 @@ export class MasterHost implements Served<MasterRpc> {
 type Subscription = Extract<Input, { readonly type: "SUBSCRIBE" | "OPERATOR_SUBSCRIBE" }>;
 
 type AskedOf<T extends ObjectRequest["type"]> = Extract<ObjectRequest, { readonly type: T }>;
-
-function refusal(error: CallError): Applied {
-  return { type: "REPLIED", reply: { type: "REFUSED", error } };
-}
-
-function streamHeaders(encoding: MessageEncoding): Readonly<Record<string, string>> {
-  return {
-    "Content-Type": encoding,
-    // Without it the dev server gzips the stream, and holds everything back until a block is full.
-    "Content-Encoding": "identity",
-    "Cache-Control": "no-transform",
-  };
-}
-
-/** `body` undefined: too many reads wait. */
-function readAnswer(body: ReadBody, headers: Readonly<Record<string, string>>): Response {
-  return body === undefined ? new Response(null, { status: 503 }) : new Response(body, { headers });
-}
-
-function refusedAnswer(refused: CallError): Response {
-  const answer: RefusedRead = { refused };
-  return Response.json(answer, { status: 403 });
-}
-
-type ReadBody = Awaited<ReturnType<LongReads["body"]>>;

@@ -19,7 +19,7 @@ import {
   ObjectUnreached,
 } from "../ports.ts";
 import { defined } from "../std/assert.ts";
-import { type EdgeContext, type EdgeEnv, type Route, toResponse } from "./context.ts";
+import { discardBody, type EdgeContext, type EdgeEnv, type Route, toResponse } from "./context.ts";
 import { Entrance, type EntranceOptions } from "./entrance.ts";
 import { aclRoutes } from "./routes/acls.ts";
 import { agentApiRoute } from "./routes/agent-api.ts";
@@ -50,6 +50,7 @@ export function createApp(deployment: Deployment, options: AppOptions): Hono<Edg
   app.use(async (context, next) => {
     context.set("disk", disk);
     await next();
+    await discardBody(context.req.raw);
     if (context.req.method === "HEAD") context.res = await headOnly(context.res);
   });
   const routes: Readonly<Record<string, Route>> = routesOf(options);

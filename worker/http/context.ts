@@ -123,3 +123,23 @@ async function readBytes(request: Request, limit: number): Promise<Checked<Uint8
     return err(edgeErrors.BODY_BROKEN(cause));
   }
 }
+
+/**
+ * workerd drops a connection whose request it has not read to the end. That can lose a 401, or the
+ * retry with credentials that follows it. A stream of records may never end, so it stays unread.
+ */
+export async function discardBody(request: Request): Promise<void> {
+  if (request.bodyUsed || request.body === null || request.body.locked) return;
+  const { headers } = request;
+  if (headers.get("Content-Type") === "application/recordio") return;
+  if (Number(headers.get("Content-Length")) > REQUEST_BYTES) return;
+  let bytes = 0;
+  try {
+    for await (const piece of request.body) {
+      bytes += piece.length;
+      if (bytes > REQUEST_BYTES) return;
+    }
+  } catch {
+    // The client has left.
+  }
+}

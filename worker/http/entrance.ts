@@ -1,9 +1,8 @@
 /**
  * The way into every route: finds the request's cluster and its caller.
  *
- * 1. A request without credentials reaches no object unless its realm is open.
+ * 1. A request without credentials reaches no master or relay unless its realm is open.
  * 2. Only the objects of listed clusters are called, so strangers create none.
- * 3. In a closed realm, only the administrator is told that a cluster does not exist.
  */
 
 import { admissionErrors, directoryErrors, entranceErrors } from "../api/access-errors.ts";

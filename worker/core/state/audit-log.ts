@@ -8,7 +8,7 @@ import type { Turn } from "./turn.ts";
 
 const TEXT_LENGTH = 400;
 /** Rows are billed, and strangers cause refusals. In this time a repeated one is logged once. */
-const REFUSAL_WINDOW_MS = 60_000;
+const WINDOW_MS = 60_000;
 /** In that time, for callers with credentials and again for those without. */
 const REFUSALS_PER_WINDOW = 30;
 
@@ -25,23 +25,36 @@ export function appendAudit(turn: Turn, entry: Entry): void {
 export function auditRefusal(turn: Turn, callName: string, error: CallError): void {
   const call = auditText(callName);
   const refusal = error.code === "NOT_AUTHORIZED" ? `${error.code} ${error.action}` : error.code;
-  const { principal, source, credential } = callerOf(turn);
-  const recent = turn.state.tables.audit
-    .rows()
-    .filter(
-      (row) =>
-        row.refusal && row.atMs > turn.nowMs - REFUSAL_WINDOW_MS && !row.credential === !credential,
-    );
-  const isRepeated = recent.some(
-    (row) =>
-      row.call === call &&
-      row.refusal === refusal &&
-      row.principal === principal &&
-      row.source === source &&
-      row.credential === credential,
+  const recent = recentEntries(turn).filter(
+    (row) => row.refusal && !row.credential === !turn.principal.proof,
   );
+  const isRepeated = recent.some((row) => row.refusal === refusal && isSameCall(turn, row, call));
   if (!isRepeated && recent.length < REFUSALS_PER_WINDOW)
     appendAudit(turn, { call, changes: [], refusal });
+}
+
+/** A script that runs commands in a loop gets one entry per agent in each window. */
+export function auditAgentCall(turn: Turn, call: string, agentId: string): void {
+  const subject = `agent ${agentId}`;
+  const isRepeated = recentEntries(turn).some(
+    (row) => isSameCall(turn, row, call) && row.changes[0]?.subject === subject,
+  );
+  if (!isRepeated)
+    appendAudit(turn, { call, changes: [{ subject, field: "call", after: "relayed" }] });
+}
+
+function recentEntries({ state, nowMs }: Turn): readonly AuditRow[] {
+  return state.tables.audit.rows().filter(({ atMs }) => atMs > nowMs - WINDOW_MS);
+}
+
+function isSameCall(turn: Turn, row: AuditRow, call: string): boolean {
+  const { principal, source, credential } = callerOf(turn);
+  return (
+    row.call === call &&
+    row.principal === principal &&
+    row.source === source &&
+    row.credential === credential
+  );
 }
 
 export function auditText(text: string): string {

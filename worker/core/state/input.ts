@@ -62,6 +62,8 @@ export type Input =
       /** Set if an issuer's rules have changed: its proofs from earlier versions are void. */
       readonly issuer?: { readonly id: string; readonly version: number };
     }
+  /** An authenticated caller's change, such as an exec, goes to an agent; for the audit log. */
+  | { readonly type: "AGENT_CALLED"; readonly callName: string; readonly agentId: AgentId }
   /** The object has just loaded its rows; all streams and volatile rows are gone. */
   | { readonly type: "RESTARTED" }
   /** A row may be due; an early wake-up does nothing. */

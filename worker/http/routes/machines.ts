@@ -15,12 +15,16 @@ import {
 } from "../../auth/machines.ts";
 import { signToken } from "../../auth/tokens.ts";
 import type { Applied } from "../../ports.ts";
+import { TokenBuckets } from "../../std/token-buckets.ts";
 import { type EdgeContext, requestOf } from "../context.ts";
 import { linkError, unreadable } from "./agent-link.ts";
 
 const TOKEN_SECONDS = 3_600;
 /** Strangers can send these. */
 const TOKEN_REQUEST = { ...JSON_ONLY, limit: 4_096 };
+
+/** Unknown keys from one address, each of which costs a call. A site may share the address. */
+const unknownKeys = new TokenBuckets({ burst: 100, perSecond: 10 });
 
 export const machineRoutes = { "/agent-link/v1/join": join, "/agent-link/v1/token": issueToken };
 
@@ -52,12 +56,17 @@ async function issueToken(context: EdgeContext): Promise<Answer> {
   if (signed === undefined || challengeMs === undefined)
     return refuse(context, machineErrors.CHALLENGE());
   if (!(await isSigned(signed))) return refuse(context, admissionErrors.CREDENTIALS_WRONG());
+  const source = principal.source && `${scope} ${principal.source}`;
+  const waitSeconds = source && unknownKeys.waitSeconds(source, Date.now());
+  if (waitSeconds)
+    return linkError(admissionErrors.OVER_LIMIT({ what: "failed logins", waitSeconds }));
   const id = await keyIdOf(signed.public_key);
   const applied = await cluster.master.admitMachine(
     { ...principal, proof: { type: "STORED", id } },
     { type: "AGENT_LOGIN", challengeMs, agentId: agent_id?.value },
   );
   const refusal = refusalIn(applied);
+  if (source && refusal?.code === "KEY_UNKNOWN") unknownKeys.spend(source, Date.now());
   if (refusal) return refuse(context, refusal);
   const expiresMs = Date.now() + TOKEN_SECONDS * 1_000;
   // The master takes the principal from the key's row.

@@ -10,14 +10,7 @@ import { openSecret, sealSecret } from "../../auth/sealing.ts";
 import type * as link from "../../protocol/link/messages.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { SECRET_BYTES, SECRETS_PER_CLUSTER } from "../../protocol/secrets.ts";
-import {
-  byMethod,
-  type EdgeContext,
-  pathArgument,
-  readJson,
-  readText,
-  requestOf,
-} from "../context.ts";
+import { byMethod, type EdgeContext, pathArgument, readJson, requestOf } from "../context.ts";
 import { linkError, unreadable } from "./agent-link.ts";
 import { changeRimrock, readRimrock } from "./master-api.ts";
 
@@ -64,9 +57,6 @@ async function putSecret(context: EdgeContext): Promise<Answer> {
 /** Moves every secret that an older root secret has sealed to the newest one. */
 async function reseal(context: EdgeContext): Promise<Answer> {
   if (pathArgument(context) !== "reseal") return invalid("Set a secret with PUT /secrets/NAME.");
-  // workerd drops a connection whose request it has not read, and the caller's next call with it.
-  const body = await readText(context);
-  if (!body.ok) return body.error;
   const read = await readRimrock(context, { type: "GET_SEALED_SECRETS" });
   if (!read.ok) return read.error;
   const { keys, entry } = context.var;

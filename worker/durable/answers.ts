@@ -1,0 +1,31 @@
+/** The forms in which the master's host answers the edge. `objects.ts` reads them. */
+
+import type { CallError } from "../api/master-errors.ts";
+import type { Applied, RefusedRead } from "../ports.ts";
+import type { MessageEncoding } from "../protocol/wire/encoding.ts";
+import type { LongReads } from "./long-reads.ts";
+
+export function refusal(error: CallError): Applied {
+  return { type: "REPLIED", reply: { type: "REFUSED", error } };
+}
+
+export function streamHeaders(encoding: MessageEncoding): Readonly<Record<string, string>> {
+  return {
+    "Content-Type": encoding,
+    // Without it the dev server gzips the stream, and holds everything back until a block is full.
+    "Content-Encoding": "identity",
+    "Cache-Control": "no-transform",
+  };
+}
+
+/** `body` undefined: too many reads wait. */
+export function readAnswer(body: ReadBody, headers: Readonly<Record<string, string>>): Response {
+  return body === undefined ? new Response(null, { status: 503 }) : new Response(body, { headers });
+}
+
+export function refusedAnswer(refused: CallError): Response {
+  const answer: RefusedRead = { refused };
+  return Response.json(answer, { status: 403 });
+}
+
+type ReadBody = Awaited<ReturnType<LongReads["body"]>>;
