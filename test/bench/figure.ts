@@ -9,6 +9,8 @@ export interface Figure {
     | "tasks/s"
     | "calls/s"
     | "MB"
+    | "calls"
+    | "commands"
     | "rows"
     | "processes"
     | "us"

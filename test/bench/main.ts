@@ -7,6 +7,7 @@ import { parseArgs } from "node:util";
 import { agent } from "./agent.ts";
 import { allocator } from "./allocator.ts";
 import { allocatorInWorkerd } from "./allocator-workerd.ts";
+import { auth } from "./auth.ts";
 import { codec } from "./codec.ts";
 import { cost } from "./cost.ts";
 import { declines } from "./decline.ts";
@@ -30,6 +31,7 @@ const benchmarks: readonly Benchmark[] = [
   agent,
   restart,
   supervisor,
+  auth,
   declines,
   reads,
   why,
