@@ -57,6 +57,10 @@ function placed(flag: SecretFlag, text: string): Result<readonly [string, mesos.
   const equals = text.indexOf("=");
   const secret = referenceTo(text.slice(equals + 1));
   const place = equals < 0 ? secret?.reference?.name : text.slice(0, equals);
+  // A shell cannot export any other name, so the value would stand on the command line of `env`.
+  if (flag === "secret" && secret && !/^[A-Za-z_]\w*$/.test(place ?? "")) {
+    return err("write --secret K=SECRET, where the variable K has only letters, digits and _");
+  }
   return secret && place ? ok([place, secret]) : usage(flag);
 }
 

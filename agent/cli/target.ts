@@ -105,7 +105,7 @@ function fileLogin(path: string): Login {
   return statSync(path).isFile() ? { tokenFile: resolve(path) } : { token };
 }
 
-function readToken(path: string): string {
+export function readToken(path: string): string {
   if (/^eyJ[\w-]+\./.test(path)) failUsage("name the file that holds the token, not the token");
   const text = readTextFile(path);
   if (!text.ok) fail(`the token file ${path}: ${text.error}`);

@@ -11,7 +11,10 @@ import type { Ports } from "./ports.ts";
 export function saveToken(ports: Ports, urls: readonly string[], token: Secret): void {
   const known = contextsAt(ports, urls);
   const own = known.filter(isAdministrator).reverse();
-  const fresh = urls.slice(0, 1).map((url) => ({ url, ...known[0], name: undefined }));
+  // Not the default name, or the next `rimrock login` would replace the token's only copy.
+  const fresh = urls
+    .slice(0, 1)
+    .map((url) => ({ url, ...known[0], name: `admin@${new URL(url).host}` }));
   for (const { name, url, headers, ca } of own.length > 0 ? own : fresh) {
     try {
       const saved = saveContext(ports.environment, {

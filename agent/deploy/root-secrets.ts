@@ -1,4 +1,5 @@
 /** Adds and retires root secrets. Only the newest two are valid, so a third is never added. */
+
 import { Keys, newRootSecret } from "../../worker/auth/keys.ts";
 import { peekClaims, signAdminToken } from "../../worker/auth/tokens.ts";
 import { generationOf, rootSecretNames } from "../../worker/protocol/deployment.ts";
@@ -9,7 +10,7 @@ import { clusterUrl } from "../cli/cluster-url.ts";
 import { fail } from "../cli/command.ts";
 import { counted, printable } from "../cli/print.ts";
 import { resealSecrets } from "../cli/secret.ts";
-import { connect, type Target } from "../cli/target.ts";
+import { connect, readToken, type Target } from "../cli/target.ts";
 import { listCredentials } from "../cli/token-calls.ts";
 import { urlsOf } from "./addresses.ts";
 import { administratorTarget } from "./administrator.ts";
@@ -124,7 +125,8 @@ async function remainingNeeds(survey: Survey, ports: Ports): Promise<readonly st
   const unopened = await reseal(ports, clusters);
   // A third secret is not valid, but may be the only way back to these.
   const needs = rootSecrets.length > 2 ? unopened : [];
-  const issuedSeconds = peekClaims(new Secret(target.token ?? ""))?.iat;
+  const token = target.tokenFile === undefined ? target.token : readToken(target.tokenFile);
+  const issuedSeconds = peekClaims(new Secret(token ?? ""))?.iat;
   if (issuedSeconds !== undefined && issuedSeconds < Math.floor(rotatedSeconds)) {
     needs.push(
       "The administrator's token that you use. Log in with the one that the rotation printed.",

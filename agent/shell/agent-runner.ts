@@ -146,7 +146,7 @@ export class AgentRunner {
 
   async #restoreSecrets(launch: Launch): Promise<void> {
     const { specs, log } = this.#options;
-    const fetched = await this.#secrets.fetch(launch);
+    const fetched = await this.#secrets.fetch(launch, { isRunning: true });
     this.#restorations.delete(launch.containerId);
     if (fetched === undefined) return;
     if (!fetched.ok)

@@ -31,7 +31,13 @@ import { errnoOf } from "./errno.ts";
 import { type ExecutorApiPlace, executorEnvironment } from "./executor-tokens.ts";
 import type { FetchCache } from "./fetcher/cache.ts";
 import { fetchUris } from "./fetcher/fetcher.ts";
-import { linkLatest, makeExecutorSandbox, makeSandbox, makeTaskSandbox } from "./sandbox.ts";
+import {
+  isSecretReplaced,
+  linkLatest,
+  makeExecutorSandbox,
+  makeSandbox,
+  makeTaskSandbox,
+} from "./sandbox.ts";
 import {
   type SecretFile,
   type SecretFiles,
@@ -105,7 +111,7 @@ export class Launcher {
     const { containerizer, executorApi, specs } = this.#options;
     const own = executorEnvironment(executorApi, launch);
     if (!own.ok) return own;
-    const files = this.#writeSecrets(launch);
+    const files = this.#writeSecrets(launch, sandbox.value);
     if (!files.ok) return files;
     const made = withSecretMounts(specs.launch(launch), files.value);
     const named = commandEnvironment(launch.task.command);
@@ -123,9 +129,12 @@ export class Launcher {
   }
 
   /** Runs after the fetch, which therefore cannot reach the files through their links. */
-  #writeSecrets(launch: Launch): Result<readonly SecretFile[], string> {
+  #writeSecrets(launch: Launch, sandbox: string): Result<readonly SecretFile[], string> {
     const files = secretFilesOf(this.#options.workDirectory, launch);
     if (files.length === 0) return ok(files);
+    const replaced = files.find((file) => isSecretReplaced(sandbox, file));
+    if (replaced)
+      return err(`a fetched file has replaced the secret at '${replaced.containerPath}'`);
     const reader = hasImage(launch.task.container) ? ok("IMAGE" as const) : this.#ownerOf(launch);
     if (!reader.ok) return err(describeLaunchError(reader.error));
     const written = this.#options.secretFiles.write(launch.containerId, files, reader.value);

@@ -13,7 +13,15 @@
  */
 
 import { randomUUID } from "node:crypto";
-import { chmodSync, chownSync, existsSync, mkdirSync, renameSync, symlinkSync } from "node:fs";
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  mkdirSync,
+  readlinkSync,
+  renameSync,
+  symlinkSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { Account, UserRange } from "../containerizer/containerizer.ts";
@@ -130,6 +138,19 @@ function fill(
   // Keep other users' tasks out.
   chmodSync(path, 0o700);
   return ok(path);
+}
+
+/** URIs are fetched after the link to a secret is made, and may bring a file of the same name. */
+export function isSecretReplaced(
+  sandbox: string,
+  secret: { readonly containerPath: string; readonly path: string },
+): boolean {
+  const names = folderNames(secret.containerPath);
+  try {
+    return names !== undefined && readlinkSync(join(sandbox, ...names)) !== secret.path;
+  } catch {
+    return true;
+  }
 }
 
 /** Undefined for a user that the containerizer will refuse, so the owner stays unchanged. */

@@ -128,4 +128,5 @@ test.each([
   ["ftp://u:p@ss@h/a", "ftp://u:...@h/a"],
   ["git clone https://token@h/a", "git clone https://...@h/a"],
   ["https://h:8080/a@b", "https://h:8080/a@b"],
+  ["curl http://h:80 -d @body", "curl http://h:80 -d @body"],
 ])("%s is shown as %s", (text, shown) => expect(withoutUriPasswords(text)).toBe(shown));

@@ -160,7 +160,7 @@ test.each(seeds(12))(
     // Evicts an object before a call, or after its work and before its answer.
     for (const object of [plane.master, relay]) {
       const call: (use: (...args: never[]) => unknown) => Promise<unknown> = Reflect.get(
-        object,
+        Object(object),
         "call",
       ).bind(object);
       const mayEvict = () => random.below(8) === 0 && object.evict();

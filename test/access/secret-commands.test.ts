@@ -54,6 +54,7 @@ test("mistakes are explained without quoting what may be a value", async () => {
     [`secret set db --from-file ${user.file("x".repeat(SECRET_BYTES + 1))}`]: "more than",
     "secret allow db": "--role",
     "secret remove db": "no secret of this name",
+    "run --secret db-password true": "only letters",
     "run --secret A=swordfish! true": "K=SECRET",
     "run --image-secret login true": "needs an --image",
   };

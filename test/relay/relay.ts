@@ -238,6 +238,7 @@ function word(message: RelayMessage): string {
   switch (message.type) {
     case "STARTED":
     case "ALIVE":
+    case "CHECK_CALLER":
       return message.type;
     case "REPORT":
       return `REPORT ${message.report.agent_id.value}/${message.report.session_id}`;

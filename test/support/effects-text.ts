@@ -58,7 +58,7 @@ function replyText({ reply }: Effect & { type: "REPLY" }, nameOf: NameOf): strin
               if (answer.type === "ROSTER") {
                 return `roster ${answer.agents.map((a) => nameOf(a.agentId)).join(" ")}`;
               }
-              if (answer.type === "REPLACED") return answer.type;
+              if (answer.type === "REPLACED" || answer.type === "REVOKED") return answer.type;
               const id = answer.type === "KNOWN" ? answer.agent.agentId : answer.agentId;
               return `${answer.type} ${nameOf(id)}`;
             })

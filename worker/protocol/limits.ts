@@ -120,3 +120,6 @@ export const MESSAGE_BYTES = 1024 * 1024;
  * pieces.
  */
 export const CALL_REPLY_BYTES = 256 * 1024;
+
+/** UTF-16 code units that always fit into one stored value: each has at most 3 bytes of UTF-8. */
+export const ALWAYS_FITTING_LENGTH = 600_000;

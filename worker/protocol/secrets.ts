@@ -119,7 +119,7 @@ export function healthCheckWithoutSecrets(check: mesos.HealthCheck): mesos.Healt
 /** Works on any text. In HTTP, a user without a password is usually a token. */
 export function withoutUriPasswords(text: string): string {
   return text
-    .replace(/(:\/\/[^:/]*):[^/]*@/g, "$1:...@")
+    .replace(/(:\/\/[^:/\s]*):(?!\d+\s)[^/]*@/g, "$1:...@")
     .replace(/(https?:\/\/)[^:/?#@\s]+@/gi, "$1...@");
 }
 

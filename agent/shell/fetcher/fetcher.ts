@@ -189,7 +189,7 @@ const COPY_SCRIPT = `exec <"$1"
 at=$(readlink /proc/self/fd/0) || exit 1
 case $at in
 /proc/*|/sys/*) echo "it is the kernel's" >&2; exit 1 ;;
-"$3"/*) echo "it is in the agent's own folder" >&2; exit 1 ;;
+"$3"/*|/etc/rimrock/agent.*|/etc/rimrock/headers) echo "it is in the agent's own folder" >&2; exit 1 ;;
 esac
 exec cp -- /proc/self/fd/0 "$2"`;
 

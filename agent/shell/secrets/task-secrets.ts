@@ -32,13 +32,19 @@ export class TaskSecrets {
 
   /**
    * Waits while the master is unreachable. Undefined: the container was forgotten meanwhile. The
-   * error is a sentence; the values that did arrive are kept even then.
+   * error is a sentence; the values that did arrive are kept even then. For a running task it
+   * also outwaits refusals, which may be a proxy's: its checks would fail without the values.
    */
-  async fetch(launch: Launch): Promise<Result<void, string> | undefined> {
+  async fetch(
+    launch: Launch,
+    { isRunning = false } = {},
+  ): Promise<Result<void, string> | undefined> {
     const { containerId, task } = launch;
     const abort = new AbortController();
     this.#fetches.set(containerId, abort);
-    const answer = await this.#slots.run(() => this.#ask(launch, abort.signal));
+    const answer = await this.#slots.run(() =>
+      this.#ask(launch, { signal: abort.signal, isRunning }),
+    );
     if (answer === undefined || abort.signal.aborted) return undefined;
     this.#fetches.delete(containerId);
     if (!answer.ok) return answer;
@@ -74,13 +80,14 @@ export class TaskSecrets {
 
   async #ask(
     launch: Launch,
-    signal: AbortSignal,
+    { signal, isRunning }: { readonly signal: AbortSignal; readonly isRunning: boolean },
   ): Promise<Result<SecretValues, string> | undefined> {
     for (let failures = 1; !signal.aborted; failures++) {
       const answer = await this.#send(launch);
       if (answer.ok) return ok(new SecretValues(answer.value.secrets ?? []));
       const { error } = answer;
-      if (error.code === "REFUSED") return err(`the master sends no secrets: ${error.why}`);
+      if (error.code === "REFUSED" && !isRunning)
+        return err(`the master sends no secrets: ${error.why}`);
       const delayMs = backoffMs(failures, this.#session.transport.backoffCapMs, Math.random());
       const waitMs = ("waitMs" in error && error.waitMs) || 0;
       await sleep(delayMs + waitMs, undefined, { signal }).catch(() => {});

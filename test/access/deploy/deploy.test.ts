@@ -20,6 +20,7 @@ describe("a first deployment", () => {
     ]);
     expect(checkout.platform.environment()).not.toHaveProperty("RIMROCK_OPEN");
     expect(checkout.context).toMatchObject({ url: ADDRESS, token: tokenIn(output) });
+    expect(checkout.context?.name).toMatch(/^admin@/);
     expect(await checkout.deployment.json("/whoami")).toMatchObject({ kind: "admin" });
     const commands = output.match(/(?<=^ {2})(?:npx|curl|unset) .*/gm);
     expect(commands).toEqual(nextCommands(ADDRESS).map(({ command }) => command));

@@ -55,7 +55,7 @@ test("a task and its checks get their secrets, across a restart, and nothing els
   await agent.ended;
   mkdirSync(join(workDirectory, "secrets/left-by-a-crash"));
   master.secrets.set("json", Buffer.from('{"code": "8"}'));
-  master.refusals.set("secrets", { status: 503, body: "" });
+  master.refusals.set("secrets", { status: 403, body: "" });
   const next = await startAgent(args);
   await master.until("the check has run again", () => codes().has(8) || undefined);
   expect([...codes()]).toEqual([7, 8]);
@@ -99,6 +99,13 @@ test("groups and executors get secrets too; failures and answers quote none", as
     [using("json", "constructor"), "has no key"],
     [{ container: files(db, "../db") }, "without '..'"],
     [{ container: files(db, "./stdout") }, "would replace"],
+    [
+      {
+        container: files(db, "db"),
+        command: { value: "true", uris: [{ value: "data:;base64,eA==", output_file: "db" }] },
+      },
+      "has replaced the secret",
+    ],
     [{ container: files(db, "/db") }, "--containerizer cgroups"],
   ] as const;
   for (const [at, [task, message]] of failures.entries()) {

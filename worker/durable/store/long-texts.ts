@@ -4,6 +4,7 @@
  * 1. A text that fits is never split, so nearly every row costs one write.
  * 2. The set of split texts is cached, and reloaded after a rollback.
  */
+import { ALWAYS_FITTING_LENGTH } from "../../protocol/limits.ts";
 import { utf8Length } from "../../protocol/wire/utf8.ts";
 
 /**
@@ -11,9 +12,6 @@ import { utf8Length } from "../../protocol/wire/utf8.ts";
  * is beside it. https://developers.cloudflare.com/durable-objects/platform/limits/
  */
 const VALUE_BYTES = 1_900_000;
-
-/** UTF-16 code units that fit whatever they are: each has at most 3 bytes of UTF-8. */
-export const ALWAYS_FITTING_LENGTH = 600_000;
 
 type Run = (statement: string, ...parameters: (string | number)[]) => void;
 

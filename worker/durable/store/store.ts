@@ -7,6 +7,7 @@
  * There is one table per core table and one row per Change. The platform bills written rows, so the
  * store counts them and has no secondary index.
  */
+
 import { getTableName, type Table } from "drizzle-orm";
 import { drizzle } from "drizzle-orm/durable-sqlite";
 import { migrate } from "drizzle-orm/durable-sqlite/migrator";
@@ -15,10 +16,11 @@ import type { Values } from "../../backup-ports.ts";
 import type { ColdChange, ColdReader } from "../../core/state/cold.ts";
 import type { ColdTableName, Rows, TableName } from "../../core/state/rows.ts";
 import type { StoredRows } from "../../core/state/state.ts";
+import { ALWAYS_FITTING_LENGTH } from "../../protocol/limits.ts";
 import { defined } from "../../std/assert.ts";
 import type { Change, Row } from "../../std/table.ts";
 import type { WholeStore } from "../backup/records.ts";
-import { ALWAYS_FITTING_LENGTH, LongTexts } from "./long-texts.ts";
+import { LongTexts } from "./long-texts.ts";
 import { pendingWrites, type RowWrites, type TextWrites } from "./pending-writes.ts";
 import * as schema from "./schema.ts";
 
