@@ -210,11 +210,13 @@ export class SupervisedContainerizer implements Containerizer {
     const known = this.#running(id);
     if (known.ok) known.value.terminalSize = size;
     const deadlineMs = performance.now() + READY_TIMEOUT_MS;
-    for (let pauseMs = 1; ; pauseMs = Math.min(2 * pauseMs, 50)) {
+    // Each look reads all its processes. On a slow machine, frequent looks delay the setup itself.
+    for (let pauseMs = 1; ; pauseMs = Math.min(2 * pauseMs, 500)) {
       const container = this.#running(id);
       if (!container.ok) return container;
       const { terminalSize = size, awaitsTerminal } = container.value;
-      const terminal = terminalOf(await this.#isolation.processes(container.value));
+      const pids = await this.#isolation.processes(container.value);
+      const terminal = terminalOf(pids, { isNew: awaitsTerminal });
       const isSet =
         tools.ok && terminal && (await setTerminalSize(terminal, terminalSize, tools.value));
       if (isSet) {

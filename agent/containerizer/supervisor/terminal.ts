@@ -38,14 +38,17 @@ export function atTerminal(
 
 /**
  * A path that opens these processes' terminal from any mount namespace. Undefined if none of their
- * standard streams is a terminal, or its first size is not set yet.
+ * standard streams is a terminal, or if the first size of a new one may not be set yet.
  */
-export function terminalOf(pids: readonly number[]): string | undefined {
+export function terminalOf(
+  pids: readonly number[],
+  { isNew }: { readonly isNew: boolean },
+): string | undefined {
   // The oldest first: a program in the container may open terminals of its own.
   for (const pid of pids.toSorted((a, b) => a - b)) {
     for (const descriptor of [0, 1, 2]) {
       const path = `/proc/${pid}/fd/${descriptor}`;
-      if (isTerminal(path)) return isSizing(pid) ? undefined : path;
+      if (isTerminal(path)) return isNew && isSizing(pid) ? undefined : path;
     }
   }
   return undefined;
@@ -62,9 +65,10 @@ function isTerminal(path: string): boolean {
   return major >= TERMINAL_MAJOR && major < TERMINAL_MAJOR + TERMINAL_MAJORS;
 }
 
-/** Also true if the process has ended, and its terminal with it. */
+/** Also true without a command line: the process has ended, or is in the middle of an exec. */
 function isSizing(pid: number): boolean {
-  return readIfReadable(`/proc/${pid}/cmdline`)?.includes(SIZING) ?? true;
+  const commandLine = readIfReadable(`/proc/${pid}/cmdline`);
+  return !commandLine || commandLine.includes(SIZING);
 }
 
 /** False if the path is not, or no longer, a terminal. */
