@@ -77,6 +77,7 @@ const mayImport: { readonly [R in Room]: readonly Room[] } = {
   ],
   "worker/relay": ["worker/std", "worker/protocol", "worker/api", "worker/core", "worker/"],
   "worker/http": [
+    "worker/durable", // the types of its queries
     "worker/backup",
     "worker/auth",
     "worker/directory",
@@ -216,7 +217,7 @@ const layers: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["facts"],
     ["*"],
     ["allocator"],
-    ["operator", "metrics"],
+    ["operator", "metrics", "records"],
     ["load", "master", "invariants"],
     ["what-if", "questions"],
   ],

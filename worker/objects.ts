@@ -19,6 +19,7 @@ import {
   ObjectUnreached,
   type RefusedRead,
   type RelayPort,
+  type StreamRequest,
 } from "./ports.ts";
 import type { AgentId, RelayId } from "./protocol/ids.ts";
 import type * as rimrock from "./protocol/rimrock/operator.ts";
@@ -29,7 +30,13 @@ import { encodeJson } from "./protocol/wire/json.ts";
 export interface MasterRpc
   extends Omit<
     MasterPort,
-    "subscribe" | "subscribeOperator" | "readLong" | "document" | "readExport" | keyof KeeperPort
+    | "subscribe"
+    | "subscribeOperator"
+    | "readLong"
+    | "document"
+    | "readExport"
+    | "events"
+    | keyof KeeperPort
   > {
   /** The edge asks this before it makes a call that objects of the first release do not know. */
   serves(type: rimrock.CallType): Promise<boolean>;
@@ -107,6 +114,8 @@ function masterPort(stubs: Stubs, url?: string): MasterPort {
     passwords: (...asked) => reached((master) => master.passwords(...asked)),
     loginFailed: (...asked) => reached((master) => master.loginFailed(...asked)),
     readExport: (principal, call) => post({ type: "EXPORT", principal, call }, readOf),
+    events: (principal, request) => post({ type: "EVENTS", principal, request }, readOf),
+    query: (...asked) => reached((master) => master.query(...asked)),
     stage: (...asked) => reached((master) => master.stage(...asked)),
     renew: (...asked) => reached((master) => master.renew(...asked)),
     census: (...asked) => reached((master) => master.census(...asked)),
@@ -211,6 +220,7 @@ const OBJECT_URL = "https://object/";
 export type ObjectRequest = { readonly principal: Principal } & (
   | { readonly type: "SUBSCRIBE"; readonly call: string; readonly encoding: MessageEncoding }
   | { readonly type: "OPERATOR_SUBSCRIBE"; readonly encoding: MessageEncoding }
+  | { readonly type: "EVENTS"; readonly request: StreamRequest }
   | { readonly type: "EXPORT"; readonly call: ExportCall }
   | { readonly type: "READ"; readonly call: string; readonly encoding: MessageEncoding }
   | {
@@ -219,6 +229,11 @@ export type ObjectRequest = { readonly principal: Principal } & (
       readonly query: Readonly<Record<string, string>>;
     }
 );
+
+export type RequestOf<T extends ObjectRequest["type"]> = Extract<
+  ObjectRequest,
+  { readonly type: T }
+>;
 
 /** On the answer of the master's object: the body is not a stream but an `Applied`. */
 export const NO_STREAM_HEADER = "Rimrock-No-Stream";

@@ -14,6 +14,8 @@ import type { Input, MachineInput, Principal } from "./core/state/input.ts";
 import type { Listing, ListingChange } from "./directory/listing.ts";
 import type { AgentId, RelayId, StreamId } from "./protocol/ids.ts";
 import type * as link from "./protocol/link/messages.ts";
+import type { EventFilter } from "./protocol/records/event-filter.ts";
+import type { EventCursor, GivenCursor } from "./protocol/records/events.ts";
 import type * as rimrock from "./protocol/rimrock/operator.ts";
 import type * as agent from "./protocol/v1/agent.ts";
 import type * as master from "./protocol/v1/master.ts";
@@ -58,6 +60,18 @@ export interface RestrictedRelay {
   readonly rights: link.CallerRights;
 }
 
+export interface StreamRequest {
+  /** Absent: from now on. */
+  readonly after?: GivenCursor | undefined;
+  readonly filter: EventFilter;
+}
+
+export interface Queried<Answer> {
+  readonly found: Answer;
+  /** The last event before the query began. */
+  readonly cursor: EventCursor;
+}
+
 export interface MasterPort extends KeeperPort {
   apply(principal: Principal, input: EdgeInput): Promise<Applied>;
   /** Like `apply`, which in older objects would fail on these inputs and drop every stream. */
@@ -87,6 +101,14 @@ export interface MasterPort extends KeeperPort {
   ): Promise<Response | RefusedRead | string>;
   /** The records of a backup, one per line, in a body like that of `readLong`. */
   readExport(principal: Principal, call: ExportCall): Promise<Response | RefusedRead>;
+  /** A stream of numbered events, or an error for the caller. */
+  events(principal: Principal, request: StreamRequest): Promise<Response | RefusedRead>;
+  /** One of `durable/records/queries.ts`; `http/query.ts` adds the types. */
+  query(
+    principal: Principal,
+    name: string,
+    asked: unknown,
+  ): Promise<Checked<Queried<unknown>> | RefusedRead>;
   /** One of Rimrock's own calls that changes nothing. */
   ask(principal: Principal, call: rimrock.Call): Promise<RimrockAnswer>;
   /** How much the master logs, for a while; see GET_LOGGING_LEVEL. Undefined: done. */

@@ -3,6 +3,7 @@
  * semantics.md#commands).
  */
 
+import { signalWords } from "../../worker/protocol/exit-code.ts";
 import type { FrameworkId } from "../../worker/protocol/ids.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { unreachable } from "../../worker/std/assert.ts";
@@ -258,7 +259,7 @@ function commandMessage(
   }
   const dumped = (termination.waitStatus & 0x80) !== 0 ? " (core dumped)" : "";
   const { signal } = termination;
-  return `Command terminated with signal ${SIGNAL_WORDS[signal] ?? signal}${dumped}`;
+  return `Command terminated with signal ${signalWords(signal)}${dumped}`;
 }
 
 /** Adds the container details that only the agent knows to a custom executor's status. */
@@ -324,30 +325,3 @@ function limitation(task: mesos.TaskInfo, limit: LimitReason): Partial<StatusFac
   const scalar = { value: task.limits?.[name]?.value ?? amountWithoutVolumes(task, name) };
   return { reason, limitation: { resources: [{ name, type: "SCALAR", scalar, role: "*" }] } };
 }
-
-/** Signals as Mesos prints them: the words of strsignal(3) on Linux. */
-const SIGNAL_WORDS: Readonly<Record<string, string>> = {
-  SIGHUP: "Hangup",
-  SIGINT: "Interrupt",
-  SIGQUIT: "Quit",
-  SIGILL: "Illegal instruction",
-  SIGTRAP: "Trace/breakpoint trap",
-  SIGABRT: "Aborted",
-  SIGBUS: "Bus error",
-  SIGFPE: "Floating point exception",
-  SIGKILL: "Killed",
-  SIGUSR1: "User defined signal 1",
-  SIGSEGV: "Segmentation fault",
-  SIGUSR2: "User defined signal 2",
-  SIGPIPE: "Broken pipe",
-  SIGALRM: "Alarm clock",
-  SIGTERM: "Terminated",
-  SIGSTKFLT: "Stack fault",
-  SIGXCPU: "CPU time limit exceeded",
-  SIGXFSZ: "File size limit exceeded",
-  SIGVTALRM: "Virtual timer expired",
-  SIGPROF: "Profiling timer expired",
-  SIGIO: "I/O possible",
-  SIGPWR: "Power failure",
-  SIGSYS: "Bad system call",
-};

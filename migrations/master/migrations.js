@@ -6,6 +6,7 @@ import m0003 from './0003_audit.sql';
 import m0004 from './0004_long_texts.sql';
 import m0005 from './0005_filters_in_memory.sql';
 import m0006 from './0006_access.sql';
+import m0007 from './0007_records.sql';
 
   export default {
     journal,
@@ -16,7 +17,8 @@ m0002,
 m0003,
 m0004,
 m0005,
-m0006
+m0006,
+m0007
     }
   }
   

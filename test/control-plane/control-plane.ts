@@ -28,6 +28,8 @@ import { FaultyStore, MemoryStore, type StoreFaults } from "./store.ts";
 export interface ControlPlaneOptions {
   /** Absent: the master runs without its keeper, so it has no imports and restores. */
   readonly listed?: Pick<LivesPorts, "clusterId" | "directory">;
+  /** Further ports of the master's followers. */
+  readonly ports?: Partial<MasterPorts>;
   readonly clock?: Clock;
   readonly random?: Prng;
   readonly settings?: Partial<MasterSettings>;
@@ -97,6 +99,8 @@ export class ControlPlane {
     this.store = store;
     const ports: MasterPorts = {
       ...objectPorts,
+      clusterId: this.#options.listed?.clusterId ?? "default",
+      ...this.#options.ports,
       store,
       callRelay: (call) =>
         this.#send(instance, () => this.#stubs.relay(call.relayId).fromMaster(call)),

@@ -10,7 +10,7 @@ import type { Cluster, DirectoryPort } from "../../worker/ports.ts";
 import type { CreatedToken, CreateToken } from "../../worker/protocol/rimrock/operator.ts";
 import { prng } from "../../worker/std/prng.ts";
 import { Clock } from "../simulator/clock.ts";
-import { ControlPlane } from "./control-plane.ts";
+import { ControlPlane, type ControlPlaneOptions } from "./control-plane.ts";
 import { memoryValues } from "./values.ts";
 
 /** An open edge in front of one cluster. */
@@ -51,6 +51,10 @@ export class TestDeployment {
   readonly rpcs: unknown[] = [];
   /** Call `newEdge` after a change. */
   secrets = [newRootSecret()];
+  /** Further ports for masters that start from now on. */
+  readonly ports: ControlPlaneOptions["ports"] = {};
+  /** Further options of the edge. Call `newEdge` after a change. */
+  options: Partial<AppOptions> = {};
   admin = "";
   edge: ReturnType<typeof createApp>;
   readonly #settings: Partial<MasterSettings> & { openRealms: readonly Realm[] };
@@ -70,7 +74,7 @@ export class TestDeployment {
   newEdge(): ReturnType<typeof createApp> {
     const { directory, secrets } = this;
     const cluster = (id: string) => this.plane(id).cluster;
-    this.edge = createApp({ directory, cluster }, { secrets, ...this.#settings });
+    this.edge = createApp({ directory, cluster }, { secrets, ...this.#settings, ...this.options });
     return this.edge;
   }
 
@@ -81,6 +85,7 @@ export class TestDeployment {
         listed: { clusterId: id, directory: this.directory },
         expectsError: () => this.expectsErrors,
         clock: this.clock,
+        ports: this.ports,
         random: prng(this.planes.size + 1),
         settings: this.#settings,
         onRpc: (value) => void this.rpcs.push(value),

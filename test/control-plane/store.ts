@@ -1,6 +1,7 @@
 /** The master's store in memory. */
 
-import type { ColdTableName, Rows, TableName } from "../../worker/core/state/rows.ts";
+import type { ColdTableName } from "../../worker/core/state/cold-tables.ts";
+import type { Rows, TableName } from "../../worker/core/state/rows.ts";
 import type { WholeStore } from "../../worker/durable/backup/records.ts";
 import type { Clock } from "../simulator/clock.ts";
 import { Disk, type Writes } from "../support/disk.ts";
@@ -29,6 +30,10 @@ export class MemoryStore implements WholeStore {
 
   load() {
     return this.disk.rows();
+  }
+
+  span(table: ColdTableName) {
+    return this.disk.span(table);
   }
 
   save(changes: Writes["changes"], coldChanges: Writes["coldChanges"]): void {

@@ -2,7 +2,8 @@
 
 import type { Outcome } from "../../worker/core/master.ts";
 import type { ColdReader } from "../../worker/core/state/cold.ts";
-import { type ColdTableName, durable, type TableName } from "../../worker/core/state/rows.ts";
+import type { ColdTableName } from "../../worker/core/state/cold-tables.ts";
+import { durable, type TableName } from "../../worker/core/state/rows.ts";
 import type { StoredRows } from "../../worker/core/state/state.ts";
 import { tableNames } from "../../worker/core/state/tables.ts";
 import type { Row } from "../../worker/std/table.ts";
@@ -67,6 +68,14 @@ export class Disk {
     for (const [name, row] of other.#rows) this.#rows.set(name, row);
     for (const [name, text] of other.#cold) this.#cold.set(name, text);
     for (const [name, value] of other.values) this.values.set(name, value);
+  }
+
+  span(table: ColdTableName) {
+    const numbers = [...this.#cold.keys()]
+      .filter((name) => name.startsWith(`${table}/`))
+      .map((name) => Number(name.slice(table.length + 1)))
+      .sort((a, b) => a - b);
+    return numbers.length === 0 ? undefined : { first: numbers[0], last: numbers.at(-1) };
   }
 
   clear(table: TableName | ColdTableName): void {

@@ -28,9 +28,9 @@ export class MasterHost {
   constructor(options: { seed?: number; settings?: Partial<MasterSettings> } = {}) {
     let seed = (options.seed ?? 1) * 1_000_003;
     const runtime = { ...systemRuntime, nowMs: () => this.nowMs, seed: () => ++seed | 0 };
-    this.#ports = { store: this.#store, runtime };
+    this.#ports = { clusterId: "default", store: this.#store, runtime };
     this.settings = { ...defaultSettings, ...options.settings };
-    this.#life = new Life(this.#ports, this.settings);
+    this.#life = new Life(this.#ports, this.settings, (input) => this.apply(input));
     this.apply({ type: "RESTARTED" });
   }
 
@@ -53,7 +53,7 @@ export class MasterHost {
 
   /** Drops the state and reloads it from the store. */
   evict(): Outcome {
-    this.#life = new Life(this.#ports, this.settings);
+    this.#life = new Life(this.#ports, this.settings, (input) => this.apply(input));
     return this.apply({ type: "RESTARTED" });
   }
 

@@ -2,11 +2,13 @@
  * Every path that the edge serves, in the order in which the router tries them. A pattern that ends
  * in a star also matches the path without it.
  */
+
 import { credentialErrors, directoryErrors, machineErrors } from "./access-errors.ts";
 import type { ErrorTable } from "./answer.ts";
 import { backupErrors } from "./backup-errors.ts";
 import type { EndpointEntry } from "./call.ts";
 import { linkErrors, relayErrors } from "./edge-errors.ts";
+import { eventErrors } from "./event-errors.ts";
 import { type masterCalls, type rimrockCalls, WHOLE_STATE } from "./master-calls.ts";
 import { registrationErrors } from "./master-errors.ts";
 import { may, mayGet, mayWith, type Permission, PUBLIC, SECRET, sees } from "./permission.ts";
@@ -114,6 +116,8 @@ export const masterEndpoints = {
   "/task-command/*": { methods: { GET: "GET_TASK_COMMAND" } },
   "/kill-task/*": { methods: { POST: "KILL_TASK" } },
   "/audit/*": { methods: { GET: "GET_AUDIT" } },
+  "/events/search": { ...document(WHOLE_STATE), errors: [eventErrors] },
+  "/events": { kind: "STREAM", permission: WHOLE_STATE, errors: [eventErrors] },
   "/acls/check/*": { calls: ["CHECK_ACCESS"] },
   "/acls/*": { calls: ["GET_ACLS", "SET_ACLS"] },
   "/secrets/*": {

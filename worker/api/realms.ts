@@ -29,6 +29,7 @@ const exceptions: { readonly [P in MasterPath]?: EndpointRealm } = {
   "/import/*": "access",
   "/restore/*": "access",
   "/maintenance/status/*": "readonly",
+  "/events": "readonly",
 };
 
 /** `path` is a key of the endpoint table. */

@@ -7,6 +7,7 @@
 
 import type { ClusterId } from "../protocol/ids.ts";
 import { unreachable } from "../std/assert.ts";
+import { least } from "../std/least.ts";
 import { prng } from "../std/prng.ts";
 import type { Change } from "../std/table.ts";
 import { uuid } from "../std/uuid.ts";
@@ -49,7 +50,7 @@ export interface Outcome {
 const DUE_ROWS_PER_TURN = 1_000;
 
 /** Watches a step from outside; it must not touch the state. */
-export interface Probe extends Counted {
+export interface Probe extends Counted, Pick<Turn, "refusedTasks"> {
   /** Wraps an allocation, and must call `run`. */
   readonly allocating: (run: () => void) => void;
 }
@@ -62,6 +63,7 @@ export function step(state: MasterState, stamped: StampedInput, probe?: Probe): 
     principal: stamped.principal,
     effects: [],
     counters: probe?.counters,
+    refusedTasks: probe?.refusedTasks,
   };
   state.changes = [];
   handle(turn, stamped.input);
@@ -82,9 +84,7 @@ export function step(state: MasterState, stamped: StampedInput, probe?: Probe): 
 export function nextDueMs(state: MasterState): number | undefined {
   if (state.allocation.hasWork() || state.outflow.hasWork) return 0;
   const { allocation, filters, index } = state;
-  const times = [allocation.wakeAtMs(), filters.nextExpiryMs(), index.due.nextDueMs()];
-  const pending = times.filter((ms) => ms !== undefined);
-  return pending.length === 0 ? undefined : Math.min(...pending);
+  return least([allocation.wakeAtMs(), filters.nextExpiryMs(), index.due.nextDueMs()]);
 }
 
 function handle(turn: Turn, input: Input): void {

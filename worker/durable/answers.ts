@@ -9,9 +9,11 @@ export function refusal(error: CallError): Applied {
   return { type: "REPLIED", reply: { type: "REFUSED", error } };
 }
 
-export function streamHeaders(encoding: MessageEncoding): Readonly<Record<string, string>> {
+export function streamHeaders(
+  type: MessageEncoding | "text/event-stream",
+): Readonly<Record<string, string>> {
   return {
-    "Content-Type": encoding,
+    "Content-Type": type,
     // Without it the dev server gzips the stream, and holds everything back until a block is full.
     "Content-Encoding": "identity",
     "Cache-Control": "no-transform",

@@ -29,7 +29,7 @@ interface GatePorts {
 }
 
 /** `call` names it in the audit log. The core authorizes an input within its turn. */
-type Passage = { readonly call: string } & (
+export type Passage = { readonly call: string } & (
   | { readonly permission: Permission }
   | { readonly input: Input }
 );

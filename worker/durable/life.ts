@@ -8,32 +8,16 @@
 import { loadState } from "../core/load.ts";
 import { type Outcome, step } from "../core/master.ts";
 import { Vitals } from "../core/metrics/vitals.ts";
-import type { ColdReader } from "../core/state/cold.ts";
 import { createCounters } from "../core/state/counters.ts";
 import type { Input, Principal, StampedInput } from "../core/state/input.ts";
 import type { MasterSettings } from "../core/state/settings.ts";
-import type { MasterState, StoredRows } from "../core/state/state.ts";
-import type { Runtime } from "../runtime.ts";
+import type { MasterState } from "../core/state/state.ts";
+import type { RefusedTask } from "../core/state/turn.ts";
 import { err, ok, type Result } from "../std/result.ts";
+import type { RecordPorts } from "./records/follower.ts";
+import { Recorder } from "./records/recorder.ts";
 
-/** The storage of the master's rows. */
-export interface MasterStore {
-  readonly cold: ColdReader;
-  /** Since the object woke up, as the platform counts and bills them. */
-  readonly rowsWritten: number;
-  readonly sizeBytes: number;
-  /** Brings the schema up to date. Idempotent; called first. */
-  migrate(): Promise<void>;
-  load(): StoredRows;
-  /** Writes one turn in one transaction. If it throws, nothing was written. */
-  save(changes: Outcome["changes"], coldChanges: Outcome["coldChanges"]): void;
-  /** Resolves when everything saved so far is durable. */
-  sync(): Promise<void>;
-}
-
-export interface LifePorts {
-  readonly store: MasterStore;
-  readonly runtime: Runtime;
+export interface LifePorts extends RecordPorts {
   /** For checks and traces: called before each turn, and what it returns once the turn is saved. */
   readonly observe?: (state: MasterState, stamped: StampedInput) => (outcome: Outcome) => void;
 }
@@ -42,6 +26,8 @@ export interface LifePorts {
 export interface TakenTurn {
   readonly stamped: StampedInput;
   readonly outcome: Outcome;
+  /** The end of the event log, if the turn has moved it or is the first. */
+  readonly lastEvent: number | undefined;
 }
 
 export interface TurnFault {
@@ -51,6 +37,7 @@ export interface TurnFault {
 
 export class Life {
   readonly state: MasterState;
+  readonly recorder: Recorder;
   readonly counters = createCounters();
   readonly vitals = new Vitals();
   /** The number and the time of the latest turn. */
@@ -60,34 +47,41 @@ export class Life {
   /** Monotonic time since which an allocation has waited for a turn, if one waits. */
   #allocationWaitsSinceMs: number | undefined;
 
-  /** Loads the rows. The first turn must be RESTARTED. */
-  constructor(ports: LifePorts, settings: MasterSettings) {
+  /** Loads the rows. The first turn must be RESTARTED. Followers ask for turns by `onInput`. */
+  constructor(ports: LifePorts, settings: MasterSettings, onInput: (input: Input) => void) {
     const { store, runtime } = ports;
     const beganMs = runtime.monotonicMs();
     this.#ports = ports;
     this.state = loadState(store.load(), { cold: store.cold, settings });
+    this.recorder = new Recorder(ports, this.state, onInput);
     this.vitals.fetched(runtime.monotonicMs() - beganMs);
   }
 
   /** An error ends the life: the store holds the truth, with or without the turn. */
   takeTurn(principal: Principal, input: Input): Result<TakenTurn, TurnFault> {
     const { store, runtime, observe } = this.#ports;
-    const { state } = this;
+    const { state, recorder } = this;
     const nowMs = Math.max(this.nowMs, runtime.nowMs());
     this.nowMs = nowMs;
     const stamped = { turn: ++this.turn, nowMs, seed: runtime.seed(), principal, input };
     const beganMs = runtime.monotonicMs();
     try {
       const onSaved = observe?.(state, stamped);
+      const refusedTasks: RefusedTask[] = [];
+      const logged = this.turn === 1 ? undefined : recorder.log.last;
       const outcome = step(state, stamped, {
+        refusedTasks,
         counters: this.counters,
         allocating: (run) => this.#timed(run, beganMs),
       });
-      store.save(outcome.changes, outcome.coldChanges);
+      const { changes, coldChanges } = outcome;
+      const recorded = recorder.record({ stamped, changes, coldChanges, refusedTasks });
+      store.save(changes, coldChanges.concat(recorded));
       this.#allocationWaitsSinceMs = state.allocation.hasWork() ? runtime.monotonicMs() : undefined;
       this.vitals.turned(runtime.monotonicMs() - beganMs, nowMs);
       onSaved?.(outcome);
-      return ok({ stamped, outcome });
+      const { last } = recorder.log;
+      return ok({ stamped, outcome, lastEvent: last === logged ? undefined : last });
     } catch (thrown) {
       return err({ stamped, thrown });
     }

@@ -25,7 +25,12 @@ import type { Input, MachineInput, Principal } from "../core/state/input.ts";
 import type { MasterSettings } from "../core/state/settings.ts";
 import { secretsForAgent } from "../core/task/secrets.ts";
 import { Unfinished } from "../core/what-if.ts";
-import { type MasterRpc, NO_STREAM_HEADER, type ObjectRequest, WHOLE_HEADER } from "../objects.ts";
+import {
+  type MasterRpc,
+  NO_STREAM_HEADER,
+  type ObjectRequest,
+  type RequestOf,
+} from "../objects.ts";
 import type {
   Applied,
   EdgeInput,
@@ -43,20 +48,15 @@ import type * as master from "../protocol/v1/master.ts";
 import { decodeJsonWithin } from "../protocol/wire/json.ts";
 import { type ObjectPorts, type Runtime, stackOf } from "../runtime.ts";
 import { assert, defined, unreachable } from "../std/assert.ts";
-import { readAnswer, refusal, refusedAnswer, streamHeaders } from "./answers.ts";
-import { readExport } from "./backup/export.ts";
+import { least } from "../std/least.ts";
+import { readAnswer, refusal, streamHeaders } from "./answers.ts";
 import { Gate } from "./gate.ts";
 import { Life, type LifePorts, type TakenTurn } from "./life.ts";
 import { LongReads } from "./long-reads.ts";
 import { type Delivery, Outbox } from "./outbox.ts";
-import {
-  askRimrock,
-  documentPermission,
-  type Reading,
-  readCall,
-  readLong,
-  readLongDocument,
-} from "./reads.ts";
+import { ReadService } from "./read-service.ts";
+import { askRimrock } from "./reads.ts";
+import type { QueryContext } from "./records/query.ts";
 import { type RelayCallPorts, RelayCalls } from "./relay-calls.ts";
 import { Slices } from "./slices.ts";
 import { Streams } from "./streams.ts";
@@ -78,6 +78,7 @@ export class MasterHost implements Served<MasterRpc> {
   readonly #outbox: Outbox;
   readonly #timers: Timers;
   readonly #gate: Gate;
+  readonly #reads: ReadService;
   #life: Life | undefined;
   #relays: RelayCalls;
   /** The level that an operator has set for a while. It does not survive an eviction. */
@@ -108,6 +109,11 @@ export class MasterHost implements Served<MasterRpc> {
       state: () => this.#current().state,
       audit: (principal, callName, error) =>
         this.#turn(principal, { type: "CALLER_REFUSED", callName, error }),
+    });
+    this.#reads = new ReadService({
+      gate: this.#gate,
+      longReads: this.#longReads,
+      reading: (caller) => this.#reading(caller),
     });
   }
 
@@ -206,12 +212,11 @@ export class MasterHost implements Served<MasterRpc> {
   }
 
   read(principal: Principal, call: master.Call): master.Response | RefusedRead | undefined {
-    const { type = "UNKNOWN" } = call;
-    const caller = this.#gate.enter(principal, {
-      call: type,
-      permission: masterCalls[type].permission,
-    });
-    return caller.ok ? readCall(this.#reading(caller.value), call) : { refused: caller.error };
+    return this.#reads.short(principal, call);
+  }
+
+  query(...asked: Parameters<ReadService["query"]>): ReturnType<ReadService["query"]> {
+    return this.#reads.query(...asked);
   }
 
   async ask(principal: Principal, call: rimrock.Call): Promise<RimrockAnswer> {
@@ -263,17 +268,19 @@ export class MasterHost implements Served<MasterRpc> {
       case "OPERATOR_SUBSCRIBE":
         return this.#subscribeOperator(asked);
       case "READ":
-        return this.#readLong(asked);
+        return this.#reads.long(asked);
       case "EXPORT":
-        return this.#readExport(asked);
+        return this.#reads.export(asked);
       case "DOCUMENT":
-        return this.#readDocument(asked);
+        return this.#reads.document(asked);
+      case "EVENTS":
+        return this.#reads.events(asked);
       default:
         return unreachable(asked);
     }
   }
 
-  #subscribe({ principal, call: text, encoding }: AskedOf<"SUBSCRIBE">): Response {
+  #subscribe({ principal, call: text, encoding }: RequestOf<"SUBSCRIBE">): Response {
     // As JSON the call may be longer than the client's original.
     const call = decodeJsonWithin("mesos.v1.scheduler.Call", text, ANSWER_JSON);
     assert(call.ok, "the edge has validated the call");
@@ -285,7 +292,7 @@ export class MasterHost implements Served<MasterRpc> {
   }
 
   /** The stream's initial snapshot queues like any other long read. */
-  async #subscribeOperator(asked: AskedOf<"OPERATOR_SUBSCRIBE">): Promise<Response> {
+  async #subscribeOperator(asked: RequestOf<"OPERATOR_SUBSCRIBE">): Promise<Response> {
     const { principal, encoding } = asked;
     if (!(await this.#longReads.enter())) return readAnswer(undefined, {});
     const streamId = this.#runtime.uuid() as StreamId;
@@ -302,42 +309,6 @@ export class MasterHost implements Served<MasterRpc> {
     return Response.json(applied, { headers: { [NO_STREAM_HEADER]: "true" } });
   }
 
-  async #readDocument({ principal, path, query }: AskedOf<"DOCUMENT">): Promise<Response> {
-    const caller = this.#gate.enter(principal, {
-      call: path,
-      permission: documentPermission(path),
-    });
-    if (!caller.ok) return refusedAnswer(caller.error);
-    const body = await this.#longReads.body(() =>
-      readLongDocument(this.#reading(caller.value), path, query),
-    );
-    const headers = { "Content-Type": "application/json" };
-    const isWhole = body instanceof Uint8Array;
-    return readAnswer(body, isWhole ? { ...headers, [WHOLE_HEADER]: "true" } : headers);
-  }
-
-  async #readLong({ principal, call: text, encoding }: AskedOf<"READ">): Promise<Response> {
-    const call = decodeJsonWithin("mesos.v1.master.Call", text, ANSWER_JSON);
-    assert(call.ok, "the edge has decoded the call");
-    const { type = "UNKNOWN" } = call.value;
-    const caller = this.#gate.enter(principal, {
-      call: type,
-      permission: masterCalls[type].permission,
-    });
-    if (!caller.ok) return refusedAnswer(caller.error);
-    const body = await this.#longReads.body(() =>
-      readLong(this.#reading(caller.value), call.value, encoding),
-    );
-    return readAnswer(body, { "Content-Type": encoding });
-  }
-
-  async #readExport({ principal, call }: AskedOf<"EXPORT">): Promise<Response> {
-    const refused = this.authorize(principal, call, rimrockCalls[call].permission);
-    if (refused !== undefined) return refusedAnswer(refused);
-    const body = await this.#longReads.body(() => readExport(this.#current().state, call));
-    return readAnswer(body, {});
-  }
-
   /** Never throws: the platform would retry the alarm, and give up after six attempts. */
   alarm(): void {
     this.#timers.alarmFired();
@@ -345,7 +316,7 @@ export class MasterHost implements Served<MasterRpc> {
   }
 
   #begin(): void {
-    const life = new Life(this.#ports, this.#settings);
+    const life = new Life(this.#ports, this.#settings, (input) => this.#turn(self, input));
     this.#life = life;
     const first = life.takeTurn(self, { type: "RESTARTED" });
     if (!first.ok) {
@@ -371,6 +342,7 @@ export class MasterHost implements Served<MasterRpc> {
   /** Drops a state that no longer matches the store, with everything that depends on it. */
   #beginAgain(): void {
     try {
+      this.#current().recorder.close();
       this.#outbox.clear();
       this.#streams.closeAll();
       this.#longReads.closeAll();
@@ -383,7 +355,7 @@ export class MasterHost implements Served<MasterRpc> {
   }
 
   /** Returns the turn's reply, if any. Other effects wait in the outbox until it is durable. */
-  #perform(life: Life, { outcome }: TakenTurn): Reply | undefined {
+  #perform(life: Life, { outcome, lastEvent }: TakenTurn): Reply | undefined {
     let reply: Reply | undefined;
     const deliveries: Delivery[] = [];
     for (const effect of outcome.effects) {
@@ -392,9 +364,15 @@ export class MasterHost implements Served<MasterRpc> {
         deliveries.push({ ...effect, snapshot: snapshotFor(life.state, effect.streamId) });
       } else deliveries.push(effect);
     }
+    if (lastEvent !== undefined) deliveries.push({ type: "EVENTS_STORED", number: lastEvent });
     this.#outbox.push(life.turn, deliveries);
-    this.#timers.set(nextDueMs(life.state));
+    this.#proceed(life);
     return reply;
+  }
+
+  #proceed({ recorder, state }: Life): void {
+    recorder.proceed();
+    this.#timers.set(least([nextDueMs(state), recorder.dueMs()]));
   }
 
   #deliver(delivery: Delivery, turn: number): void {
@@ -413,6 +391,10 @@ export class MasterHost implements Served<MasterRpc> {
         return;
       case "SEND_OPERATOR_EVENT":
         this.#streams.operators.send(delivery.streamId, delivery.event);
+        return;
+      case "EVENTS_STORED":
+        this.#current().recorder.stored(delivery.number);
+        this.#proceed(this.#current());
         return;
       case "CLOSE_STREAM":
         this.#streams.close(delivery.streamId);
@@ -436,14 +418,14 @@ export class MasterHost implements Served<MasterRpc> {
   }
 
   /** The caller sees the address at which it reached the master. */
-  #reading(principal: Principal): Reading {
+  #reading(principal: Principal): QueryContext {
     const { address } = principal;
-    const { state: live, counters, vitals, nowMs: lastMs } = this.#current();
+    const { state: live, counters, vitals, recorder, nowMs: lastMs } = this.#current();
     const state =
       address === undefined ? live : { ...live, settings: { ...live.settings, address } };
     const nowMs = Math.max(lastMs, this.#runtime.nowMs());
     const { effects, turns } = this.#outbox.waiting;
-    const shell = {
+    const shell = () => ({
       ...vitals.metrics(nowMs),
       ...this.#slices.metrics(),
       "master/event_queue_dispatches": effects,
@@ -451,8 +433,19 @@ export class MasterHost implements Served<MasterRpc> {
       "registrar/registry_size_bytes": this.#ports.store.sizeBytes,
       // What this cluster costs.
       "rimrock/store/rows_written": this.#ports.store.rowsWritten,
+      ...recorder.metrics(),
+    });
+    const { log, followers } = recorder;
+    return {
+      principal,
+      state,
+      log,
+      followers,
+      counters,
+      nowMs,
+      shell,
+      loggingLevel: this.#loggingLevel(nowMs),
     };
-    return { principal, state, counters, nowMs, shell, loggingLevel: this.#loggingLevel(nowMs) };
   }
 
   #current(): Life {
@@ -470,5 +463,3 @@ export class MasterHost implements Served<MasterRpc> {
 }
 
 type Subscription = Extract<Input, { readonly type: "SUBSCRIBE" | "OPERATOR_SUBSCRIBE" }>;
-
-type AskedOf<T extends ObjectRequest["type"]> = Extract<ObjectRequest, { readonly type: T }>;

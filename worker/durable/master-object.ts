@@ -24,6 +24,7 @@ export class MasterObject extends DurableObject<Env> implements Served<MasterRpc
     const settings = settingsOf(env);
     const stubs = stubsOf(env, clusterId);
     const ports: MasterPorts = {
+      clusterId,
       runtime: systemRuntime,
       store: this[store],
       alarm: ctx.storage,
@@ -32,7 +33,6 @@ export class MasterObject extends DurableObject<Env> implements Served<MasterRpc
     };
     this.#keeper = new Keeper(new MasterHost(ports, settings), {
       ...ports,
-      clusterId,
       settings,
       store: this[store],
       directory: directoryOf(env),
@@ -113,6 +113,10 @@ export class MasterObject extends DurableObject<Env> implements Served<MasterRpc
 
   ask(...args: Parameters<MasterHost["ask"]>) {
     return this.#keeper.serve((host) => host.ask(...args));
+  }
+
+  query(...args: Parameters<MasterHost["query"]>) {
+    return this.#keeper.serve((host) => host.query(...args));
   }
 
   sealedSecrets(...args: Parameters<MasterHost["sealedSecrets"]>) {

@@ -12,6 +12,8 @@ import type { Effect } from "../core/state/effect.ts";
 /** An effect that is not the answer to the turn's caller. */
 export type Delivery =
   | Exclude<Effect, { readonly type: "REPLY" | "SEND_SNAPSHOT" }>
+  /** The log's events up to `number` may leave. */
+  | { readonly type: "EVENTS_STORED"; readonly number: number }
   /** With the state as the turn left it. */
   | (Extract<Effect, { readonly type: "SEND_SNAPSHOT" }> & { readonly snapshot: Snapshot });
 

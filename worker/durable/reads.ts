@@ -42,7 +42,7 @@ export interface Reading {
   readonly counters: Counters;
   readonly nowMs: number;
   /** The host's own metrics. */
-  readonly shell: Readonly<Record<string, number>>;
+  readonly shell: () => Readonly<Record<string, number>>;
   readonly loggingLevel: number;
 }
 
@@ -90,7 +90,7 @@ export function readLongDocument(
   query: Readonly<Record<string, string>>,
 ): LongText {
   if (path === "/metrics/snapshot") return { pieces: snapshotPieces(reading), close: () => {} };
-  if (path === "/system/stats.json") return atOnce(systemStats(reading.shell));
+  if (path === "/system/stats.json") return atOnce(systemStats(reading.shell()));
   const state = seen(reading, documentPermission(path));
   const document = documents[path](state, query, reading.nowMs);
   return typeof document === "string" ? atOnce(document) : document;
@@ -119,7 +119,11 @@ function atOnce(text: string): LongText {
 }
 
 function measureSeen(reading: Reading): Measuring {
-  return measure({ ...reading, seen: seen(reading, sees("VIEW_FRAMEWORK")) });
+  return measure({
+    ...reading,
+    shell: reading.shell(),
+    seen: seen(reading, sees("VIEW_FRAMEWORK")),
+  });
 }
 
 /** Starts to measure at once, before the first piece is requested. */

@@ -30,6 +30,7 @@ import { callRoute } from "./routes/call-endpoints.ts";
 import { credentialRoutes } from "./routes/credentials.ts";
 import { directoryRoutes } from "./routes/directory.ts";
 import { documentRoutes } from "./routes/documents.ts";
+import { eventRoutes } from "./routes/events.ts";
 import { hangUpRoute } from "./routes/front-door.ts";
 import { helpRoute } from "./routes/help.ts";
 import { machineRoutes } from "./routes/machines.ts";
@@ -86,6 +87,7 @@ function routesOf({ frontDoorKey, assets }: AppOptions): { readonly [P in Routed
     ...backupRoutes,
     ...credentialRoutes,
     ...directoryRoutes,
+    ...eventRoutes,
     ...linkRoutes,
     ...machineRoutes,
     ...documentRoutes,

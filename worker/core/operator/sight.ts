@@ -8,6 +8,7 @@ import type { Sight, View } from "../../api/rights/actions.ts";
 import { resourcesSeen } from "../../api/rights/seen-roles.ts";
 import { defined } from "../../std/assert.ts";
 import { Table } from "../../std/table.ts";
+import { resourcesNamed } from "../facts/operation.ts";
 import { agentSeen, isFrameworkSeen, isPartSeen } from "../facts/seen.ts";
 import type { AnyFramework, OperationRow, Rows, TableName } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
@@ -107,18 +108,6 @@ function frameworkIn({ framework }: Tables, id: string): AnyFramework {
 }
 
 function isOperationSeen(sees: Sight, { info }: OperationRow): boolean {
-  const { reserve, unreserve, create, destroy, grow_volume, shrink_volume } = decodeStored(
-    "mesos.v1.Offer.Operation",
-    info,
-  );
-  const resources = [
-    reserve?.source,
-    reserve?.resources,
-    unreserve?.resources,
-    create?.volumes,
-    destroy?.volumes,
-    grow_volume?.volume,
-    shrink_volume?.volume,
-  ].flatMap((part) => part ?? []);
+  const resources = resourcesNamed(decodeStored("mesos.v1.Offer.Operation", info));
   return resourcesSeen(sees, resources).length === resources.length;
 }

@@ -5,7 +5,7 @@
  * a text, the old value is copied into every open view.
  */
 import { assert } from "../../std/assert.ts";
-import type { ColdTableName } from "./rows.ts";
+import type { ColdTableName } from "./cold-tables.ts";
 
 /** Reads stored texts. Synchronous, like SQLite in a Durable Object. */
 export interface ColdReader {

@@ -188,6 +188,8 @@ export interface TaskRow extends Row {
   readonly agentId: AgentId;
   /** Number of its RUN_TASK command; distinguishes runs with the same task id. */
   readonly run: number;
+  /** Absent if it was adopted, or launched before format 5. */
+  readonly launchedMs?: number;
   readonly executorId?: ExecutorId;
   /** Launched with a custom executor, whose id may equal the task's. */
   readonly hasOwnExecutor?: true;
@@ -431,13 +433,6 @@ export interface Rows {
   relayWatch: RelayWatchRow;
 }
 export type TableName = keyof Rows;
-
-/** Texts kept on disk only, by number; read back on demand. */
-export type ColdTableName =
-  /** TaskInfo as wire JSON, by the task row's seq. */
-  | "taskBody"
-  /** A number followed by a Task as wire JSON: see `task/complete.ts`. */
-  | "completedTask";
 
 /** Whether a row is written to disk. */
 export const durable: { readonly [T in TableName]: (row: Rows[T]) => boolean } = {

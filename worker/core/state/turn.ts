@@ -24,6 +24,14 @@ export interface Turn extends Counted {
   readonly random: Prng;
   readonly principal: Principal;
   readonly effects: Effect[];
+  /** Collects refused launches for the event log: they leave no Change. */
+  readonly refusedTasks?: RefusedTask[] | undefined;
+}
+
+export interface RefusedTask {
+  readonly framework: FrameworkRow;
+  readonly task: mesos.TaskInfo;
+  readonly status: mesos.TaskStatus;
 }
 
 export function reply(turn: Turn, answer: Reply): void {

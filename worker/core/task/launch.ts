@@ -202,6 +202,7 @@ export function addTask(
     id: task.task_id.value as TaskId,
     agentId: pool.agent.id,
     run,
+    launchedMs: turn.nowMs,
     executorId,
     ...(hasOwnExecutor === true && { hasOwnExecutor }),
     ...(secretUse && { secretUse }),
@@ -247,6 +248,7 @@ export function refuseTask(
     timestamp: timestamp(turn),
   };
   countTask(turn, framework.id, status);
+  turn.refusedTasks?.push({ framework, task, status });
   sendEvent(turn, framework, { type: "UPDATE", update: { status } });
 }
 

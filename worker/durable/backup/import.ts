@@ -1,6 +1,7 @@
 /** Replaces the store's rows by the staged ones. Runs in a transaction; a bad record throws. */
 
-import type { ClusterRow, ColdTableName, TableName } from "../../core/state/rows.ts";
+import type { ColdTableName } from "../../core/state/cold-tables.ts";
+import type { ClusterRow, TableName } from "../../core/state/rows.ts";
 import { tableNames } from "../../core/state/tables.ts";
 import { assert, defined } from "../../std/assert.ts";
 import {

@@ -1,9 +1,10 @@
 /** The store as a sequence of records: how they are read from it and written to it. */
 
 import type { Values } from "../../backup-ports.ts";
-import type { ColdTableName, Rows, TableName } from "../../core/state/rows.ts";
+import type { ColdTableName } from "../../core/state/cold-tables.ts";
+import type { Rows, TableName } from "../../core/state/rows.ts";
 import { keyOf } from "../../core/state/tables.ts";
-import type { MasterStore } from "../life.ts";
+import type { MasterStore } from "../store/master-store.ts";
 
 /** What imports and restores need of a store. None of it loads the state. */
 export interface WholeStore extends MasterStore {

@@ -3,7 +3,8 @@
  * become durable or stop being so (`durable` in the core's rows).
  */
 import type { ColdChange } from "../../core/state/cold.ts";
-import { type ColdTableName, durable, type Rows, type TableName } from "../../core/state/rows.ts";
+import type { ColdTableName } from "../../core/state/cold-tables.ts";
+import { durable, type Rows, type TableName } from "../../core/state/rows.ts";
 import type { Change, Row } from "../../std/table.ts";
 
 /** The writes to one table: rows to insert or replace, and numbers of rows to delete. */

@@ -36,12 +36,20 @@ export const audit = rows("audit");
 export const acl = rows("acl");
 export const credential = rows("credential");
 export const secret = rows("secret");
+export const hook = rows("hook");
 export const machine = rows("machine");
 export const inverseAnswer = rows("inverse_answer");
 export const relay = rows("relay");
 
 export const taskBody = texts("task_body");
 export const completedTask = texts("completed_task");
+export const event = texts("event");
+export const outbox = texts("outbox");
+export const archive = texts("archive");
+export const delivery = texts("delivery");
+export const series = texts("series");
+export const usage = texts("usage");
+export const sample = texts("sample");
 
 /** What did not fit into the value where a text begins: by its table and number, in parts. */
 export const longText = sqliteTable(

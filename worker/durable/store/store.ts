@@ -14,13 +14,15 @@ import { migrate } from "drizzle-orm/durable-sqlite/migrator";
 import migrations from "../../../migrations/master/migrations.js";
 import type { Values } from "../../backup-ports.ts";
 import type { ColdChange, ColdReader } from "../../core/state/cold.ts";
-import type { ColdTableName, Rows, TableName } from "../../core/state/rows.ts";
+import type { ColdTableName } from "../../core/state/cold-tables.ts";
+import type { Rows, TableName } from "../../core/state/rows.ts";
 import type { StoredRows } from "../../core/state/state.ts";
 import { ALWAYS_FITTING_LENGTH } from "../../protocol/limits.ts";
 import { defined } from "../../std/assert.ts";
 import type { Change, Row } from "../../std/table.ts";
 import type { WholeStore } from "../backup/records.ts";
 import { LongTexts } from "./long-texts.ts";
+import type { MasterStore } from "./master-store.ts";
 import { pendingWrites, type RowWrites, type TextWrites } from "./pending-writes.ts";
 import * as schema from "./schema.ts";
 
@@ -55,6 +57,13 @@ const rowTables: { readonly [T in TableName]: Table | undefined } = {
 const textTables: { readonly [T in ColdTableName]: Table } = {
   taskBody: schema.taskBody,
   completedTask: schema.completedTask,
+  event: schema.event,
+  outbox: schema.outbox,
+  archive: schema.archive,
+  delivery: schema.delivery,
+  series: schema.series,
+  usage: schema.usage,
+  sample: schema.sample,
 };
 
 /** What is written in lists: in JSON once more, a text gets twice as long at most. */
@@ -138,6 +147,16 @@ export class Store implements WholeStore {
   count(name: TableName): number {
     return this.#storage.sql.exec<{ n: number }>(`SELECT count(*) AS n FROM ${sqlName(name)}`).one()
       .n;
+  }
+
+  span(name: ColdTableName): ReturnType<MasterStore["span"]> {
+    const table = getTableName(textTables[name]);
+    // SQLite scans the table if one SELECT asks for both.
+    const query = `SELECT (SELECT min(number) FROM ${table}) AS first, (SELECT max(number) FROM ${table}) AS last`;
+    const { first, last } = this.#storage.sql
+      .exec<{ first: number | null; last: number }>(query)
+      .one();
+    return first === null ? undefined : { first, last };
   }
 
   clear(name: TableName | ColdTableName): void {

@@ -1,0 +1,76 @@
+/** What a caller sees of records and events. They hold all that this takes, so no state is read. */
+
+import type { ClusterEvent, Subject } from "../../protocol/records/events.ts";
+import type { AgentRecord, FrameworkRef, TaskRecord } from "../../protocol/records/records.ts";
+import { unreachable } from "../../std/assert.ts";
+import { isAuthorized, sightOf } from "../authorizer.ts";
+import type { Identity } from "../identity.ts";
+import type { Sight } from "./actions.ts";
+import { isRoleSeen } from "./seen-roles.ts";
+
+export function seesFramework(sees: Sight, { user, principal: owner }: FrameworkRef): boolean {
+  return sees({ type: "VIEW_FRAMEWORK", user, owner });
+}
+
+type Part = Pick<TaskRecord, "framework" | "user">;
+
+export function seesTask(sees: Sight, task: Part): boolean {
+  return seesPart(sees, "VIEW_TASK", task);
+}
+
+function seesPart(
+  sees: Sight,
+  type: "VIEW_TASK" | "VIEW_EXECUTOR",
+  { framework, user }: Part,
+): boolean {
+  return (
+    seesFramework(sees, framework) &&
+    sees({ type, user: user || framework.user, owner: framework.principal })
+  );
+}
+
+/** Without the reservations for hidden roles. */
+export function agentRecordSeen<A extends AgentRecord>(sees: Sight, agent: A): A | undefined {
+  if (!sees({ type: "VIEW_AGENT" })) return undefined;
+  const reserved = Object.entries(agent.reserved).filter(([role]) => isRoleSeen(sees, role));
+  return { ...agent, reserved: Object.fromEntries(reserved) };
+}
+
+/** Returns the event itself if the caller sees all of it. */
+export function eventSeen(identity: Identity, event: ClusterEvent): ClusterEvent | undefined {
+  if ("audit" in event) return isAuthorized(identity, { type: "READ_AUDIT" }) ? event : undefined;
+  const sees = sightOf(identity);
+  if (sees === undefined) return event;
+  if (!("agent" in event)) return isSeen(sees, event) ? event : undefined;
+  const agent = agentRecordSeen(sees, event.agent);
+  return agent && { ...event, agent };
+}
+
+function isSeen(sees: Sight, event: ClusterEvent<Exclude<Subject, "audit" | "agent">>): boolean {
+  if ("task" in event) return seesTask(sees, event.task);
+  if ("executor" in event) return seesPart(sees, "VIEW_EXECUTOR", event.executor);
+  if ("framework" in event) return seesFramework(sees, event.framework);
+  if ("offers" in event) return seesFramework(sees, event.offers.framework);
+  if ("inverse_offer" in event) return seesFramework(sees, event.inverse_offer.framework);
+  if ("machine" in event)
+    return sees({ type: "GET_MAINTENANCE_SCHEDULE", machine: event.machine.hostname });
+  if ("operation" in event) {
+    const { framework, roles } = event.operation;
+    return (
+      (!framework || seesFramework(sees, framework)) &&
+      roles.every((role) => isRoleSeen(sees, role))
+    );
+  }
+  switch (event.type) {
+    case "quota.changed":
+      return sees({ type: "GET_QUOTA", role: event.role });
+    case "weight.changed":
+    case "priority.changed":
+      return isRoleSeen(sees, event.role);
+    case "policy.changed":
+    case "master.started":
+      return true;
+    default:
+      return unreachable(event);
+  }
+}

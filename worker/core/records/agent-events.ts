@@ -1,0 +1,56 @@
+/** The events of one change to an agent's row. */
+
+import type { EventBody, TypeOf } from "../../protocol/records/events.ts";
+import { type AgentState, timeOf } from "../../protocol/records/records.ts";
+import { contains, equals, subtract, unreserved } from "../../resources/algebra.ts";
+import type { Resources } from "../../resources/resource.ts";
+import { defined } from "../../std/assert.ts";
+import type { AgentRow, AgentService } from "../state/rows.ts";
+import { agentRecord, agentStanding } from "./agent.ts";
+import type { TableChange, TurnView } from "./turn-view.ts";
+
+type AgentType = TypeOf<"agent">;
+
+const serviceTypes: { readonly [S in AgentService["state"]]: AgentType } = {
+  ACTIVE: "agent.reactivated",
+  DEACTIVATED: "agent.deactivated",
+  DRAINING: "agent.draining",
+  DRAINED: "agent.drained",
+};
+
+const troubleTypes: { readonly [S in AgentState]?: AgentType } = {
+  UNREACHABLE: "agent.unreachable",
+  STOPPED: "agent.stopped",
+  OBSTRUCTED: "agent.obstructed",
+};
+
+export function agentEvents(
+  { before, after }: TableChange<"agent">,
+  view: TurnView,
+): readonly EventBody[] {
+  const agent = agentRecord(defined(after ?? before, "a change has a row"));
+  if (before === undefined) return [{ type: "agent.added", agent }];
+  if (after !== undefined) return typesOfChange(before, after).map((type) => ({ type, agent }));
+  const ended = { ...agent, since: timeOf(view.stamped.nowMs), obstacle: undefined };
+  return view.state.tables.goneAgent.has(agent.id)
+    ? [{ type: "agent.gone", agent: { ...ended, state: "GONE" } }]
+    : [{ type: "agent.removed", agent: { ...ended, state: "REMOVED" } }];
+}
+
+function typesOfChange(before: AgentRow, after: AgentRow): readonly AgentType[] {
+  const types: AgentType[] = [];
+  const [was, is] = [before, after].map((row) => troubleTypes[agentStanding(row).state]);
+  if (was !== is) types.push(is ?? "agent.returned");
+  else if (before.reregisteredMs !== after.reregisteredMs) types.push("agent.reregistered");
+  if (before.service.state !== after.service.state) types.push(serviceTypes[after.service.state]);
+  if (!equals(before.total, after.total)) types.push(typeOfConversion(before.total, after.total));
+  const isSame = (): boolean =>
+    JSON.stringify(agentRecord(before)) === JSON.stringify(agentRecord(after));
+  return types.length > 0 || isSame() ? types : ["agent.updated"];
+}
+
+function typeOfConversion(before: Resources, after: Resources): AgentType {
+  const [was, is] = [unreserved(before), unreserved(after)];
+  if (equals(was, is) || equals(subtract(before, was), subtract(after, is))) return "agent.updated";
+  return contains(was, is) ? "agent.reserved" : "agent.unreserved";
+}

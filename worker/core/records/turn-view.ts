@@ -1,0 +1,83 @@
+/** The state after a step, together with the rows and texts that the step has deleted. */
+
+import type { AgentRef, FrameworkRef, TaskRecord } from "../../protocol/records/records.ts";
+import type { Change } from "../../std/table.ts";
+import type { ColdChange } from "../state/cold.ts";
+import type { StampedInput } from "../state/input.ts";
+import type { AgentRow, FrameworkRow, Rows, TableName, TaskRow, UpdateRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { taskKey } from "../state/tables.ts";
+import type { RefusedTask } from "../state/turn.ts";
+import { frameworkRef } from "./framework.ts";
+import { taskRecord } from "./task.ts";
+
+/** A step that is not saved yet, so the store still has the texts that it deletes. */
+export interface Stepped {
+  readonly stamped: StampedInput;
+  readonly changes: readonly Change[];
+  readonly coldChanges: readonly ColdChange[];
+  readonly refusedTasks: readonly RefusedTask[];
+}
+
+export type TableChange<T extends TableName = TableName> = {
+  [N in T]: {
+    readonly table: N;
+    readonly before: Rows[N] | undefined;
+    readonly after: Rows[N] | undefined;
+  };
+}[T];
+
+export class TurnView {
+  readonly state: MasterState;
+  readonly stamped: StampedInput;
+  readonly changes: readonly TableChange[];
+  readonly #frameworks = new Map<string, FrameworkRow>();
+  readonly #agents = new Map<string, AgentRow>();
+  readonly #updates = new Map<string, UpdateRow[]>();
+  readonly #bodies = new Map<number, string>();
+
+  constructor(state: MasterState, { stamped, changes, coldChanges }: Stepped) {
+    this.state = state;
+    this.stamped = stamped;
+    // The table name determines the row type.
+    this.changes = changes as readonly unknown[] as readonly TableChange[];
+    for (const change of this.changes) if (change.after === undefined) this.#keep(change);
+    for (const { table, number, after } of coldChanges) {
+      if (table === "taskBody" && after !== undefined) this.#bodies.set(number, after);
+    }
+  }
+
+  framework(id: string): FrameworkRef {
+    const { framework, completedFramework } = this.state.tables;
+    const row = framework.get(id) ?? this.#frameworks.get(id) ?? completedFramework.get(id);
+    // An operation can outlast all knowledge of its framework.
+    return row === undefined ? { id, name: "", user: "" } : frameworkRef(row);
+  }
+
+  agent(id: string): AgentRef {
+    return { id, hostname: (this.state.tables.agent.get(id) ?? this.#agents.get(id))?.hostname };
+  }
+
+  task(row: TaskRow): TaskRecord {
+    const { tables, index, cold } = this.state;
+    const key = taskKey(row.frameworkId, row.id);
+    const isLive = tables.task.get(key)?.seq === row.seq;
+    return taskRecord(row, {
+      framework: this.framework(row.frameworkId),
+      agent: this.agent(row.agentId),
+      body: this.#bodies.get(row.seq) ?? cold.get("taskBody", row.seq),
+      updates: isLive ? index.updatesOfTask(key) : (this.#updates.get(key) ?? []),
+    });
+  }
+
+  #keep({ table, before }: TableChange): void {
+    if (table === "framework" && before) this.#frameworks.set(before.id, before);
+    else if (table === "agent" && before) this.#agents.set(before.id, before);
+    else if (table === "update" && before) {
+      const key = taskKey(before.frameworkId, before.taskId);
+      const rows = this.#updates.get(key) ?? [];
+      rows.push(before);
+      this.#updates.set(key, rows);
+    }
+  }
+}

@@ -1,0 +1,33 @@
+/** The table of queries. */
+
+import { masterEndpoints } from "../../api/master-endpoints.ts";
+import type { Queried } from "../../ports.ts";
+import { ok } from "../../std/result.ts";
+import { searchEvents } from "./event-reads.ts";
+import type { Query, QueryContext, Querying } from "./query.ts";
+
+const queries = {
+  SEARCH_EVENTS: { permission: masterEndpoints["/events/search"].permission, run: searchEvents },
+} satisfies Record<string, Query<never, unknown>>;
+
+type Queries = typeof queries;
+export type QueryName = keyof Queries;
+export type Asked<N extends QueryName> = Parameters<Queries[N]["run"]>[1];
+export type Found<N extends QueryName> =
+  Queries[N] extends Query<never, infer Answer> ? Answer : never;
+
+/** A newer edge may name a query that this release lacks. */
+export function queryNamed(name: string): Query<unknown, unknown> | undefined {
+  return new Map<string, Query<unknown, unknown>>(Object.entries(queries)).get(name);
+}
+
+export function* runQuery(
+  query: Query<unknown, unknown>,
+  context: QueryContext,
+  asked: unknown,
+): Querying<Queried<unknown>> {
+  const { cursor } = context.log;
+  const running = query.run(context, asked);
+  const found = "ok" in running ? running : yield* running;
+  return found.ok ? ok({ found: found.value, cursor }) : found;
+}

@@ -1,0 +1,22 @@
+/** The storage of the master's rows. */
+
+import type { Outcome } from "../../core/master.ts";
+import type { ColdReader } from "../../core/state/cold.ts";
+import type { ColdTableName } from "../../core/state/cold-tables.ts";
+import type { StoredRows } from "../../core/state/state.ts";
+
+export interface MasterStore {
+  readonly cold: ColdReader;
+  /** Since the object woke up, as the platform counts and bills them. */
+  readonly rowsWritten: number;
+  readonly sizeBytes: number;
+  /** Brings the schema up to date. Idempotent; called first. */
+  migrate(): Promise<void>;
+  load(): StoredRows;
+  /** The lowest and the highest number of a table's texts; undefined if it has none. */
+  span(table: ColdTableName): { readonly first: number; readonly last: number } | undefined;
+  /** Writes one turn in one transaction. If it throws, nothing was written. */
+  save(changes: Outcome["changes"], coldChanges: Outcome["coldChanges"]): void;
+  /** Resolves when everything saved so far is durable. */
+  sync(): Promise<void>;
+}

@@ -1,0 +1,85 @@
+/** Reads a request's query parameters by a table of their forms. */
+
+import { edgeErrors } from "../api/edge-errors.ts";
+import type { Checked } from "../api/request.ts";
+import { requestErrors } from "../api/request-errors.ts";
+import { MOMENT_FORM, parseMomentMs } from "../std/moment.ts";
+import { nearest } from "../std/nearest.ts";
+import { err, ok } from "../std/result.ts";
+import type { EdgeContext } from "./context.ts";
+
+export interface Parameter<T> {
+  /** Continues "give ...". */
+  readonly wanted: string;
+  /** Gets each occurrence of the parameter. Undefined: invalid. */
+  parse(texts: readonly string[]): T | undefined;
+}
+
+export type ParameterValues<Table> = {
+  readonly [N in keyof Table]?: Table[N] extends Parameter<infer T> ? T : never;
+};
+
+/** Rejects parameters that the table lacks. An empty value counts as absent. */
+export function readParameters<Table extends Record<string, Parameter<unknown>>>(
+  { req }: EdgeContext,
+  table: Table,
+): Checked<ParameterValues<Table>> {
+  const known = Object.keys(table);
+  const values: Record<string, unknown> = {};
+  for (const [name, given] of Object.entries(req.queries())) {
+    const parameter = known.includes(name) ? table[name] : undefined;
+    if (!parameter) return err(edgeErrors.PARAMETER_UNKNOWN(name, known, nearest(name, known)));
+    const texts = given.filter((text) => text !== "");
+    if (texts.length === 0) continue;
+    values[name] = parameter.parse(texts);
+    if (values[name] === undefined)
+      return err(
+        requestErrors.PARAMETER_INVALID(name, {
+          text: texts.join("' and '").slice(0, 200),
+          wanted: parameter.wanted,
+        }),
+      );
+  }
+  // Each value comes from the parameter of its name.
+  return ok(values as ParameterValues<Table>);
+}
+
+export function single<T>(wanted: string, parse: (text: string) => T | undefined): Parameter<T> {
+  return {
+    wanted,
+    parse: ([text = "", ...others]) => (others.length > 0 ? undefined : parse(text)),
+  };
+}
+
+/** Takes values between commas, and the parameter several times. */
+export function listOf<T>(item: Parameter<T>): Parameter<readonly T[]> {
+  return {
+    wanted: `${item.wanted}; commas separate several`,
+    parse: (texts) => {
+      const items = texts
+        .flatMap((text) => text.split(","))
+        .map((text) => item.parse([text.trim()]));
+      return items.every((value) => value !== undefined) ? items : undefined;
+    },
+  };
+}
+
+export function oneOf<T extends string>(names: readonly T[]): Parameter<T> {
+  return single(`one of ${names.join(", ")}`, (text) =>
+    names.find((name) => name.toLowerCase() === text.toLowerCase()),
+  );
+}
+
+export function wholeNumber({ min, max }: { min: number; max: number }): Parameter<number> {
+  return single(`a whole number from ${min} to ${max}`, (text) =>
+    /^\d+$/.test(text) && Number(text) >= min && Number(text) <= max ? Number(text) : undefined,
+  );
+}
+
+export const anyText = single("one value", (text) => text);
+
+/** In milliseconds since 1970. */
+export const moment = single(MOMENT_FORM, (text) => parseMomentMs(text, Date.now()));
+
+export const DEFAULT_PAGE_SIZE = 100;
+export const pageSize = wholeNumber({ min: 1, max: 1_000 });

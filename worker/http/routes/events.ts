@@ -1,0 +1,71 @@
+/** The numbered events: as a stream, and in pages back from the newest. */
+
+import type { Answer } from "../../api/answer.ts";
+import { requestErrors } from "../../api/request-errors.ts";
+import { typesMatching } from "../../protocol/records/event-filter.ts";
+import { eventTypes, parseCursor } from "../../protocol/records/events.ts";
+import { byMethod, type EdgeAnswer, type EdgeContext, type Route, readOnly } from "../context.ts";
+import {
+  anyText,
+  DEFAULT_PAGE_SIZE,
+  listOf,
+  moment,
+  pageSize,
+  readParameters,
+  single,
+} from "../parameters.ts";
+import { queriedAnswer, queryMaster } from "../query.ts";
+import { longAnswer } from "./master-api.ts";
+
+export const eventRoutes = {
+  "/events/search": readOnly("GET, HEAD", search),
+  "/events": byMethod({ GET: stream }),
+} satisfies Record<string, Route>;
+
+const filters = {
+  types: listOf(
+    single(`a subject like task, or one of ${eventTypes.join(", ")}`, (text) =>
+      typesMatching(text).length > 0 ? text : undefined,
+    ),
+  ),
+  role: anyText,
+  framework: anyText,
+  agent: anyText,
+  task: anyText,
+};
+
+const eventCursor = single("an event's number, or its id like 42@1f0c55aa", parseCursor);
+
+async function stream(context: EdgeContext): Promise<EdgeAnswer> {
+  const given = readParameters(context, { ...filters, after: eventCursor });
+  if (!given.ok) return given.error;
+  const { after: first, ...filter } = given.value;
+  // EventSource repeats its first URL when it reconnects, so the header wins.
+  const text = context.req.header("Last-Event-ID");
+  const after = text ? parseCursor(text) : first;
+  if (text && !after)
+    return requestErrors.PARAMETER_INVALID("Last-Event-ID", { text, wanted: eventCursor.wanted });
+  const { cluster, principal } = context.var;
+  return longAnswer(await cluster.master.events(principal, { after, filter }));
+}
+
+async function search(context: EdgeContext): Promise<Answer> {
+  const given = readParameters(context, {
+    ...filters,
+    since: moment,
+    until: moment,
+    limit: pageSize,
+    cursor: eventCursor,
+  });
+  if (!given.ok) return given.error;
+  const {
+    since: sinceMs,
+    until: untilMs,
+    limit = DEFAULT_PAGE_SIZE,
+    cursor,
+    ...filter
+  } = given.value;
+  return queriedAnswer(
+    await queryMaster(context, "SEARCH_EVENTS", { filter, limit, cursor, sinceMs, untilMs }),
+  );
+}

@@ -1,0 +1,44 @@
+/** Mesos has no field for a command's exit code, and states it in the status message. */
+
+/** The signals that end a process on Linux: number, name, and the words of strsignal(3). */
+const SIGNALS: readonly (readonly [number, string, string])[] = [
+  [1, "SIGHUP", "Hangup"],
+  [2, "SIGINT", "Interrupt"],
+  [3, "SIGQUIT", "Quit"],
+  [4, "SIGILL", "Illegal instruction"],
+  [5, "SIGTRAP", "Trace/breakpoint trap"],
+  [6, "SIGABRT", "Aborted"],
+  [7, "SIGBUS", "Bus error"],
+  [8, "SIGFPE", "Floating point exception"],
+  [9, "SIGKILL", "Killed"],
+  [10, "SIGUSR1", "User defined signal 1"],
+  [11, "SIGSEGV", "Segmentation fault"],
+  [12, "SIGUSR2", "User defined signal 2"],
+  [13, "SIGPIPE", "Broken pipe"],
+  [14, "SIGALRM", "Alarm clock"],
+  [15, "SIGTERM", "Terminated"],
+  [16, "SIGSTKFLT", "Stack fault"],
+  [24, "SIGXCPU", "CPU time limit exceeded"],
+  [25, "SIGXFSZ", "File size limit exceeded"],
+  [26, "SIGVTALRM", "Virtual timer expired"],
+  [27, "SIGPROF", "Profiling timer expired"],
+  [29, "SIGIO", "I/O possible"],
+  [30, "SIGPWR", "Power failure"],
+  [31, "SIGSYS", "Bad system call"],
+];
+
+export function signalWords(signal: string): string {
+  return SIGNALS.find(([, name]) => name === signal)?.[2] ?? signal;
+}
+
+/** The command's exit code as a shell would report it; undefined if unknown. */
+export function commandExitCode(message: string): number | undefined {
+  const [, code] = /\bexited with status (\d{1,9})\b/.exec(message) ?? [];
+  if (code !== undefined) return Number(code);
+  const [, signal = ""] =
+    /\bterminated with signal (.{1,40}?)(?: \(core dumped\))?$/.exec(message) ?? [];
+  const number = /^\d{1,3}$/.test(signal)
+    ? Number(signal)
+    : SIGNALS.find((row) => row.includes(signal))?.[0];
+  return number === undefined ? undefined : 128 + number;
+}

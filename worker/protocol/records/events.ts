@@ -1,0 +1,166 @@
+/** The numbered events of a cluster, and cursors into them. */
+import type {
+  AgentRecord,
+  AgentRef,
+  Amounts,
+  AuditRecord,
+  FrameworkRecord,
+  FrameworkRef,
+  OperationRecord,
+  TaskRecord,
+  Time,
+} from "./records.ts";
+
+/** An event's type is `subject.verb`. */
+const verbs = {
+  task: [
+    "staging",
+    "starting",
+    "running",
+    "killing",
+    "finished",
+    "failed",
+    "killed",
+    "error",
+    "lost",
+    "dropped",
+    "unreachable",
+    "gone",
+    "gone_by_operator",
+    "unknown",
+    "updated",
+    "completed",
+  ],
+  agent: [
+    "added",
+    "reregistered",
+    "unreachable",
+    "stopped",
+    "obstructed",
+    "returned",
+    "deactivated",
+    "reactivated",
+    "draining",
+    "drained",
+    "reserved",
+    "unreserved",
+    "updated",
+    "gone",
+    "removed",
+  ],
+  framework: ["added", "updated", "disconnected", "reconnected", "removed"],
+  executor: ["added", "removed"],
+  offer: ["made", "accepted", "declined", "rescinded"],
+  inverse_offer: ["accepted", "declined"],
+  operation: ["pending", "finished", "failed"],
+  quota: ["changed"],
+  weight: ["changed"],
+  priority: ["changed"],
+  policy: ["changed"],
+  maintenance: ["scheduled", "started", "ended"],
+  audit: ["recorded"],
+  master: ["started"],
+} as const;
+
+export type Subject = keyof typeof verbs;
+export type TypeOf<S extends Subject> = `${S}.${(typeof verbs)[S][number]}`;
+
+export const eventTypes: readonly string[] = Object.entries(verbs).flatMap(([subject, list]) =>
+  list.map((verb) => `${subject}.${verb}`),
+);
+
+export interface Quota {
+  readonly guarantees: Amounts;
+  readonly limits: Amounts;
+}
+
+interface Changed<T> {
+  readonly before: T;
+  readonly after: T;
+}
+
+/** Records show their subject after the change. */
+interface Bodies {
+  task: { readonly task: TaskRecord };
+  agent: { readonly agent: AgentRecord };
+  framework: { readonly framework: FrameworkRecord };
+  executor: {
+    readonly executor: {
+      readonly id: string;
+      readonly framework: FrameworkRef;
+      readonly agent: AgentRef;
+      readonly role: string;
+      readonly user?: string | undefined;
+      readonly resources: Amounts;
+    };
+  };
+  offer: {
+    /** The sum of one framework's offers in one turn. */
+    readonly offers: {
+      readonly framework: FrameworkRef;
+      readonly roles: readonly string[];
+      readonly count: number;
+      readonly resources: Amounts;
+    };
+  };
+  inverse_offer: {
+    readonly inverse_offer: { readonly framework: FrameworkRef; readonly agent: AgentRef };
+  };
+  operation: { readonly operation: OperationRecord };
+  quota: { readonly role: string } & Changed<Quota>;
+  weight: { readonly role: string } & Changed<number>;
+  priority: { readonly role: string } & Changed<number>;
+  policy: Changed<string>;
+  maintenance: {
+    readonly machine: {
+      readonly hostname: string;
+      readonly ip: string;
+      readonly start: Time;
+      readonly end?: Time | undefined;
+    };
+  };
+  audit: { readonly audit: AuditRecord };
+  master: object;
+}
+
+/** An event before the log has numbered it. */
+export type EventBody<S extends Subject = Subject> = {
+  [T in S]: { readonly type: TypeOf<T> } & Bodies[T];
+}[S];
+
+/** A place in the log: after the event `number`. Import and restore begin a new `life`. */
+export interface EventCursor {
+  readonly number: number;
+  readonly life: string;
+}
+
+export type ClusterEvent<S extends Subject = Subject> = EventCursor & {
+  readonly time: Time;
+} & EventBody<S>;
+
+/** On every read of the state: the cursor at which it was read. */
+export const EVENT_HEADER = "Rimrock-Event";
+export const LIFE_HEADER = "Rimrock-Life";
+
+export function cursorHeaders({ number, life }: EventCursor): Readonly<Record<string, string>> {
+  return { [EVENT_HEADER]: String(number), [LIFE_HEADER]: life };
+}
+
+export function cursorText({ number, life }: EventCursor): string {
+  return `${number}@${life}`;
+}
+
+/** A cursor without a life means the present one. */
+export type GivenCursor = Pick<EventCursor, "number"> & { readonly life?: string | undefined };
+
+export function parseCursor(text: string): GivenCursor | undefined {
+  const [, number, life] = /^(\d{1,15})(?:@([\w-]{1,64}))?$/.exec(text) ?? [];
+  return number === undefined ? undefined : { number: Number(number), life };
+}
+
+export interface EventPage {
+  /** Newest first. */
+  readonly events: readonly ClusterEvent[];
+  /** The `cursor` of the next page; absent on the last. */
+  readonly next?: string;
+}

@@ -1,0 +1,157 @@
+/**
+ * Tasks, agents, frameworks and the like as events, lists and history show them: plain JSON without
+ * secrets. They are stored in this form, so a field may be added but never renamed.
+ */
+import type * as mesos from "../v1/mesos.ts";
+
+/** ISO 8601 in UTC with milliseconds, so that texts sort like times. */
+export type Time = string;
+
+/** Scalar resources by name, in Mesos' units: cores and megabytes. */
+export type Amounts = Readonly<Record<string, number>>;
+
+/** `user` and `principal` decide who may see the framework and its tasks. */
+export interface FrameworkRef {
+  readonly id: string;
+  readonly name: string;
+  readonly user: string;
+  readonly principal?: string | undefined;
+}
+
+export interface AgentRef {
+  readonly id: string;
+  /** Absent if the master does not know the agent. */
+  readonly hostname?: string | undefined;
+}
+
+export interface StatusRecord {
+  readonly time: Time;
+  readonly state: mesos.TaskState;
+  readonly source?: mesos.TaskStatusSource | undefined;
+  readonly reason?: mesos.TaskStatusReason | undefined;
+  readonly message?: string | undefined;
+  readonly healthy?: boolean | undefined;
+  /** As a shell reports it: 128 + n for signal n. */
+  readonly exit_code?: number | undefined;
+}
+
+/** What a task's processes took in all. */
+export interface TaskUse {
+  readonly cpu_seconds: number;
+  /** Megabyte-seconds. */
+  readonly mem_seconds: number;
+  /** Megabytes. */
+  readonly mem_peak: number;
+}
+
+export interface TaskRecord {
+  readonly id: string;
+  /** Orders launches and tells apart those with one id. Absent if the launch was refused. */
+  readonly run?: number | undefined;
+  readonly name: string;
+  readonly state: mesos.TaskState;
+  readonly role: string;
+  readonly framework: FrameworkRef;
+  readonly agent: AgentRef;
+  /** Absent if it is the framework's. */
+  readonly user?: string | undefined;
+  /** Absent for a command task. */
+  readonly executor_id?: string | undefined;
+  readonly container_id?: string | undefined;
+  readonly resources: Amounts;
+  readonly labels?: Readonly<Record<string, string>> | undefined;
+  /** Absent if the master has neither seen the launch nor a status. */
+  readonly launched?: Time | undefined;
+  /** The latest status with the task's state, if one has arrived. */
+  readonly status?: StatusRecord | undefined;
+  /** Oldest first. Of all events only `task.completed` has them. */
+  readonly statuses?: readonly StatusRecord[] | undefined;
+  readonly used?: TaskUse | undefined;
+}
+
+export const agentStates = [
+  "ACTIVE",
+  "DEACTIVATED",
+  "DRAINING",
+  "DRAINED",
+  "OBSTRUCTED",
+  "STOPPED",
+  "UNREACHABLE",
+  "GONE",
+  "REMOVED",
+] as const;
+export type AgentState = (typeof agentStates)[number];
+
+export interface AgentRecord {
+  readonly id: string;
+  readonly hostname: string;
+  /** The agent's own trouble if it has any, else `service`. */
+  readonly state: AgentState;
+  /** What operators have decided. */
+  readonly service: "ACTIVE" | "DEACTIVATED" | "DRAINING" | "DRAINED";
+  /** When `state` began, where known. */
+  readonly since?: Time | undefined;
+  /** Why an obstructed agent cannot start tasks. */
+  readonly obstacle?: string | undefined;
+  readonly ip: string;
+  readonly version: string;
+  readonly registered: Time;
+  readonly region?: string | undefined;
+  readonly zone?: string | undefined;
+  readonly attributes: Readonly<Record<string, string>>;
+  readonly total: Amounts;
+  /** By role. */
+  readonly reserved: Readonly<Record<string, Amounts>>;
+}
+
+export const frameworkStates = ["CONNECTED", "DISCONNECTED", "RECOVERED", "REMOVED"] as const;
+
+export interface FrameworkRecord extends FrameworkRef {
+  readonly state: (typeof frameworkStates)[number];
+  readonly since: Time;
+  readonly registered: Time;
+  /** When the master removes a framework that stays away. */
+  readonly deadline?: Time | undefined;
+  readonly roles: readonly string[];
+  readonly suppressed_roles: readonly string[];
+  readonly hostname?: string | undefined;
+  readonly webui_url?: string | undefined;
+}
+
+export interface OperationRecord {
+  readonly uuid: string;
+  readonly id?: string | undefined;
+  readonly type: string;
+  readonly state: mesos.OperationState;
+  readonly message?: string | undefined;
+  /** Absent if an operator asked for it. */
+  readonly framework?: FrameworkRef | undefined;
+  readonly agent: AgentRef;
+  /** The roles that its resources are reserved for. */
+  readonly roles: readonly string[];
+  readonly resources: Amounts;
+}
+
+export interface AuditRecord {
+  readonly time: Time;
+  readonly call: string;
+  readonly principal?: string | undefined;
+  readonly source?: string | undefined;
+  readonly credential?: string | undefined;
+  readonly refusal?: string | undefined;
+  readonly changes: readonly {
+    readonly subject: string;
+    readonly field: string;
+    readonly before?: string;
+    readonly after?: string;
+  }[];
+  readonly left_out?: number | undefined;
+}
+
+/** The last moment of the year 9999. Later times have another format. */
+const LATEST_MS = 253_402_300_799_999;
+
+/** Takes any number: executors write their own timestamps. */
+export function timeOf(ms: number): Time {
+  return new Date(Math.min(Math.max(ms || 0, 0), LATEST_MS)).toISOString();
+}
