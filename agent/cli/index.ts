@@ -7,6 +7,7 @@ import { backupCommands } from "./backup.ts";
 import { clusterCommands } from "./cluster.ts";
 import type { Command } from "./command.ts";
 import { demo } from "./demo.ts";
+import { events } from "./events.ts";
 import { exec } from "./exec.ts";
 import { filesCommands } from "./files.ts";
 import { frameworkCommands } from "./framework.ts";
@@ -38,6 +39,7 @@ export const commands: readonly Command[] = [
   ...frameworkCommands,
   ...roleCommands,
   audit,
+  events,
   ...whyCommands,
   whatIf,
   ...maintenanceCommands,

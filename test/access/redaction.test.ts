@@ -57,7 +57,9 @@ test("no log line, answer, error or event holds a secret", async () => {
     outputs.push(await site.settle((await site.request(path, { as, body })).text()));
   };
   const readAll = async () => {
-    for (const path of listedPaths) await collect(path);
+    // The stream never ends, and its search has the same events.
+    for (const path of listedPaths)
+      await collect(path === "/events" ? "/events/search?limit=1000" : path);
     for (const type of Object.keys(masterCalls))
       if (type.startsWith("GET_")) await collect("/api/v1", { type });
   };

@@ -3,6 +3,7 @@
  * no right to them. Each request names the true ids, session and stream of its target.
  */
 import type { Sent } from "../control-plane/deployment.ts";
+import { presentEvents } from "../records/server-events.ts";
 import { Lab, MARK, OWNER, ROLE } from "./walk/lab.ts";
 import { type Step, stepsOf } from "./walk/steps.ts";
 import { Stream } from "./walk/stream.ts";
@@ -25,7 +26,10 @@ interface Caller {
 }
 
 function isRead({ step, hasChanged }: Outcome): boolean {
-  return !hasChanged && (step.kind.endsWith("READ") || step.name === "operator SUBSCRIBE");
+  return (
+    !hasChanged &&
+    (step.kind.endsWith("READ") || ["operator SUBSCRIBE", "GET /events"].includes(step.name))
+  );
 }
 
 function isBlindRead(outcome: Outcome): boolean {
@@ -134,6 +138,7 @@ export async function take(lab: Lab, step: Step, as: Sent["as"], prefix = ""): P
 }
 
 async function firstEvent(answer: Response): Promise<string> {
+  if (answer.headers.get("Content-Type") === "text/event-stream") return presentEvents(answer);
   const stream = new Stream(answer);
   await stream.opened;
   return JSON.stringify(stream.events[0]);

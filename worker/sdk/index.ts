@@ -1,5 +1,7 @@
 /** The SDK's one entry, `rimrock/sdk`: what authors of frameworks import. */
 
+export type { ClusterEvent } from "../protocol/records/events.ts";
+export type * as records from "../protocol/records/records.ts";
 export { isTerminal } from "../protocol/task-state.ts";
 export type * as agent from "../protocol/v1/agent.ts";
 export type * as master from "../protocol/v1/master.ts";

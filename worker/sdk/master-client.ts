@@ -108,6 +108,16 @@ export class MasterClient {
     );
   }
 
+  /** Asks with GET, and passes the 2xx response to `use` within the time limit. */
+  read<T>(path: string, use: (response: Response) => Promise<T>, options: CallOptions): Promise<T> {
+    return this.#timed(options.signal, async (signal) => use(await this.stream(path, signal)));
+  }
+
+  /** Asks with GET, and leaves the body unread. The caller bounds the wait. */
+  stream(path: string, signal: AbortSignal): Promise<Response> {
+    return this.#follow(path, {}, signal);
+  }
+
   /** Asks with GET and decodes the answer as `answer`. Rejects with a `SchedulerError`. */
   async get<A extends MessageName>(get: GetOptions<A>, options: CallOptions): Promise<Messages[A]> {
     return this.#timed(options.signal, async (signal) => {

@@ -16,6 +16,7 @@ import {
   type PostOptions,
 } from "./master-client.ts";
 import { inputRecords, processOutput } from "./process-stream.ts";
+import { Records } from "./records.ts";
 import { httpTransport, type Transport } from "./transport.ts";
 
 /** Longer than for the master: a call may have to wait for the agent's next poll. */
@@ -32,6 +33,7 @@ export type PutOptions<N extends MessageName> = Pick<PostOptions<N>, "path" | "n
 
 /** Every method rejects with a `SchedulerError` on failure. */
 export class Operator {
+  readonly records: Records;
   readonly #client: MasterClient;
 
   constructor(options: OperatorOptions) {
@@ -40,6 +42,7 @@ export class Operator {
       callTimeoutMs: CALL_TIMEOUT_MS,
       ...options,
     });
+    this.records = new Records(this.#client);
   }
 
   ask(call: master.Call, options: CallOptions = {}): Promise<master.Response> {

@@ -3,7 +3,7 @@
 import { masterEndpoints } from "../../api/master-endpoints.ts";
 import type { Queried } from "../../ports.ts";
 import { ok } from "../../std/result.ts";
-import { searchEvents } from "./event-reads.ts";
+import { searchEvents } from "./event-search.ts";
 import type { Query, QueryContext, Querying } from "./query.ts";
 
 const queries = {

@@ -1,0 +1,106 @@
+/** An event in one line, for people. It contains users' text as they wrote it. */
+import type { EventBody, Quota } from "./events.ts";
+import type { AgentRef, Amounts, AuditRecord, TaskRecord } from "./records.ts";
+
+/** The other verbs read well as they are. */
+const PHRASES: Readonly<Record<string, string>> = {
+  staging: "was launched",
+  starting: "is starting",
+  running: "is running",
+  killing: "is being killed",
+  killed: "was killed",
+  error: "was refused",
+  lost: "is lost",
+  dropped: "was dropped",
+  unreachable: "is unreachable",
+  gone: "is gone",
+  gone_by_operator: "was marked gone",
+  unknown: "is unknown",
+  updated: "changed",
+  added: "joined",
+  removed: "was removed",
+  obstructed: "cannot start tasks",
+  deactivated: "was deactivated",
+  reactivated: "was reactivated",
+  draining: "is draining",
+  drained: "is drained",
+  reserved: "has a new reservation",
+  unreserved: "released a reservation",
+  pending: "is pending",
+  scheduled: "was scheduled",
+  made: "got",
+  rescinded: "lost",
+};
+
+export function describeEvent(event: EventBody): string {
+  const [subject, verb = ""] = event.type.split(".");
+  const phrase = PHRASES[verb] ?? verb;
+  if ("task" in event) return describeTask(event.task, phrase);
+  if ("agent" in event)
+    return explained(`Agent ${nameOf(event.agent)} ${phrase}`, event.agent.obstacle);
+  if ("framework" in event) return `Framework ${event.framework.name} ${phrase}`;
+  if ("audit" in event) return describeAudit(event.audit);
+  if ("machine" in event)
+    return `Maintenance of ${event.machine.hostname || event.machine.ip} ${phrase}`;
+  if ("executor" in event) {
+    const { id, framework, agent } = event.executor;
+    return `Executor ${id} of ${framework.name} ${verb === "added" ? "was launched" : "ended"} on ${nameOf(agent)}`;
+  }
+  if ("offers" in event) {
+    const { framework, count, resources } = event.offers;
+    return `Framework ${framework.name} ${phrase} ${count} ${count === 1 ? "offer" : "offers"}: ${describeAmounts(resources)}`;
+  }
+  if ("inverse_offer" in event) {
+    const { framework, agent } = event.inverse_offer;
+    return `Framework ${framework.name} ${phrase} the maintenance of ${nameOf(agent)}`;
+  }
+  if ("operation" in event) {
+    const { type, agent, message } = event.operation;
+    return explained(`${type} on ${nameOf(agent)} ${phrase}`, message);
+  }
+  if (!("after" in event)) return `The ${subject} ${phrase}`;
+  const owner = "role" in event ? ` of role ${event.role}` : "";
+  return `The ${subject}${owner} changed from ${describeValue(event.before)} to ${describeValue(event.after)}`;
+}
+
+function describeTask({ name, id, framework, agent, status }: TaskRecord, phrase: string): string {
+  const health = status?.healthy === undefined ? undefined : `${status.healthy ? "" : "un"}healthy`;
+  return explained(
+    `Task ${name || id} of ${framework.name} ${phrase} on ${nameOf(agent)}`,
+    status?.message || health,
+  );
+}
+
+function describeAudit({
+  principal = "An anonymous caller",
+  call,
+  refusal,
+  changes,
+}: AuditRecord): string {
+  if (refusal !== undefined) return `${principal} was refused ${call}: ${refusal}`;
+  return explained(
+    `${principal} called ${call}`,
+    [...new Set(changes.map(({ subject }) => subject))].join(", "),
+  );
+}
+
+function describeValue(value: string | number | Quota): string {
+  if (typeof value !== "object") return String(value);
+  return `(guarantees ${describeAmounts(value.guarantees)}; limits ${describeAmounts(value.limits)})`;
+}
+
+function describeAmounts(amounts: Amounts): string {
+  return (
+    Object.entries(amounts)
+      .map((entry) => entry.join(" "))
+      .join(", ") || "none"
+  );
+}
+
+function nameOf({ id, hostname }: AgentRef): string {
+  return hostname || id;
+}
+
+function explained(sentence: string, cause: string | undefined): string {
+  return cause ? `${sentence}: ${cause}` : sentence;
+}

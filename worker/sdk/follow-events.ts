@@ -1,0 +1,93 @@
+/** Follows `/events` across lost connections, so that each event arrives once and in order. */
+
+import { createParser, type EventSourceMessage } from "eventsource-parser";
+import type { EventFilter } from "../protocol/records/event-filter.ts";
+import type { ClusterEvent } from "../protocol/records/events.ts";
+import { backOffMs, pause } from "./back-off.ts";
+import { SchedulerError } from "./error.ts";
+import { withParameters } from "./parameters.ts";
+import { abortable } from "./transport.ts";
+
+/** Three missed heartbeats. */
+const SILENCE_MS = 45_000;
+const BACK_OFF = { initialMs: 500, maxMs: 5_000 };
+
+export interface EventParameters extends EventFilter {
+  /** An event's number, or the `readAt` of a list. Absent: from now on. */
+  readonly after?: string | number | undefined;
+}
+
+export interface FollowEventsOptions {
+  /** Aborting ends the events without an error. */
+  readonly signal?: AbortSignal;
+  readonly onConnected?: () => void;
+  /** Called before each new attempt. A failure of the very first one is thrown instead. */
+  readonly onDisconnected?: (error: SchedulerError) => void;
+}
+
+/** Resolves with a 2xx response, or rejects with a `SchedulerError`. */
+export type OpenEvents = (path: string, signal: AbortSignal) => Promise<Response>;
+
+export async function* followEvents(
+  open: OpenEvents,
+  parameters: EventParameters,
+  { signal = new AbortController().signal, onConnected, onDisconnected }: FollowEventsOptions,
+): AsyncGenerator<ClusterEvent, void> {
+  let { after } = parameters;
+  let failures: number | undefined;
+  while (!signal.aborted) {
+    try {
+      const path = withParameters("/events", { ...parameters, after });
+      // After a `gap` message the next attempt gets the 410.
+      for await (const { event, id, data } of messagesOf(open, path, signal)) {
+        after = id ?? after;
+        failures = 0;
+        if (event === "ready") onConnected?.();
+        if (event === undefined) yield JSON.parse(data);
+      }
+    } catch (error) {
+      if (signal.aborted) return;
+      if (failures === undefined || !SchedulerError.is(error) || !error.retryable) throw error;
+      onDisconnected?.(error);
+      await pause(error.retryAfterMs ?? backOffMs(BACK_OFF, failures++, Math.random()), signal);
+    }
+  }
+}
+
+/** Always ends by throwing. Silence counts only while the caller waits. */
+async function* messagesOf(
+  open: OpenEvents,
+  path: string,
+  caller: AbortSignal,
+): AsyncGenerator<EventSourceMessage, never> {
+  const controller = new AbortController();
+  const abort = (): void => controller.abort();
+  const watched = <T>(promise: Promise<T>): Promise<T> => {
+    const timer = setTimeout(
+      () => controller.abort(new SchedulerError("HEARTBEAT_LOST", "the event stream is silent")),
+      SILENCE_MS,
+    );
+    return abortable(promise, controller.signal).finally(() => clearTimeout(timer));
+  };
+  const messages: EventSourceMessage[] = [];
+  const parser = createParser({ onEvent: (message) => messages.push(message) });
+  const decoder = new TextDecoder();
+  caller.addEventListener("abort", abort);
+  try {
+    const reader = (await watched(open(path, controller.signal))).body?.getReader();
+    for (;;) {
+      const { value } = (reader && (await watched(reader.read()))) ?? {};
+      if (value === undefined)
+        throw new SchedulerError("STREAM_ENDED", "the master ended the event stream");
+      parser.feed(decoder.decode(value, { stream: true }));
+      yield* messages.splice(0);
+    }
+  } catch (cause) {
+    throw SchedulerError.is(cause)
+      ? cause
+      : new SchedulerError("UNAVAILABLE", "the event stream broke off", { cause });
+  } finally {
+    caller.removeEventListener("abort", abort);
+    abort();
+  }
+}

@@ -1,0 +1,69 @@
+/** Reads a cluster's events, lists and history. Use it as `operator.records`. */
+
+import type { EventFilter } from "../protocol/records/event-filter.ts";
+import {
+  type ClusterEvent,
+  cursorText,
+  EVENT_HEADER,
+  type EventPage,
+  LIFE_HEADER,
+} from "../protocol/records/events.ts";
+import {
+  type EventParameters,
+  type FollowEventsOptions,
+  followEvents,
+  type OpenEvents,
+} from "./follow-events.ts";
+import type { CallOptions, MasterClient } from "./master-client.ts";
+import { withParameters } from "./parameters.ts";
+
+/** Times are ages like "7d" or ISO 8601. Pass a page's `next` as `cursor` for the one after it. */
+export interface PageParameters {
+  readonly since?: string | undefined;
+  readonly until?: string | undefined;
+  readonly limit?: number | undefined;
+  readonly cursor?: string | undefined;
+}
+
+/** `readAt` is the cursor after which `events` reports every change to the answer. */
+export type Read<Answer> = Answer & { readonly readAt?: string | undefined };
+
+/** Every method rejects with a `SchedulerError` on failure. */
+export class Records {
+  readonly #client: MasterClient;
+
+  constructor(client: MasterClient) {
+    this.#client = client;
+  }
+
+  /** Reads an endpoint that answers with a JSON object. The caller knows its type. */
+  get<Answer extends object>(
+    path: string,
+    parameters: object = {},
+    options: CallOptions = {},
+  ): Promise<Read<Answer>> {
+    const read = async (response: Response): Promise<Read<Answer>> => {
+      const [number, life] = [EVENT_HEADER, LIFE_HEADER].map((name) => response.headers.get(name));
+      const value = life ? cursorText({ number: Number(number), life }) : undefined;
+      // Not enumerable, so that the answer prints as the master sent it.
+      return Object.defineProperty(JSON.parse(await response.text()), "readAt", { value });
+    };
+    return this.#client.read(withParameters(path, parameters), read, options);
+  }
+
+  /** Follows the events, and resumes after a lost connection. A gap rejects with status 410. */
+  events(
+    parameters: EventParameters = {},
+    options: FollowEventsOptions = {},
+  ): AsyncGenerator<ClusterEvent, void> {
+    const open: OpenEvents = async (path, signal) => this.#client.stream(path, signal);
+    return followEvents(open, parameters, options);
+  }
+
+  searchEvents(
+    parameters: EventFilter & PageParameters = {},
+    options: CallOptions = {},
+  ): Promise<Read<EventPage>> {
+    return this.get("/events/search", parameters, options);
+  }
+}
