@@ -2,6 +2,8 @@
 
 import type { ClusterEvent, Subject } from "../../protocol/records/events.ts";
 import type { AgentRecord, FrameworkRef, TaskRecord } from "../../protocol/records/records.ts";
+import type { UsageRow } from "../../protocol/records/usage.ts";
+import { ANY_ROLE } from "../../resources/roles.ts";
 import { unreachable } from "../../std/assert.ts";
 import { isAuthorized, sightOf } from "../authorizer.ts";
 import type { Identity } from "../identity.ts";
@@ -29,6 +31,13 @@ function seesPart(
   );
 }
 
+export function seesUsage(
+  sees: Sight,
+  { role, framework }: Pick<UsageRow, "role" | "framework">,
+): boolean {
+  return seesFramework(sees, framework) && (role === ANY_ROLE || isRoleSeen(sees, role));
+}
+
 /** Without the reservations for hidden roles. */
 export function agentRecordSeen<A extends AgentRecord>(sees: Sight, agent: A): A | undefined {
   if (!sees({ type: "VIEW_AGENT" })) return undefined;
@@ -41,12 +50,19 @@ export function eventSeen(identity: Identity, event: ClusterEvent): ClusterEvent
   if ("audit" in event) return isAuthorized(identity, { type: "READ_AUDIT" }) ? event : undefined;
   const sees = sightOf(identity);
   if (sees === undefined) return event;
+  if ("usage" in event) {
+    const rows = event.usage.rows.filter((row) => seesUsage(sees, row));
+    return rows.length === 0 ? undefined : { ...event, usage: { ...event.usage, rows } };
+  }
   if (!("agent" in event)) return isSeen(sees, event) ? event : undefined;
   const agent = agentRecordSeen(sees, event.agent);
   return agent && { ...event, agent };
 }
 
-function isSeen(sees: Sight, event: ClusterEvent<Exclude<Subject, "audit" | "agent">>): boolean {
+function isSeen(
+  sees: Sight,
+  event: ClusterEvent<Exclude<Subject, "audit" | "agent" | "usage">>,
+): boolean {
   if ("task" in event) return seesTask(sees, event.task);
   if ("executor" in event) return seesPart(sees, "VIEW_EXECUTOR", event.executor);
   if ("framework" in event) return seesFramework(sees, event.framework);

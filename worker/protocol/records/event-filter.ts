@@ -1,6 +1,7 @@
 /** Chooses events by type and by what they concern. */
 import { type EventBody, eventTypes } from "./events.ts";
 import type { AgentRef, FrameworkRef } from "./records.ts";
+import { matchesUsage } from "./usage.ts";
 
 /** An event must match every field that is given. */
 export interface EventFilter {
@@ -33,6 +34,8 @@ export function matcherOf(filter: EventFilter): (event: EventBody) => boolean {
     wanted === undefined || names.includes(wanted);
   return (event) => {
     if (types?.has(event.type) === false) return false;
+    if ("usage" in event)
+      return filter.task === undefined && event.usage.rows.some((row) => matchesUsage(filter, row));
     const { roles = [], framework, agent } = concernsOf(event);
     const task = "task" in event ? event.task : undefined;
     return (

@@ -10,6 +10,7 @@ import type {
   TaskRecord,
   Time,
 } from "./records.ts";
+import type { UsageBatch } from "./usage.ts";
 
 /** An event's type is `subject.verb`. */
 const verbs = {
@@ -59,6 +60,7 @@ const verbs = {
   policy: ["changed"],
   maintenance: ["scheduled", "started", "ended"],
   audit: ["recorded"],
+  usage: ["recorded"],
   master: ["started"],
 } as const;
 
@@ -120,6 +122,7 @@ interface Bodies {
     };
   };
   audit: { readonly audit: AuditRecord };
+  usage: { readonly usage: UsageBatch };
   master: object;
 }
 
