@@ -2,6 +2,7 @@
  * A cgroup v2 machine on a host that may lack v2: Debian's cloud kernel under QEMU's software
  * emulation, with Node, the real shell tools, and our bundles in its memory. No disk, no network.
  */
+
 import { execFileSync, spawn } from "node:child_process";
 import {
   cpSync,
@@ -15,6 +16,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { KERNEL_OPTIONS, MACHINE } from "../../support/emulation.ts";
 import { bundleTo } from "./launcher-command.ts";
 import { placeNewerSetpriv } from "./newer-setpriv.ts";
 
@@ -143,12 +145,17 @@ function install(root: string, from: string, to: string): void {
 }
 
 function boot(kernel: string, initrd: string): Promise<string> {
-  // No hardware acceleration: on test machines it is often present but broken.
-  const machine =
-    "-accel tcg,thread=multi -cpu max -m 1024 -smp 2 -display none -nodefaults -no-reboot";
-  const argv = [...machine.split(" "), "-serial", "stdio", "-kernel", kernel, "-initrd", initrd];
-  // An emulated processor does not speculate, and the guards against that slow every system call.
-  argv.push("-append", "console=ttyS0 quiet panic=-1 mitigations=off");
+  const argv = [
+    ...MACHINE.split(" "),
+    "-no-reboot",
+    "-serial",
+    "stdio",
+    "-kernel",
+    kernel,
+    "-initrd",
+    initrd,
+  ];
+  argv.push("-append", KERNEL_OPTIONS);
   const qemu = spawn("qemu-system-x86_64", argv, { stdio: ["ignore", "pipe", "pipe"] });
   const timer = setTimeout(() => qemu.kill("SIGKILL"), TIMEOUT_MS);
   let printed = "";

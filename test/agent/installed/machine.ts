@@ -1,12 +1,14 @@
 /**
  * A standard Debian machine with systemd and a disk, under QEMU's software emulation. It prints to
- * the serial line. (No hardware acceleration: on test machines it is often present but broken.)
+ * the serial line.
  */
+
 import { execFileSync, spawn } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { build } from "esbuild";
+import { KERNEL_OPTIONS, MACHINE } from "../../support/emulation.ts";
 import { guestCache, guestKernel } from "../containerizer/virtual-machine.ts";
 
 const PACKAGES = "systemd,systemd-sysv,curl,util-linux,procps";
@@ -117,9 +119,8 @@ function boot(
   { kernel, initrd, disk }: { kernel: string; initrd: string; disk: string },
   say: (line: string) => void,
 ): Promise<void> {
-  const machine = "-accel tcg,thread=multi -cpu max -m 1024 -smp 2 -display none -nodefaults";
-  const argv = [...machine.split(" "), "-serial", "stdio", "-kernel", kernel, "-initrd", initrd];
-  argv.push("-append", "console=ttyS0 quiet panic=-1 systemd.show_status=0");
+  const argv = [...MACHINE.split(" "), "-serial", "stdio", "-kernel", kernel, "-initrd", initrd];
+  argv.push("-append", `${KERNEL_OPTIONS} systemd.show_status=0`);
   argv.push("-drive", `file=${disk},if=virtio,format=raw,cache=unsafe`);
   const qemu = spawn("qemu-system-x86_64", argv, { stdio: ["ignore", "pipe", "inherit"] });
   let rest = "";
