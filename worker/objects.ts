@@ -20,8 +20,10 @@ import {
   type RefusedRead,
   type RelayPort,
   type StreamRequest,
+  type WholeDocument,
 } from "./ports.ts";
 import type { AgentId, RelayId } from "./protocol/ids.ts";
+import { cursorIn } from "./protocol/records/events.ts";
 import type * as rimrock from "./protocol/rimrock/operator.ts";
 import type { MessageEncoding } from "./protocol/wire/encoding.ts";
 import { encodeJson } from "./protocol/wire/json.ts";
@@ -269,6 +271,7 @@ async function streamOf(response: Response): Promise<Response | Applied> {
   return response.headers.has(NO_STREAM_HEADER) ? JSON.parse(await response.text()) : response;
 }
 
-function documentOf(response: Response): Promise<Response | RefusedRead | string> {
-  return response.headers.has(WHOLE_HEADER) ? response.text() : readOf(response);
+async function documentOf(response: Response): Promise<Response | RefusedRead | WholeDocument> {
+  if (!response.headers.has(WHOLE_HEADER)) return await readOf(response);
+  return { document: await response.text(), cursor: cursorIn(response.headers) };
 }

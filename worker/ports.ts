@@ -27,9 +27,20 @@ export type Applied =
   | { readonly type: "REPLIED"; readonly reply: Reply }
   | { readonly type: "FAILED" };
 
+/** The last event before a read began. Masters of older releases do not say. */
+export interface ReadAt {
+  readonly cursor?: EventCursor | undefined;
+}
+
+export type ShortRead = master.Response & ReadAt;
+
+export interface WholeDocument extends ReadAt {
+  readonly document: string;
+}
+
 /** BUSY: too many reads are in progress. FAILED: the call hit a bug and left no trace. */
 export type RimrockAnswer =
-  | { readonly type: "ANSWERED"; readonly answer: RimrockFacts }
+  | ({ readonly type: "ANSWERED"; readonly answer: RimrockFacts } & ReadAt)
   | { readonly type: "REFUSED"; readonly error: CallError }
   | { readonly type: "BUSY" | "FAILED" };
 
@@ -86,7 +97,7 @@ export interface MasterPort extends KeeperPort {
   /** The operator API's SUBSCRIBE; as `subscribe`. */
   subscribeOperator(principal: Principal, encoding: MessageEncoding): Promise<Response | Applied>;
   /** A short call of the operator API that changes nothing; undefined: it is not served. */
-  read(principal: Principal, call: master.Call): Promise<master.Response | RefusedRead | undefined>;
+  read(principal: Principal, call: master.Call): Promise<ShortRead | RefusedRead | undefined>;
   /** A long read, whose body is generated on demand. 503: too many are in progress. */
   readLong(
     principal: Principal,
@@ -98,7 +109,7 @@ export interface MasterPort extends KeeperPort {
     principal: Principal,
     path: DocumentPath,
     query: Readonly<Record<string, string>>,
-  ): Promise<Response | RefusedRead | string>;
+  ): Promise<Response | RefusedRead | WholeDocument>;
   /** The records of a backup, one per line, in a body like that of `readLong`. */
   readExport(principal: Principal, call: ExportCall): Promise<Response | RefusedRead>;
   /** A stream of numbered events, or an error for the caller. */

@@ -5,7 +5,7 @@ import type * as master from "../../worker/protocol/v1/master.ts";
 import { openApp } from "../control-plane/deployment.ts";
 import { edge, outcome } from "./edge.ts";
 
-const text = { master: { document: async () => '{"a":1.0}' } };
+const text = { master: { document: async () => ({ document: '{"a":1.0}' }) } };
 
 describe("metrics", () => {
   test.each(["", "?timeout=1secs", "?timeout=0.5mins", "?timeout=0ns"])(

@@ -3,10 +3,12 @@
  * come to its end. A seed is run three times: twice the same, with one audit, and once with a
  * restart of the master after every turn.
  */
+
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { leftOver } from "../control-plane/checks.ts";
 import { clusterLink } from "./agent-link.ts";
 import { AgentNode } from "./agent-node.ts";
+import { EventFollower } from "./event-follower.ts";
 import { FaultyPlane } from "./faulty-plane.ts";
 import { FrameworkScript } from "./framework-script.ts";
 import type { Options } from "./options.ts";
@@ -73,6 +75,7 @@ export async function simulateSeed(options: Options): Promise<Simulated> {
 class Simulation {
   readonly #world: World;
   readonly #plane: FaultyPlane;
+  readonly #follower: EventFollower;
   readonly #agents: readonly AgentNode[];
   readonly #frameworks: readonly FrameworkScript[];
 
@@ -82,6 +85,7 @@ class Simulation {
     const plane = new FaultyPlane(world);
     const { master } = plane.cluster;
     this.#plane = plane;
+    this.#follower = new EventFollower(world, plane);
     this.#agents = Array.from({ length: options.agents }, (_, at) => {
       const name = `agent${at + 1}`;
       const controlPlane = clusterLink(plane);
@@ -155,7 +159,7 @@ class Simulation {
       const unfinished = node.unfinished();
       if (unfinished !== undefined) return unfinished;
     }
-    return leftOver(this.#plane.state, (id) => this.#isGhost(id));
+    return leftOver(this.#plane.state, (id) => this.#isGhost(id)) ?? this.#follower.unfinished();
   }
 
   /**

@@ -38,6 +38,7 @@ import type {
   RestrictedRelay,
   RimrockAnswer,
   Served,
+  ShortRead,
 } from "../ports.ts";
 import type { AgentId, RelayId, StreamId } from "../protocol/ids.ts";
 import { ANSWER_JSON } from "../protocol/limits.ts";
@@ -211,7 +212,7 @@ export class MasterHost implements Served<MasterRpc> {
     this.#gate.refused(principal, type, { code: "NOT_AUTHORIZED", action: type });
   }
 
-  read(principal: Principal, call: master.Call): master.Response | RefusedRead | undefined {
+  read(principal: Principal, call: master.Call): ShortRead | RefusedRead | undefined {
     return this.#reads.short(principal, call);
   }
 
@@ -224,7 +225,9 @@ export class MasterHost implements Served<MasterRpc> {
     const caller = this.#gate.enter(principal, { call: call.type, permission });
     if (!caller.ok) return { type: "REFUSED", error: caller.error };
     try {
-      return await askRimrock(this.#longReads, () => this.#reading(caller.value), call);
+      const { cursor } = this.#current().recorder.log;
+      const asked = await askRimrock(this.#longReads, () => this.#reading(caller.value), call);
+      return asked.type === "ANSWERED" ? { ...asked, cursor } : asked;
     } catch (error) {
       if (!(error instanceof Unfinished)) throw error;
       this.#runtime.logError(`${call.type} failed: ${stackOf(error.cause)}`);

@@ -6,7 +6,7 @@ import { masterEndpoints } from "../api/master-endpoints.ts";
 import type { Checked } from "../api/request.ts";
 import type { Principal } from "../core/state/input.ts";
 import { type RequestOf, WHOLE_HEADER } from "../objects.ts";
-import type { Queried, RefusedRead } from "../ports.ts";
+import type { Queried, RefusedRead, ShortRead } from "../ports.ts";
 import { ANSWER_JSON } from "../protocol/limits.ts";
 import { cursorHeaders } from "../protocol/records/events.ts";
 import type * as master from "../protocol/v1/master.ts";
@@ -35,10 +35,13 @@ export class ReadService {
     this.#ports = ports;
   }
 
-  short(principal: Principal, call: master.Call): master.Response | RefusedRead | undefined {
+  short(principal: Principal, call: master.Call): ShortRead | RefusedRead | undefined {
     const { gate, reading } = this.#ports;
     const caller = gate.enter(principal, passageOf(call));
-    return caller.ok ? readCall(reading(caller.value), call) : { refused: caller.error };
+    if (!caller.ok) return { refused: caller.error };
+    const now = reading(caller.value);
+    const response = readCall(now, call);
+    return response && { ...response, cursor: now.log.cursor };
   }
 
   long({ principal, call: text, encoding }: RequestOf<"READ">): Promise<Response> {

@@ -19,7 +19,14 @@ import {
   ObjectUnreached,
 } from "../ports.ts";
 import { defined } from "../std/assert.ts";
-import { discardBody, type EdgeContext, type EdgeEnv, type Route, toResponse } from "./context.ts";
+import {
+  discardBody,
+  type EdgeContext,
+  type EdgeEnv,
+  type Route,
+  toResponse,
+  withReadAt,
+} from "./context.ts";
 import { Entrance, type EntranceOptions } from "./entrance.ts";
 import { aclRoutes } from "./routes/acls.ts";
 import { agentApiRoute } from "./routes/agent-api.ts";
@@ -67,7 +74,9 @@ export function createApp(deployment: Deployment, options: AppOptions): Hono<Edg
             (await checkAtEdge(context, context.req.path, endpoint.permission)) ?? route(context)
         : route;
     const realm = realmOf(path);
-    app.all(path, async (context) => toResponse(await entrance.serve(context, realm, guarded)));
+    app.all(path, async (context) =>
+      toResponse(withReadAt(context, await entrance.serve(context, realm, guarded))),
+    );
   }
   app.notFound((context) => toResponse(edgeErrors.NOT_FOUND(context.req.path)));
   app.onError((error, context) => toResponse(failed(error, context)));

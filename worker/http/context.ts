@@ -19,6 +19,7 @@ import type { ClusterEntry } from "../directory/listing.ts";
 import type { Cluster, Deployment } from "../ports.ts";
 import type { MessageName, Messages } from "../protocol/descriptors.ts";
 import { REQUEST_BYTES } from "../protocol/limits.ts";
+import { cursorHeaders, type EventCursor } from "../protocol/records/events.ts";
 import { decodeJson } from "../protocol/wire/json.ts";
 import { err, ok } from "../std/result.ts";
 
@@ -32,6 +33,8 @@ export interface EdgeEnv {
     /** For changes of the directory, which concern other clusters than the request's. */
     deployment: Deployment;
     keys: Keys;
+    /** Set by a read of the master, for the headers of the answer. */
+    readAt: EventCursor | undefined;
     /** Whether an object last reported a full disk. Only then does `/health` call the master. */
     disk: { isFull: boolean };
   };
@@ -49,6 +52,12 @@ export function toResponse(answer: EdgeAnswer): Response {
   const { status, headers, body } = answer;
   // The platform would give an empty string a Content-Type.
   return new Response(body === "" ? null : body, { status, headers });
+}
+
+export function withReadAt(context: EdgeContext, answer: EdgeAnswer): EdgeAnswer {
+  const cursor = context.get("readAt");
+  if (cursor === undefined || answer instanceof Response) return answer;
+  return { ...answer, headers: { ...answer.headers, ...cursorHeaders(cursor) } };
 }
 
 /** Restricts a route to GET and HEAD. `allowed` is the `Allow` header of its 405. */

@@ -3,10 +3,9 @@
 import type { EventFilter } from "../protocol/records/event-filter.ts";
 import {
   type ClusterEvent,
+  cursorIn,
   cursorText,
-  EVENT_HEADER,
   type EventPage,
-  LIFE_HEADER,
 } from "../protocol/records/events.ts";
 import {
   type EventParameters,
@@ -43,8 +42,8 @@ export class Records {
     options: CallOptions = {},
   ): Promise<Read<Answer>> {
     const read = async (response: Response): Promise<Read<Answer>> => {
-      const [number, life] = [EVENT_HEADER, LIFE_HEADER].map((name) => response.headers.get(name));
-      const value = life ? cursorText({ number: Number(number), life }) : undefined;
+      const cursor = cursorIn(response.headers);
+      const value = cursor && cursorText(cursor);
       // Not enumerable, so that the answer prints as the master sent it.
       return Object.defineProperty(JSON.parse(await response.text()), "readAt", { value });
     };

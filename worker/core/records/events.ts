@@ -138,18 +138,21 @@ function operationEvents(
   { before, after }: TableChange<"operation">,
   view: TurnView,
 ): readonly EventBody[] {
-  if (after === undefined || before?.state === after.state) return NONE;
-  const { uuid, operationId: id, state, frameworkId } = after;
-  const info = decodeStored("mesos.v1.Offer.Operation", after.info);
+  const row = defined(after ?? before, "a change has a row");
+  if (after ? before?.state === after.state : row.state !== "OPERATION_PENDING") return NONE;
+  // A pending operation is deleted only with its agent.
+  const state = after?.state ?? "OPERATION_GONE_BY_OPERATOR";
+  const { uuid, operationId: id, frameworkId } = row;
+  const info = decodeStored("mesos.v1.Offer.Operation", row.info);
   const named = resourcesNamed(info);
   const operation = {
     uuid,
     id,
     type: info.type ?? "UNKNOWN",
     state,
-    message: decodeStored("mesos.v1.OperationStatus", after.status).message,
+    message: decodeStored("mesos.v1.OperationStatus", row.status).message,
     framework: frameworkId && view.framework(frameworkId),
-    agent: view.agent(after.agentId),
+    agent: view.agent(row.agentId),
     roles: [...new Set(named.flatMap(({ reservations }) => reservations?.at(-1)?.role ?? []))],
     resources: amountsAsked(info.reserve?.resources ?? named),
   };

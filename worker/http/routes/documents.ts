@@ -63,7 +63,10 @@ function document(path: DocumentPath): Route {
     if (refused !== undefined) return refused;
     const { cluster, principal } = context.var;
     const read = await cluster.master.document(principal, path, query);
-    if (typeof read === "string") return documentAnswer(read, query);
+    if ("document" in read) {
+      context.set("readAt", read.cursor);
+      return documentAnswer(read.document, query);
+    }
     const answer = longAnswer(read);
     if (query.jsonp === undefined || !(answer instanceof Response && answer.ok)) return answer;
     const wrap = new TransformStream<Uint8Array, Uint8Array>({

@@ -99,7 +99,10 @@ export async function readShort(
 ): Promise<Checked<master.Response>> {
   const response = await context.get("cluster").master.read(context.get("principal"), call);
   if (response === undefined) return err(notServed(call.type));
-  return "refused" in response ? err(refusedCall(response.refused)) : ok(response);
+  if ("refused" in response) return err(refusedCall(response.refused));
+  const { cursor, ...message } = response;
+  context.set("readAt", cursor);
+  return ok(message);
 }
 
 export function longAnswer(read: Response | RefusedRead): EdgeAnswer {
@@ -133,7 +136,10 @@ export async function readRimrock(
 ): Promise<Checked<RimrockFacts>> {
   const { cluster, principal } = context.var;
   const asked = await cluster.master.ask(principal, call);
-  if (asked.type === "ANSWERED") return ok(asked.answer);
+  if (asked.type === "ANSWERED") {
+    context.set("readAt", asked.cursor);
+    return ok(asked.answer);
+  }
   if (asked.type === "REFUSED") return err(refusedCall(asked.error));
   return err(asked.type === "BUSY" ? edgeErrors.TOO_MANY_READS() : edgeErrors.TURN_FAILED());
 }

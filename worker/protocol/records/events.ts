@@ -149,6 +149,11 @@ export function cursorHeaders({ number, life }: EventCursor): Readonly<Record<st
   return { [EVENT_HEADER]: String(number), [LIFE_HEADER]: life };
 }
 
+export function cursorIn(headers: { get(name: string): string | null }): EventCursor | undefined {
+  const life = headers.get(LIFE_HEADER);
+  return life === null ? undefined : { number: Number(headers.get(EVENT_HEADER)), life };
+}
+
 export function cursorText({ number, life }: EventCursor): string {
   return `${number}@${life}`;
 }
