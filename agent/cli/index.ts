@@ -12,6 +12,7 @@ import { exec } from "./exec.ts";
 import { filesCommands } from "./files.ts";
 import { frameworkCommands } from "./framework.ts";
 import { help } from "./help.ts";
+import { historyCommands } from "./history.ts";
 import { issuerCommands } from "./issuer.ts";
 import { loginCommands } from "./login.ts";
 import { logs } from "./logs.ts";
@@ -40,6 +41,7 @@ export const commands: readonly Command[] = [
   ...roleCommands,
   audit,
   events,
+  ...historyCommands,
   ...whyCommands,
   whatIf,
   ...maintenanceCommands,

@@ -12,6 +12,7 @@ import { codec } from "./codec.ts";
 import { cost } from "./cost.ts";
 import { declines } from "./decline.ts";
 import { type Benchmark, budgetText, keepsBudget, type Measured, median } from "./figure.ts";
+import { lists } from "./lists.ts";
 import { manyAgents } from "./many-agents.ts";
 import { memory } from "./memory.ts";
 import { offers } from "./offers.ts";
@@ -34,6 +35,7 @@ const benchmarks: readonly Benchmark[] = [
   auth,
   declines,
   reads,
+  lists,
   why,
   cost,
   manyAgents,

@@ -55,16 +55,17 @@ const DOCUMENTS = [
 ] as const;
 const CALLS = ["GET_STATE", "GET_TASKS", "GET_AGENTS", "GET_FRAMEWORKS", "GET_EXECUTORS"] as const;
 
+export const bigClusterEnv = {
+  // The agents exist on paper only, and say nothing while this lasts.
+  RIMROCK_AGENT_PING_TIMEOUT: "15mins",
+  // The framework takes all agents at once.
+  RIMROCK_MAX_OFFERS_PER_FRAMEWORK: "none",
+};
+
 export const reads: Benchmark = {
   name: "reads",
   async measure(): Promise<readonly Measured[]> {
-    // The agents exist on paper only, and say nothing while this lasts.
-    const env = {
-      RIMROCK_AGENT_PING_TIMEOUT: "15mins",
-      // The framework takes all agents at once.
-      RIMROCK_MAX_OFFERS_PER_FRAMEWORK: "none",
-    };
-    const cluster = await startCluster({ agents: 0, env });
+    const cluster = await startCluster({ agents: 0, env: bigClusterEnv });
     try {
       await registerAgents(cluster.url);
       const framework = new RawFramework(cluster.url, 8);
@@ -78,13 +79,13 @@ export const reads: Benchmark = {
   },
 };
 
-async function registerAgents(url: string): Promise<void> {
+export async function registerAgents(url: string): Promise<void> {
   const fleet = new PaperFleet(url);
   await fleet.add({ agents: AGENTS, resources: `cpus:${TASKS_PER_AGENT};mem:1000`, polls: false });
   fleet.stop();
 }
 
-async function launchTasks(framework: RawFramework): Promise<void> {
+export async function launchTasks(framework: RawFramework): Promise<void> {
   await framework.subscribe(["bench"]);
   const offers = await framework.takeOffers(AGENTS);
   let next = 0;
@@ -194,7 +195,7 @@ interface Read {
   readonly wholeMs: number;
 }
 
-function readOnce(
+export function readOnce(
   url: string,
   asked: {
     readonly path: string;

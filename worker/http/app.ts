@@ -40,6 +40,7 @@ import { documentRoutes } from "./routes/documents.ts";
 import { eventRoutes } from "./routes/events.ts";
 import { hangUpRoute } from "./routes/front-door.ts";
 import { helpRoute } from "./routes/help.ts";
+import { listRoutes } from "./routes/lists.ts";
 import { machineRoutes } from "./routes/machines.ts";
 import { checkAtEdge, operatorRoute, schedulerRoute } from "./routes/master-api.ts";
 import { secretRoutes } from "./routes/secrets.ts";
@@ -98,6 +99,7 @@ function routesOf({ frontDoorKey, assets }: AppOptions): { readonly [P in Routed
     ...directoryRoutes,
     ...eventRoutes,
     ...linkRoutes,
+    ...listRoutes,
     ...machineRoutes,
     ...documentRoutes,
     ...secretRoutes,

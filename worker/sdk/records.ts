@@ -7,6 +7,14 @@ import {
   cursorText,
   type EventPage,
 } from "../protocol/records/events.ts";
+import type {
+  ListField,
+  ListFilter,
+  ListKind,
+  ListPage,
+  SortKey,
+  SortMap,
+} from "../protocol/records/lists.ts";
 import {
   type EventParameters,
   type FollowEventsOptions,
@@ -22,6 +30,14 @@ export interface PageParameters {
   readonly until?: string | undefined;
   readonly limit?: number | undefined;
   readonly cursor?: string | undefined;
+}
+
+export interface SearchParameters<K extends ListKind, F extends ListField<K>>
+  extends ListFilter,
+    PageParameters {
+  readonly sort?: `${"" | "-"}${SortKey<K> | `${SortMap<K>}.${string}`}` | undefined;
+  readonly offset?: number | undefined;
+  readonly fields?: readonly F[] | undefined;
 }
 
 /** `readAt` is the cursor after which `events` reports every change to the answer. */
@@ -48,6 +64,15 @@ export class Records {
       return Object.defineProperty(JSON.parse(await response.text()), "readAt", { value });
     };
     return this.#client.read(withParameters(path, parameters), read, options);
+  }
+
+  /** One page of tasks, agents or frameworks, live and ended. */
+  search<K extends ListKind, F extends ListField<K> = ListField<K>>(
+    kind: K,
+    parameters: SearchParameters<K, F> = {},
+    options: CallOptions = {},
+  ): Promise<Read<ListPage<K, F>>> {
+    return this.get(`/${kind}/search`, parameters, options);
   }
 
   /** Follows the events, and resumes after a lost connection. A gap rejects with status 410. */

@@ -16,7 +16,8 @@ import type { AgentRow, FrameworkRow, RunKey, TaskRow } from "../state/rows.ts";
 import { newSeq } from "../state/state.ts";
 import { taskKey } from "../state/tables.ts";
 import { sendEvent, type Turn } from "../state/turn.ts";
-import { decodeStatus, putTaskState, withStatus } from "../task/complete.ts";
+import { decodeStatus, lastStatus, putTaskState, withStatus } from "../task/complete.ts";
+import { extendTimeline } from "../task/timeline.ts";
 import { reconcileExecutors } from "./executors.ts";
 
 /** UNKNOWN: the master has a stale row for the agent or none, possibly after losing its disk. */
@@ -153,7 +154,6 @@ function reportReturned(
   state: mesos.TaskState,
 ): void {
   const statuses = task.statuses.filter((text) => decodeStatus(text).state !== "TASK_UNREACHABLE");
-  putTaskState(turn, { ...task, state, statuses, unreachableMs: undefined });
   const before = statuses.map(decodeStatus).findLast((status) => status.container_status);
   const returned = withStatus(turn, task, {
     container_status: before?.container_status,
@@ -162,6 +162,11 @@ function reportReturned(
     message: `Agent ${task.agentId} came back with the task`,
   });
   const status = decodeStatus(returned.statuses.at(-1) ?? "");
+  const timeline = extendTimeline(task, {
+    ...status,
+    healthy: lastStatus({ ...task, statuses })?.healthy,
+  });
+  putTaskState(turn, { ...task, state, statuses, timeline, unreachableMs: undefined });
   sendEvent(turn, framework, { type: "UPDATE", update: { status } });
 }
 

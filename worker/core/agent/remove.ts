@@ -114,6 +114,7 @@ export function markGone(turn: Turn, agent: AgentRow): void {
   goneAgent.put({
     seq: newSeq(turn.state),
     id: agent.id,
+    hostname: agent.hostname,
     goneMs: turn.nowMs,
     ...(keyId && { keyId }),
   });

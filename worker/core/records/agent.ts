@@ -1,18 +1,22 @@
 /** An agent's row as a record. */
 
-import { type AgentRecord, timeOf } from "../../protocol/records/records.ts";
+import { type AgentRecord, type AgentRef, timeOf } from "../../protocol/records/records.ts";
 import { reservedRoles, reservedTo } from "../../resources/algebra.ts";
 import { attributesText } from "../../resources/document-text.ts";
+import type { Resources } from "../../resources/resource.ts";
+import { Recent } from "../../std/recent.ts";
 import { agentAttributes, agentDomain } from "../facts/agent.ts";
 import type { AgentRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
 import { amountsIn, shortPairs, shortText } from "./values.ts";
+
+/** Similar agents share their attributes and their total, so a list converts each only once. */
+const pairs = new Recent<string | undefined, AgentRecord["attributes"]>(1_000);
+const totals = new Recent<Resources, Pick<AgentRecord, "total" | "reserved">>(200);
 
 export function agentRecord(row: AgentRow): AgentRecord {
   const { id, hostname, ip, version, total, service } = row;
   const domain = agentDomain(row)?.fault_domain;
-  const attributes: Record<string, string | number> = JSON.parse(
-    attributesText(agentAttributes(row) ?? []),
-  );
   return {
     id,
     hostname,
@@ -23,14 +27,27 @@ export function agentRecord(row: AgentRow): AgentRecord {
     registered: timeOf(row.registeredMs),
     region: domain?.region.name,
     zone: domain?.zone.name,
-    attributes: shortPairs(
-      Object.entries(attributes).map(([name, value]) => [name, String(value)]),
-    ),
-    total: amountsIn(total),
-    reserved: Object.fromEntries(
-      reservedRoles(total).map((role) => [role, amountsIn(reservedTo(total, role))]),
-    ),
+    attributes: attributePairs(row),
+    ...totals.of(total, amountsOfTotal),
   };
+}
+
+export function agentRef({ tables }: MasterState, id: string): AgentRef {
+  return { id, hostname: (tables.agent.get(id) ?? tables.goneAgent.get(id))?.hostname };
+}
+
+export function attributePairs(row: AgentRow): AgentRecord["attributes"] {
+  return pairs.of(row.attributes, () => {
+    const values: Record<string, string | number> = JSON.parse(
+      attributesText(agentAttributes(row) ?? []),
+    );
+    return shortPairs(Object.entries(values).map(([name, value]) => [name, String(value)]));
+  });
+}
+
+function amountsOfTotal(total: Resources): Pick<AgentRecord, "total" | "reserved"> {
+  const reserved = reservedRoles(total).map((role) => [role, amountsIn(reservedTo(total, role))]);
+  return { total: amountsIn(total), reserved: Object.fromEntries(reserved) };
 }
 
 export function agentStanding({

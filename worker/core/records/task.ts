@@ -14,7 +14,10 @@ import { ANY_ROLE } from "../../resources/roles.ts";
 import { executorOf } from "../facts/task.ts";
 import { KEPT_STATUSES } from "../state/constants.ts";
 import type { TaskRow, UpdateRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
 import type { RefusedTask } from "../state/turn.ts";
+import { everyStatus, type StatusFields } from "../task/timeline.ts";
+import { agentRef } from "./agent.ts";
 import { frameworkRef } from "./framework.ts";
 import { amountsAsked, amountsIn, shortPairs, shortText } from "./values.ts";
 
@@ -45,14 +48,13 @@ export function taskRecord(
     agent,
     user,
     executor_id: executorOf(row),
-    container_id: messages
-      .map((status) => status.container_status?.container_id?.value)
-      .find(Boolean),
+    container_id: containerIdIn(messages),
     resources: amountsIn(row.resources),
-    labels: body?.includes('"labels"') ? labelsOf(JSON.parse(body)) : undefined,
+    labels: labelsInBody(body),
     launched: launchedMs === undefined ? statuses[0]?.time : timeOf(launchedMs),
     status: statuses.findLast((status) => status.state === state),
     statuses,
+    statuses_left_out: row.timeline?.leftOut || undefined,
   };
 }
 
@@ -80,13 +82,56 @@ export function refusedTaskRecord(
   };
 }
 
-/** Wire JSON has these fields in their decoded form, and parsing is far cheaper than decoding. */
-type StatusFields = Pick<
-  mesos.TaskStatus,
-  "state" | "source" | "reason" | "message" | "healthy" | "timestamp"
+/** A Task as parsed wire JSON. */
+export type StoredTask = Pick<
+  mesos.Task,
+  "task_id" | "name" | "state" | "agent_id" | "executor_id" | "user" | "labels" | "resources"
 > & {
-  readonly container_status?: Pick<mesos.ContainerStatus, "container_id">;
+  readonly statuses?: readonly StatusFields[];
 };
+
+/** A task of which only its framework's ring knows. */
+export function completedTaskRecord(
+  state: MasterState,
+  framework: FrameworkRef,
+  task: StoredTask,
+): TaskRecord {
+  const { resources = [], statuses: messages = [] } = task;
+  const statuses = messages.map(statusRecord);
+  return {
+    id: task.task_id.value,
+    name: shortText(task.name),
+    state: task.state,
+    role: resources[0]?.allocation_info?.role ?? ANY_ROLE,
+    framework,
+    agent: agentRef(state, task.agent_id.value),
+    user: task.user,
+    executor_id: task.executor_id?.value,
+    container_id: containerIdIn(messages),
+    resources: amountsAsked(resources),
+    labels: labelsOf(task),
+    launched: statuses[0]?.time,
+    status: statuses.findLast((status) => status.state === task.state),
+    statuses,
+  };
+}
+
+/** The record's `status` alone. */
+export function latestStatus(
+  row: TaskRow,
+  updates: readonly UpdateRow[],
+): StatusRecord | undefined {
+  const message = statusMessages(row, updates).findLast(({ state }) => state === row.state);
+  return message && statusRecord(message);
+}
+
+function containerIdIn(messages: readonly StatusFields[]): string | undefined {
+  return messages.map((status) => status.container_status?.container_id?.value).find(Boolean);
+}
+
+export function labelsInBody(body: string | undefined): TaskRecord["labels"] {
+  return body?.includes('"labels"') ? labelsOf(JSON.parse(body)) : undefined;
+}
 
 function statusMessages(row: TaskRow, updates: readonly UpdateRow[]): readonly StatusFields[] {
   const undelivered = updates
@@ -95,9 +140,10 @@ function statusMessages(row: TaskRow, updates: readonly UpdateRow[]): readonly S
       ({ acknowledged, uuid }) =>
         !acknowledged && !row.statuses.some((text) => text.includes(uuid)),
     );
-  const all: StatusFields[] = [...row.statuses, ...undelivered.map(({ status }) => status)].map(
-    (text) => JSON.parse(text),
-  );
+  const all: StatusFields[] = [
+    ...everyStatus(row),
+    ...undelivered.map(({ status }) => JSON.parse(status)),
+  ];
   // The master may end a task before its framework has had the agent's earlier updates.
   return all.sort((a, b) => Number(isTerminal(a.state)) - Number(isTerminal(b.state)));
 }

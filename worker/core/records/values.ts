@@ -4,6 +4,7 @@ import type { Amounts } from "../../protocol/records/records.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { quantitiesOf } from "../../resources/quantities.ts";
 import type { Quantities, Resources } from "../../resources/resource.ts";
+import { cutText } from "../../std/cut-text.ts";
 
 const TEXT_LENGTH = 1_000;
 
@@ -29,9 +30,7 @@ export function amountsAsked(resources: readonly mesos.Resource[]): Amounts {
 
 /** Events repeat names and messages, so their length is bounded. */
 export function shortText(text: string): string {
-  if (text.length <= TEXT_LENGTH) return text;
-  // Half a surrogate pair is not valid text.
-  return `${text.slice(0, TEXT_LENGTH - 1).replace(/[\ud800-\udbff]$/, "")}…`;
+  return cutText(text, TEXT_LENGTH);
 }
 
 const PAIRS_LENGTH = 8_000;

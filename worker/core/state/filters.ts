@@ -91,6 +91,11 @@ export class Filters {
     return this.#find(client)?.layers[0]?.keysWhere(() => true) ?? [];
   }
 
+  /** Like `agentsOf(client).length`, without a scan. */
+  agentCountOf(client: Client): number {
+    return this.#find(client)?.layers[0]?.size ?? 0;
+  }
+
   /** A snapshot. Filters that were installed together count as one. */
   countByRole(): ReadonlyMap<string, number> {
     return new Map(this.#countByRole);

@@ -164,6 +164,8 @@ export interface AgentRow extends Row {
 /** An agent that an operator marked gone, which may never return; the oldest rows go first. */
 export interface GoneAgentRow extends Row {
   readonly id: AgentId;
+  /** Absent if it was marked gone before format 5. */
+  readonly hostname?: string;
   readonly goneMs: number;
   /** The key that its machine had. */
   readonly keyId?: string;
@@ -210,12 +212,20 @@ export interface TaskRow extends Row {
   readonly statusUuid?: string;
   /** TaskStatus as wire JSON without `data`, oldest first; of repeated states only the last. */
   readonly statuses: readonly string[];
+  /** Absent while `statuses` has lost none. */
+  readonly timeline?: Timeline;
   /** When the task was reported unreachable; absent while it is reachable. */
   readonly unreachableMs?: number;
   /** Absent if it refers to no secret. */
   readonly secretUse?: SecretUse;
   /** The latest kill request by an operator; `principal` is absent if anonymous. */
   readonly killedBy?: { readonly principal?: string; readonly atMs: number };
+}
+
+/** See `task/timeline.ts`. */
+export interface Timeline {
+  readonly text: string;
+  readonly leftOut: number;
 }
 
 /** A custom executor, or the default executor of task groups. Command tasks have no row here. */

@@ -25,6 +25,7 @@ import type { MasterState } from "../state/state.ts";
 import { decodeStored, storedUuid } from "../state/stored.ts";
 import { taskKey } from "../state/tables.ts";
 import { type Turn, timestamp } from "../state/turn.ts";
+import { extendTimeline } from "./timeline.ts";
 
 /** Applies a status from the master. `statusState` and `statusUuid` stay, as in Mesos. */
 export function withStatus(
@@ -44,16 +45,18 @@ export function withStatus(
     timestamp: timestamp(turn),
     ...facts,
   };
-  const statuses = appendStatus(task, status);
-  return { ...task, state: facts.state, statuses };
+  return { ...appendStatus(task, status), state: facts.state };
 }
 
 /** A status replaces the previous one if both have the same state. */
-export function appendStatus(task: TaskRow, status: mesos.TaskStatus): readonly string[] {
+export function appendStatus(task: TaskRow, status: mesos.TaskStatus): TaskRow {
   const text = keptStatus(status);
   const repeated = lastStatus(task)?.state === status.state;
   const before = repeated ? task.statuses.slice(0, -1) : task.statuses;
-  return [...before.slice(1 - KEPT_STATUSES), text];
+  const statuses = [...before.slice(1 - KEPT_STATUSES), text];
+  if (task.timeline === undefined && statuses.length > task.statuses.length)
+    return { ...task, statuses };
+  return { ...task, statuses, timeline: extendTimeline(task, JSON.parse(text)) };
 }
 
 /** Drops `data`, and cuts an oversized status down to its essential fields. */
@@ -179,13 +182,14 @@ export function forgetCompleted(state: MasterState, ring: number): void {
 function completedCount(state: MasterState, ring: number): number {
   const known = state.completedCounts.get(ring);
   if (known !== undefined) return known;
-  const count = countIn(ring, (number) => state.cold.get("completedTask", number));
+  const count = storedCount(state.cold, ring);
   state.completedCounts.set(ring, count);
   return count;
 }
 
 /** Binary search: the numbers rise by one from the first slot to the newest. */
-function countIn(ring: number, textAt: (number: number) => string | undefined): number {
+export function storedCount(cold: ColdReader, ring: number): number {
+  const textAt = (number: number) => cold.get("completedTask", number);
   const first = textAt(ring);
   if (first === undefined) return 0;
   const begin = countOf(first);
@@ -203,6 +207,12 @@ function countOf(text: string): number {
   return Number(text.slice(0, text.indexOf(" ")));
 }
 
+/** A ring's n-th task as wire JSON, unless it has been overwritten. */
+export function completedText(cold: ColdReader, ring: number, n: number): string | undefined {
+  const text = cold.get("completedTask", ring + (n % SIZE));
+  return text !== undefined && countOf(text) === n ? text.slice(text.indexOf(" ") + 1) : undefined;
+}
+
 export interface CompletedTask {
   /** The number of its cold text. */
   readonly number: number;
@@ -211,7 +221,7 @@ export interface CompletedTask {
 
 /** One framework's completed tasks, oldest first. */
 export function* completedTasks(cold: ColdReader, ring: number): Generator<CompletedTask> {
-  const count = countIn(ring, (number) => cold.get("completedTask", number));
+  const count = storedCount(cold, ring);
   const oldest = count > SIZE ? count % SIZE : 0;
   yield* tasksIn(cold, ring + oldest, ring + Math.min(count, SIZE) - 1);
   yield* tasksIn(cold, ring, ring + oldest - 1);

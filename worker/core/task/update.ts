@@ -126,8 +126,11 @@ function deliver(turn: Turn, row: UpdateRow): void {
   }
   const status = decodeStatus(row.status);
   if (task.statusUuid !== row.uuid) {
-    const statuses = appendStatus(task, status);
-    tables.task.put({ ...task, statusState: row.state, statusUuid: row.uuid, statuses });
+    tables.task.put({
+      ...appendStatus(task, status),
+      statusState: row.state,
+      statusUuid: row.uuid,
+    });
   }
   if (streamId === undefined) return;
   tables.update.put({ ...row, deliveredMs: turn.nowMs, streamId });

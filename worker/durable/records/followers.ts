@@ -1,9 +1,14 @@
 /** The table of followers. Each turn reaches them in this order. */
+
+import { Archive } from "./archive/archive.ts";
 import { EventStreams } from "./event-streams.ts";
 import type { Follower, FollowerContext } from "./follower.ts";
+import { TaskCache } from "./lists/task-cache.ts";
 
 export function createFollowers(context: FollowerContext) {
   return {
+    archive: new Archive(context),
+    taskCache: new TaskCache(),
     streams: new EventStreams(context),
   } satisfies Record<string, Follower>;
 }

@@ -1,12 +1,24 @@
 /** The table of queries. */
 
+import { WHOLE_STATE } from "../../api/master-calls.ts";
 import { masterEndpoints } from "../../api/master-endpoints.ts";
 import type { Queried } from "../../ports.ts";
 import { ok } from "../../std/result.ts";
+import { searchArchive } from "./archive/history.ts";
 import { searchEvents } from "./event-search.ts";
+import { searchAgents } from "./lists/agents.ts";
+import { searchFrameworks } from "./lists/frameworks.ts";
+import { searchTasks } from "./lists/tasks.ts";
 import type { Query, QueryContext, Querying } from "./query.ts";
 
 const queries = {
+  HISTORY: { permission: WHOLE_STATE, run: searchArchive },
+  SEARCH_TASKS: { permission: masterEndpoints["/tasks/search"].permission, run: searchTasks },
+  SEARCH_AGENTS: { permission: masterEndpoints["/agents/search"].permission, run: searchAgents },
+  SEARCH_FRAMEWORKS: {
+    permission: masterEndpoints["/frameworks/search"].permission,
+    run: searchFrameworks,
+  },
   SEARCH_EVENTS: { permission: masterEndpoints["/events/search"].permission, run: searchEvents },
 } satisfies Record<string, Query<never, unknown>>;
 

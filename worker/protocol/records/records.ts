@@ -66,6 +66,8 @@ export interface TaskRecord {
   readonly status?: StatusRecord | undefined;
   /** Oldest first. Of all events only `task.completed` has them. */
   readonly statuses?: readonly StatusRecord[] | undefined;
+  /** How many statuses after the first few did not fit. */
+  readonly statuses_left_out?: number | undefined;
   readonly used?: TaskUse | undefined;
 }
 

@@ -1,0 +1,165 @@
+/** Searches the agents, including those that are away or gone. */
+
+import { sightOf } from "../../../api/authorizer.ts";
+import type { Sight } from "../../../api/rights/actions.ts";
+import { resourcesSeen } from "../../../api/rights/seen-roles.ts";
+import { agentDomain } from "../../../core/facts/agent.ts";
+import { frameworkInfo } from "../../../core/facts/framework.ts";
+import { holdingSeen } from "../../../core/facts/seen.ts";
+import { agentRecord, agentStanding, attributePairs } from "../../../core/records/agent.ts";
+import type { AgentRow, GoneAgentRow, TaskRow } from "../../../core/state/rows.ts";
+import type { MasterState } from "../../../core/state/state.ts";
+import type { ListedAgent, ListFilter } from "../../../protocol/records/lists.ts";
+import { type AgentState, type Amounts, timeOf } from "../../../protocol/records/records.ts";
+import { reservedRoles } from "../../../resources/algebra.ts";
+import { quantitiesOf, quantityOf } from "../../../resources/quantities.ts";
+import { mayUse } from "../../../resources/roles.ts";
+import { ok } from "../../../std/result.ts";
+import type { QueryContext, Querying } from "../query.ts";
+import { type Held, heldBy, heldFields, tallyOf } from "./holdings.ts";
+import {
+  commonSorts,
+  type FoundList,
+  inBatches,
+  type List,
+  type ListEntry,
+  type ListQuery,
+  pairsTest,
+} from "./list.ts";
+import { searchList } from "./search.ts";
+
+interface AgentEntry extends ListEntry {
+  readonly state: AgentState;
+  /** Without hidden reservations. Undefined if the agent is gone. */
+  readonly row: AgentRow | undefined;
+  readonly held: Held;
+}
+
+type AgentList = List<"agents", AgentEntry>;
+
+const AGENTS_AT_ONCE = 16;
+
+export function* searchAgents(
+  { state, principal }: QueryContext,
+  query: ListQuery<"agents">,
+): Querying<FoundList> {
+  const { agent, goneAgent } = state.tables;
+  const sees = sightOf(principal);
+  const rows =
+    sees?.({ type: "VIEW_AGENT" }) === false ? [] : [...agent.rows(), ...goneAgent.rows()];
+  const heldOn = yield* heldBy("agentId", state, sees);
+  const list: AgentList = {
+    batches: inBatches(rows, AGENTS_AT_ONCE, (row) => entryOf(row, heldOn(row.id), sees)),
+    tests: testsOf(state, query.filter, sees),
+    groups,
+    sorts: sortsOf(sees),
+    hasWord,
+    recorder: (entry) => () =>
+      Object.assign(
+        entry.row ? agentRecord(entry.row) : goneRecord(entry),
+        heldFields(entry.held, query.fields, sees),
+        { free: freeOf(entry, sees) },
+      ),
+  };
+  return ok(yield* searchList(list, query));
+}
+
+function entryOf(row: AgentRow | GoneAgentRow, held: Held, sees: Sight | undefined): AgentEntry {
+  const { id, hostname: name = "", seq: tie } = row;
+  if ("goneMs" in row)
+    return { id, name, tie, state: "GONE", sinceMs: row.goneMs, row: undefined, held };
+  const { state, since } = agentStanding(row);
+  const sinceMs =
+    since === undefined ? (row.reregisteredMs ?? row.registeredMs) : Date.parse(since);
+  return {
+    id,
+    name,
+    tie,
+    state,
+    sinceMs,
+    row: sees ? { ...row, total: resourcesSeen(sees, row.total) } : row,
+    held,
+  };
+}
+
+function goneRecord({ id, name, state, sinceMs }: AgentEntry): Partial<ListedAgent> {
+  return {
+    id,
+    hostname: name,
+    state,
+    since: timeOf(sinceMs),
+    attributes: {},
+    total: {},
+    reserved: {},
+  };
+}
+
+function freeOf({ row, state, held }: AgentEntry, sees: Sight | undefined): Amounts {
+  const taken = tallyOf(held.allocated.concat(held.offers), sees);
+  const free: Record<string, number> = {};
+  for (const [name, total] of Object.entries(quantitiesOf(row?.total ?? []))) {
+    free[name] = state === "UNREACHABLE" ? 0 : Math.max(total - taken.thousandths(name), 0) / 1_000;
+  }
+  return free;
+}
+
+const groups: AgentList["groups"] = {
+  live: (agent) => !groups.away(agent) && !groups.ended(agent),
+  away: ({ state }) => state === "UNREACHABLE" || state === "STOPPED",
+  ended: ({ state }) => state === "GONE",
+  faulty: ({ state }) => state === "UNREACHABLE" || state === "OBSTRUCTED",
+};
+
+function sortsOf(sees: Sight | undefined): AgentList["sorts"] {
+  return {
+    ...commonSorts,
+    registered: ({ row }) => row?.registeredMs ?? 0,
+    zone: ({ row }) => (row ? zoneOf(row) : ""),
+    version: ({ row }) => row?.version ?? "",
+    tasks: ({ held }) => held.tasks.length,
+    total: ({ row }, name) => quantityOf(quantitiesOf(row?.total ?? []), name),
+    allocated: ({ held }, name) => tallyOf(held.allocated, sees).thousandths(name),
+    offered: ({ held }, name) => tallyOf(held.offers, sees).thousandths(name),
+    free: (agent, name) => quantityOf(freeOf(agent, sees), name),
+    attributes: ({ row }, name) => {
+      const value = row && attributePairs(row)[name];
+      return typeof value === "string" ? value : "";
+    },
+  };
+}
+
+function zoneOf(row: AgentRow): string {
+  return agentDomain(row)?.fault_domain?.zone.name ?? "";
+}
+
+function hasWord({ row }: AgentEntry, word: RegExp): boolean {
+  if (row === undefined) return false;
+  const { obstacle = "" } = agentStanding(row);
+  return [row.ip, zoneOf(row), obstacle, ...Object.values(attributePairs(row))].some((text) =>
+    word.test(text),
+  );
+}
+
+function testsOf(
+  { tables }: MasterState,
+  { agent, framework, role, attribute }: ListFilter,
+  sees: Sight | undefined,
+): AgentList["tests"] {
+  const hasAttributes = attribute && pairsTest(attribute);
+  const isOfFramework = ({ frameworkId }: TaskRow): boolean => {
+    const row = tables.framework.get(frameworkId);
+    return (
+      frameworkId === framework || (row !== undefined && frameworkInfo(row).name === framework)
+    );
+  };
+  const rolesOn = ({ row, held }: AgentEntry) => [
+    ...reservedRoles(row?.total ?? []),
+    ...held.allocated.map((holder) => holdingSeen(sees, holder).role),
+  ];
+  return [
+    agent && (({ id, name }) => id === agent || name === agent),
+    hasAttributes && (({ row }) => hasAttributes(row && attributePairs(row))),
+    framework && (({ held }) => held.tasks.some(isOfFramework)),
+    role && ((entry) => rolesOn(entry).some((own) => mayUse(own, role))),
+  ];
+}
