@@ -1,5 +1,6 @@
 /** The variables that decide who may call a deployment, how much, and where its objects live. */
 
+import { type HookReach, PUBLIC_HTTPS, parseHookReach } from "./api/hook-reach.ts";
 import { parseOpenRealms, type Realm } from "./api/realms.ts";
 import {
   defaultSettings,
@@ -16,6 +17,8 @@ export interface AccessVariables {
   readonly RIMROCK_OPEN?: string;
   /** Overrides limits per principal: "calls:2000;bytes:16777216;registrations:50;streams:500". */
   readonly RIMROCK_PRINCIPAL_LIMITS?: string;
+  /** Where webhooks may point besides public https: "http,private,loopback,10.1.0.0/16". */
+  readonly RIMROCK_HOOK_ALLOW?: string;
   /** Where new objects are created. */
   readonly RIMROCK_LOCATION?: string;
   /** Changing it hides every existing object. */
@@ -44,6 +47,12 @@ export function readAccess(env: AccessVariables, complain: Complain): Access {
     openRealms: readOpenRealms(env, complain),
     principalLimits: readLimits(env, complain),
   };
+}
+
+export function readHookReach(env: AccessVariables, complain: Complain): HookReach {
+  const reach = parseHookReach(String(env.RIMROCK_HOOK_ALLOW ?? ""));
+  if (!reach.ok) complain("RIMROCK_HOOK_ALLOW", reach.error);
+  return reach.ok ? reach.value : PUBLIC_HTTPS;
 }
 
 function readSecrets(env: AccessVariables, complain: Complain): readonly Secret[] {

@@ -1,5 +1,6 @@
 /** Parses the deployment's configuration from its bindings, and reports all mistakes at once. */
-import { type AccessVariables, readAccess } from "./access-config.ts";
+import { type AccessVariables, readAccess, readHookReach } from "./access-config.ts";
+import type { HookReach } from "./api/hook-reach.ts";
 import { buildFacts, type VersionMetadata } from "./build.ts";
 import { isPolicyName, policies } from "./core/allocator/policies/index.ts";
 import type { MasterSettings } from "./core/state/settings.ts";
@@ -12,6 +13,7 @@ import type { Secret } from "./std/secret.ts";
 
 export interface Config {
   readonly master: MasterSettings;
+  readonly hookReach: HookReach;
   /** The valid root secrets, newest first. */
   readonly secrets: readonly Secret[];
   /** The secret that authenticates the local front door, if there is one. */
@@ -55,9 +57,9 @@ export function readConfig(env: Variables): Result<Config, readonly ConfigError[
   const policy = readPolicy(env, errors);
   const agentPing = readAgentPing(env, errors);
   const domain = readDomain(env, errors);
-  const { secrets, ...access } = readAccess(env, (variable, message) => {
-    errors.push({ variable, message });
-  });
+  const complain = (variable: string, message: string) => void errors.push({ variable, message });
+  const { secrets, ...access } = readAccess(env, complain);
+  const hookReach = readHookReach(env, complain);
   if (errors.length > 0) return err(errors);
   const build = buildFacts(env.RIMROCK_VERSION);
   const offers = { offerTimeoutMs, maxOffersPerFramework };
@@ -72,14 +74,18 @@ export function readConfig(env: Variables): Result<Config, readonly ConfigError[
     build,
   };
   const frontDoorKey = env.RIMROCK_FRONT_DOOR_KEY;
-  return ok(frontDoorKey === undefined ? { master, secrets } : { master, secrets, frontDoorKey });
+  return ok({ master, secrets, hookReach, ...(frontDoorKey !== undefined && { frontDoorKey }) });
 }
 
 /** For the objects: the edge refuses every request of a misconfigured deployment before them. */
-export function settingsOf(env: Variables): MasterSettings {
+export function configOf(env: Variables): Config {
   const config = readConfig(env);
   assert(config.ok, config.ok ? "" : describeConfigErrors(config.error));
-  return config.value.master;
+  return config.value;
+}
+
+export function settingsOf(env: Variables): MasterSettings {
+  return configOf(env).master;
 }
 
 /** One line per mistake. */

@@ -1,6 +1,8 @@
 /** The Worker's bindings, and the stubs of the Durable Objects behind them. */
 
+import type { HookReach } from "./api/hook-reach.ts";
 import type { Variables } from "./config.ts";
+import type { HookNetwork } from "./hooks/send.ts";
 import type { Stubs } from "./objects.ts";
 import { directoryPort } from "./objects.ts";
 import type { DirectoryPort } from "./ports.ts";
@@ -14,6 +16,8 @@ export interface Env extends Variables {
   readonly DIRECTORY: DurableObjectNamespace;
   /** The folder that wrangler.toml names; `rimrock start` serves its own agent there. */
   readonly ASSETS?: Fetcher;
+  /** Set by `rimrock start`. A deployed Worker's own `fetch` reaches only public addresses. */
+  readonly HOOK_NETWORK?: Fetcher;
 }
 
 /** Relay names come from requests, so a client could fill an unbounded cache. */
@@ -33,6 +37,10 @@ export function stubsOf(env: Env, clusterId: string): Stubs {
 export function directoryOf(env: Env): DirectoryPort {
   const stub = stubMaker<DirectoryPort>(env, env.DIRECTORY);
   return directoryPort(() => stub("directory"));
+}
+
+export function hookNetworkOf({ HOOK_NETWORK }: Env, reach: HookReach): HookNetwork {
+  return { reach, fetch: (url, init) => HOOK_NETWORK?.fetch(url, init) ?? fetch(url, init) };
 }
 
 /** Every stub comes from here: a jurisdiction gives other ids for the same names. */

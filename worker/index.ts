@@ -7,7 +7,7 @@ import type { Hono } from "hono";
 import type { ErrorAnswer } from "./api/answer.ts";
 import { edgeErrors } from "./api/edge-errors.ts";
 import { describeConfigErrors, hasAddress, readConfig } from "./config.ts";
-import { directoryOf, type Env, stubsOf } from "./env.ts";
+import { directoryOf, type Env, hookNetworkOf, stubsOf } from "./env.ts";
 import { createApp } from "./http/app.ts";
 import { type EdgeEnv, toResponse } from "./http/context.ts";
 import { clusterOf } from "./objects.ts";
@@ -35,7 +35,13 @@ function createEdge(env: Env): Hono<EdgeEnv> | ErrorAnswer {
     directory: directoryOf(env),
     cluster: (id) => clusterOf(stubsOf(env, id), { hasAddress: hasAddress(env) }),
   };
-  return createApp(deployment, { secrets, openRealms, frontDoorKey, assets: env.ASSETS });
+  return createApp(deployment, {
+    secrets,
+    openRealms,
+    frontDoorKey,
+    assets: env.ASSETS,
+    hookNetwork: hookNetworkOf(env, config.value.hookReach),
+  });
 }
 
 // The platform wants the handler as the module's default export.

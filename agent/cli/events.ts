@@ -7,6 +7,7 @@ import { eventTypes } from "../../worker/protocol/records/events.ts";
 import type { EventParameters } from "../../worker/sdk/follow-events.ts";
 import type { PageParameters } from "../../worker/sdk/records.ts";
 import { type CommandContext, defineCommand, failUsage } from "./command.ts";
+import { concernFlags } from "./concern-flags.ts";
 import { type Colour, paint, printable, warn } from "./print.ts";
 
 /** Frequent, and seldom news. */
@@ -27,10 +28,7 @@ connection, and fails if it has missed an event.`,
       placeholder: "TYPE",
       help: "a type like task.failed, a subject like agent, or *",
     },
-    role: { kind: "text", placeholder: "ROLE", help: "only of this role and those below it" },
-    framework: { kind: "text", placeholder: "NAME", help: "only of this framework, by name or id" },
-    agent: { kind: "text", placeholder: "NAME", help: "only of this agent, by host name or id" },
-    task: { kind: "text", placeholder: "NAME", help: "only of this task, by name or id" },
+    ...concernFlags,
     since: {
       kind: "text",
       placeholder: "TIME",

@@ -13,6 +13,7 @@ import { filesCommands } from "./files.ts";
 import { frameworkCommands } from "./framework.ts";
 import { help } from "./help.ts";
 import { historyCommands } from "./history.ts";
+import { hookCommands } from "./hook.ts";
 import { issuerCommands } from "./issuer.ts";
 import { loginCommands } from "./login.ts";
 import { logs } from "./logs.ts";
@@ -45,6 +46,7 @@ export const commands: readonly Command[] = [
   ...whyCommands,
   whatIf,
   ...maintenanceCommands,
+  ...hookCommands,
   ...loginCommands,
   ...tokenCommands,
   ...aclCommands,

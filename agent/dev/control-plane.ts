@@ -19,6 +19,7 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { Writable } from "node:stream";
 import type { Miniflare, MiniflareOptions, Response } from "miniflare";
+import { hookNetworkBinding } from "./hook-network.ts";
 import { createRestartPolicy } from "./restart.ts";
 import { identifyProcess, type ProcessIdentity } from "./supervised-process.ts";
 
@@ -187,7 +188,10 @@ class MiniflareControlPlane implements ControlPlane {
       modules: [{ type: "ESModule", path: "worker.mjs", contents: readFileSync(script, "utf8") }],
       bindings: { ...variables },
       defaultPersistRoot: folder,
-      serviceBindings: { ASSETS: (request) => this.#asset(request) },
+      serviceBindings: {
+        HOOK_NETWORK: hookNetworkBinding(variables.RIMROCK_HOOK_ALLOW ?? ""),
+        ASSETS: (request) => this.#asset(request),
+      },
       unsafeDirectSockets: [{ host: HOST, port: this.#port }],
       host: HOST,
       port: 0,

@@ -70,6 +70,7 @@ export const callers = {
         register_frameworks,
         manage_access: [],
         manage_secrets: [],
+        manage_hooks: [],
       });
       return lab.token("operator", "denied");
     },

@@ -7,6 +7,7 @@ import type * as scheduler from "../protocol/v1/scheduler.ts";
 import { aclErrors, credentialErrors } from "./access-errors.ts";
 import type { ErrorTable } from "./answer.ts";
 import { type CallTable, NOT_SERVED } from "./call.ts";
+import { hookErrors } from "./hook-errors.ts";
 import {
   frameworkErrors,
   maintenanceErrors,
@@ -134,6 +135,10 @@ export const rimrockCalls = {
   REMOVE_SECRET: change("remove_secret", may("MANAGE_SECRETS"), secretErrors),
   GET_SEALED_SECRETS: { kind: "READ", permission: may("MANAGE_SECRETS") },
   RESEAL_SECRETS: change("reseal_secrets", may("MANAGE_SECRETS")),
+  ADD_HOOK: change("add_hook", may("MANAGE_HOOKS"), hookErrors, credentialErrors),
+  REMOVE_HOOK: change("hook", may("MANAGE_HOOKS"), hookErrors),
+  ENABLE_HOOK: change("hook", may("MANAGE_HOOKS"), hookErrors),
+  DISABLE_HOOK: change("hook", may("MANAGE_HOOKS"), hookErrors),
   // These only write the audit entry; the edge then reads the records.
   EXPORT: { kind: "CHANGE", permission: may("MANAGE_ACCESS") },
   EXPORT_SECRETS: { kind: "CHANGE", permission: may("ADMINISTER") },

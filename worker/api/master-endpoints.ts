@@ -9,6 +9,7 @@ import { backupErrors } from "./backup-errors.ts";
 import type { EndpointEntry } from "./call.ts";
 import { linkErrors, relayErrors } from "./edge-errors.ts";
 import { eventErrors } from "./event-errors.ts";
+import { hookErrors } from "./hook-errors.ts";
 import { type masterCalls, type rimrockCalls, WHOLE_STATE } from "./master-calls.ts";
 import { registrationErrors } from "./master-errors.ts";
 import { may, mayGet, mayWith, type Permission, PUBLIC, SECRET, sees } from "./permission.ts";
@@ -125,6 +126,12 @@ export const masterEndpoints = {
   "/acls/*": { calls: ["GET_ACLS", "SET_ACLS"] },
   "/secrets/*": {
     calls: ["GET_SECRETS", "SET_SECRET", "REMOVE_SECRET", "GET_SEALED_SECRETS", "RESEAL_SECRETS"],
+  },
+  "/hooks/*": {
+    kind: "CHANGE",
+    permission: may("MANAGE_HOOKS"),
+    errors: [hookErrors],
+    calls: ["ADD_HOOK", "REMOVE_HOOK", "ENABLE_HOOK", "DISABLE_HOOK"],
   },
   "/whoami/*": { calls: ["WHOAMI"] },
   "/tokens/*": { calls: ["GET_TOKENS", "CREATE_TOKEN", "REVOKE_TOKEN"] },

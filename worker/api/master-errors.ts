@@ -9,6 +9,7 @@ import type { Resources } from "../resources/resource.ts";
 import { describeTextError, formatResources, type TextError } from "../resources/text.ts";
 import { aclErrors, admissionErrors, credentialErrors, machineErrors } from "./access-errors.ts";
 import { type ErrorAnswer, type ErrorOf, errorAnswer, withStatus } from "./answer.ts";
+import { hookErrors } from "./hook-errors.ts";
 import { requestErrors } from "./request-errors.ts";
 import { secretErrors } from "./secret-errors.ts";
 
@@ -282,6 +283,7 @@ export const callErrors = {
   ...taskErrors,
   ...questionErrors,
   ...aclErrors,
+  ...hookErrors,
   ...trialErrors,
   ...credentialErrors,
 };

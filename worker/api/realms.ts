@@ -21,6 +21,7 @@ const exceptions: { readonly [P in MasterPath]?: EndpointRealm } = {
   "/acls/check/*": "access",
   "/acls/*": "access",
   "/secrets/*": "access",
+  "/hooks/*": "access",
   "/tokens/*": "access",
   "/credentials/*": "access",
   "/clusters/*": "access",

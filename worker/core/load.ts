@@ -52,6 +52,7 @@ export function loadState(rows: StoredRows, options: StateOptions): MasterState 
     credential: table("credential"),
     machine: table("machine"),
     secret: table("secret"),
+    hook: table("hook"),
     inverseOffer: table("inverseOffer"),
     inverseAnswer: table("inverseAnswer"),
     subscriber: table("subscriber"),

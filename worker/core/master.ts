@@ -12,6 +12,7 @@ import { prng } from "../std/prng.ts";
 import type { Change } from "../std/table.ts";
 import { uuid } from "../std/uuid.ts";
 import { directoryChanged } from "./access/directory.ts";
+import { giveUpHook } from "./access/hooks.ts";
 import { joinMachine, logInMachine } from "./access/machines.ts";
 import { registerAgent } from "./agent/register.ts";
 import { forgetAgent } from "./agent/remove.ts";
@@ -124,6 +125,9 @@ function handle(turn: Turn, input: Input): void {
       return;
     case "DIRECTORY_CHANGED":
       directoryChanged(turn, input);
+      return;
+    case "HOOK_FAILED":
+      giveUpHook(turn, input);
       return;
     case "AGENT_CALLED":
       auditAgentCall(turn, input.callName, input.agentId);

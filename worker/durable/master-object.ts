@@ -1,9 +1,17 @@
 /** Runs the master's host in a Durable Object. Every method with a string name is open to RPC. */
 
 import { DurableObject } from "cloudflare:workers";
+import { Keys } from "../auth/keys.ts";
 import type { KeeperPort } from "../backup-ports.ts";
-import { settingsOf } from "../config.ts";
-import { clusterOfObject, directoryOf, type Env, rememberCluster, stubsOf } from "../env.ts";
+import { configOf } from "../config.ts";
+import {
+  clusterOfObject,
+  directoryOf,
+  type Env,
+  hookNetworkOf,
+  rememberCluster,
+  stubsOf,
+} from "../env.ts";
 import type { MasterRpc } from "../objects.ts";
 import type { Served } from "../ports.ts";
 import { systemRuntime } from "../runtime.ts";
@@ -21,13 +29,14 @@ export class MasterObject extends DurableObject<Env> implements Served<MasterRpc
   constructor(ctx: DurableObjectState, env: Env) {
     super(ctx, env);
     const clusterId = clusterOfObject(ctx, env, "MASTER");
-    const settings = settingsOf(env);
+    const { master: settings, secrets, hookReach } = configOf(env);
     const stubs = stubsOf(env, clusterId);
     const ports: MasterPorts = {
       clusterId,
       runtime: systemRuntime,
       store: this[store],
       alarm: ctx.storage,
+      hooks: { keys: new Keys(secrets), network: hookNetworkOf(env, hookReach) },
       abort: (reason) => ctx.abort(reason),
       callRelay: (call) => stubs.relay(call.relayId).fromMaster(call),
     };

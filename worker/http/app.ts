@@ -11,6 +11,7 @@ import type { Answer } from "../api/answer.ts";
 import { edgeErrors, linkErrors } from "../api/edge-errors.ts";
 import { masterEndpoints, type RoutedPath } from "../api/master-endpoints.ts";
 import { realmOf } from "../api/realms.ts";
+import { type HookNetwork, NO_NETWORK } from "../hooks/send.ts";
 import {
   ClusterDeleted,
   type Deployment,
@@ -40,6 +41,7 @@ import { documentRoutes } from "./routes/documents.ts";
 import { eventRoutes } from "./routes/events.ts";
 import { hangUpRoute } from "./routes/front-door.ts";
 import { helpRoute } from "./routes/help.ts";
+import { hookRoute } from "./routes/hooks.ts";
 import { listRoutes } from "./routes/lists.ts";
 import { machineRoutes } from "./routes/machines.ts";
 import { checkAtEdge, operatorRoute, schedulerRoute } from "./routes/master-api.ts";
@@ -47,6 +49,7 @@ import { secretRoutes } from "./routes/secrets.ts";
 import { targetOf } from "./target.ts";
 
 export interface AppOptions extends EntranceOptions {
+  readonly hookNetwork?: HookNetwork | undefined;
   /** The key of this machine's front door, if there is one. */
   readonly frontDoorKey?: string | undefined;
   readonly assets?: Assets | undefined;
@@ -84,7 +87,9 @@ export function createApp(deployment: Deployment, options: AppOptions): Hono<Edg
   return app;
 }
 
-function routesOf({ frontDoorKey, assets }: AppOptions): { readonly [P in RoutedPath]: Route } {
+function routesOf({ hookNetwork = NO_NETWORK, frontDoorKey, assets }: AppOptions): {
+  readonly [P in RoutedPath]: Route;
+} {
   return {
     "/api/v1/scheduler/*": schedulerRoute,
     "/api/v1/*": operatorRoute,
@@ -93,6 +98,7 @@ function routesOf({ frontDoorKey, assets }: AppOptions): { readonly [P in Routed
     "/agent/rimrock-agent.mjs": agentFileRoute(assets),
     "/agent/:agent/api/v1/*": agentApiRoute,
     "/help/*": helpRoute,
+    "/hooks/*": hookRoute(hookNetwork),
     ...aclRoutes,
     ...backupRoutes,
     ...credentialRoutes,

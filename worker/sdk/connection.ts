@@ -12,7 +12,8 @@
  */
 import type { FrameworkId, StreamId } from "../protocol/ids.ts";
 import type * as wire from "../protocol/v1/scheduler.ts";
-import { type BackOffOptions, backOffMs, pause } from "./back-off.ts";
+import { type BackOffOptions, backOffMs } from "../std/back-off.ts";
+import { pause } from "./back-off.ts";
 import { codeOfErrorEvent, SchedulerError } from "./error.ts";
 import type { SchedulerEvent } from "./event.ts";
 import { eventStream } from "./event-stream.ts";

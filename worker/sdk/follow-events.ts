@@ -3,7 +3,8 @@
 import { createParser, type EventSourceMessage } from "eventsource-parser";
 import type { EventFilter } from "../protocol/records/event-filter.ts";
 import type { ClusterEvent } from "../protocol/records/events.ts";
-import { backOffMs, pause } from "./back-off.ts";
+import { backOffMs } from "../std/back-off.ts";
+import { pause } from "./back-off.ts";
 import { SchedulerError } from "./error.ts";
 import { withParameters } from "./parameters.ts";
 import { abortable } from "./transport.ts";

@@ -1,13 +1,14 @@
 /** The SDK's one entry, `rimrock/sdk`: what authors of frameworks import. */
 
 export type { ClusterEvent } from "../protocol/records/events.ts";
+export type * as hooks from "../protocol/records/hooks.ts";
 export type * as records from "../protocol/records/records.ts";
 export { isTerminal } from "../protocol/task-state.ts";
 export type * as agent from "../protocol/v1/agent.ts";
 export type * as master from "../protocol/v1/master.ts";
 export type * as mesos from "../protocol/v1/mesos.ts";
 export type * as scheduler from "../protocol/v1/scheduler.ts";
-export type { BackOffOptions } from "./back-off.ts";
+export type { BackOffOptions } from "../std/back-off.ts";
 export { type AccessOptions, type Credentials, credentialsFromEnvironment } from "./credentials.ts";
 export {
   type DelayDecision,

@@ -41,7 +41,7 @@ export interface GetOptions<A extends MessageName> {
 /** A request whose JSON is not a message of the wire tables. */
 export interface JsonOptions {
   readonly path: string;
-  readonly method?: "PUT";
+  readonly method?: "PUT" | "POST";
   readonly body?: string;
 }
 

@@ -8,6 +8,7 @@ import type * as agent from "../protocol/v1/agent.ts";
 import type * as master from "../protocol/v1/master.ts";
 import type { AccessOptions } from "./credentials.ts";
 import { SchedulerError } from "./error.ts";
+import { Hooks } from "./hooks.ts";
 import {
   type CallOptions,
   type GetOptions,
@@ -34,6 +35,7 @@ export type PutOptions<N extends MessageName> = Pick<PostOptions<N>, "path" | "n
 /** Every method rejects with a `SchedulerError` on failure. */
 export class Operator {
   readonly records: Records;
+  readonly hooks: Hooks;
   readonly #client: MasterClient;
 
   constructor(options: OperatorOptions) {
@@ -43,6 +45,7 @@ export class Operator {
       ...options,
     });
     this.records = new Records(this.#client);
+    this.hooks = new Hooks(this.#client);
   }
 
   ask(call: master.Call, options: CallOptions = {}): Promise<master.Response> {

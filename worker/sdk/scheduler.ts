@@ -28,7 +28,7 @@
 import type { FrameworkId } from "../protocol/ids.ts";
 import type * as mesos from "../protocol/v1/mesos.ts";
 import type * as wire from "../protocol/v1/scheduler.ts";
-import type { BackOffOptions } from "./back-off.ts";
+import type { BackOffOptions } from "../std/back-off.ts";
 import { Connection } from "./connection.ts";
 import type { AccessOptions } from "./credentials.ts";
 import { SchedulerError } from "./error.ts";

@@ -192,6 +192,15 @@ function accessRequests({ site }: Lab): Requests {
       post({}, "/reseal"),
       post({}, "/reseal"),
     ],
+    "/hooks": [
+      post({ url: "https://receiver.example", types: ["task"] }),
+      remove("/h"),
+      post({}, "/h/enable"),
+      post({}, "/h/disable"),
+      post({}, "/h/test"),
+      get(),
+      get("/h"),
+    ],
     "/clusters": [
       get(),
       post({ name: "new" }),

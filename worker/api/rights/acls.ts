@@ -65,6 +65,7 @@ export const UNNAMED_OBJECTS = {
   prune_images: "images",
   manage_access: "access",
   manage_secrets: "secrets",
+  manage_hooks: "hooks",
 } as const;
 
 export const objectFields = { ...NAMED_OBJECTS, ...UNNAMED_OBJECTS };

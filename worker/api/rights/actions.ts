@@ -52,6 +52,8 @@ export type PlainAction =
         | "ADMINISTER"
         /** Ours: the secrets of tasks. */
         | "MANAGE_SECRETS"
+        /** Ours: webhooks. */
+        | "MANAGE_HOOKS"
         /** Ours: exchanges a join token for a machine's identity. */
         | "JOIN"
         /** Ours: the reads that Mesos grants to every authenticated caller. */

@@ -48,6 +48,7 @@ export function agentRecordSeen<A extends AgentRecord>(sees: Sight, agent: A): A
 /** Returns the event itself if the caller sees all of it. */
 export function eventSeen(identity: Identity, event: ClusterEvent): ClusterEvent | undefined {
   if ("audit" in event) return isAuthorized(identity, { type: "READ_AUDIT" }) ? event : undefined;
+  if ("hook" in event) return isAuthorized(identity, { type: "MANAGE_HOOKS" }) ? event : undefined;
   const sees = sightOf(identity);
   if (sees === undefined) return event;
   if ("usage" in event) {
@@ -61,7 +62,7 @@ export function eventSeen(identity: Identity, event: ClusterEvent): ClusterEvent
 
 function isSeen(
   sees: Sight,
-  event: ClusterEvent<Exclude<Subject, "audit" | "agent" | "usage">>,
+  event: ClusterEvent<Exclude<Subject, "audit" | "hook" | "agent" | "usage">>,
 ): boolean {
   if ("task" in event) return seesTask(sees, event.task);
   if ("executor" in event) return seesPart(sees, "VIEW_EXECUTOR", event.executor);

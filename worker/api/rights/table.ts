@@ -38,6 +38,7 @@ export const rights: { readonly [T in Question["type"]]: Right } = {
   ADMINISTER: of(ADMINS),
   MANAGE_ACCESS: { ...of(MANAGERS, "manage_access"), isOptional: true },
   MANAGE_SECRETS: { ...of(MANAGERS, "manage_secrets"), isOptional: true },
+  MANAGE_HOOKS: { ...of(MANAGERS, "manage_hooks"), isOptional: true },
   JOIN: of(["join"]),
   REGISTER_AGENT: of(["agent", "anonymous"], "register_agents"),
 

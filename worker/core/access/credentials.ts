@@ -10,6 +10,7 @@ import type { CredentialRow } from "../state/access-rows.ts";
 import type { Principal } from "../state/input.ts";
 import type { MasterState } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";
+import { disownHooks } from "./hooks.ts";
 
 /** Checks that what the edge has verified still holds, and completes the caller from its row. */
 export function admitCaller(
@@ -35,7 +36,7 @@ export function passwordHashOf(state: MasterState, principal: string): PasswordH
   return state.tables.credential.get(passwordId(principal))?.password;
 }
 
-/** Deletes the credential and ends its streams, its relayed calls and its agent's session. */
+/** Deletes the credential and ends its streams, relayed calls, hooks and its agent's session. */
 export function revokeCredential(turn: Turn, { id }: Pick<CredentialRow, "id">): void {
   const { credential, stream, subscriber, relay } = turn.state.tables;
   const held = credential.get(id);
@@ -44,6 +45,7 @@ export function revokeCredential(turn: Turn, { id }: Pick<CredentialRow, "id">):
   for (const row of subscriber.rows()) if (row.principal.proof?.id === id) cutStream(turn, row.id);
   if (held?.machine) disconnectMachine(turn, held);
   if (held?.machine || held?.join) return;
+  disownHooks(turn, id);
   const revoked = { id, salt: held?.password?.salt };
   for (const row of relay.values())
     turn.effects.push({ type: "WAKE_RELAY", relayId: row.id, revoked });

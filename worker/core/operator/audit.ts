@@ -114,6 +114,17 @@ const auditedTables: {
     }),
     whenDeleted: true,
   },
+  hook: {
+    subject: ({ name }) => `hook ${name}`,
+    facts: ({ origin, filter, owner, disabled }) => ({
+      origin,
+      ...filter,
+      types: filter.types.join(", "),
+      owner: owner?.value,
+      disabled: disabled?.reason,
+    }),
+    whenDeleted: true,
+  },
   machine: {
     subject: ({ hostname, ip }) => `machine ${[hostname, ip].filter(Boolean).join(" / ")}`,
     facts: ({ mode, startNs, durationNs }) => ({

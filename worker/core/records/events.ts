@@ -16,6 +16,7 @@ import { decodeStored } from "../state/stored.ts";
 import { agentEvents } from "./agent-events.ts";
 import { auditRecord } from "./audit.ts";
 import { frameworkRecord } from "./framework.ts";
+import { hookEvents } from "./hook.ts";
 import { offerEvents } from "./offer-events.ts";
 import { refusedTaskRecord } from "./task.ts";
 import { type Stepped, type TableChange, TurnView } from "./turn-view.ts";
@@ -50,6 +51,7 @@ const derivers: { readonly [T in TableName]?: Deriver<T> } = {
   executor: executorEvents,
   operation: operationEvents,
   role: roleEvents,
+  hook: hookEvents,
   machine: maintenanceEvents,
   inverseAnswer: inverseOfferEvents,
   audit: ({ after }) => (after ? [{ type: "audit.recorded", audit: auditRecord(after) }] : NONE),

@@ -54,6 +54,8 @@ export type Input =
     }
   /** The host has refused a caller between two turns; the audit log records it. */
   | { readonly type: "CALLER_REFUSED"; readonly callName: string; readonly error: CallError }
+  /** The host cannot deliver to a webhook any longer. */
+  | { readonly type: "HOOK_FAILED"; readonly name: string; readonly reason: string }
   /** The administrator has changed what the directory says about this cluster. */
   | {
       readonly type: "DIRECTORY_CHANGED";

@@ -22,6 +22,7 @@ import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Quantities, Resources } from "../../resources/resource.ts";
 import type { Row } from "../../std/table.ts";
 import type { AclRow, CredentialRow } from "./access-rows.ts";
+import type { HookRow } from "./hook-rows.ts";
 import type { SecretRow, SecretUse } from "./secret-rows.ts";
 
 /** The cluster itself: one row, made at the first start. */
@@ -436,6 +437,7 @@ export interface Rows {
   credential: CredentialRow;
   machine: MachineRow;
   secret: SecretRow;
+  hook: HookRow;
   inverseOffer: InverseOfferRow;
   inverseAnswer: InverseAnswerRow;
   subscriber: SubscriberRow;
@@ -466,6 +468,7 @@ export const durable: { readonly [T in TableName]: (row: Rows[T]) => boolean } =
   credential: () => true,
   machine: () => true,
   secret: () => true,
+  hook: () => true,
   inverseOffer: () => false,
   inverseAnswer: () => true,
   subscriber: () => false,

@@ -25,3 +25,12 @@ export interface SecretUse {
   /** The caller manages secrets. It may use all, since it could grant itself each. */
   readonly isByOperator: boolean;
 }
+
+/** The tables whose rows have a `name` and a `sealed` value. */
+export const sealedTables = ["secret", "hook"] as const;
+export type SealedTable = (typeof sealedTables)[number];
+
+/** The name that a row's value is sealed under. No secret's name has a blank. */
+export function sealedName(table: SealedTable, name: string): string {
+  return table === "secret" ? name : `${table} ${name}`;
+}

@@ -13,6 +13,7 @@ export const keyOf: { readonly [T in TableName]: (row: Rows[T]) => string } = {
   role: (row) => row.name,
   audit: (row) => String(row.seq),
   secret: (row) => row.name,
+  hook: (row) => row.name,
   machine: (row) => machineKey(row.hostname, row.ip),
   credential: (row) => row.id,
   relay: (row) => row.id,

@@ -64,7 +64,7 @@ function withoutSecrets(record: StoreRecord): StoreRecord | undefined {
   if ("text" in record) return { ...record, text: redacted(record.text) };
   const { table, row } = record;
   if (table === "executor") return { table, row: { ...row, info: redacted(row.info) } };
-  return table === "secret" || (table === "credential" && row.password) ? undefined : record;
+  return "sealed" in row || (table === "credential" && row.password) ? undefined : record;
 }
 
 /**

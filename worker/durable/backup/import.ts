@@ -19,7 +19,7 @@ import { stagedParts } from "./staging.ts";
 
 const TEXT_TABLES: readonly ColdTableName[] = ["taskBody", "completedTask"];
 /** These tables keep their rows, and the file adds to them. */
-const MERGED: readonly TableName[] = ["credential", "audit", "relay", "secret"];
+const MERGED: readonly TableName[] = ["credential", "audit", "relay", "secret", "hook"];
 
 /** Returns a seq above all that the old and the new rows use. */
 export function importStaged(store: WholeStore, revive: Reviver): number {
@@ -46,7 +46,7 @@ export function importStaged(store: WholeStore, revive: Reviver): number {
     if ((table === "credential" || table === "audit") && !isNew) return undefined;
     const present = table === "audit" ? undefined : kept.get(nameOf(record));
     if (present !== undefined && table !== "secret") return undefined;
-    return renumbered(record, present ?? seq++);
+    return renumbered(revive(record), present ?? seq++);
   };
   for (const part of stagedParts(store.values))
     putRecords(

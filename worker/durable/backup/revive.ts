@@ -4,6 +4,7 @@
  * 1. The cluster has a new id, so no id of an agent, framework or offer is made twice.
  * 2. Every agent is stale (`core/facts/stale.ts`): it has no session and is not offered.
  * 3. Every framework has the whole recovery wait to subscribe again.
+ * 4. An imported hook is disabled, so that a copy of a cluster alerts nobody.
  */
 
 import type { StoreLife } from "../../backup-ports.ts";
@@ -27,7 +28,7 @@ const ROWS_AT_ONCE = 100;
 
 export type Reviver = (record: RowRecord) => RowRecord;
 
-/** Revives agents and frameworks, and returns other rows as they are. */
+/** Revives agents, frameworks and hooks, and returns other rows as they are. */
 export function reviverOf(runtime: Runtime): Reviver {
   const nowMs = runtime.nowMs();
   const random = runtime.uuid();
@@ -40,6 +41,10 @@ export function reviverOf(runtime: Runtime): Reviver {
     const { table, row } = record;
     if (table === "framework")
       return { table, row: { ...row, connection: recoveredConnection(row, nowMs) } };
+    if (table === "hook") {
+      const { owner: _, ...rest } = row;
+      return { table, row: { ...rest, disabled: { sinceMs: nowMs, reason: "it was imported" } } };
+    }
     if (table !== "agent") return record;
     const connection =
       row.connection.state === "CONNECTED" ? awaited : { ...row.connection, sinceMs: nowMs };

@@ -10,6 +10,7 @@ import type { Stepped } from "../../core/records/turn-view.ts";
 import type { RecordTableName } from "../../core/state/cold-tables.ts";
 import type { Input } from "../../core/state/input.ts";
 import type { MasterState } from "../../core/state/state.ts";
+import type { SenderPorts } from "../../hooks/send.ts";
 import type { EventBody } from "../../protocol/records/events.ts";
 import type { Runtime } from "../../runtime.ts";
 import type { EventLog, LogBounds } from "../store/event-log.ts";
@@ -47,6 +48,7 @@ export interface FollowerContext {
 export interface RecordPorts {
   readonly store: MasterStore;
   readonly runtime: Runtime;
+  readonly hooks?: Pick<SenderPorts, "keys" | "network"> | undefined;
   /** The cluster's id in the directory, which outlasts imports and restores. */
   readonly clusterId: string;
   /** For tests. */

@@ -3,6 +3,7 @@
 import { Archive } from "./archive/archive.ts";
 import { EventStreams } from "./event-streams.ts";
 import type { Follower, FollowerContext } from "./follower.ts";
+import { HookDeliveries } from "./hook-deliveries.ts";
 import { TaskCache } from "./lists/task-cache.ts";
 
 export function createFollowers(context: FollowerContext) {
@@ -10,6 +11,7 @@ export function createFollowers(context: FollowerContext) {
     archive: new Archive(context),
     taskCache: new TaskCache(),
     streams: new EventStreams(context),
+    hooks: new HookDeliveries(context),
   } satisfies Record<string, Follower>;
 }
 

@@ -6,6 +6,7 @@ import type { Queried } from "../../ports.ts";
 import { ok } from "../../std/result.ts";
 import { searchArchive } from "./archive/history.ts";
 import { searchEvents } from "./event-search.ts";
+import { listHooks, sealedHook } from "./hook-reads.ts";
 import { searchAgents } from "./lists/agents.ts";
 import { searchFrameworks } from "./lists/frameworks.ts";
 import { searchTasks } from "./lists/tasks.ts";
@@ -19,6 +20,8 @@ const queries = {
     permission: masterEndpoints["/frameworks/search"].permission,
     run: searchFrameworks,
   },
+  GET_HOOKS: { permission: masterEndpoints["/hooks/*"].permission, run: listHooks },
+  TEST_HOOK: { permission: masterEndpoints["/hooks/*"].permission, run: sealedHook },
   SEARCH_EVENTS: { permission: masterEndpoints["/events/search"].permission, run: searchEvents },
 } satisfies Record<string, Query<never, unknown>>;
 

@@ -46,6 +46,7 @@ const rowTables: { readonly [T in TableName]: Table | undefined } = {
   audit: schema.audit,
   credential: schema.credential,
   secret: schema.secret,
+  hook: schema.hook,
   machine: schema.machine,
   inverseOffer: undefined,
   inverseAnswer: schema.inverseAnswer,

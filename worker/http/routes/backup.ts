@@ -8,6 +8,7 @@ import { randomHex } from "../../auth/keys.ts";
 import { sealSecret } from "../../auth/sealing.ts";
 import { readLine } from "../../backup/file.ts";
 import type { Renewal } from "../../backup-ports.ts";
+import { type SealedTable, sealedName, sealedTables } from "../../core/state/secret-rows.ts";
 import { ObjectOlder } from "../../ports.ts";
 import { decodeBase64 } from "../../protocol/wire/base64.ts";
 import { err, ok } from "../../std/result.ts";
@@ -51,27 +52,31 @@ async function importLine(context: EdgeContext): Promise<Answer> {
 }
 
 interface SecretRecord {
+  readonly table: SealedTable;
   readonly row?: { readonly name?: unknown };
   readonly value?: unknown;
 }
 
 function isSecret(record: unknown): record is SecretRecord {
   return (
-    typeof record === "object" && record !== null && "table" in record && record.table === "secret"
+    typeof record === "object" &&
+    record !== null &&
+    "table" in record &&
+    sealedTables.some((table) => table === record.table)
   );
 }
 
 async function sealed(
   { var: { keys, entry } }: EdgeContext,
-  { row, value }: SecretRecord,
+  { table, row, value }: SecretRecord,
 ): Promise<Checked<unknown>> {
   if (!keys.hasSecret) return err(credentialErrors.NO_SIGNING_KEY());
   const bytes = typeof value === "string" ? decodeBase64(value) : undefined;
   if (!bytes?.ok || typeof row?.name !== "string")
     return err(backupErrors.BACKUP_REFUSED("a secret lacks its name or value"));
-  const place = { clusterId: entry.id, name: row.name };
+  const place = { clusterId: entry.id, name: sealedName(table, row.name) };
   return ok({
-    table: "secret",
+    table,
     row: { ...row, sealed: await sealSecret(keys, place, bytes.value) },
   });
 }

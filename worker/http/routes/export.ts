@@ -6,7 +6,8 @@ import { openSecret } from "../../auth/sealing.ts";
 import { BACKUP_VERSION, type Header, KEY_BYTES, type Part, writeLine } from "../../backup/file.ts";
 import { linesOf } from "../../backup/lines.ts";
 import { EXPORT_END } from "../../backup-ports.ts";
-import type { SecretRow } from "../../core/state/secret-rows.ts";
+import type { Rows } from "../../core/state/rows.ts";
+import { type SealedTable, sealedName, sealedTables } from "../../core/state/secret-rows.ts";
 import { encodeBase64 } from "../../protocol/wire/base64.ts";
 import { type EdgeAnswer, type EdgeContext, readJson } from "../context.ts";
 import { changeRimrock, longAnswer } from "./master-api.ts";
@@ -57,7 +58,7 @@ async function* partsOf(
     }
     if (line === EXPORT_END) yield JSON.stringify({ type: "END", unopened } satisfies Part);
     else {
-      const record = line.startsWith('{"table":"secret"')
+      const record = sealedTables.some((table) => line.startsWith(`{"table":"${table}"`))
         ? await opened(context, line, unopened)
         : line;
       if (record !== undefined) records += `${records && ","}${record}`;
@@ -71,10 +72,12 @@ async function opened(
   line: string,
   unopened: string[],
 ): Promise<string | undefined> {
-  const { sealed, ...row }: SecretRow = JSON.parse(line).row;
-  const secret = await openSecret(keys, { clusterId: entry.id, name: row.name }, sealed);
-  if (secret === undefined) unopened.push(row.name);
-  return secret && JSON.stringify({ table: "secret", row, value: encodeBase64(secret.value) });
+  const { table, row: stored }: { table: SealedTable; row: Rows[SealedTable] } = JSON.parse(line);
+  const { sealed, ...row } = stored;
+  const name = sealedName(table, row.name);
+  const secret = await openSecret(keys, { clusterId: entry.id, name }, sealed);
+  if (secret === undefined) unopened.push(name);
+  return secret && JSON.stringify({ table, row, value: encodeBase64(secret.value) });
 }
 
 function fileOf(

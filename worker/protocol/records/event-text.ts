@@ -40,6 +40,11 @@ export function describeEvent(event: EventBody): string {
     return explained(`Agent ${nameOf(event.agent)} ${phrase}`, event.agent.obstacle);
   if ("framework" in event) return `Framework ${event.framework.name} ${phrase}`;
   if ("audit" in event) return describeAudit(event.audit);
+  if ("hook" in event)
+    return explained(
+      `Hook ${event.hook.name} was ${verb}`,
+      verb === "disabled" ? event.hook.disabled?.reason : undefined,
+    );
   if ("usage" in event) return `Usage was recorded for the hour from ${event.usage.rows[0]?.hour}`;
   if ("machine" in event)
     return `Maintenance of ${event.machine.hostname || event.machine.ip} ${phrase}`;

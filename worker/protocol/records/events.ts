@@ -1,4 +1,6 @@
 /** The numbered events of a cluster, and cursors into them. */
+
+import type { HookRecord } from "./hooks.ts";
 import type {
   AgentRecord,
   AgentRef,
@@ -58,6 +60,7 @@ const verbs = {
   weight: ["changed"],
   priority: ["changed"],
   policy: ["changed"],
+  hook: ["added", "disabled", "enabled", "removed"],
   maintenance: ["scheduled", "started", "ended"],
   audit: ["recorded"],
   usage: ["recorded"],
@@ -113,6 +116,7 @@ interface Bodies {
   weight: { readonly role: string } & Changed<number>;
   priority: { readonly role: string } & Changed<number>;
   policy: Changed<string>;
+  hook: { readonly hook: HookRecord };
   maintenance: {
     readonly machine: {
       readonly hostname: string;

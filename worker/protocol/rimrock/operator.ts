@@ -15,6 +15,8 @@ export interface Call {
   readonly set_secret?: SetSecret;
   readonly remove_secret?: RemoveSecret;
   readonly reseal_secrets?: SealedSecrets;
+  readonly add_hook?: AddHook;
+  readonly hook?: NamedHook;
   readonly create_token?: CreateToken;
   readonly revoke_token?: RevokeToken;
   readonly set_passwords?: SetPasswords;
@@ -49,7 +51,11 @@ export type CallType =
   | "GET_SEALED_SECRETS"
   | "RESEAL_SECRETS"
   | "EXPORT"
-  | "EXPORT_SECRETS";
+  | "EXPORT_SECRETS"
+  | "ADD_HOOK"
+  | "REMOVE_HOOK"
+  | "ENABLE_HOOK"
+  | "DISABLE_HOOK";
 
 /** `rimrock.operator.Answer` */
 export interface Answer {
@@ -473,6 +479,35 @@ export interface SealedSecrets {
 export interface Resealed {
   readonly resealed: number;
   readonly unopened?: readonly string[];
+}
+
+/** `rimrock.operator.NewHook` */
+export interface NewHook {
+  readonly url: string;
+  readonly name?: string;
+  readonly types?: readonly string[];
+  readonly role?: string;
+  readonly framework?: string;
+  readonly agent?: string;
+  readonly task?: string;
+}
+
+/** `rimrock.operator.AddHook` */
+export interface AddHook {
+  readonly name: string;
+  readonly origin: string;
+  readonly sealed: string;
+  readonly types?: readonly string[];
+  readonly role?: string;
+  readonly framework?: string;
+  readonly agent?: string;
+  readonly task?: string;
+}
+
+/** `rimrock.operator.NamedHook` */
+export interface NamedHook {
+  readonly name: string;
+  readonly skip?: boolean;
 }
 
 /** `rimrock.operator.AclFile` */

@@ -20,6 +20,7 @@ import { audited } from "../audit.ts";
 import { type PriorityUpdate, parsePriorities, setPriorities } from "../weights.ts";
 import { setAcls } from "./acls.ts";
 import { createToken, revokeToken, setPasswords } from "./credentials.ts";
+import { addHook, disableHook, enableHook, removeHook } from "./hooks.ts";
 import type { CallsOfKind } from "./reads.ts";
 import { removeSecret, resealSecrets, setSecret } from "./secrets.ts";
 
@@ -33,6 +34,10 @@ const changes: Partial<Record<rimrock.CallType, Handler>> = {
   SET_SECRET: setSecret,
   REMOVE_SECRET: removeSecret,
   RESEAL_SECRETS: resealSecrets,
+  ADD_HOOK: addHook,
+  REMOVE_HOOK: removeHook,
+  ENABLE_HOOK: enableHook,
+  DISABLE_HOOK: disableHook,
   EXPORT: (turn) => reply(turn, { type: "DONE" }),
   EXPORT_SECRETS: (turn) => reply(turn, { type: "DONE" }),
   CREATE_TOKEN: createToken,

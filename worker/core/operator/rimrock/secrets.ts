@@ -6,7 +6,7 @@ import type * as rimrock from "../../../protocol/rimrock/operator.ts";
 import { SECRET_NAME, SECRET_NAME_RULE, SECRETS_PER_CLUSTER } from "../../../protocol/secrets.ts";
 import { quoted } from "../../../protocol/wire/decode-error.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
-import type { SecretRow } from "../../state/secret-rows.ts";
+import { type SecretRow, sealedName, sealedTables } from "../../state/secret-rows.ts";
 import { type MasterState, newSeq } from "../../state/state.ts";
 import { carryOut, refuse, type Turn } from "../../state/turn.ts";
 import type { RimrockReading } from "./reads.ts";
@@ -84,11 +84,14 @@ export function removeSecret(turn: Turn, { remove_secret: asked }: rimrock.Call)
 
 /** Skips a secret that was set or removed since the edge read it. */
 export function resealSecrets(turn: Turn, { reseal_secrets: asked }: rimrock.Call): void {
-  const { secret } = turn.state.tables;
+  const { secret, hook } = turn.state.tables;
+  const hooks = new Map(hook.rows().map((row) => [sealedName("hook", row.name), row]));
   carryOut(turn, ok(asked?.secrets ?? []), (secrets) => {
     for (const { name, sealed, replaces } of secrets) {
       const row = secret.get(name);
       if (row !== undefined && row.sealed === replaces) secret.put({ ...row, sealed });
+      const hookRow = hooks.get(name);
+      if (hookRow !== undefined && hookRow.sealed === replaces) hook.put({ ...hookRow, sealed });
     }
   });
 }
@@ -109,7 +112,9 @@ export function* getSecrets({ tables }: MasterState): RimrockReading {
 
 /** Only for the edge, which reseals them: no endpoint returns this answer. */
 export function* getSealedSecrets({ tables }: MasterState): RimrockReading {
-  const secrets = tables.secret.rows().map(({ name, sealed }) => ({ name, sealed }));
+  const secrets = sealedTables.flatMap((table) =>
+    tables[table].rows().map(({ name, sealed }) => ({ name: sealedName(table, name), sealed })),
+  );
   yield;
   return ok({ sealed_secrets: { secrets } });
 }

@@ -1,0 +1,141 @@
+/**
+ * One webhook's place in the event log, and the message that it sends next. The place moves past an
+ * event only when the receiver has taken it, or the hook does not want it.
+ */
+import type { Identity } from "../../api/identity.ts";
+import type { HookRow } from "../../core/state/hook-rows.ts";
+import type { HookMessage } from "../../hooks/send.ts";
+import { describeEvent } from "../../protocol/records/event-text.ts";
+import type { ClusterEvent, EventCursor } from "../../protocol/records/events.ts";
+import type { HookAttempt, ListedHook } from "../../protocol/records/hooks.ts";
+import { timeOf } from "../../protocol/records/records.ts";
+import { backOffMs, parseRetryAfterMs } from "../../std/back-off.ts";
+import type { EventLog, LogLine } from "../store/event-log.ts";
+import { type Chooser, chooserOf } from "./event-reads.ts";
+
+/** Stored as JSON. */
+export type Progress = EventCursor &
+  Pick<ListedHook, "delivered" | "last_delivered" | "gaps" | "failure">;
+
+export interface Parcel {
+  readonly message: HookMessage;
+  /** What its delivery changes. */
+  readonly reached: Partial<Progress>;
+}
+
+const BACK_OFF = { initialMs: 2_000, maxMs: 900_000 };
+/** Both must be reached: a master that was stopped for days has not tried for days. */
+const PATIENCE = { days: 3, attempts: 30 };
+
+export class HookFeed {
+  readonly #log: EventLog;
+  row: HookRow;
+  progress: Progress;
+  /** Where it would resume after a restart. */
+  savedNumber: number;
+  /** The next events, read ahead. */
+  #lines: readonly LogLine[] = [];
+  #view: { readonly acls: Identity["acls"]; readonly choose: Chooser } | undefined;
+
+  constructor(log: EventLog, row: HookRow, progress: Progress | undefined) {
+    this.#log = log;
+    this.row = row;
+    this.progress = progress ?? { ...log.cursor, delivered: 0, gaps: 0 };
+    this.savedNumber = this.progress.number;
+  }
+
+  /** 0 unless it is failing. */
+  get retryMs(): number {
+    const { failure } = this.progress;
+    return failure ? Date.parse(failure.next_attempt) : 0;
+  }
+
+  /** Forgets its failures, and its view: the owner may have changed. */
+  resume({ skipsBacklog }: { readonly skipsBacklog: boolean }): void {
+    this.progress = { ...this.progress, failure: undefined, ...(skipsBacklog && this.#log.cursor) };
+    this.#view = undefined;
+  }
+
+  /** Skips unwanted events. Undefined if one portion from `read` has no other. */
+  next(
+    owner: Identity,
+    nowMs: number,
+    read: (after: number) => readonly LogLine[],
+  ): Parcel | undefined {
+    const gap = this.#gap(nowMs);
+    if (gap !== undefined) return gap;
+    if (this.#view === undefined || this.#view.acls !== owner.acls)
+      this.#view = { acls: owner.acls, choose: chooserOf(owner, this.row.filter) };
+    const ahead = this.#lines.filter(({ number }) => number > this.progress.number);
+    this.#lines = ahead.length > 0 ? ahead : read(this.progress.number);
+    for (const line of this.#lines) {
+      const text = this.#view.choose(line);
+      if (text !== undefined) return this.#parcelOf(JSON.parse(text));
+      this.progress = { ...this.progress, number: line.number, failure: undefined };
+    }
+    return undefined;
+  }
+
+  delivered({ reached }: Parcel, nowMs: number): void {
+    const old = this.progress;
+    this.progress = {
+      ...old,
+      ...reached,
+      // An operator may have skipped the backlog meanwhile.
+      number: Math.max(old.number, reached.number ?? 0),
+      delivered: old.delivered + 1,
+      last_delivered: timeOf(nowMs),
+      failure: undefined,
+    };
+  }
+
+  /** Plans the next attempt. Returns a reason if there should be none. `random` is in [0, 1). */
+  failed(
+    { status, problem, retry_after = "" }: HookAttempt & { delivered: false },
+    { nowMs, random }: { readonly nowMs: number; readonly random: number },
+  ): string | undefined {
+    const { since = timeOf(nowMs), attempts = 0 } = this.progress.failure ?? {};
+    const waitMs = Math.max(
+      backOffMs(BACK_OFF, attempts, random),
+      parseRetryAfterMs(retry_after, nowMs) ?? 0,
+    );
+    const failure = {
+      since,
+      attempts: attempts + 1,
+      problem,
+      next_attempt: timeOf(nowMs + waitMs),
+    };
+    this.progress = { ...this.progress, failure };
+    if (status === 410) return "the receiver answered 410 Gone";
+    const isHopeless =
+      failure.attempts >= PATIENCE.attempts &&
+      nowMs - Date.parse(since) >= PATIENCE.days * 86_400_000;
+    return isHopeless
+      ? `every attempt has failed for ${PATIENCE.days} days: ${problem}`
+      : undefined;
+  }
+
+  #parcelOf(event: ClusterEvent): Parcel {
+    const { life, number } = event;
+    const id = `event_${life}_${number}_${this.row.seq}`;
+    return { message: { ...event, id, text: describeEvent(event) }, reached: { number } };
+  }
+
+  #gap(nowMs: number): Parcel | undefined {
+    const { number: after, life: known, gaps } = this.progress;
+    const { life } = this.#log.cursor;
+    const number = Math.max(after, this.#log.first - 1);
+    if (life === known && number === after) return undefined;
+    const cause =
+      life === known
+        ? `The events ${after + 1} to ${number} are no longer kept`
+        : "The cluster was imported or restored";
+    const message = {
+      type: "hook.gap",
+      id: `gap_${life}_${number}_${this.row.seq}`,
+      time: timeOf(nowMs),
+      text: `${cause}, so the hook ${this.row.name} may have missed changes`,
+    };
+    return { message, reached: { life, number, gaps: gaps + 1 } };
+  }
+}

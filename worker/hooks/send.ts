@@ -1,0 +1,138 @@
+/**
+ * One attempt to deliver a message, signed as Standard Webhooks (standardwebhooks.com) are. The
+ * master sends events this way, and the edge test messages.
+ */
+import { checkHookUrl, type HookReach, PUBLIC_HTTPS } from "../api/hook-reach.ts";
+import { decodePath } from "../api/request.ts";
+import type { HookAttempt } from "../protocol/records/hooks.ts";
+import type { Time } from "../protocol/records/records.ts";
+import { encodeBase64 } from "../protocol/wire/base64.ts";
+import type { Runtime } from "../runtime.ts";
+import { type ClusterKeys, openTarget, type SealedHook } from "./target.ts";
+
+export interface HookNetwork {
+  readonly reach: HookReach;
+  fetch(url: string, init: RequestInit): Promise<Response>;
+}
+
+/** For hosts that are given no network, such as the simulator's. */
+export const NO_NETWORK: HookNetwork = {
+  reach: PUBLIC_HTTPS,
+  fetch: () => Promise.reject(new Error("there is no network")),
+};
+
+export interface SenderPorts extends ClusterKeys {
+  readonly network: HookNetwork;
+  readonly runtime: Pick<Runtime, "nowMs" | "after">;
+}
+
+/** The message of an event also has the event's fields. */
+export interface HookMessage {
+  /** The same in every attempt. */
+  readonly id: string;
+  readonly type: string;
+  readonly time: Time;
+  readonly text: string;
+}
+
+const TIMEOUT_SECONDS = 10;
+const encoder = new TextEncoder();
+
+/** Never rejects. */
+export async function sendMessage(
+  ports: SenderPorts,
+  hook: SealedHook,
+  message: HookMessage,
+): Promise<HookAttempt> {
+  const target = await openTarget(ports, hook);
+  if (target === undefined) return failed("no valid root secret opens its URL; add the hook again");
+  // The setting may have narrowed since the hook was added.
+  const url = checkHookUrl(ports.network.reach, target.url);
+  if (!url.ok) return failed(url.error);
+  const body = JSON.stringify({
+    ...message,
+    text: chatText(message.text),
+    cluster: ports.clusterId,
+  });
+  const timestamp = String(Math.floor(ports.runtime.nowMs() / 1_000));
+  const headers = {
+    "Content-Type": "application/json",
+    "User-Agent": "Rimrock",
+    "Webhook-Id": message.id,
+    "Webhook-Timestamp": timestamp,
+    "Webhook-Signature": await signature(target.key, `${message.id}.${timestamp}.${body}`),
+    ...authorization(url.value),
+  };
+  return post(ports, url.value, { headers, body });
+}
+
+async function post(
+  { network, runtime }: SenderPorts,
+  { origin, pathname, search }: URL,
+  content: RequestInit,
+): Promise<HookAttempt> {
+  const timeout = new AbortController();
+  const cancel = runtime.after(TIMEOUT_SECONDS * 1_000, () => timeout.abort());
+  try {
+    const init: RequestInit = {
+      ...content,
+      method: "POST",
+      redirect: "manual",
+      signal: timeout.signal,
+    };
+    const { ok, status, headers, body } = await network.fetch(origin + pathname + search, init);
+    // Only the status counts. The body may be endless, broken, or not meant for the hook's owner.
+    body?.cancel().catch(() => {});
+    if (ok) return { delivered: true, status };
+    const problem = `the receiver answered ${status}${status < 400 ? "; redirects are not followed" : ""}`;
+    return {
+      delivered: false,
+      status,
+      problem,
+      retry_after: headers.get("Retry-After") ?? undefined,
+    };
+  } catch {
+    // The platform's message says "internal error" at best, and quotes the URL at worst.
+    return failed(
+      timeout.signal.aborted
+        ? `the receiver did not answer within ${TIMEOUT_SECONDS} s`
+        : "no connection: check the receiver's name, port and certificate, and that its address is allowed",
+    );
+  } finally {
+    cancel();
+  }
+}
+
+function failed(problem: string): HookAttempt {
+  return { delivered: false, problem };
+}
+
+async function signature(secret: Uint8Array, content: string): Promise<string> {
+  const key = await crypto.subtle.importKey(
+    "raw",
+    secret,
+    { name: "HMAC", hash: "SHA-256" },
+    false,
+    ["sign"],
+  );
+  const mac = await crypto.subtle.sign("HMAC", key, encoder.encode(content));
+  return `v1,${encodeBase64(new Uint8Array(mac))}`;
+}
+
+/** `fetch` does not take credentials in a URL. */
+function authorization({ username, password }: URL): Record<string, string> {
+  const pair = `${username}:${password}`;
+  return pair === ":"
+    ? {}
+    : { Authorization: `Basic ${encodeBase64(encoder.encode(decodePath(pair) ?? pair))}` };
+}
+
+/** A task's name must not notify a channel or disguise a link. A zero-width space breaks both. */
+function chatText(text: string): string {
+  return text
+    .replace(/\p{Cc}+/gu, " ")
+    .replace(/\B@|\](?=\()/g, "$&\u200b")
+    .replaceAll("&", "&amp;")
+    .replaceAll("<", "&lt;")
+    .replaceAll(">", "&gt;");
+}

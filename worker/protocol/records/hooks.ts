@@ -1,0 +1,63 @@
+/** Webhooks as lists and events show them: without their URLs and secrets. */
+import type { Time } from "./records.ts";
+
+export const HOOK_NAME = /^\w[\w.-]{0,63}$/;
+
+/** As the filters of `/events`. */
+export interface HookFilter {
+  readonly types: readonly string[];
+  readonly role?: string | undefined;
+  readonly framework?: string | undefined;
+  readonly agent?: string | undefined;
+  readonly task?: string | undefined;
+}
+
+export interface HookRecord extends HookFilter {
+  readonly name: string;
+  /** The URL's scheme, host and port. The rest is often a secret. */
+  readonly origin: string;
+  readonly created: Time;
+  /** The hook gets the events that this principal may see. */
+  readonly owner?: string | undefined;
+  readonly disabled?: { readonly since: Time; readonly reason: string } | undefined;
+}
+
+export interface ListedHook extends HookRecord {
+  readonly state: "ACTIVE" | "FAILING" | "DISABLED";
+  readonly delivered: number;
+  readonly last_delivered?: Time | undefined;
+  /** The events that it has yet to send or to skip. */
+  readonly behind: number;
+  /** How many `hook.gap` messages it has delivered. */
+  readonly gaps: number;
+  readonly failure?: HookFailure | undefined;
+}
+
+export interface HookFailure {
+  readonly since: Time;
+  readonly attempts: number;
+  /** Of the latest attempt. */
+  readonly problem: string;
+  readonly next_attempt: Time;
+}
+
+export interface HookList {
+  readonly hooks: readonly ListedHook[];
+}
+
+export interface AddedHook {
+  readonly name: string;
+  readonly origin: string;
+  /** Verifies the signatures. No later answer has it. */
+  readonly secret: string;
+}
+
+/** `status` is absent if the receiver has not answered. */
+export type HookAttempt =
+  | { readonly delivered: true; readonly status: number }
+  | {
+      readonly delivered: false;
+      readonly status?: number;
+      readonly problem: string;
+      readonly retry_after?: string | undefined;
+    };
