@@ -56,7 +56,12 @@ const mayImport: { readonly [R in Room]: readonly Room[] } = {
   "worker/resources": ["worker/std", "worker/protocol"],
   "worker/operation": ["worker/std", "worker/protocol", "worker/resources"],
   "worker/api": ["worker/std", "worker/protocol", "worker/resources", "worker/operation"],
-  "worker/auth": ["worker/std", "worker/protocol", "worker/api"],
+  "worker/auth": [
+    "worker/std",
+    "worker/protocol",
+    "worker/api",
+    "worker/", // log
+  ],
   "worker/backup": ["worker/std", "worker/protocol"],
   "worker/directory": ["worker/std", "worker/auth", "worker/protocol", "worker/api", "worker/"],
   "worker/core": [

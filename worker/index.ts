@@ -10,6 +10,7 @@ import { describeConfigErrors, hasAddress, readConfig } from "./config.ts";
 import { directoryOf, type Env, hookNetworkOf, stubsOf } from "./env.ts";
 import { createApp } from "./http/app.ts";
 import { type EdgeEnv, toResponse } from "./http/context.ts";
+import { writeLog } from "./log.ts";
 import { clusterOf } from "./objects.ts";
 import type { Deployment } from "./ports.ts";
 
@@ -29,7 +30,9 @@ function createEdge(env: Env): Hono<EdgeEnv> | ErrorAnswer {
   const { openRealms } = master;
   if (secrets.length === 0 && !openRealms.includes("access")) return edgeErrors.NO_ROOT_SECRET();
   if (openRealms.length > 0) {
-    console.warn(`RIMROCK_OPEN=${env.RIMROCK_OPEN}: callers without credentials are served`);
+    writeLog("warn", `RIMROCK_OPEN=${env.RIMROCK_OPEN}: callers without credentials are served`, {
+      component: "edge",
+    });
   }
   const deployment: Deployment = {
     directory: directoryOf(env),
@@ -49,6 +52,6 @@ export default {
   fetch(request: Request, env: Env): Response | Promise<Response> {
     const edge = edges.get(env) ?? createEdge(env);
     edges.set(env, edge);
-    return "code" in edge ? toResponse(edge) : edge.fetch(request, env);
+    return "code" in edge ? toResponse(edge, crypto.randomUUID()) : edge.fetch(request, env);
   },
 };

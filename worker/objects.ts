@@ -154,6 +154,7 @@ function relayPort(stubs: Stubs, relayId: RelayId): RelayPort {
     report: (...asked) => reached((relay) => relay.report(...asked)),
     callReply: (...asked) => reached((relay) => relay.callReply(...asked)),
     callInput: (...asked) => reached((relay) => relay.callInput(...asked)),
+    agentMetrics: (...asked) => reached((relay) => relay.agentMetrics(...asked)),
     callerHungUp: (...asked) => reached((relay) => relay.callerHungUp(...asked)),
     wipe: () => reached((relay) => relay.wipe()),
     call: (id, agentId, { proof, ...call }, body) =>

@@ -180,7 +180,7 @@ export type CallRefusal =
 export const CALL_NAME_HEADER = "Rimrock-Call-Name";
 
 /** An operator's call as it goes to the agent. */
-export interface RelayedCall {
+export interface RelayedCall extends Pick<link.CommandCall, "request_id" | "traceparent"> {
   readonly call: agent.Call;
   /** The relay keeps this to itself, and ends the call with the credential. */
   readonly proof?: Proof;
@@ -204,6 +204,8 @@ export type CallInputAnswer =
 /** How long a relay holds a poll. The agent gives up at 30 s. */
 export const POLL_HOLD_MS = 25_000;
 
+export type AgentAnswers = readonly (readonly [agentId: AgentId, json: string])[];
+
 export interface RelayPort {
   /** Held until there are commands, at most `POLL_HOLD_MS`. */
   poll(relayId: RelayId, request: link.PollRequest): Promise<PollAnswer>;
@@ -219,6 +221,12 @@ export interface RelayPort {
     call: RelayedCall,
     body?: ReadableStream<Uint8Array>,
   ): Promise<Response | CallRefusal>;
+  /** The answers to GET_METRICS of those agents that give one within `waitMs`. */
+  agentMetrics(
+    relayId: RelayId,
+    agentIds: readonly AgentId[],
+    waitMs: number,
+  ): Promise<AgentAnswers>;
   /** The caller has gone. Ignored unless the call is open. */
   callerHungUp(relayId: RelayId, callId: string): Promise<void>;
   wipe(): Promise<void>;

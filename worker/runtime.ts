@@ -3,6 +3,9 @@
  * implement them in production; tests implement them in memory, on virtual time.
  */
 
+import { writeLog } from "./log.ts";
+import type { LogFields } from "./std/log-line.ts";
+
 export type CancelTimer = () => void;
 
 /** Everything that is not deterministic: clocks, timers, randomness and the log. */
@@ -15,8 +18,8 @@ export interface Runtime {
   uuid(): string;
   /** 32 random bits. */
   seed(): number;
-  log(line: string): void;
-  logError(line: string): void;
+  log(message: string, fields?: LogFields): void;
+  logError(message: string, fields?: LogFields): void;
 }
 
 /** The object that a host lives in. */
@@ -40,10 +43,33 @@ export const systemRuntime: Runtime = {
   },
   uuid: () => crypto.randomUUID(),
   seed: () => crypto.getRandomValues(new Uint32Array(1))[0] ?? 0,
-  log: (line) => console.log(line),
-  logError: (line) => console.error(line),
+  ...logOf({}),
 };
+
+/** Its log lines name the object. */
+export function objectRuntime(component: "master" | "relay", clusterId: string): Runtime {
+  return { ...systemRuntime, ...logOf({ component, cluster_id: clusterId }) };
+}
+
+function logOf(source: LogFields): Pick<Runtime, "log" | "logError"> {
+  return {
+    log: (message, fields) => writeLog("info", message, { ...source, ...fields }),
+    logError: (message, fields) => writeLog("error", message, { ...source, ...fields }),
+  };
+}
 
 export function stackOf(thrown: unknown): string {
   return thrown instanceof Error ? (thrown.stack ?? thrown.message) : String(thrown);
+}
+
+/** Undefined if the work takes longer. It goes on in that case. */
+export function within<T>(
+  runtime: Runtime,
+  limitMs: number,
+  work: Promise<T>,
+): Promise<T | undefined> {
+  return new Promise((resolve, reject) => {
+    const cancel = runtime.after(limitMs, () => resolve(undefined));
+    work.finally(cancel).then(resolve, reject);
+  });
 }

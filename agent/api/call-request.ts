@@ -16,6 +16,7 @@ import {
   readPost,
 } from "../../worker/api/request.ts";
 import { fieldMissing, requestErrors } from "../../worker/api/request-errors.ts";
+import { parseTraceparent, traceFields } from "../../worker/protocol/trace.ts";
 import type * as agent from "../../worker/protocol/v1/agent.ts";
 import { defined } from "../../worker/std/assert.ts";
 import { err, ok } from "../../worker/std/result.ts";
@@ -56,17 +57,23 @@ export async function answerLinkedCall(
   log: Log,
 ): Promise<AgentAnswer> {
   const { restricted } = command;
-  const { call, accept, message_accept, records, principal } = restricted?.call ?? command;
+  const relayed = restricted?.call ?? command;
+  const { call, accept, message_accept, records, principal, traceparent } = relayed;
+  const fields = { principal, ...traceFields({ requestId: relayed.request_id, traceparent }) };
+  // Clients poll with reads, which would flood the log.
+  const isTracedChange = traceparent && agentCalls[call.type ?? "UNKNOWN"].kind === "CHANGE";
+  if (isTracedChange || view.verbosity.level > 0) log(`${call.type} through the link`, fields);
   const caller = relayedCaller(principal, restricted?.rights);
   if (caller === undefined) return agentErrors.NOT_SERVED("these access lists");
-  const header = (name: string) => ({ accept, "message-accept": message_accept })[name];
+  const header = (name: string) =>
+    ({ accept, "message-accept": message_accept, traceparent })[name];
   const request = agentRequest({ method: "POST", header, caller, body, signal });
   try {
     if (records !== undefined) return await attachInput(view, request, records || undefined);
     return await answerDecoded(view, call, request);
   } catch (cause) {
     // A caller that leaves halfway is not a failure.
-    if (!signal.aborted) log(`the API failed at ${call.type} through the link: ${cause}`);
+    if (!signal.aborted) log(`the API failed at ${call.type} through the link: ${cause}`, fields);
     return agentErrors.FAILED();
   }
 }
@@ -100,11 +107,12 @@ async function answerDecoded(
 function negotiate(call: agent.CallType, { header, signal }: AgentRequest): Checked<Exchange> {
   const type = answerType(header("accept"), [...ENCODINGS, RECORD_IO]);
   if (!type.ok) return type;
+  const common = { signal, traceparent: parseTraceparent(header("traceparent")) };
   if (type.value !== RECORD_IO) {
     if (header("message-accept") !== undefined) return err(agentErrors.MESSAGE_ACCEPT_UNEXPECTED());
-    return ok({ encoding: type.value, asRecords: false, signal });
+    return ok({ encoding: type.value, asRecords: false, ...common });
   }
   if (!("isStreamed" in agentCalls[call])) return err(agentErrors.ANSWER_NOT_STREAMED(call));
   const inner = answerType(header("message-accept"), ENCODINGS, "Message-Accept");
-  return inner.ok ? ok({ encoding: inner.value, asRecords: true, signal }) : inner;
+  return inner.ok ? ok({ encoding: inner.value, asRecords: true, ...common }) : inner;
 }

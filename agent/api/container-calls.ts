@@ -1,10 +1,12 @@
 /** The calls by which clients launch, watch and end containers (semantics.md#agent-calls). */
+
 import { once } from "node:events";
 import { agentCalls } from "../../worker/api/agent-calls.ts";
 import { agentErrors, containerErrors } from "../../worker/api/agent-errors.ts";
 import { ACCEPTED, type Answer, DONE, errorAnswer } from "../../worker/api/answer.ts";
 import type { Checked } from "../../worker/api/request.ts";
 import { fieldMissing } from "../../worker/api/request-errors.ts";
+import { traceEnvironment } from "../../worker/protocol/trace.ts";
 import type * as agent from "../../worker/protocol/v1/agent.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { unreachable } from "../../worker/std/assert.ts";
@@ -35,8 +37,8 @@ const SIGKILL = 9;
 /** Mesos' default of `http_heartbeat_interval`. */
 const HEARTBEAT_MS = 30_000;
 
-const launch = onChain<agent.CallLaunchContainer>(async (chain, { containers }, call) => {
-  return (await start(call, (request) => containers.launch(chain, request))) ?? DONE;
+const launch = onChain<agent.CallLaunchContainer>(async (chain, { containers }, call, exchange) => {
+  return (await start(call, exchange, (request) => containers.launch(chain, request))) ?? DONE;
 });
 
 const kill = onChain<agent.CallKillContainer>(async (chain, { containers }, { signal }) => {
@@ -50,7 +52,9 @@ const remove = onChain(async (chain, { containers }) => {
 });
 
 const openSession = onChain<agent.CallLaunchContainer>(async (chain, view, call, exchange) => {
-  const refused = await start(call, (request) => view.containers.launchSession(chain, request));
+  const refused = await start(call, exchange, (request) =>
+    view.containers.launchSession(chain, request),
+  );
   if (refused !== undefined) return refused;
   const found = view.containers.find(chain);
   const container = found?.kind === "CLIENT" ? found.container : undefined;
@@ -127,11 +131,13 @@ export function checked<T>(result: Result<T, ContainerCallError>): Checked<T> {
 /** Undefined if this call launched the container; 202 if it existed already. */
 async function start(
   call: agent.CallLaunchContainer,
+  exchange: Exchange,
   run: (request: ContainerRequest) => Promise<LaunchOutcome>,
 ): Promise<Answer | undefined> {
   const request = readRequest(call, { isNested: call.container_id.parent !== undefined });
   if (!request.ok) return agentErrors.CALL_INVALID(request.error);
-  const launched = checked(await run(request.value));
+  const environment = { ...traceEnvironment(exchange), ...request.value.environment };
+  const launched = checked(await run({ ...request.value, environment }));
   if (!launched.ok) return launched.error;
   return launched.value === "EXISTS" ? ACCEPTED : undefined;
 }

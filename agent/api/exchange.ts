@@ -32,6 +32,7 @@ export interface Exchange extends Pick<AgentRequest, "signal"> {
   readonly encoding: MessageEncoding;
   /** The client asked for application/recordio by name. */
   readonly asRecords: boolean;
+  readonly traceparent: string | undefined;
 }
 
 export type Handled = agent.Response | AgentAnswer;

@@ -1,12 +1,18 @@
 /** The agent's metrics by their Mesos names. Those of missing features are 0, as in Mesos. */
+
+import { statfsSync } from "node:fs";
 import { availableParallelism, freemem, loadavg, totalmem } from "node:os";
+import { addAgentSeries } from "../../worker/api/metrics/agent-series.ts";
+import { Exposition } from "../../worker/api/metrics/exposition.ts";
 import { quantitiesOf, quantityOf } from "../../worker/resources/quantities.ts";
+import { ignoreErrors } from "../containerizer/host/files.ts";
 import { customExecutor, isEnding } from "../core/facts.ts";
 import type { RunRow } from "../core/rows.ts";
 import { decodeStored } from "../core/stored.ts";
 import { liveExecutors, type ShownExecutor } from "./executors.ts";
 import { allocated, total } from "./resources.ts";
 import type { AgentView } from "./view.ts";
+import { agentId } from "./view.ts";
 
 export type Metrics = readonly (readonly [name: string, value: number])[];
 
@@ -44,10 +50,19 @@ export function metricsOf(view: AgentView, nowMs: number): Metrics {
     ...executorMetrics(view),
     ...taskMetrics(view),
     ...systemMetrics(),
+    ...diskMetrics(view),
     ...counters.imagePulls.DOCKER.metrics("containerizer/docker/image_pull_ms", nowMs),
     ...counters.imagePulls.MESOS.metrics(STORE_PULLS, nowMs),
   };
   return Object.entries(all).sort(([a], [b]) => (a < b ? -1 : 1));
+}
+
+/** For Prometheus: the same series that a scrape through the link gets. */
+export function expositionOf(view: AgentView, nowMs: number): string {
+  const exposition = new Exposition();
+  const { hostname } = view.state.facts.agentInfo;
+  addAgentSeries(exposition, { id: agentId(view.state) ?? "", hostname }, metricsOf(view, nowMs));
+  return exposition.text();
 }
 
 function resourceMetrics({ state }: AgentView): Record<string, number> {
@@ -123,5 +138,15 @@ function systemMetrics(): Record<string, number> {
     "system/load_5min": five ?? 0,
     "system/mem_free_bytes": freemem(),
     "system/mem_total_bytes": totalmem(),
+  };
+}
+
+/** Empty if the disk cannot be read, which the agent reports as an obstacle. */
+function diskMetrics({ config }: AgentView): Record<string, number> {
+  const disk = ignoreErrors(() => statfsSync(config.workDirectory));
+  if (disk === undefined) return {};
+  return {
+    "rimrock/disk/size_bytes": disk.blocks * disk.bsize,
+    "rimrock/disk/available_bytes": disk.bavail * disk.bsize,
   };
 }

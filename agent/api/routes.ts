@@ -2,6 +2,7 @@
  * Routes the paths of the agent's server as libprocess does: the longest registered prefix wins,
  * and the routes of the agent's actor also exist below `/slave(1)`.
  */
+
 import { type AgentPath, agentCalls } from "../../worker/api/agent-calls.ts";
 import { agentErrors } from "../../worker/api/agent-errors.ts";
 import {
@@ -11,6 +12,7 @@ import {
   type ErrorAnswer,
   PLAIN_TEXT,
 } from "../../worker/api/answer.ts";
+import { EXPOSITION_TYPE } from "../../worker/api/metrics/exposition.ts";
 import {
   decodePath,
   documentAnswer,
@@ -24,6 +26,7 @@ import * as documents from "./documents.ts";
 import type { AgentAnswer, AgentRequest } from "./exchange.ts";
 import { answerExecutor, type ExecutorApiPorts } from "./executor-request.ts";
 import * as files from "./files.ts";
+import { expositionOf } from "./metrics.ts";
 import type { AgentView } from "./view.ts";
 
 export interface HttpRequest extends AgentRequest {
@@ -55,6 +58,7 @@ export const routes: { readonly [P in AgentPath]: Route } = {
   "/files/download": withPath((view, { query }) => files.download(view, query)),
   "/files/read": withPath(document(files.read)),
   "/logging/toggle": toggleLogging,
+  "/metrics": (view) => answerOf(EXPOSITION_TYPE, expositionOf(view, Date.now())),
   "/metrics/snapshot": document(documents.metricsDocument),
   "/system/stats.json": document(documents.systemDocument),
   "/version": document(documents.versionDocument),

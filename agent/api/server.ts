@@ -2,6 +2,8 @@
  * The agent's HTTP server on its own machine. Every request passes `access.ts` first. The server
  * never closes an idle connection: Mesos clients keep theirs for minutes (client-requirements 2).
  */
+
+import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -12,6 +14,7 @@ import { type AgentEndpoint, agentEndpoints } from "../../worker/api/agent-calls
 import { agentErrors } from "../../worker/api/agent-errors.ts";
 import type { Answer } from "../../worker/api/answer.ts";
 import type { Query } from "../../worker/api/request.ts";
+import { parseTraceparent, REQUEST_ID_HEADER, traceFields } from "../../worker/protocol/trace.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { acceptsGzip, GZIP_LEAST_BYTES } from "../shell/accepts-gzip.ts";
 import { errnoOf } from "../shell/errno.ts";
@@ -68,7 +71,11 @@ export async function listen(address: {
 async function respond(view: AgentView, options: ServeOptions, response: ServerResponse) {
   const { req: request } = response;
   const requestLine = `${request.method} ${request.url?.split("?")[0]}`;
-  if (view.verbosity.level > 0) options.log(requestLine);
+  const requestId = randomUUID();
+  const traceparent = parseTraceparent(request.headers.traceparent?.toString());
+  const fields = traceFields({ requestId, traceparent });
+  response.setHeader(REQUEST_ID_HEADER, requestId);
+  if (view.verbosity.level > 0) options.log(requestLine, fields);
   const gone = new AbortController();
   response.once("close", () => gone.abort());
   if (response.destroyed) gone.abort();
@@ -80,7 +87,7 @@ async function respond(view: AgentView, options: ServeOptions, response: ServerR
   } catch (cause) {
     // A client that has gone is not a failure.
     if (response.destroyed || (request.destroyed && !request.complete)) return;
-    options.log(`the API failed at ${requestLine}: ${cause}`);
+    options.log(`the API failed at ${requestLine}: ${cause}`, fields);
     if (response.headersSent) response.destroy();
     else await send(agentErrors.FAILED(), response).catch(() => response.destroy());
   }

@@ -11,7 +11,7 @@ import { CommandExit, type Environment, EXIT_FAILED, EXIT_USAGE } from "./comman
 import { helpOf, helpOfAll } from "./help.ts";
 import { parseCommandLine } from "./parse.ts";
 import { printable, warn } from "./print.ts";
-import { type ChosenTarget, chooseTarget, connect } from "./target.ts";
+import { type ChosenTarget, chooseTarget, connect, withTrace } from "./target.ts";
 
 export interface CliHost {
   readonly terminal: Terminal;
@@ -54,7 +54,7 @@ export async function runCli(
       ? { target: { url: master.url }, source: master.source }
       : chooseTarget({ master, globals, environment });
     const reached = {
-      ...connect(target, host.transport),
+      ...connect(withTrace(target, environment), host.transport),
       master: { url: target.url, source },
       contextName,
     };
@@ -124,7 +124,8 @@ export function errorLine(error: unknown): string {
   const refusal = refusalIn(error, oneLine);
   if (refusal !== undefined) return `rimrock: ${refusal}`;
   const hint = hintFor(error);
-  return hint === "" ? `rimrock: ${oneLine}` : `rimrock: ${oneLine}: ${hint}`;
+  const request = error.status === 500 && error.requestId ? ` (request ${error.requestId})` : "";
+  return `rimrock: ${oneLine}${hint && `: ${hint}`}${request}`;
 }
 
 /** The master's own message, if it sent one. A bare 404 may come from any server. */

@@ -8,6 +8,7 @@
 import { statSync } from "node:fs";
 import { resolve } from "node:path";
 import { peekClaims } from "../../worker/auth/tokens.ts";
+import { parseTraceparent } from "../../worker/protocol/trace.ts";
 import {
   type Credentials,
   credentialsFromEnvironment,
@@ -115,6 +116,12 @@ export function readToken(path: string): string {
 export function givenHeaders({ globals, environment }: Asked): Readonly<Record<string, string>> {
   const sources = { options: globals.headers, env: environment, readFile: readTextFile };
   return revealHeaders(orFail(readHeaders(sources), failUsage));
+}
+
+/** Makes the command's calls part of the trace that it runs in. */
+export function withTrace(target: Target, environment: Asked["environment"]): Target {
+  const traceparent = parseTraceparent(environment.TRACEPARENT);
+  return traceparent ? { ...target, headers: { traceparent, ...target.headers } } : target;
 }
 
 export function connect(

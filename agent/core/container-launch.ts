@@ -70,15 +70,15 @@ export function frameworkOf(state: AgentState, id: FrameworkId): mesos.Framework
 }
 
 export function launchOf(state: AgentState, owner: ContainerOwner): Launch {
-  const { containerId, agentId, frameworkId } = owner;
+  const { containerId, agentId, frameworkId, traceparent } = owner;
   const framework = frameworkOf(state, frameworkId);
-  if (isExecutor(owner))
-    return { containerId, agentId, framework, ...executorLaunch(state, owner) };
+  const common = { containerId, agentId, framework, ...(traceparent && { traceparent }) };
+  if (isExecutor(owner)) return { ...common, ...executorLaunch(state, owner) };
   const { parentId } = owner;
   const executor = parentId === undefined ? undefined : state.executor.get(parentId);
   assert((parentId === undefined) === (executor === undefined), "a group's run has its executor");
   const task = taskInfo(state, owner);
-  const launch = { containerId, agentId, task, framework };
+  const launch = { ...common, task };
   if (executor === undefined) return launch;
   const info = decodeStored("mesos.v1.ExecutorInfo", executor.info);
   return { ...launch, executor: { containerId: executor.containerId, info } };

@@ -1,4 +1,5 @@
 /** Derives command, environment and limits from a task (semantics.md#commands). */
+import { traceEnvironment } from "../../worker/protocol/trace.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { decodeUtf8 } from "../../worker/protocol/wire/utf8.ts";
 import { assert } from "../../worker/std/assert.ts";
@@ -36,6 +37,7 @@ export interface SpecFacts {
   readonly agentFolders?: ContainerSpec["agentFolders"];
   /** Persistent volumes that appear elsewhere. */
   readonly volumes?: readonly VolumeMount[];
+  readonly traceparent?: string;
 }
 
 /** The PATH of a container that sets none. */
@@ -123,6 +125,7 @@ function taskEnvironment(
   const environment: Record<string, string> = {
     PATH: DEFAULT_PATH,
     ...facts.operatorEnvironment,
+    ...traceEnvironment(facts),
     MESOS_FRAMEWORK_ID: framework.id?.value ?? "",
     MESOS_EXECUTOR_ID: facts.executor?.executor_id.value ?? task.task_id.value,
     MESOS_SLAVE_ID: facts.agentId,

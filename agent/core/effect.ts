@@ -33,6 +33,7 @@ export interface Launch {
   readonly custom?: CustomExecutor;
   /** The `volumeKey`s of its persistent volumes that earlier runs are still using. */
   readonly volumesInUse?: readonly string[];
+  readonly traceparent?: string;
 }
 
 /** Settings that a custom executor receives in its environment. */

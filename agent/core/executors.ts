@@ -47,7 +47,11 @@ import { decodeStored } from "./stored.ts";
 export function executorFor(
   state: AgentState,
   context: StepContext,
-  { frameworkId, info }: { readonly frameworkId: FrameworkId; readonly info: mesos.ExecutorInfo },
+  {
+    frameworkId,
+    info,
+    traceparent,
+  }: Pick<ExecutorRow, "frameworkId" | "traceparent"> & { readonly info: mesos.ExecutorInfo },
 ): ExecutorRow {
   const executorId = info.executor_id.value as ExecutorId;
   for (const row of [...state.executor.values()]) {
@@ -69,6 +73,7 @@ export function executorFor(
     executorId,
     info: encodeJson("mesos.v1.ExecutorInfo", info),
     stage: "RUNNING",
+    ...(traceparent && { traceparent }),
     ...(!isBuiltIn && { process: { state: "NEW" } }),
   });
 }

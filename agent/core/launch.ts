@@ -59,6 +59,7 @@ function launch(
   order: LaunchOrder,
 ): void {
   const { framework, tasks } = order;
+  const { traceparent } = command;
   // A single task may bring an executor of its own.
   const info = order.executor ?? tasks[0]?.executor;
   if (framework.id === undefined || command.number === undefined) return;
@@ -66,7 +67,7 @@ function launch(
   const frameworkId = framework.id.value as FrameworkId;
   putFramework(state, frameworkId, framework);
   // Even if the group will not run: the master has accounted for the executor and needs its exit.
-  const executor = info && executorFor(state, context, { frameworkId, info });
+  const executor = info && executorFor(state, context, { frameworkId, info, traceparent });
   const entrustedBy = order.executor === undefined ? "LAUNCH" : "LAUNCH_GROUP";
   const launches = tasks.map((task, at) => {
     const seq = newSeq(state);
@@ -82,6 +83,7 @@ function launch(
       ...(executor?.process !== undefined ? { entrustedBy } : checkStatusOf(task)),
       info: command.launch?.tasks?.[at] ?? encodeJson("mesos.v1.TaskInfo", task),
       stage: { state: "LAUNCHING" },
+      ...(traceparent && { traceparent }),
     };
     return { task, run, obstacle: obstacleOf(framework, task, executor) };
   });

@@ -84,6 +84,8 @@ export function isOfRun(row: RunKey, key: RunKey): boolean {
 interface Launchable {
   /** The number of attempts. Absent: one. */
   readonly launches?: number;
+  /** The trace of the ACCEPT that launched it, if any. */
+  readonly traceparent?: string;
 }
 
 /** The ids that make up a sandbox's path. */
@@ -131,6 +133,8 @@ export interface UpdateRow extends Row, RunKey {
   readonly state: mesos.TaskState;
   /** TaskStatus as wire JSON. */
   readonly status: string;
+  /** For the log: a dropped task has no run to take it from. */
+  readonly traceparent?: string;
 }
 
 /** A completed run. Its sandbox remains, and the shell's history keeps its last row as a file. */

@@ -16,6 +16,7 @@ export interface UpdateSubject extends RunKey {
   readonly frameworkId: FrameworkId;
   /** Set if the run is known here. */
   readonly executorId?: ExecutorId;
+  readonly traceparent?: string;
 }
 
 /** Makes an update, to be reported with the next report. Returns the status as JSON. */
@@ -50,7 +51,7 @@ export function putUpdate(
   };
   const text = encodeJson("mesos.v1.TaskStatus", status);
   const key = encodeBase64(uuid);
-  const { frameworkId, taskId, runNumber } = subject;
+  const { frameworkId, taskId, runNumber, traceparent } = subject;
   state.update.put({
     seq,
     frameworkId,
@@ -59,6 +60,7 @@ export function putUpdate(
     uuid: key,
     state: facts.state,
     status: text,
+    ...(traceparent && { traceparent }),
   });
   state.updateTimers.set(key, context.nowMs);
   return text;

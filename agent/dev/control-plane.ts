@@ -12,14 +12,17 @@
  * which
  *    would compress (and so hold back) event streams.
  */
+
 import type { ChildProcess } from "node:child_process";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { closeSync, openSync, readFileSync, writeFileSync, writeSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
+import { createInterface } from "node:readline";
 import { Writable } from "node:stream";
 import type { Miniflare, MiniflareOptions, Response } from "miniflare";
 import { hookNetworkBinding } from "./hook-network.ts";
+import { readableLine } from "./readable-log.ts";
 import { createRestartPolicy } from "./restart.ts";
 import { identifyProcess, type ProcessIdentity } from "./supervised-process.ts";
 
@@ -201,8 +204,11 @@ class MiniflareControlPlane implements ControlPlane {
       cf: false,
       log: new this.#module.NoOpLog(),
       handleRuntimeStdio: (stdout, stderr) => {
-        stdout.pipe(this.#log, { end: false });
-        stderr.pipe(this.#log, { end: false });
+        for (const input of [stdout, stderr]) {
+          createInterface({ input }).on("line", (line) => {
+            if (this.#log.writable) this.#log.write(`${readableLine(line)}\n`);
+          });
+        }
       },
     };
   }

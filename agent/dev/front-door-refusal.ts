@@ -1,6 +1,9 @@
 /** The front door's own error responses, with all their status codes and messages. */
+
+import { randomUUID } from "node:crypto";
 import { type ServerResponse, STATUS_CODES } from "node:http";
 import type { Duplex } from "node:stream";
+import { REQUEST_ID_HEADER } from "../../worker/protocol/trace.ts";
 
 const REFUSALS = {
   TARGET_MALFORMED: {
@@ -65,6 +68,7 @@ export function refuse(response: ServerResponse, refusal: Refusal, lingerMs: num
   const headers: Record<string, string | number> = {
     "Content-Type": "text/plain; charset=utf-8",
     "Content-Length": Buffer.byteLength(body),
+    [REQUEST_ID_HEADER]: randomUUID(),
   };
   if (refusal === "CONTROL_PLANE_AWAY") headers["Retry-After"] = 1;
   if (request.complete || FRAMING_LOST.has(refusal)) {
@@ -110,6 +114,7 @@ export function endConnection(
 function closingAnswer(status: number, sentence: string, headers = ""): string {
   return (
     `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\nConnection: close\r\n${headers}` +
+    `${REQUEST_ID_HEADER}: ${randomUUID()}\r\n` +
     `Content-Type: text/plain; charset=utf-8\r\nContent-Length: ${Buffer.byteLength(sentence)}\r\n\r\n` +
     sentence
   );

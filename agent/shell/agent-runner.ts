@@ -176,7 +176,7 @@ export class AgentRunner {
       history.forget(changes, state);
     }
     observe(changes);
-    for (const line of taskLines(changes)) log(line);
+    for (const line of taskLines(changes)) log(...line);
     return ok(undefined);
   }
 

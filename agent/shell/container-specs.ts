@@ -86,6 +86,7 @@ export class ContainerSpecs {
       executor: executor?.info,
       sandboxDirectory: this.sandboxPath(launch),
       user: userOf(launch, taskDefaults),
+      traceparent: launch.traceparent,
       ...this.#shared(launch),
     });
   }

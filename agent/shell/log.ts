@@ -1,28 +1,33 @@
 /** Logs each important event as one timestamped line on stderr. */
+
+import { traceFields } from "../../worker/protocol/trace.ts";
+import { fieldsText, type LogFields, withoutControls } from "../../worker/std/log-line.ts";
 import type { Change } from "../../worker/std/table.ts";
 import type { UpdateRow } from "../core/rows.ts";
 import { decodeStored } from "../core/stored.ts";
 
-export type Log = (message: string) => void;
+export type Log = (message: string, fields?: LogFields) => void;
 
 /** `json`: one object per line, for machines that read logs. */
 export function stderrLog({ json }: { json: boolean }): Log {
-  return (given) => {
+  return (given, fields = {}) => {
     const time = new Date().toISOString();
     // The message may quote several lines, such as a proxy's page or a task's output.
     const message = given.trim().replace(/\s*[\r\n]+\s*/g, " ");
-    const line = json ? JSON.stringify({ time, message }) : `${time} ${message}`;
-    process.stderr.write(`${line}\n`);
+    // The message already says what the other fields hold.
+    const ids = fieldsText({ request_id: fields.request_id, trace_id: fields.trace_id });
+    const line = json ? JSON.stringify({ time, message, ...fields }) : `${time} ${message}${ids}`;
+    process.stderr.write(`${withoutControls(line)}\n`);
   };
 }
 
 /** The log's lines about tasks, read from the Changes: when one runs, and how it ended. */
-export function taskLines(changes: readonly Change[]): string[] {
-  const lines: string[] = [];
+export function taskLines(changes: readonly Change[]): Parameters<Log>[] {
+  const lines: Parameters<Log>[] = [];
   for (const { table, before, after } of changes) {
     if (table !== "update" || before !== undefined || after === undefined) continue;
     // The rows of this table are of this type.
-    const { taskId, frameworkId, state, status } = after as UpdateRow;
+    const { taskId, frameworkId, state, status, traceparent } = after as UpdateRow;
     if (state === "TASK_STARTING") continue;
     const { message, reason, healthy } = decodeStored("mesos.v1.TaskStatus", status);
     // Check results concern only the framework, and may change every time.
@@ -30,7 +35,10 @@ export function taskLines(changes: readonly Change[]): string[] {
     const isHealth = reason === "REASON_TASK_HEALTH_CHECK_STATUS_UPDATED";
     const what = isHealth ? (healthy === true ? "healthy" : "not healthy") : state;
     const why = message === undefined ? "" : `: ${message}`;
-    lines.push(`task ${taskId} of ${frameworkId} is ${what}${why}`);
+    lines.push([
+      `task ${taskId} of ${frameworkId} is ${what}${why}`,
+      { task_id: taskId, framework_id: frameworkId, state, ...traceFields({ traceparent }) },
+    ]);
   }
   return lines;
 }

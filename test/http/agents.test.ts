@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import type { CallError } from "../../worker/api/master-errors.ts";
 import { ObjectUnreached } from "../../worker/ports.ts";
 import type { AgentId, RelayId } from "../../worker/protocol/ids.ts";
-import { edge, outcome } from "./edge.ts";
+import { anonymous, edge, outcome, requestId } from "./edge.ts";
 
 const agent_id = { value: "a" };
 const registration = {
@@ -103,10 +103,16 @@ const relayOf = async () => "relay-1" as RelayId;
 test("an operator's call reaches the agent through its relay, and the answer comes back as it is", async () => {
   const answer = new Response("log");
   const { post, asked } = edge({ master: { relayOf }, relay: { call: async () => answer } });
-  expect(await post("/agent/a-S0/api/v1", { type: "GET_HEALTH" })).toBe(answer);
+  expect((await post("/agent/a-S0/api/v1", { type: "GET_HEALTH" })).body).toBe(answer.body);
   expect(asked).toEqual([
-    ["master.relayOf", "a-S0", {}, "GET_HEALTH"],
-    ["relay.call", "relay-1", "a-S0", { call: { type: "GET_HEALTH" } }, undefined],
+    ["master.relayOf", "a-S0", anonymous, "GET_HEALTH"],
+    [
+      "relay.call",
+      "relay-1",
+      "a-S0",
+      { call: { type: "GET_HEALTH" }, request_id: requestId },
+      undefined,
+    ],
   ]);
 });
 
@@ -119,6 +125,7 @@ test("what the operator accepts, and records as they are, go to the agent", asyn
   await post("/agent/a-S0/api/v1", attach, headers);
   expect(asked[1]?.[3]).toEqual({
     call: attach,
+    request_id: requestId,
     accept: "application/recordio",
     message_accept: "application/json",
   });
@@ -130,6 +137,7 @@ test("what the operator accepts, and records as they are, go to the agent", asyn
   expect(asked[3]?.[3]).toEqual({
     call: { type: "ATTACH_CONTAINER_INPUT" },
     records: "application/json",
+    request_id: requestId,
   });
   expect(await new Response(asked[3]?.[4] as ReadableStream).text()).toBe("2\n{}");
 });

@@ -1,5 +1,6 @@
 /** The edge in front of a fake cluster that gives a test's answers and records its calls. */
 
+import { expect } from "vitest";
 import type { Cluster, MasterPort, RelayPort } from "../../worker/ports.ts";
 import { openApp } from "../control-plane/deployment.ts";
 
@@ -53,6 +54,11 @@ function noting<Port extends object>(
     },
   }) as Port;
 }
+
+export const requestId = expect.stringMatching(/^[\da-f-]{36}$/);
+
+/** The principal of a request without credentials. */
+export const anonymous = { requestId };
 
 export const accepted = { type: "REPLIED", reply: { type: "ACCEPTED" } } as const;
 

@@ -1,7 +1,7 @@
 /** The endpoints of quota, weights and maintenance, each equivalent to an operator call. */
 import { expect, test } from "vitest";
 import type * as master from "../../worker/protocol/v1/master.ts";
-import { edge, outcome } from "./edge.ts";
+import { anonymous, edge, outcome } from "./edge.ts";
 
 const done = { type: "REPLIED", reply: { type: "DONE" } } as const;
 
@@ -62,7 +62,7 @@ test.each([
 ])("%s %s is a call of the operator API", async (method, path, body, call) => {
   const { request, asked } = changing();
   expect(await outcome(request(path, { method, body }))).toEqual([200, ""]);
-  expect(asked).toEqual([["master.apply", {}, { type: "OPERATOR_CALL", call }]]);
+  expect(asked).toEqual([["master.apply", anonymous, { type: "OPERATOR_CALL", call }]]);
 });
 
 const reads: readonly (readonly [string, master.Response, string])[] = [

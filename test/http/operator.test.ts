@@ -1,6 +1,6 @@
 /** The operator API and the documents, as far as the edge decides. */
 import { expect, test } from "vitest";
-import { edge, outcome } from "./edge.ts";
+import { anonymous, edge, outcome } from "./edge.ts";
 
 const health = { type: "GET_HEALTH", get_health: { healthy: true } } as const;
 const reading = { master: { read: async () => health } };
@@ -12,7 +12,7 @@ test("a read is answered with the message of its type", async () => {
   const response = await post("/api/v1", { type: "GET_HEALTH" });
   expect(response.headers.get("Content-Type")).toBe("application/json");
   expect(await response.json()).toEqual(health);
-  expect(asked).toEqual([["master.read", {}, { type: "GET_HEALTH" }]]);
+  expect(asked).toEqual([["master.read", anonymous, { type: "GET_HEALTH" }]]);
 });
 
 test("a call in protobuf is answered in protobuf, byte for byte as Mesos does", async () => {
@@ -61,7 +61,7 @@ test("TEARDOWN and the form at /teardown do the same", async () => {
     200,
     "",
   ]);
-  expect(asked[1]).toEqual(asked[0]);
+  expect(asked[1]).toEqual(asked[0]?.with(1, anonymous));
 });
 
 test.each([
@@ -79,7 +79,7 @@ test.each([
     const response = await request(`${alias}?limit=5`);
     expect(response.headers.get("Content-Type")).toBe("application/json");
     expect(await outcome(response)).toEqual([200, '{"a":1}']);
-    expect(asked).toEqual([["master.document", {}, path, { limit: "5" }]]);
+    expect(asked).toEqual([["master.document", anonymous, path, { limit: "5" }]]);
   }
 });
 
@@ -113,7 +113,7 @@ test("the operators' SUBSCRIBE is answered with the master's stream", async () =
   const { post, asked } = edge({ master: { subscribeOperator: stream } });
   const answer = await post("/api/v1", { type: "SUBSCRIBE" }, { Accept: "application/x-protobuf" });
   expect(await outcome(answer)).toEqual([200, "20\n…"]);
-  expect(asked).toEqual([["master.subscribeOperator", {}, "application/x-protobuf"]]);
+  expect(asked).toEqual([["master.subscribeOperator", anonymous, "application/x-protobuf"]]);
 });
 
 test("/health is empty, calls no object, and takes GET and HEAD only", async () => {

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { masterEndpoints } from "../../worker/api/master-endpoints.ts";
 import type * as master from "../../worker/protocol/v1/master.ts";
 import { openApp } from "../control-plane/deployment.ts";
-import { edge, outcome } from "./edge.ts";
+import { anonymous, edge, outcome } from "./edge.ts";
 
 const text = { master: { document: async () => ({ document: '{"a":1.0}' }) } };
 
@@ -57,8 +57,12 @@ describe("the logging level", () => {
     const duration = { nanoseconds: 90_000_000_000 };
     const call = { type: "SET_LOGGING_LEVEL", set_logging_level: { level: 2, duration } };
     expect(await outcome(post("/api/v1", call))).toEqual([200, ""]);
-    expect(asked[0]).toEqual(["master.setLoggingLevel", {}, { level: 2, durationMs: 90_000 }]);
-    expect(asked[1]).toEqual(asked[0]);
+    expect(asked[0]).toEqual([
+      "master.setLoggingLevel",
+      anonymous,
+      { level: 2, durationMs: 90_000 },
+    ]);
+    expect(asked[1]).toEqual(asked[0]?.with(1, anonymous));
   });
 
   test("stays as it is when the caller may not set it", async () => {

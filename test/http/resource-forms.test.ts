@@ -1,6 +1,6 @@
 /** The forms `/reserve`, `/unreserve`, `/create-volumes` and `/destroy-volumes`. */
 import { describe, expect, test } from "vitest";
-import { accepted, edge, outcome } from "./edge.ts";
+import { accepted, anonymous, edge, outcome } from "./edge.ts";
 
 const cpus = { name: "cpus", type: "SCALAR", scalar: { value: 1 } };
 const forms = [
@@ -21,7 +21,7 @@ describe.each(forms)("%s", (path, list, type) => {
     const { request, asked } = edge({ master: { apply: async () => accepted } });
     expect(await outcome(request(path, body(fields)))).toEqual([202, ""]);
     const call = { type, [type.toLowerCase()]: { agent_id: { value: "S1" }, [list]: [cpus] } };
-    expect(asked).toEqual([["master.apply", {}, { type: "OPERATOR_CALL", call }]]);
+    expect(asked).toEqual([["master.apply", anonymous, { type: "OPERATOR_CALL", call }]]);
   });
 
   test("is a 405 for anything but POST", async () => {

@@ -6,7 +6,7 @@ import type { CallError } from "../../worker/api/master-errors.ts";
 import { ObjectUnreached } from "../../worker/ports.ts";
 import { REQUEST_BYTES } from "../../worker/protocol/limits.ts";
 import { encodeProtobuf } from "../../worker/protocol/wire/protobuf.ts";
-import { accepted, edge, outcome } from "./edge.ts";
+import { accepted, anonymous, edge, outcome } from "./edge.ts";
 
 const path = "/api/v1/scheduler";
 const framework_id = { value: "f" };
@@ -27,7 +27,7 @@ test("a call that the master accepts is answered 202 with nothing at all", async
   expect(await outcome(response)).toEqual([202, ""]);
   expect(response.headers.get("Content-Type")).toBeNull();
   const input = { type: "SCHEDULER_CALL", streamId: "s", call: revive };
-  expect(asked).toEqual([["master.apply", {}, input]]);
+  expect(asked).toEqual([["master.apply", anonymous, input]]);
 });
 
 test("an UPDATE_FRAMEWORK that was carried out is answered 200 with nothing at all", async () => {
@@ -244,8 +244,10 @@ test("an empty framework id in a SUBSCRIBE is the same as none", async () => {
 test("the stream that answers SUBSCRIBE passes the edge as it is", async () => {
   const stream = new Response("20\n...", { headers: { "Mesos-Stream-Id": "s" } });
   const { post, asked } = edge({ master: { subscribe: async () => stream } });
-  expect(await post(path, subscribe, { Authorization: "Basic Og==" })).toBe(stream);
-  expect(asked[0]?.slice(0, 2)).toEqual(["master.subscribe", {}]);
+  const answer = await post(path, subscribe, { Authorization: "Basic Og==" });
+  expect(answer.body).toBe(stream.body);
+  expect([answer.status, answer.headers.get("Mesos-Stream-Id")]).toEqual([200, "s"]);
+  expect(asked[0]?.slice(0, 2)).toEqual(["master.subscribe", anonymous]);
 });
 
 test.each([
@@ -270,7 +272,7 @@ test("a call in protobuf is the same call", async () => {
     202,
     "",
   ]);
-  expect(asked).toEqual([["master.apply", {}, { type: "SCHEDULER_CALL", call: revive }]]);
+  expect(asked).toEqual([["master.apply", anonymous, { type: "SCHEDULER_CALL", call: revive }]]);
 });
 
 test.each([

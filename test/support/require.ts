@@ -17,6 +17,7 @@ export type RequirementName =
   | "debian-packages"
   | "curl"
   | "python"
+  | "prometheus"
   | "archivers"
   | "image-tools";
 
@@ -70,6 +71,10 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
       : "mesos-go or Go missing; apt-get install golang-go golang-github-mesos-mesos-go-dev",
   curl: () => (onPath("curl") ? undefined : "curl missing; apt-get install curl"),
   python: () => (onPath("python3") ? undefined : "python3 missing; apt-get install python3"),
+  prometheus: () =>
+    onPath("prometheus") && onPath("promtool")
+      ? undefined
+      : "Prometheus missing; apt-get install prometheus",
   archivers: () => {
     const absent = ["bzip2", "xz", "zip", "unzip", "zstd"].filter((name) => !onPath(name));
     if (absent.length === 0) return undefined;

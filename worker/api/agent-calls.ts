@@ -121,6 +121,7 @@ export const agentEndpoints = {
   "/files/read": files,
   // Setting the level also needs the permission of SET_LOGGING_LEVEL.
   "/logging/toggle": read(mayGet("/logging/toggle")),
+  "/metrics": read(mayGet("/metrics/snapshot")),
   "/metrics/snapshot": read(mayGet("/metrics/snapshot")),
   "/system/stats.json": read(mayGet("/system/stats.json")),
 } as const satisfies Readonly<Record<string, AgentEndpoint>>;

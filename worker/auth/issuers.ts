@@ -4,6 +4,7 @@ import { createRemoteJWKSet, errors, type JWTPayload, type JWTVerifyGetKey, jwtV
 import { admissionErrors, entranceErrors } from "../api/access-errors.ts";
 import { type CallerKind, type Identity, issuerId, parseGrant } from "../api/identity.ts";
 import type { Checked } from "../api/request.ts";
+import { writeLog } from "../log.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import { matchesGlob } from "../std/glob.ts";
 import { Recent } from "../std/recent.ts";
@@ -55,7 +56,9 @@ export class IssuerVerifier {
         return err(entranceErrors.ISSUER_TOKEN_REFUSED(error.message));
       }
       if (!(error instanceof KeysUnavailable)) return err(admissionErrors.CREDENTIALS_WRONG());
-      console.error(`the keys of ${issuer.issuer} could not be fetched: ${error.message}`);
+      writeLog("error", `the keys of ${issuer.issuer} could not be fetched: ${error.message}`, {
+        component: "edge",
+      });
       return err(entranceErrors.ISSUER_UNREACHED(issuer.issuer));
     }
   }

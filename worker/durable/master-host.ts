@@ -44,6 +44,7 @@ import type { AgentId, RelayId, StreamId } from "../protocol/ids.ts";
 import { ANSWER_JSON } from "../protocol/limits.ts";
 import type * as link from "../protocol/link/messages.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
+import { traceFields } from "../protocol/trace.ts";
 import type * as agent from "../protocol/v1/agent.ts";
 import type * as master from "../protocol/v1/master.ts";
 import { decodeJsonWithin } from "../protocol/wire/json.ts";
@@ -230,7 +231,10 @@ export class MasterHost implements Served<MasterRpc> {
       return asked.type === "ANSWERED" ? { ...asked, cursor } : asked;
     } catch (error) {
       if (!(error instanceof Unfinished)) throw error;
-      this.#runtime.logError(`${call.type} failed: ${stackOf(error.cause)}`);
+      this.#runtime.logError(
+        `${call.type} failed: ${stackOf(error.cause)}`,
+        traceFields(principal),
+      );
       this.#beginAgain();
       return { type: "FAILED" };
     }

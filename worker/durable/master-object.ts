@@ -14,7 +14,7 @@ import {
 } from "../env.ts";
 import type { MasterRpc } from "../objects.ts";
 import type { Served } from "../ports.ts";
-import { systemRuntime } from "../runtime.ts";
+import { objectRuntime } from "../runtime.ts";
 import { Keeper } from "./backup/keeper.ts";
 import { MasterHost, type MasterPorts } from "./master-host.ts";
 import { Store } from "./store/store.ts";
@@ -33,7 +33,7 @@ export class MasterObject extends DurableObject<Env> implements Served<MasterRpc
     const stubs = stubsOf(env, clusterId);
     const ports: MasterPorts = {
       clusterId,
-      runtime: systemRuntime,
+      runtime: objectRuntime("master", clusterId),
       store: this[store],
       alarm: ctx.storage,
       hooks: { keys: new Keys(secrets), network: hookNetworkOf(env, hookReach) },

@@ -5,8 +5,10 @@
  */
 
 import type { StampedInput } from "../core/state/input.ts";
+import { traceFields } from "../protocol/trace.ts";
 import { decodeBase64, encodeBase64 } from "../protocol/wire/base64.ts";
 import { type Runtime, stackOf } from "../runtime.ts";
+import type { LogFields } from "../std/log-line.ts";
 import type { TakenTurn, TurnFault } from "./life.ts";
 import { redacted } from "./redaction.ts";
 
@@ -15,13 +17,19 @@ export function logTurn(runtime: Runtime, level: number, { stamped, outcome }: T
   const { turn, input } = stamped;
   const call = "call" in input ? ` ${input.call.type}` : "";
   const counts = `${outcome.changes.length} changes, ${outcome.effects.length} effects`;
-  runtime.log(`turn ${turn}: ${input.type}${call}: ${counts}`);
-  if (level >= 2) runtime.log(formatReproduction(stamped));
+  const fields = turnFields(stamped);
+  runtime.log(`turn ${turn}: ${input.type}${call}: ${counts}`, fields);
+  if (level >= 2) runtime.log(formatReproduction(stamped), fields);
 }
 
 export function logFault(runtime: Runtime, { stamped, thrown }: TurnFault): void {
-  runtime.logError(`a turn failed and was undone: ${stackOf(thrown)}`);
-  runtime.logError(formatReproduction(stamped));
+  const fields = turnFields(stamped);
+  runtime.logError(`a turn failed and was undone: ${stackOf(thrown)}`, fields);
+  runtime.logError(formatReproduction(stamped), fields);
+}
+
+function turnFields({ turn, principal }: StampedInput): LogFields {
+  return { turn, principal: principal.value, ...traceFields(principal) };
 }
 
 /** JSON lacks 64-bit integers and bytes: they become `{"$bigint": "12"}` and `{"$bytes": "…"}`. */

@@ -19,9 +19,11 @@ import {
   ObjectOlder,
   ObjectUnreached,
 } from "../ports.ts";
+import { stackOf } from "../runtime.ts";
 import { defined } from "../std/assert.ts";
 import {
   discardBody,
+  type EdgeAnswer,
   type EdgeContext,
   type EdgeEnv,
   type Route,
@@ -29,6 +31,7 @@ import {
   withReadAt,
 } from "./context.ts";
 import { Entrance, type EntranceOptions } from "./entrance.ts";
+import { beginTrace, logIfUnavailable, logRequest } from "./request-log.ts";
 import { aclRoutes } from "./routes/acls.ts";
 import { agentApiRoute } from "./routes/agent-api.ts";
 import { type Assets, agentFileRoute, installRoute } from "./routes/agent-install.ts";
@@ -45,6 +48,7 @@ import { hookRoute } from "./routes/hooks.ts";
 import { listRoutes } from "./routes/lists.ts";
 import { machineRoutes } from "./routes/machines.ts";
 import { checkAtEdge, operatorRoute, schedulerRoute } from "./routes/master-api.ts";
+import { metricsRoutes } from "./routes/metrics.ts";
 import { secretRoutes } from "./routes/secrets.ts";
 import { targetOf } from "./target.ts";
 
@@ -61,6 +65,7 @@ export function createApp(deployment: Deployment, options: AppOptions): Hono<Edg
   const disk = { isFull: false };
   app.use(async (context, next) => {
     context.set("disk", disk);
+    beginTrace(context);
     await next();
     await discardBody(context.req.raw);
     if (context.req.method === "HEAD") context.res = await headOnly(context.res);
@@ -78,12 +83,15 @@ export function createApp(deployment: Deployment, options: AppOptions): Hono<Edg
             (await checkAtEdge(context, context.req.path, endpoint.permission)) ?? route(context)
         : route;
     const realm = realmOf(path);
-    app.all(path, async (context) =>
-      toResponse(withReadAt(context, await entrance.serve(context, realm, guarded))),
-    );
+    app.all(path, async (context) => {
+      const answer = await entrance.serve(context, realm, guarded);
+      // Agents retry by the thousand, and keep logs of their own.
+      if (realm !== "agents") logIfUnavailable(context, answer);
+      return respond(context, withReadAt(context, answer));
+    });
   }
-  app.notFound((context) => toResponse(edgeErrors.NOT_FOUND(context.req.path)));
-  app.onError((error, context) => toResponse(failed(error, context)));
+  app.notFound((context) => respond(context, edgeErrors.NOT_FOUND(context.req.path)));
+  app.onError((error, context) => respond(context, failed(error, context)));
   return app;
 }
 
@@ -107,9 +115,14 @@ function routesOf({ hookNetwork = NO_NETWORK, frontDoorKey, assets }: AppOptions
     ...linkRoutes,
     ...listRoutes,
     ...machineRoutes,
+    ...metricsRoutes,
     ...documentRoutes,
     ...secretRoutes,
   };
+}
+
+function respond(context: EdgeContext, answer: EdgeAnswer): Response {
+  return toResponse(answer, context.get("trace").requestId);
 }
 
 /** Drops the body but keeps its length, which the platform would omit. */
@@ -120,8 +133,7 @@ async function headOnly(answer: Response): Promise<Response> {
 }
 
 function failed(error: Error, context: EdgeContext): Answer {
-  const { method, path } = context.req;
-  const isLink = path.startsWith("/agent-link/");
+  const isLink = context.req.path.startsWith("/agent-link/");
   if (error instanceof ClusterDeleted) {
     const { clusterName, host } = targetOf(context.req.url);
     const answer = directoryErrors.CLUSTER_NOT_FOUND(clusterName ?? host);
@@ -130,14 +142,14 @@ function failed(error: Error, context: EdgeContext): Answer {
   if (error instanceof DiskFull) {
     const answer = edgeErrors.DISK_FULL();
     context.get("disk").isFull = true;
-    console.error(`${method} ${path}: ${answer.body} (${error.message})`);
+    logRequest(context, "error", `${answer.body} (${error.message})`);
     return isLink ? linkError(linkErrors.TRY_AGAIN(answer.body)) : answer;
   }
   if (error instanceof ObjectUnreached) {
-    console.error(`${method} ${path}: ${error.message}`);
+    logRequest(context, "error", error.message);
     if (isLink) return linkError(linkErrors.TRY_AGAIN("The master did not answer. Send it again."));
     return error instanceof ObjectOlder ? edgeErrors.MASTER_OLDER() : edgeErrors.MASTER_UNREACHED();
   }
-  console.error(`${method} ${path}: ${error.stack ?? error.message}`);
+  logRequest(context, "error", stackOf(error));
   return isLink ? linkError(linkErrors.EDGE_FAILED()) : edgeErrors.EDGE_FAILED();
 }

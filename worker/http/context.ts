@@ -20,11 +20,13 @@ import type { Cluster, Deployment } from "../ports.ts";
 import type { MessageName, Messages } from "../protocol/descriptors.ts";
 import { REQUEST_BYTES } from "../protocol/limits.ts";
 import { cursorHeaders, type EventCursor } from "../protocol/records/events.ts";
+import { REQUEST_ID_HEADER, type Traced } from "../protocol/trace.ts";
 import { decodeJson } from "../protocol/wire/json.ts";
 import { err, ok } from "../std/result.ts";
 
 export interface EdgeEnv {
   readonly Variables: {
+    trace: Traced & { readonly requestId: string };
     principal: Principal;
     cluster: Cluster;
     /** The cluster's entry in the directory. */
@@ -42,14 +44,20 @@ export interface EdgeEnv {
 
 export type EdgeContext = Context<EdgeEnv>;
 
-/** Streams arrive from the objects as a `Response` and pass through untouched. */
+/** Streams arrive from the objects as a `Response` whose body passes through untouched. */
 export type EdgeAnswer = Answer | Response;
 
 export type Route = (context: EdgeContext) => EdgeAnswer | Promise<EdgeAnswer>;
 
-export function toResponse(answer: EdgeAnswer): Response {
-  if (answer instanceof Response) return answer;
-  const { status, headers, body } = answer;
+export function toResponse(answer: EdgeAnswer, requestId: string): Response {
+  if (answer instanceof Response) {
+    // The headers of an object's answer are immutable.
+    const response = new Response(answer.body, answer);
+    response.headers.set(REQUEST_ID_HEADER, requestId);
+    return response;
+  }
+  const { status, body } = answer;
+  const headers = { ...answer.headers, [REQUEST_ID_HEADER]: requestId };
   // The platform would give an empty string a Content-Type.
   return new Response(body === "" ? null : body, { status, headers });
 }

@@ -103,7 +103,11 @@ export class Entrance {
     const { headers, url } = context.req.raw;
     const cluster = this.#cluster(entry);
     const source = sourceOf(headers);
-    context.set("principal", source === undefined ? identity : { ...identity, source });
+    context.set("principal", {
+      ...identity,
+      ...context.get("trace"),
+      ...(source !== undefined && { source }),
+    });
     context.set("cluster", cluster.reachedAt?.(url) ?? cluster);
     context.set("entry", entry);
     context.set("directory", this.#directory);

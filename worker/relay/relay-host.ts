@@ -16,6 +16,7 @@ import {
   type RelayRpc,
 } from "../objects.ts";
 import {
+  type AgentAnswers,
   CALL_NAME_HEADER,
   type CallInputAnswer,
   type LinkAnswer,
@@ -23,13 +24,14 @@ import {
   type PollAnswer,
   type Served,
 } from "../ports.ts";
-import type { RelayId } from "../protocol/ids.ts";
+import type { AgentId, RelayId } from "../protocol/ids.ts";
 import { ANSWER_JSON } from "../protocol/limits.ts";
 import type * as link from "../protocol/link/messages.ts";
 import { decodeJsonWithin } from "../protocol/wire/json.ts";
 import { type CancelTimer, type ObjectPorts, stackOf } from "../runtime.ts";
 import { assert, unreachable } from "../std/assert.ts";
 import { AgentGate } from "./agent-gate.ts";
+import { AgentMetrics } from "./agent-metrics.ts";
 import { CallBody } from "./call-body.ts";
 import { type CallAnswer, Callers } from "./callers.ts";
 import type { RelayEffect } from "./effect.ts";
@@ -56,6 +58,7 @@ export class RelayHost implements Served<RelayRpc> {
   readonly #ports: RelayPorts;
   readonly #state: RelayState;
   readonly #gate: AgentGate;
+  readonly #metrics: AgentMetrics;
   readonly #callers = new Callers({
     onAbandoned: (callId) => this.#step({ type: "CALL_ABANDONED", callId }),
   });
@@ -74,6 +77,12 @@ export class RelayHost implements Served<RelayRpc> {
     this.#ports = ports;
     this.#state = createRelay(relaySettings(settings));
     this.#gate = new AgentGate(this.#state, settings.principalLimits);
+    this.#metrics = new AgentMetrics(ports.runtime, (agentId, call) => {
+      const callId = ports.runtime.uuid();
+      const parked = this.#callers.park(callId);
+      this.#step({ type: "CALL", callId, agentId, call });
+      return parked;
+    });
   }
 
   /** Must finish before any other method is called. */
@@ -142,6 +151,15 @@ export class RelayHost implements Served<RelayRpc> {
     const answer = await parked;
     if (answer.type === "ANSWERED") return answered(answer, `${relayId}/${callId}`);
     return new Response(null, { headers: { [CALL_REFUSAL_HEADER]: answer.reason } });
+  }
+
+  agentMetrics(
+    relayId: RelayId,
+    agentIds: readonly AgentId[],
+    waitMs: number,
+  ): Promise<AgentAnswers> {
+    this.#identify(relayId);
+    return this.#metrics.collect(agentIds, waitMs);
   }
 
   callerHungUp(relayId: RelayId, callId: string): void {

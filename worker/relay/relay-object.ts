@@ -6,7 +6,7 @@ import { settingsOf } from "../config.ts";
 import { clusterOfObject, type Env, enlistRelay, stubsOf } from "../env.ts";
 import type { RelayRpc } from "../objects.ts";
 import type { Served } from "../ports.ts";
-import { systemRuntime } from "../runtime.ts";
+import { objectRuntime } from "../runtime.ts";
 import { RelayHost, type RelayPorts } from "./relay-host.ts";
 
 export class RelayObject extends DurableObject<Env> implements Served<RelayRpc> {
@@ -17,7 +17,7 @@ export class RelayObject extends DurableObject<Env> implements Served<RelayRpc> 
     const clusterId = clusterOfObject(ctx, env, "RELAY");
     const stubs = stubsOf(env, clusterId);
     const ports: RelayPorts = {
-      runtime: systemRuntime,
+      runtime: objectRuntime("relay", clusterId),
       store: ctx.storage,
       alarm: ctx.storage,
       abort: (reason) => ctx.abort(reason),
@@ -53,6 +53,10 @@ export class RelayObject extends DurableObject<Env> implements Served<RelayRpc> 
 
   callInput(...args: Parameters<RelayHost["callInput"]>) {
     return this.#host.callInput(...args);
+  }
+
+  agentMetrics(...args: Parameters<RelayHost["agentMetrics"]>) {
+    return this.#host.agentMetrics(...args);
   }
 
   fromMaster(...args: Parameters<RelayHost["fromMaster"]>) {

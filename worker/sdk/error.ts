@@ -57,6 +57,8 @@ export class SchedulerError extends Error {
   readonly status: number | undefined;
   /** How long a 429 asked the caller to wait. */
   readonly retryAfterMs: number | undefined;
+  /** Finds the request in the control plane's log. */
+  readonly requestId: string | undefined;
 
   constructor(
     code: SchedulerErrorCode,
@@ -64,6 +66,7 @@ export class SchedulerError extends Error {
     options: {
       readonly status?: number;
       readonly retryAfterMs?: number;
+      readonly requestId?: string;
       readonly cause?: unknown;
     } = {},
   ) {
@@ -71,6 +74,7 @@ export class SchedulerError extends Error {
     this.code = code;
     this.status = options.status;
     this.retryAfterMs = options.retryAfterMs;
+    this.requestId = options.requestId;
   }
 
   /** True: trying again later may succeed. False: something has to be changed first. */

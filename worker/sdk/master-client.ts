@@ -5,6 +5,7 @@
 
 import type { MessageName, Messages } from "../protocol/descriptors.ts";
 import { ANSWER_JSON } from "../protocol/limits.ts";
+import { REQUEST_ID_HEADER } from "../protocol/trace.ts";
 import { decodeJsonWithin, describeDecodeError, encodeJson } from "../protocol/wire/json.ts";
 import { pause, retryAfterMsOf } from "./back-off.ts";
 import { type AccessOptions, withAccess } from "./credentials.ts";
@@ -218,6 +219,7 @@ export class MasterClient {
     throw new SchedulerError(code, `${url} answered ${response.status}${said}`, {
       status: response.status,
       retryAfterMs: retryAfterMsOf(response),
+      requestId: response.headers.get(REQUEST_ID_HEADER) ?? undefined,
     });
   }
 

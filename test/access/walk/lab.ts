@@ -172,7 +172,7 @@ export class Lab {
   }
 
   /** Accepts the framework's next offer, and lets it have the rest again. */
-  async accept(operation: object): Promise<void> {
+  async accept(operation: object, headers?: Sent["headers"]): Promise<void> {
     const { clock } = this.site;
     await clock.runUntil(clock.nowMs + 1_000);
     const { offers } = await this.site.settle(this.framework.next("OFFERS"));
@@ -181,7 +181,8 @@ export class Lab {
       operations: [operation],
       filters: { refuse_seconds: 0 },
     };
-    await this.json("/api/v1/scheduler", this.schedulerCall("ACCEPT", accept));
+    const sent = this.schedulerCall("ACCEPT", accept);
+    await this.json("/api/v1/scheduler", { ...sent, headers: { ...sent.headers, ...headers } });
   }
 
   task(name: string, more: object) {

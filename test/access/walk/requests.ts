@@ -133,6 +133,8 @@ export function endpointRequests(lab: Lab): Requests {
     "/tasks/search": [get()],
     "/agents/search": [get()],
     "/frameworks/search": [get()],
+    "/metrics": [get("?shard=master")],
+    "/metrics/targets": [get()],
     "/teardown": [form({ frameworkId })],
     "/quota": [get(), post(quota), remove(`/${role}`)],
     "/weights": [get(), put(weights)],

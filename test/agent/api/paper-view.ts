@@ -46,8 +46,8 @@ export function paperView(directory: string, hostname = "host"): AgentView {
     history: new History(directory),
     containers: { alive: () => [], find: () => undefined, taskAround },
     containerizer: { usage: async () => ({ ok: false, error: "GONE" }) },
-    collector: {},
-    fetchCache: {},
+    collector: { succeeded: 0, failed: 0, pending: 0, ageAllowedMs: 0 },
+    fetchCache: { bytesMax: 0, bytesUsed: 0 },
     version: { version: "1.12.0", build_date: "", build_time: 0, build_user: "" },
     verbosity: new Verbosity(),
   } as unknown as AgentView;

@@ -76,10 +76,14 @@ test("a turn whose transaction fails changes nothing, is logged, and the master 
     master[store].failsNext = true;
   });
 
-  expect((await framework.launch(offer, "t1")).status).toBe(500);
+  const failed = await framework.launch(offer, "t1");
+  expect(failed.status).toBe(500);
   expect(await framework.ends()).toBe(true);
-  const line = logged.mock.calls.map(([text]) => String(text)).find((text) => text.startsWith("{"));
-  const { input } = parseReproduction(line ?? "");
+  const line = logged.mock.calls
+    .map(([text]) => JSON.parse(text))
+    .find(({ message }) => message.startsWith("{"));
+  expect(line).toMatchObject({ level: "error", request_id: failed.headers.get("X-Request-Id") });
+  const { input } = parseReproduction(line.message);
   expect(input.type === "SCHEDULER_CALL" && input.call.type).toBe("ACCEPT");
   const { tasks } = await (await request("/tasks")).json<{ tasks: unknown[] }>();
   expect(tasks).toEqual([]);

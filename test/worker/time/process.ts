@@ -28,15 +28,23 @@ test("at level 0 turns are not logged, at 1 with a line each, at 2 with their in
   const framework = await TestFramework.subscribe();
   expect(logged).not.toHaveBeenCalled();
   expect((await setLevel(1, 60)).status).toBe(200);
-  await framework.call("REVIVE");
-  expect(logged.mock.calls).toEqual([
-    [expect.stringMatching(/^turn \d+: SCHEDULER_CALL REVIVE: \d+ changes, \d+ effects$/)],
+  const { headers } = await framework.call("REVIVE");
+  expect(logged.mock.calls.map(([line]) => JSON.parse(line))).toEqual([
+    {
+      time: expect.any(String),
+      level: "info",
+      message: expect.stringMatching(/^turn \d+: SCHEDULER_CALL REVIVE: \d+ changes, \d+ effects$/),
+      component: "master",
+      cluster_id: "default",
+      turn: expect.any(Number),
+      request_id: headers.get("X-Request-Id"),
+    },
   ]);
   logged.mockClear();
   await setLevel(2, 60);
   await framework.call("REVIVE");
   expect(logged.mock.calls).toHaveLength(2);
-  expect(JSON.parse(String(logged.mock.calls[1]))).toMatchObject({
+  expect(JSON.parse(JSON.parse(String(logged.mock.calls[1])).message)).toMatchObject({
     input: { type: "SCHEDULER_CALL", call: { type: "REVIVE" } },
   });
 });

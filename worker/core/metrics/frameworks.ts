@@ -23,7 +23,7 @@ const ACTIVE_STATES = [
   "TASK_UNKNOWN",
 ] as const;
 
-const ENDS: readonly mesos.TaskState[] = [
+export const ENDS: readonly mesos.TaskState[] = [
   "TASK_DROPPED",
   "TASK_ERROR",
   "TASK_FAILED",

@@ -5,29 +5,31 @@ import { isRoleSeen } from "../../api/rights/seen-roles.ts";
 import { isMetered } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { ANY_ROLE, ancestorsOf } from "../../resources/roles.ts";
-import { registeredAgents } from "../facts/agent.ts";
+import { eachInSteps } from "../../std/each-in-steps.ts";
+import { isRegistered } from "../facts/agent.ts";
 import { holdsResources } from "../facts/task.ts";
-import type { RoleRow, TaskRow } from "../state/rows.ts";
+import type { RoleRow, Rows } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { type Metrics, ScalarSums } from "./gauges.ts";
 
 /**
  * Sums for the root and every role that has subscribers, allocations, reservations or settings. The
- * constructor reads everything except tasks, which are added one by one.
+ * constructor captures the rows, and `addUp` sums them while turns go on.
  */
 export class RoleSums {
   readonly #own = new Map<string, RoleAmounts>();
   /** Held resources by framework id. */
   readonly #frameworks = new Map<string, ScalarSums>();
-  readonly #total = new ScalarSums();
+  readonly total = new ScalarSums();
   readonly #filters: ReadonlyMap<string, number>;
   readonly #set: readonly RoleRow[];
   readonly #hiddenFrameworks = new Set<string>();
   readonly #sees: Sight | undefined;
+  readonly #rows: { readonly [T in "executor" | "offer" | "task" | "agent"]: readonly Rows[T][] };
 
   constructor(state: MasterState, seen: MasterState) {
     this.#sees = seen.sees;
-    const { framework, executor, offer, role } = state.tables;
+    const { framework, executor, offer, role, task, agent } = state.tables;
     this.#filters = state.filters.countByRole();
     this.#set = [...role.values()];
     for (const { name } of this.#set) this.#named(name);
@@ -36,33 +38,56 @@ export class RoleSums {
       this.#frameworks.set(id, new ScalarSums());
       for (const name of roles) this.#named(name).hasFrameworks = true;
     }
-    for (const row of executor.values()) this.#hold(row);
-    for (const row of offer.values()) {
+    this.#rows = {
+      executor: executor.rows(),
+      offer: offer.rows(),
+      task: task.rows(),
+      agent: agent.rows(),
+    };
+  }
+
+  /** Call once, before reading any sum. */
+  *addUp(): Generator<undefined, void> {
+    const { executor, offer, agent, task } = this.#rows;
+    yield* eachInSteps(executor, (row) => this.#hold(row));
+    yield* eachInSteps(offer, (row) => {
       this.#hold(row);
       this.#named(row.role).offered.add(row.resources);
-    }
-    for (const { total } of registeredAgents(state)) {
-      this.#total.add(total);
-      for (const resource of total) {
-        const name = resource.reservations.at(-1)?.role;
-        if (name === undefined || name === ANY_ROLE) continue;
-        this.#named(name).consumed.add([resource]);
-      }
-    }
+    });
+    yield* eachInSteps(agent, (row) => {
+      if (isRegistered(row)) this.#addCapacity(row.total);
+    });
+    yield* eachInSteps(task, (row) => {
+      if (holdsResources(row)) this.#hold(row);
+      else this.#named(row.role).hasFrameworks = true;
+    });
   }
 
-  addTask(task: TaskRow): void {
-    if (holdsResources(task)) this.#hold(task);
-    else this.#named(task.role).hasFrameworks = true;
-  }
-
-  metrics(): Metrics {
-    const metrics: Record<string, number> = {};
-    const roles = new Map(
+  /** The roles that the caller sees, and `ROOT`. */
+  roles(): ReadonlyMap<string, RoleAmounts> {
+    return new Map(
       [...withDescendants(this.#own)].filter(
         ([name]) => name === ROOT || isRoleSeen(this.#sees, name),
       ),
     );
+  }
+
+  /** The settings of the roles whose quota the caller sees. */
+  quotas(): readonly RoleRow[] {
+    return this.#set.filter(
+      ({ name }) =>
+        isRoleSeen(this.#sees, name) && this.#sees?.({ type: "GET_QUOTA", role: name }) !== false,
+    );
+  }
+
+  /** Allocated or offered. */
+  heldBy(frameworkId: string): ScalarSums {
+    return this.#frameworks.get(frameworkId) ?? new ScalarSums();
+  }
+
+  metrics(): Metrics {
+    const metrics: Record<string, number> = {};
+    const roles = this.roles();
     for (const [name, role] of roles) {
       if (name !== ROOT) {
         metrics[`allocator/mesos/offer_filters/roles/${name}/active`] =
@@ -70,18 +95,14 @@ export class RoleSums {
       }
       // Only a role with frameworks has a share.
       if (role.hasFrameworks) {
-        metrics[`allocator/mesos/roles/${name}/shares/dominant`] = dominantShare(role, this.#total);
+        metrics[`allocator/mesos/roles/${name}/shares/dominant`] = dominantShare(role, this.total);
       }
       const prefix = `allocator/mesos/quota/roles/${name}/resources`;
       for (const [kind, amount] of role.consumed.entries()) {
         metrics[`${prefix}/${kind}/consumed`] = amount / 1_000;
       }
     }
-    for (const row of this.#set) {
-      const isSeen =
-        roles.has(row.name) && this.#sees?.({ type: "GET_QUOTA", role: row.name }) !== false;
-      if (isSeen) Object.assign(metrics, quotaMetrics(row, roles.get(row.name)));
-    }
+    for (const row of this.quotas()) Object.assign(metrics, quotaMetrics(row, roles.get(row.name)));
     return { ...metrics, ...this.#ownMetrics(roles) };
   }
 
@@ -90,7 +111,7 @@ export class RoleSums {
     const metrics: Record<string, number> = {};
     const byRole = [...roles]
       .filter(([name]) => name !== ROOT)
-      .map(([name, role]) => ({ name, role, share: dominantShare(role, this.#total) }));
+      .map(([name, role]) => ({ name, role, share: dominantShare(role, this.total) }));
     for (const { name, role } of largest(byRole)) {
       for (const [kind, amount] of role.offered.entries()) {
         metrics[`rimrock/roles/${name}/offered/${kind}`] = amount / 1_000;
@@ -98,7 +119,7 @@ export class RoleSums {
     }
     const shown = [...this.#frameworks].filter(([id]) => !this.#hiddenFrameworks.has(id));
     const byFramework = shown.map(([name, held]) => {
-      return { name, share: dominantShare({ held }, this.#total) };
+      return { name, share: dominantShare({ held }, this.total) };
     });
     for (const { name, share } of largest(byFramework)) {
       metrics[`rimrock/frameworks/${name}/shares/dominant`] = share;
@@ -108,8 +129,16 @@ export class RoleSums {
     return metrics;
   }
 
+  #addCapacity(total: Resources): void {
+    this.total.add(total);
+    for (const resource of total) {
+      const name = resource.reservations.at(-1)?.role;
+      if (name !== undefined && name !== ANY_ROLE) this.#named(name).consumed.add([resource]);
+    }
+  }
+
   #hold({ role, frameworkId, resources }: Hold): void {
-    const framework = this.#frameworks.get(frameworkId) ?? new ScalarSums();
+    const framework = this.heldBy(frameworkId);
     this.#frameworks.set(frameworkId, framework);
     framework.add(resources);
     const amounts = this.#named(role);
@@ -153,7 +182,7 @@ function noAmounts(hasFrameworks: boolean): RoleAmounts {
 const MEASURED_MAX = 200;
 
 /** The largest shares; ties go by name. */
-function largest<T extends { readonly name: string; readonly share: number }>(
+export function largest<T extends { readonly name: string; readonly share: number }>(
   all: readonly T[],
 ): readonly T[] {
   const byShare = all.toSorted((a, b) => b.share - a.share || (a.name < b.name ? -1 : 1));
@@ -161,7 +190,7 @@ function largest<T extends { readonly name: string; readonly share: number }>(
 }
 
 /** The root of the tree of roles has an empty name. */
-const ROOT = "";
+export const ROOT = "";
 
 function withDescendants(own: ReadonlyMap<string, RoleAmounts>): ReadonlyMap<string, RoleAmounts> {
   const all = new Map<string, RoleAmounts>();
@@ -179,7 +208,7 @@ function withDescendants(own: ReadonlyMap<string, RoleAmounts>): ReadonlyMap<str
 }
 
 /** The largest fraction of any one resource that is allocated or offered to the role. */
-function dominantShare({ held }: Pick<RoleAmounts, "held">, total: ScalarSums): number {
+export function dominantShare({ held }: Pick<RoleAmounts, "held">, total: ScalarSums): number {
   const shares = [...total.entries()].map(([kind, all]) => (all === 0 ? 0 : held.of(kind) / all));
   return Math.max(0, ...shares);
 }

@@ -2,8 +2,10 @@
  * All measured metrics of one moment by their Mesos names, for `/metrics/snapshot` and GET_METRICS.
  * There may be very many tasks, so they are summed while the response is read.
  */
+
 import type * as master from "../../protocol/v1/master.ts";
 import { double, object } from "../../protocol/wire/json-document.ts";
+import { eachInSteps } from "../../std/each-in-steps.ts";
 import type { Counters } from "../state/counters.ts";
 import type { MasterState } from "../state/state.ts";
 import { activeTaskMetrics, frameworkMetrics, TaskTally, taskMetrics } from "./frameworks.ts";
@@ -29,9 +31,6 @@ interface Metric {
 /** Yields where the reader may pause; returns the metrics sorted by name. */
 export type Measuring = Generator<undefined, readonly Metric[]>;
 
-/** Tasks visited between pauses. */
-const TASKS_AT_ONCE = 256;
-
 /** Call between steps: captures the state now and sums it later. */
 export function measure({ state, seen = state, nowMs, counters, shell }: Measured): Measuring {
   const metrics = new Map(Object.entries(gauges(state, nowMs)));
@@ -50,11 +49,8 @@ export function measure({ state, seen = state, nowMs, counters, shell }: Measure
 
   function* addUp(): Measuring {
     const tally = new TaskTally();
-    for (const [at, task] of tasks.entries()) {
-      tally.add(task);
-      roles.addTask(task);
-      if (at % TASKS_AT_ONCE === TASKS_AT_ONCE - 1) yield;
-    }
+    yield* eachInSteps(tasks, (task) => tally.add(task));
+    yield* roles.addUp();
     add(Object.entries(taskMetrics(frameworks, tally)));
     add(Object.entries(activeTaskMetrics(shown, tally)));
     add(Object.entries(roles.metrics()));

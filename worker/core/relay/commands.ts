@@ -1,6 +1,6 @@
 /** Commands to agents, kept as rows until acknowledged, and their link messages. */
 
-import type { AgentId } from "../../protocol/ids.ts";
+import type { AgentId, FrameworkId, TaskId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
 import { withoutTaskText } from "../../protocol/link/task-text.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
@@ -80,7 +80,14 @@ function commandMessage(state: MasterState, row: CommandRow): link.Command | und
   switch (command.type) {
     case "RUN_TASK": {
       const launch = runTaskMessage(state, command, row.seq);
-      return launch && { type: "RUN_TASK", number, launch };
+      return (
+        launch && {
+          type: "RUN_TASK",
+          number,
+          launch,
+          ...traceOf(state, command.frameworkId, command.taskId),
+        }
+      );
     }
     case "KILL_TASK": {
       const { frameworkId, taskId, run, gracePeriodNs } = command;
@@ -116,7 +123,8 @@ function commandMessage(state: MasterState, row: CommandRow): link.Command | und
     }
     case "RUN_TASK_GROUP": {
       const launch = runTaskGroupMessage(state, command, row);
-      return launch && { type: "RUN_TASK_GROUP", number, launch };
+      const trace = traceOf(state, command.frameworkId, command.taskIds[0]);
+      return launch && { type: "RUN_TASK_GROUP", number, launch, ...trace };
     }
     case "APPLY_OPERATION": {
       const apply = applyOperationMessage(state, command);
@@ -139,6 +147,15 @@ function commandMessage(state: MasterState, row: CommandRow): link.Command | und
     default:
       return unreachable(command);
   }
+}
+
+function traceOf(
+  state: MasterState,
+  frameworkId: FrameworkId,
+  taskId: TaskId | undefined,
+): Pick<link.Command, "traceparent"> {
+  const traceparent = taskId && state.tables.task.get(taskKey(frameworkId, taskId))?.traceparent;
+  return traceparent ? { traceparent } : {};
 }
 
 function runTaskMessage(

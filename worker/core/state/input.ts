@@ -8,13 +8,14 @@ import type { CallError } from "../../api/master-errors.ts";
 import type { AgentId, RelayId, SessionId, StreamId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
+import type { Traced } from "../../protocol/trace.ts";
 import type * as master from "../../protocol/v1/master.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import type { AuditChange } from "./rows.ts";
 import type { MasterSettings } from "./settings.ts";
 
 /** Who is calling, and how. */
-export interface Principal extends Identity {
+export interface Principal extends Identity, Traced {
   /** The caller's network address. */
   readonly source?: string;
   /** The length of the request's body. */

@@ -193,6 +193,8 @@ export interface TaskRow extends Row {
   readonly run: number;
   /** Absent if it was adopted, or launched before format 5. */
   readonly launchedMs?: number;
+  /** The trace of its ACCEPT, if any. */
+  readonly traceparent?: string;
   readonly executorId?: ExecutorId;
   /** Launched with a custom executor, whose id may equal the task's. */
   readonly hasOwnExecutor?: true;

@@ -196,6 +196,7 @@ export function addTask(
   const run = group?.run ?? newSeq(state);
   state.cold.put("taskBody", seq, encodeJson("mesos.v1.TaskInfo", withRole(task, pool.role)));
   const user = task.command?.user || task.executor?.command?.user;
+  const { traceparent } = turn.principal;
   state.tables.task.put({
     seq,
     frameworkId: framework.id,
@@ -203,6 +204,7 @@ export function addTask(
     agentId: pool.agent.id,
     run,
     launchedMs: turn.nowMs,
+    ...(traceparent && { traceparent }),
     executorId,
     ...(hasOwnExecutor === true && { hasOwnExecutor }),
     ...(secretUse && { secretUse }),

@@ -4,6 +4,7 @@ import { WHOLE_STATE } from "../../api/master-calls.ts";
 import { masterEndpoints } from "../../api/master-endpoints.ts";
 import type { Queried } from "../../ports.ts";
 import { ok } from "../../std/result.ts";
+import { listShards, scrape } from "../metrics/scrape.ts";
 import { searchArchive } from "./archive/history.ts";
 import { searchEvents } from "./event-search.ts";
 import { listHooks, sealedHook } from "./hook-reads.ts";
@@ -22,6 +23,8 @@ const queries = {
   },
   GET_HOOKS: { permission: masterEndpoints["/hooks/*"].permission, run: listHooks },
   TEST_HOOK: { permission: masterEndpoints["/hooks/*"].permission, run: sealedHook },
+  SCRAPE: { permission: masterEndpoints["/metrics"].permission, run: scrape },
+  LIST_SHARDS: { permission: masterEndpoints["/metrics/targets"].permission, run: listShards },
   SEARCH_EVENTS: { permission: masterEndpoints["/events/search"].permission, run: searchEvents },
 } satisfies Record<string, Query<never, unknown>>;
 

@@ -49,6 +49,8 @@ async function relayed(
   const { accept, "message-accept": message_accept } = context.req.header();
   const complete = {
     ...call,
+    request_id: principal.requestId,
+    traceparent: principal.traceparent,
     ...(principal.proof && { proof: principal.proof }),
     ...(accept !== undefined && { accept }),
     ...(message_accept !== undefined && { message_accept }),

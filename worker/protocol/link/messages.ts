@@ -72,6 +72,7 @@ export interface Command {
   readonly shutdown?: CommandShutdown;
   readonly update_framework?: CommandUpdateFramework;
   readonly launch?: CommandLaunch;
+  readonly traceparent?: string;
 }
 
 /** `rimrock.link.Command.Type` */
@@ -194,6 +195,8 @@ export interface CommandCall {
   readonly records?: string;
   readonly principal?: string;
   readonly restricted?: RestrictedCall;
+  readonly traceparent?: string;
+  readonly request_id?: string;
 }
 
 /** `rimrock.link.RestrictedCall` */

@@ -1,0 +1,85 @@
+# Alerts for Prometheus. docs/monitoring.md says what to do about each.
+groups:
+  - name: rimrock
+    rules:
+      - alert: RimrockMasterDown
+        expr: up{job=~"rimrock.*"} == 0
+        for: 3m
+        labels: { severity: critical }
+        annotations:
+          summary: "The scrape of {{ $labels.instance }} fails."
+      - alert: RimrockAgentDown
+        expr: rimrock_agent_up == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The agent on {{ $labels.hostname }} does not answer."
+      - alert: RimrockAgentDiskFull
+        expr: rimrock_agent_disk_available_bytes / rimrock_agent_disk_bytes < 0.05
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The disk of {{ $labels.hostname }} has less than 5% left."
+      - alert: RimrockTasksFailing
+        expr: |
+          (sum without (state) (increase(rimrock_tasks_ended_total{state=~"failed|error|lost|dropped"}[15m])) >= 5)
+            / sum without (state) (increase(rimrock_tasks_ended_total[15m])) > 0.25
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "More than a quarter of the tasks that end have failed."
+      - alert: RimrockLaunchStuck
+        expr: rimrock_oldest_launch_age_seconds > 600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A task has been starting for more than 10 minutes."
+      - alert: RimrockClusterFull
+        expr: rimrock_resource_allocated / rimrock_resource_capacity > 0.9
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "Tasks hold more than 90% of the cluster's {{ $labels.resource }}."
+      - alert: RimrockFrameworkDisconnected
+        expr: rimrock_framework_disconnected > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The framework {{ $labels.framework }} is disconnected."
+      - alert: RimrockMasterBusy
+        expr: rimrock_master_load1 > 0.8
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The master is deciding or writing nearly all the time."
+      - alert: RimrockHistoryFailing
+        expr: rimrock_history_failing == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "History does not reach its database."
+      - alert: RimrockHooksFailing
+        expr: rimrock_hooks_failing > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "A webhook does not reach its receiver."
+  - name: rimrock-limits
+    rules:
+      - alert: RimrockAgentsNotScraped
+        expr: rimrock_scrape_omitted{kind="agents"} > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The cluster is too large for one scrape; use /metrics/targets."
+      - alert: RimrockStoreFull
+        expr: rimrock_store_size_bytes > 8e9
+        for: 15m
+        labels: { severity: critical }
+        annotations:
+          summary: "The master's database nears Cloudflare's limit of 10 GB."
+      - alert: RimrockHistoryDropped
+        expr: increase(rimrock_history_dropped_events_total[1h]) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "The outbox was full, and history has lost events."

@@ -1,0 +1,103 @@
+# For `promtool test rules`. Each alert must fire for the instance "bad", and not for "good".
+rule_files: [../../docs/monitoring/alerts.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - { series: 'up{instance="bad",job="rimrock"}', values: "0+0x60" }
+      - { series: 'up{instance="good",job="rimrock"}', values: "1+0x60" }
+      - { series: 'rimrock_agent_up{instance="bad",hostname="h"}', values: "0+0x60" }
+      - { series: 'rimrock_agent_up{instance="good",hostname="h"}', values: "1+0x37 0+0x22" }
+      - { series: 'rimrock_agent_disk_available_bytes{instance="bad",hostname="h"}', values: "4+0x60" }
+      - { series: 'rimrock_agent_disk_bytes{instance="bad",hostname="h"}', values: "100+0x60" }
+      - { series: 'rimrock_agent_disk_available_bytes{instance="good",hostname="h"}', values: "5+0x60" }
+      - { series: 'rimrock_agent_disk_bytes{instance="good",hostname="h"}', values: "100+0x60" }
+      - { series: 'rimrock_tasks_ended_total{instance="bad",state="failed"}', values: "0+1x60" }
+      - { series: 'rimrock_tasks_ended_total{instance="bad",state="finished"}', values: "0+2x60" }
+      - { series: 'rimrock_tasks_ended_total{instance="good",state="failed"}', values: "0+1x60" }
+      - { series: 'rimrock_tasks_ended_total{instance="good",state="finished"}', values: "0+4x60" }
+      - { series: 'rimrock_oldest_launch_age_seconds{instance="bad"}', values: "0+60x60" }
+      - { series: 'rimrock_oldest_launch_age_seconds{instance="good"}', values: "30+0x60" }
+      - { series: 'rimrock_resource_allocated{instance="bad",resource="gpus"}', values: "10+0x60" }
+      - { series: 'rimrock_resource_capacity{instance="bad",resource="gpus"}', values: "10+0x60" }
+      - { series: 'rimrock_resource_allocated{instance="good",resource="gpus"}', values: "0+0x60" }
+      - { series: 'rimrock_resource_capacity{instance="good",resource="gpus"}', values: "0+0x60" }
+      - { series: 'rimrock_framework_disconnected{instance="bad",framework="web"}', values: "1+0x60" }
+      - { series: 'rimrock_framework_disconnected{instance="good",framework="web"}', values: "0+0x60" }
+      - { series: 'rimrock_master_load1{instance="bad"}', values: "0.9+0x60" }
+      - { series: 'rimrock_master_load1{instance="good"}', values: "0.5+0x60" }
+      - { series: 'rimrock_history_failing{instance="bad"}', values: "1+0x60" }
+      - { series: 'rimrock_history_failing{instance="good"}', values: "0+0x60" }
+      - { series: 'rimrock_hooks_failing{instance="bad"}', values: "1+0x60" }
+      - { series: 'rimrock_hooks_failing{instance="good"}', values: "0+0x60" }
+      - { series: 'rimrock_scrape_omitted{instance="bad",kind="agents"}', values: "3+0x60" }
+      - { series: 'rimrock_scrape_omitted{instance="good",kind="agents"}', values: "0+0x60" }
+      - { series: 'rimrock_store_size_bytes{instance="bad"}', values: "9e9+0x60" }
+      - { series: 'rimrock_store_size_bytes{instance="good"}', values: "1e9+0x60" }
+      - { series: 'rimrock_history_dropped_events_total{instance="bad"}', values: "0+0x20 7+0x39" }
+      - { series: 'rimrock_history_dropped_events_total{instance="good"}', values: "7+0x60" }
+    alert_rule_test:
+      - alertname: RimrockMasterDown
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: { instance: bad, job: rimrock, severity: critical }
+            exp_annotations: { summary: "The scrape of bad fails." }
+      - alertname: RimrockAgentDown
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: { instance: bad, hostname: h, severity: warning }
+            exp_annotations: { summary: "The agent on h does not answer." }
+      - alertname: RimrockAgentDiskFull
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: { instance: bad, hostname: h, severity: warning }
+            exp_annotations: { summary: "The disk of h has less than 5% left." }
+      - alertname: RimrockTasksFailing
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: { instance: bad, severity: warning }
+            exp_annotations: { summary: "More than a quarter of the tasks that end have failed." }
+      - alertname: RimrockLaunchStuck
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: { instance: bad, severity: warning }
+            exp_annotations: { summary: "A task has been starting for more than 10 minutes." }
+      - alertname: RimrockClusterFull
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: { instance: bad, resource: gpus, severity: warning }
+            exp_annotations: { summary: "Tasks hold more than 90% of the cluster's gpus." }
+      - alertname: RimrockFrameworkDisconnected
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: { instance: bad, framework: web, severity: warning }
+            exp_annotations: { summary: "The framework web is disconnected." }
+      - alertname: RimrockMasterBusy
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: { instance: bad, severity: warning }
+            exp_annotations: { summary: "The master is deciding or writing nearly all the time." }
+      - alertname: RimrockHistoryFailing
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: { instance: bad, severity: warning }
+            exp_annotations: { summary: "History does not reach its database." }
+      - alertname: RimrockHooksFailing
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: { instance: bad, severity: warning }
+            exp_annotations: { summary: "A webhook does not reach its receiver." }
+      - alertname: RimrockAgentsNotScraped
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: { instance: bad, kind: agents, severity: warning }
+            exp_annotations: { summary: "The cluster is too large for one scrape; use /metrics/targets." }
+      - alertname: RimrockStoreFull
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: { instance: bad, severity: critical }
+            exp_annotations: { summary: "The master's database nears Cloudflare's limit of 10 GB." }
+      - alertname: RimrockHistoryDropped
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: { instance: bad, severity: critical }
+            exp_annotations: { summary: "The outbox was full, and history has lost events." }

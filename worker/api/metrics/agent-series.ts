@@ -1,0 +1,91 @@
+/** An agent's series. They come from its answer to GET_METRICS, which every release serves. */
+
+import { counter, type Exposition, gauge, summary } from "./exposition.ts";
+import {
+  labelled,
+  plain,
+  quantiles,
+  resourceUnit,
+  type Series,
+  translate,
+  USUAL_RESOURCES,
+} from "./translation.ts";
+
+const up = gauge("agent_up", "Whether the agent answered this scrape.");
+const capacity = gauge("agent_resource_capacity", "Resources that the agent has for tasks.");
+const allocated = gauge("agent_resource_allocated", "Resources that its tasks and executors hold.");
+const pulls = summary("agent_image_pull_duration_seconds", "Image pulls of the last hour.");
+
+const table = new Map<string, Series>([
+  plain("slave/registered", gauge("agent_registered", "Whether the agent is registered.")),
+  plain("slave/uptime_secs", gauge("agent_uptime_seconds", "Age of the agent's process.")),
+  ...USUAL_RESOURCES.flatMap((kind) => [
+    [`slave/${kind}_total`, { family: capacity, ...resourceUnit(kind) }] as const,
+    [`slave/${kind}_used`, { family: allocated, ...resourceUnit(kind) }] as const,
+  ]),
+  ...labelled(
+    "slave/tasks_{state}",
+    ["staging", "starting", "running", "killing"],
+    gauge("agent_tasks", "Tasks that have not ended."),
+  ),
+  ...labelled(
+    "slave/tasks_{state}",
+    ["finished", "failed", "killed", "lost", "gone"],
+    counter("agent_tasks_ended_total", "Tasks that have ended."),
+  ),
+  ...labelled(
+    "slave/executors_{state}",
+    ["registering", "running", "terminating"],
+    gauge("agent_executors", "Executors, including those of command tasks."),
+  ),
+  plain(
+    "slave/container_launch_errors",
+    counter("agent_launch_errors_total", "Tasks whose container did not start."),
+  ),
+  ...labelled(
+    "containerizer/fetcher/task_fetches_{result}",
+    ["succeeded", "failed"],
+    counter("agent_fetches_total", "Tasks that have passed through the fetcher."),
+  ),
+  plain(
+    "containerizer/fetcher/cache_size_used_bytes",
+    gauge("agent_fetch_cache_bytes", "Size of the files in the fetcher's cache."),
+  ),
+  ...quantiles("containerizer/docker/image_pull_ms", pulls, { containerizer: "docker" }),
+  ...quantiles("containerizer/mesos/provisioner/docker_store/image_pull_ms", pulls, {
+    containerizer: "mesos",
+  }),
+  plain("gc/path_removals_pending", gauge("agent_old_sandboxes", "Sandboxes awaiting removal.")),
+  ...labelled(
+    "gc/path_removals_{result}",
+    ["succeeded", "failed"],
+    counter("agent_sandbox_removals_total", "Attempts to remove an old sandbox."),
+  ),
+  plain("system/cpus_total", gauge("agent_machine_cpus", "Processors of the machine.")),
+  plain("system/load_1min", gauge("agent_machine_load1", "Load average over 1 minute.")),
+  plain("system/load_5min", gauge("agent_machine_load5", "Load average over 5 minutes.")),
+  plain("system/mem_total_bytes", gauge("agent_machine_memory_bytes", "Memory of the machine.")),
+  plain(
+    "system/mem_free_bytes",
+    gauge("agent_machine_memory_available_bytes", "Memory left for new processes."),
+  ),
+  plain(
+    "rimrock/disk/size_bytes",
+    gauge("agent_disk_bytes", "Size of the work directory's file system."),
+  ),
+  plain(
+    "rimrock/disk/available_bytes",
+    gauge("agent_disk_available_bytes", "Space left on the work directory's file system."),
+  ),
+]);
+
+/** Without `metrics`, the agent is reported as down. */
+export function addAgentSeries(
+  into: Exposition,
+  agent: { readonly id: string; readonly hostname: string },
+  metrics: Iterable<readonly [name: string, value: number]> | undefined,
+): void {
+  const labels = { agent_id: agent.id, hostname: agent.hostname };
+  into.add(up, metrics ? 1 : 0, labels);
+  translate(into, table, metrics ?? [], labels);
+}

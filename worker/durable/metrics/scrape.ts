@@ -1,0 +1,79 @@
+/** The master's part of a scrape: its own series, and the agents that the edge has to ask. */
+
+import { Exposition } from "../../api/metrics/exposition.ts";
+import { sees } from "../../api/permission.ts";
+import { TaskTally } from "../../core/metrics/frameworks.ts";
+import { RoleSums } from "../../core/metrics/roles.ts";
+import { stateSeenBy } from "../../core/operator/sight.ts";
+import type { AgentRow } from "../../core/state/rows.ts";
+import { eachInSteps } from "../../std/each-in-steps.ts";
+import { ok } from "../../std/result.ts";
+import type { Reading } from "../reads.ts";
+import type { Querying } from "../records/query.ts";
+import { addClusterSeries } from "./cluster-series.ts";
+import { addHostSeries } from "./host-series.ts";
+import { addFrameworkSeries, addResourceSeries, omitted } from "./share-series.ts";
+
+/** Each agent asked makes two requests to its relay, which serves about 1,000 a second. */
+const AGENTS_PER_SCRAPE = 500;
+const SHARDS_PER_RELAY = 4;
+
+export type Shard = "master" | number;
+
+export interface ScrapedAgent extends Pick<AgentRow, "id" | "hostname" | "relayId"> {
+  /** It is unreachable or was stopped, so waiting for it is pointless. */
+  readonly isAway: boolean;
+}
+
+interface Scrape {
+  readonly text: string;
+  readonly agents: readonly ScrapedAgent[];
+}
+
+/** Without a shard: the master, and as many agents as one scrape may ask. */
+export function* scrape(reading: Reading, { shard }: { readonly shard?: Shard }): Querying<Scrape> {
+  const exposition = new Exposition();
+  const rows = shard === "master" ? [] : reading.state.tables.agent.rows();
+  if (typeof shard !== "number") yield* addMasterSeries(exposition, reading);
+  const present: ScrapedAgent[] = [];
+  const away: ScrapedAgent[] = [];
+  yield* eachInSteps(rows, (row) => {
+    if (shard !== undefined && shardOf(row) !== shard) return;
+    const { id, hostname, relayId, connection } = row;
+    const isAway = connection.state === "UNREACHABLE" || connection.standing?.state === "LEFT";
+    (isAway ? away : present).push({ id, hostname, relayId, isAway });
+  });
+  const agents = present.concat(away);
+  if (shard === undefined)
+    exposition.add(omitted, agents.splice(AGENTS_PER_SCRAPE).length, { kind: "agents" });
+  return ok({ text: exposition.text(), agents });
+}
+
+/** Together they cover the master and each agent once. */
+export function* listShards({ state }: Reading): Querying<readonly Shard[]> {
+  const shards = new Set<Shard>(["master"]);
+  yield* eachInSteps(state.tables.agent.rows(), (row) => shards.add(shardOf(row)));
+  return ok([...shards]);
+}
+
+/** An agent keeps its shard as the cluster grows, and a shard needs only one relay. */
+function shardOf({ id, relayId }: AgentRow): number {
+  return (serialOf(relayId) - 1) * SHARDS_PER_RELAY + (serialOf(id) % SHARDS_PER_RELAY);
+}
+
+/** The ids of agents and relays end in a serial number. */
+function serialOf(id: string): number {
+  return Number(/\d*$/.exec(id.slice(-6))?.[0]);
+}
+
+function* addMasterSeries(into: Exposition, reading: Reading): Generator<undefined, void> {
+  const { state, principal } = reading;
+  const seen = stateSeenBy(state, principal, sees("VIEW_FRAMEWORK"));
+  const frameworks = seen.tables.framework.rows();
+  const [sums, tally] = [new RoleSums(state, seen), new TaskTally()];
+  addHostSeries(into, reading);
+  yield* addClusterSeries(into, reading, tally);
+  yield* sums.addUp();
+  yield* addResourceSeries(into, sums);
+  yield* addFrameworkSeries(into, frameworks, { sums, tally });
+}

@@ -1,0 +1,119 @@
+/**
+ * The cluster's resources, and the shares of roles and frameworks. Users choose these
+ * labels, so each has a bound, and `omitted` counts the rest.
+ */
+
+import { type Exposition, type Family, gauge, type Labels } from "../../api/metrics/exposition.ts";
+import { resourceUnit, USUAL_RESOURCES } from "../../api/metrics/translation.ts";
+import { frameworkInfo } from "../../core/facts/framework.ts";
+import type { TaskTally } from "../../core/metrics/frameworks.ts";
+import { ScalarSums } from "../../core/metrics/gauges.ts";
+import { dominantShare, largest, ROOT, type RoleSums } from "../../core/metrics/roles.ts";
+import type { FrameworkRow } from "../../core/state/rows.ts";
+import type { Quantities } from "../../resources/resource.ts";
+import { defined } from "../../std/assert.ts";
+import { eachInSteps } from "../../std/each-in-steps.ts";
+import { LIVE_STATES, stateLabel } from "./cluster-series.ts";
+
+export const omitted = gauge("scrape_omitted", "Objects whose series this scrape leaves out.");
+const capacity = gauge("resource_capacity", "Resources of the registered agents.");
+const allocated = gauge("resource_allocated", "Resources that tasks and executors hold.");
+const offered = gauge("resource_offered", "Resources in unanswered offers.");
+const roleShare = gauge("role_dominant_share_ratio", "The role's largest share of any resource.");
+const roleAllocated = gauge(
+  "role_resource_allocated",
+  "Resources that the role's tasks and executors hold.",
+);
+const roleOffered = gauge("role_resource_offered", "Resources in unanswered offers to the role.");
+const consumed = gauge("role_quota_consumed", "Resources that count against the role's quota.");
+const guarantee = gauge("role_quota_guarantee", "Resources that the role is guaranteed.");
+const limit = gauge("role_quota_limit", "Resources that the role may consume at most.");
+const frameworkShare = gauge(
+  "framework_dominant_share_ratio",
+  "The largest share of any resource, for the frameworks of this name together.",
+);
+const frameworkTasks = gauge("framework_tasks", "Live tasks of the frameworks of this name.");
+const disconnected = gauge("framework_disconnected", "Frameworks of this name without a stream.");
+
+const KINDS_MAX = 16;
+
+/** Thousandths of a kind of resource. Undefined: it gets no series. */
+type AmountOf = (kind: string) => number | undefined;
+
+export function* addResourceSeries(into: Exposition, sums: RoleSums): Generator<undefined, void> {
+  const present = [...sums.total.entries()].map(([kind]) => kind).sort();
+  const allKinds = [...new Set([...USUAL_RESOURCES, ...present])];
+  const kinds = allKinds.slice(0, KINDS_MAX);
+  const add = (family: Family, amountOf: AmountOf, labels: Labels = {}): void => {
+    for (const kind of kinds) {
+      const [amount, unit] = [amountOf(kind), resourceUnit(kind)];
+      if (amount !== undefined)
+        into.add(family, amount / 1_000 / unit.divisor, { ...labels, ...unit.labels });
+    }
+  };
+  const roles = sums.roles();
+  const root = defined(roles.get(ROOT), "every caller sees the root");
+  add(capacity, (kind) => sums.total.of(kind));
+  add(allocated, (kind) => root.held.of(kind) - root.offered.of(kind));
+  add(offered, (kind) => root.offered.of(kind));
+
+  const quotas = new Map(sums.quotas().map(({ name, quota }) => [name, quota]));
+  const ranked = [...roles]
+    .filter(([name]) => name !== ROOT)
+    .map(([name, amounts]) => {
+      const quota = quotas.get(name);
+      // Roles with a quota rank first, because alerts depend on them.
+      return { name, amounts, quota, share: dominantShare(amounts, sums.total) + (quota ? 1 : 0) };
+    });
+  const shown = largest(ranked);
+  for (const { name: role, amounts, quota } of shown) {
+    yield;
+    into.add(roleShare, dominantShare(amounts, sums.total), { role });
+    add(roleAllocated, (kind) => amounts.held.of(kind) - amounts.offered.of(kind), { role });
+    add(roleOffered, (kind) => amounts.offered.of(kind), { role });
+    if (quota === undefined) continue;
+    add(consumed, (kind) => amounts.consumed.of(kind), { role });
+    add(guarantee, listedIn(quota.guarantees), { role });
+    add(limit, listedIn(quota.limits), { role });
+  }
+  into.add(omitted, allKinds.length - kinds.length, { kind: "resources" });
+  into.add(omitted, ranked.length - shown.length, { kind: "roles" });
+}
+
+function listedIn(quantities: Quantities): AmountOf {
+  return (kind) => (Object.hasOwn(quantities, kind) ? quantities[kind] : undefined);
+}
+
+/** Frameworks go by name: with ids, every short-lived one would leave new series behind. */
+export function* addFrameworkSeries(
+  into: Exposition,
+  frameworks: readonly FrameworkRow[],
+  { sums, tally }: { readonly sums: RoleSums; readonly tally: TaskTally },
+): Generator<undefined, void> {
+  const named = new Map<string, { readonly rows: FrameworkRow[]; readonly held: ScalarSums }>();
+  yield* eachInSteps(frameworks, (row) => {
+    const { name } = frameworkInfo(row);
+    const group = named.get(name) ?? { rows: [], held: new ScalarSums() };
+    named.set(name, group);
+    group.rows.push(row);
+    group.held.addAll(sums.heldBy(row.id));
+  });
+  const shown = largest(
+    [...named].map(([name, group]) => ({
+      name,
+      ...group,
+      share: dominantShare(group, sums.total),
+    })),
+  );
+  for (const { name: framework, rows, share } of shown) {
+    into.add(frameworkShare, share, { framework });
+    for (const row of rows) {
+      yield;
+      const counts = tally.countsOf(row);
+      into.add(disconnected, row.connection.state === "CONNECTED" ? 0 : 1, { framework });
+      for (const state of LIVE_STATES)
+        into.add(frameworkTasks, counts.get(state) ?? 0, { framework, state: stateLabel(state) });
+    }
+  }
+  into.add(omitted, named.size - shown.length, { kind: "frameworks" });
+}

@@ -1,0 +1,89 @@
+/** Metrics for Prometheus. A scrape makes one call to the master, and one to each relay. */
+
+import { type Answer, answerOf } from "../../api/answer.ts";
+import { addAgentSeries } from "../../api/metrics/agent-series.ts";
+import { EXPOSITION_TYPE, Exposition } from "../../api/metrics/exposition.ts";
+import type { Shard } from "../../durable/metrics/scrape.ts";
+import { type AgentAnswers, ObjectUnreached } from "../../ports.ts";
+import type { AgentId, RelayId } from "../../protocol/ids.ts";
+import { decodeJson } from "../../protocol/wire/json.ts";
+import { systemRuntime, within } from "../../runtime.ts";
+import { type EdgeContext, type Route, readOnly } from "../context.ts";
+import { readParameters, single } from "../parameters.ts";
+import { queryMaster } from "../query.ts";
+import { logRequest } from "../request-log.ts";
+import { targetOf } from "../target.ts";
+
+export const metricsRoutes = {
+  "/metrics": readOnly("GET, HEAD", metrics),
+  "/metrics/targets": readOnly("GET, HEAD", targets),
+} satisfies Record<string, Route>;
+
+const AGENT_WAIT_MS = 4_000;
+/** A relay needs time beyond its agents' to answer. */
+const RELAY_WAIT_FACTOR = 1.5;
+
+const shard = single<Shard>("master, or a number from /metrics/targets", (text) => {
+  if (text === "master") return text;
+  return /^\d{1,6}$/.test(text) ? Number(text) : undefined;
+});
+
+async function metrics(context: EdgeContext): Promise<Answer> {
+  const given = readParameters(context, { shard });
+  if (!given.ok) return given.error;
+  const scraped = await queryMaster(context, "SCRAPE", given.value);
+  if (!scraped.ok) return scraped.error;
+  const { text, agents } = scraped.value.found;
+  const present = agents.filter(({ isAway }) => !isAway);
+  const asked = [...new Set(present.map(({ relayId }) => relayId))].map((relayId) => {
+    const agentIds = present.filter((agent) => agent.relayId === relayId).map(({ id }) => id);
+    return askRelay(context, relayId, agentIds);
+  });
+  const answers = new Map((await Promise.all(asked)).flat());
+  const exposition = new Exposition();
+  for (const agent of agents) addAgentSeries(exposition, agent, metricsIn(answers.get(agent.id)));
+  return answerOf(EXPOSITION_TYPE, text + exposition.text());
+}
+
+/** The agents of a relay that fails count as down; the rest of the scrape stands. */
+async function askRelay(
+  context: EdgeContext,
+  relayId: RelayId,
+  agentIds: readonly AgentId[],
+): Promise<AgentAnswers> {
+  const timeoutMs = Number(context.req.header("X-Prometheus-Scrape-Timeout-Seconds")) * 1_000;
+  const waitMs = timeoutMs > 0 ? Math.min(timeoutMs / 2, AGENT_WAIT_MS) : AGENT_WAIT_MS;
+  try {
+    const asked = context.get("cluster").relay(relayId).agentMetrics(relayId, agentIds, waitMs);
+    const answers = await within(systemRuntime, waitMs * RELAY_WAIT_FACTOR, asked);
+    if (answers !== undefined) return answers;
+    logRequest(context, "warn", `${relayId} did not answer in time`);
+  } catch (error) {
+    if (!(error instanceof ObjectUnreached)) throw error;
+    logRequest(context, "warn", error.message);
+  }
+  return [];
+}
+
+function metricsIn(answer = ""): readonly (readonly [string, number])[] | undefined {
+  const response = decodeJson("mesos.v1.agent.Response", answer);
+  const listed = response.ok ? response.value.get_metrics?.metrics : undefined;
+  return listed?.flatMap(({ name, value }) =>
+    value === undefined ? [] : [[name, value] as const],
+  );
+}
+
+/** For Prometheus' `http_sd_configs`. The job sets the scheme, which a proxy may hide from us. */
+async function targets(context: EdgeContext): Promise<Answer> {
+  const given = readParameters(context, {});
+  if (!given.ok) return given.error;
+  const shards = await queryMaster(context, "LIST_SHARDS", undefined);
+  if (!shards.ok) return shards.error;
+  const { url } = context.req;
+  const path = `${targetOf(url).prefix}/metrics`;
+  const groups = shards.value.found.map(String).map((name) => ({
+    targets: [url.split("/")[2]],
+    labels: { __metrics_path__: path, __param_shard: name, shard: name },
+  }));
+  return answerOf("application/json", JSON.stringify(groups));
+}
