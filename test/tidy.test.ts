@@ -27,6 +27,7 @@ const rooms = [
   "worker/backup",
   "worker/core",
   "worker/directory",
+  "worker/history",
   "worker/durable",
   "worker/relay",
   "worker/http",
@@ -41,6 +42,7 @@ const rooms = [
   "agent/api",
   "agent/check",
   "agent/options",
+  "agent/database",
   "agent/cli",
   "agent/dev",
   "agent/bin",
@@ -71,7 +73,9 @@ const mayImport: { readonly [R in Room]: readonly Room[] } = {
     "worker/operation",
     "worker/api",
   ],
+  "worker/history": ["worker/std", "worker/protocol", "worker/api"],
   "worker/durable": [
+    "worker/history",
     "worker/auth",
     "worker/std",
     "worker/protocol",
@@ -82,6 +86,7 @@ const mayImport: { readonly [R in Room]: readonly Room[] } = {
   ],
   "worker/relay": ["worker/std", "worker/protocol", "worker/api", "worker/core", "worker/"],
   "worker/http": [
+    "worker/history",
     "worker/durable", // the types of its queries
     "worker/backup",
     "worker/auth",
@@ -96,6 +101,7 @@ const mayImport: { readonly [R in Room]: readonly Room[] } = {
   ],
   "worker/sdk": ["worker/std", "worker/protocol", "worker/resources"],
   "worker/": [
+    "worker/history",
     "worker/auth",
     "worker/directory",
     "worker/std",
@@ -160,7 +166,9 @@ const mayImport: { readonly [R in Room]: readonly Room[] } = {
     "agent/containerizer",
     "agent/shell",
   ],
+  "agent/database": ["worker/std", "worker/history"],
   "agent/cli": [
+    "agent/database",
     "worker/api",
     "worker/auth",
     "agent/shell",
@@ -175,6 +183,7 @@ const mayImport: { readonly [R in Room]: readonly Room[] } = {
     "agent/outward",
   ],
   "agent/dev": [
+    "agent/database",
     "worker/api",
     "worker/auth",
     "worker/std",
@@ -185,6 +194,7 @@ const mayImport: { readonly [R in Room]: readonly Room[] } = {
   ],
   "agent/bin": ["agent/dev"],
   "agent/deploy": [
+    "worker/history",
     "worker/std",
     "worker/protocol",
     "worker/auth",

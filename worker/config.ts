@@ -5,6 +5,7 @@ import { buildFacts, type VersionMetadata } from "./build.ts";
 import { isPolicyName, policies } from "./core/allocator/policies/index.ts";
 import type { MasterSettings } from "./core/state/settings.ts";
 import { defaultSettings } from "./core/state/settings.ts";
+import { type HistoryVariables, readHistory } from "./history/settings.ts";
 import { parseDomainText } from "./protocol/domain-text.ts";
 import { assert } from "./std/assert.ts";
 import { parseDurationMs } from "./std/duration.ts";
@@ -27,7 +28,7 @@ export interface ConfigError {
 }
 
 /** The raw, unchecked variables. */
-export interface Variables extends AccessVariables {
+export interface Variables extends AccessVariables, HistoryVariables {
   /** Where clients reach this deployment, as reported to frameworks. */
   readonly RIMROCK_HOSTNAME?: string;
   readonly RIMROCK_IP?: string;
@@ -60,6 +61,7 @@ export function readConfig(env: Variables): Result<Config, readonly ConfigError[
   const complain = (variable: string, message: string) => void errors.push({ variable, message });
   const { secrets, ...access } = readAccess(env, complain);
   const hookReach = readHookReach(env, complain);
+  readHistory(env, complain);
   if (errors.length > 0) return err(errors);
   const build = buildFacts(env.RIMROCK_VERSION);
   const offers = { offerTimeoutMs, maxOffersPerFramework };

@@ -8,6 +8,7 @@ import type { ErrorAnswer } from "./api/answer.ts";
 import { edgeErrors } from "./api/edge-errors.ts";
 import { describeConfigErrors, hasAddress, readConfig } from "./config.ts";
 import { directoryOf, type Env, hookNetworkOf, stubsOf } from "./env.ts";
+import { historyOf } from "./history/postgres.ts";
 import { createApp } from "./http/app.ts";
 import { type EdgeEnv, toResponse } from "./http/context.ts";
 import { writeLog } from "./log.ts";
@@ -44,6 +45,7 @@ function createEdge(env: Env): Hono<EdgeEnv> | ErrorAnswer {
     frontDoorKey,
     assets: env.ASSETS,
     hookNetwork: hookNetworkOf(env, config.value.hookReach),
+    database: historyOf(env)?.database,
   });
 }
 

@@ -6,6 +6,7 @@ import { audit } from "./audit.ts";
 import { backupCommands } from "./backup.ts";
 import { clusterCommands } from "./cluster.ts";
 import type { Command } from "./command.ts";
+import { databaseMigrate } from "./database.ts";
 import { demo } from "./demo.ts";
 import { events } from "./events.ts";
 import { exec } from "./exec.ts";
@@ -52,6 +53,7 @@ export const commands: readonly Command[] = [
   ...aclCommands,
   ...clusterCommands,
   ...backupCommands,
+  databaseMigrate,
   ...issuerCommands,
   version,
   help,

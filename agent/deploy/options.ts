@@ -41,6 +41,10 @@ const FLAGS = {
     help: "need no credentials at all, or in some of readonly,readwrite,frameworks,agents",
   },
   close: { kind: "switch", help: "require credentials everywhere" },
+  history: {
+    kind: "switch",
+    help: "keep history in the Neon database of the variable DATABASE_URL",
+  },
   "rotate-secret": {
     kind: "switch",
     help: "also add a new root secret, and print a new administrator's token",

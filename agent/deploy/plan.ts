@@ -10,6 +10,7 @@ import {
   urlsOf,
 } from "./addresses.ts";
 import { contextsAt, saveToken } from "./administrator.ts";
+import { historySecrets } from "./history.ts";
 import { nextCommands } from "./next-commands.ts";
 import { decideOpenness } from "./openness.ts";
 import { placeBindings } from "./place.ts";
@@ -23,12 +24,13 @@ export async function deploymentSteps(survey: Survey, ports: Ports): Promise<rea
   const { name, options } = survey;
   const root = await newRoot(survey);
   const openness = decideOpenness(survey);
+  const history = historySecrets(survey, ports);
   checkVariables(survey, openness.variables);
   checkAddresses(survey, { mayBeOpen: openness.warning !== undefined });
   const place = await placeBindings(survey, ports);
   const upload = {
     name,
-    secrets: { ...root?.secrets, ...place.secrets, ...openness.secrets },
+    secrets: { ...root?.secrets, ...place.secrets, ...openness.secrets, ...history },
     variables: { ...root?.variables, ...place.variables, ...openness.variables },
     domains: domainsToRepeat(survey),
   };

@@ -12,11 +12,13 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { isWhollyOpen, type Realm } from "../../worker/api/realms.ts";
 import type { Secret } from "../../worker/std/secret.ts";
+import type { Bridge } from "../database/bridge.ts";
 import { outwardAddress } from "../discovery/machine.ts";
 import { errnoOf } from "../shell/errno.ts";
 import { type ControlPlane, startControlPlane } from "./control-plane.ts";
 import { type DataFolder, openDataFolder } from "./data-folder.ts";
 import type { FromFrontDoor, ToFrontDoor } from "./front-door-main.ts";
+import { bridgeHistory } from "./history-bridge.ts";
 import { takeRootSecrets, writeAdminToken } from "./root-secret.ts";
 import {
   runSweep,
@@ -89,6 +91,8 @@ const GIVEN_VARIABLES = [
   "RIMROCK_PRINCIPAL_LIMITS",
   "RIMROCK_HOOK_ALLOW",
   "RIMROCK_POLICY",
+  "RIMROCK_HISTORY_FLUSH_INTERVAL",
+  "RIMROCK_HISTORY_RETENTION",
   "RIMROCK_OFFER_TIMEOUT",
   "RIMROCK_MAX_OFFERS_PER_FRAMEWORK",
   "RIMROCK_DOMAIN",
@@ -107,6 +111,7 @@ class LocalCluster implements Cluster {
   url = "";
   #port = 0;
   #controlPlane: ControlPlane | undefined;
+  #bridge: Bridge | undefined;
   #upstreamPort: number | undefined;
   /** Authenticates the front door to the Worker. */
   readonly #frontDoorKey = randomUUID();
@@ -131,6 +136,7 @@ class LocalCluster implements Cluster {
     const address = clusterAddress(host, this.#port);
     this.url = address.url;
     const secrets = takeRootSecrets(dataDir, process.env);
+    this.#bridge = await bridgeHistory(process.env, this.#options.report);
     const listening = this.#startFrontDoor(host);
     if (prepare === undefined) this.#open(undefined);
     // Let all settle: a half-started process could not be stopped.
@@ -162,6 +168,7 @@ class LocalCluster implements Cluster {
       }),
     );
     await Promise.all([this.#frontDoor?.stop(FRONT_DOOR_GRACE_MS), this.#controlPlane?.stop()]);
+    this.#bridge?.close();
     this.#folder.release();
   }
 
@@ -181,6 +188,7 @@ class LocalCluster implements Cluster {
           RIMROCK_IP: address.ip,
           RIMROCK_PORT: String(this.#port),
           RIMROCK_OPEN: isWhollyOpen(openRealms) ? "yes" : openRealms.join(","),
+          ...(this.#bridge && { DATABASE_URL: this.#bridge.url.reveal() }),
           RIMROCK_FRONT_DOOR_KEY: this.#frontDoorKey,
           ...secrets,
           ...givenVariables(process.env),

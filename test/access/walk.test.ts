@@ -86,6 +86,9 @@ test(
       "GET /maintenance/schedule",
       "GET /maintenance/status",
       "GET /unavailable-agents",
+      // Nothing has ended in the lab; `records/history/contract.ts` covers these two.
+      "GET /history/tasks",
+      "GET /history/operations",
       "operator GET_MAINTENANCE_STATUS",
       "operator GET_MAINTENANCE_SCHEDULE",
       "agent GET_AGENT",

@@ -38,7 +38,8 @@ export interface Measured {
 /** Measures one or more figures; starts and ends what it needs. */
 export interface Benchmark {
   readonly name: string;
-  measure(): Promise<readonly Measured[]>;
+  /** `folder` keeps test data that is expensive to make from one run to the next. */
+  measure(options: { readonly folder?: string | undefined }): Promise<readonly Measured[]>;
 }
 
 export function median(samples: readonly number[]): number {

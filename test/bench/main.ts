@@ -12,6 +12,8 @@ import { codec } from "./codec.ts";
 import { cost } from "./cost.ts";
 import { declines } from "./decline.ts";
 import { type Benchmark, budgetText, keepsBudget, type Measured, median } from "./figure.ts";
+import { historyOutbox } from "./history/outbox.ts";
+import { historyReads } from "./history/reads.ts";
 import { lists } from "./lists.ts";
 import { manyAgents } from "./many-agents.ts";
 import { memory } from "./memory.ts";
@@ -38,26 +40,34 @@ const benchmarks: readonly Benchmark[] = [
   lists,
   why,
   cost,
+  historyOutbox,
+  historyReads,
   manyAgents,
 ];
 
 const { values, positionals } = parseArgs({
-  options: { json: { type: "boolean", default: false }, help: { type: "boolean", default: false } },
+  options: {
+    folder: { type: "string" },
+    json: { type: "boolean", default: false },
+    help: { type: "boolean", default: false },
+  },
   allowPositionals: true,
 });
-const unknown = positionals.find((name) => !benchmarks.some((each) => each.name === name));
+/** `history` also names `history/reads`. */
+const isNamed = ({ name }: Benchmark, given: string): boolean => `${name}/`.startsWith(`${given}/`);
+const unknown = positionals.find((name) => !benchmarks.some((each) => isNamed(each, name)));
 if (values.help || unknown !== undefined) {
   const names = benchmarks.map(({ name }) => name).join(" | ");
   if (unknown !== undefined) console.error(`no benchmark is called '${unknown}'`);
-  console.log(`npm run bench -- [${names}] [--json]`);
+  console.log(`npm run bench -- [${names}] [--json] [--folder PATH]`);
   process.exit(values.help ? 0 : 2);
 }
 
 const measured: Measured[] = [];
 for (const benchmark of benchmarks) {
-  if (positionals.length > 0 && !positionals.includes(benchmark.name)) continue;
+  if (positionals.length > 0 && !positionals.some((name) => isNamed(benchmark, name))) continue;
   if (!values.json) console.error(`measuring ${benchmark.name} …`);
-  measured.push(...(await benchmark.measure()));
+  measured.push(...(await benchmark.measure(values)));
 }
 if (values.json) printJson(measured);
 else print(measured);

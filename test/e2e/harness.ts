@@ -42,7 +42,13 @@ export function startProcess(
     cwd: options.cwd ?? ROOT,
     detached: true,
     stdio: ["ignore", "pipe", "pipe"],
-    env: { ...process.env, XDG_CONFIG_HOME, ...options.env, [MARK_NAME]: MARK_VALUE },
+    env: {
+      ...process.env,
+      XDG_CONFIG_HOME,
+      DATABASE_URL: "",
+      ...options.env,
+      [MARK_NAME]: MARK_VALUE,
+    },
   });
   const out: string[] = [];
   const err: string[] = [];

@@ -6,13 +6,14 @@
  *   const cgroups = requirement("cgroups");
  *   describe.skipIf(cgroups.missing)(cgroups.title("the cgroups containerizer"), () => { ... });
  */
-import { accessSync, constants, existsSync } from "node:fs";
+import { accessSync, constants, existsSync, readdirSync } from "node:fs";
 
 export type RequirementName =
   | "root"
   | "cgroups"
   | "docker"
   | "qemu"
+  | "postgres"
   | "mesos-go"
   | "debian-packages"
   | "curl"
@@ -59,6 +60,8 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
       ? undefined
       : `${absent.join(", ")} missing; apt-get install qemu-system-x86 cpio busybox-static`;
   },
+  postgres: () =>
+    postgresPrograms() ? undefined : "PostgreSQL missing; apt-get install postgresql",
   "debian-packages": () => {
     const absent = ["apt-get", "dpkg-deb"].filter((name) => !onPath(name));
     if (absent.length > 0) return `${absent.join(", ")} missing`;
@@ -103,6 +106,15 @@ export function requirement(name: RequirementName): Requirement {
 export function isDemanded(name: RequirementName, demand: string): boolean {
   const demanded = demand.split(",").map((word) => word.trim());
   return demanded.includes("all") || demanded.includes(name);
+}
+
+/** The folder of the newest server. Debian keeps it off the PATH. */
+export function postgresPrograms(): string | undefined {
+  const root = "/usr/lib/postgresql";
+  const folders = existsSync(root)
+    ? readdirSync(root).map((version) => `${root}/${version}/bin`)
+    : [];
+  return folders.findLast((folder) => existsSync(`${folder}/initdb`));
 }
 
 function writable(path: string): boolean {

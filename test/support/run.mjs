@@ -20,7 +20,7 @@ await build({
   platform: "node",
   format: "esm",
   target: "node20",
-  external: ["vitest", "esbuild"],
+  external: ["vitest", "esbuild", "pg"],
   sourcemap: "inline",
   logLevel: "error",
 });

@@ -9,6 +9,7 @@ import { backupErrors } from "./backup-errors.ts";
 import type { EndpointEntry } from "./call.ts";
 import { linkErrors, relayErrors } from "./edge-errors.ts";
 import { eventErrors } from "./event-errors.ts";
+import { historyErrors } from "./history-errors.ts";
 import { hookErrors } from "./hook-errors.ts";
 import { type masterCalls, type rimrockCalls, WHOLE_STATE } from "./master-calls.ts";
 import { registrationErrors } from "./master-errors.ts";
@@ -28,6 +29,7 @@ export type Endpoint =
 /** A registered agent's secret is its session id, which is valid only with its key's token. */
 const bySession = { kind: "CHANGE", permission: SECRET, errors: [linkErrors] } as const;
 const document = (permission: Permission) => ({ kind: "LONG_READ", permission }) as const;
+const history = (permission: Permission) => ({ ...document(permission), errors: [historyErrors] });
 /** The edge answers without calling the master. */
 const atEdge = (permission: Permission) => ({ kind: "READ", permission, isAtEdge: true }) as const;
 const open = atEdge(PUBLIC);
@@ -122,6 +124,11 @@ export const masterEndpoints = {
   "/unavailable-agents/*": { methods: { GET: "GET_UNAVAILABLE_AGENTS" } },
   "/task-command/*": { methods: { GET: "GET_TASK_COMMAND" } },
   "/kill-task/*": { methods: { POST: "KILL_TASK" } },
+  "/history/tasks": history(sees("VIEW_FRAMEWORK", "VIEW_TASK")),
+  "/history/frameworks": history(sees("VIEW_FRAMEWORK")),
+  "/history/agents": history(sees("VIEW_AGENT", "VIEW_ROLE")),
+  "/history/operations": history(sees("VIEW_FRAMEWORK", "VIEW_ROLE")),
+  "/history/audit": history(may("READ_AUDIT")),
   "/audit/*": { methods: { GET: "GET_AUDIT" } },
   "/events/search": { ...document(WHOLE_STATE), errors: [eventErrors] },
   "/events": { kind: "STREAM", permission: WHOLE_STATE, errors: [eventErrors] },

@@ -29,6 +29,8 @@ const exceptions: { readonly [P in MasterPath]?: EndpointRealm } = {
   "/export/*": "access",
   "/import/*": "access",
   "/restore/*": "access",
+  // Like /audit.
+  "/history/audit": "readwrite",
   "/maintenance/status/*": "readonly",
   "/events": "readonly",
 };

@@ -30,7 +30,7 @@ import { resendStatus } from "./operation/feedback.ts";
 import { operatorHeartbeat, publishEvents, subscribeOperator } from "./operator/events.ts";
 import { operatorCall } from "./operator/index.ts";
 import { rimrockChange } from "./operator/rimrock/changes.ts";
-import { auditAgentCall, auditRefusal } from "./state/audit-log.ts";
+import { auditAgentCall, auditDroppedHistory, auditRefusal } from "./state/audit-log.ts";
 import type { ColdChange } from "./state/cold.ts";
 import type { Counted } from "./state/counters.ts";
 import type { Effect } from "./state/effect.ts";
@@ -134,6 +134,9 @@ function handle(turn: Turn, input: Input): void {
       return;
     case "CALLER_REFUSED":
       auditRefusal(turn, input.callName, input.error);
+      return;
+    case "HISTORY_DROPPED":
+      auditDroppedHistory(turn, input);
       return;
     case "RESTARTED":
       restarted(turn);

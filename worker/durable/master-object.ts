@@ -12,6 +12,7 @@ import {
   rememberCluster,
   stubsOf,
 } from "../env.ts";
+import { historyOf } from "../history/postgres.ts";
 import type { MasterRpc } from "../objects.ts";
 import type { Served } from "../ports.ts";
 import { objectRuntime } from "../runtime.ts";
@@ -37,6 +38,7 @@ export class MasterObject extends DurableObject<Env> implements Served<MasterRpc
       store: this[store],
       alarm: ctx.storage,
       hooks: { keys: new Keys(secrets), network: hookNetworkOf(env, hookReach) },
+      history: historyOf(env),
       abort: (reason) => ctx.abort(reason),
       callRelay: (call) => stubs.relay(call.relayId).fromMaster(call),
     };

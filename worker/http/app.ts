@@ -11,6 +11,7 @@ import type { Answer } from "../api/answer.ts";
 import { edgeErrors, linkErrors } from "../api/edge-errors.ts";
 import { masterEndpoints, type RoutedPath } from "../api/master-endpoints.ts";
 import { realmOf } from "../api/realms.ts";
+import type { HistoryDatabase } from "../history/database.ts";
 import { type HookNetwork, NO_NETWORK } from "../hooks/send.ts";
 import {
   ClusterDeleted,
@@ -44,6 +45,7 @@ import { documentRoutes } from "./routes/documents.ts";
 import { eventRoutes } from "./routes/events.ts";
 import { hangUpRoute } from "./routes/front-door.ts";
 import { helpRoute } from "./routes/help.ts";
+import { historyRoutes } from "./routes/history.ts";
 import { hookRoute } from "./routes/hooks.ts";
 import { listRoutes } from "./routes/lists.ts";
 import { machineRoutes } from "./routes/machines.ts";
@@ -57,6 +59,7 @@ export interface AppOptions extends EntranceOptions {
   /** The key of this machine's front door, if there is one. */
   readonly frontDoorKey?: string | undefined;
   readonly assets?: Assets | undefined;
+  readonly database?: HistoryDatabase | undefined;
 }
 
 export function createApp(deployment: Deployment, options: AppOptions): Hono<EdgeEnv> {
@@ -66,6 +69,7 @@ export function createApp(deployment: Deployment, options: AppOptions): Hono<Edg
   app.use(async (context, next) => {
     context.set("disk", disk);
     beginTrace(context);
+    context.set("database", options.database);
     await next();
     await discardBody(context.req.raw);
     if (context.req.method === "HEAD") context.res = await headOnly(context.res);
@@ -116,6 +120,7 @@ function routesOf({ hookNetwork = NO_NETWORK, frontDoorKey, assets }: AppOptions
     ...listRoutes,
     ...machineRoutes,
     ...metricsRoutes,
+    ...historyRoutes,
     ...documentRoutes,
     ...secretRoutes,
   };

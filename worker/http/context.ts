@@ -16,6 +16,7 @@ import type { Keys } from "../auth/keys.ts";
 import type { Principal } from "../core/state/input.ts";
 import type { DirectoryCache } from "../directory/cache.ts";
 import type { ClusterEntry } from "../directory/listing.ts";
+import type { HistoryDatabase } from "../history/database.ts";
 import type { Cluster, Deployment } from "../ports.ts";
 import type { MessageName, Messages } from "../protocol/descriptors.ts";
 import { REQUEST_BYTES } from "../protocol/limits.ts";
@@ -35,6 +36,7 @@ export interface EdgeEnv {
     /** For changes of the directory, which concern other clusters than the request's. */
     deployment: Deployment;
     keys: Keys;
+    database: HistoryDatabase | undefined;
     /** Set by a read of the master, for the headers of the answer. */
     readAt: EventCursor | undefined;
     /** Whether an object last reported a full disk. Only then does `/health` call the master. */

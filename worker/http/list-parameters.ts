@@ -42,7 +42,7 @@ interface ListForm<K extends ListKind> {
 }
 
 /** A value may contain commas. */
-const pairs: Parameter<readonly string[]> = {
+export const pairs: Parameter<readonly string[]> = {
   wanted: `KEY or KEY=VALUE, at most ${PAIRS_MAX} times`,
   parse: (texts) =>
     texts.length <= PAIRS_MAX && texts.every((text) => !text.startsWith("=")) ? texts : undefined,
@@ -158,8 +158,8 @@ export function listParameters<K extends ListKind>(kind: K) {
 }
 
 /** `failed` stands for `TASK_FAILED`. */
-function stateParameter(states: readonly string[]): Parameter<string> {
-  const short = (text: string): string => text.toLowerCase().replace(/^task_/, "");
+export function stateParameter(states: readonly string[]): Parameter<string> {
+  const short = (text: string): string => text.toLowerCase().replace(/^(task|operation)_/, "");
   return single(`one of ${states.map(short).join(", ")}`, (text) =>
     states.find((state) => short(state) === short(text)),
   );

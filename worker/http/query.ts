@@ -10,7 +10,9 @@ import { err } from "../std/result.ts";
 import type { EdgeContext } from "./context.ts";
 
 export async function queryMaster<N extends QueryName>(
-  { var: { cluster, principal } }: EdgeContext,
+  {
+    var: { cluster, principal },
+  }: { readonly var: Pick<EdgeContext["var"], "cluster" | "principal"> },
   name: N,
   asked: Asked<N>,
 ): Promise<Checked<Queried<Found<N>>>> {

@@ -114,6 +114,7 @@ const PLAIN = `/agent/install /agent/rimrock-agent.mjs /agent-link /health /redi
   /allocator/offer_constraints_debug /__processes__ /flags /metrics/snapshot /system/stats.json
   /files/debug /profiler/start /profiler/stop /memory-profiler/start /memory-profiler/stop
   /memory-profiler/statistics /memory-profiler/state /memory-profiler/download /unavailable-agents
+  /history/tasks /history/frameworks /history/agents /history/operations /history/audit
   /audit /whoami`.split(/\s+/);
 
 type Requests = Readonly<Record<string, readonly Asked[]>>;

@@ -43,6 +43,12 @@ export function auditAgentCall(turn: Turn, call: string, agentId: string): void 
     appendAudit(turn, { call, changes: [{ subject, field: "call", after: "relayed" }] });
 }
 
+export function auditDroppedHistory(turn: Turn, totals: { before: number; after: number }): void {
+  const [before, after] = [String(totals.before), String(totals.after)];
+  const change = { subject: "history outbox", field: "dropped events", before, after };
+  appendAudit(turn, { call: "HISTORY_DROPPED", changes: [change] });
+}
+
 function recentEntries({ state, nowMs }: Turn): readonly AuditRow[] {
   return state.tables.audit.rows().filter(({ atMs }) => atMs > nowMs - WINDOW_MS);
 }

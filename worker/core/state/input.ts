@@ -67,6 +67,8 @@ export type Input =
     }
   /** An authenticated caller's change, such as an exec, goes to an agent; for the audit log. */
   | { readonly type: "AGENT_CALLED"; readonly callName: string; readonly agentId: AgentId }
+  /** The full log has dropped events that history still needed: their totals, for the audit. */
+  | { readonly type: "HISTORY_DROPPED"; readonly before: number; readonly after: number }
   /** The object has just loaded its rows; all streams and volatile rows are gone. */
   | { readonly type: "RESTARTED" }
   /** A row may be due; an early wake-up does nothing. */

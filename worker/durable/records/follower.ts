@@ -10,6 +10,7 @@ import type { Stepped } from "../../core/records/turn-view.ts";
 import type { RecordTableName } from "../../core/state/cold-tables.ts";
 import type { Input } from "../../core/state/input.ts";
 import type { MasterState } from "../../core/state/state.ts";
+import type { HistoryPort } from "../../history/database.ts";
 import type { SenderPorts } from "../../hooks/send.ts";
 import type { EventBody } from "../../protocol/records/events.ts";
 import type { Runtime } from "../../runtime.ts";
@@ -49,6 +50,8 @@ export interface RecordPorts {
   readonly store: MasterStore;
   readonly runtime: Runtime;
   readonly hooks?: Pick<SenderPorts, "keys" | "network"> | undefined;
+  /** Absent without a database. */
+  readonly history?: HistoryPort | undefined;
   /** The cluster's id in the directory, which outlasts imports and restores. */
   readonly clusterId: string;
   /** For tests. */

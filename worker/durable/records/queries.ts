@@ -7,6 +7,7 @@ import { ok } from "../../std/result.ts";
 import { listShards, scrape } from "../metrics/scrape.ts";
 import { searchArchive } from "./archive/history.ts";
 import { searchEvents } from "./event-search.ts";
+import { searchOutbox, unsentBatch } from "./history/queries.ts";
 import { listHooks, sealedHook } from "./hook-reads.ts";
 import { searchAgents } from "./lists/agents.ts";
 import { searchFrameworks } from "./lists/frameworks.ts";
@@ -26,6 +27,8 @@ const queries = {
   SCRAPE: { permission: masterEndpoints["/metrics"].permission, run: scrape },
   LIST_SHARDS: { permission: masterEndpoints["/metrics/targets"].permission, run: listShards },
   SEARCH_EVENTS: { permission: masterEndpoints["/events/search"].permission, run: searchEvents },
+  SEARCH_OUTBOX: { permission: WHOLE_STATE, run: searchOutbox },
+  UNSENT_HISTORY: { permission: masterEndpoints["/restore/*"].permission, run: unsentBatch },
 } satisfies Record<string, Query<never, unknown>>;
 
 type Queries = typeof queries;

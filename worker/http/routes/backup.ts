@@ -13,6 +13,7 @@ import { ObjectOlder } from "../../ports.ts";
 import { decodeBase64 } from "../../protocol/wire/base64.ts";
 import { err, ok } from "../../std/result.ts";
 import { byMethod, type EdgeContext, readJson } from "../context.ts";
+import { rescueOutbox } from "../history-database.ts";
 import { exportCluster } from "./export.ts";
 
 /** How far the platform's point-in-time recovery reaches. */
@@ -100,11 +101,11 @@ async function restoreCluster(context: EdgeContext): Promise<Answer> {
   );
 }
 
-async function renew(
-  { var: { cluster, principal } }: EdgeContext,
-  renewal: Renewal,
-): Promise<Answer> {
+async function renew(context: EdgeContext, renewal: Renewal): Promise<Answer> {
+  const { cluster, principal, entry } = context.var;
   const { master } = cluster;
+  // An import keeps the log.
+  if (renewal.type !== "IMPORT") await rescueOutbox(context, entry.id);
   const life = randomHex(8);
   try {
     const begun = await master.renew(principal, life, renewal);

@@ -12,6 +12,7 @@ import { ClusterDeleted } from "../../ports.ts";
 import { DEFAULT_CLUSTER } from "../../protocol/deployment.ts";
 import { err } from "../../std/result.ts";
 import { type EdgeContext, pathArgument } from "../context.ts";
+import { rescueOutbox } from "../history-database.ts";
 import { appliedAnswer } from "./master-api.ts";
 
 export async function deleteCluster(context: EdgeContext): Promise<Answer> {
@@ -23,6 +24,7 @@ export async function deleteCluster(context: EdgeContext): Promise<Answer> {
   const listed = clusterNamed(listing, name);
   const entry = listed ?? listing.deleting?.find((cluster) => cluster.name === name);
   if (entry === undefined) return directoryErrors.CLUSTER_NOT_FOUND(name);
+  if (listed) await rescueOutbox(context, listed.id);
   const unlisted = listed && (await unlist(context, listed));
   if (unlisted?.ok === false) return unlisted.error;
   const { id } = entry;

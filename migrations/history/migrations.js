@@ -1,0 +1,5 @@
+// Append only. The release before must still work with the migrated schema.
+import history from "./0000_history.sql";
+import usage from "./0001_usage.sql";
+
+export const migrations = { "0000_history": history, "0001_usage": usage };

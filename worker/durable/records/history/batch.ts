@@ -1,0 +1,34 @@
+/** Cuts the log into batches for the database. */
+import type { ClusterEvent } from "../../../protocol/records/events.ts";
+import { historyKindOf } from "../../../protocol/records/history.ts";
+import { type EventLog, eventIn, type LogLine } from "../../store/event-log.ts";
+
+/** So many events of the log, of any type, do not wait for the flush interval. */
+export const BATCH_EVENTS = 2_000;
+/** Characters. Turns wait while a batch is made. */
+const BATCH_LENGTH = 500_000;
+
+export interface Batch {
+  readonly events: readonly ClusterEvent[];
+  /** The last event that it holds or skips. */
+  readonly last: number;
+}
+
+export function isForDatabase({ type }: LogLine): boolean {
+  return historyKindOf(type) !== undefined || type === "usage.recorded";
+}
+
+/** Holds only durable events: a crash would give the numbers of others away again. */
+export function batchAfter(log: EventLog, number: number): Batch {
+  const events: ClusterEvent[] = [];
+  let [last, length] = [number, 0];
+  for (const line of log.after(number)) {
+    last = line.number;
+    if (isForDatabase(line)) {
+      events.push(eventIn(line));
+      length += line.text.length;
+    }
+    if (length >= BATCH_LENGTH || last - number >= BATCH_EVENTS) break;
+  }
+  return { events, last };
+}

@@ -1,0 +1,189 @@
+/**
+ * Sends history from the log to the database. The outbox is only a place in the log.
+ *
+ * 1. One batch is under way at a time, in the log's order. No turn waits for it.
+ * 2. The place moves after the database has answered. A repeated batch changes nothing there.
+ * 3. Events that a full log drops before they are sent are counted, and reported in the audit.
+ */
+import type { HistoryPort } from "../../../history/database.ts";
+import { least } from "../../../std/least.ts";
+import { eventIn } from "../../store/event-log.ts";
+import type { FollowedTurn, Follower, FollowerContext } from "../follower.ts";
+import { BATCH_EVENTS, batchAfter, isForDatabase } from "./batch.ts";
+import { Retention } from "./retention.ts";
+
+const RETRY_MS = { first: 1_000, most: 60_000 };
+/** While a batch is under way, an alarm must be set: the object may be evicted. */
+const WATCH_MS = 30_000;
+const REPORT_INTERVAL_MS = 3_600_000;
+
+/** The only row of the table `outbox`. */
+interface Progress {
+  /** No event up to this one has to be sent. */
+  sent: number;
+  dropped: number;
+  /** How many of those the audit names. */
+  reported: number;
+}
+
+export class HistoryOutbox implements Follower {
+  readonly #context: FollowerContext;
+  readonly #port: HistoryPort;
+  readonly #retention: Retention;
+  readonly #progress: Progress;
+  /** `sent` as it is stored. */
+  #saved: number;
+  #mustSave: boolean;
+  /** The time of the event after `sent`, once that is known to be history. */
+  #oldestMs: number | undefined;
+  /** A flush goes on until it has reached this event. */
+  #flushesTo = 0;
+  #isSending = false;
+  #retryAtMs = 0;
+  #reportAtMs = 0;
+  #wakeAtMs: number | undefined;
+  #trouble: { readonly reason: string; readonly pauseMs: number } | undefined;
+  readonly #counts = { written: 0, failures: 0 };
+
+  constructor(context: FollowerContext, port: HistoryPort) {
+    const { ports, log } = context;
+    const stored = ports.store.cold.get("outbox", 0);
+    this.#context = context;
+    this.#port = port;
+    this.#retention = new Retention(port, ports.runtime);
+    this.#progress = stored ? JSON.parse(stored) : { sent: log.first - 1, dropped: 0, reported: 0 };
+    this.#saved = this.#progress.sent;
+    this.#mustSave = stored === undefined;
+  }
+
+  get sent(): number {
+    return this.#progress.sent;
+  }
+
+  /** Why the latest batch failed, if it did. */
+  get trouble(): string | undefined {
+    return this.#trouble?.reason;
+  }
+
+  follow({ stamped: { input }, write }: FollowedTurn): void {
+    if (input.type === "HISTORY_DROPPED") this.#progress.reported = input.after;
+    // Skipping other events again is cheaper than a row in every turn.
+    else if (!this.#mustSave && this.sent - this.#saved < BATCH_EVENTS) return;
+    write("outbox", 0, JSON.stringify(this.#progress));
+    this.#saved = this.sent;
+    this.#mustSave = false;
+  }
+
+  proceed(): void {
+    const { log, ports } = this.#context;
+    const nowMs = ports.runtime.nowMs();
+    if (!this.#isSending) this.#findOldest();
+    if (this.#hasUnreported() && nowMs >= this.#reportAtMs) this.#report(nowMs);
+    const flushAtMs = this.#flushAtMs();
+    if (flushAtMs === undefined) this.#wakeAtMs = this.sent < log.last ? nowMs + 1 : undefined;
+    else if (flushAtMs > nowMs) this.#wakeAtMs = flushAtMs;
+    else {
+      this.#wakeAtMs = nowMs + WATCH_MS;
+      if (!this.#isSending && log.stored > this.sent) this.#flush();
+    }
+  }
+
+  dueMs(): number | undefined {
+    return least([this.#wakeAtMs, this.#hasUnreported() ? this.#reportAtMs : undefined]);
+  }
+
+  neededFrom(): number {
+    return this.#saved + 1;
+  }
+
+  metrics(): Readonly<Record<string, number>> {
+    const { log, ports } = this.#context;
+    const nowMs = ports.runtime.nowMs();
+    return {
+      "rimrock/history/pending_events": log.last - this.sent,
+      "rimrock/history/pending_bytes": log.bytesAfter(this.sent),
+      "rimrock/history/oldest_pending_secs": Math.max(nowMs - (this.#oldestMs ?? nowMs), 0) / 1_000,
+      "rimrock/history/written_events": this.#counts.written,
+      "rimrock/history/failing": Number(this.#trouble !== undefined),
+      "rimrock/history/failures": this.#counts.failures,
+      "rimrock/history/dropped_events": this.#progress.dropped,
+      "rimrock/history/deleted_rows": this.#retention.deletedRows,
+    };
+  }
+
+  close(): void {
+    this.#retention.close();
+  }
+
+  /** Moves past events that are gone or are not history, a slice at a time. */
+  #findOldest(): void {
+    const { log } = this.#context;
+    const missing = log.first - 1 - this.sent;
+    if (missing > 0) {
+      this.#progress.dropped += missing;
+      this.#moveTo(log.first - 1);
+    }
+    if (this.#oldestMs !== undefined) return;
+    for (const line of log.after(this.sent, Math.min(log.last, this.sent + BATCH_EVENTS))) {
+      if (isForDatabase(line)) {
+        this.#oldestMs = Date.parse(eventIn(line).time);
+        return;
+      }
+      this.#moveTo(line.number);
+    }
+  }
+
+  #moveTo(number: number): void {
+    this.#progress.sent = number;
+    this.#oldestMs = undefined;
+  }
+
+  #flushAtMs(): number | undefined {
+    if (this.#oldestMs === undefined) return undefined;
+    const isUrgent =
+      this.sent < this.#flushesTo || this.#context.log.last - this.sent >= BATCH_EVENTS;
+    return Math.max(this.#retryAtMs, isUrgent ? 0 : this.#oldestMs + this.#port.flushIntervalMs);
+  }
+
+  #flush(): void {
+    const { log, ports, takeTurn } = this.#context;
+    const { events, last } = batchAfter(log, this.sent);
+    if (this.sent >= this.#flushesTo) this.#flushesTo = log.last;
+    this.#isSending = true;
+    void this.#port.database.append(ports.clusterId, events).then((appended) => {
+      this.#isSending = false;
+      if (appended.ok) {
+        if (this.#trouble) ports.runtime.log("The history database takes events again.");
+        this.#trouble = undefined;
+        this.#counts.written += events.length;
+        this.#mustSave = true;
+        this.#moveTo(last);
+      } else this.#backOff(appended.error);
+      // Also after a failure: the database may be full.
+      this.#retention.runIfDue();
+      takeTurn();
+    });
+  }
+
+  #backOff(reason: string): void {
+    const { runtime } = this.#context.ports;
+    if (reason !== this.trouble) runtime.logError(`${reason} Events wait in the outbox.`);
+    const pauseMs = this.#trouble
+      ? Math.min(this.#trouble.pauseMs * 2, RETRY_MS.most)
+      : RETRY_MS.first;
+    this.#trouble = { reason, pauseMs };
+    this.#retryAtMs = runtime.nowMs() + pauseMs;
+    this.#counts.failures++;
+  }
+
+  #hasUnreported(): boolean {
+    return this.#progress.dropped > this.#progress.reported;
+  }
+
+  #report(nowMs: number): void {
+    const { ports, takeTurn } = this.#context;
+    const { reported: before, dropped: after } = this.#progress;
+    this.#reportAtMs = nowMs + REPORT_INTERVAL_MS;
+    ports.runtime.after(0, () => takeTurn({ type: "HISTORY_DROPPED", before, after }));
+  }
+}

@@ -1,0 +1,44 @@
+/** Reads the history that the database does not have yet. */
+import { historyErrors } from "../../../api/history-errors.ts";
+import type { Checked } from "../../../api/request.ts";
+import { Gathering, type OutboxPart } from "../../../history/page.ts";
+import { type HistoryQuery, historyKindOf } from "../../../protocol/records/history.ts";
+import type { Time } from "../../../protocol/records/records.ts";
+import { err, ok } from "../../../std/result.ts";
+import { eventIn } from "../../store/event-log.ts";
+import type { QueryContext, Querying } from "../query.ts";
+import { type Batch, batchAfter } from "./batch.ts";
+
+/** The outbox has no index, and the master has other work. */
+const SEARCHED_EVENTS = 200_000;
+
+export function* searchOutbox(
+  { log, followers, principal: caller }: QueryContext,
+  query: HistoryQuery,
+): Querying<OutboxPart> {
+  // The edge may get DATABASE_URL some minutes before a busy master does.
+  const { sent = log.first - 1, trouble } = followers.history ?? {};
+  if (log.last - sent > SEARCHED_EVENTS) {
+    return err(
+      historyErrors.HISTORY_UNAVAILABLE(
+        trouble ?? `The history database is catching up on ${log.last - sent} events.`,
+      ),
+    );
+  }
+  const gathering = new Gathering(caller, query);
+  let oldest: Time | undefined;
+  for (const line of log.before(log.last + 1)) {
+    if (line.number <= sent) break;
+    if (line.number % 8 === 0) yield;
+    if (historyKindOf(line.type) !== query.kind) continue;
+    const event = eventIn(line);
+    oldest = event.time;
+    if (!gathering.isFull) gathering.offer(event);
+  }
+  const { events, isFull } = gathering;
+  return ok({ caller, events, oldest, stoppedAt: isFull ? events.at(-1) : undefined });
+}
+
+export function unsentBatch({ log, followers }: QueryContext, after: number): Checked<Batch> {
+  return ok(batchAfter(log, Math.max(after, followers.history?.sent ?? 0)));
+}

@@ -1,0 +1,48 @@
+/** The history's database in PostgreSQL 14 or newer. */
+import { isHistory } from "../protocol/records/history.ts";
+import type { StoredUsage } from "../protocol/records/usage.ts";
+import { assert, defined } from "../std/assert.ts";
+import { err, ok } from "../std/result.ts";
+import type { Secret } from "../std/secret.ts";
+import type { HistoryDatabase, HistoryPort, Outcome } from "./database.ts";
+import { describeFailure } from "./failure.ts";
+import { insertHistory } from "./insert-history.ts";
+import { transactOn } from "./neon.ts";
+import { deleteSlices } from "./prune.ts";
+import { selectHistory } from "./select-history.ts";
+import { type HistoryVariables, readHistory } from "./settings.ts";
+import { insertUsage, selectUsage } from "./usage.ts";
+
+/** Undefined without DATABASE_URL. The edge has checked the variables. */
+export function historyOf(env: HistoryVariables): HistoryPort | undefined {
+  const settings = readHistory(env, (variable) => assert(false, `${variable} is valid`));
+  return settings && { ...settings, database: postgresAt(settings.url) };
+}
+
+export function postgresAt(url: Secret): HistoryDatabase {
+  const transact = transactOn(url);
+  return {
+    append: (cluster, events) =>
+      attempt(async () => {
+        const usage = events.flatMap((event) =>
+          "usage" in event ? insertUsage(cluster, event) : [],
+        );
+        await transact(insertHistory(cluster, events.filter(isHistory)), ...usage);
+      }),
+    candidates: (cluster, query) => attempt(() => selectHistory(transact, cluster, query)),
+    usage: (cluster, query) =>
+      attempt(async () => {
+        const [[row]] = await transact<[{ stored: StoredUsage }]>(selectUsage(cluster, query));
+        return defined(row, "the statement returns one row").stored;
+      }),
+    prune: (beforeMs) =>
+      attempt(async () => {
+        const counts = await transact<{ deleted: number }[]>(...deleteSlices(beforeMs));
+        return counts.flat().reduce((sum, { deleted }) => sum + deleted, 0);
+      }),
+  };
+}
+
+function attempt<T>(call: () => Promise<T>): Outcome<T> {
+  return call().then(ok, (error: unknown) => err(describeFailure(error)));
+}
