@@ -28,6 +28,7 @@ import {
   makeContainerizer,
   makeTransport,
   makeUpkeep,
+  makeUploader,
   openApi,
   type Setup,
   workingIsolators,
@@ -39,6 +40,7 @@ import { ExecutorStreams } from "./shell/executor-streams.ts";
 import { History } from "./shell/history.ts";
 import { closeInheritedDescriptors } from "./shell/inherited-descriptors.ts";
 import { stderrLog } from "./shell/log.ts";
+import { LogFile } from "./shell/log-file.ts";
 import { reconfigure } from "./shell/reconfiguration.ts";
 import { keepStartReserve } from "./shell/reserve-space.ts";
 import { exit, handleSignals, shutDownRunning } from "./shell/shutdown.ts";
@@ -84,10 +86,12 @@ async function main(): Promise<void> {
 }
 
 async function prepare(config: Config): Promise<Setup> {
-  const log = stderrLog({ json: config.jsonLog });
+  let logFile: LogFile | undefined;
+  const log = stderrLog({ json: config.jsonLog, copy: (line) => logFile?.append(line) });
   const gpus = orRefuse(await findGpus(config, log));
   closeInheritedDescriptors();
   const work = orRefuse(await takeWorkDirectory(config.workDirectory), describeWorkDirectoryError);
+  logFile = new LogFile(work.path);
   const outward = new Outward({ certificates: config.certificates, keepAlive: true });
   return { config, work, gpus, outward, counters: new Counters(), log };
 }
@@ -105,7 +109,11 @@ async function run(setup: Setup): Promise<void> {
   log(`agent ${rows.agent[0]?.id ?? "(new)"} at ${work.path}, ${describeAgent(config, port)}`);
   const history = new History(join(metaDirectory, "history"));
   const parts = { ...setup, ...launchParts(setup, { state, containerizer, port }), history };
-  const upkeep = makeUpkeep(setup, parts, clock);
+  const transport = orRefuse(makeTransport(setup, state));
+  const tailBytes = (): number | undefined => runner.host.session.outputTailBytes;
+  const logsSettled = (): Promise<void> => upkeep.logsSettled();
+  const uploader = makeUploader(setup, { state, transport, tailBytes, logsSettled });
+  const upkeep = makeUpkeep(setup, parts, clock, uploader);
   const view: AgentView = {
     ...parts,
     inputs: new ContainerInputs(parts.containers, parts.inputs),
@@ -120,16 +128,17 @@ async function run(setup: Setup): Promise<void> {
     ...parts,
     clock,
     checkpoint,
-    transport: orRefuse(makeTransport(setup, state)),
+    transport,
     executorStreams: streams,
     executorApi: { endpoint, tokens },
     answerCall: (request) => answerLinkedCall(view, request, log),
+    prepare: (changes) => uploader.note(changes),
     observe: (changes) => {
       counters.count(changes);
       parts.containers.observe(changes);
       upkeep.follow(changes);
     },
-    exit: (reason) => exit(reason, log),
+    exit: (reason) => void uploader.leave(reason, () => exit(reason, log)),
   });
   handleSignals(runner.host, config, log);
   const submit = runner.host.submit.bind(runner.host);

@@ -30,6 +30,8 @@ import { pollTransport } from "./shell/link/poll.ts";
 import { createPoster } from "./shell/link/poster.ts";
 import { TokenPoster } from "./shell/link/token-poster.ts";
 import type { Log } from "./shell/log.ts";
+import { putSigned } from "./shell/output/put.ts";
+import { OutputUploader, type UploaderOptions } from "./shell/output/uploader.ts";
 import type { Transport } from "./shell/ports.ts";
 import { SecretFiles } from "./shell/secrets/secret-files.ts";
 import type { SteadyClock } from "./shell/steady-clock.ts";
@@ -189,15 +191,34 @@ export function launchParts(
   return { ...parts, containers };
 }
 
+export function makeUploader(
+  { work, outward, log }: Setup,
+  parts: Pick<UploaderOptions, "state" | "transport" | "tailBytes" | "logsSettled">,
+): OutputUploader {
+  return new OutputUploader({
+    ...parts,
+    workDirectory: work.path,
+    directory: join(work.metaDirectory, "uploads"),
+    put: (upload, data) => putSigned(outward, upload, data),
+    log,
+  });
+}
+
 export function makeUpkeep(
   setup: Setup,
   { state, containerizer }: { state: AgentState; containerizer: ComposingContainerizer },
   clock: SteadyClock,
+  uploader: OutputUploader,
 ): Upkeep {
   const { config, work, log } = setup;
   const common = { ...config.collection, workDirectory: work.path, state, log };
   const nowMs = (): number => clock.nowMs();
-  const collector = new SandboxCollector({ ...common, metaDirectory: work.metaDirectory, nowMs });
+  const collector = new SandboxCollector({
+    ...common,
+    metaDirectory: work.metaDirectory,
+    nowMs,
+    isHeld: (id, disk) => uploader.holds(id, disk),
+  });
   const { isEnabled, collection } = config.images;
   const prune = (excluded: readonly string[]) => containerizer.pruneImages(excluded);
   const images =

@@ -6,6 +6,7 @@ import { isPolicyName, policies } from "./core/allocator/policies/index.ts";
 import type { MasterSettings } from "./core/state/settings.ts";
 import { defaultSettings } from "./core/state/settings.ts";
 import { type HistoryVariables, readHistory } from "./history/settings.ts";
+import { type BucketSettings, type OutputVariables, readBucket } from "./output-config.ts";
 import { parseDomainText } from "./protocol/domain-text.ts";
 import { assert } from "./std/assert.ts";
 import { parseDurationMs } from "./std/duration.ts";
@@ -17,6 +18,7 @@ export interface Config {
   readonly hookReach: HookReach;
   /** The valid root secrets, newest first. */
   readonly secrets: readonly Secret[];
+  readonly bucket?: BucketSettings | undefined;
   /** The secret that authenticates the local front door, if there is one. */
   readonly frontDoorKey?: string;
 }
@@ -28,7 +30,7 @@ export interface ConfigError {
 }
 
 /** The raw, unchecked variables. */
-export interface Variables extends AccessVariables, HistoryVariables {
+export interface Variables extends AccessVariables, HistoryVariables, OutputVariables {
   /** Where clients reach this deployment, as reported to frameworks. */
   readonly RIMROCK_HOSTNAME?: string;
   readonly RIMROCK_IP?: string;
@@ -60,6 +62,7 @@ export function readConfig(env: Variables): Result<Config, readonly ConfigError[
   const domain = readDomain(env, errors);
   const complain = (variable: string, message: string) => void errors.push({ variable, message });
   const { secrets, ...access } = readAccess(env, complain);
+  const bucket = readBucket(env, complain);
   const hookReach = readHookReach(env, complain);
   readHistory(env, complain);
   if (errors.length > 0) return err(errors);
@@ -76,7 +79,13 @@ export function readConfig(env: Variables): Result<Config, readonly ConfigError[
     build,
   };
   const frontDoorKey = env.RIMROCK_FRONT_DOOR_KEY;
-  return ok({ master, secrets, hookReach, ...(frontDoorKey !== undefined && { frontDoorKey }) });
+  return ok({
+    master,
+    secrets,
+    bucket,
+    hookReach,
+    ...(frontDoorKey !== undefined && { frontDoorKey }),
+  });
 }
 
 /** For the objects: the edge refuses every request of a misconfigured deployment before them. */

@@ -10,6 +10,7 @@ import { describeConfigErrors, hasAddress, readConfig } from "./config.ts";
 import { directoryOf, type Env, hookNetworkOf, stubsOf } from "./env.ts";
 import { historyOf } from "./history/postgres.ts";
 import { createApp } from "./http/app.ts";
+import { Bucket } from "./http/bucket.ts";
 import { type EdgeEnv, toResponse } from "./http/context.ts";
 import { writeLog } from "./log.ts";
 import { clusterOf } from "./objects.ts";
@@ -29,6 +30,7 @@ function createEdge(env: Env): Hono<EdgeEnv> | ErrorAnswer {
   if (!config.ok) return edgeErrors.MISCONFIGURED(describeConfigErrors(config.error));
   const { master, secrets, frontDoorKey } = config.value;
   const { openRealms } = master;
+  const bucket = config.value.bucket && new Bucket(config.value.bucket);
   if (secrets.length === 0 && !openRealms.includes("access")) return edgeErrors.NO_ROOT_SECRET();
   if (openRealms.length > 0) {
     writeLog("warn", `RIMROCK_OPEN=${env.RIMROCK_OPEN}: callers without credentials are served`, {
@@ -43,6 +45,7 @@ function createEdge(env: Env): Hono<EdgeEnv> | ErrorAnswer {
     secrets,
     openRealms,
     frontDoorKey,
+    bucket,
     assets: env.ASSETS,
     hookNetwork: hookNetworkOf(env, config.value.hookReach),
     database: historyOf(env)?.database,

@@ -124,6 +124,7 @@ function masterPort(stubs: Stubs, url?: string): MasterPort {
     wipe: () => reached((master) => master.wipe()),
     hungUp: (streamId) => reached((master) => master.hungUp(streamId)),
     agentRefused: (...asked) => reached((master) => master.agentRefused(...asked)),
+    mayUpload: (...asked) => reached((master) => master.mayUpload(...asked)),
     sealedSecrets: (...asked) => reached((master) => master.sealedSecrets(...asked)),
     relayOf: (...asked) => reached((master) => master.relayOf(...asked)),
     subscribe: (principal, sent, encoding) => {

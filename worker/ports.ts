@@ -150,6 +150,8 @@ export interface MasterPort extends KeeperPort {
   ): Promise<readonly (PasswordHash | undefined)[] | RefusedRead>;
   /** Records a wrong password in the audit log. */
   loginFailed(claimed: Principal): Promise<void>;
+  /** Whether the caller may upload the output of tasks as this agent. */
+  mayUpload(principal: Principal, sender: link.OutputRequest): Promise<boolean | RefusedRead>;
   /** For an agent's own tasks. Undefined: the request is not from the agent's live session. */
   sealedSecrets(
     principal: Principal,

@@ -14,13 +14,14 @@ import type { ErrorAnswer } from "../../worker/api/answer.ts";
 import { sightOf } from "../../worker/api/authorizer.ts";
 import { firstError } from "../../worker/api/call.ts";
 import type { Identity } from "../../worker/api/identity.ts";
-import { checkPermission, type Permission } from "../../worker/api/permission.ts";
+import { checkPermission, may, type Permission } from "../../worker/api/permission.ts";
 import type { Checked } from "../../worker/api/request.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { errnoOf } from "../shell/errno.ts";
+import { logFileName } from "../shell/log-file.ts";
 import { pageHost } from "../shell/page-host.ts";
 import { writeWholeFile } from "../shell/whole-file.ts";
-import { placesOf } from "./places.ts";
+import { type Named, placesOf } from "./places.ts";
 import type { AgentView } from "./view.ts";
 
 export interface Access {
@@ -100,9 +101,10 @@ function readOrMake(path: string): string {
 export async function authorize(
   view: AgentView,
   caller: Identity,
-  permission: Permission,
+  listed: Permission,
   part: object = {},
 ): Promise<Checked<AgentView>> {
+  const permission = isForLog(listed, part) ? may("ACCESS_MESOS_LOG") : listed;
   // Only a restricted call comes with lists; the others need not read the history.
   const needsPlace = permission.kind === "CONTAINER" && caller.acls !== undefined;
   const places = needsPlace ? await placesOf(view, part) : [{}];
@@ -110,4 +112,9 @@ export async function authorize(
   if (denied !== undefined) return err(denied);
   const sees = sightOf(caller);
   return ok(sees === undefined ? view : { ...view, sees });
+}
+
+function isForLog(permission: Permission, { path = "" }: Named): boolean {
+  const isForFile = permission.kind === "CONTAINER" && permission.action === "ACCESS_SANDBOX";
+  return isForFile && logFileName(path) !== undefined;
 }

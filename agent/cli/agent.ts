@@ -1,5 +1,6 @@
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
+import { agentLogs } from "./agent-logs.ts";
 import { changeEach, yesFlag } from "./change.ts";
 import { defineCommand, oneOperand } from "./command.ts";
 import { agentIdOf, findAgent, type KnownAgent, knownAgents } from "./known-agents.ts";
@@ -221,6 +222,7 @@ is refused.`,
 export const agentCommands = [
   agentList,
   agentShow,
+  agentLogs,
   agentDeactivate,
   agentDrain,
   agentReactivate,

@@ -1,26 +1,15 @@
+import type { OutputStream } from "../../worker/protocol/task-output.ts";
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
-import type { AgentPlace } from "../../worker/sdk/agent-files.ts";
 import { pause } from "../../worker/sdk/back-off.ts";
 import { SchedulerError } from "../../worker/sdk/error.ts";
-import type { Operator } from "../../worker/sdk/operator.ts";
-import { type FollowOptions, followFile } from "../../worker/sdk/sandbox.ts";
+import { findOutput, type KeptOutput, outputPlace } from "../../worker/sdk/task-output.ts";
 import { type CommandContext, defineCommand, failUsage } from "./command.ts";
-import { EXIT_INTERRUPTED } from "./exit-code.ts";
-import { warn } from "./print.ts";
-import { readPieces } from "./read-pieces.ts";
-import {
-  allTasks,
-  findTask,
-  isSame,
-  type OutputStream,
-  outputSink,
-  sandboxOf,
-} from "./task-place.ts";
+import { type LogView, lastLines, printLog, untilInterrupted } from "./log-view.ts";
+import { printable, warn } from "./print.ts";
+import { isAlive, lookUpTask } from "./task-lookup.ts";
+import { idsOf, outputSink } from "./task-place.ts";
 
-const POLL_MS = { initial: 100, max: 1_000 };
-/** How long to wait for an unreachable agent after the task has ended. */
-const GRACE_MS = 15_000;
 /** How often to ask the master whether a followed task still runs. */
 const STATE_POLL_MS = 2_000;
 
@@ -29,7 +18,8 @@ export const logs = defineCommand({
   summary: "Show the output of a running or ended task",
   description: `Shows the stdout file in the task's sandbox. With -f, follows it until the
 task ends, even if the agent rotates the file. TASK is a task's id, its name, or an id
-prefix. The exit code is 0 when all of it was shown, 1 when not, 130 after Ctrl-C.`,
+prefix. If the sandbox or its machine is gone, shows the tail that the cluster's bucket
+has kept. The exit code is 0 when all of it was shown, 1 when not, 130 after Ctrl-C.`,
   flags: {
     follow: { kind: "switch", short: "f", help: "follow the output until the task ends" },
     stderr: { kind: "switch", help: "its stderr instead" },
@@ -50,7 +40,7 @@ prefix. The exit code is 0 when all of it was shown, 1 when not, 130 after Ctrl-
       failUsage(`${problem}\n(more: rimrock logs --help)`);
     }
     if (values.stderr && values.all) failUsage("--all shows stderr too; leave --stderr out");
-    const task = await findTask(context, word);
+    const task = await lookUpTask(context, word);
     const streams = values.all
       ? (["stdout", "stderr"] as const)
       : ([values.stderr ? "stderr" : "stdout"] as const);
@@ -65,66 +55,77 @@ interface Wanted {
   readonly tail: number | undefined;
 }
 
-async function show(context: CommandContext, wanted: Wanted): Promise<number> {
-  const leave = new AbortController();
-  const over = new AbortController();
-  const offInterrupt = context.onInterrupt(() => leave.abort());
-  const ended = wanted.follow ? endOf(context, wanted.task, over.signal) : Promise.resolve();
-  try {
+function show(context: CommandContext, wanted: Wanted): Promise<number> {
+  return untilInterrupted(context, async (signal) => {
+    const ended = wanted.follow ? endOf(context, wanted.task, signal) : Promise.resolve();
     const shown = wanted.streams.map((stream) =>
-      showStream(context, wanted, stream, { ended, signal: leave.signal }),
+      showStream(context, wanted, stream, { ended, signal }),
     );
     const problems = (await Promise.all(shown)).flatMap((problem) => problem ?? []);
     for (const problem of problems) warn(context, problem);
-    if (leave.signal.aborted) return EXIT_INTERRUPTED;
     return problems.length === 0 ? 0 : 1;
-  } finally {
-    over.abort();
-    offInterrupt();
-  }
+  });
 }
 
-/** Returns the problem, or undefined if the whole stream was shown. */
+/** Returns the problem, or undefined if all that is left of the stream was shown. */
 async function showStream(
   context: CommandContext,
   wanted: Wanted,
   stream: OutputStream,
-  { ended, signal }: Pick<FollowOptions, "ended" | "signal">,
+  { ended, signal }: Pick<LogView, "ended" | "signal">,
 ): Promise<string | undefined> {
-  const { operator } = context;
-  const { task, tail } = wanted;
-  const agentId = task.agent_id.value;
-  const path = `${sandboxOf(task)}/${stream}`;
-  const sink = outputSink(context, task.task_id.value, stream);
+  const { follow, tail } = wanted;
+  const task = idsOf(wanted.task);
+  const what = printable(`the ${stream} of ${task.id} on agent ${task.agent.id}`);
+  const sink = outputSink(context, task.id, stream);
+  const onGap = (): void =>
+    warn(
+      context,
+      `part of the ${stream} is not shown: its agent had removed it already ` +
+        "(--max-log-files says how many older files it keeps)",
+    );
   try {
-    const { offset, size } =
-      tail === undefined
-        ? { offset: 0, size: undefined }
-        : await findTail(operator, { agentId, path }, tail);
-    if (!wanted.follow) {
-      const range = { from: offset, to: size };
-      for await (const { data } of readPieces(operator, { agentId, path }, range)) {
-        if (signal.aborted) break;
-        sink.write(data);
-      }
+    const kept = await keptInstead(context, wanted, stream, signal);
+    if (kept === undefined) {
+      await printLog(context.operator, outputPlace(task, stream), {
+        follow,
+        tail,
+        sink,
+        ended,
+        signal,
+        onGap,
+      });
       return undefined;
     }
-    const onGap = (): void =>
-      context.terminal.err(
-        `rimrock: part of the ${stream} is not shown: its agent had removed it already ` +
-          "(--max-log-files says how many older files it keeps)\n",
-      );
-    const times = { pollMs: POLL_MS, graceMs: GRACE_MS };
-    const follow = { agentId, path, offset, ...times, ended, signal, onGap };
-    for await (const bytes of followFile(operator, follow)) sink.write(bytes);
+    const cut = kept.skippedBytes > 0 ? `, without the first ${kept.skippedBytes} bytes` : "";
+    warn(context, `${what} is out of reach; this is its kept tail from the bucket${cut}`);
+    sink.write(lastLines(kept.data, tail));
     return undefined;
   } catch (error) {
     if (!SchedulerError.is(error)) throw error;
-    const what = `the ${stream} of ${task.task_id.value} on agent ${agentId}`;
+    if (signal.aborted) return undefined;
     if (error.code !== "NOT_FOUND") return `${what} cannot be shown: ${error.message}`;
     return `${what} is not there (any more): the agent removes old sandboxes, or it never ran`;
   } finally {
     sink.end();
+  }
+}
+
+/** Undefined: read the sandbox. */
+async function keptInstead(
+  { operator }: CommandContext,
+  { task, follow }: Wanted,
+  stream: OutputStream,
+  signal: AbortSignal,
+): Promise<KeptOutput | undefined> {
+  if (!isTerminal(task.state)) return undefined;
+  try {
+    const found = await findOutput(operator, idsOf(task), stream, { signal });
+    return found.source === "BUCKET" ? found : undefined;
+  } catch (error) {
+    // Following waits a while for an agent that is away.
+    if (follow && SchedulerError.is(error) && error.status === 503) return undefined;
+    throw error;
   }
 }
 
@@ -135,46 +136,9 @@ async function endOf(
   signal: AbortSignal,
 ): Promise<void> {
   if (isTerminal(task.state)) return;
-  while (!signal.aborted) {
+  for (;;) {
     await pause(STATE_POLL_MS, signal);
-    const now = await allTasks(operator).catch(() => undefined);
     // An unreachable master does not mean that the task has ended.
-    if (now === undefined) continue;
-    const same = now.filter((other) => isSame(other, task));
-    if (!same.some(({ state }) => !isTerminal(state))) return;
+    if (signal.aborted || !(await isAlive(operator, task).catch(() => true))) return;
   }
-}
-
-const PIECE_BYTES = 64 * 1024;
-const LINE_FEED = 0x0a;
-
-interface Tail {
-  /** Bytes before the last lines. */
-  readonly offset: number;
-  /** The file's size at the time of the search. */
-  readonly size: number;
-}
-
-/** Finds the last `lines` lines. An unterminated last line counts too. */
-export async function findTail(
-  operator: Operator,
-  { agentId, path }: AgentPlace,
-  lines: number,
-): Promise<Tail> {
-  const { size } = await operator.readFile(agentId, { path, offset: 0, length: 0 });
-  let left = lines;
-  // A newline in the last byte does not start another line.
-  let end = size - 1;
-  if (lines === 0) return { offset: size, size };
-  while (end > 0) {
-    const offset = Math.max(0, end - PIECE_BYTES);
-    const { data } = await operator.readFile(agentId, { path, offset, length: end - offset });
-    for (let at = data.length - 1; at >= 0; at--) {
-      if (data[at] !== LINE_FEED) continue;
-      left--;
-      if (left === 0) return { offset: offset + at + 1, size };
-    }
-    end = offset;
-  }
-  return { offset: 0, size };
 }

@@ -10,6 +10,7 @@
  */
 import { setMaxListeners } from "node:events";
 import { REQUEST_BYTES } from "../../worker/protocol/limits.ts";
+import type { OutputStream } from "../../worker/protocol/task-output.ts";
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { SchedulerError } from "../../worker/sdk/error.ts";
@@ -19,7 +20,6 @@ import { Scheduler } from "../../worker/sdk/scheduler.ts";
 import type { Transport } from "../../worker/sdk/transport.ts";
 import { abortable } from "../../worker/sdk/transport.ts";
 import { type Demand, fitTasks } from "./offer-fit.ts";
-import type { OutputStream } from "./task-place.ts";
 
 /** How long tasks survive a lost stream. A restart of the master does not count. */
 export const FAILOVER_SECONDS = 120;

@@ -1,8 +1,10 @@
 /** Finds a task and its sandbox, and prints its output. */
 
+import type { OutputStream } from "../../worker/protocol/task-output.ts";
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { Operator } from "../../worker/sdk/operator.ts";
+import { sandboxPlace, type TaskIds } from "../../worker/sdk/task-output.ts";
 import type { Result } from "../../worker/std/result.ts";
 import type { CommandContext, Terminal } from "./command.ts";
 import { orFail } from "./command.ts";
@@ -36,7 +38,15 @@ export function longName({ framework_id, task_id }: mesos.Task): string {
 
 /** Finds a task by id, name or id prefix, or ends the command. Picks the newest of namesakes. */
 export async function findTask(context: CommandContext, word: string): Promise<mesos.Task> {
-  const all = await allTasks(context.operator);
+  return chooseTask(context, await allTasks(context.operator), word);
+}
+
+/** The same among `all`, which has the oldest first. */
+export function chooseTask(
+  context: CommandContext,
+  all: readonly mesos.Task[],
+  word: string,
+): mesos.Task {
   const found = orFail(pickTask(all, word, "NEWEST"));
   const others = runsOf(orFail(matching(word, all, tasks))).filter((task) => !isSame(task, found));
   // Mention the others only at a terminal, so that scripts get clean output.
@@ -105,15 +115,20 @@ export function containerOf({ statuses = [] }: mesos.Task): mesos.ContainerID | 
 
 /** The sandbox's path in the agent's file API. */
 export function sandboxOf(task: mesos.Task): string {
-  const executor = task.executor_id?.value || task.task_id.value;
-  const runs = `/frameworks/${task.framework_id.value}/executors/${executor}/runs`;
-  const container = containerOf(task);
-  if (container === undefined) return `${runs}/latest`;
-  const { value, parent } = container;
-  return parent === undefined ? `${runs}/${value}` : `${runs}/${parent.value}/containers/${value}`;
+  return sandboxPlace(idsOf(task)).path;
 }
 
-export type OutputStream = "stdout" | "stderr";
+export function idsOf(task: mesos.Task): TaskIds {
+  const container = containerOf(task);
+  return {
+    id: task.task_id.value,
+    framework: { id: task.framework_id.value },
+    agent: { id: task.agent_id.value },
+    executor_id: task.executor_id?.value,
+    container_id: container?.value,
+    parent_container_id: container?.parent?.value,
+  };
+}
 
 /** Takes one stream of one task. */
 export interface OutputSink {

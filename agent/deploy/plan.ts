@@ -10,6 +10,7 @@ import {
   urlsOf,
 } from "./addresses.ts";
 import { contextsAt, saveToken } from "./administrator.ts";
+import { bucketBindings, SOME_BUCKET_KEY } from "./bucket.ts";
 import { historySecrets } from "./history.ts";
 import { nextCommands } from "./next-commands.ts";
 import { decideOpenness } from "./openness.ts";
@@ -25,13 +26,25 @@ export async function deploymentSteps(survey: Survey, ports: Ports): Promise<rea
   const root = await newRoot(survey);
   const openness = decideOpenness(survey);
   const history = historySecrets(survey, ports);
-  checkVariables(survey, openness.variables);
+  const bucket = bucketBindings(survey, ports);
+  checkVariables(survey, { ...openness.variables, ...bucket.variables, ...SOME_BUCKET_KEY });
   checkAddresses(survey, { mayBeOpen: openness.warning !== undefined });
   const place = await placeBindings(survey, ports);
   const upload = {
     name,
-    secrets: { ...root?.secrets, ...place.secrets, ...openness.secrets, ...history },
-    variables: { ...root?.variables, ...place.variables, ...openness.variables },
+    secrets: {
+      ...root?.secrets,
+      ...place.secrets,
+      ...openness.secrets,
+      ...history,
+      ...bucket.secrets,
+    },
+    variables: {
+      ...root?.variables,
+      ...place.variables,
+      ...openness.variables,
+      ...bucket.variables,
+    },
     domains: domainsToRepeat(survey),
   };
   const { subdomain } = options;

@@ -11,6 +11,7 @@ import { availableParallelism, hostname, totalmem } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { isWhollyOpen, type Realm } from "../../worker/api/realms.ts";
+import { OUTPUT_VARIABLES } from "../../worker/protocol/task-output.ts";
 import type { Secret } from "../../worker/std/secret.ts";
 import type { Bridge } from "../database/bridge.ts";
 import { outwardAddress } from "../discovery/machine.ts";
@@ -96,6 +97,7 @@ const GIVEN_VARIABLES = [
   "RIMROCK_OFFER_TIMEOUT",
   "RIMROCK_MAX_OFFERS_PER_FRAMEWORK",
   "RIMROCK_DOMAIN",
+  ...OUTPUT_VARIABLES,
   "RIMROCK_AGENT_PING_TIMEOUT",
   "RIMROCK_MAX_AGENT_PING_TIMEOUTS",
 ];
@@ -135,6 +137,9 @@ class LocalCluster implements Cluster {
     this.#port = await freePort(host, port);
     const address = clusterAddress(host, this.#port);
     this.url = address.url;
+    const { RIMROCK_OUTPUT_KEY = "" } = process.env;
+    // Neither agents nor their tasks may inherit it.
+    delete process.env.RIMROCK_OUTPUT_KEY;
     const secrets = takeRootSecrets(dataDir, process.env);
     this.#bridge = await bridgeHistory(process.env, this.#options.report);
     const listening = this.#startFrontDoor(host);
@@ -142,7 +147,7 @@ class LocalCluster implements Cluster {
     // Let all settle: a half-started process could not be stopped.
     const starts = await Promise.allSettled([
       listening,
-      this.#startControlPlane(address, secrets),
+      this.#startControlPlane(address, { ...secrets, RIMROCK_OUTPUT_KEY }),
       writeAdminToken(dataDir, secrets),
     ]);
     for (const start of starts) if (start.status === "rejected") throw start.reason;

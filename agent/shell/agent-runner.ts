@@ -47,6 +47,8 @@ interface AgentRunnerOptions extends LauncherOptions {
   readonly log: Log;
   readonly answerCall: CallHandler;
   readonly containers: Pick<ClientContainers, "known" | "recovered">;
+  /** Receives all Changes just before they are committed. */
+  readonly prepare: (changes: readonly Change[]) => void;
   /** Receives all Changes once they are committed. */
   readonly observe: (changes: readonly Change[]) => void;
   /** Called once; ends the process. */
@@ -166,7 +168,10 @@ export class AgentRunner {
     const { checkpoint, history, log, observe, state } = this.#options;
     if (changes.length > 0) {
       const kept = history.keep(changes);
-      if (retries === 0) this.#logFailure(kept);
+      if (retries === 0) {
+        this.#logFailure(kept);
+        this.#options.prepare(changes);
+      }
       const sync = changes.some(outlivesMachine);
       const committed = checkpoint.commit(changes, { sync, save: () => save(state) });
       if (!committed.ok) {

@@ -4,6 +4,8 @@
  *   /frameworks/<framework>/executors/<executor>/runs/<container or latest>[/...]
  *   <work directory>/slaves/<agent>/frameworks/...                                  (the real path)
  *
+ * `/slave` is a sandbox of the agent's own, with its log.
+ *
  * Invariant: nothing outside that run's own sandbox is ever read, whatever links a task plants
  * there. The path is resolved first and what was opened is checked again through /proc, because a
  * task can exchange a folder for a link in between. Nothing blocks: a pipe or a device is refused.
@@ -29,6 +31,7 @@ import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { getent } from "../containerizer/supervisor/users.ts";
 import { errnoOf } from "./errno.ts";
+import { logFileName, logFolder } from "./log-file.ts";
 import type { SandboxPlace } from "./sandbox.ts";
 
 export type FilesError =
@@ -233,6 +236,11 @@ interface Place {
 
 /** Undefined: the path is not inside a sandbox. A missing file throws ENOENT. */
 async function resolve(root: FilesRoot, path: string): Promise<Place | undefined> {
+  const logName = logFileName(path);
+  if (logName !== undefined) {
+    const folder = await realPath(bytesOf(logFolder(root.workDirectory)));
+    return { sandbox: folder, real: join(folder, logName) };
+  }
   const names = sandboxNames(root, path)?.map(bytesOf);
   if (names === undefined) return undefined;
   const top = await realPath(join(bytesOf(root.workDirectory), "slaves"));

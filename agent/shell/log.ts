@@ -9,7 +9,7 @@ import { decodeStored } from "../core/stored.ts";
 export type Log = (message: string, fields?: LogFields) => void;
 
 /** `json`: one object per line, for machines that read logs. */
-export function stderrLog({ json }: { json: boolean }): Log {
+export function stderrLog({ json, copy }: { json: boolean; copy?: (line: string) => void }): Log {
   return (given, fields = {}) => {
     const time = new Date().toISOString();
     // The message may quote several lines, such as a proxy's page or a task's output.
@@ -17,7 +17,9 @@ export function stderrLog({ json }: { json: boolean }): Log {
     // The message already says what the other fields hold.
     const ids = fieldsText({ request_id: fields.request_id, trace_id: fields.trace_id });
     const line = json ? JSON.stringify({ time, message, ...fields }) : `${time} ${message}${ids}`;
-    process.stderr.write(`${withoutControls(line)}\n`);
+    const shown = withoutControls(line);
+    process.stderr.write(`${shown}\n`);
+    copy?.(shown);
   };
 }
 

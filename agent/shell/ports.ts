@@ -24,6 +24,7 @@ export const exchanges = {
   poll: ["rimrock.link.PollRequest", "rimrock.link.PollResponse"],
   report: ["rimrock.link.ReportRequest", "rimrock.link.ReportResponse"],
   secrets: ["rimrock.link.SecretsRequest", "rimrock.link.SecretsResponse"],
+  output: ["rimrock.link.OutputRequest", "rimrock.link.OutputResponse"],
   "call-reply": ["rimrock.link.CallReply", "rimrock.link.ReportResponse"],
   "call-input": ["rimrock.link.CallInputRequest", "rimrock.link.CallInputResponse"],
 } as const;

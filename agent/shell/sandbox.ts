@@ -26,6 +26,7 @@ import { dirname, join } from "node:path";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { Account, UserRange } from "../containerizer/containerizer.ts";
 import { ownerOf } from "../containerizer/supervisor/users.ts";
+import { executorContainer, type RunRow } from "../core/rows.ts";
 import type { MountedVolume } from "../core/volumes.ts";
 import { errnoOf } from "./errno.ts";
 import { folderNames, makeFolders } from "./folders.ts";
@@ -46,6 +47,13 @@ export function sandboxPath(workDirectory: string, place: SandboxPlace): string 
 
 export function taskSandboxPath(executorSandbox: string, containerId: string): string {
   return join(executorSandbox, "containers", containerId);
+}
+
+/** The directory with the run's output; under a custom executor, the executor's sandbox. */
+export function outputFolder(workDirectory: string, run: RunRow): string {
+  const outer = sandboxPath(workDirectory, { ...run, containerId: executorContainer(run) });
+  const isOwn = run.parentId === undefined || run.entrustedBy !== undefined;
+  return isOwn ? outer : taskSandboxPath(outer, run.containerId);
 }
 
 interface SandboxContent {

@@ -17,6 +17,7 @@ export type RequirementName =
   | "mesos-go"
   | "debian-packages"
   | "curl"
+  | "minio"
   | "python"
   | "prometheus"
   | "archivers"
@@ -73,6 +74,7 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
       ? undefined
       : "mesos-go or Go missing; apt-get install golang-go golang-github-mesos-mesos-go-dev",
   curl: () => (onPath("curl") ? undefined : "curl missing; apt-get install curl"),
+  minio: () => (onPath("minio") ? undefined : "minio missing; conda-forge has it as minio-server"),
   python: () => (onPath("python3") ? undefined : "python3 missing; apt-get install python3"),
   prometheus: () =>
     onPath("prometheus") && onPath("promtool")

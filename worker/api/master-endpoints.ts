@@ -13,7 +13,17 @@ import { historyErrors } from "./history-errors.ts";
 import { hookErrors } from "./hook-errors.ts";
 import { type masterCalls, type rimrockCalls, WHOLE_STATE } from "./master-calls.ts";
 import { registrationErrors } from "./master-errors.ts";
-import { may, mayGet, mayWith, type Permission, PUBLIC, SECRET, sees } from "./permission.ts";
+import { outputErrors } from "./output-errors.ts";
+import {
+  may,
+  mayGet,
+  mayOn,
+  mayWith,
+  type Permission,
+  PUBLIC,
+  SECRET,
+  sees,
+} from "./permission.ts";
 
 type CallName = keyof typeof masterCalls | keyof typeof rimrockCalls;
 
@@ -68,6 +78,11 @@ export const masterEndpoints = {
   "/agent-link/v1/relay/:relay/report": bySession,
   "/agent-link/v1/relay/:relay/call-reply": bySession,
   "/agent-link/v1/relay/:relay/call-input": bySession,
+  "/agent-link/v1/output": {
+    kind: "READ",
+    permission: mayWith("REGISTER_AGENT"),
+    errors: [linkErrors, outputErrors],
+  },
   "/agent-link/v1/secrets": { ...bySession, kind: "READ", permission: mayWith("REGISTER_AGENT") },
   "/agent-link/*": open,
   "/health/*": open,
@@ -123,6 +138,7 @@ export const masterEndpoints = {
   "/priorities/*": { methods: { GET: "GET_PRIORITIES", PUT: "SET_PRIORITIES" } },
   "/unavailable-agents/*": { methods: { GET: "GET_UNAVAILABLE_AGENTS" } },
   "/task-command/*": { methods: { GET: "GET_TASK_COMMAND" } },
+  "/task-output": { kind: "READ", permission: mayOn("ACCESS_SANDBOX"), errors: [outputErrors] },
   "/kill-task/*": { methods: { POST: "KILL_TASK" } },
   "/history/tasks": history(sees("VIEW_FRAMEWORK", "VIEW_TASK")),
   "/history/frameworks": history(sees("VIEW_FRAMEWORK")),

@@ -16,7 +16,7 @@ export type Permission =
   /** Any caller but machines and join tokens: the answer reveals nothing about the cluster. */
   | { readonly kind: "PUBLIC" }
   /** Checked once, before the handler runs. */
-  | { readonly kind: "ACTION"; readonly action: PlainAction }
+  | { readonly kind: "ACTION"; readonly action: PlainAction | ContainerAction }
   /** The handler checks it once it has found the objects that the call affects. */
   | { readonly kind: "OBJECTS"; readonly action: Action["type"] }
   /** The agent checks it for the user of the container or sandbox. */

@@ -18,6 +18,8 @@ const exceptions: { readonly [P in MasterPath]?: EndpointRealm } = {
   "/front-door/v1/hang-up": "OWN_PROOF",
   "/agent-link/v1/token": "OWN_PROOF",
   "/api/v1/scheduler/*": "frameworks",
+  // The same realm as the sandboxes that it comes from.
+  "/task-output": "readwrite",
   "/acls/check/*": "access",
   "/acls/*": "access",
   "/secrets/*": "access",

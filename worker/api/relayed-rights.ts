@@ -31,6 +31,8 @@ function listsOf(permission: Permission): readonly ListName[] {
   if (permission.kind === "VIEW")
     return permission.views.flatMap((view) => rights[view].list ?? []);
   if (permission.kind !== "CONTAINER") return [];
+  // The same calls read the agent's own log.
+  if (permission.action === "ACCESS_SANDBOX") return ["access_sandboxes", "access_mesos_logs"];
   return [permission.action, ifNested[permission.action] ?? permission.action].flatMap((action) => {
     const { list = [], asUser } = rights[action];
     return [list, asUser ? ([asUser, "run_tasks"] as const) : []].flat();

@@ -17,6 +17,7 @@ import type { Permission } from "../api/permission.ts";
 import { rightsToRelay } from "../api/relayed-rights.ts";
 import { passwordHashOf } from "../core/access/credentials.ts";
 import { unknownKeyError } from "../core/access/machines.ts";
+import { isParting, speaksForAgent } from "../core/agent/uploads.ts";
 import { nextDueMs } from "../core/master.ts";
 import { snapshotFor } from "../core/operator/events.ts";
 import type { RelayBatch, RelayBatchAnswer } from "../core/relay/exchange.ts";
@@ -238,6 +239,14 @@ export class MasterHost implements Served<MasterRpc> {
       this.#beginAgain();
       return { type: "FAILED" };
     }
+  }
+
+  mayUpload(claimed: Principal, sender: link.OutputRequest): boolean | RefusedRead {
+    const { state } = this.#current();
+    if (isParting(state, claimed, sender, this.#runtime.nowMs())) return true;
+    const { permission } = masterEndpoints["/agent-link/v1/output"];
+    const refused = this.authorize(claimed, "UPLOAD_OUTPUT", permission);
+    return refused ? { refused } : speaksForAgent(state, claimed, sender);
   }
 
   sealedSecrets(

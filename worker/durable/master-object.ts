@@ -130,6 +130,10 @@ export class MasterObject extends DurableObject<Env> implements Served<MasterRpc
     return this.#keeper.serve((host) => host.query(...args));
   }
 
+  mayUpload(...args: Parameters<MasterHost["mayUpload"]>) {
+    return this.#keeper.serve((host) => host.mayUpload(...args));
+  }
+
   sealedSecrets(...args: Parameters<MasterHost["sealedSecrets"]>) {
     return this.#keeper.serve((host) => host.sealedSecrets(...args));
   }

@@ -22,6 +22,7 @@ import {
 } from "../ports.ts";
 import { stackOf } from "../runtime.ts";
 import { defined } from "../std/assert.ts";
+import type { Bucket } from "./bucket.ts";
 import {
   discardBody,
   type EdgeAnswer,
@@ -52,10 +53,12 @@ import { machineRoutes } from "./routes/machines.ts";
 import { checkAtEdge, operatorRoute, schedulerRoute } from "./routes/master-api.ts";
 import { metricsRoutes } from "./routes/metrics.ts";
 import { secretRoutes } from "./routes/secrets.ts";
+import { outputRoutes } from "./routes/task-output.ts";
 import { targetOf } from "./target.ts";
 
 export interface AppOptions extends EntranceOptions {
   readonly hookNetwork?: HookNetwork | undefined;
+  readonly bucket?: Bucket | undefined;
   /** The key of this machine's front door, if there is one. */
   readonly frontDoorKey?: string | undefined;
   readonly assets?: Assets | undefined;
@@ -70,6 +73,7 @@ export function createApp(deployment: Deployment, options: AppOptions): Hono<Edg
     context.set("disk", disk);
     beginTrace(context);
     context.set("database", options.database);
+    context.set("bucket", options.bucket);
     await next();
     await discardBody(context.req.raw);
     if (context.req.method === "HEAD") context.res = await headOnly(context.res);
@@ -121,6 +125,7 @@ function routesOf({ hookNetwork = NO_NETWORK, frontDoorKey, assets }: AppOptions
     ...machineRoutes,
     ...metricsRoutes,
     ...historyRoutes,
+    ...outputRoutes,
     ...documentRoutes,
     ...secretRoutes,
   };

@@ -24,6 +24,7 @@ import { cursorHeaders, type EventCursor } from "../protocol/records/events.ts";
 import { REQUEST_ID_HEADER, type Traced } from "../protocol/trace.ts";
 import { decodeJson } from "../protocol/wire/json.ts";
 import { err, ok } from "../std/result.ts";
+import type { Bucket } from "./bucket.ts";
 
 export interface EdgeEnv {
   readonly Variables: {
@@ -39,6 +40,8 @@ export interface EdgeEnv {
     database: HistoryDatabase | undefined;
     /** Set by a read of the master, for the headers of the answer. */
     readAt: EventCursor | undefined;
+    /** Keeps the last output of tasks. */
+    bucket: Bucket | undefined;
     /** Whether an object last reported a full disk. Only then does `/health` call the master. */
     disk: { isFull: boolean };
   };

@@ -72,6 +72,7 @@ const forms: { readonly [K in ListKind]: ListForm<K> } = {
       "user",
       "executor_id",
       "container_id",
+      "parent_container_id",
       "resources",
       "labels",
       "launched",

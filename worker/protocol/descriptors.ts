@@ -394,11 +394,11 @@ export const messageRows: Readonly<Record<string, readonly FieldRow[]>> = {
   "mesos.v1.executor.Call.Update": [["status",1,"message:mesos.v1.TaskStatus","required","",false]],
   "mesos.v1.executor.Call.Message": [["data",2,"bytes","required","",false]],
   "rimrock.link.RegisterRequest": [["protocol_version",1,"uint32","required","",false], ["session_id",2,"string","required","",false], ["agent_info",3,"message:mesos.v1.AgentInfo","required","",false], ["ip",4,"string","required","",false], ["version",5,"string","required","",false], ["capabilities",6,"message:mesos.v1.AgentInfo.Capability","repeated","",false], ["tasks",7,"message:rimrock.link.AgentTask","repeated","",false], ["frameworks",8,"message:mesos.v1.FrameworkInfo","repeated","",false], ["last_command",9,"uint64","optional","",false], ["resources",10,"message:mesos.v1.Resource","repeated","",false], ["executors",11,"message:rimrock.link.AgentExecutor","repeated","",false], ["standing",12,"message:rimrock.link.Standing","optional","",false], ["resolves_secrets",50,"bool","optional","",false]],
-  "rimrock.link.RegisterResponse": [["agent_id",1,"message:mesos.v1.AgentID","required","",false], ["relay_id",2,"string","required","",false], ["poll_hold_seconds",3,"double","required","",false]],
+  "rimrock.link.RegisterResponse": [["agent_id",1,"message:mesos.v1.AgentID","required","",false], ["relay_id",2,"string","required","",false], ["poll_hold_seconds",3,"double","required","",false], ["output_tail_bytes",90,"uint32","optional","",false]],
   "rimrock.link.AgentTask": [["task",1,"message:mesos.v1.Task","required","",false], ["run_number",2,"uint64","required","",false]],
   "rimrock.link.AgentExecutor": [["framework_id",1,"message:mesos.v1.FrameworkID","required","",false], ["executor",2,"message:mesos.v1.ExecutorInfo","required","",false]],
   "rimrock.link.PollRequest": [["agent_id",1,"message:mesos.v1.AgentID","required","",false], ["session_id",2,"string","required","",false], ["poll_number",3,"uint32","required","",false], ["acknowledged_command",4,"uint64","required","",false], ["accepts_task_text",5,"bool","optional","",false]],
-  "rimrock.link.PollResponse": [["commands",1,"message:rimrock.link.Command","repeated","",false]],
+  "rimrock.link.PollResponse": [["commands",1,"message:rimrock.link.Command","repeated","",false], ["output_tail_bytes",90,"uint32","optional","",false]],
   "rimrock.link.Command": [["type",1,"enum:rimrock.link.Command.Type","required","",false], ["number",2,"uint64","optional","",false], ["run_task",3,"message:rimrock.link.Command.RunTask","optional","",false], ["kill_task",4,"message:rimrock.link.Command.KillTask","optional","",false], ["acknowledge",5,"message:rimrock.link.Command.Acknowledge","optional","",false], ["reconcile_tasks",6,"message:rimrock.link.Command.ReconcileTasks","optional","",false], ["shutdown_framework",7,"message:rimrock.link.Command.ShutdownFramework","optional","",false], ["shutdown_executor",8,"message:rimrock.link.Command.ShutdownExecutor","optional","",false], ["framework_message",9,"message:rimrock.link.Command.FrameworkMessage","optional","",false], ["resume_updates",10,"message:rimrock.link.Command.ResumeUpdates","optional","",false], ["call",11,"message:rimrock.link.Command.Call","optional","",false], ["run_task_group",12,"message:rimrock.link.Command.RunTaskGroup","optional","",false], ["apply_operation",13,"message:rimrock.link.Command.ApplyOperation","optional","",false], ["drain",14,"message:rimrock.link.Command.Drain","optional","",false], ["shutdown",15,"message:rimrock.link.Command.Shutdown","optional","",false], ["update_framework",16,"message:rimrock.link.Command.UpdateFramework","optional","",false], ["launch",17,"message:rimrock.link.Command.Launch","optional","",false], ["traceparent",100,"string","optional","",false]],
   "rimrock.link.Command.RunTask": [["framework",1,"message:mesos.v1.FrameworkInfo","required","",false], ["task",2,"message:mesos.v1.TaskInfo","required","",false]],
   "rimrock.link.Command.RunTaskGroup": [["framework",1,"message:mesos.v1.FrameworkInfo","required","",false], ["executor",2,"message:mesos.v1.ExecutorInfo","required","",false], ["task_group",3,"message:mesos.v1.TaskGroupInfo","required","",false]],
@@ -427,6 +427,10 @@ export const messageRows: Readonly<Record<string, readonly FieldRow[]>> = {
   "rimrock.link.CallReply": [["agent_id",1,"message:mesos.v1.AgentID","required","",false], ["session_id",2,"string","required","",false], ["call_id",3,"string","required","",false], ["sequence",4,"uint32","required","",false], ["status",5,"uint32","optional","",false], ["content_type",6,"string","optional","",false], ["data",7,"bytes","optional","",false], ["last",8,"bool","optional","",false], ["message_content_type",9,"string","optional","",false]],
   "rimrock.link.CallInputRequest": [["agent_id",1,"message:mesos.v1.AgentID","required","",false], ["session_id",2,"string","required","",false], ["call_id",3,"string","required","",false], ["sequence",4,"uint32","required","",false]],
   "rimrock.link.CallInputResponse": [["data",1,"bytes","optional","",false], ["last",2,"bool","optional","",false]],
+  "rimrock.link.OutputRequest": [["agent_id",1,"message:mesos.v1.AgentID","required","",false], ["session_id",2,"string","required","",false], ["files",3,"message:rimrock.link.OutputFile","repeated","",false]],
+  "rimrock.link.OutputFile": [["framework",1,"string","required","",false], ["task",2,"string","required","",false], ["container",3,"string","optional","",false], ["stream",4,"string","required","",false], ["bytes",5,"uint32","required","",false], ["skipped_bytes",6,"uint64","required","",false], ["owner",7,"string","optional","",false], ["user",8,"string","optional","",false]],
+  "rimrock.link.OutputResponse": [["uploads",1,"message:rimrock.link.OutputUpload","repeated","",false]],
+  "rimrock.link.OutputUpload": [["url",1,"string","required","",false], ["headers",2,"message:mesos.v1.Parameter","repeated","",false]],
   "rimrock.link.SecretsRequest": [["agent_id",1,"message:mesos.v1.AgentID","required","",false], ["session_id",2,"string","required","",false], ["framework_id",3,"message:mesos.v1.FrameworkID","required","",false], ["names",4,"string","repeated","",false]],
   "rimrock.link.SecretsResponse": [["secrets",1,"message:rimrock.link.SecretValue","repeated","",false]],
   "rimrock.link.SecretValue": [["name",1,"string","required","",false], ["value",2,"bytes","optional","",false]],
@@ -958,6 +962,10 @@ export interface Messages {
   "rimrock.link.CallReply": messages.CallReply;
   "rimrock.link.CallInputRequest": messages.CallInputRequest;
   "rimrock.link.CallInputResponse": messages.CallInputResponse;
+  "rimrock.link.OutputRequest": messages.OutputRequest;
+  "rimrock.link.OutputFile": messages.OutputFile;
+  "rimrock.link.OutputResponse": messages.OutputResponse;
+  "rimrock.link.OutputUpload": messages.OutputUpload;
   "rimrock.link.SecretsRequest": messages.SecretsRequest;
   "rimrock.link.SecretsResponse": messages.SecretsResponse;
   "rimrock.link.SecretValue": messages.SecretValue;

@@ -3,6 +3,7 @@
 export type { ClusterEvent } from "../protocol/records/events.ts";
 export type * as hooks from "../protocol/records/hooks.ts";
 export type * as records from "../protocol/records/records.ts";
+export { AGENT_LOG_PATH } from "../protocol/task-output.ts";
 export { isTerminal } from "../protocol/task-state.ts";
 export type * as agent from "../protocol/v1/agent.ts";
 export type * as master from "../protocol/v1/master.ts";
@@ -44,6 +45,15 @@ export {
   type SchedulerOptions,
   type TaskToLaunch,
 } from "./scheduler.ts";
+export {
+  type FoundOutput,
+  findOutput,
+  type KeptOutput,
+  keptOutput,
+  outputPlace,
+  sandboxPlace,
+  type TaskIds,
+} from "./task-output.ts";
 export {
   type HttpTransportOptions,
   httpTransport,

@@ -67,6 +67,15 @@ export class Operator {
     return this.#client.json(request, options);
   }
 
+  /** Reads an endpoint that answers with a file: "/task-output". */
+  bytes(path: string, options: CallOptions = {}): Promise<{ headers: Headers; data: Uint8Array }> {
+    const read = async (response: Response) => ({
+      headers: response.headers,
+      data: new Uint8Array(await response.arrayBuffer()),
+    });
+    return this.#client.read(path, read, options);
+  }
+
   /** Queries an endpoint that takes a message: "/what-if". */
   post<N extends MessageName, A extends MessageName>(
     post: PutOptions<N> & { readonly answer: A },

@@ -35,6 +35,8 @@ type Outcome = Result<unknown, LinkError>;
 
 export class Session {
   readonly transport: Transport;
+  /** How much output of a task the cluster keeps, by the latest answer. 0: it has no bucket. */
+  outputTailBytes: number | undefined;
   readonly #runtime: Runtime;
   readonly #submit: (input: Input) => void;
   /** Rises whenever a registration ends. */
@@ -142,6 +144,7 @@ export class Session {
   #registered({ session_id }: link.RegisterRequest, answer: link.RegisterResponse): void {
     const { agent_id, relay_id } = answer;
     this.#registration = { relayId: relay_id, sender: { agent_id, session_id } };
+    this.outputTailBytes = answer.output_tail_bytes ?? 0;
     if (!this.#everRegistered) {
       this.#trouble = undefined;
       this.#everRegistered = true;
@@ -158,6 +161,7 @@ export class Session {
       if (!decoded.ok) return malformed(decoded.error);
       commands.push(decoded.value);
     }
+    this.outputTailBytes = answer.output_tail_bytes ?? 0;
     this.#refusedPolls = 0;
     this.#submit({ type: "COMMANDS", commands });
     return ok(undefined);

@@ -24,6 +24,8 @@ interface Options extends LoginOptions {
 export class TokenPoster implements Poster {
   readonly #options: Options;
   #login: Login | undefined;
+  /** Kept after a rejection: an agent that is marked gone still uploads output with it. */
+  #lastLogin: Login | undefined;
   #renewAtMs = 0;
   /** Requests share one renewal. */
   #renewal: Promise<Result<Login, PostError>> | undefined;
@@ -49,7 +51,10 @@ export class TokenPoster implements Poster {
       if (!isRejected(held, posted)) return posted;
     }
     const renewed = this.#login ? ok(this.#login) : await within(leftMs(), this.#renew());
-    if (!renewed.ok) return renewed;
+    if (!renewed.ok) {
+      const isParting = path.endsWith("/output") && refusalOf(renewed)?.code === "AGENT_GONE";
+      return isParting && this.#lastLogin ? await send(this.#lastLogin) : renewed;
+    }
     const login = renewed.value;
     const posted = await send(login);
     if (login.type !== "NONE") return posted;
@@ -68,6 +73,7 @@ export class TokenPoster implements Poster {
     this.#renewal ??= logIn(this.#options).then((outcome) => {
       this.#renewal = undefined;
       if (outcome.ok) this.#login = outcome.value;
+      this.#lastLogin = this.#login ?? this.#lastLogin;
       this.#renewAtMs = this.#options.monotonicMs() + renewalDelayMs(outcome);
       return outcome;
     });

@@ -36,6 +36,8 @@ export interface SandboxCollectorOptions {
   readonly headroom: number;
   readonly log: Log;
   readonly nowMs: () => number;
+  /** Whether an expired sandbox must stay for now. */
+  readonly isHeld?: (containerId: ContainerId, disk: { isDiskShort: boolean }) => Promise<boolean>;
   /** Overrides the measured fraction of the disk in use. */
   readonly diskUsage?: () => Promise<number>;
 }
@@ -50,6 +52,7 @@ export class SandboxCollector {
   readonly #ended = new Map<ContainerId, Ended>();
   readonly #trash: string;
   #running: Promise<void> | undefined;
+  #isDiskShort = false;
   succeeded = 0;
   failed = 0;
   /** The maximum age as of the last disk check. */
@@ -116,7 +119,9 @@ export class SandboxCollector {
 
   async #updateMaxAge(): Promise<void> {
     const { delayMs, headroom } = this.#options;
-    this.ageAllowedMs = delayMs * Math.max(0, 1 - headroom - (await this.#usage()));
+    const spare = Math.max(0, 1 - headroom - (await this.#usage()));
+    this.#isDiskShort = spare === 0;
+    this.ageAllowedMs = delayMs * spare;
   }
 
   async #collect(): Promise<void> {
@@ -125,6 +130,7 @@ export class SandboxCollector {
     for (const [containerId, { path, endedMs }] of oldestFirst) {
       if (this.#options.nowMs() - endedMs < this.ageAllowedMs) return;
       if (this.#isLive(containerId)) continue;
+      if (await this.#options.isHeld?.(containerId, { isDiskShort: this.#isDiskShort })) continue;
       this.#ended.delete(containerId);
       const removed = await this.#remove(path);
       if (removed === undefined) this.succeeded++;

@@ -4,12 +4,12 @@
  */
 import { setImmediate } from "node:timers/promises";
 import type { Change } from "../../../worker/std/table.ts";
-import { type ExecutorRow, executorContainer, type RunRow } from "../../core/rows.ts";
+import type { ExecutorRow, RunRow } from "../../core/rows.ts";
 import type { AgentState } from "../../core/state.ts";
 import { decodeStored } from "../../core/stored.ts";
 import { errnoOf } from "../errno.ts";
 import type { Log } from "../log.ts";
-import { sandboxPath, taskSandboxPath } from "../sandbox.ts";
+import { outputFolder, sandboxPath } from "../sandbox.ts";
 import { LaunchWatch, roomOn } from "./launch-watch.ts";
 import { cutEndedLogs, type LogRotationOptions, rotateLogs } from "./log-rotation.ts";
 import type { ImageCollector, SandboxCollector } from "./sandbox-collector.ts";
@@ -70,6 +70,11 @@ export class Upkeep {
     this.collector.follow(changes);
     this.#logs?.follow(changes);
     if (changes.some(isFailedLaunch)) this.#launches?.launchFailed();
+  }
+
+  /** Resolves when the rotations that have begun are done. */
+  async logsSettled(): Promise<void> {
+    await this.#logs?.idle();
   }
 
   async #makeRoom(): Promise<void> {
@@ -201,13 +206,8 @@ export class LogWatch {
     return this.#last;
   }
 
-  /** The directory with the run's output; under a custom executor, the executor's sandbox. */
   #sandboxOf(run: RunRow): string {
-    const { agentId, frameworkId, executorId, containerId, parentId, entrustedBy } = run;
-    const place = { agentId, frameworkId, executorId, containerId: executorContainer(run) };
-    const outer = sandboxPath(this.#options.workDirectory, place);
-    const isOwn = parentId === undefined || entrustedBy !== undefined;
-    return isOwn ? outer : taskSandboxPath(outer, containerId);
+    return outputFolder(this.#options.workDirectory, run);
   }
 }
 

@@ -1,9 +1,12 @@
 /** A closed cluster in memory with an agent and a busy framework, whose names are all marked. */
+
 import { randomBytes } from "node:crypto";
 import { Keys } from "../../../worker/auth/keys.ts";
 import { keyIdOf } from "../../../worker/auth/machines.ts";
 import { signToken } from "../../../worker/auth/tokens.ts";
+import { Bucket } from "../../../worker/http/bucket.ts";
 import { decodeJson } from "../../../worker/protocol/wire/json.ts";
+import { Secret } from "../../../worker/std/secret.ts";
 import { addRun, answerOf, paperView } from "../../agent/api/paper-view.ts";
 import { type Sent, TestDeployment } from "../../control-plane/deployment.ts";
 import { Stream } from "./stream.ts";
@@ -64,6 +67,26 @@ export function registration(session_id: string, id?: { value: string }) {
   };
 }
 
+/** Its bucket has output of the owner under every name of the default cluster. */
+async function siteWithBucket(): Promise<TestDeployment> {
+  const site = await TestDeployment.start();
+  const settings = {
+    url: "http://bucket.invalid",
+    keyId: "k",
+    secret: new Secret("s"),
+    tailBytes: 1024,
+  };
+  const headers = { "x-amz-meta-owner": btoa(OWNER), "x-amz-meta-user": btoa("u") };
+  const bucket = new Bucket(settings, async ({ url }) =>
+    url.includes("/default/")
+      ? new Response(`${MARK}-output`, { headers })
+      : new Response("<Code>NoSuchKey</Code>", { status: 404 }),
+  );
+  site.options = { bucket };
+  site.newEdge();
+  return site;
+}
+
 export class Lab {
   readonly site: TestDeployment;
   readonly prefix: string;
@@ -81,7 +104,7 @@ export class Lab {
   }
 
   static async start(site?: TestDeployment, prefix = ""): Promise<Lab> {
-    const lab = new Lab(site ?? (await TestDeployment.start()), prefix);
+    const lab = new Lab(site ?? (await siteWithBucket()), prefix);
     const { tokens } = lab;
     tokens.operator = await lab.token("operator", OWNER);
     tokens.framework = await lab.token("framework", OWNER, [ROLE]);

@@ -155,6 +155,7 @@ export function endpointRequests(lab: Lab): Requests {
     "/policy": [get(), put({ policy: "random" })],
     "/priorities": [get(), put({ priorities: [{ role, priority: 3 }] })],
     "/task-command": [get(`?framework=${frameworkId}&task=${TASK}`)],
+    "/task-output": [get(`?agent=${slaveId}&framework=${frameworkId}&task=${TASK}`)],
     "/kill-task": [post({ framework_id: frameworkId, task_id: TASK })],
   };
 }
@@ -169,6 +170,7 @@ function linkRequests({ session, framework }: Lab): Requests {
     "/agent-link/v1/join": [post({ public_key: KEY, hostname: "new" })],
     "/agent-link/v1/token": [post({ agent_id: session.agent_id })],
     "/agent-link/v1/register": [post(registration(session.session_id, session.agent_id))],
+    "/agent-link/v1/output": [post(session)],
     "/agent-link/v1/secrets": [
       post({ ...session, framework_id: { value: framework.frameworkId }, names: ["s"] }),
     ],

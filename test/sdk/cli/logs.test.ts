@@ -1,6 +1,6 @@
 /** `rimrock logs`, on a master with tasks and an agent with files. */
 import { expect, test } from "vitest";
-import { findTail } from "../../../agent/cli/logs.ts";
+import { findTail, lastLines } from "../../../agent/cli/log-view.ts";
 import { readPieces } from "../../../agent/cli/read-pieces.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
 import { FakeFiles } from "../fake-files.ts";
@@ -28,6 +28,7 @@ test.each([
   ["one", 3, "one"],
 ])("the end of %j by %i lines is %j", async (content, lines, expected) => {
   expect(await file(content)(lines)).toBe(expected);
+  expect(String(lastLines(Buffer.from(content), lines))).toBe(expected);
 });
 
 test("the last lines are found however far back they begin", async () => {

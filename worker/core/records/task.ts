@@ -48,7 +48,7 @@ export function taskRecord(
     agent,
     user,
     executor_id: executorOf(row),
-    container_id: containerIdIn(messages),
+    ...containerIdsIn(messages),
     resources: amountsIn(row.resources),
     labels: labelsInBody(body),
     launched: launchedMs === undefined ? statuses[0]?.time : timeOf(launchedMs),
@@ -107,7 +107,7 @@ export function completedTaskRecord(
     agent: agentRef(state, task.agent_id.value),
     user: task.user,
     executor_id: task.executor_id?.value,
-    container_id: containerIdIn(messages),
+    ...containerIdsIn(messages),
     resources: amountsAsked(resources),
     labels: labelsOf(task),
     launched: statuses[0]?.time,
@@ -125,8 +125,11 @@ export function latestStatus(
   return message && statusRecord(message);
 }
 
-function containerIdIn(messages: readonly StatusFields[]): string | undefined {
-  return messages.map((status) => status.container_status?.container_id?.value).find(Boolean);
+function containerIdsIn(
+  messages: readonly StatusFields[],
+): Pick<TaskRecord, "container_id" | "parent_container_id"> {
+  const id = messages.map((status) => status.container_status?.container_id).find(Boolean);
+  return { container_id: id?.value, parent_container_id: id?.parent?.value };
 }
 
 export function labelsInBody(body: string | undefined): TaskRecord["labels"] {

@@ -82,6 +82,7 @@ async function register(context: EdgeContext): Promise<Answer> {
   return messageAnswer("rimrock.link.RegisterResponse", {
     agent_id: { value: reply.agentId },
     relay_id: reply.relayId,
+    output_tail_bytes: context.var.bucket?.tailBytes,
     poll_hold_seconds: POLL_HOLD_MS / 1_000,
   });
 }
@@ -110,6 +111,7 @@ function toRelay<N extends RelayRequest>(
       return linkError(linkErrors.REGISTER_AGAIN());
     const message = { ...posted.value.message, session_id: sessionUnder(proof?.id, session_id) };
     return relayAnswer(
+      context,
       await send(context.get("cluster").relay(id), id, { ...posted.value, message }),
     );
   };
@@ -124,14 +126,17 @@ async function isRelay(context: EdgeContext, id: RelayId): Promise<boolean> {
   return isKnown;
 }
 
-function relayAnswer(answer: RelayAnswer): Answer {
+function relayAnswer(context: EdgeContext, answer: RelayAnswer): Answer {
   switch (answer.type) {
     case "REFUSED":
       return linkError(
         answer.code === "OVER_LIMIT" ? refusedCall(answer) : linkErrors[answer.code](),
       );
     case "COMMANDS":
-      return messageAnswer("rimrock.link.PollResponse", { commands: answer.commands });
+      return messageAnswer("rimrock.link.PollResponse", {
+        commands: answer.commands,
+        output_tail_bytes: context.get("bucket")?.tailBytes,
+      });
     case "DONE":
       return messageAnswer("rimrock.link.ReportResponse", {});
     case "PIECE": {

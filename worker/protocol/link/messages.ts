@@ -25,6 +25,7 @@ export interface RegisterResponse {
   readonly agent_id: mesos.AgentID;
   readonly relay_id: string;
   readonly poll_hold_seconds: number;
+  readonly output_tail_bytes?: number;
 }
 
 /** `rimrock.link.AgentTask` */
@@ -51,6 +52,7 @@ export interface PollRequest {
 /** `rimrock.link.PollResponse` */
 export interface PollResponse {
   readonly commands?: readonly Command[];
+  readonly output_tail_bytes?: number;
 }
 
 /** `rimrock.link.Command` */
@@ -280,6 +282,36 @@ export interface CallInputRequest {
 export interface CallInputResponse {
   readonly data?: Uint8Array;
   readonly last?: boolean;
+}
+
+/** `rimrock.link.OutputRequest` */
+export interface OutputRequest {
+  readonly agent_id: mesos.AgentID;
+  readonly session_id: string;
+  readonly files?: readonly OutputFile[];
+}
+
+/** `rimrock.link.OutputFile` */
+export interface OutputFile {
+  readonly framework: string;
+  readonly task: string;
+  readonly container?: string;
+  readonly stream: string;
+  readonly bytes: number;
+  readonly skipped_bytes: bigint;
+  readonly owner?: string;
+  readonly user?: string;
+}
+
+/** `rimrock.link.OutputResponse` */
+export interface OutputResponse {
+  readonly uploads?: readonly OutputUpload[];
+}
+
+/** `rimrock.link.OutputUpload` */
+export interface OutputUpload {
+  readonly url: string;
+  readonly headers?: readonly mesos.Parameter[];
 }
 
 /** `rimrock.link.SecretsRequest` */

@@ -58,6 +58,8 @@ export interface TaskRecord {
   /** Absent for a command task. */
   readonly executor_id?: string | undefined;
   readonly container_id?: string | undefined;
+  /** The executor's container, if the task has one of its own inside it. */
+  readonly parent_container_id?: string | undefined;
   readonly resources: Amounts;
   readonly labels?: Readonly<Record<string, string>> | undefined;
   /** Absent if the master has neither seen the launch nor a status. */

@@ -1,0 +1,38 @@
+/** Uploads one file to a signed URL. The link's token and extra headers never go to the bucket. */
+import { request as httpRequest, type IncomingMessage } from "node:http";
+import { request as httpsRequest } from "node:https";
+import type * as link from "../../../worker/protocol/link/messages.ts";
+import { describeBucketAnswer } from "../../../worker/protocol/task-output.ts";
+import { err, ok, type Result } from "../../../worker/std/result.ts";
+import type { Outward } from "../../outward/outward.ts";
+import { errnoOf } from "../errno.ts";
+
+const TIMEOUT_MS = 120_000;
+const ANSWER_LENGTH = 4_096;
+
+/** The error is a clause without the URL, which is a credential. */
+export async function putSigned(
+  outward: Outward,
+  upload: link.OutputUpload,
+  data: Uint8Array,
+): Promise<Result<void, string>> {
+  const signal = AbortSignal.timeout(TIMEOUT_MS);
+  try {
+    const url = new URL(upload.url);
+    const request = url.protocol === "https:" ? httpsRequest : httpRequest;
+    const headers = Object.fromEntries(
+      (upload.headers ?? []).map(({ key, value }) => [key, value]),
+    );
+    const options = { method: "PUT", headers, signal, agent: outward.agentFor(url) };
+    const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+      request(url, options, resolve).on("error", reject).end(data);
+    });
+    let body = "";
+    for await (const piece of answer) if (body.length < ANSWER_LENGTH) body += piece;
+    const { statusCode: status = 0 } = answer;
+    if (status >= 200 && status < 300) return ok(undefined);
+    return err(`the bucket ${describeBucketAnswer(status, body)}`);
+  } catch (cause) {
+    return err(`the bucket cannot be reached (${signal.aborted ? "ETIMEDOUT" : errnoOf(cause)})`);
+  }
+}

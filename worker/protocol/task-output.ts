@@ -1,0 +1,29 @@
+/** What agents, the edge and clients agree on about logs, and about the tails in a bucket. */
+
+export const outputStreams = ["stdout", "stderr"] as const;
+export type OutputStream = (typeof outputStreams)[number];
+
+/** The settings of the bucket, besides its secret key. */
+export const OUTPUT_VARIABLES = [
+  "RIMROCK_OUTPUT_BUCKET",
+  "RIMROCK_OUTPUT_REGION",
+  "RIMROCK_OUTPUT_TAIL",
+];
+
+/** The most files that an agent has signed with one request. */
+export const OUTPUT_FILES_MAX = 64;
+
+/** Of a principal and a user together: S3 allows an object 2 KB of metadata. */
+export const OUTPUT_OWNER_BYTES = 1_024;
+
+/** On an answer of `/task-output`: how many bytes the sandbox had before the tail. */
+export const SKIPPED_HEADER = "Rimrock-Skipped-Bytes";
+
+/** The agent's own log in its file API, as in Mesos. */
+export const AGENT_LOG_PATH = "/slave/log";
+
+/** "answers 403 AccessDenied". The rest of S3's error may quote the signed request. */
+export function describeBucketAnswer(status: number, body: string): string {
+  const [, code = ""] = /<Code>([\w.]{1,64})<\/Code>/.exec(body) ?? [];
+  return `answers ${status} ${code}`.trimEnd();
+}
