@@ -4,6 +4,7 @@ import { describeEvent } from "../../worker/protocol/records/event-text.ts";
 import { parseMomentMs } from "../../worker/std/moment.ts";
 import { down, Lab, ROLE, registration, reserved, TASK } from "../access/walk/lab.ts";
 import { type Sent, TestDeployment } from "../control-plane/deployment.ts";
+import { Yard } from "./lists/yard.ts";
 import { ServerEvents } from "./server-events.ts";
 
 async function open(site: TestDeployment, query = "", sent: Sent = {}) {
@@ -67,6 +68,22 @@ test.each([
   await weigh(site, 3);
   const { events } = await open(site, `types=weight&after=${headers.get("Rimrock-Event")}`);
   expect(events).toMatchObject([{ before: 2, after: 3, life: headers.get("Rimrock-Life") }]);
+});
+
+test("each new status is one event, whether or not the framework acknowledges", async () => {
+  const yard = await Yard.start();
+  await yard.launchAll(["a"]);
+  const stream = await open(yard.site, "types=task");
+  const first = await yard.report("a", "TASK_RUNNING");
+  await yard.report("a", "TASK_RUNNING", { healthy: false });
+  expect(stream.types).toEqual(["task.running", "task.updated"]);
+  await yard.call("ACKNOWLEDGE", { acknowledge: first });
+  await yard.report("a", "TASK_FAILED", { message: "Command terminated with signal Killed" });
+  expect(stream.events.map(({ task }) => task.status)).toMatchObject([
+    {},
+    { healthy: false },
+    { exit_code: 137 },
+  ]);
 });
 
 test("Last-Event-ID resumes across a restart, and wins over the URL", async () => {

@@ -6,7 +6,7 @@
  */
 
 import type { EventBody, Quota, TypeOf } from "../../protocol/records/events.ts";
-import { type TaskRecord, timeOf } from "../../protocol/records/records.ts";
+import { timeOf } from "../../protocol/records/records.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { defined } from "../../std/assert.ts";
 import { resourcesNamed } from "../facts/operation.ts";
@@ -18,9 +18,9 @@ import { auditRecord } from "./audit.ts";
 import { frameworkRecord } from "./framework.ts";
 import { hookEvents } from "./hook.ts";
 import { offerEvents } from "./offer-events.ts";
-import { refusedTaskRecord } from "./task.ts";
+import { refusalEvents, taskEvents, updatedEvents } from "./task-events.ts";
 import { type Stepped, type TableChange, TurnView } from "./turn-view.ts";
-import { amountsAsked, amountsIn, amountsOf, shortText } from "./values.ts";
+import { amountsAsked, amountsIn, amountsOf } from "./values.ts";
 
 export function eventsOf(state: MasterState, stepped: Stepped): EventBody[] {
   const view = new TurnView(state, stepped);
@@ -29,10 +29,8 @@ export function eventsOf(state: MasterState, stepped: Stepped): EventBody[] {
   const offers = offerEvents(view);
   for (const event of offers) if (event.type !== "offer.made") events.push(event);
   for (const change of view.changes) events.push(...eventsOfChange(change, view));
-  for (const refused of stepped.refusedTasks) {
-    const task = refusedTaskRecord(refused, view.agent(shortText(refused.task.agent_id.value)));
-    events.push(stateEvent(task), { type: "task.completed", task });
-  }
+  for (const event of updatedEvents(view)) events.push(event);
+  for (const refused of stepped.refusedTasks) events.push(...refusalEvents(refused, view));
   for (const event of offers) if (event.type === "offer.made") events.push(event);
   return events;
 }
@@ -66,24 +64,6 @@ function eventsOfChange<T extends TableName>(
   view: TurnView,
 ): readonly EventBody[] {
   return derivers[change.table]?.(change, view) ?? NONE;
-}
-
-function taskEvents({ before, after }: TableChange<"task">, view: TurnView): readonly EventBody[] {
-  if (after === undefined)
-    return before ? [{ type: "task.completed", task: view.task(before) }] : NONE;
-  if (before?.state !== after.state) return [stateEvent(view.task(after))];
-  // A second status of one state reports a check, or a message from the executor.
-  const isRepeated =
-    before.statuses !== after.statuses &&
-    before.statusState === after.state &&
-    after.statusState === after.state;
-  return isRepeated ? [{ ...stateEvent(view.task(after)), type: "task.updated" }] : NONE;
-}
-
-function stateEvent(task: TaskRecord): EventBody<"task"> {
-  // Every state has a verb of its name.
-  const type = task.state.toLowerCase().replace("_", ".") as TypeOf<"task">;
-  return { type, task: { ...task, statuses: undefined } };
 }
 
 function frameworkEvents(
@@ -143,7 +123,8 @@ function operationEvents(
   const row = defined(after ?? before, "a change has a row");
   if (after ? before?.state === after.state : row.state !== "OPERATION_PENDING") return NONE;
   // A pending operation is deleted only with its agent.
-  const state = after?.state ?? "OPERATION_GONE_BY_OPERATOR";
+  const isGone = view.state.tables.goneAgent.has(row.agentId);
+  const state = after?.state ?? (isGone ? "OPERATION_GONE_BY_OPERATOR" : "OPERATION_UNKNOWN");
   const { uuid, operationId: id, frameworkId } = row;
   const info = decodeStored("mesos.v1.Offer.Operation", row.info);
   const named = resourcesNamed(info);

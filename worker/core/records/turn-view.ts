@@ -35,6 +35,7 @@ export class TurnView {
   readonly #agents = new Map<string, AgentRow>();
   readonly #updates = new Map<string, UpdateRow[]>();
   readonly #bodies = new Map<number, string>();
+  #latest: { readonly row: TaskRow; readonly record: TaskRecord } | undefined;
 
   constructor(state: MasterState, { stamped, changes, coldChanges }: Stepped) {
     this.state = state;
@@ -58,7 +59,13 @@ export class TurnView {
     return { id, hostname: (this.state.tables.agent.get(id) ?? this.#agents.get(id))?.hostname };
   }
 
+  /** A teardown ends and completes thousands of tasks; the two events of each share a record. */
   task(row: TaskRow): TaskRecord {
+    if (this.#latest?.row !== row) this.#latest = { row, record: this.#taskRecord(row) };
+    return this.#latest.record;
+  }
+
+  #taskRecord(row: TaskRow): TaskRecord {
     const { tables, index, cold } = this.state;
     const key = taskKey(row.frameworkId, row.id);
     const isLive = tables.task.get(key)?.seq === row.seq;

@@ -27,7 +27,7 @@ interface Reader {
   readonly claimed: Principal;
   readonly filter: EventFilter;
   readonly controller: ReadableStreamDefaultController<Uint8Array>;
-  readonly wantsOffers: boolean;
+  readonly wantsWaiting: boolean;
   choose: Chooser;
   /** The last event that it has got or skipped. */
   number: number;
@@ -47,8 +47,8 @@ export class EventStreams implements Follower {
     this.#context = context;
   }
 
-  get wantsOffers(): boolean {
-    for (const reader of this.#readers) if (reader.wantsOffers) return true;
+  get wantsWaiting(): boolean {
+    for (const reader of this.#readers) if (reader.wantsWaiting) return true;
     return false;
   }
 
@@ -64,7 +64,7 @@ export class EventStreams implements Follower {
         claimed,
         filter,
         controller,
-        wantsOffers: [...(typesOf(filter) ?? eventTypes)].some((type) => type.startsWith("offer.")),
+        wantsWaiting: [...(typesOf(filter) ?? eventTypes)].some(mayWait),
         choose: chooserOf(caller, filter),
         number: (after ?? cursor).number,
         stalledBeats: 0,
@@ -198,4 +198,9 @@ export class EventStreams implements Follower {
 
 function hasRoom({ controller }: Reader): boolean {
   return (controller.desiredSize ?? 0) > 0;
+}
+
+/** Events that concern nothing stored wait for a reader, or for a turn that writes. */
+export function mayWait(type: string): boolean {
+  return type.startsWith("offer.") || type === "master.started";
 }

@@ -15,6 +15,7 @@ import { clusterId, type MasterState } from "../../core/state/state.ts";
 import type { EventBody } from "../../protocol/records/events.ts";
 import { least } from "../../std/least.ts";
 import { EventLog, type TimedEvent } from "../store/event-log.ts";
+import { mayWait } from "./event-streams.ts";
 import type { FollowedTurn, Follower, RecordPorts } from "./follower.ts";
 import { createFollowers, type Followers } from "./followers.ts";
 
@@ -57,7 +58,8 @@ export class Recorder {
     };
     for (const follower of this.#all) follower.follow?.(turn);
     for (const event of events) this.#waiting.push([nowMs, event]);
-    if (!isNewLife && events.every(isPassing) && this.#mayWait(nowMs)) return writes;
+    if (!isNewLife && events.every(({ type }) => mayWait(type)) && this.#mayWait(nowMs))
+      return writes;
     const neededFrom =
       this.#least((follower) => follower.neededFrom?.()) ?? Number.POSITIVE_INFINITY;
     return writes.concat(this.log.append(life, this.#waiting.splice(0), neededFrom));
@@ -96,7 +98,7 @@ export class Recorder {
     return (
       this.#waiting.length < WAITING_EVENTS &&
       nowMs - sinceMs < WAITING_MS &&
-      !this.followers.streams.wantsOffers
+      !this.followers.streams.wantsWaiting
     );
   }
 
@@ -111,9 +113,4 @@ export class Recorder {
   #least(of: (follower: Follower) => number | undefined): number | undefined {
     return least(this.#all.map(of));
   }
-}
-
-/** Whether the event concerns nothing that is stored. */
-function isPassing(event: EventBody): boolean {
-  return "offers" in event || event.type === "master.started";
 }

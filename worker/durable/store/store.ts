@@ -224,14 +224,16 @@ export class Store implements WholeStore {
   #put({ table, columns: [key, value], selected, element }: Target, puts: readonly Put[]): void {
     const insert = `INSERT INTO ${table} (${key}, ${value})`;
     const replace = `ON CONFLICT (${key}) DO UPDATE SET ${value} = excluded.${value}`;
-    const listed = puts.filter(([, text]) => text.length <= LISTED_LENGTH);
+    // A single text is cheaper to bind than to escape and parse again.
+    const listedLength = puts.length === 1 ? -1 : LISTED_LENGTH;
+    const listed = puts.filter(([, text]) => text.length <= listedLength);
     const numbers = listed.map(([number]) => number);
     this.#longTexts.delete(table, numbers);
-    for (const parameter of parameters(listed.map(element))) {
+    for (const parameter of parameters(listed, element)) {
       this.#run(`${insert} SELECT ${selected} FROM json_each(?) WHERE true ${replace}`, parameter);
     }
     for (const [number, text] of puts) {
-      if (text.length <= LISTED_LENGTH) continue;
+      if (text.length <= listedLength) continue;
       const first = this.#longTexts.put(table, number, text);
       this.#run(`${insert} VALUES (?, ?) ${replace}`, number, first);
     }
@@ -269,11 +271,12 @@ function textOf([, text]: Put): string {
   return text;
 }
 
-/** JSON lists of these JSON values, each list short enough to be bound to one parameter. */
-function* parameters(values: readonly string[]): Iterable<string> {
+/** JSON lists of the elements, each list short enough to be bound to one parameter. */
+function* parameters(puts: readonly Put[], element: Target["element"]): Iterable<string> {
   let list: string[] = [];
   let length = 0;
-  for (const value of values) {
+  for (const put of puts) {
+    const value = element(put);
     if (list.length > 0 && length + value.length > ALWAYS_FITTING_LENGTH) {
       yield `[${list.join(",")}]`;
       list = [];

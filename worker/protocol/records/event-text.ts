@@ -77,17 +77,10 @@ function describeTask({ name, id, framework, agent, status }: TaskRecord, phrase
   );
 }
 
-function describeAudit({
-  principal = "An anonymous caller",
-  call,
-  refusal,
-  changes,
-}: AuditRecord): string {
-  if (refusal !== undefined) return `${principal} was refused ${call}: ${refusal}`;
-  return explained(
-    `${principal} called ${call}`,
-    [...new Set(changes.map(({ subject }) => subject))].join(", "),
-  );
+function describeAudit({ principal, call, refusal, changes }: AuditRecord): string {
+  const what = principal === undefined ? call : `${call} by ${principal}`;
+  if (refusal !== undefined) return `${what} was refused: ${refusal}`;
+  return explained(what, [...new Set(changes.map(({ subject }) => subject))].join(", "));
 }
 
 function describeValue(value: string | number | Quota): string {
