@@ -75,8 +75,8 @@ test("agents that vanish together with their relay become unreachable", async ()
     await TestAgent.register(),
     await TestAgent.register(),
   ];
-  for (const agent of agents) void agent.poll();
-  await sleep(50);
+  // A request that is still on its way would wake the relay again.
+  for (const agent of agents) await agent.report([]);
   await abortAllDurableObjects();
   // The relay gets no more calls: only the master's watch, by its own alarm, wakes it.
   passTime(80_000);
