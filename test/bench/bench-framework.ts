@@ -5,6 +5,11 @@
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { Scheduler, takeResources } from "../../worker/sdk/index.ts";
 
+interface BenchTask {
+  readonly id: string;
+  readonly command: string;
+}
+
 interface Waiter {
   readonly wanted: () => boolean;
   readonly resolve: () => void;
@@ -37,19 +42,17 @@ export class BenchFramework {
   }
 
   /** Launches command tasks of 0.01 cpus; resolves when the call was taken. */
-  async launch(
-    offer: mesos.Offer,
-    tasks: readonly { id: string; command: string }[],
-  ): Promise<void> {
-    const cpus = { name: "cpus", type: "SCALAR", scalar: { value: 0.01 } } as const;
-    const mem = { name: "mem", type: "SCALAR", scalar: { value: 1 } } as const;
-    const infos = tasks.map(({ id, command }) => ({
-      name: id,
-      task_id: { value: id },
-      resources: [cpus, mem],
-      command: { value: command },
-    }));
-    await this.#scheduler.launch(offer, infos, { filters: { refuse_seconds: 1 } });
+  async launch(offer: mesos.Offer, tasks: readonly BenchTask[]): Promise<void> {
+    await this.#scheduler.launch(offer, infosOf(tasks), { filters: { refuse_seconds: 1 } });
+  }
+
+  /** Likewise, on all offers of the only agent together: freed resources come back in pieces. */
+  async launchOnAll(tasks: readonly BenchTask[]): Promise<void> {
+    const { offer } = await this.offer(0.01 * tasks.length);
+    const offer_ids = [offer.id, ...this.#offers.splice(0).map((held) => held.offer.id)];
+    const task_infos = infosOf(tasks).map((info) => ({ ...info, agent_id: offer.agent_id }));
+    const operations = [{ type: "LAUNCH", launch: { task_infos } }] as const;
+    await this.#scheduler.accept({ offer_ids, operations, filters: { refuse_seconds: 0 } });
   }
 
   /** When the task was first said to be in the state, ms; waits for it. */
@@ -95,4 +98,15 @@ export class BenchFramework {
     this.#waiters = stay;
     for (const waiter of come) waiter.resolve();
   }
+}
+
+function infosOf(tasks: readonly BenchTask[]) {
+  const cpus = { name: "cpus", type: "SCALAR", scalar: { value: 0.01 } } as const;
+  const mem = { name: "mem", type: "SCALAR", scalar: { value: 1 } } as const;
+  return tasks.map(({ id, command }) => ({
+    name: id,
+    task_id: { value: id },
+    resources: [cpus, mem],
+    command: { value: command },
+  }));
 }

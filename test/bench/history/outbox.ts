@@ -8,6 +8,7 @@ import type { Benchmark, Measured } from "../figure.ts";
 import { PaperFleet } from "../paper-agents/fleet.ts";
 
 const TASKS = 10_000;
+const PER_LAUNCH = 100;
 const AWAY_MS = 60_000;
 
 export const historyOutbox: Benchmark = {
@@ -38,21 +39,19 @@ type Load = Awaited<ReturnType<typeof startLoad>>;
 async function startLoad(env: Readonly<Record<string, string>>) {
   const { url } = await startCluster({ agents: 0, env });
   const fleet = new PaperFleet(url);
-  await fleet.add({ agents: 1, resources: "cpus:1;mem:100", taskMs: 0 });
+  await fleet.add({ agents: 1, resources: "cpus:4;mem:400", taskMs: 0 });
   const framework = new BenchFramework(url);
   let launched = 0;
   /** Returns the milliseconds until all have finished. */
   const run = async (prefix: string, count: number): Promise<number> => {
     const startMs = performance.now();
     for (let left = count; left > 0; ) {
-      const { offer } = await framework.offer(0.01);
-      const fitting = offer.resources?.find(({ name }) => name === "mem")?.scalar?.value ?? 0;
-      const length = Math.min(left, fitting);
+      const length = Math.min(left, PER_LAUNCH);
       const tasks = Array.from({ length }, () => ({
         id: `${prefix}-${launched++}`,
         command: "true",
       }));
-      await framework.launch(offer, tasks);
+      await framework.launchOnAll(tasks);
       for (const { id } of tasks) await framework.reached(id, "TASK_FINISHED");
       left -= length;
     }
