@@ -14,7 +14,17 @@ import {
 } from "../../../../agent/containerizer/containerizer.ts";
 import { containerizers } from "../../../../agent/containerizer/index.ts";
 import type { Isolator } from "../../../../agent/containerizer/isolators.ts";
-import { inLab, type Lab, MEGABYTE, run, specOf, start, until, within } from "../harness.ts";
+import {
+  inLab,
+  type Lab,
+  MEGABYTE,
+  run,
+  SLOWNESS,
+  specOf,
+  start,
+  until,
+  within,
+} from "../harness.ts";
 import type { Checks } from "../suite.ts";
 
 /** The lab with a differently configured containerizer. */
@@ -72,7 +82,7 @@ export const resourceChecks: Checks = {
       const isolation: ReadonlySet<Isolator> = new Set(["disk/du", "filesystem/linux"]);
       const watching = labWith(lab, { isolation, disk: { everyMs: 50, isEnforced: false } });
       const spec = await start(watching, "head -c 4194304 /dev/zero >f; sleep 60", bounded);
-      const deadlineMs = performance.now() + 10_000;
+      const deadlineMs = performance.now() + 10_000 * SLOWNESS;
       for (;;) {
         const usage = await watching.containerizer.usage(spec.containerId);
         assert.ok(usage.ok, "it runs on");

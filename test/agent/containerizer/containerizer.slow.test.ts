@@ -1,4 +1,4 @@
-/** The contract suite. Its runs on Docker and on cgroup v2 are among the slow tests. */
+/** The contract suite. Docker and cgroup v2 run it in files of their own. */
 import { describe, test } from "vitest";
 import { type ContainerizerKind, containerizers } from "../../../agent/containerizer/index.ts";
 import { type Requirement, requirement } from "../../support/require.ts";
