@@ -32,6 +32,7 @@ const rooms = [
   "worker/relay",
   "worker/http",
   "worker/sdk",
+  "worker/ui",
   "worker/", // wiring: index, env, config and what they share
   "agent/core",
   "agent/containerizer",
@@ -100,6 +101,7 @@ const mayImport: { readonly [R in Room]: readonly Room[] } = {
     "worker/",
   ],
   "worker/sdk": ["worker/std", "worker/protocol", "worker/resources"],
+  "worker/ui": ["worker/std", "worker/protocol", "worker/resources", "worker/sdk"],
   "worker/": [
     "worker/history",
     "worker/auth",
@@ -236,6 +238,7 @@ const layers: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["load", "master", "invariants"],
     ["what-if", "questions"],
   ],
+  "worker/ui/": [["text"], ["client"], ["parts"], ["pages"], ["*"]],
   "agent/core/": [
     ["state", "rows", "stored", "input", "effect", "limits", "check-plan"],
     [
@@ -300,7 +303,7 @@ function sources(): Source[] {
     for (const entry of readdirSync(join(root, folder), { withFileTypes: true })) {
       const path = `${folder}/${entry.name}`;
       if (entry.isDirectory()) walk(path);
-      else if (/\.(ts|mjs)$/.test(entry.name)) found.push(source(path));
+      else if (/\.(tsx?|mjs)$/.test(entry.name)) found.push(source(path));
     }
   };
   for (const folder of ["worker", "agent", "test"]) walk(folder);

@@ -66,8 +66,9 @@ export default defineConfig({
           testTimeout: 60_000 * patience,
           include: [
             "test/*.test.ts",
-            "test/{access,core,fuzz,http,operation,records,relay,resources,scenarios,sdk,simulator,std,wire}/**/*.test.ts",
+            "test/{access,core,fuzz,http,operation,records,relay,resources,scenarios,sdk,simulator,std,ui,wire}/**/*.test.ts",
           ],
+          exclude: slow,
         },
       },
       inWorkerd({ name: "worker", include: ["test/worker/*.test.ts"], exclude: slow }),

@@ -1,9 +1,17 @@
 /**
  * `npm run build`: dist/ for the npm package (every bundle, and the type declarations of the SDK),
- * and in dist/public what a deployment serves to machines that install the agent from it.
+ * and in dist/public what a deployment serves: the web UI, and the agent for machines to install.
  */
 import { execFileSync } from "node:child_process";
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { fileURLToPath } from "node:url";
 import { bundleInto } from "./bundle.mjs";
 
@@ -19,6 +27,9 @@ execFileSync(`${root}/node_modules/.bin/tsc`, ["-p", "agent/dev/tsconfig.sdk-typ
   cwd: root,
   stdio: "inherit",
 });
+
+rmSync(`${dist}/public/ui`, { recursive: true, force: true });
+cpSync(`${dist}/ui`, `${dist}/public/ui`, { recursive: true });
 
 const agent = `#!/usr/bin/env node\n${readFileSync(`${dist}/rimrock-agent.mjs`, "utf8")}`;
 const path = `${dist}/public/agent/rimrock-agent.mjs`;

@@ -22,6 +22,7 @@ import {
 import { join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { buildFacts } from "./build-facts.mjs";
+import { bundleUi } from "./bundle-ui.mjs";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const CACHE = join(ROOT, "node_modules", ".cache", "rimrock");
@@ -38,7 +39,12 @@ const WORKER_ENTRIES = { worker: "worker/index.ts" };
 const SDK_ENTRIES = { sdk: "worker/sdk/index.ts" };
 
 /** What every bundle depends on without importing it. */
-const EXTRA_SOURCES = ["agent/dev/build-facts.mjs", "agent/dev/bundle.mjs", "package.json"];
+const EXTRA_SOURCES = [
+  "agent/dev/build-facts.mjs",
+  "agent/dev/bundle.mjs",
+  "agent/dev/bundle-ui.mjs",
+  "package.json",
+];
 
 /** Starts every bundle for Node: CommonJS libraries load Node's modules with `require`. */
 const REQUIRE_BANNER =
@@ -79,7 +85,8 @@ export async function bundleInto(folder, { withSdk }) {
     mainFields: ["browser", "module", "main"],
     external: ["cloudflare:*", "node:*"],
   };
-  const builds = await Promise.all([
+  const [uiSources, ...builds] = await Promise.all([
+    bundleUi(build, { root: ROOT, folder: join(folder, "ui") }),
     build({
       ...common,
       entryPoints: NODE_ENTRIES,
@@ -95,7 +102,9 @@ export async function bundleInto(folder, { withSdk }) {
   ]);
   // Otherwise esbuild's own process stays for as long as this one.
   await stop();
-  return [...new Set(builds.flatMap(({ metafile }) => Object.keys(metafile.inputs)))].sort();
+  return [
+    ...new Set([...uiSources, ...builds.flatMap(({ metafile }) => Object.keys(metafile.inputs))]),
+  ].sort();
 }
 
 async function buildIntoCache() {

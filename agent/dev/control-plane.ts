@@ -21,6 +21,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { Writable } from "node:stream";
 import type { Miniflare, MiniflareOptions, Response } from "miniflare";
+import { readAsset } from "./assets.ts";
 import { hookNetworkBinding } from "./hook-network.ts";
 import { readableLine } from "./readable-log.ts";
 import { createRestartPolicy } from "./restart.ts";
@@ -174,13 +175,9 @@ class MiniflareControlPlane implements ControlPlane {
     }, delayMs);
   }
 
-  /** The one file that the Worker asks for: the agent, as this machine runs it. */
   #asset(request: { readonly url: string }): Response {
-    const isAgent = new URL(request.url).pathname === "/agent/rimrock-agent.mjs";
-    const status = isAgent ? 200 : 404;
-    return new this.#module.Response(isAgent ? readFileSync(this.#options.agentScript) : null, {
-      status,
-    });
+    const file = readAsset(this.#options.agentScript, new URL(request.url).pathname);
+    return new this.#module.Response(file ?? null, { status: file ? 200 : 404 });
   }
 
   #settings(): MiniflareOptions {

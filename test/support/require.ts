@@ -18,6 +18,7 @@ export type RequirementName =
   | "debian-packages"
   | "curl"
   | "minio"
+  | "chromium"
   | "python"
   | "prometheus"
   | "archivers"
@@ -74,6 +75,8 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
       ? undefined
       : "mesos-go or Go missing; apt-get install golang-go golang-github-mesos-mesos-go-dev",
   curl: () => (onPath("curl") ? undefined : "curl missing; apt-get install curl"),
+  chromium: () =>
+    existsSync("/usr/bin/chromium") ? undefined : "Chromium missing; apt-get install chromium",
   minio: () => (onPath("minio") ? undefined : "minio missing; conda-forge has it as minio-server"),
   python: () => (onPath("python3") ? undefined : "python3 missing; apt-get install python3"),
   prometheus: () =>

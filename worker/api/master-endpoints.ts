@@ -85,6 +85,7 @@ export const masterEndpoints = {
   },
   "/agent-link/v1/secrets": { ...bySession, kind: "READ", permission: mayWith("REGISTER_AGENT") },
   "/agent-link/*": open,
+  "/ui/*": open,
   "/health/*": open,
   "/redirect/*": open,
   "/teardown/*": { methods: { POST: "TEARDOWN" } },
@@ -180,8 +181,8 @@ export type RoutedPath = {
   [P in MasterPath]: Endpoints[P] extends { readonly methods: object } ? never : P;
 }[MasterPath];
 
-/** The paths that `/help` and the docs list: all but those for agents and the front door. */
+/** The paths that `/help` and the docs list: all but those for agents, front door and UI. */
 export const listedPaths = Object.keys(masterEndpoints)
-  .filter((path) => !/^\/(?:agent|agent-link|front-door)\//.test(path))
+  .filter((path) => !/^\/(?:agent|agent-link|front-door|ui)\//.test(path))
   .map((path) => path.replace(/\/\*$/, ""))
   .sort();

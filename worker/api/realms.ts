@@ -12,6 +12,7 @@ export type Realm = (typeof realms)[number];
 export type EndpointRealm = Realm | "PUBLIC" | "OWN_PROOF";
 
 const exceptions: { readonly [P in MasterPath]?: EndpointRealm } = {
+  "/ui/*": "PUBLIC",
   "/health/*": "PUBLIC",
   "/agent/install": "PUBLIC",
   "/agent/rimrock-agent.mjs": "PUBLIC",

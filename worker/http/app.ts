@@ -54,6 +54,7 @@ import { checkAtEdge, operatorRoute, schedulerRoute } from "./routes/master-api.
 import { metricsRoutes } from "./routes/metrics.ts";
 import { secretRoutes } from "./routes/secrets.ts";
 import { outputRoutes } from "./routes/task-output.ts";
+import { uiRoute } from "./routes/ui.ts";
 import { targetOf } from "./target.ts";
 
 export interface AppOptions extends EntranceOptions {
@@ -113,6 +114,7 @@ function routesOf({ hookNetwork = NO_NETWORK, frontDoorKey, assets }: AppOptions
     "/agent/install": installRoute(assets),
     "/agent/rimrock-agent.mjs": agentFileRoute(assets),
     "/agent/:agent/api/v1/*": agentApiRoute,
+    "/ui/*": uiRoute(assets),
     "/help/*": helpRoute,
     "/hooks/*": hookRoute(hookNetwork),
     ...aclRoutes,

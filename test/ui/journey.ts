@@ -1,0 +1,16 @@
+import type { Page } from "playwright-core";
+import type { Scene } from "./scene.ts";
+
+export interface Traveller {
+  /** All journeys share it, so one that changes something brings its own agent, role or task. */
+  readonly scene: Scene;
+  /** A tab in a fresh profile. */
+  readonly page: Page;
+  /** Opens a path below `/ui/`. */
+  visit(path: string): Promise<void>;
+  /** Fails if the view has flaws: see `flawsOf`. */
+  inspect(name: string): Promise<void>;
+}
+
+/** By the rule that each shows. */
+export type Journeys = Readonly<Record<string, (traveller: Traveller) => Promise<void>>>;

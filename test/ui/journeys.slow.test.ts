@@ -1,0 +1,47 @@
+/** The main journeys through the web UI, in one browser and on one cluster with real tasks. */
+import type { Browser } from "playwright-core";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { endEverything } from "../e2e/harness.ts";
+import { requirement } from "../support/require.ts";
+import { DESKTOP, flawsOf, launchBrowser, watchFaults } from "./browser.ts";
+import type { Journeys } from "./journey.ts";
+import { Scene } from "./scene.ts";
+
+const files: Record<string, Journeys> = import.meta.glob("./journeys/*.ts", {
+  eager: true,
+  import: "journeys",
+});
+const chromium = requirement("chromium");
+
+describe.skipIf(chromium.missing)(chromium.title("the web UI"), () => {
+  let browser: Browser;
+  let scene: Scene;
+
+  beforeAll(async () => {
+    [browser, scene] = await Promise.all([launchBrowser(), Scene.start()]);
+  });
+
+  afterAll(async () => {
+    await browser?.close();
+    scene?.stop();
+    await endEverything();
+  });
+
+  for (const [rule, journey] of Object.values(files).flatMap(Object.entries)) {
+    test(rule, async () => {
+      const context = await browser.newContext({ viewport: DESKTOP });
+      onTestFinished(() => context.close());
+      const faults: string[] = [];
+      context.setDefaultTimeout(60_000);
+      context.on("page", (opened) => watchFaults(opened, faults));
+      const page = await context.newPage();
+      await journey({
+        scene,
+        page,
+        visit: async (path) => void (await page.goto(`${scene.cluster.url}/ui/${path}`)),
+        inspect: async (name) => expect(await flawsOf(page, name), name).toEqual([]),
+      });
+      expect(faults).toEqual([]);
+    });
+  }
+});

@@ -1,0 +1,38 @@
+/** Serves the web UI. Its files are the same for every cluster and reveal nothing about any. */
+import { edgeErrors } from "../../api/edge-errors.ts";
+import { type Route, readOnly } from "../context.ts";
+import type { Assets } from "./agent-install.ts";
+
+/** The terminal writes style elements. */
+const POLICY = [
+  "default-src 'none'",
+  "script-src 'self'",
+  "style-src 'self' 'unsafe-inline'",
+  "img-src data:",
+  "connect-src 'self'",
+  "base-uri 'none'",
+  "form-action 'self'",
+  "frame-ancestors 'none'",
+].join("; ");
+
+/** Every path outside `/ui/assets` gets the page, which routes by itself. */
+export function uiRoute(assets: Assets | undefined): Route {
+  return readOnly("GET, HEAD", async ({ req }) => {
+    const [path = "/ui/", ending = "html"] =
+      /^\/ui\/assets\/[\w-]+\.(js|css)$/.exec(req.path) ?? [];
+    const file = await assets?.fetch(new Request(`https://assets${path}`));
+    const body = await file?.arrayBuffer();
+    if (!file?.ok) return edgeErrors.NOT_FOUND(req.path);
+    const headers = {
+      "Content-Type": `text/${ending === "js" ? "javascript" : ending}; charset=utf-8`,
+      "Cache-Control": ending === "html" ? "no-cache" : "public, max-age=31536000, immutable",
+      "Content-Security-Policy": POLICY,
+      "X-Content-Type-Options": "nosniff",
+      "Referrer-Policy": "same-origin",
+      Vary: "Accept-Encoding",
+      // The platform compresses a body that has this header.
+      ...(req.header("Accept-Encoding")?.includes("gzip") && { "Content-Encoding": "gzip" }),
+    };
+    return new Response(body, { headers });
+  });
+}

@@ -1,0 +1,36 @@
+/** The addresses of pages. Every view is its URL. */
+import type { TaskRecord } from "../../protocol/records/records.ts";
+import { withParameters } from "../../sdk/parameters.ts";
+
+/** `/c/NAME`, or nothing for the cluster of this host name. Tests have no location. */
+export const PREFIX = /^\/c\/[a-z0-9-]+(?=\/)/.exec(globalThis.location?.pathname ?? "")?.[0] ?? "";
+export const HOME = `${PREFIX}/ui/`;
+
+/** A list takes the filters of its search: `pageLink("tasks", { state: "faulty" })`. */
+export function pageLink(page: string, parameters: object = {}): string {
+  return withParameters(HOME + page, parameters);
+}
+
+export function agentLink(id: string, parameters?: object): string {
+  return pageLink(`agents/${encodeURIComponent(id)}`, parameters);
+}
+
+export function frameworkLink(id: string, parameters?: object): string {
+  return pageLink(`frameworks/${encodeURIComponent(id)}`, parameters);
+}
+
+export function roleLink(role: string): string {
+  return pageLink("roles", { role });
+}
+
+export type TaskTab = "log" | "files" | "terminal" | "definition";
+
+export function taskLink(
+  { id, run, framework }: Pick<TaskRecord, "id" | "run" | "framework">,
+  tab?: TaskTab,
+): string {
+  return pageLink(`tasks/${encodeURIComponent(framework.id)}/${encodeURIComponent(id)}`, {
+    run,
+    tab,
+  });
+}

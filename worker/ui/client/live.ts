@@ -1,0 +1,25 @@
+/** This tab's end of the event stream. */
+import type { ClusterEvent } from "../../protocol/records/events.ts";
+import { PREFIX } from "./links.ts";
+import { Store } from "./store.ts";
+import type { Link, StreamMessage } from "./stream.ts";
+
+export const link = new Store<Link>({ state: "CONNECTING" });
+/** Each batch as it arrives. */
+export const newEvents = new Store<readonly ClusterEvent[]>([]);
+
+function receive(message: StreamMessage): void {
+  if ("link" in message) link.set(message.link);
+  else newEvents.set(message.events);
+}
+
+export function startLive(): void {
+  if (typeof SharedWorker === "function") {
+    new SharedWorker(STREAM_WORKER, { name: PREFIX }).port.onmessage = ({ data }) => receive(data);
+  } else {
+    // Some mobile browsers have no shared workers.
+    void import("./stream.ts").then(({ runStream }) =>
+      runStream(PREFIX, receive, new AbortController().signal),
+    );
+  }
+}

@@ -1,0 +1,74 @@
+/** A small read that stays current: events say when to repeat it. */
+import { useLayoutEffect, useRef, useState } from "hono/jsx/dom";
+import { type EventFilter, matcherOf } from "../../protocol/records/event-filter.ts";
+import { SchedulerError } from "../../sdk/error.ts";
+import { link, newEvents } from "./live.ts";
+import { Refresher } from "./refresher.ts";
+
+export interface Read<T> {
+  /** The latest answer. It stays while a later read runs or fails, even for other `keys`. */
+  readonly data?: T | undefined;
+  readonly readMs?: number;
+  readonly error?: Error | undefined;
+  /** Whether `data` or `error` belongs to the present `keys`. */
+  readonly isCurrent: boolean;
+  refresh(): void;
+}
+
+export interface ReadOptions {
+  /** What `load` depends on, as JSON values. */
+  readonly keys?: readonly unknown[];
+  /** The events that outdate the answer. */
+  readonly on?: EventFilter | undefined;
+  /** For what the stream does not report: offers, measurements and the passing of time. */
+  readonly everyMs?: number | undefined;
+}
+
+export function useRead<T>(load: () => Promise<T>, options: ReadOptions = {}): Read<T> {
+  const key = JSON.stringify(options);
+  const [last, setLast] = useState<Pick<Read<T>, "data" | "readMs" | "error"> & { key?: string }>(
+    {},
+  );
+  const current = useRef<Refresher>(null);
+  useLayoutEffect(() => {
+    const refresher = new Refresher({
+      everyMs: options.everyMs,
+      // A read before the stream begins could miss the events in between.
+      isSuspended: () => document.hidden || link.get().state === "CONNECTING",
+      read: async () => {
+        const result = await load().then(
+          (data) => ({ data, readMs: Date.now(), error: undefined }),
+          (thrown: unknown) => ({ error: errorOf(thrown) }),
+        );
+        if (current.current === refresher) setLast((before) => ({ ...before, ...result, key }));
+        return isRetried(result.error) ? "RETRY" : "DONE";
+      },
+    });
+    current.current = refresher;
+    return keepCurrent(refresher, options.on);
+  }, [key]);
+  return { ...last, isCurrent: last.key === key, refresh: () => current.current?.outdate() };
+}
+
+function keepCurrent(refresher: Refresher, filter: EventFilter = { types: [] }): () => void {
+  const matches = matcherOf(filter);
+  const stops = [
+    newEvents.subscribe(() => newEvents.get().some(matches) && refresher.outdate()),
+    link.subscribe(() => (link.get().state === "LIVE" ? refresher.outdate() : refresher.resume())),
+  ];
+  document.addEventListener("visibilitychange", refresher.resume);
+  refresher.resume();
+  return () => {
+    refresher.stop();
+    for (const stop of stops) stop();
+    document.removeEventListener("visibilitychange", refresher.resume);
+  };
+}
+
+export function errorOf(thrown: unknown): Error {
+  return thrown instanceof Error ? thrown : new Error(String(thrown));
+}
+
+export function isRetried(error: Error | undefined): boolean {
+  return error !== undefined && (!SchedulerError.is(error) || error.retryable);
+}

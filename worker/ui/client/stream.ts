@@ -1,0 +1,52 @@
+/** Keeps one stream of events open for as long as anybody listens. */
+import { type ClusterEvent, eventTypes } from "../../protocol/records/events.ts";
+import { pause } from "../../sdk/back-off.ts";
+import { followEvents } from "../../sdk/follow-events.ts";
+import { request } from "./request.ts";
+
+export type Link =
+  | { readonly state: "CONNECTING" | "LIVE" }
+  | { readonly state: "LOST"; readonly sinceMs: number };
+
+export type StreamMessage = { readonly link: Link } | { readonly events: readonly ClusterEvent[] };
+
+/** A reader of offers makes the master write a row for each, so pages poll for those. */
+const types = [...new Set(eventTypes.map((type) => type.replace(/\..*/, "")))].filter(
+  (subject) => subject !== "offer" && subject !== "usage",
+);
+
+const BATCH_MS = 10;
+const RETRY_MS = 3_000;
+
+/** After LOST, events may be missing: listeners read everything again at the next LIVE. */
+export async function runStream(
+  prefix: string,
+  post: (message: StreamMessage) => void,
+  signal: AbortSignal,
+): Promise<void> {
+  const batch: ClusterEvent[] = [];
+  let sinceMs: number | undefined;
+  const onConnected = (): void => {
+    sinceMs = undefined;
+    post({ link: { state: "LIVE" } });
+  };
+  const onDisconnected = (): void => {
+    sinceMs ??= Date.now();
+    post({ link: { state: "LOST", sinceMs } });
+  };
+  const open = (path: string, signal: AbortSignal) => request(prefix + path, { signal });
+  while (!signal.aborted) {
+    try {
+      for await (const event of followEvents(
+        open,
+        { types },
+        { signal, onConnected, onDisconnected },
+      )) {
+        if (batch.push(event) === 1) setTimeout(() => post({ events: batch.splice(0) }), BATCH_MS);
+      }
+    } catch {
+      onDisconnected();
+      await pause(RETRY_MS * (0.5 + Math.random()), signal);
+    }
+  }
+}

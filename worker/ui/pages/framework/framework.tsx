@@ -1,0 +1,5 @@
+import { Page } from "../../parts/page.tsx";
+
+export function FrameworkPage() {
+  return <Page title="Framework" command={["help"]} />;
+}

@@ -1,0 +1,5 @@
+import { Page } from "../../parts/page.tsx";
+
+export function FrameworksPage() {
+  return <Page title="Frameworks" command={["help"]} />;
+}

@@ -1,0 +1,5 @@
+import { Page } from "../../parts/page.tsx";
+
+export function TasksPage() {
+  return <Page title="Tasks" command={["help"]} />;
+}

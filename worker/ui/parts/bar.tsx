@@ -1,0 +1,24 @@
+/** One resource as a bar: in use by tasks, offered, and a thin line for what is measured. */
+import { formatAmount } from "../../std/readable.ts";
+
+interface BarProps {
+  readonly name: string;
+  readonly total: number | undefined;
+  readonly allocated: number | undefined;
+  readonly offered?: number | undefined;
+  readonly measured?: number | undefined;
+}
+
+export function Bar({ name, total = 0, allocated = 0, offered = 0, measured }: BarProps) {
+  const width = (value = 0) => ({ width: `${total && Math.min(100, (100 * value) / total)}%` });
+  const label = Object.entries({ "in use by tasks": allocated, offered, measured, "in all": total })
+    .flatMap(([what, value]) => (value === undefined ? [] : `${formatAmount(name, value)} ${what}`))
+    .join(", ");
+  return (
+    <span class="bar" role="img" aria-label={`${name}: ${label}`} title={label}>
+      <i class="allocated" style={width(allocated)} />
+      <i class="offered" style={width(offered)} />
+      <i class="measured" style={width(measured)} />
+    </span>
+  );
+}

@@ -1,0 +1,64 @@
+/** Shows a read. A failure appears in its place, above what was known, and the page lives on. */
+import type { Child } from "hono/jsx/dom";
+import { link } from "../client/live.ts";
+import { isRetried, type Read } from "../client/read.ts";
+import { RETRY_MS } from "../client/refresher.ts";
+import { useStore } from "../client/store.ts";
+import { Time } from "./time.tsx";
+
+interface ReadProps<T> {
+  readonly read: Read<T>;
+  /** Continues "Could not read ...". */
+  readonly what: string;
+}
+
+export function Loaded<T>({ read, what, show }: ReadProps<T> & { show(data: T): Child }) {
+  const { data, error } = read;
+  return (
+    <div>
+      <ReadProblem read={read} what={what} />
+      <div class={data === undefined && !error ? "loading" : ""}>
+        {data !== undefined && show(data)}
+      </div>
+    </div>
+  );
+}
+
+export function ReadProblem<T>({
+  read: { error, readMs, isCurrent, refresh },
+  what,
+}: ReadProps<T>) {
+  const isLost = useStore(link).state === "LOST";
+  // The header already says how old everything is.
+  if (!error || !isCurrent || (isLost && readMs !== undefined && isRetried(error)))
+    return <span hidden />;
+  return (
+    <Problem error={error} lead={`Could not read ${what}.`}>
+      {readMs !== undefined && (
+        <span>
+          Last read <Time at={readMs} />.{" "}
+        </span>
+      )}
+      {isRetried(error) && `Trying every ${RETRY_MS / 1_000} s. `}
+      <button type="button" class="link" onClick={refresh}>
+        Try again
+      </button>
+    </Problem>
+  );
+}
+
+export function Problem({
+  error,
+  lead,
+  children,
+}: {
+  readonly error: Error;
+  readonly lead?: string;
+  readonly children?: Child;
+}) {
+  return (
+    <p class="problem" role="alert">
+      <strong>{lead}</strong> {error.message} {children}
+    </p>
+  );
+}

@@ -1,0 +1,44 @@
+/** A table of a few rows. On a narrow screen each row becomes a short paragraph. */
+import type { Child } from "hono/jsx/dom";
+
+export interface Column<Row> {
+  readonly head: string;
+  /** `number` aligns right, `name` leads the row, `text` may wrap; a phone hides `extra`. */
+  readonly kind?: "number" | "name" | "text" | "extra";
+  cell(row: Row): Child;
+}
+
+interface TableProps<Row> {
+  readonly label: string;
+  readonly columns: readonly Column<Row>[];
+  readonly rows: readonly Row[];
+  keyOf(row: Row): string;
+}
+
+/** The keys j and k move among the elements that have `data-row`. */
+export function Table<Row>({ label, columns, rows, keyOf }: TableProps<Row>) {
+  return (
+    <table class="table" aria-label={label}>
+      <thead>
+        <tr>
+          {columns.map(({ head, kind }) => (
+            <th key={head} scope="col" class={kind}>
+              {head}
+            </th>
+          ))}
+        </tr>
+      </thead>
+      <tbody>
+        {rows.map((row) => (
+          <tr key={keyOf(row)} data-row>
+            {columns.map(({ head, kind, cell }) => (
+              <td key={head} class={kind} data-head={head}>
+                {cell(row)}
+              </td>
+            ))}
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}

@@ -1,0 +1,35 @@
+/** Each state has a word and a mark. Marks differ in shape, so colour is never the only sign. */
+
+export type Mark = "waiting" | "running" | "unhealthy" | "done" | "killed" | "failed" | "away";
+
+const MARKS: Readonly<Record<string, Mark>> = {
+  staging: "waiting",
+  starting: "waiting",
+  killing: "waiting",
+  draining: "waiting",
+  running: "running",
+  active: "running",
+  connected: "running",
+  unhealthy: "unhealthy",
+  finished: "done",
+  drained: "done",
+  killed: "killed",
+  deactivated: "killed",
+  removed: "killed",
+  failed: "failed",
+  error: "failed",
+  dropped: "failed",
+  obstructed: "failed",
+};
+
+/** Takes the state of a task, an agent or a framework. */
+export function stateWord(state: string): string {
+  return state
+    .replace(/^TASK_/, "")
+    .replaceAll("_", " ")
+    .toLowerCase();
+}
+
+export function stateMark(state: string): Mark {
+  return MARKS[stateWord(state)] ?? "away";
+}
