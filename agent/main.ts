@@ -129,6 +129,7 @@ async function run(setup: Setup): Promise<void> {
     clock,
     checkpoint,
     transport,
+    usageFile: join(metaDirectory, "usage.json"),
     executorStreams: streams,
     executorApi: { endpoint, tokens },
     answerCall: (request) => answerLinkedCall(view, request, log),

@@ -7,6 +7,7 @@ import type { MasterSettings } from "./core/state/settings.ts";
 import { defaultSettings } from "./core/state/settings.ts";
 import { type HistoryVariables, readHistory } from "./history/settings.ts";
 import { type BucketSettings, type OutputVariables, readBucket } from "./output-config.ts";
+import { parsePrices } from "./prices.ts";
 import { parseDomainText } from "./protocol/domain-text.ts";
 import { assert } from "./std/assert.ts";
 import { parseDurationMs } from "./std/duration.ts";
@@ -41,6 +42,8 @@ export interface Variables extends AccessVariables, HistoryVariables, OutputVari
   readonly RIMROCK_MAX_OFFERS_PER_FRAMEWORK?: string | number;
   /** Allocation policy of a cluster that is created now; later `PUT /policy` changes it. */
   readonly RIMROCK_POLICY?: string;
+  /** Prices per resource-hour, like "cpus=0.04,mem=0.005/GB". */
+  readonly RIMROCK_PRICES?: string;
   /** Mesos duration text from 1 s to 15 min, and how many of them make an agent unreachable. */
   readonly RIMROCK_AGENT_PING_TIMEOUT?: string;
   readonly RIMROCK_MAX_AGENT_PING_TIMEOUTS?: string | number;
@@ -58,6 +61,7 @@ export function readConfig(env: Variables): Result<Config, readonly ConfigError[
   const offerTimeoutMs = readOfferTimeout(env, errors);
   const maxOffersPerFramework = readMaxOffers(env, errors);
   const policy = readPolicy(env, errors);
+  const prices = readPrices(env, errors);
   const agentPing = readAgentPing(env, errors);
   const domain = readDomain(env, errors);
   const complain = (variable: string, message: string) => void errors.push({ variable, message });
@@ -74,6 +78,7 @@ export function readConfig(env: Variables): Result<Config, readonly ConfigError[
     ...offers,
     ...access,
     policy,
+    prices,
     agentPing,
     domain,
     build,
@@ -170,6 +175,14 @@ function readPolicy(env: Variables, errors: ConfigError[]): string {
   const message = `is '${name}'; set one of ${Object.keys(policies).join(", ")}, or leave it out.`;
   errors.push({ variable: "RIMROCK_POLICY", message });
   return defaultSettings.policy;
+}
+
+function readPrices(env: Variables, errors: ConfigError[]): MasterSettings["prices"] {
+  if (!env.RIMROCK_PRICES) return undefined;
+  const parsed = parsePrices(String(env.RIMROCK_PRICES));
+  if (parsed.ok) return parsed.value;
+  errors.push({ variable: "RIMROCK_PRICES", message: parsed.error });
+  return undefined;
 }
 
 /** Bounds as in Mesos. */

@@ -25,6 +25,7 @@ import { secretCommands } from "./secret.ts";
 import { start } from "./start.ts";
 import { taskCommands } from "./task.ts";
 import { tokenCommands } from "./token.ts";
+import { usage } from "./usage.ts";
 import { version } from "./version.ts";
 import { whatIf } from "./what-if.ts";
 import { whyCommands } from "./why.ts";
@@ -41,6 +42,7 @@ export const commands: readonly Command[] = [
   ...secretCommands,
   ...frameworkCommands,
   ...roleCommands,
+  usage,
   audit,
   events,
   ...historyCommands,

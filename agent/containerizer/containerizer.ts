@@ -246,6 +246,12 @@ export interface Recovery {
   readonly orphans: readonly ContainerId[];
 }
 
+/** What a container's processes took in all. */
+export interface ContainerTotals {
+  readonly cpuSeconds: number;
+  readonly memoryPeakBytes?: number | undefined;
+}
+
 export type LimitReason = "MEMORY" | "DISK";
 
 export interface Limitation {
@@ -316,6 +322,8 @@ export interface Containerizer {
   /** Replaces all limits of a running container. */
   update(id: ContainerId, limits: ResourceLimits): Promise<Result<void, UpdateError>>;
   usage(id: ContainerId): Promise<Result<ResourceStatistics, UsageError>>;
+  /** From the container's end until `remove`. Undefined if they are not known. */
+  totals?(id: ContainerId): ContainerTotals | undefined;
   /** Any number of callers may wait, even after the end. An unknown container is LOST. */
   wait(id: ContainerId): Promise<ContainerTermination>;
   /** Sends `signal` (like "SIGTERM") to all its processes, but not to nested containers. */

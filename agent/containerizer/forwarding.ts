@@ -12,6 +12,10 @@ export abstract class ForwardingContainerizer {
     return this.delegate(id).usage(id);
   }
 
+  totals(id: ContainerId) {
+    return this.delegate(id).totals?.(id);
+  }
+
   wait(id: ContainerId) {
     return this.delegate(id).wait(id);
   }

@@ -10,6 +10,7 @@ import {
   describeLaunchError,
   type ResourceLimits,
 } from "../containerizer/containerizer.ts";
+import { readIfReadable, replacePrivate } from "../containerizer/host/files.ts";
 import { launchOf } from "../core/container-launch.ts";
 import type { Launch } from "../core/effect.ts";
 import { containerOwner } from "../core/facts.ts";
@@ -35,6 +36,7 @@ import { type Log, taskLines } from "./log.ts";
 import type { Runtime, Transport } from "./ports.ts";
 import { TaskSecrets } from "./secrets/task-secrets.ts";
 import type { SteadyClock } from "./steady-clock.ts";
+import { Sampler } from "./usage/sampler.ts";
 import { makeVolume, removeVolume, sweepRemovedVolumes } from "./volumes.ts";
 
 interface AgentRunnerOptions extends LauncherOptions {
@@ -42,6 +44,8 @@ interface AgentRunnerOptions extends LauncherOptions {
   readonly clock: SteadyClock;
   readonly checkpoint: Checkpoint;
   readonly history: History;
+  /** Keeps the tasks' meters for the next process. */
+  readonly usageFile: string;
   readonly transport: Transport;
   readonly executorStreams: ExecutorStreams;
   readonly log: Log;
@@ -77,6 +81,7 @@ export class AgentRunner {
   readonly #options: AgentRunnerOptions;
   readonly #launcher: Launcher;
   readonly #checker: Checker;
+  readonly #sampler: Sampler;
   readonly #secrets: TaskSecrets;
   /** The recovered containers whose secrets are being fetched again. */
   readonly #restorations = new Map<ContainerId, Promise<void>>();
@@ -95,8 +100,17 @@ export class AgentRunner {
       },
       pending: (containerId) => this.#restorations.get(containerId),
     });
+    const runtime = nodeRuntime(options);
+    this.#sampler = new Sampler({
+      runtime,
+      containerizer: options.containerizer,
+      send: (batch, confirmed) => this.host.session.sendUsage(batch, confirmed),
+      // A full disk is the checkpoint's to report.
+      keep: (text) => replacePrivate(options.usageFile, text, ".new"),
+    });
     this.host = new AgentHost(options.state, {
-      runtime: nodeRuntime(options),
+      runtime,
+      usage: this.#sampler,
       transport: options.transport,
       commit: (batch) => this.#commit(batch),
       perform: (effect) => void this.#perform(effect),
@@ -126,6 +140,7 @@ export class AgentRunner {
     if (known.length > 0) log(`recovered ${alive.length} running of ${known.length} tasks`);
     if (orphans.length > 0) log(`removed ${orphans.length} containers that no task belongs to`);
     this.#recoverSecrets(alive.map(({ containerId }) => containerId));
+    this.#sampler.start(state.run.values(), readIfReadable(this.#options.usageFile));
     this.host.submit({ type: "RECOVERED", containers });
     for (const { containerId } of alive) void this.#watch(containerId);
   }
@@ -159,6 +174,7 @@ export class AgentRunner {
   #stop(): void {
     this.#options.executorStreams.closeAll();
     this.#checker.close();
+    this.#sampler.close();
     this.#launcher.close();
     this.#secrets.close();
     this.#options.containerizer.close?.();
@@ -182,6 +198,7 @@ export class AgentRunner {
     }
     observe(changes);
     for (const line of taskLines(changes)) log(...line);
+    this.#sampler.follow(changes);
     return ok(undefined);
   }
 

@@ -18,11 +18,12 @@ import { registerRequest } from "../core/registration.ts";
 import { holdBack, lastStanding } from "../core/standing.ts";
 import type { AgentState } from "../core/state.ts";
 import { Session } from "./link/session.ts";
-import type { Runtime, Transport } from "./ports.ts";
+import type { Runtime, Transport, UsageSource } from "./ports.ts";
 
 export interface HostPorts {
   readonly runtime: Runtime;
   readonly transport: Transport;
+  readonly usage?: UsageSource;
   /** Writes all of the batch's Changes or none. A batch may have no Changes. */
   commit(batch: Batch): Result<void, CommitError>;
   /** Results come back through `submit`. */
@@ -75,7 +76,12 @@ export class AgentHost {
     this.#state = state;
     this.#ports = ports;
     this.#runtime = ports.runtime;
-    this.session = new Session(ports.transport, ports.runtime, (input) => this.submit(input));
+    this.session = new Session(
+      ports.transport,
+      ports.runtime,
+      (input) => this.submit(input),
+      ports.usage,
+    );
   }
 
   /** The inputs of one turn of the event loop share one commit. */

@@ -2,7 +2,9 @@
  * What the agent's host and its session need from outside. `agent-runner.ts` implements these ports
  * on Node, the simulator on virtual time. They use callbacks, so a simulation stays synchronous.
  */
+
 import type { Messages } from "../../worker/protocol/descriptors.ts";
+import type * as link from "../../worker/protocol/link/messages.ts";
 import type { Result } from "../../worker/std/result.ts";
 
 export interface Runtime {
@@ -16,6 +18,14 @@ export interface Runtime {
   /** Returns a function that cancels the timer. */
   after(delayMs: number, action: () => void): () => void;
   log(message: string): void;
+}
+
+/** What the session needs of the tasks' measurements. */
+export interface UsageSource {
+  /** Adds the totals and the unsent samples of the runs that have ended. */
+  withEnds(updates: readonly link.StatusUpdate[]): Pick<link.ReportRequest, "updates" | "usage">;
+  /** The master asks for frequent samples. */
+  watch(durationMs: number): void;
 }
 
 /** The request and the answer of each exchange; see worker/protocol/link/README.md. */

@@ -71,6 +71,26 @@ describe.skipIf(installed.missing)(installed.title("history in PostgreSQL"), () 
   describe("all in the database", () => historyContract({ ...backend, atEnd: flush }));
   statementTests(fresh);
 
+  test("usage is the same before and after it reaches the database, for every caller", async () => {
+    const { database, rows } = await fresh();
+    const scene = await Scene.start({ database });
+    const { lab } = scene;
+    const callers = [
+      lab.site.admin,
+      lab.tokens.framework,
+      await lab.token("framework", "other", ["other"]),
+    ];
+    const read = () => Promise.all(callers.map((as) => scene.all("usage?by=agent", as)));
+    // The agent becomes unreachable, so no more usage accrues.
+    await scene.pass(200_000);
+    const before = await read();
+    expect(before.map(({ length }) => length)).toEqual([1, 1, 0]);
+    await scene.pass(75 * 60_000);
+    await scene.flush();
+    expect(await rows("SELECT FROM rimrock.agent_usage")).not.toEqual([]);
+    expect(await read()).toEqual(before);
+  });
+
   test("a failed migration leaves nothing, and of several at once one does the work", async () => {
     const name = await create();
     const url = postgres.url(name);

@@ -27,6 +27,7 @@ test("a registration is answered with the agent's id and its relay", async () =>
     agent_id: { value: "a" },
     relay_id: "relay-1",
     poll_hold_seconds: 25,
+    accepts_usage: true,
   });
 });
 

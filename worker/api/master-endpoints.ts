@@ -24,6 +24,7 @@ import {
   SECRET,
   sees,
 } from "./permission.ts";
+import { usageErrors } from "./usage-errors.ts";
 
 type CallName = keyof typeof masterCalls | keyof typeof rimrockCalls;
 
@@ -146,6 +147,9 @@ export const masterEndpoints = {
   "/history/agents": history(sees("VIEW_AGENT", "VIEW_ROLE")),
   "/history/operations": history(sees("VIEW_FRAMEWORK", "VIEW_ROLE")),
   "/history/audit": history(may("READ_AUDIT")),
+  "/history/usage": { ...document(WHOLE_STATE), errors: [usageErrors, historyErrors] },
+  "/series/resources": { ...document(WHOLE_STATE), errors: [usageErrors] },
+  "/series/task": { ...document(WHOLE_STATE), errors: [usageErrors] },
   "/audit/*": { methods: { GET: "GET_AUDIT" } },
   "/events/search": { ...document(WHOLE_STATE), errors: [eventErrors] },
   "/events": { kind: "STREAM", permission: WHOLE_STATE, errors: [eventErrors] },

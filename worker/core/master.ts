@@ -19,6 +19,7 @@ import { forgetAgent } from "./agent/remove.ts";
 import { introduceAgents, relayBatch, relaySilent, watchAllRelays } from "./agent/reports.ts";
 import { settleDrains } from "./agent/service.ts";
 import { reportUndeliveredEnds } from "./agent/unreachable.ts";
+import { watchAgent } from "./agent/watch.ts";
 import { allocate } from "./allocator/allocate.ts";
 import { schedulerCall } from "./framework/call.ts";
 import { heartbeat, recoverAll, sendBacklogs, streamClosed } from "./framework/connection.ts";
@@ -131,6 +132,9 @@ function handle(turn: Turn, input: Input): void {
       return;
     case "AGENT_CALLED":
       auditAgentCall(turn, input.callName, input.agentId);
+      return;
+    case "AGENT_WATCHED":
+      watchAgent(turn, input.agentId);
       return;
     case "CALLER_REFUSED":
       auditRefusal(turn, input.callName, input.error);

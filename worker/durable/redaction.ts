@@ -5,6 +5,7 @@
 
 import { withoutUriPasswords } from "../protocol/secrets.ts";
 import { encodeUtf8 } from "../protocol/wire/utf8.ts";
+import { textHash } from "../std/text-hash.ts";
 
 const HIDDEN = "[secret]";
 const SECRET_FIELD = /^(?:secret|sealed|replaces|hash|salt|password|token|signature|challenge)$/;
@@ -37,7 +38,5 @@ function redactedText(text: string, field: string, parent: string): string {
 
 /** Equal ids stay equal. A hash of 32 bits leaves 90 of a random UUID unknown. */
 function aliasOf(id: string): string {
-  let hash = 0;
-  for (let at = 0; at < id.length; at++) hash = (Math.imul(hash, 31) + id.charCodeAt(at)) >>> 0;
-  return `hidden-${hash.toString(16)}`;
+  return `hidden-${textHash(id).toString(16)}`;
 }

@@ -55,6 +55,7 @@ import { metricsRoutes } from "./routes/metrics.ts";
 import { secretRoutes } from "./routes/secrets.ts";
 import { outputRoutes } from "./routes/task-output.ts";
 import { uiRoute } from "./routes/ui.ts";
+import { usageRoutes } from "./routes/usage.ts";
 import { targetOf } from "./target.ts";
 
 export interface AppOptions extends EntranceOptions {
@@ -121,6 +122,7 @@ function routesOf({ hookNetwork = NO_NETWORK, frontDoorKey, assets }: AppOptions
     ...backupRoutes,
     ...credentialRoutes,
     ...directoryRoutes,
+    ...usageRoutes,
     ...eventRoutes,
     ...linkRoutes,
     ...listRoutes,

@@ -102,6 +102,7 @@ const forms: { readonly [K in ListKind]: ListForm<K> } = {
       "total",
       "reserved",
       "free",
+      "measured",
       ...held,
     ],
     limitMax: 10_000,

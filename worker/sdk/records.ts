@@ -15,6 +15,9 @@ import type {
   SortKey,
   SortMap,
 } from "../protocol/records/lists.ts";
+import type { ResourceSeries, SeriesStep, TaskSeries } from "../protocol/records/series.ts";
+import type { UsageDimension, UsageFilter } from "../protocol/records/usage.ts";
+import type { UsageReport } from "../protocol/records/usage-report.ts";
 import {
   type EventParameters,
   type FollowEventsOptions,
@@ -38,6 +41,25 @@ export interface SearchParameters<K extends ListKind, F extends ListField<K>>
   readonly sort?: `${"" | "-"}${SortKey<K> | `${SortMap<K>}.${string}`}` | undefined;
   readonly offset?: number | undefined;
   readonly fields?: readonly F[] | undefined;
+}
+
+export interface UsageParameters extends UsageFilter, PageParameters {
+  /** Default: role. */
+  readonly by?: readonly UsageDimension[] | undefined;
+  /** `database` or `object`. */
+  readonly source?: string | undefined;
+}
+
+export interface SeriesParameters extends Pick<PageParameters, "since" | "until"> {
+  readonly step?: SeriesStep | undefined;
+  readonly resources?: readonly string[] | undefined;
+}
+
+/** Names the task and its framework by their ids. */
+export interface TaskSeriesParameters extends Pick<PageParameters, "since"> {
+  readonly framework: string;
+  readonly task: string;
+  readonly run?: number | undefined;
 }
 
 /** `readAt` is the cursor after which `events` reports every change to the answer. */
@@ -73,6 +95,25 @@ export class Records {
     options: CallOptions = {},
   ): Promise<Read<ListPage<K, F>>> {
     return this.get(`/${kind}/search`, parameters, options);
+  }
+
+  usage(parameters: UsageParameters = {}, options: CallOptions = {}): Promise<Read<UsageReport>> {
+    return this.get("/history/usage", parameters, options);
+  }
+
+  resourceSeries(
+    parameters: SeriesParameters = {},
+    options: CallOptions = {},
+  ): Promise<Read<ResourceSeries>> {
+    return this.get("/series/resources", parameters, options);
+  }
+
+  /** Also makes the task's agent send a sample every few seconds for a while. */
+  taskSeries(
+    parameters: TaskSeriesParameters,
+    options: CallOptions = {},
+  ): Promise<Read<TaskSeries>> {
+    return this.get("/series/task", parameters, options);
   }
 
   /** Follows the events, and resumes after a lost connection. A gap rejects with status 410. */

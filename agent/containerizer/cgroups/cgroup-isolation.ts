@@ -3,6 +3,7 @@
  * tree or in every v1 tree. That cgroup holds the limits, and its child `LEAF` the processes. A
  * nested container gets a cgroup without limits under its parent's, and no new namespaces.
  */
+
 import { chmodSync, existsSync, mkdirSync, rmSync, statSync } from "node:fs";
 import { totalmem } from "node:os";
 import { dirname } from "node:path";
@@ -12,6 +13,7 @@ import type {
   ContainerId,
   ContainerizerOptions,
   ContainerSpec,
+  ContainerTotals,
   FileError,
   GpuOwners,
   LaunchError,
@@ -50,6 +52,7 @@ import {
 } from "./space/new-space.ts";
 import { DEFAULT_CAPABILITIES } from "./space/privileges.ts";
 import { realPath } from "./space/volumes.ts";
+import { cgroupTotals } from "./totals.ts";
 import {
   applyLimits,
   createCgroup,
@@ -205,6 +208,10 @@ export class CgroupIsolation implements Isolation {
       statistics = { ...statistics, ...usage?.value };
     }
     return ok({ ...statistics, ...this.#disk.statistics(place.containerId) });
+  }
+
+  totals(place: Place): ContainerTotals | undefined {
+    return place.inside ? undefined : cgroupTotals(this.#hierarchy, this.#name(place));
   }
 
   async processes(place: Confined): Promise<readonly number[]> {

@@ -4,6 +4,7 @@ import { basename } from "node:path";
 import type {
   ContainerId,
   ContainerTermination,
+  ContainerTotals,
   Limitation,
   TerminalSize,
 } from "../containerizer.ts";
@@ -34,6 +35,7 @@ export class Container implements Confined {
   isDraining = false;
   /** Set if the container is being killed for exceeding a limit. */
   limitation: Limitation | undefined;
+  totals: ContainerTotals | undefined;
   supervisorPid: number | undefined;
   readonly #records: Records;
   #started: StartedRecord | undefined;

@@ -8,6 +8,7 @@ import type {
   Account,
   ContainerId,
   ContainerSpec,
+  ContainerTotals,
   FileError,
   LaunchError,
   Limitation,
@@ -106,6 +107,8 @@ export interface Isolation {
   processes(container: Confined): Promise<readonly number[]>;
   /** SIGKILLs what `processes` finds; true if it found none. Repeat it to catch new forks. */
   killAll(container: Confined): Promise<boolean>;
+  /** For an empty container, before `release`. */
+  totals?(place: Place): ContainerTotals | undefined;
   /** The limit that ended the container, if any. */
   limitation(place: Place): Limitation | undefined;
   /** Adopts a container of an earlier agent process until `release`. It may have ended. */

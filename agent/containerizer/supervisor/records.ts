@@ -25,13 +25,14 @@ import { join } from "node:path";
 import { ok, type Result } from "../../../worker/std/result.ts";
 import {
   type ContainerId,
+  type ContainerTotals,
   containerId,
   type FileError,
   type Limitation,
 } from "../containerizer.ts";
 import { ignoreErrors, listRecords, readIfExists, tryFile, writePrivate } from "../host/files.ts";
 import { parseStat } from "./process-table.ts";
-import { type CommandEnd, parseEnded } from "./script.ts";
+import { type CommandEnd, parseCpuSeconds, parseEnded } from "./script.ts";
 
 export interface ProcessIdentity {
   readonly bootId: string;
@@ -148,6 +149,12 @@ export class Records {
 
   ended(id: ContainerId): CommandEnd | undefined {
     return parseEnded(this.#read(id, ".ended") ?? "");
+  }
+
+  /** Covers the command, and the descendants that their parents have waited for. */
+  totals(id: ContainerId): ContainerTotals | undefined {
+    const cpuSeconds = parseCpuSeconds(ignoreErrors(() => this.#read(id, ".ended")) ?? "");
+    return cpuSeconds === undefined ? undefined : { cpuSeconds };
   }
 
   /** Makes the supervisor outlast the command until `leave`: see `script.ts`. */

@@ -6,7 +6,7 @@
  *
  *   <id>.started   line 1: boot id and its own /proc/<pid>/stat; line 2: the command's process id
  *   <id>.ended     `refused <why>` if the command was never started, the shell's own report of the
- *                  job, then `<status> end`
+ *                  job, the output of `times`, then `<status> end`
  *
  * `.ended` is not renamed into place, because running `mv` costs a millisecond. Readers ignore it
  * until it has its `end` line, and the boot id reveals a crash of the host. An empty first line
@@ -142,6 +142,7 @@ lead() {
   else
   jobs >&3
   fi
+  times >&3
   echo "$status end" >&3
   [ "$init" != init ] || stay
 }
@@ -185,6 +186,12 @@ export function parseEnded(text: string): CommandEnd | undefined {
   if (exit !== null) return { kind: "EXITED", code: Number(exit[1] ?? exit[2] ?? status) };
   if (job === undefined || status <= 128) return { kind: "EXITED", code: status };
   return { kind: "SIGNALED", signal: status - 128, coreDumped: job.includes("core dumped") };
+}
+
+/** The second line of `times` has the children's user and system time: "0m1.20s 0m0.03s". */
+export function parseCpuSeconds(text: string): number | undefined {
+  const [, children] = text.matchAll(/^(\d+)m ?([\d.]+)s (\d+)m ?([\d.]+)s$/gm);
+  return children?.slice(1).reduce((sum, part, at) => sum + Number(part) * (at % 2 ? 1 : 60), 0);
 }
 
 /** wait(2)'s raw status. */

@@ -21,6 +21,7 @@ import {
   type ContainerRecord,
   type ContainerSpec,
   type ContainerTermination,
+  type ContainerTotals,
   describeLaunchError,
   type KillError,
   type LaunchError,
@@ -145,6 +146,10 @@ export class SupervisedContainerizer implements Containerizer {
   async usage(id: ContainerId): Promise<Result<ResourceStatistics, UsageError>> {
     const container = this.#running(id);
     return container.ok ? this.#isolation.usage(container.value) : container;
+  }
+
+  totals(id: ContainerId): ContainerTotals | undefined {
+    return this.#containers.get(id)?.totals ?? this.#records.totals(id);
   }
 
   wait(id: ContainerId): Promise<ContainerTermination> {
@@ -432,6 +437,7 @@ export class SupervisedContainerizer implements Containerizer {
       // A nested container uses its parent's memory.
       if (container.inside !== undefined) this.#exceeded(container.inside, limitation);
     }
+    container.totals = this.#isolation.totals?.(container);
     await this.#isolation.release(container);
     container.end(termination);
   }

@@ -14,7 +14,15 @@ import { defined } from "../../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { Effect } from "../../core/effect.ts";
 import type { Input } from "../../core/input.ts";
-import type { LinkAnswer, LinkError, LinkRequest, Runtime, Transport, Verb } from "../ports.ts";
+import type {
+  LinkAnswer,
+  LinkError,
+  LinkRequest,
+  Runtime,
+  Transport,
+  UsageSource,
+  Verb,
+} from "../ports.ts";
 
 /** Longer than a relay holds a request (25 s). */
 export const REQUEST_TIMEOUT_MS = 30_000;
@@ -39,6 +47,8 @@ export class Session {
   outputTailBytes: number | undefined;
   readonly #runtime: Runtime;
   readonly #submit: (input: Input) => void;
+  readonly #usage: UsageSource | undefined;
+  #acceptsUsage = false;
   /** Rises whenever a registration ends. */
   #epoch = 0;
   #registration: Registration | undefined;
@@ -50,7 +60,13 @@ export class Session {
   /** Why the master is unreachable, if it is. */
   #trouble: string | undefined;
 
-  constructor(transport: Transport, runtime: Runtime, submit: (input: Input) => void) {
+  constructor(
+    transport: Transport,
+    runtime: Runtime,
+    submit: (input: Input) => void,
+    usage?: UsageSource,
+  ) {
+    this.#usage = usage;
     this.transport = transport;
     this.#runtime = runtime;
     this.#submit = submit;
@@ -99,6 +115,7 @@ export class Session {
       updates: report.updates,
       executor_exits: report.executorExits,
       executor_messages: report.executorMessages,
+      ...(this.#acceptsUsage && this.#usage?.withEnds(report.updates)),
     };
     this.#send("report", message, (answer) => {
       this.#logTrouble(answer);
@@ -107,6 +124,14 @@ export class Session {
       if ("waitMs" in answer.error) return this.#backOff(1, fail, answer.error.waitMs);
       fail();
       if (answer.error.code === "REGISTER_AGAIN") this.#submit({ type: "REGISTER_AGAIN" });
+    });
+  }
+
+  /** Tries once, if the master accepts samples. */
+  sendUsage(usage: link.UsageReport, confirmed: () => void): void {
+    if (this.#registration === undefined || !this.#acceptsUsage) return;
+    this.#send("report", { ...this.#sender(), report_number: 0, usage }, (answer) => {
+      if (answer.ok) confirmed();
     });
   }
 
@@ -143,6 +168,7 @@ export class Session {
 
   #registered({ session_id }: link.RegisterRequest, answer: link.RegisterResponse): void {
     const { agent_id, relay_id } = answer;
+    this.#acceptsUsage = answer.accepts_usage === true;
     this.#registration = { relayId: relay_id, sender: { agent_id, session_id } };
     this.outputTailBytes = answer.output_tail_bytes ?? 0;
     if (!this.#everRegistered) {
@@ -160,6 +186,10 @@ export class Session {
       const decoded = decodeTasks(command);
       if (!decoded.ok) return malformed(decoded.error);
       commands.push(decoded.value);
+      if (command.watch_usage_ms === undefined) continue;
+      // The master may have been upgraded since the registration.
+      this.#acceptsUsage = true;
+      this.#usage?.watch(command.watch_usage_ms);
     }
     this.outputTailBytes = answer.output_tail_bytes ?? 0;
     this.#refusedPolls = 0;

@@ -32,7 +32,7 @@ export function executorOf(task: TaskRow): ExecutorId | undefined {
   return executorId === (id as string) ? undefined : executorId;
 }
 
-export function holdsResources(task: TaskRow): boolean {
+export function holdsResources(task: Pick<TaskRow, "state">): boolean {
   return !isTerminal(task.state) && task.state !== "TASK_UNREACHABLE";
 }
 

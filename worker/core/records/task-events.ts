@@ -14,7 +14,9 @@ export function taskEvents(
 ): readonly EventBody[] {
   if (after === undefined)
     return before ? [{ type: "task.completed", task: view.task(before) }] : [];
-  return before?.state === after.state ? [] : [stateEvent(view.task(after))];
+  return before?.state === after.state
+    ? []
+    : [{ ...stateEvent(view.task(after)), previous_state: before?.state }];
 }
 
 /** New statuses of unchanged states: a check, or an end whose state came with a registration. */

@@ -55,6 +55,7 @@ export function taskRecord(
     status: statuses.findLast((status) => status.state === state),
     statuses,
     statuses_left_out: row.timeline?.leftOut || undefined,
+    used: row.used,
   };
 }
 

@@ -69,6 +69,8 @@ export type Input =
   | { readonly type: "AGENT_CALLED"; readonly callName: string; readonly agentId: AgentId }
   /** The full log has dropped events that history still needed: their totals, for the audit. */
   | { readonly type: "HISTORY_DROPPED"; readonly before: number; readonly after: number }
+  /** Somebody looks at what the agent's tasks take. */
+  | { readonly type: "AGENT_WATCHED"; readonly agentId: AgentId }
   /** The object has just loaded its rows; all streams and volatile rows are gone. */
   | { readonly type: "RESTARTED" }
   /** A row may be due; an early wake-up does nothing. */

@@ -18,6 +18,7 @@ import type {
   StreamId,
   TaskId,
 } from "../../protocol/ids.ts";
+import type { TaskUse } from "../../protocol/records/records.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Quantities, Resources } from "../../resources/resource.ts";
 import type { Row } from "../../std/table.ts";
@@ -219,6 +220,8 @@ export interface TaskRow extends Row {
   readonly timeline?: Timeline;
   /** When the task was reported unreachable; absent while it is reachable. */
   readonly unreachableMs?: number;
+  /** The final totals, if its agent has reported them. */
+  readonly used?: TaskUse;
   /** Absent if it refers to no secret. */
   readonly secretUse?: SecretUse;
   /** The latest kill request by an operator; `principal` is absent if anonymous. */

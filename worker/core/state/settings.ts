@@ -1,5 +1,6 @@
 import { type Realm, realms } from "../../api/realms.ts";
 import type { BuildFacts } from "../../protocol/build-facts.ts";
+import type { Amounts } from "../../protocol/records/records.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { defaultOutflowLimits, type OutflowLimits } from "./outflow.ts";
 
@@ -21,6 +22,8 @@ export interface MasterSettings {
   readonly agentPing: { readonly timeoutMs: number; readonly maxTimeouts: number };
   /** How far frameworks' streams are sent ahead of their readers. */
   readonly outflow: OutflowLimits;
+  /** Per resource-hour, in Mesos' units. */
+  readonly prices?: Amounts | undefined;
   /** Name of the allocation policy of a new cluster. */
   readonly policy: string;
   /** The parts of the API that serve callers without credentials. */

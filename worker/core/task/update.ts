@@ -6,6 +6,7 @@
 
 import type { TaskId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
+import { taskUseOf } from "../../protocol/link/usage.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
@@ -78,8 +79,9 @@ function updateReported(
     queueUpdate(turn, task, update, text);
     // Apply the latest state now, to free an ended task's resources before the acknowledgement.
     const state = isTerminal(task.state) ? task.state : update.latest_state;
-    if (task.state !== state || task.unreachableMs !== undefined) {
-      putTaskState(turn, { ...task, state, unreachableMs: undefined }, ends.get(key));
+    const totals = totalsIn(update, task);
+    if (task.state !== state || task.unreachableMs !== undefined || totals) {
+      putTaskState(turn, { ...task, ...totals, state, unreachableMs: undefined }, ends.get(key));
     }
   }
   const head = turn.state.index.updatesOfTask(key).find((row) => !row.acknowledged);
@@ -91,6 +93,14 @@ function updateReported(
   // Reports include all unacknowledged updates of a run; skip one that was just delivered.
   const sinceMs = turn.nowMs - (head.deliveredMs ?? Number.NEGATIVE_INFINITY);
   if (sinceMs >= REDELIVER_AFTER_MS) deliver(turn, head);
+}
+
+/** Only the first totals of a task that has ended count. */
+function totalsIn(
+  { used, latest_state }: link.StatusUpdate,
+  task: TaskRow,
+): Pick<TaskRow, "used"> | undefined {
+  return used && !task.used && isTerminal(latest_state) ? { used: taskUseOf(used) } : undefined;
 }
 
 function queueUpdate(turn: Turn, task: TaskRow, update: link.StatusUpdate, uuid: string): void {

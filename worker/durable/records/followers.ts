@@ -6,10 +6,18 @@ import type { Follower, FollowerContext } from "./follower.ts";
 import { HistoryOutbox } from "./history/outbox.ts";
 import { HookDeliveries } from "./hook-deliveries.ts";
 import { TaskCache } from "./lists/task-cache.ts";
+import { Ledger } from "./usage/ledger.ts";
+import { Samples } from "./usage/samples.ts";
+import { Series } from "./usage/series.ts";
 
 export function createFollowers(context: FollowerContext) {
+  const [usage, series] = [new Ledger(context), new Series(context)];
   const { history } = context.ports;
   return {
+    // It completes the events of tasks, so it comes first.
+    samples: new Samples(context, usage, series),
+    usage,
+    series,
     archive: new Archive(context),
     taskCache: new TaskCache(),
     streams: new EventStreams(context),

@@ -13,6 +13,9 @@ import { searchAgents } from "./lists/agents.ts";
 import { searchFrameworks } from "./lists/frameworks.ts";
 import { searchTasks } from "./lists/tasks.ts";
 import type { Query, QueryContext, Querying } from "./query.ts";
+import { readResourceSeries } from "./usage/series-query.ts";
+import { readTaskSeries } from "./usage/task-query.ts";
+import { planUsage, readUsage } from "./usage/usage-query.ts";
 
 const queries = {
   HISTORY: { permission: WHOLE_STATE, run: searchArchive },
@@ -26,6 +29,13 @@ const queries = {
   TEST_HOOK: { permission: masterEndpoints["/hooks/*"].permission, run: sealedHook },
   SCRAPE: { permission: masterEndpoints["/metrics"].permission, run: scrape },
   LIST_SHARDS: { permission: masterEndpoints["/metrics/targets"].permission, run: listShards },
+  GET_TASK_SERIES: { permission: masterEndpoints["/series/task"].permission, run: readTaskSeries },
+  GET_RESOURCE_SERIES: {
+    permission: masterEndpoints["/series/resources"].permission,
+    run: readResourceSeries,
+  },
+  PLAN_USAGE: { permission: masterEndpoints["/history/usage"].permission, run: planUsage },
+  GET_USAGE: { permission: masterEndpoints["/history/usage"].permission, run: readUsage },
   SEARCH_EVENTS: { permission: masterEndpoints["/events/search"].permission, run: searchEvents },
   SEARCH_OUTBOX: { permission: WHOLE_STATE, run: searchOutbox },
   UNSENT_HISTORY: { permission: masterEndpoints["/restore/*"].permission, run: unsentBatch },

@@ -84,6 +84,7 @@ async function register(context: EdgeContext): Promise<Answer> {
     relay_id: reply.relayId,
     output_tail_bytes: context.var.bucket?.tailBytes,
     poll_hold_seconds: POLL_HOLD_MS / 1_000,
+    accepts_usage: true,
   });
 }
 

@@ -26,6 +26,7 @@ export interface RegisterResponse {
   readonly relay_id: string;
   readonly poll_hold_seconds: number;
   readonly output_tail_bytes?: number;
+  readonly accepts_usage?: boolean;
 }
 
 /** `rimrock.link.AgentTask` */
@@ -75,6 +76,7 @@ export interface Command {
   readonly update_framework?: CommandUpdateFramework;
   readonly launch?: CommandLaunch;
   readonly traceparent?: string;
+  readonly watch_usage_ms?: number;
 }
 
 /** `rimrock.link.Command.Type` */
@@ -223,6 +225,7 @@ export interface ReportRequest {
   readonly executor_messages?: readonly ExecutorMessage[];
   readonly executor_exits?: readonly ExecutorExit[];
   readonly standing?: Standing;
+  readonly usage?: UsageReport;
 }
 
 /** `rimrock.link.Standing` */
@@ -238,6 +241,34 @@ export interface StatusUpdate {
   readonly status: mesos.TaskStatus;
   readonly latest_state: mesos.TaskState;
   readonly run_number: bigint;
+  readonly used?: Used;
+}
+
+/** `rimrock.link.Used` */
+export interface Used {
+  readonly cpu_seconds: number;
+  readonly mem_seconds?: number;
+  readonly mem_peak?: number;
+}
+
+/** `rimrock.link.UsageReport` */
+export interface UsageReport {
+  readonly clock_ms: number;
+  readonly tasks?: readonly TaskSamples[];
+}
+
+/** `rimrock.link.TaskSamples` */
+export interface TaskSamples {
+  readonly task: TaskKey;
+  readonly samples?: readonly UsageSample[];
+}
+
+/** `rimrock.link.UsageSample` */
+export interface UsageSample {
+  readonly clock_ms: number;
+  readonly cpus: number;
+  readonly mem: number;
+  readonly used: Used;
 }
 
 /** `rimrock.link.ExecutorMessage` */

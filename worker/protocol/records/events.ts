@@ -86,7 +86,11 @@ interface Changed<T> {
 
 /** Records show their subject after the change. */
 interface Bodies {
-  task: { readonly task: TaskRecord };
+  task: {
+    readonly task: TaskRecord;
+    /** On a change of state, unless the task is new to the master. */
+    readonly previous_state?: TaskRecord["state"] | undefined;
+  };
   agent: { readonly agent: AgentRecord };
   framework: { readonly framework: FrameworkRecord };
   executor: {

@@ -2,6 +2,7 @@
 
 import type * as mesos from "../v1/mesos.ts";
 import type { AgentRecord, Amounts, FrameworkRecord, TaskRecord, Time } from "./records.ts";
+import type { Measured } from "./series.ts";
 
 export type Counts<State extends string = string> = { readonly [S in State]?: number };
 
@@ -31,6 +32,8 @@ export interface ListedAgent
     Holding {
   /** Neither allocated nor offered. An unreachable agent has nothing free. */
   readonly free: Amounts;
+  /** Absent unless its tasks have recent samples. */
+  readonly measured?: Measured | undefined;
 }
 
 export interface ListedFramework extends FrameworkRecord, Holding {

@@ -38,10 +38,10 @@ export interface StatusRecord {
 /** What a task's processes took in all. */
 export interface TaskUse {
   readonly cpu_seconds: number;
-  /** Megabyte-seconds. */
-  readonly mem_seconds: number;
+  /** Megabyte-seconds. Memory is absent if the task ended before it could be measured. */
+  readonly mem_seconds?: number | undefined;
   /** Megabytes. */
-  readonly mem_peak: number;
+  readonly mem_peak?: number | undefined;
 }
 
 export interface TaskRecord {

@@ -74,18 +74,10 @@ export interface Priced {
   readonly cost?: number | undefined;
 }
 
-export interface UsageReport {
-  /** Ordered by the dimensions of `by`. */
-  readonly usage: readonly (UsageGroup & Priced)[];
-  /** Both cover all pages. */
-  readonly count: number;
-  readonly total: Usage & Priced;
-  readonly next?: string | undefined;
-  /** Per resource-hour. */
-  readonly prices?: Amounts | undefined;
-}
-
-export function matchesUsage({ role, framework, agent }: UsageFilter, row: UsageRow): boolean {
+export function matchesUsage(
+  { role, framework, agent }: UsageFilter,
+  row: Pick<UsageRow, keyof UsageFilter>,
+): boolean {
   return (
     (role === undefined || `${row.role}/`.startsWith(`${role}/`)) &&
     (framework === undefined ||

@@ -151,6 +151,10 @@ export const commandChecks: Checks = {
         `${spent} s in ${passed} s`,
       );
       assert.ok((after.value.mem_rss_bytes ?? 0n) > 50_000n, `${after.value.mem_rss_bytes} B`);
+      await lab.containerizer.destroy(spec.containerId);
+      const { cpuSeconds = -1 } = lab.containerizer.totals?.(spec.containerId) ?? {};
+      // Only a cgroup counts a child that its parent has not waited for.
+      if (kind === "cgroups") assert.ok(cpuSeconds >= seconds(after.value), `${cpuSeconds} s`);
       await lab.containerizer.remove(spec.containerId);
       const gone = await lab.containerizer.usage(spec.containerId);
       assert.deepEqual(gone, {

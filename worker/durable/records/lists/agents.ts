@@ -40,7 +40,7 @@ type AgentList = List<"agents", AgentEntry>;
 const AGENTS_AT_ONCE = 16;
 
 export function* searchAgents(
-  { state, principal }: QueryContext,
+  { state, principal, followers, nowMs }: QueryContext,
   query: ListQuery<"agents">,
 ): Querying<FoundList> {
   const { agent, goneAgent } = state.tables;
@@ -48,6 +48,12 @@ export function* searchAgents(
   const rows =
     sees?.({ type: "VIEW_AGENT" }) === false ? [] : [...agent.rows(), ...goneAgent.rows()];
   const heldOn = yield* heldBy("agentId", state, sees);
+  // Reads a row, so it runs only for the page, and only where there can be a sum.
+  const measuredOf = ({ row, held }: AgentEntry) => {
+    if (!row || held.tasks.length === 0 || query.fields?.includes("measured") === false)
+      return undefined;
+    return followers.samples.measuredOn(row, nowMs);
+  };
   const list: AgentList = {
     batches: inBatches(rows, AGENTS_AT_ONCE, (row) => entryOf(row, heldOn(row.id), sees)),
     tests: testsOf(state, query.filter, sees),
@@ -58,7 +64,7 @@ export function* searchAgents(
       Object.assign(
         entry.row ? agentRecord(entry.row) : goneRecord(entry),
         heldFields(entry.held, query.fields, sees),
-        { free: freeOf(entry, sees) },
+        { free: freeOf(entry, sees), measured: measuredOf(entry) },
       ),
   };
   return ok(yield* searchList(list, query));

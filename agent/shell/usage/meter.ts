@@ -1,0 +1,78 @@
+/** Turns the readings of a container into one task's totals and samples. */
+import type * as link from "../../../worker/protocol/link/messages.ts";
+import { measuredAmount, SAMPLES_MAX, taskUseOf } from "../../../worker/protocol/link/usage.ts";
+import type { ContainerTotals } from "../../containerizer/containerizer.ts";
+
+export const MEGABYTE = 1_024 ** 2;
+
+/** Plain JSON: it is kept across restarts of the agent. Times are those of the steady clock. */
+export interface Meter {
+  /** The latest reading, or the task's start. */
+  readMs: number;
+  mem?: number;
+  /** Absent until something is measured. */
+  used?: link.Used;
+  /** Where the next sample's interval begins. */
+  sampledMs: number;
+  sampledCpuSeconds: number;
+  /** The samples that the master has not confirmed. */
+  unsent: readonly link.UsageSample[];
+  /** Whether the master may have some. */
+  wasSent?: boolean;
+  hasEnded?: boolean;
+}
+
+export function newMeter(startedMs: number): Meter {
+  return { readMs: startedMs, sampledMs: startedMs, sampledCpuSeconds: 0, unsent: [] };
+}
+
+/** `cpuSeconds`: since the last reading. `mem` counts for all that time. */
+export function addReading(
+  meter: Meter,
+  { cpuSeconds, mem }: { cpuSeconds: number; mem: number },
+  nowMs: number,
+): void {
+  const { cpu_seconds = 0, mem_seconds = 0, mem_peak = 0 } = meter.used ?? {};
+  meter.used = {
+    cpu_seconds: cpu_seconds + cpuSeconds,
+    mem_seconds: mem_seconds + (mem * Math.max(0, nowMs - meter.readMs)) / 1_000,
+    mem_peak: Math.max(mem_peak, mem),
+  };
+  meter.readMs = nowMs;
+  meter.mem = mem;
+}
+
+/** CPU time comes in ticks of 10 ms, so a rate over a shorter time would be noise. */
+const INTERVAL_MIN_MS = 200;
+
+/** Makes a sample of the readings since the last one, if there are any. */
+export function takeSample(meter: Meter): void {
+  const { used, readMs, mem = 0 } = meter;
+  const intervalMs = readMs - meter.sampledMs;
+  if (used === undefined || intervalMs < INTERVAL_MIN_MS) return;
+  const cpus = measuredAmount(((used.cpu_seconds - meter.sampledCpuSeconds) * 1_000) / intervalMs);
+  const sample = { clock_ms: readMs, cpus, mem: measuredAmount(mem), used: taskUseOf(used) };
+  meter.unsent = [...meter.unsent, sample].slice(-SAMPLES_MAX);
+  meter.sampledMs = readMs;
+  meter.sampledCpuSeconds = used.cpu_seconds;
+}
+
+/** `endMs`: undefined if the task ended at an unknown time. */
+export function closeMeter(
+  meter: Meter,
+  totals: ContainerTotals | undefined,
+  endMs: number | undefined,
+): void {
+  meter.hasEnded = true;
+  // A lone point is not worth the master's rows.
+  if (!meter.wasSent && meter.unsent.length < 2) meter.unsent = [];
+  if (meter.mem !== undefined && endMs !== undefined)
+    addReading(meter, { cpuSeconds: 0, mem: meter.mem }, endMs);
+  if (totals === undefined) return;
+  const { cpuSeconds, memoryPeakBytes } = totals;
+  meter.used = {
+    ...meter.used,
+    cpu_seconds: Math.max(cpuSeconds, meter.used?.cpu_seconds ?? 0),
+    ...(memoryPeakBytes !== undefined && { mem_peak: memoryPeakBytes / MEGABYTE }),
+  };
+}

@@ -1,0 +1,71 @@
+/** The cluster's present sums of resources, kept up to date by each turn's Changes. */
+
+import { holderOf } from "../../../core/facts/task.ts";
+import type { AgentRow } from "../../../core/state/rows.ts";
+import type { Tables } from "../../../core/state/tables.ts";
+import type { Resources } from "../../../resources/resource.ts";
+import type { Change, Row } from "../../../std/table.ts";
+import { isAway, type Stranding } from "./stranded.ts";
+import { allocatedRates, offeredRates, type Rates, resourceIn, resourceRates } from "./tally.ts";
+
+/** Agents may name any number of resources; later names have no series. */
+const NAMES_MAX = 16;
+
+const totalRates = resourceRates("total");
+const reservedRates = resourceRates("reserved");
+
+export class Levels {
+  readonly #names = new Set(["cpus", "mem", "disk", "gpus"]);
+  readonly #sums = new Map<string, number>();
+
+  constructor({ agent, task, executor }: Tables) {
+    for (const table of [agent, task, executor]) {
+      for (const row of table.values()) this.#count(table.name, resourcesOf(table.name, row), 1);
+    }
+    for (const row of executor.values()) if (isAway(agent.get(row.agentId))) this.strand([row, 1]);
+  }
+
+  strand([{ resources }, sign]: Stranding): void {
+    this.#count("executor", resources, -sign);
+  }
+
+  rates(): Rates {
+    return [...this.#sums].filter(([, thousandths]) => thousandths > 0);
+  }
+
+  follow({ table, before, after }: Change): void {
+    this.#count(table, resourcesOf(table, before), -1);
+    this.#count(table, resourcesOf(table, after), 1);
+  }
+
+  #count(table: string, resources: Resources | undefined, sign: number): void {
+    if (resources === undefined) return;
+    for (const [column, thousandths] of ratesIn(table, resources)) {
+      const sum = this.#sums.get(column);
+      if (sum !== undefined || this.#admits(resourceIn(column)))
+        this.#sums.set(column, (sum ?? 0) + sign * thousandths);
+    }
+  }
+
+  #admits(name: string): boolean {
+    if (this.#names.size < NAMES_MAX) this.#names.add(name);
+    return this.#names.has(name);
+  }
+}
+
+export function movesLevels({ table, before, after }: Change): boolean {
+  return resourcesOf(table, before) !== resourcesOf(table, after);
+}
+
+function resourcesOf(table: string, row: Row | undefined): Resources | undefined {
+  if (table !== "agent") return holderOf(table, row)?.resources;
+  // The table name determines the row type.
+  const agent = row as AgentRow | undefined;
+  return agent?.connection.state === "CONNECTED" ? agent.total : undefined;
+}
+
+function ratesIn(table: string, resources: Resources): Rates {
+  if (table !== "agent") return (table === "offer" ? offeredRates : allocatedRates)(resources);
+  const reserved = resources.filter(({ reservations }) => reservations.length > 0);
+  return totalRates(resources).concat(reserved.length > 0 ? reservedRates(reserved) : []);
+}

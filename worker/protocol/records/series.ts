@@ -1,0 +1,53 @@
+/**
+ * Values over time, in columns of one length as charts take them. `time` is in seconds since 1970.
+ * A value is the mean over the interval that ends at its time, in cores or megabytes.
+ */
+import type { AgentRef, Amounts, FrameworkRef, TaskUse, Time } from "./records.ts";
+
+export const seriesSteps = ["minute", "hour"] as const;
+export type SeriesStep = (typeof seriesSteps)[number];
+
+export interface ResourceColumns {
+  /** Of the agents that are reachable. */
+  readonly total: readonly number[];
+  /** Held by tasks and executors. Mesos calls it "used". */
+  readonly allocated: readonly number[];
+  readonly offered: readonly number[];
+  /** Neither allocated nor offered. */
+  readonly free: readonly number[];
+  /** Overlaps the three above. */
+  readonly reserved: readonly number[];
+  /** What tasks really take; only for `cpus` and `mem`. */
+  readonly measured?: readonly number[] | undefined;
+}
+
+export interface ResourceSeries {
+  readonly step: SeriesStep;
+  readonly reaches_back_to: Time;
+  /** Unless the range ends earlier, the last point is the present moment and not a mean. */
+  readonly time: readonly number[];
+  readonly resources: Readonly<Record<string, ResourceColumns>>;
+}
+
+export interface TaskSeries {
+  readonly id: string;
+  readonly run: number;
+  readonly framework: FrameworkRef;
+  readonly agent: AgentRef;
+  /** What the task asked for. */
+  readonly resources: Amounts;
+  /** Whether more points may come. */
+  readonly live: boolean;
+  /** So far; absent before the first sample. */
+  readonly used?: TaskUse | undefined;
+  readonly time: readonly number[];
+  readonly cpus: readonly number[];
+  readonly mem: readonly number[];
+}
+
+/** The sum of the latest samples of an agent's tasks. */
+export interface Measured {
+  readonly time: Time;
+  readonly cpus: number;
+  readonly mem: number;
+}
