@@ -12,6 +12,7 @@ import { codec } from "./codec.ts";
 import { cost } from "./cost.ts";
 import { declines } from "./decline.ts";
 import { type Benchmark, budgetText, keepsBudget, type Measured, median } from "./figure.ts";
+import { historyEvents } from "./history/events.ts";
 import { historyOutbox } from "./history/outbox.ts";
 import { historyReads } from "./history/reads.ts";
 import { lists } from "./lists.ts";
@@ -40,6 +41,7 @@ const benchmarks: readonly Benchmark[] = [
   lists,
   why,
   cost,
+  historyEvents,
   historyOutbox,
   historyReads,
   manyAgents,

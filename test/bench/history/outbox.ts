@@ -70,7 +70,7 @@ async function throughput(loads: { on: Load; off: Load }): Promise<Measured> {
   const totalMs = { on: 0, off: 0 };
   for (const load of Object.values(loads)) await load.run("warm", 2 * perRound);
   for (let round = 0; round < rounds; round++) {
-    for (const side of ["on", "off"] as const)
+    for (const side of round % 2 ? (["on", "off"] as const) : (["off", "on"] as const))
       totalMs[side] += await loads[side].run("timed", perRound);
   }
   const rate = (ms: number): number => (rounds * perRound * 1_000) / ms;

@@ -1,12 +1,17 @@
 /** How soon an open `/events` reader has an event. The time includes the call that causes it. */
-import { Operator } from "../../worker/sdk/index.ts";
-import { endEverything, startCluster } from "../e2e/harness.ts";
-import type { Measured } from "./figure.ts";
+import { Operator } from "../../../worker/sdk/index.ts";
+import { endEverything, startCluster } from "../../e2e/harness.ts";
+import type { Benchmark, Measured } from "../figure.ts";
 
 const WARM_UP = 50;
 const ROUNDS = 200;
 
-export async function measureEventLatency(): Promise<Measured> {
+export const historyEvents: Benchmark = {
+  name: "history/events",
+  measure: async () => [await latency()],
+};
+
+async function latency(): Promise<Measured> {
   const samples: number[] = [];
   try {
     const operator = new Operator({ master: (await startCluster({ agents: 0 })).url });
