@@ -8,6 +8,12 @@ import {
   type EventPage,
 } from "../protocol/records/events.ts";
 import type {
+  HistoryKind,
+  HistoryPage,
+  HistoryReach,
+  historyParameters,
+} from "../protocol/records/history.ts";
+import type {
   ListField,
   ListFilter,
   ListKind,
@@ -62,6 +68,12 @@ export interface TaskSeriesParameters extends Pick<PageParameters, "since"> {
   readonly run?: number | undefined;
 }
 
+/** `state`, `types` and `label` may have several values. */
+export type HistoryParameters<K extends HistoryKind> = PageParameters &
+  Partial<Pick<HistoryReach, "source">> & {
+    readonly [P in (typeof historyParameters)[K][number]]?: string | readonly string[] | undefined;
+  };
+
 /** `readAt` is the cursor after which `events` reports every change to the answer. */
 export type Read<Answer> = Answer & { readonly readAt?: string | undefined };
 
@@ -114,6 +126,15 @@ export class Records {
     options: CallOptions = {},
   ): Promise<Read<TaskSeries>> {
     return this.get("/series/task", parameters, options);
+  }
+
+  /** One page of what has happened, newest first. */
+  history<K extends HistoryKind>(
+    kind: K,
+    parameters?: HistoryParameters<K>,
+    options: CallOptions = {},
+  ): Promise<Read<HistoryPage<K>>> {
+    return this.get(`/history/${kind}`, parameters, options);
   }
 
   /** Follows the events, and resumes after a lost connection. A gap rejects with status 410. */

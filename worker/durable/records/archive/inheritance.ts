@@ -35,7 +35,7 @@ interface Sources {
   readonly packs: readonly Pack[];
 }
 
-interface Heirloom {
+interface RingTask {
   readonly of: Ring;
   readonly index: number;
   readonly endMs: number;
@@ -63,9 +63,9 @@ export function* inheritedEvents(
   }
   // What the shelf has dropped must not return and displace newer tasks.
   const fromMs = packs[0]?.first ? packs[0].oldestMs : 0;
-  const heirlooms = (yield* latestOf(inheritance, cold)).filter(({ endMs }) => endMs >= fromMs);
+  const tasks = (yield* latestOf(inheritance, cold)).filter(({ endMs }) => endMs >= fromMs);
   const life = `before-${clusterId(state)}`;
-  const linesOf = ({ of, index, endMs }: Heirloom): readonly string[] => {
+  const linesOf = ({ of, index, endMs }: RingTask): readonly string[] => {
     const text = completedText(cold, of.ring, index);
     if (text === undefined) return [];
     const task = completedTaskRecord(state, of.framework, JSON.parse(text));
@@ -76,18 +76,18 @@ export function* inheritedEvents(
       ? []
       : [JSON.stringify({ type: "task.completed", number, life, time: timeOf(endMs), task })];
   };
-  for (let at = 0; at < heirlooms.length; at += TASKS_PER_TURN)
-    yield heirlooms.slice(at, at + TASKS_PER_TURN).flatMap(linesOf);
+  for (let at = 0; at < tasks.length; at += TASKS_PER_TURN)
+    yield tasks.slice(at, at + TASKS_PER_TURN).flatMap(linesOf);
 }
 
 /** As many as the shelf keeps, oldest first. */
 function* latestOf(
   { rings, atMs }: Inheritance,
   cold: ColdReader,
-): Generator<[], readonly Heirloom[]> {
+): Generator<[], readonly RingTask[]> {
   const { kept } = shelves.tasks;
-  const latest = (all: Heirloom[]) => all.sort((a, b) => a.endMs - b.endMs).slice(-kept);
-  let found: Heirloom[] = [];
+  const latest = (all: RingTask[]) => all.sort((a, b) => a.endMs - b.endMs).slice(-kept);
+  let found: RingTask[] = [];
   for (const of of rings) {
     for (let index = Math.max(of.count - RING_SIZE, 0); index < of.count; index++) {
       const { statuses }: Partial<StoredTask> = JSON.parse(
