@@ -9,6 +9,11 @@ export async function bridgeHistory(
 ): Promise<Bridge | undefined> {
   const url = environment.DATABASE_URL;
   if (!url) return undefined;
+  // The name is common, and a shell may have it set for another program.
+  if (!url.includes("postgres")) {
+    report("DATABASE_URL does not name a PostgreSQL, so history stays in the master.");
+    return undefined;
+  }
   delete environment.DATABASE_URL;
   // Other commands need not load the driver.
   const { startBridge } = await import("../database/bridge.ts");

@@ -174,6 +174,14 @@ test("an open stream obeys new access lists, and ends with its token", async () 
   expect(stream.events).toMatchObject([{ type: "weight.changed", after: 2 }]);
 });
 
+test("an open read-only realm shows no audit entries", async () => {
+  const site = await TestDeployment.start({ openRealms: ["readonly"] });
+  const stream = await open(site, "types=audit,weight", { as: undefined });
+  await weigh(site, 2);
+  expect(stream.types).toEqual(["weight.changed"]);
+  expect(await site.json("/events/search?types=audit", { as: undefined })).toEqual({ events: [] });
+});
+
 test("pages go back without gap or repeat while new events arrive", async () => {
   const site = await TestDeployment.start();
   await weigh(site, 2, manyRoles);

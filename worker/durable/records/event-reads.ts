@@ -5,6 +5,7 @@ import { sightOf } from "../../api/authorizer.ts";
 import { eventErrors } from "../../api/event-errors.ts";
 import type { Identity } from "../../api/identity.ts";
 import { eventSeen } from "../../api/rights/seen-records.ts";
+import type { MasterState } from "../../core/state/state.ts";
 import { type EventFilter, matcherOf, typesOf } from "../../protocol/records/event-filter.ts";
 import { cursorText, type GivenCursor } from "../../protocol/records/events.ts";
 import { type EventLog, eventIn, type LogLine } from "../store/event-log.ts";
@@ -23,6 +24,12 @@ export function chooserOf(caller: Identity, filter: EventFilter): Chooser {
     const seen = eventSeen(caller, eventIn(line));
     return seen && matches(seen) ? JSON.stringify(seen) : undefined;
   };
+}
+
+/** Events are in the realm `readonly`, but the audit among them is in `readwrite`. */
+export function readerOf({ settings }: MasterState, caller: Identity): Identity {
+  const isStranger = caller.proof === undefined && !settings.openRealms.includes("readwrite");
+  return isStranger ? { ...caller, kind: "viewer" } : caller;
 }
 
 /** Undefined if the log has every event after the cursor. */

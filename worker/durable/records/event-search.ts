@@ -10,19 +10,19 @@ import {
 import { timeOf } from "../../protocol/records/records.ts";
 import { defined } from "../../std/assert.ts";
 import { err, ok } from "../../std/result.ts";
-import { chooserOf, gapError } from "./event-reads.ts";
+import { chooserOf, gapError, readerOf } from "./event-reads.ts";
 import type { QueryContext, Querying } from "./query.ts";
 
 /** A page ends early at this many characters. */
 const PAGE_LENGTH = 2_000_000;
 
 export function* searchEvents(
-  { log, principal }: QueryContext,
+  { log, state, principal }: QueryContext,
   { filter, limit, cursor, sinceMs = 0, untilMs }: EventQuery,
 ): Querying<EventPage> {
   if (cursor?.life !== undefined && cursor.life !== log.cursor.life)
     return err(defined(gapError(log, cursor), "another life is a gap"));
-  const choose = chooserOf(principal, filter);
+  const choose = chooserOf(readerOf(state, principal), filter);
   const [since, until] = [timeOf(sinceMs), timeOf(untilMs ?? Number.POSITIVE_INFINITY)];
   const events: ClusterEvent[] = [];
   let length = 0;

@@ -13,7 +13,7 @@ import type { StreamRequest } from "../../ports.ts";
 import { type EventFilter, typesOf } from "../../protocol/records/event-filter.ts";
 import { cursorHeaders, cursorText, eventTypes } from "../../protocol/records/events.ts";
 import { streamHeaders } from "../answers.ts";
-import { type Chooser, chooserOf, gapError } from "./event-reads.ts";
+import { type Chooser, chooserOf, gapError, readerOf } from "./event-reads.ts";
 import type { FollowedTurn, Follower, FollowerContext } from "./follower.ts";
 
 const HEARTBEAT_MS = 15_000;
@@ -53,7 +53,7 @@ export class EventStreams implements Follower {
   }
 
   open(caller: Principal, { after, filter }: StreamRequest): Response | ErrorAnswer {
-    const { log, ports, takeTurn } = this.#context;
+    const { log, ports, state, takeTurn } = this.#context;
     const refused = (after && gapError(log, after)) ?? this.#limitError(caller);
     if (refused !== undefined) return refused;
     const { cursor } = log;
@@ -65,7 +65,7 @@ export class EventStreams implements Follower {
         filter,
         controller,
         wantsWaiting: [...(typesOf(filter) ?? eventTypes)].some(mayWait),
-        choose: chooserOf(caller, filter),
+        choose: chooserOf(readerOf(state, caller), filter),
         number: (after ?? cursor).number,
         stalledBeats: 0,
         isPaused: false,
@@ -133,7 +133,7 @@ export class EventStreams implements Follower {
   #readmit(reader: Reader, nowMs: number): void {
     const { state } = this.#context;
     const caller = admitCaller(state, withAcls(state, reader.claimed), nowMs);
-    if (caller.ok) reader.choose = chooserOf(caller.value, reader.filter);
+    if (caller.ok) reader.choose = chooserOf(readerOf(state, caller.value), reader.filter);
     else this.#end(reader);
   }
 
