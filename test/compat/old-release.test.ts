@@ -91,6 +91,10 @@ test("a cluster that was stored by that release opens whole", async () => {
       ["member", "TASK_RUNNING"],
     ].map(([id, taskState]) => ({ id, state: taskState })),
   );
+  await expect.poll(async () => (await state(cluster.url, "/tasks/search")).count).toBe(4);
+  expect(await state(cluster.url, "/history/audit?call=UPDATE_WEIGHTS")).toMatchObject({
+    audit: [{}],
+  });
   const { weights } = { weights: await state(cluster.url, "/weights") };
   expect(weights).toEqual([{ role: "web", weight: 3 }]);
   expect(await state(cluster.url, "/quota")).toMatchObject({ infos: [{ role: "web" }] });
