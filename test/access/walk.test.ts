@@ -43,8 +43,8 @@ test.each(Object.entries(callers))(
       if (denied && action)
         expect([action, action.replace("STANDALONE", "NESTED")], step.name).toContain(denied);
       if (step.permission.kind === "VIEW" && ACTIONS[name]?.includes("GET_ENDPOINT_WITH_PATH")) {
-        const isHiddenTask = step.name === "GET /task-command" && name !== "a viewer";
-        expect(status, step.name).toBe(isHiddenTask ? 400 : 200);
+        const unknownTask = { "GET /task-command": 400, "GET /series/task": 404 }[step.name];
+        expect(status, step.name).toBe((name !== "a viewer" && unknownTask) || 200);
       }
     }
   },
@@ -89,6 +89,7 @@ test(
       // Nothing has ended in the lab; `records/history/contract.ts` covers these two.
       "GET /history/tasks",
       "GET /history/operations",
+      "GET /series/resources",
       "operator GET_MAINTENANCE_STATUS",
       "operator GET_MAINTENANCE_SCHEDULE",
       "agent GET_AGENT",

@@ -12,7 +12,7 @@ function publicRows(table: Readonly<Record<string, Endpoint>>): string[] {
     .map(([name]) => name);
 }
 
-test("only probes, help, whoami and the agent's installer need no permission", () => {
+test("only probes, help, whoami, the UI's files and the agent's installer need no permission", () => {
   expect([schedulerCalls, rimrockCalls, executorCalls].flatMap(publicRows)).toEqual(["WHOAMI"]);
   expect(publicRows(masterCalls)).toEqual(["GET_HEALTH", "GET_VERSION"]);
   expect(publicRows(agentCalls)).toEqual(["GET_HEALTH", "GET_VERSION"]);
@@ -23,6 +23,7 @@ test("only probes, help, whoami and the agent's installer need no permission", (
     "/agent/rimrock-agent.mjs",
     // Always a 404.
     "/agent-link/*",
+    "/ui/*",
     "/health/*",
     "/redirect/*",
     "/version/*",

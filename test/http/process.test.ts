@@ -192,7 +192,7 @@ describe("/help", () => {
     const [master] = (await help("/help/master")).processes;
     const names = master?.endpoints.map(({ name }) => name);
     expect(names).toEqual(expect.arrayContaining(["/api/v1", "/api/v1/scheduler", "/state"]));
-    expect(names?.filter((name) => name.startsWith("/agent"))).toEqual([]);
+    expect(names?.filter((name) => /^\/agent\b/.test(name))).toEqual([]);
     const answers = { master: { document: async () => "{}", read: async () => undefined } };
     for (const { text } of processes.flatMap(({ endpoints }) => endpoints)) {
       const answer = await edge(answers).request(text);

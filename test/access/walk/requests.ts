@@ -128,7 +128,7 @@ export function endpointRequests(lab: Lab): Requests {
     ...Object.fromEntries(PLAIN.map((path) => [path, [get()]])),
     ...linkRequests(lab),
     ...accessRequests(lab),
-    "/ui/*": [get()],
+    "/ui": [get()],
     "/events": [get("?after=0")],
     "/events/search": [get()],
     "/front-door/v1/hang-up": [post({ stream_id: lab.framework.id })],

@@ -40,7 +40,7 @@ function rows(): Promise<number> {
   return runInDurableObject(masterStub(), (master) => master[store].rowsWritten);
 }
 
-test("a task's life costs at most 10 rows", async () => {
+test("a task's life costs at most 10 rows, and a row of the log for each of its events", async () => {
   const framework = await TestFramework.subscribe();
   const agent = await TestAgent.register({ cpus: 64 });
   const before = await rows();
@@ -59,7 +59,8 @@ test("a task's life costs at most 10 rows", async () => {
     }
     await framework.call("REVIVE");
   }
-  const perTask = ((await rows()) - before) / 20;
+  const events = ["staging", "running", "finished", "completed"];
+  const perTask = ((await rows()) - before) / 20 - events.length;
   expect(perTask).toBeGreaterThan(5);
   expect(perTask).toBeLessThanOrEqual(10);
 });
