@@ -1,32 +1,41 @@
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { agentLogs } from "./agent-logs.ts";
+import { listAgents } from "./agent-search.ts";
 import { changeEach, yesFlag } from "./change.ts";
 import { defineCommand, oneOperand } from "./command.ts";
-import { agentIdOf, findAgent, type KnownAgent, knownAgents } from "./known-agents.ts";
+import { agentIdOf, findAgent, type KnownAgent } from "./known-agents.ts";
+import { defineList } from "./list/list-command.ts";
+import { printListing } from "./list/listing.ts";
+import { searchFlags, searchIn } from "./list/search.ts";
 import { shortId } from "./names.ts";
 import {
   firstRows,
   type Next,
   type Page,
-  printListing,
   printPage,
   resourcesText,
   scalarIn,
   span,
-  warn,
 } from "./print.ts";
 import { allTasks, longName } from "./task-place.ts";
 
-const agentList = defineCommand({
+const agentList = defineList({
   name: "agent list",
+  changedBy: ["agent", "task"],
   summary: "List the agents with their resources and usage",
   description: `Also lists agents that are away, and for how long. Their tasks may still be running, and
 reappear when the agents return.`,
-  examples: ["rimrock agent list", "rimrock agent list --json"],
-  run: async (_values, context) => {
+  flags: searchFlags.agents,
+  examples: [
+    "rimrock agent list --watch",
+    "rimrock agent list --attribute rack=7 --sort free.cpus -o name",
+    "rimrock agent list --json",
+  ],
+  run: async (values, context) => {
     const { url } = context.master;
-    const agents = await knownAgents(context.operator, (sentence) => warn(context, sentence));
+    const search = searchIn("agents", values);
+    const agents = await listAgents(context, search);
     return printListing(context, {
       items: agents.map(plainAgent),
       columns: {
@@ -39,7 +48,15 @@ reappear when the agents return.`,
         // Add this column only if an agent has a problem.
         ...(agents.some(({ since }) => since !== undefined) && { SINCE: sinceText }),
       },
-      empty: `no agent has joined ${url}: start one with: rimrock-agent --master ${url}`,
+      wide: {
+        IP: ({ ip }) => ip ?? "-",
+        "DISK MB (USED)": (agent) => usage(agent, "disk"),
+        VERSION: ({ version }) => version,
+        REGISTERED: ({ registered_at }) => registered_at ?? "-",
+      },
+      empty: search
+        ? "no agent matches"
+        : `no agent has joined ${url}: start one with: rimrock-agent --master ${url}`,
     });
   },
 });

@@ -1,9 +1,11 @@
 import type * as rimrock from "../../worker/protocol/rimrock/operator.ts";
-import { defineCommand } from "./command.ts";
-import { printJson, printListing } from "./print.ts";
+import { defineList } from "./list/list-command.ts";
+import { printListing } from "./list/listing.ts";
+import { printJson } from "./print.ts";
 
-export const audit = defineCommand({
+export const audit = defineList({
   name: "audit",
+  changedBy: ["audit"],
   summary: "List changes and refused calls, with time, author, and old and new values",
   description: `The newest first. A cluster remembers the last thousand calls that changed something: quotas,
 weights, priorities, the policy, reservations and volumes, maintenance, agents that are drained or

@@ -10,7 +10,9 @@ import {
   oneOperand,
   someOperands,
 } from "./command.ts";
-import { printListing, timeOf, warn } from "./print.ts";
+import { defineList } from "./list/list-command.ts";
+import { printListing } from "./list/listing.ts";
+import { timeOf, warn } from "./print.ts";
 
 const ENDPOINT = { path: "/clusters", name: "rimrock.operator.Cluster" } as const;
 
@@ -36,8 +38,9 @@ const create = defineCommand({
   },
 });
 
-const list = defineCommand({
+const list = defineList({
   name: "cluster list",
+  changedBy: [],
   summary: "List the clusters of this deployment",
   examples: ["rimrock cluster list"],
   run: async (_values, context) =>

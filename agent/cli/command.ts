@@ -5,10 +5,12 @@
  * context only, so that a test can run it without a process, and it returns an exit code: 0 done, 1
  * failed (one line on stderr says what to do), 2 wrong usage.
  */
+
 import type { Operator } from "../../worker/sdk/operator.ts";
 import type { Transport } from "../../worker/sdk/transport.ts";
 import type { Result } from "../../worker/std/result.ts";
 import type { OptionSpec } from "../options/arguments.ts";
+import type { Output } from "./list/output.ts";
 
 /** One `--flag`. `fallback` is its default, which the help shows. */
 export type Flag =
@@ -123,6 +125,8 @@ export interface CommandContext {
   readonly contextName?: string | undefined;
   readonly globals: GlobalValues;
   readonly json: boolean;
+  /** The `-o` of a list. */
+  readonly output?: Output | undefined;
   readonly operands: OperandValues;
   /** Adds the credentials and headers to requests for the master's origin. */
   readonly transport: Transport;

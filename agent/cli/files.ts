@@ -9,12 +9,15 @@ import { err } from "../../worker/std/result.ts";
 import { type CommandContext, defineCommand, fail, orFail } from "./command.ts";
 import { fetchFile, makeFolder, pathIn } from "./download.ts";
 import { agentIdOf } from "./known-agents.ts";
-import { counted, plainTime, printable, printJson, printListing, warn } from "./print.ts";
+import { defineList } from "./list/list-command.ts";
+import { printListing } from "./list/listing.ts";
+import { counted, plainTime, printable, printJson, warn } from "./print.ts";
 import { readPieces } from "./read-pieces.ts";
 import { findTask, sandboxOf } from "./task-place.ts";
 
-const filesLs = defineCommand({
+const filesLs = defineList({
   name: "files ls",
+  changedBy: [],
   summary: "List the files in a task's sandbox",
   description: `TASK is a task's id, its name, or an id prefix; the task may have ended. A
 path on an agent begins with a slash: /frameworks/F/executors/E/runs/latest.`,

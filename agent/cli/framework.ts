@@ -4,6 +4,9 @@ import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { Operator } from "../../worker/sdk/operator.ts";
 import { confirmOrFail, printDone, yesFlag } from "./change.ts";
 import { defineCommand, fail, oneOperand, orFail } from "./command.ts";
+import { defineList } from "./list/list-command.ts";
+import { printListing } from "./list/listing.ts";
+import { searchAll, searchFlags, searchIn } from "./list/search.ts";
 import { matching, type Noun, onlyOne, shortId } from "./names.ts";
 import {
   firstRows,
@@ -12,22 +15,37 @@ import {
   plainResources,
   plainTime,
   printable,
-  printListing,
   printPage,
   resourcesText,
   scalarIn,
 } from "./print.ts";
 import { allTasks, longName } from "./task-place.ts";
 
-const frameworkList = defineCommand({
+const frameworkList = defineList({
   name: "framework list",
+  changedBy: ["framework", "task"],
   summary: "List the frameworks and what they use",
-  flags: { all: { kind: "switch", short: "a", help: "also completed frameworks" } },
+  flags: {
+    all: { kind: "switch", short: "a", help: "also completed frameworks" },
+    ...searchFlags.frameworks,
+  },
   examples: ["rimrock framework list", "rimrock framework list --all --json"],
-  run: async ({ all }, context) => {
-    const known = await knownFrameworks(context.operator);
+  run: async (values, context) => {
+    const { all } = values;
+    const search = searchIn("frameworks", values);
+    const known = (await knownFrameworks(context.operator)).filter(
+      ({ isCompleted }) => all || search?.state || !isCompleted,
+    );
+    const byId = new Map(known.map((each) => [frameworkId(each), each]));
+    const found =
+      search &&
+      (await searchAll(context.operator, "frameworks", {
+        state: all ? undefined : "live",
+        ...search,
+        fields: ["id"],
+      }));
     return printListing(context, {
-      items: known.filter(({ isCompleted }) => all || !isCompleted).map(plainFramework),
+      items: (found?.flatMap(({ id }) => byId.get(id) ?? []) ?? known).map(plainFramework),
       columns: {
         ID: ({ id }) => id,
         NAME: ({ name }) => name,
@@ -36,9 +54,17 @@ const frameworkList = defineCommand({
         CPUS: ({ allocated }) => String(scalarIn(allocated, "cpus")),
         "MEM MB": ({ allocated }) => String(scalarIn(allocated, "mem")),
       },
-      empty: all
-        ? "no framework has subscribed: run a task with: rimrock run -- echo hello"
-        : "no framework is subscribed (completed ones: --all)",
+      wide: {
+        USER: ({ user }) => user || "-",
+        PRINCIPAL: ({ principal }) => principal ?? "-",
+        OFFERED: ({ offered }) => resourcesText(offered),
+        REGISTERED: ({ registered_at }) => registered_at ?? "-",
+      },
+      empty: search
+        ? "no framework matches"
+        : all
+          ? "no framework has subscribed: run a task with: rimrock run -- echo hello"
+          : "no framework is subscribed (completed ones: --all)",
     });
   },
 });

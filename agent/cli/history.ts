@@ -1,4 +1,5 @@
 /** `rimrock history KIND`: what has happened, from the database or from the master object. */
+
 import {
   type HistoryEntry,
   type HistoryKind,
@@ -12,14 +13,15 @@ import {
   type AnyFlagValues,
   type Command,
   type CommandContext,
-  defineCommand,
   type Flag,
   type Flags,
   failUsage,
 } from "./command.ts";
 import { csvText } from "./csv.ts";
 import { type HistoryView, historyViews } from "./history-views.ts";
-import { printListing, warn } from "./print.ts";
+import { defineList } from "./list/list-command.ts";
+import { printListing } from "./list/listing.ts";
+import { warn } from "./print.ts";
 
 const LATEST = 50;
 const PAGE_SIZE = 1_000;
@@ -64,8 +66,9 @@ const commonFlags: Flags = {
 const flagOf = (parameter: string): string => (parameter === "types" ? "type" : parameter);
 
 export const historyCommands: readonly Command[] = historyKinds.map((kind) =>
-  defineCommand({
+  defineList({
     name: `history ${kind}`,
+    changedBy: ["task", "framework", "agent", "operation", "audit"],
     summary: historyViews[kind].summary,
     description: `The newest first. Without a database, the cluster keeps only its latest entries, and the
 command says how far back they reach.`,

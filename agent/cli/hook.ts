@@ -1,10 +1,13 @@
 /** `rimrock hook`: webhooks. No command shows a URL, and only `add` the signing secret. */
+
 import { HOOK_NAME, type ListedHook } from "../../worker/protocol/records/hooks.ts";
 import { confirmOrFail, printDone, yesFlag } from "./change.ts";
 import { type CommandContext, defineCommand, fail, failUsage, oneOperand } from "./command.ts";
 import { concernFlags } from "./concern-flags.ts";
 import { readHidden } from "./hidden-input.ts";
-import { counted, printable, printListing } from "./print.ts";
+import { defineList } from "./list/list-command.ts";
+import { printListing } from "./list/listing.ts";
+import { counted, printable } from "./print.ts";
 
 const operands = { kind: "words", placeholder: "NAME" } as const;
 
@@ -59,8 +62,9 @@ async function readUrl(context: CommandContext): Promise<string> {
     .trim();
 }
 
-const list = defineCommand({
+const list = defineList({
   name: "hook list",
+  changedBy: ["hook"],
   summary: "List the hooks and how their deliveries go",
   examples: ["rimrock hook list", "rimrock hook list --json"],
   run: async (_values, context) =>

@@ -6,6 +6,7 @@ import { audit } from "./audit.ts";
 import { backupCommands } from "./backup.ts";
 import { clusterCommands } from "./cluster.ts";
 import type { Command } from "./command.ts";
+import { completion } from "./completion.ts";
 import { databaseMigrate } from "./database.ts";
 import { demo } from "./demo.ts";
 import { events } from "./events.ts";
@@ -23,8 +24,10 @@ import { roleCommands } from "./role.ts";
 import { run } from "./run.ts";
 import { secretCommands } from "./secret.ts";
 import { start } from "./start.ts";
+import { status } from "./status.ts";
 import { taskCommands } from "./task.ts";
 import { tokenCommands } from "./token.ts";
+import { top } from "./top/top.ts";
 import { usage } from "./usage.ts";
 import { version } from "./version.ts";
 import { whatIf } from "./what-if.ts";
@@ -34,6 +37,8 @@ export const commands: readonly Command[] = [
   start,
   demo,
   run,
+  status,
+  top,
   ...agentCommands,
   ...taskCommands,
   logs,
@@ -57,6 +62,7 @@ export const commands: readonly Command[] = [
   ...backupCommands,
   databaseMigrate,
   ...issuerCommands,
+  completion,
   version,
   help,
 ];

@@ -1,12 +1,15 @@
 /** `rimrock issuer`: the OpenID Connect issuers whose tokens a deployment accepts. */
+
 import { DEFAULT_CLUSTER } from "../../worker/protocol/deployment.ts";
 import type * as rimrock from "../../worker/protocol/rimrock/operator.ts";
 import { decodeJson } from "../../worker/protocol/wire/json.ts";
 import { jsonMistake, readTextFile } from "../options/sources.ts";
 import { printDone } from "./change.ts";
 import { defineCommand, fail, failUsage, oneOperand, orFail } from "./command.ts";
+import { defineList } from "./list/list-command.ts";
+import { printListing } from "./list/listing.ts";
 import { WHOAMI } from "./login.ts";
-import { counted, printJson, printListing } from "./print.ts";
+import { counted, printJson } from "./print.ts";
 import { pairs } from "./run-command.ts";
 import { roleFlag } from "./token.ts";
 
@@ -95,8 +98,9 @@ function readRules(path: string): readonly rimrock.IssuerRule[] {
   return decoded.value.rules ?? [];
 }
 
-const list = defineCommand({
+const list = defineList({
   name: "issuer list",
+  changedBy: ["audit"],
   summary: "List the trusted issuers, one line for each rule",
   examples: ["rimrock issuer list", "rimrock issuer list --json"],
   run: async (_values, context) => {

@@ -22,8 +22,10 @@ import {
   writeContexts,
 } from "./contexts.ts";
 import { readHidden } from "./hidden-input.ts";
+import { defineList } from "./list/list-command.ts";
+import { printListing } from "./list/listing.ts";
 import { DEFAULT_MASTER } from "./parse.ts";
-import { printable, printListing, printPage, timeOf, warn } from "./print.ts";
+import { printable, printPage, timeOf, warn } from "./print.ts";
 import { connect, givenHeaders, givenLogin } from "./target.ts";
 
 export const WHOAMI = { path: "/whoami", answer: "rimrock.operator.Caller" } as const;
@@ -160,8 +162,9 @@ function callerText({ principal, kind }: rimrock.Caller): string {
   return principal === undefined ? kind : `${principal} (${kind})`;
 }
 
-const list = defineCommand({
+const list = defineList({
   name: "context list",
+  changedBy: [],
   summary: "List the stored logins",
   examples: ["rimrock context list"],
   isLocal: true,

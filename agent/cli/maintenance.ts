@@ -1,4 +1,5 @@
 /** Maintenance commands. A machine is named by HOSTNAME/IP, or by any name of an agent on it. */
+
 import type * as maintenance from "../../worker/protocol/v1/maintenance.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { Operator } from "../../worker/sdk/operator.ts";
@@ -6,14 +7,17 @@ import { err, ok, type Result } from "../../worker/std/result.ts";
 import { printDone } from "./change.ts";
 import { type CommandContext, defineCommand, failUsage, orFail, someOperands } from "./command.ts";
 import { type KnownAgent, knownAgents } from "./known-agents.ts";
+import { defineList } from "./list/list-command.ts";
+import { printListing } from "./list/listing.ts";
 import { matching, type Noun, onlyOne, shortId } from "./names.ts";
-import { plainTime, printListing, warn } from "./print.ts";
+import { plainTime, warn } from "./print.ts";
 
 /** What MACHINE is, for the help. */
 const MACHINE_HELP = `MACHINE is a host name, an agent on it (S1), or HOSTNAME/IP as "rimrock agent show" has it.`;
 
-const maintenanceStatus = defineCommand({
+const maintenanceStatus = defineList({
   name: "maintenance status",
+  changedBy: ["maintenance", "inverse_offer"],
   summary: "List the machines scheduled for maintenance, and the frameworks' responses",
   examples: ["rimrock maintenance status", "rimrock maintenance status --json"],
   run: async (_values, context) => {

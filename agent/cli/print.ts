@@ -1,5 +1,7 @@
+import stringWidth from "string-width";
 import { shownFileName } from "../../worker/protocol/file-name.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
+import { formatSpan } from "../../worker/std/readable.ts";
 import type { CommandContext, Terminal } from "./command.ts";
 
 /** A suggested command (without `rimrock`) and its purpose. */
@@ -60,28 +62,6 @@ export function firstRows(rows: Rows): Rows {
   return [...rows.slice(0, LISTED), [`and ${rows.length - LISTED} more`]];
 }
 
-interface Listing<T> {
-  readonly items: readonly T[];
-  /** Head → cell. */
-  readonly columns: { readonly [head: string]: (item: T) => string };
-  /** The sentence for an empty list, and what to do about it. */
-  readonly empty: string;
-}
-
-export function printListing<T>(context: CommandContext, listing: Listing<T>): number {
-  const { terminal, json } = context;
-  const { items, columns, empty } = listing;
-  if (json) return printJson(context, items);
-  if (items.length === 0) {
-    // Write to stderr, so that a script reads an empty list.
-    terminal.err(`${empty}\n`);
-    return 0;
-  }
-  const rows = items.map((item) => Object.values(columns).map((cell) => printable(cell(item))));
-  terminal.out(`${tableLines(terminal, Object.keys(columns), rows).join("\n")}\n`);
-  return 0;
-}
-
 export function printJson({ terminal }: CommandContext, value: unknown): number {
   terminal.out(`${JSON.stringify(value, null, 2)}\n`);
   return 0;
@@ -115,10 +95,9 @@ export function alignColumns(rows: Rows): string[] {
   );
 }
 
-/** Columns on a terminal, colours not counted. East Asian wide characters are taken as one. */
-function widthOf(cell: string): number {
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: colours begin with one.
-  return [...cell.replace(/\u001b\[\d*m/g, "")].length;
+/** Columns on a terminal, without colours. Most cells are ASCII, which needs no look-up. */
+export function widthOf(cell: string): number {
+  return /^[ -~]*$/.test(cell) ? cell.length : stringWidth(cell);
 }
 
 /**
@@ -180,16 +159,12 @@ export function printable(text: string): string {
   return shownFileName(text).replace(/\p{Cc}/gu, "?");
 }
 
-/** Formats a duration in the most readable unit. */
+/** Formats a duration, to the second at most. */
 export function span(seconds: number): string {
-  if (seconds < 120) return `${Math.round(seconds)} s`;
-  if (seconds < 7_200) return `${Math.round(seconds / 60)} min`;
-  return seconds < 172_800
-    ? `${Math.round(seconds / 3_600)} h`
-    : `${Math.round(seconds / 86_400)} days`;
+  return seconds < 1 ? `${Math.round(seconds)} s` : formatSpan(seconds * 1_000);
 }
 
-const COLOURS = { red: 31, green: 32, yellow: 33, cyan: 36, dim: 2 } as const;
+const COLOURS = { red: 31, green: 32, yellow: 33, cyan: 36, dim: 2, bold: 1, inverse: 7 } as const;
 export type Colour = keyof typeof COLOURS;
 
 export function paint(terminal: Terminal, colour: Colour, text: string): string {

@@ -1,4 +1,5 @@
 /** What operators set for roles: quota, weight, priority, and the policy that compares them. */
+
 import type * as master from "../../worker/protocol/v1/master.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { parseAmount } from "../../worker/resources/amount.ts";
@@ -10,18 +11,13 @@ import {
   oneOperand,
   someOperands,
 } from "./command.ts";
-import {
-  type Amounts,
-  amountsText,
-  paint,
-  plainResources,
-  printJson,
-  printListing,
-  scalarIn,
-} from "./print.ts";
+import { defineList } from "./list/list-command.ts";
+import { printListing } from "./list/listing.ts";
+import { type Amounts, amountsText, paint, plainResources, printJson, scalarIn } from "./print.ts";
 
-const roleList = defineCommand({
+const roleList = defineList({
   name: "role list",
+  changedBy: ["audit", "framework", "task"],
   summary: "List the roles: their weights, priorities, quotas and shares, and what they have",
   description: `A share is the largest part that the role and those below it have of any one resource, divided
 by the role's weight: under the policy drf, the smallest share is offered resources first. --json
@@ -114,8 +110,9 @@ nothing: see "rimrock policy show".`,
   },
 });
 
-const quotaList = defineCommand({
+const quotaList = defineList({
   name: "quota list",
+  changedBy: ["quota"],
   summary: "List the roles that have a quota: what they are guaranteed and limited to",
   examples: ["rimrock quota list", "rimrock quota list --json"],
   run: async (_values, context) => {
@@ -154,8 +151,9 @@ const quotaRemove = defineCommand({
     }),
 });
 
-const weightList = defineCommand({
+const weightList = defineList({
   name: "weight list",
+  changedBy: ["weight"],
   summary: "List the roles that have a weight of their own",
   examples: ["rimrock weight list"],
   run: async (_values, context) => {

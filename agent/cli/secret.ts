@@ -18,7 +18,9 @@ import {
   oneOperand,
 } from "./command.ts";
 import { readHidden } from "./hidden-input.ts";
-import { counted, printListing, timeOf, warn } from "./print.ts";
+import { defineList } from "./list/list-command.ts";
+import { printListing } from "./list/listing.ts";
+import { counted, timeOf, warn } from "./print.ts";
 
 const operands = { kind: "words", placeholder: "NAME" } as const;
 const userFlags = {
@@ -102,8 +104,9 @@ function grantCommand(verb: "allow" | "deny", summary: string) {
   });
 }
 
-const list = defineCommand({
+const list = defineList({
   name: "secret list",
+  changedBy: ["audit"],
   summary: "List the secrets and who may use them, without their values",
   examples: ["rimrock secret list", "rimrock secret list --json"],
   run: async (_values, context) =>

@@ -15,9 +15,11 @@ import {
   orFail,
   someOperands,
 } from "./command.ts";
+import { defineList } from "./list/list-command.ts";
+import { printListing } from "./list/listing.ts";
 import { type Noun, onlyOne } from "./names.ts";
 import { importPasswords, readPasswords } from "./passwords.ts";
-import { counted, printable, printJson, printListing, timeOf } from "./print.ts";
+import { counted, printable, printJson, timeOf } from "./print.ts";
 import { listCredentials, requestToken, revokeById } from "./token-calls.ts";
 
 /** Ten years. */
@@ -129,8 +131,9 @@ function nextSteps(
   ];
 }
 
-const list = defineCommand({
+const list = defineList({
   name: "token list",
+  changedBy: ["audit"],
   summary: "List the cluster's tokens, passwords and keys of machines",
   examples: ["rimrock token list", "rimrock token list --json"],
   run: async (_values, context) =>

@@ -4,13 +4,16 @@ import { type UsageDimension, usageDimensions } from "../../worker/protocol/reco
 import { USAGE_PAGE_MAX, type UsageReport } from "../../worker/protocol/records/usage-report.ts";
 import type { UsageParameters } from "../../worker/sdk/records.ts";
 import { MOMENT_FORM, parseMomentMs } from "../../worker/std/moment.ts";
-import { type CommandContext, defineCommand, failUsage } from "./command.ts";
+import { type CommandContext, failUsage } from "./command.ts";
 import { csvText } from "./csv.ts";
-import { printJson, printListing, warn } from "./print.ts";
+import { defineList } from "./list/list-command.ts";
+import { printListing } from "./list/listing.ts";
+import { printJson, warn } from "./print.ts";
 import { usageColumns, usageCsv, usageLines } from "./usage-table.ts";
 
-export const usage = defineCommand({
+export const usage = defineList({
   name: "usage",
+  changedBy: ["usage"],
   summary: "Sum the resource-hours of roles, frameworks or agents, and what they cost",
   description: `Shows what tasks and executors were allocated, and what agents measured as used, up to this
 moment. The range is widened to whole hours; days are those of UTC. Memory and disk are in

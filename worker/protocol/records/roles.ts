@@ -1,0 +1,24 @@
+/** The fields of `GET /roles` that the web UI and `rimrock status` read. */
+import type { Amounts } from "./records.ts";
+
+export interface RoleDocument {
+  readonly name: string;
+  readonly weight: number;
+  readonly quota: {
+    readonly guarantee: Amounts;
+    readonly limit: Amounts;
+    readonly consumed: Amounts;
+  };
+  readonly allocated: Amounts;
+  readonly offered: Amounts;
+  readonly frameworks: readonly string[];
+  readonly rimrock: {
+    readonly priority: number;
+    readonly share: number;
+    readonly dominant?: string;
+  };
+}
+
+export interface RolesDocument {
+  readonly roles: readonly RoleDocument[];
+}

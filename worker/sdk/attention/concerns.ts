@@ -1,0 +1,205 @@
+/** Decides what needs an operator's attention. */
+import type { ListedAgent, ListedFramework } from "../../protocol/records/lists.ts";
+import type { TaskRecord, Time } from "../../protocol/records/records.ts";
+import type { RoleDocument } from "../../protocol/records/roles.ts";
+import { formatAmount, formatCount, formatSpan } from "../../std/readable.ts";
+
+export type FaultyTask = Pick<TaskRecord, "id" | "run" | "name" | "state" | "framework" | "status">;
+
+export interface Concern {
+  readonly severity: "failed" | "away" | "waiting";
+  readonly what: string;
+  readonly why: string;
+  readonly since?: Time | undefined;
+  /** The next step, and the words after `rimrock` that take it. */
+  readonly next: string;
+  readonly command: readonly string[];
+  readonly about:
+    | { readonly kind: "task"; readonly task: FaultyTask }
+    | { readonly kind: "agent" | "framework" | "role"; readonly id: string }
+    | { readonly kind: "agents" | "events" };
+}
+
+/** `tasks` are the recent faulty ones, newest first. Names that differ in a number count as one. */
+export function taskConcerns(tasks: readonly FaultyTask[]): Concern[] {
+  const groups = new Map<string, FaultyTask[]>();
+  for (const task of tasks.filter(({ state }) => state !== "TASK_UNREACHABLE")) {
+    const key = JSON.stringify([
+      task.framework.name,
+      stemOf(task.name),
+      task.state === "TASK_RUNNING",
+    ]);
+    groups.set(key, [...(groups.get(key) ?? []), task]);
+  }
+  return [...groups.values()].flatMap(([task, ...earlier]): Concern[] => {
+    const isUnhealthy = task?.state === "TASK_RUNNING";
+    if (task === undefined || (!isUnhealthy && earlier.length === 0)) return [];
+    const { id, name, framework, status } = task;
+    const trouble = isUnhealthy
+      ? `has ${formatCount(earlier.length + 1, "unhealthy task")}`
+      : `failed ${earlier.length + 1} times`;
+    return [
+      {
+        severity: "failed",
+        what: `${stemOf(name)} of ${framework.name} ${trouble}`,
+        why: status?.message ?? status?.reason ?? "Its status has no message",
+        since: (earlier.at(-1) ?? task).status?.time,
+        next: "Read its log",
+        command: ["logs", "--all", `${framework.id}/${id}`],
+        about: { kind: "task", task },
+      },
+    ];
+  });
+}
+
+export function stemOf(name: string): string {
+  return name.replace(/[-_. #]?\d{1,20}$/, "") || name;
+}
+
+export function agentTrouble({
+  state,
+  obstacle,
+}: Pick<ListedAgent, "state" | "obstacle">): string | undefined {
+  if (state === "UNREACHABLE") return "The master does not hear from it; its tasks may still run";
+  return state === "STOPPED" ? "Its agent was stopped; its tasks run on" : obstacle;
+}
+
+/** `agents` are the first of `count`. */
+export function agentConcerns(agents: readonly ListedAgent[], count: number): Concern[] {
+  if (count > agents.length) {
+    return [
+      {
+        severity: "away",
+        what: `${formatCount(count, "agent")} cannot take tasks`,
+        why: `Among them are ${agents.map(({ hostname }) => hostname).join(", ")}`,
+        since: agents[0]?.since,
+        next: "List them",
+        command: ["agent", "list", "--state", "faulty,away"],
+        about: { kind: "agents" },
+      },
+    ];
+  }
+  return agents.map((agent) => ({
+    severity: "away",
+    what: `${agent.hostname} is ${agent.state.toLowerCase()}`,
+    why: agentTrouble(agent) ?? "",
+    since: agent.since,
+    next: "Check the machine",
+    command: ["agent", "show", agent.id],
+    about: { kind: "agent", id: agent.id },
+  }));
+}
+
+const STARVED_MS = 30_000;
+
+/** It wants offers, has declined none, and has had none for a while. */
+export function isStarved(
+  { state, roles, suppressed_roles, filters, offers, last_offer }: ListedFramework,
+  nowMs: number,
+): boolean {
+  const wants = roles.some((role) => !suppressed_roles.includes(role) && !filters[role]);
+  return (
+    state === "CONNECTED" &&
+    wants &&
+    offers === 0 &&
+    (!last_offer || nowMs - Date.parse(last_offer) > STARVED_MS)
+  );
+}
+
+export function frameworkConcerns(
+  frameworks: readonly ListedFramework[],
+  nowMs: number,
+): Concern[] {
+  return frameworks.flatMap((framework): Concern[] => {
+    const { id, name, since, deadline, tasks, last_offer } = framework;
+    const about = { kind: "framework", id } as const;
+    if (deadline !== undefined) {
+      const why = `In ${formatSpan(Date.parse(deadline) - nowMs)} the master removes it and kills ${formatCount(tasks, "task")}`;
+      return [
+        {
+          severity: "away",
+          what: `${name} is disconnected`,
+          why,
+          since,
+          next: "Check its scheduler",
+          command: ["framework", "show", id],
+          about,
+        },
+      ];
+    }
+    if (!isStarved(framework, nowMs)) return [];
+    const why = `It waits in the role ${framework.roles.join(", ")}`;
+    return [
+      {
+        severity: "waiting",
+        what: `${name} gets no offers`,
+        why,
+        since: last_offer ?? since,
+        next: "See why",
+        command: ["why", "framework", id],
+        about,
+      },
+    ];
+  });
+}
+
+export function limitReached({ quota: { limit, consumed } }: RoleDocument): string | undefined {
+  return Object.entries(limit).find(([kind, most]) => (consumed[kind] ?? 0) >= most)?.[0];
+}
+
+export function roleConcerns(roles: readonly RoleDocument[]): Concern[] {
+  return roles.flatMap((role): Concern[] => {
+    const { name, quota } = role;
+    // A limit of 0 is a ban, and matters only if a framework starves by it.
+    const kind = limitReached({
+      ...role,
+      quota: {
+        ...quota,
+        limit: Object.fromEntries(Object.entries(quota.limit).filter(([, most]) => most > 0)),
+      },
+    });
+    if (kind === undefined) return [];
+    const why = `It has ${formatAmount(kind, quota.consumed[kind])} of ${formatAmount(kind, quota.limit[kind])} ${kind}`;
+    return [
+      {
+        severity: "waiting",
+        what: `The role ${name} is at its limit`,
+        why,
+        next: "Review its quota",
+        command: ["quota", "list"],
+        about: { kind: "role", id: name },
+      },
+    ];
+  });
+}
+
+export function outboxConcerns(metrics: Readonly<Record<string, number>>): Concern[] {
+  const of = (name: string): number => metrics[`rimrock/${name}`] ?? 0;
+  const common = { severity: "waiting", about: { kind: "events" } } as const;
+  const waiting = `${formatCount(of("history/pending_events"), "event")} have waited up to ${formatSpan(of("history/oldest_pending_secs") * 1_000)}`;
+  const hooks = of("hooks/failing") + of("hooks/disabled");
+  return [
+    ...(of("history/failing")
+      ? [
+          {
+            ...common,
+            what: "The history database fails",
+            why: waiting,
+            next: "See its error",
+            command: ["history", "tasks"],
+          },
+        ]
+      : []),
+    ...(hooks
+      ? [
+          {
+            ...common,
+            what: `${formatCount(hooks, "webhook")} cannot deliver`,
+            why: "A receiver fails, or the hook is switched off",
+            next: "See which",
+            command: ["hook", "list"],
+          },
+        ]
+      : []),
+  ];
+}

@@ -1,0 +1,93 @@
+/** The few small reads behind the web UI's overview and `rimrock status`. */
+import type { Counts, ListKind, ListPage } from "../../protocol/records/lists.ts";
+import type { RolesDocument } from "../../protocol/records/roles.ts";
+import type * as rimrock from "../../protocol/rimrock/operator.ts";
+import { formatCount } from "../../std/readable.ts";
+import {
+  agentConcerns,
+  type Concern,
+  frameworkConcerns,
+  outboxConcerns,
+  roleConcerns,
+  taskConcerns,
+} from "./concerns.ts";
+
+export type Get = <Answer extends object>(path: string, parameters?: object) => Promise<Answer>;
+
+export interface Survey {
+  /** Worst first. */
+  readonly concerns: readonly Concern[];
+  readonly counts: { readonly [K in ListKind]: Counts };
+  /** Sentences about what could not be checked. */
+  readonly unchecked: readonly string[];
+}
+
+const FAILING_MS = 600_000;
+/** Each explanation looks at every agent. */
+const EXPLAINED = 2;
+
+export async function survey(get: Get): Promise<Survey> {
+  const unchecked: string[] = [];
+  const optional = <A extends object>(what: string, path: string, parameters?: object) =>
+    get<A>(path, parameters).catch(
+      (error: Error) => void unchecked.push(`Could not check ${what}: ${error.message}`),
+    );
+  const fields = ["id", "run", "name", "state", "framework", "status"];
+  const [tasks, agents, frameworks, roles, metrics] = await Promise.all([
+    get<ListPage<"tasks">>("/tasks/search", {
+      state: "faulty",
+      sort: "-since",
+      limit: 300,
+      fields,
+    }),
+    get<ListPage<"agents">>("/agents/search", { state: "faulty,away", sort: "since", limit: 3 }),
+    get<ListPage<"frameworks">>("/frameworks/search", {
+      state: "live",
+      sort: "last_offer",
+      limit: 300,
+    }),
+    get<RolesDocument>("/roles"),
+    optional<Record<string, number>>("history and webhooks", "/metrics/snapshot"),
+  ]);
+  const nowMs = Date.now();
+  const recent = tasks.tasks.filter(
+    ({ state, status }) =>
+      state === "TASK_RUNNING" || nowMs - Date.parse(status?.time ?? "") < FAILING_MS,
+  );
+  const explained = async (concern: Concern, at: number): Promise<Concern> => {
+    if (at >= EXPLAINED || concern.severity !== "waiting" || !("id" in concern.about))
+      return concern;
+    const answer = await optional<rimrock.WhyAnswer>("a reason", "/why", {
+      framework: concern.about.id,
+    });
+    return { ...concern, why: (answer && mainReason(answer)?.text) ?? concern.why };
+  };
+  const concerns = [
+    ...agentConcerns(agents.agents, agents.count),
+    ...taskConcerns(recent),
+    ...(await Promise.all(frameworkConcerns(frameworks.frameworks, nowMs).map(explained))),
+    ...roleConcerns(roles.roles),
+    ...outboxConcerns(metrics ?? {}),
+  ];
+  return {
+    concerns,
+    unchecked,
+    counts: { tasks: tasks.states, agents: agents.states, frameworks: frameworks.states },
+  };
+}
+
+export function mainReason({
+  standings = [],
+  groups = [],
+}: rimrock.WhyAnswer): rimrock.WhyGroup | undefined {
+  const [widest] = groups.toSorted((a, b) => b.agent_count - a.agent_count);
+  return (standings.every(({ problem }) => problem) && standings[0]?.problem) || widest;
+}
+
+export function verdictOf({ concerns: { length }, counts, unchecked }: Survey): string {
+  if (Object.keys(counts.agents).length === 0) return "No machine has joined yet";
+  if (length > 0) return `${formatCount(length, "thing needs", "things need")} attention`;
+  return unchecked.length > 0
+    ? "Nothing that could be checked needs attention"
+    : "Nothing needs attention";
+}
