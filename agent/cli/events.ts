@@ -3,15 +3,13 @@
 import type { EventFilter } from "../../worker/protocol/records/event-filter.ts";
 import { describeEvent } from "../../worker/protocol/records/event-text.ts";
 import type { ClusterEvent } from "../../worker/protocol/records/events.ts";
-import { eventTypes } from "../../worker/protocol/records/events.ts";
+import { newsTypes } from "../../worker/protocol/records/events.ts";
 import type { EventParameters } from "../../worker/sdk/follow-events.ts";
 import type { PageParameters } from "../../worker/sdk/records.ts";
 import { type CommandContext, defineCommand, failUsage } from "./command.ts";
 import { concernFlags } from "./concern-flags.ts";
 import { type Colour, paint, printable, warn } from "./print.ts";
 
-/** Frequent, and seldom news. */
-const ROUTINE = /^(?:offer\.|usage\.|task\.completed)/;
 const LATEST = 20;
 const PAGE_SIZE = 1_000;
 
@@ -50,7 +48,7 @@ connection, and fails if it has missed an event.`,
   run: async ({ follow, type, role, framework, agent, task, since, limit, after }, context) => {
     if (after !== undefined && (!follow || since !== undefined || limit !== undefined))
       failUsage("--after needs --follow, and excludes --since and --limit");
-    const types = type.length > 0 ? type : eventTypes.filter((name) => !ROUTINE.test(name));
+    const types = type.length > 0 ? type : newsTypes;
     const filter = { types, role, framework, agent, task };
     const count = limit ?? (since === undefined ? LATEST : Number.POSITIVE_INFINITY);
     const readAt = after ?? (await printPast(context, { ...filter, since }, count));

@@ -1,5 +1,5 @@
 /** What `rimrock top` shows, and what each key does to it. */
-import type { ListKind, ListPage } from "../../../worker/protocol/records/lists.ts";
+import type { ListKind, WholePage } from "../../../worker/protocol/records/lists.ts";
 import { type RowCommand, type View, views } from "./views.ts";
 
 export interface Row {
@@ -41,11 +41,9 @@ export function opened(query: Omit<Query, "offset">): Model {
 }
 
 /** The selection stays with its row while others come and go. */
-export function withPage<K extends ListKind>(model: Model, kind: K, page: ListPage<K>): Model {
+export function withPage<K extends ListKind>(model: Model, kind: K, page: WholePage<K>): Model {
   const view: View<K> = views[kind];
-  // The whole rows were asked for.
-  const listed = page[kind] as readonly Parameters<View<K>["commands"]>[0][];
-  const rows = listed.map((row) => ({
+  const rows = page[kind].map((row) => ({
     key: `${row.id}/${"run" in row ? row.run : ""}`,
     id: row.id,
     cells: view.columns.map(({ cell }) => cell(row)),

@@ -1,5 +1,5 @@
 /** `rimrock top`: connects the model to the terminal and the cluster. */
-import type { ListKind, ListPage } from "../../../worker/protocol/records/lists.ts";
+import type { ListKind, WholePage } from "../../../worker/protocol/records/lists.ts";
 import { assert } from "../../../worker/std/assert.ts";
 import { errorLine } from "../cli.ts";
 import { type CommandContext, defineCommand, fail, failUsage } from "../command.ts";
@@ -82,7 +82,7 @@ class Top {
     const { query } = this.#model;
     const { kind, ...filters } = query;
     try {
-      const page = await this.#context.operator.records.get<ListPage<ListKind>>(
+      const page = await this.#context.operator.records.get<WholePage<ListKind>>(
         `/${kind}/search`,
         { ...filters, limit: this.#height },
         { signal: this.#stop.signal },

@@ -74,6 +74,11 @@ export const eventTypes: readonly string[] = Object.entries(verbs).flatMap(([sub
   list.map((verb) => `${subject}.${verb}`),
 );
 
+/** Without those that are frequent and seldom news. */
+export const newsTypes = eventTypes.filter(
+  (type) => !/^(?:offer\.|usage\.|task\.completed)/.test(type),
+);
+
 export interface Quota {
   readonly guarantees: Amounts;
   readonly limits: Amounts;

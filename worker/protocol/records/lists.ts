@@ -124,3 +124,8 @@ export type ListPage<K extends ListKind, F extends ListField<K> = ListField<K>> 
   /** The `cursor` of the next page; absent on the last. */
   readonly next?: string | undefined;
 } & { readonly [P in K]: readonly Pick<Listed[K], F>[] };
+
+/** A page without `fields`, for code that serves every kind. */
+export type WholePage<K extends ListKind> = ListCounts & {
+  readonly [P in K]: readonly Listed[K][];
+};

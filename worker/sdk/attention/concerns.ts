@@ -17,7 +17,7 @@ export interface Concern {
   readonly about:
     | { readonly kind: "task"; readonly task: FaultyTask }
     | { readonly kind: "agent" | "framework" | "role"; readonly id: string }
-    | { readonly kind: "agents" | "events" };
+    | { readonly kind: "agents" | "history" | "hooks" };
 }
 
 /** `tasks` are the recent faulty ones, newest first. Names that differ in a number count as one. */
@@ -175,14 +175,14 @@ export function roleConcerns(roles: readonly RoleDocument[]): Concern[] {
 
 export function outboxConcerns(metrics: Readonly<Record<string, number>>): Concern[] {
   const of = (name: string): number => metrics[`rimrock/${name}`] ?? 0;
-  const common = { severity: "waiting", about: { kind: "events" } } as const;
+  const about = (kind: "history" | "hooks") => ({ severity: "waiting", about: { kind } }) as const;
   const waiting = `${formatCount(of("history/pending_events"), "event")} have waited up to ${formatSpan(of("history/oldest_pending_secs") * 1_000)}`;
   const hooks = of("hooks/failing") + of("hooks/disabled");
   return [
     ...(of("history/failing")
       ? [
           {
-            ...common,
+            ...about("history"),
             what: "The history database fails",
             why: waiting,
             next: "See its error",
@@ -193,7 +193,7 @@ export function outboxConcerns(metrics: Readonly<Record<string, number>>): Conce
     ...(hooks
       ? [
           {
-            ...common,
+            ...about("hooks"),
             what: `${formatCount(hooks, "webhook")} cannot deliver`,
             why: "A receiver fails, or the hook is switched off",
             next: "See which",

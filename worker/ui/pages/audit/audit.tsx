@@ -1,5 +1,106 @@
-import { Page } from "../../parts/page.tsx";
+/** Who changed what, and who was refused. */
+import {
+  type HistoryEntry,
+  type HistoryPage,
+  historyParameters,
+} from "../../../protocol/records/history.ts";
+import { get } from "../../client/api.ts";
+import { agentLink, frameworkLink, roleLink } from "../../client/links.ts";
+import { useParameters } from "../../client/location.ts";
+import { useRead } from "../../client/read.ts";
+import { Command } from "../../parts/copy.tsx";
+import { FilterBar } from "../../parts/list/filter-bar.tsx";
+import { Loaded } from "../../parts/loaded.tsx";
+import { Older } from "../../parts/older.tsx";
+import { Empty, Page } from "../../parts/page.tsx";
+import { State } from "../../parts/state.tsx";
+import { type Column, Table } from "../../parts/table.tsx";
+import { Time } from "../../parts/time.tsx";
+import { type AuditChange, changeText, wayBack } from "../../text/audit.ts";
+import { filterFlags, filtersIn } from "../../text/filters.ts";
+
+const names = [...historyParameters.audit, "since", "until"];
+
+const columns: readonly Column<HistoryEntry<"audit">>[] = [
+  { head: "When", cell: ({ time }) => <Time at={time} /> },
+  {
+    head: "Who",
+    cell: ({ principal = "anonymous", source }) => (
+      <span>
+        {principal} <small>{source}</small>
+      </span>
+    ),
+  },
+  { head: "Call", cell: ({ call }) => call },
+  {
+    head: "What",
+    kind: "text",
+    cell: ({ refusal, changes, left_out }) => (
+      <div>
+        {refusal && (
+          <span>
+            <State state="FAILED" word="refused:" /> {refusal}
+          </span>
+        )}
+        {changes.map((change) => (
+          <Change change={change} />
+        ))}
+        {left_out && `and ${left_out} more`}
+      </div>
+    ),
+  },
+];
 
 export function AuditPage() {
-  return <Page title="Audit" command={["help"]} />;
+  const parameters = useParameters();
+  const filters = filtersIn(parameters, names);
+  const asked = { ...filters, cursor: parameters.get("cursor") };
+  const read = useRead(() => get<HistoryPage<"audit">>("/history/audit", asked), {
+    keys: [asked],
+    on: { types: ["audit"] },
+  });
+  const show = ({ audit }: HistoryPage<"audit">) =>
+    audit.length === 0 ? (
+      <Empty>No such change or refusal is on record.</Empty>
+    ) : (
+      <Table
+        label="Audit"
+        columns={columns}
+        rows={audit}
+        keyOf={({ event }) => event.time + event.number}
+      />
+    );
+  return (
+    <Page
+      title="Audit"
+      summary="Who changed what, and who was refused."
+      command={["history", "audit", ...filterFlags(filters)]}
+    >
+      <FilterBar what="the audit" names={names} />
+      <div class="last-wide">
+        <Loaded read={read} what="the audit" show={show} />
+      </div>
+      <Older next={read.data?.next} />
+    </Page>
+  );
+}
+
+function Change({ change }: { readonly change: AuditChange }) {
+  const [kind = "", id = ""] = change.subject.split(" ");
+  const href = new Map([
+    ["role", roleLink],
+    ["agent", agentLink],
+    ["framework", frameworkLink],
+  ]).get(kind)?.(id);
+  const back = wayBack(change);
+  return (
+    <div>
+      {href ? <a href={href}>{change.subject}</a> : change.subject}: {changeText(change)}.{" "}
+      {back && (
+        <small>
+          Undo: <Command words={back} />
+        </small>
+      )}
+    </div>
+  );
 }

@@ -1,5 +1,96 @@
-import { Page } from "../../parts/page.tsx";
+/** The cluster's events, and the webhooks that pass them on. */
+import { type EventPage, newsTypes } from "../../../protocol/records/events.ts";
+import type { HookList, ListedHook } from "../../../protocol/records/hooks.ts";
+import { get } from "../../client/api.ts";
+import { useParameters } from "../../client/location.ts";
+import { useRead } from "../../client/read.ts";
+import { EventTable } from "../../parts/event-list.tsx";
+import { FilterBar } from "../../parts/list/filter-bar.tsx";
+import { Loaded } from "../../parts/loaded.tsx";
+import { Older } from "../../parts/older.tsx";
+import { Empty, Page } from "../../parts/page.tsx";
+import { State } from "../../parts/state.tsx";
+import { type Column, Table } from "../../parts/table.tsx";
+import { Tabs } from "../../parts/tabs.tsx";
+import { Time } from "../../parts/time.tsx";
+import { type Filters, filterFlags, filtersIn } from "../../text/filters.ts";
+
+const names = ["types", "role", "framework", "agent", "task", "since"];
 
 export function EventsPage() {
-  return <Page title="Events" command={["help"]} />;
+  const parameters = useParameters();
+  const filters = filtersIn(parameters, names);
+  const { types: type = [], ...others } = filters;
+  const isHooks = parameters.get("tab") === "hooks";
+  return (
+    <Page
+      title="Events"
+      summary="Newest first. Offers and usage appear when a filter names their type."
+      command={
+        isHooks ? ["hook", "list"] : ["events", "--follow", ...filterFlags({ type, ...others })]
+      }
+    >
+      <Tabs label="Views" parameter="tab" tabs={{ "": "Events", hooks: "Webhooks" }} />
+      <div>
+        {isHooks ? <Hooks /> : <Events filters={filters} cursor={parameters.get("cursor")} />}
+      </div>
+    </Page>
+  );
+}
+
+function Events({
+  filters,
+  cursor,
+}: {
+  readonly filters: Filters;
+  readonly cursor: string | null;
+}) {
+  const types = (filters.types ?? newsTypes).join();
+  const { role, framework, agent, task } = Object.fromEntries(
+    Object.entries(filters).map(([name, [value]]) => [name, value]),
+  );
+  const read = useRead(() => get<EventPage>("/events/search", { ...filters, types, cursor }), {
+    keys: [filters, cursor],
+    on: { types: cursor ? [] : types.split(/\s*,\s*/), role, framework, agent, task },
+    everyMs: /(?:^|,)\s*offer/.test(types) ? 10_000 : undefined,
+  });
+  return (
+    <div>
+      <FilterBar what="events" names={names} />
+      <Loaded read={read} what="the events" show={(page) => <EventTable {...page} />} />
+      <Older next={read.data?.next} />
+    </div>
+  );
+}
+
+const hookColumns: readonly Column<ListedHook>[] = [
+  { head: "State", cell: ({ state }) => <State state={state} /> },
+  { head: "Name", kind: "name", cell: ({ name }) => name },
+  { head: "Sends", kind: "text", cell: ({ types, origin }) => `${types.join(", ")} to ${origin}` },
+  { head: "Last delivered", cell: ({ last_delivered }) => <Time at={last_delivered} /> },
+  {
+    head: "Problem",
+    kind: "text",
+    cell: ({ disabled, failure }) => disabled?.reason ?? failure?.problem,
+  },
+];
+
+function Hooks() {
+  const read = useRead(() => get<HookList>("/hooks"), { on: { types: ["hook"] }, everyMs: 15_000 });
+  const none = (
+    <Empty command={["hook", "add", "URL", "--on", "task.failed"]}>No webhooks yet.</Empty>
+  );
+  return (
+    <Loaded
+      read={read}
+      what="the webhooks"
+      show={({ hooks }) =>
+        hooks.length === 0 ? (
+          none
+        ) : (
+          <Table label="Webhooks" columns={hookColumns} rows={hooks} keyOf={({ name }) => name} />
+        )
+      }
+    />
+  );
 }

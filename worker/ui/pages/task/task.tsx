@@ -1,5 +1,159 @@
-import { Page } from "../../parts/page.tsx";
+/** One launch of a task. */
+import "./task.css";
+import type { HistoryPage } from "../../../protocol/records/history.ts";
+import type { TaskRecord } from "../../../protocol/records/records.ts";
+import { isTerminal } from "../../../protocol/task-state.ts";
+import { stemOf } from "../../../sdk/attention/concerns.ts";
+import { useActions } from "../../client/actions.ts";
+import { get, search } from "../../client/api.ts";
+import {
+  agentLink,
+  frameworkLink,
+  pageLink,
+  roleLink,
+  type TaskTab,
+  taskLink,
+} from "../../client/links.ts";
+import { navigate, useParameters } from "../../client/location.ts";
+import { useRead } from "../../client/read.ts";
+import { Id } from "../../parts/copy.tsx";
+import { confirmKill, taskOperand } from "../../parts/kill.tsx";
+import { Loaded } from "../../parts/loaded.tsx";
+import { notify } from "../../parts/notice.tsx";
+import { Empty, Page } from "../../parts/page.tsx";
+import { TaskState } from "../../parts/state.tsx";
+import { Tabs } from "../../parts/tabs.tsx";
+import { taskVerdict } from "../../text/task-verdict.ts";
+import { Definition } from "./definition.tsx";
+import { Files } from "./files.tsx";
+import { Summary, TaskLog } from "./summary.tsx";
+import { Terminal } from "./terminal.tsx";
 
-export function TaskPage() {
-  return <Page title="Task" command={["help"]} />;
+export function TaskPage({ ids: [framework = "", id = ""] }: { readonly ids: readonly string[] }) {
+  const parameters = useParameters();
+  const run = Number(parameters.get("run")) || undefined;
+  const tab = parameters.get("tab") ?? "";
+  const read = useRead(() => findTask({ framework, id, run }), {
+    keys: [run],
+    on: { types: ["task"], framework, task: id },
+  });
+  const task = read.data?.task;
+  const operand = task ? taskOperand(task) : id;
+  const commands = new Map([
+    ["log", ["logs", "--all", "-f", operand]],
+    ["files", ["files", "ls", operand]],
+    ["terminal", ["exec", "-it", operand, "--", "sh"]],
+  ]);
+  const kill = task &&
+    !isTerminal(task.state) && {
+      label: "Kill…",
+      title: `Kill ${task.name}`,
+      keys: ["x"],
+      isDestructive: true,
+      run: () => confirmKill([task]),
+    };
+  const unknown = (
+    <Empty>
+      The cluster does not know this task, or you may not see it.{" "}
+      <a href={pageLink("tasks")}>All tasks</a>
+    </Empty>
+  );
+  return (
+    <Page
+      title={task?.name || id}
+      heading={task && taskVerdict(task)}
+      summary={task && <Whereabouts task={task} />}
+      command={commands.get(tab) ?? ["task", "show", operand]}
+      actions={kill ? [kill] : []}
+    >
+      <Loaded
+        read={read}
+        what="the task"
+        show={() => (task ? <Views key={task.run} task={task} tab={tab} /> : unknown)}
+      />
+    </Page>
+  );
+}
+
+async function findTask({
+  framework,
+  id,
+  run,
+}: {
+  framework: string;
+  id: string;
+  run: number | undefined;
+}): Promise<{ task: TaskRecord | undefined }> {
+  const [task] = (await search("tasks", { framework, id, run, limit: 1 })).tasks;
+  if (task) return { task };
+  const { tasks } = await get<HistoryPage<"tasks">>("/history/tasks", { framework, task: id });
+  return { task: tasks.find((old) => old.id === id && (run === undefined || old.run === run)) };
+}
+
+function Whereabouts({ task }: { readonly task: TaskRecord }) {
+  const { id, framework, agent, role } = task;
+  return (
+    <span>
+      <TaskState task={task} /> on <a href={agentLink(agent.id)}>{agent.hostname || agent.id}</a>{" "}
+      for <a href={frameworkLink(framework.id)}>{framework.name || framework.id}</a> in the role{" "}
+      <a href={roleLink(role)}>{role}</a> <Id id={id} />
+    </span>
+  );
+}
+
+const views = new Map([
+  ["log", TaskLog],
+  ["files", Files],
+  ["terminal", Terminal],
+  ["definition", Definition],
+]);
+
+function Views({ task, tab }: { readonly task: TaskRecord; readonly tab: string }) {
+  const View = views.get(tab) ?? Summary;
+  const opening = (key: string, name?: TaskTab) => ({
+    title: `Show the task's ${name ?? "summary"}`,
+    keys: [key],
+    run: () => navigate(taskLink(task, name)),
+  });
+  const earlier = {
+    title: "Open the run before this one",
+    keys: ["p"],
+    run: () => void openEarlier(task).catch(({ message }: Error) => notify(message)),
+  };
+  useActions([
+    opening("d"),
+    opening("l", "log"),
+    opening("f", "files"),
+    opening("s", "terminal"),
+    opening("y", "definition"),
+    earlier,
+  ]);
+  return (
+    <div>
+      <Tabs
+        label="Views of the task"
+        parameter="tab"
+        tabs={{
+          "": "Summary",
+          log: "Log",
+          files: "Files",
+          terminal: "Terminal",
+          definition: "Definition",
+        }}
+      />
+      <View key={`${tab} ${task.container_id}`} task={task} />
+    </div>
+  );
+}
+
+async function openEarlier({ framework, name, run = 0 }: TaskRecord): Promise<void> {
+  const { tasks } = await search("tasks", {
+    framework: framework.id,
+    text: stemOf(name),
+    limit: 1_000,
+    fields: ["id", "run", "framework"],
+  });
+  const before = tasks.find((other) => (other.run ?? run) < run);
+  if (before) navigate(taskLink(before, "log"));
+  else notify("No earlier run is known.");
 }

@@ -1,0 +1,58 @@
+/** What the master shows of a task's definition. Its environment may hold secrets, and stays out. */
+import type * as rimrock from "../../../protocol/rimrock/operator.ts";
+import { isTerminal } from "../../../protocol/task-state.ts";
+import { shellLine } from "../../../std/shell-words.ts";
+import { get } from "../../client/api.ts";
+import { useRead } from "../../client/read.ts";
+import { Copyable } from "../../parts/copy.tsx";
+import { Loaded } from "../../parts/loaded.tsx";
+import type { OfTask } from "./summary.tsx";
+
+export function Definition({ task }: OfTask) {
+  const read = useRead(() =>
+    get<{ tasks: readonly object[] }>("/tasks", {
+      framework_id: task.framework.id,
+      task_id: task.id,
+      limit: 1,
+    }),
+  );
+  return (
+    <div>
+      <div>
+        {isTerminal(task.state) ? (
+          <p class="muted">The master keeps a command only while its task lives.</p>
+        ) : (
+          <CommandLine task={task} />
+        )}
+      </div>
+      <Loaded
+        read={read}
+        what="the definition"
+        show={({ tasks: [described] }) => (
+          <pre class="definition">
+            {JSON.stringify(
+              { ...described, ...task, status: undefined, statuses: undefined },
+              null,
+              2,
+            )}
+          </pre>
+        )}
+      />
+    </div>
+  );
+}
+
+function CommandLine({ task }: OfTask) {
+  const read = useRead(() =>
+    get<rimrock.TaskCommand>("/task-command", { framework: task.framework.id, task: task.id }),
+  );
+  return (
+    <Loaded
+      read={read}
+      what="the command"
+      show={({ shell, value, arguments: words }) =>
+        value && <Copyable text={shell || !words ? value : shellLine(words)} />
+      }
+    />
+  );
+}

@@ -1,0 +1,177 @@
+/** A task's last output, its timeline, what it takes, and its siblings. */
+import type { TaskRecord } from "../../../protocol/records/records.ts";
+import type { TaskSeries } from "../../../protocol/records/series.ts";
+import { isTerminal } from "../../../protocol/task-state.ts";
+import { stemOf } from "../../../sdk/attention/concerns.ts";
+import { SchedulerError } from "../../../sdk/error.ts";
+import { findOutput } from "../../../sdk/task-output.ts";
+import { formatAmount, formatAmounts, formatSpan } from "../../../std/readable.ts";
+import { get, search } from "../../client/api.ts";
+import { pageLink, taskLink } from "../../client/links.ts";
+import { operator } from "../../client/operator.ts";
+import { useRead } from "../../client/read.ts";
+import { Chart } from "../../parts/chart.tsx";
+import { taskColumns } from "../../parts/list/task-list.tsx";
+import { Loaded } from "../../parts/loaded.tsx";
+import { LogView } from "../../parts/log/log-view.tsx";
+import { Empty, Facts, Section } from "../../parts/page.tsx";
+import { TaskState } from "../../parts/state.tsx";
+import { type Column, Table } from "../../parts/table.tsx";
+import { exactTime, useNowMs } from "../../parts/time.tsx";
+import { type Step, stepsOf } from "../../text/task-verdict.ts";
+
+export interface OfTask {
+  readonly task: TaskRecord;
+}
+
+export function TaskLog({ task, isBrief }: OfTask & { readonly isBrief?: boolean }) {
+  if (task.state === "TASK_ERROR")
+    return <p class="problem">It never started. {task.status?.message}</p>;
+  const files = (["stdout", "stderr"] as const).map((name) => ({
+    name,
+    find: () => findOutput(operator, task, name),
+  }));
+  return <LogView files={files} hasEnded={isTerminal(task.state)} isBrief={isBrief} />;
+}
+
+const stepColumns: readonly Column<Step>[] = [
+  { head: "State", cell: (status) => <TaskState task={{ state: status.state, status }} /> },
+  { head: "From", cell: ({ time }) => exactTime(time) },
+  {
+    head: "For",
+    kind: "number",
+    cell: ({ lastedMs }) => lastedMs !== undefined && formatSpan(lastedMs),
+  },
+  {
+    head: "Message",
+    kind: "text",
+    cell: ({ message, reason }) =>
+      (message || reason) && (
+        <span>
+          {message} <small>{reason}</small>
+        </span>
+      ),
+  },
+];
+
+export function Summary({ task }: OfTask) {
+  const steps = stepsOf(task, useNowMs());
+  return (
+    <div>
+      <TaskLog task={task} isBrief />
+      <p>
+        <a href={taskLink(task, "log")}>The whole log</a>
+      </p>
+      <Section
+        title="Timeline"
+        aside={
+          task.statuses_left_out && (
+            <small>{`${task.statuses_left_out} statuses in the middle are not kept`}</small>
+          )
+        }
+      >
+        <div class="last-wide">
+          <Table
+            label="Timeline"
+            columns={stepColumns}
+            rows={steps}
+            keyOf={(step) => String(steps.indexOf(step))}
+          />
+        </div>
+      </Section>
+      <Section title="Resources">
+        <Use task={task} />
+      </Section>
+      <Siblings task={task} />
+    </div>
+  );
+}
+
+function Use({ task }: OfTask) {
+  const { id, run, framework, resources, state } = task;
+  const load = () =>
+    get<TaskSeries>("/series/task", { framework: framework.id, task: id, run }).catch(
+      (error: unknown) => {
+        if (SchedulerError.is(error, "NOT_FOUND")) return null;
+        throw error;
+      },
+    );
+  const read = useRead(load, { everyMs: isTerminal(state) ? undefined : 5_000 });
+  const { cpu_seconds, mem_peak } = task.used ?? read.data?.used ?? {};
+  const chart = (series: TaskSeries, name: "cpus" | "mem") => (
+    <Chart
+      key={name}
+      resource={name}
+      time={series.time}
+      lines={[
+        { label: `${name} measured`, colour: "--heat-3", isFilled: true, values: series[name] },
+        {
+          label: "asked for",
+          colour: "--text",
+          dash: [6, 3],
+          values: series.time.map(() => resources[name] ?? 0),
+        },
+      ]}
+    />
+  );
+  const none = (
+    <p class="muted">
+      {isTerminal(state)
+        ? "No samples over time are kept."
+        : "Waiting for its agent's first sample."}
+    </p>
+  );
+  return (
+    <div>
+      <Facts
+        facts={{
+          "Asked for": formatAmounts(resources),
+          "Processor time": cpu_seconds !== undefined && formatSpan(cpu_seconds * 1_000),
+          "Most memory": mem_peak && formatAmount("mem", mem_peak),
+        }}
+      />
+      <Loaded
+        read={read}
+        what="the measurements"
+        show={(series) =>
+          series?.time.length ? (
+            <div class="columns">
+              {chart(series, "cpus")}
+              {chart(series, "mem")}
+            </div>
+          ) : (
+            none
+          )
+        }
+      />
+    </div>
+  );
+}
+
+function Siblings({ task }: OfTask) {
+  const filter = { framework: task.framework.id, text: stemOf(task.name) };
+  const read = useRead(() => search("tasks", { ...filter, limit: 11 }), {
+    on: { types: ["task"], framework: filter.framework },
+  });
+  const others = read.data?.tasks.filter(({ id, run }) => id !== task.id || run !== task.run) ?? [];
+  return (
+    <Section title="Siblings" aside={<a href={pageLink("tasks", filter)}>All siblings</a>}>
+      <Loaded
+        read={read}
+        what="the siblings"
+        show={() =>
+          others.length === 0 ? (
+            <Empty>Its framework has no other task of such a name.</Empty>
+          ) : (
+            <Table
+              label="Siblings"
+              columns={taskColumns}
+              rows={others}
+              keyOf={({ id, run, launched }) => `${id} ${run} ${launched}`}
+            />
+          )
+        }
+      />
+    </Section>
+  );
+}

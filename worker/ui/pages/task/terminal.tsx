@@ -1,0 +1,49 @@
+/** A shell beside a running task. Only a key press starts one, so a link from elsewhere cannot. */
+import { useEffect, useRef, useState } from "hono/jsx/dom";
+import { errorOf } from "../../client/read.ts";
+import { Problem } from "../../parts/loaded.tsx";
+import { Empty } from "../../parts/page.tsx";
+import { stateWord } from "../../text/states.ts";
+import type { OfTask } from "./summary.tsx";
+
+export function Terminal({ task }: OfTask) {
+  // The text stays when the task ends.
+  const hasRun = useRef(false);
+  hasRun.current ||= task.state === "TASK_RUNNING";
+  return (
+    <div>
+      {hasRun.current ? (
+        <Screen task={task} />
+      ) : (
+        <Empty>{`A shell needs a running task, and this one is ${stateWord(task.state)}.`}</Empty>
+      )}
+    </div>
+  );
+}
+
+function Screen({ task }: OfTask) {
+  const box = useRef<HTMLDivElement>(null);
+  const [error, setError] = useState<Error | undefined>(undefined);
+  useEffect(() => {
+    const stop = new AbortController();
+    import("./screen.ts")
+      .then(
+        ({ openScreen }) =>
+          box.current && !stop.signal.aborted && openScreen(box.current, task, stop.signal),
+      )
+      .catch((thrown: unknown) => setError(errorOf(thrown)));
+    return () => stop.abort();
+  }, []);
+  return (
+    <div>
+      <div class="screen">
+        <div ref={box} />
+      </div>
+      {error ? (
+        <Problem error={error} lead="The terminal did not load." />
+      ) : (
+        <p class="muted">Shift-Tab leaves the terminal. The shell ends when you leave this view.</p>
+      )}
+    </div>
+  );
+}

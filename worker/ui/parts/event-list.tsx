@@ -1,0 +1,59 @@
+/** Events, newest first, each with a link to what it concerns. */
+import { concernsOf, type EventFilter } from "../../protocol/records/event-filter.ts";
+import { describeEvent } from "../../protocol/records/event-text.ts";
+import { type ClusterEvent, type EventPage, newsTypes } from "../../protocol/records/events.ts";
+import { get } from "../client/api.ts";
+import { agentLink, frameworkLink, pageLink, roleLink, taskLink } from "../client/links.ts";
+import { useRead } from "../client/read.ts";
+import { Loaded } from "./loaded.tsx";
+import { Empty } from "./page.tsx";
+import { type Column, Table } from "./table.tsx";
+import { Time } from "./time.tsx";
+
+function linkOf(event: ClusterEvent): string {
+  if ("task" in event) return taskLink(event.task);
+  if ("role" in event) return roleLink(event.role);
+  if ("machine" in event) return pageLink("maintenance");
+  const { agent, framework } = concernsOf(event);
+  if (agent?.id) return agentLink(agent.id);
+  return framework ? frameworkLink(framework.id) : pageLink("audit" in event ? "audit" : "");
+}
+
+const columns: readonly Column<ClusterEvent>[] = [
+  { head: "When", cell: ({ time }) => <Time at={time} /> },
+  { head: "Type", cell: (event) => <a href={linkOf(event)}>{event.type}</a> },
+  { head: "What happened", kind: "text", cell: describeEvent },
+];
+
+export function EventTable({ events }: EventPage) {
+  return (
+    <div class="last-wide">
+      {events.length === 0 ? (
+        <Empty>No such events are kept.</Empty>
+      ) : (
+        <Table
+          label="Events"
+          columns={columns}
+          rows={events}
+          keyOf={({ number }) => String(number)}
+        />
+      )}
+    </div>
+  );
+}
+
+/** The latest events of one thing, live. */
+export function EventList({
+  filter = {},
+  limit = 10,
+}: {
+  readonly filter?: EventFilter;
+  readonly limit?: number;
+}) {
+  const on = { types: newsTypes, ...filter };
+  const read = useRead(
+    () => get<EventPage>("/events/search", { ...on, types: on.types?.join(), limit }),
+    { on },
+  );
+  return <Loaded read={read} what="the events" show={(page) => <EventTable {...page} />} />;
+}

@@ -1,0 +1,55 @@
+/** Asks before tasks are killed. */
+import type { TaskRecord } from "../../protocol/records/records.ts";
+import { isTerminal } from "../../protocol/task-state.ts";
+import { formatCount } from "../../std/readable.ts";
+import { send } from "../client/api.ts";
+import { Confirm, openDialog } from "./dialog.tsx";
+import { notify } from "./notice.tsx";
+
+const NAMED = 10;
+
+/** As commands take it. */
+export function taskOperand({ framework, id }: Pick<TaskRecord, "framework" | "id">): string {
+  return `${framework.id.replace(/^[0-9a-f-]{36}-/, "")}/${id}`;
+}
+
+export function confirmKill(given: readonly TaskRecord[]): void {
+  const tasks = given.filter(({ state }) => !isTerminal(state));
+  if (tasks.length === 0) {
+    notify("There is nothing to kill: it has ended.");
+    return;
+  }
+  const count = formatCount(tasks.length, "task");
+  const act = async (): Promise<string> => {
+    const sent = await Promise.allSettled(
+      tasks.map(({ id, framework }) =>
+        send("POST", "/kill-task", { framework_id: framework.id, task_id: id }),
+      ),
+    );
+    const [failure, ...more] = sent.filter((each) => each.status === "rejected");
+    if (failure === undefined) return `Killing ${count}`;
+    throw tasks.length === 1
+      ? failure.reason
+      : new Error(`${more.length + 1} of ${count} were not killed. ${failure.reason.message}`);
+  };
+  openDialog(
+    `Kill ${count}?`,
+    <Confirm
+      label={`Kill ${count}`}
+      isDestructive
+      typed={tasks.length > NAMED ? `kill ${tasks.length}` : ""}
+      command={["task", "kill", ...tasks.map(taskOperand)]}
+      act={act}
+    >
+      <ul>
+        {tasks.slice(0, NAMED).map(({ name, framework, agent }) => (
+          <li>{`${name} of ${framework.name} on ${agent.hostname}`}</li>
+        ))}
+      </ul>
+      <p>
+        A task's whole group ends with it. Its framework learns that you killed it, and may launch
+        it again.
+      </p>
+    </Confirm>,
+  );
+}

@@ -1,0 +1,105 @@
+/** The table of tasks, on its own page and on those of agents, frameworks and siblings. */
+import { useLayoutEffect } from "hono/jsx/dom";
+import type { ListFilter } from "../../../protocol/records/lists.ts";
+import type { TaskRecord } from "../../../protocol/records/records.ts";
+import { formatAmount, formatCount } from "../../../std/readable.ts";
+import { agentLink, frameworkLink, type TaskTab, taskLink } from "../../client/links.ts";
+import { navigate } from "../../client/location.ts";
+import { Store, useStore } from "../../client/store.ts";
+import { confirmKill } from "../kill.tsx";
+import { Empty } from "../page.tsx";
+import { TaskState } from "../state.tsx";
+import { Time } from "../time.tsx";
+import { List, type ListColumn } from "./list.tsx";
+import type { RowAction } from "./list-keys.ts";
+import { type ListState, useList } from "./use-list.ts";
+
+const marked = new Store<readonly TaskRecord[]>([]);
+const isSame = (a: TaskRecord, b: TaskRecord): boolean => a.run === b.run && a.id === b.id;
+
+function toggleMark(task: TaskRecord): void {
+  const others = marked.get().filter((other) => !isSame(task, other));
+  marked.set(others.length < marked.get().length ? others : [...others, task]);
+}
+
+function Name({ task }: { readonly task: TaskRecord }) {
+  const isMarked = useStore(marked).some((other) => isSame(task, other));
+  return <a href={taskLink(task)}>{(isMarked ? "☑ " : "") + (task.name || task.id)}</a>;
+}
+
+export const taskColumns: readonly ListColumn<TaskRecord>[] = [
+  { head: "State", width: "130px", sort: "state", cell: (task) => <TaskState task={task} /> },
+  { head: "Name", kind: "name", width: "3fr", sort: "name", cell: (task) => <Name task={task} /> },
+  {
+    head: "Framework",
+    kind: "extra",
+    width: "2fr",
+    sort: "framework",
+    cell: ({ framework: { id, name } }) => <a href={frameworkLink(id)}>{name || id}</a>,
+  },
+  {
+    head: "Host",
+    kind: "extra",
+    width: "2fr",
+    sort: "agent",
+    cell: ({ agent: { id, hostname } }) => <a href={agentLink(id)}>{hostname || id}</a>,
+  },
+  {
+    head: "Resources",
+    kind: "extra",
+    width: "130px",
+    sort: "-resources.cpus",
+    cell: ({ resources: { cpus, mem } }) =>
+      `${formatAmount("cpus", cpus)} cpus, ${formatAmount("mem", mem)}`,
+  },
+  {
+    head: "Updated",
+    width: "90px",
+    sort: "-since",
+    cell: ({ status, launched }) => <Time at={status?.time ?? launched} />,
+  },
+  { head: "Message", kind: "text", width: "4fr", cell: ({ status }) => status?.message },
+];
+
+const opening = (key: string, tab: TaskTab): RowAction<TaskRecord> => ({
+  title: `Open the row's ${tab}`,
+  key,
+  run: (task) => navigate(taskLink(task, tab)),
+});
+
+const actions: readonly RowAction<TaskRecord>[] = [
+  opening("l", "log"),
+  opening("s", "terminal"),
+  opening("y", "definition"),
+  { title: "Mark the row", key: " ", run: toggleMark },
+  {
+    title: "Kill the row's task, or the marked ones",
+    key: "x",
+    run: (task) => confirmKill(marked.get().length > 0 ? marked.get() : [task]),
+  },
+];
+
+export function TaskTable({ list }: { readonly list: ListState<"tasks"> }) {
+  const tasks = useStore(marked);
+  useLayoutEffect(() => () => marked.set([]), []);
+  return (
+    <List
+      list={list}
+      columns={taskColumns}
+      actions={actions}
+      empty={<Empty command={["run", "--", "echo", "hello"]}>No tasks yet.</Empty>}
+    >
+      {tasks.length > 0 && (
+        <button
+          type="button"
+          class="danger"
+          onClick={() => confirmKill(tasks)}
+        >{`Kill ${formatCount(tasks.length, "marked task")}…`}</button>
+      )}
+    </List>
+  );
+}
+
+export function TaskList({ filter }: { readonly filter: ListFilter }) {
+  return <TaskTable list={useList("tasks", filter)} />;
+}

@@ -1,0 +1,179 @@
+/**
+ * Reads files on an agent from their ends, and follows them with short reads.
+ *
+ * Text is only ever added to, or cut at its beginning: a failure never empties the view.
+ */
+import { pause } from "../../../sdk/back-off.ts";
+import { SchedulerError } from "../../../sdk/error.ts";
+import { RotatedLog } from "../../../sdk/rotated-log.ts";
+import type { FoundOutput } from "../../../sdk/task-output.ts";
+import { operator } from "../../client/operator.ts";
+import { errorOf } from "../../client/read.ts";
+import { Store } from "../../client/store.ts";
+import { LineSplitter } from "../../text/log-lines.ts";
+
+export interface LogFile {
+  readonly name: string;
+  find(): Promise<FoundOutput>;
+}
+
+export interface Chunk {
+  readonly key: number;
+  readonly name: string;
+  readonly lines: readonly string[];
+}
+
+interface Reader extends LogFile {
+  readonly splitter: LineSplitter;
+  place?: { readonly agentId: string; readonly path: string };
+  log?: RotatedLog;
+  /** Where the shown text begins in the file; 0 once nothing fits before it. */
+  start: number;
+  isOpen: boolean;
+}
+
+const PIECE_BYTES = 64 * 1024;
+const PAUSE_MS = { least: 300, most: 3_000 };
+/** While the reader follows the end, older lines go. Otherwise reading stops at the larger bound. */
+const KEPT_LINES = { following: 3_000, reading: 20_000 };
+const CHUNK_LINES = 200;
+
+export class Log {
+  readonly version = new Store(0);
+  chunks: Chunk[] = [];
+  /** Lines that have arrived in all. */
+  arrived = 0;
+  isKept = false;
+  problem: { readonly error: Error; readonly sinceMs: number } | undefined;
+  /** The view sets these two. */
+  isFollowing = true;
+  hasEnded = false;
+  readonly #readers: readonly Reader[];
+  readonly #openingBytes: number;
+  #keys = 0;
+
+  constructor(files: readonly LogFile[], openingBytes = PIECE_BYTES) {
+    this.#readers = files.map((file) => ({
+      ...file,
+      splitter: new LineSplitter(),
+      start: 0,
+      isOpen: false,
+    }));
+    this.#openingBytes = openingBytes;
+  }
+
+  get unfinished(): readonly Chunk[] {
+    return this.#readers.flatMap(({ name, splitter: { rest } }, at) =>
+      rest ? { key: -1 - at, name, lines: [rest] } : [],
+    );
+  }
+
+  get hasEarlier(): boolean {
+    return this.#readers.some(({ start }) => start > 0);
+  }
+
+  async follow(signal: AbortSignal): Promise<void> {
+    for (let pauseMs = PAUSE_MS.least; !signal.aborted; await pause(pauseMs, signal)) {
+      if (document.hidden || (!this.isFollowing && this.#lineCount > KEPT_LINES.reading)) continue;
+      const { hasEnded, arrived } = this;
+      try {
+        for (const reader of this.#readers) await this.#read(reader, signal);
+        this.problem = undefined;
+      } catch (thrown) {
+        this.problem = { sinceMs: Date.now(), ...this.problem, error: errorOf(thrown) };
+      }
+      this.#changed();
+      const { error } = this.problem ?? {};
+      const isDone = error
+        ? SchedulerError.is(error) && !error.retryable
+        : this.#readers.every(({ log }) => log?.isAtEnd ?? true);
+      if (hasEnded && isDone) return;
+      pauseMs = this.arrived > arrived ? PAUSE_MS.least : Math.min(pauseMs * 1.3, PAUSE_MS.most);
+    }
+  }
+
+  async readEarlier(): Promise<void> {
+    for (const reader of this.#readers.toReversed()) {
+      const { place, start, name } = reader;
+      if (!place || start === 0) continue;
+      const offset = Math.max(0, start - PIECE_BYTES);
+      const { data, size } = await operator.readFile(place.agentId, {
+        path: place.path,
+        offset,
+        length: start - offset,
+      });
+      if (size < start)
+        throw new Error("The log was rotated; its earlier parts are among the files.");
+      if (reader.start !== start) continue;
+      const splitter = new LineSplitter();
+      const lines = splitter.push(fromWholeLine(reader, offset, data));
+      this.chunks.unshift(...this.#chunked(name, lines.concat(splitter.rest || [])));
+    }
+    this.#changed();
+  }
+
+  async #read(reader: Reader, signal: AbortSignal): Promise<void> {
+    if (reader.isOpen) {
+      for await (const bytes of reader.log?.next(this.hasEnded) ?? [])
+        this.#add(reader.name, reader.splitter.push(bytes));
+      return;
+    }
+    const found = await reader.find();
+    if (found.source === "BUCKET") {
+      this.isKept = true;
+      this.#add(reader.name, reader.splitter.push(found.data));
+    } else {
+      const offset = Math.max(0, found.size - this.#openingBytes);
+      const { data } = await operator.readFile(
+        found.agentId,
+        { path: found.path, offset, length: PIECE_BYTES },
+        { signal },
+      );
+      const onGap = (): void =>
+        this.#add(reader.name, ["[some output was rotated away before it could be read]"]);
+      reader.place = found;
+      reader.log = new RotatedLog(operator, {
+        ...found,
+        offset: offset + data.length,
+        signal,
+        onGap,
+      });
+      this.#add(reader.name, reader.splitter.push(fromWholeLine(reader, offset, data)));
+    }
+    reader.isOpen = true;
+  }
+
+  #add(name: string, lines: readonly string[]): void {
+    this.chunks.push(...this.#chunked(name, lines));
+    this.arrived += lines.length;
+    // The opening is kept whole, or a long stderr would push stdout out.
+    if (!this.isFollowing || this.version.get() === 0) return;
+    for (let count = this.#lineCount; count > KEPT_LINES.following; ) {
+      count -= this.chunks.shift()?.lines.length ?? count;
+      for (const reader of this.#readers) reader.start = 0;
+    }
+  }
+
+  #chunked(name: string, lines: readonly string[]): Chunk[] {
+    return Array.from({ length: Math.ceil(lines.length / CHUNK_LINES) }, (_, at) => ({
+      key: this.#keys++,
+      name,
+      lines: lines.slice(at * CHUNK_LINES, (at + 1) * CHUNK_LINES),
+    }));
+  }
+
+  get #lineCount(): number {
+    return this.chunks.reduce((sum, { lines }) => sum + lines.length, 0);
+  }
+
+  #changed(): void {
+    this.version.set(this.version.get() + 1);
+  }
+}
+
+/** Drops the line that `offset` cuts, and notes where the rest begins. */
+function fromWholeLine(reader: Reader, offset: number, data: Uint8Array): Uint8Array {
+  const skipped = offset === 0 ? 0 : data.subarray(0, -1).indexOf(0x0a) + 1;
+  reader.start = offset + skipped;
+  return data.subarray(skipped);
+}

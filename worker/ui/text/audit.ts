@@ -1,0 +1,25 @@
+/** An audited change in words, and the command that takes it back. */
+import type { AuditRecord } from "../../protocol/records/records.ts";
+
+export type AuditChange = AuditRecord["changes"][number];
+
+export function changeText({ field, before, after }: AuditChange): string {
+  if (after === undefined) return `${field} removed; it was ${before}`;
+  return before === undefined ? `${field} set to ${after}` : `${field} from ${before} to ${after}`;
+}
+
+/** The words after `rimrock`, where one command does it. */
+export function wayBack({ subject, field, before }: AuditChange): readonly string[] | undefined {
+  const [, name = ""] = subject.split(" ");
+  if (field === "weight") return ["weight", "set", `${name}=${before ?? 1}`];
+  if (field === "priority") return ["role", "priority", `${name}=${before ?? 0}`];
+  if (field === "policy" && before) return ["policy", "set", before];
+  if (field === "service" && before === "ACTIVE") return ["agent", "reactivate", name];
+  if (field !== "quota" || before?.endsWith("…")) return undefined;
+  if (!before) return ["quota", "remove", name];
+  const flags = [...before.matchAll(/(guarantee|limit)s ([^,]+)/g)].flatMap(
+    ([, flag, amounts = ""]) =>
+      amounts.split(";").flatMap((amount) => [`--${flag}`, amount.replace(":", "=")]),
+  );
+  return ["quota", "set", name, ...flags];
+}

@@ -1,0 +1,41 @@
+/** A task's story: its verdict, and where the time went. */
+import type { StatusRecord, TaskRecord } from "../../protocol/records/records.ts";
+import { isTerminal } from "../../protocol/task-state.ts";
+import { formatSpan } from "../../std/readable.ts";
+import { stateWord } from "./states.ts";
+
+/** "import-3 failed after 3 s: exit code 7" */
+export function taskVerdict({ id, name, state, status, launched }: TaskRecord): string {
+  const [who, word] = [name || id, stateWord(state)];
+  if (state === "TASK_ERROR") return `${who} was refused`;
+  if (state === "TASK_KILLING") return `${who} is being killed`;
+  if (!isTerminal(state))
+    return `${who} is ${word}${status?.healthy === false ? ", but unhealthy" : ""}`;
+  const verb = state === "TASK_FAILED" || state === "TASK_FINISHED" ? word : `was ${word}`;
+  const after =
+    status && launched
+      ? ` after ${formatSpan(Date.parse(status.time) - Date.parse(launched))}`
+      : "";
+  return `${who} ${verb}${after}${state === "TASK_FAILED" && status?.exit_code ? `: exit code ${status.exit_code}` : ""}`;
+}
+
+export interface Step extends StatusRecord {
+  /** Absent for the end. */
+  readonly lastedMs: number | undefined;
+}
+
+export function stepsOf(
+  { launched, run, statuses = [] }: TaskRecord,
+  nowMs: number,
+): readonly Step[] {
+  const all: readonly StatusRecord[] =
+    launched && run !== undefined
+      ? [{ time: launched, state: "TASK_STAGING" }, ...statuses]
+      : statuses;
+  return all.map((status, at) => {
+    const next = all[at + 1];
+    // The agent's clock may lag behind the master's.
+    const lastedMs = Math.max(0, (next ? Date.parse(next.time) : nowMs) - Date.parse(status.time));
+    return { ...status, lastedMs: isTerminal(status.state) ? undefined : lastedMs };
+  });
+}
