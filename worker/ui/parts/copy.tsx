@@ -1,6 +1,7 @@
 /** Ids and commands that one click copies. */
-import { PREFIX } from "../client/links.ts";
+
 import { shellLine } from "../../std/shell-words.ts";
+import { PREFIX } from "../client/links.ts";
 import { notify } from "./notice.tsx";
 
 /** The clipboard API does not exist on plain http, and this way works everywhere. */

@@ -1,5 +1,153 @@
-import { Page } from "../../parts/page.tsx";
+/** One framework: what it holds, why it is offered what it is, and its tasks. */
+import type { ListedFramework } from "../../../protocol/records/lists.ts";
+import { isStarved } from "../../../sdk/attention/concerns.ts";
+import { formatAmounts, formatCount } from "../../../std/readable.ts";
+import { call, search } from "../../client/api.ts";
+import { pageLink, roleLink } from "../../client/links.ts";
+import { useRead } from "../../client/read.ts";
+import { Id } from "../../parts/copy.tsx";
+import { Confirm, openDialog } from "../../parts/dialog.tsx";
+import { TaskList } from "../../parts/list/task-list.tsx";
+import { Loaded } from "../../parts/loaded.tsx";
+import { Empty, Facts, Page, Section } from "../../parts/page.tsx";
+import { State } from "../../parts/state.tsx";
+import { Time } from "../../parts/time.tsx";
+import { Why } from "../../parts/why.tsx";
+import { Trial } from "./trial.tsx";
 
-export function FrameworkPage() {
-  return <Page title="Framework" command={["help"]} />;
+export function FrameworkPage({ ids: [id = ""] }: { readonly ids: readonly string[] }) {
+  const read = useRead(() => search("frameworks", { id }), {
+    on: { framework: id },
+    everyMs: 30_000,
+  });
+  const framework = read.data?.frameworks[0];
+  const live = framework?.state === "REMOVED" ? undefined : framework;
+  return (
+    <Page
+      title={framework?.name || "Framework"}
+      heading={framework && verdictOf(framework)}
+      summary={
+        framework && (
+          <span>
+            <State state={framework.state} /> <Time at={framework.since} /> <Id id={id} />{" "}
+            <a href={pageLink("events", { framework: id })}>Events</a>
+          </span>
+        )
+      }
+      command={[...(live ? ["why", "framework"] : ["framework", "show"]), id]}
+      actions={
+        live
+          ? [
+              {
+                label: "Tear down…",
+                title: `Tear down ${live.name}`,
+                isDestructive: true,
+                run: () => confirmTeardown(live),
+              },
+            ]
+          : []
+      }
+    >
+      <Loaded
+        read={read}
+        what="the framework"
+        show={() =>
+          framework ? (
+            live && <Standing {...live} />
+          ) : (
+            <Empty>The cluster does not know this framework, or you may not see it.</Empty>
+          )
+        }
+      />
+      <Section title="Tasks">
+        <TaskList filter={{ framework: id }} />
+      </Section>
+    </Page>
+  );
+}
+
+function verdictOf(framework: ListedFramework): string {
+  const { name, state, tasks } = framework;
+  if (state !== "CONNECTED")
+    return `${name} ${state === "REMOVED" ? "was removed" : "is disconnected"}`;
+  return isStarved(framework, Date.now())
+    ? `${name} gets no offers`
+    : `${name} runs ${formatCount(tasks, "task")}`;
+}
+
+function Standing(framework: ListedFramework) {
+  const {
+    id,
+    roles,
+    suppressed_roles,
+    allocated,
+    offered,
+    offers,
+    share,
+    dominant_resource,
+    filters,
+    last_offer,
+    deadline,
+    webui_url: url = "",
+  } = framework;
+  const refused = Object.values(filters).reduce((sum, count) => sum + count, 0);
+  const offering = {
+    "Offers in hand": offers > 0 ? `${offers}: ${formatAmounts(offered)}` : "none",
+    "Last offer": last_offer ? <Time at={last_offer} exact /> : "none since the master started",
+    Refuses: refused > 0 ? `${formatCount(refused, "agent")}, for now` : "no agent",
+    "Wants none for": suppressed_roles.join(", "),
+  };
+  const holding = {
+    Roles: (
+      <span>
+        {roles.map((role) => (
+          <span>
+            <a href={roleLink(role)}>{role}</a>{" "}
+          </span>
+        ))}
+      </span>
+    ),
+    "In use": formatAmounts(allocated),
+    Share: `${Math.round(share * 100)} % of the cluster${dominant_resource ? `'s ${dominant_resource}` : ""}`,
+    Principal: framework.principal,
+    "Is removed": deadline && <Time at={deadline} exact />,
+    "Own page": /^https?:\/\//i.test(url) ? (
+      <a href={url} rel="noreferrer">
+        {url}
+      </a>
+    ) : (
+      url
+    ),
+  };
+  return (
+    <div class="columns">
+      <Facts facts={holding} />
+      <Facts facts={offering} />
+      <Section title={offers > 0 ? "What it is offered, and why" : "Why no offers"}>
+        <Why question={{ framework: id }} />
+      </Section>
+      <Section title="What if">
+        <Trial framework={framework} />
+      </Section>
+    </div>
+  );
+}
+
+function confirmTeardown({ id, name, tasks }: ListedFramework): void {
+  const act = () =>
+    call({ type: "TEARDOWN", teardown: { framework_id: { value: id } } }).then(
+      () => `${name} is torn down`,
+    );
+  openDialog(
+    `Tear down ${name}?`,
+    <Confirm
+      label={`Tear down and kill ${formatCount(tasks, "task")}`}
+      isDestructive
+      typed={name.trim()}
+      command={["framework", "teardown", id]}
+      act={act}
+    >
+      <p>This cannot be undone: its scheduler has to subscribe as a new framework.</p>
+    </Confirm>,
+  );
 }

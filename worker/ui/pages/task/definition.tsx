@@ -1,4 +1,4 @@
-/** What the master shows of a task's definition. Its environment may hold secrets, and stays out. */
+/** What the master shows of a definition. The environment may hold secrets, and stays out. */
 import type * as rimrock from "../../../protocol/rimrock/operator.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import { shellLine } from "../../../std/shell-words.ts";

@@ -76,13 +76,13 @@ function Text({ log, wanted }: { readonly log: Log; readonly wanted: string }) {
   const unseen = log.arrived - (leftAt ?? log.arrived);
   return (
     <div>
-      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: keys must be able to scroll it. */}
       <div
         ref={box}
         class={isRead ? "log" : "log loading"}
         role="log"
         aria-live="off"
         aria-label="Log"
+        // biome-ignore lint/a11y/noNoninteractiveTabindex: keys must be able to scroll it.
         tabIndex={0}
         onScroll={noteScroll}
       >

@@ -1,0 +1,109 @@
+/** The master's reasons for offering or not, with the agents grouped by reason. */
+import "./why.css";
+import type * as rimrock from "../../protocol/rimrock/operator.ts";
+import { formatAmount, formatCount } from "../../std/readable.ts";
+import { get } from "../client/api.ts";
+import { agentLink, frameworkLink, pageLink } from "../client/links.ts";
+import { useRead } from "../client/read.ts";
+import { Loaded } from "./loaded.tsx";
+import { Empty } from "./page.tsx";
+import { Time } from "./time.tsx";
+
+export function Why({ question }: { readonly question: rimrock.Why }) {
+  const read = useRead(() => get<rimrock.WhyAnswer>("/why", question), {
+    keys: [question],
+    on: { types: ["agent", "framework", "audit"] },
+    everyMs: question.agent ? 15_000 : 60_000,
+  });
+  const show = ({ standings = [], groups = [], agents }: rimrock.WhyAnswer) => {
+    const all = [
+      ...(question.agent ? [] : standings.flatMap(({ problem }) => problem ?? [])),
+      ...groups,
+    ];
+    return all.length > 0 ? (
+      <Reasons groups={all} agents={agents} />
+    ) : (
+      <Empty>{agents > 0 ? "No framework wants offers." : "The cluster has no agents."}</Empty>
+    );
+  };
+  return (
+    <div>
+      <Loaded read={read} what="the reasons" show={show} />
+      <small>
+        Asked <Time at={read.readMs} />{" "}
+        <button type="button" class="link" onClick={read.refresh}>
+          Ask again
+        </button>
+      </small>
+    </div>
+  );
+}
+
+export function Reasons({
+  groups,
+  agents,
+}: {
+  readonly groups: readonly rimrock.WhyGroup[];
+  readonly agents: number;
+}) {
+  return (
+    <ul class="reasons">
+      {groups.map((group) => (
+        <Reason
+          key={group.reason + group.role + group.kind + group.agents?.[0]?.id}
+          group={group}
+          of={agents}
+        />
+      ))}
+    </ul>
+  );
+}
+
+function Reason({ group, of }: { readonly group: rimrock.WhyGroup; readonly of: number }) {
+  const {
+    reason,
+    text,
+    help,
+    agent_count: count,
+    agents = [],
+    clients = [],
+    role,
+    kind = "",
+    limit,
+    consumed,
+    wanted,
+  } = group;
+  return (
+    <li>
+      <strong>{text}</strong>
+      {count > 0 && (
+        <details open={count <= 5}>
+          <summary>
+            {formatCount(count, "agent")}{" "}
+            <span class="bar">
+              <i class="allocated" style={{ width: `${(100 * count) / of}%` }} />
+            </span>
+          </summary>
+          <p class="controls">
+            {agents.map(({ id, hostname }) => (
+              <a href={agentLink(id)}>{hostname}</a>
+            ))}
+            {count > agents.length && `and ${count - agents.length} more`}
+            <span class="muted">for</span>
+            {clients.map(({ framework_id: id, framework_name: name }) => (
+              <a href={frameworkLink(id)}>{name || id}</a>
+            ))}
+          </p>
+        </details>
+      )}
+      {reason === "QUOTA_LIMIT" ? (
+        <p>
+          {`Has ${formatAmount(kind, consumed)}, may have ${formatAmount(kind, limit)}, needs ${formatAmount(kind, wanted)} more ${kind}. `}
+          <a href={pageLink("roles", { role })}>Try another limit</a>
+        </p>
+      ) : (
+        <p class="muted">{help}</p>
+      )}
+    </li>
+  );
+}
