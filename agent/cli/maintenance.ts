@@ -2,6 +2,13 @@
 
 import type * as maintenance from "../../worker/protocol/v1/maintenance.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
+import {
+  machineText,
+  readSchedule,
+  sameMachine,
+  scheduleMachines,
+  unscheduleMachines,
+} from "../../worker/sdk/maintenance.ts";
 import type { Operator } from "../../worker/sdk/operator.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { printDone } from "./change.ts";
@@ -90,25 +97,16 @@ A machine without an agent is named in full.`,
   run: async (values, context) => {
     const { operator } = context;
     const { machines, unknown } = await findMachines(context, values);
-    const window = {
-      machine_ids: machines,
-      unavailability: {
-        start: { nanoseconds: nanoseconds(Date.now() + values.in) },
-        duration: values.for === undefined ? undefined : { nanoseconds: nanoseconds(values.for) },
-      },
-    };
-    const others = withoutMachines(await readSchedule(operator), machines);
     for (const machine of unknown) {
       warn(context, `no agent is known on ${machineText(machine)}; is it spelled right?`);
     }
-    await writeSchedule(operator, [...others, window]);
+    await scheduleMachines(operator, machines, {
+      startMs: Date.now() + values.in,
+      durationMs: values.for,
+    });
     return printMachines(context, "scheduled", machines);
   },
 });
-
-function nanoseconds(ms: number): bigint {
-  return BigInt(Math.round(ms)) * 1_000_000n;
-}
 
 const maintenanceCancel = defineCommand({
   name: "maintenance cancel",
@@ -118,8 +116,7 @@ const maintenanceCancel = defineCommand({
   examples: ["rimrock maintenance cancel m1.example"],
   run: async (_values, context) => {
     const { machines } = await findMachines(context);
-    const before = await readSchedule(context.operator);
-    await writeSchedule(context.operator, withoutMachines(before, machines));
+    const before = await unscheduleMachines(context.operator, machines);
     const scheduled = before.flatMap(({ machine_ids = [] }) => machine_ids);
     const isAnyScheduled = scheduled.some((id) => machines.some((one) => sameMachine(one, id)));
     const said = isAnyScheduled ? "not scheduled any more" : "was not scheduled";
@@ -227,40 +224,6 @@ async function knownMachines(operator: Operator): Promise<readonly KnownMachine[
     if (ip !== undefined) note({ hostname, ip }, [agent]);
   }
   return [...known.values()];
-}
-
-function machineText({ hostname = "", ip = "" }: mesos.MachineID): string {
-  return `${hostname}/${ip}`;
-}
-
-/** Host names are case-insensitive. */
-function sameMachine(a: mesos.MachineID, b: mesos.MachineID): boolean {
-  return machineText(a).toLowerCase() === machineText(b).toLowerCase();
-}
-
-function writeSchedule(operator: Operator, windows: readonly maintenance.Window[]): Promise<void> {
-  const update_maintenance_schedule = { schedule: { windows } };
-  return operator.change({ type: "UPDATE_MAINTENANCE_SCHEDULE", update_maintenance_schedule });
-}
-
-async function readSchedule(operator: Operator): Promise<readonly maintenance.Window[]> {
-  const answer = await operator.ask({ type: "GET_MAINTENANCE_SCHEDULE" });
-  return answer.get_maintenance_schedule?.schedule.windows ?? [];
-}
-
-/** Removes the machines from their windows, and drops windows that become empty. */
-function withoutMachines(
-  windows: readonly maintenance.Window[],
-  machines: readonly mesos.MachineID[],
-): readonly maintenance.Window[] {
-  return windows
-    .map((window) => ({
-      ...window,
-      machine_ids: (window.machine_ids ?? []).filter(
-        (id) => !machines.some((machine) => sameMachine(machine, id)),
-      ),
-    }))
-    .filter(({ machine_ids }) => machine_ids.length > 0);
 }
 
 export const maintenanceCommands = [
