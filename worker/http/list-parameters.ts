@@ -91,6 +91,7 @@ const forms: { readonly [K in ListKind]: ListForm<K> } = {
       "hostname",
       "state",
       "service",
+      "drain",
       "since",
       "obstacle",
       "ip",

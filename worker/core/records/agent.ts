@@ -22,6 +22,7 @@ export function agentRecord(row: AgentRow): AgentRecord {
     hostname,
     ...agentStanding(row),
     service: service.state,
+    drain: drainRecord(row),
     ip,
     version,
     registered: timeOf(row.registeredMs),
@@ -29,6 +30,16 @@ export function agentRecord(row: AgentRow): AgentRecord {
     zone: domain?.zone.name,
     attributes: attributePairs(row),
     ...totals.of(total, amountsOfTotal),
+  };
+}
+
+function drainRecord({ service }: AgentRow): AgentRecord["drain"] {
+  if (!("config" in service)) return undefined;
+  const { maxGracePeriodNs, markGone } = service.config;
+  return {
+    started: timeOf(service.startedMs),
+    deadline: maxGracePeriodNs && timeOf(service.startedMs + Number(maxGracePeriodNs) / 1e6),
+    mark_gone: markGone,
   };
 }
 

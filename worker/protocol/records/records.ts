@@ -86,6 +86,13 @@ export const agentStates = [
 ] as const;
 export type AgentState = (typeof agentStates)[number];
 
+export interface DrainRecord {
+  readonly started: Time;
+  /** `started` plus the longest grace period, if one was set. An agent that was away ends later. */
+  readonly deadline?: Time | undefined;
+  readonly mark_gone: boolean;
+}
+
 export interface AgentRecord {
   readonly id: string;
   readonly hostname: string;
@@ -93,6 +100,8 @@ export interface AgentRecord {
   readonly state: AgentState;
   /** What operators have decided. */
   readonly service: "ACTIVE" | "DEACTIVATED" | "DRAINING" | "DRAINED";
+  /** While `service` is DRAINING or DRAINED. */
+  readonly drain?: DrainRecord | undefined;
   /** When `state` began, where known. */
   readonly since?: Time | undefined;
   /** Why an obstructed agent cannot start tasks. */
