@@ -1,5 +1,122 @@
-import { Page } from "../../parts/page.tsx";
+/** One agent: its verdict, what can be done with it, and its views. */
+import "./agent.css";
+import type { ListedAgent } from "../../../protocol/records/lists.ts";
+import { AGENT_LOG_PATH } from "../../../protocol/task-output.ts";
+import { sameMachine } from "../../../sdk/maintenance.ts";
+import { useActions } from "../../client/actions.ts";
+import { search } from "../../client/api.ts";
+import { agentLink, pageLink } from "../../client/links.ts";
+import { navigate, useParameters } from "../../client/location.ts";
+import { useRead } from "../../client/read.ts";
+import { copy, Id } from "../../parts/copy.tsx";
+import { EventList } from "../../parts/event-list.tsx";
+import { TaskList } from "../../parts/list/task-list.tsx";
+import { Loaded } from "../../parts/loaded.tsx";
+import { LogView } from "../../parts/log/log.tsx";
+import { Empty, Page, type PageAction } from "../../parts/page.tsx";
+import { State } from "../../parts/state.tsx";
+import { Tabs } from "../../parts/tabs.tsx";
+import { Time } from "../../parts/time.tsx";
+import { agentVerdict } from "../../text/agent-verdict.ts";
+import { usePlan } from "../maintenance/plan.ts";
+import { scheduleMaintenance } from "../maintenance/schedule-dialog.tsx";
+import { serviceActions } from "./service-actions.tsx";
+import { Summary } from "./summary.tsx";
 
-export function AgentPage() {
-  return <Page title="Agent" command={["help"]} />;
+const TABS = { "": "Summary", tasks: "Tasks", log: "Log", events: "Events" };
+
+export function AgentPage({ ids: [name = ""] }: { readonly ids: readonly string[] }) {
+  const read = useRead(() => search("agents", { agent: name, sort: "-registered", limit: 1 }), {
+    keys: [name],
+    on: { agent: name },
+    everyMs: 60_000,
+  });
+  const tab = useParameters().get("tab") ?? "";
+  const agent = read.data?.agents[0];
+  const id = agent?.id ?? name;
+  const window = usePlan().data?.find(
+    ({ machines }) => agent && machines.some((machine) => sameMachine(machine.id, agent)),
+  );
+  useActions([
+    {
+      title: "Show the agent's log",
+      keys: ["l"],
+      run: () => navigate(agentLink(name, { tab: "log" })),
+    },
+    { title: "Describe the agent", keys: ["d"], run: () => navigate(agentLink(name)) },
+    { title: "Copy the agent's id", keys: ["c"], run: () => copy(id) },
+  ]);
+  const commands = new Map([
+    ["tasks", ["task", "list", "--agent"]],
+    ["log", ["agent", "logs", "-f"]],
+    ["events", ["events", "--agent"]],
+  ]);
+  return (
+    <Page
+      title={agent?.hostname || "Agent"}
+      heading={agent ? agentVerdict(agent) : read.data && "The cluster has no such agent"}
+      summary={
+        <span>
+          {agent && <State state={agent.state} />}{" "}
+          {agent?.since && agent.state !== "DRAINED" && (
+            <span>
+              (<Time at={agent.since} />)
+            </span>
+          )}{" "}
+          <Id id={id} />
+        </span>
+      }
+      command={[...(commands.get(tab) ?? ["agent", "show"]), id]}
+      actions={agent ? [...(window ? [] : scheduleAction(agent)), ...serviceActions(agent)] : []}
+    >
+      <div>
+        {window && (
+          <p class="warning">
+            Its machine is scheduled for <a href={pageLink("maintenance")}>maintenance</a>,
+            beginning <Time at={window.startMs} />. It cannot be drained while it is scheduled.
+          </p>
+        )}
+      </div>
+      <Tabs label="Views of the agent" parameter="tab" tabs={TABS} />
+      <Loaded
+        read={read}
+        what="the agent"
+        show={() => <div key={tab}>{viewOf(tab, id, agent)}</div>}
+      />
+    </Page>
+  );
+}
+
+/** A removed agent still has tasks and events. */
+function viewOf(tab: string, id: string, agent: ListedAgent | undefined) {
+  if (tab === "tasks") return <TaskList filter={{ agent: id }} />;
+  if (tab === "events") return <EventList filter={{ agent: id }} limit={100} />;
+  if (!agent)
+    return (
+      <Empty>
+        It was removed, the id is wrong, or you may not see it. Look at{" "}
+        <a href={agentLink(id, { tab: "events" })}>its events</a> or at{" "}
+        <a href={pageLink("agents")}>all agents</a>.
+      </Empty>
+    );
+  if (tab !== "log") return <Summary agent={agent} />;
+  if (agent.state === "GONE")
+    return (
+      <Empty>
+        The log stayed on the machine, in <code>meta/log</code> of the work directory.
+      </Empty>
+    );
+  return <LogView files={[{ name: "agent.log", agentId: id, path: AGENT_LOG_PATH }]} />;
+}
+
+/** Draining and maintenance exclude each other. */
+function scheduleAction({ hostname, ip, drain }: ListedAgent): readonly PageAction[] {
+  if (ip === undefined || drain) return [];
+  return [
+    {
+      title: `Schedule maintenance of ${hostname}`,
+      label: "Schedule…",
+      run: () => scheduleMaintenance({ machines: [{ hostname, ip }] }),
+    },
+  ];
 }

@@ -1,0 +1,147 @@
+import type { Page } from "playwright-core";
+import { expect } from "vitest";
+import { rimrock, succeed } from "../../e2e/harness.ts";
+import type { Journeys } from "../journey.ts";
+import { MARKUP } from "../scene.ts";
+
+const verdict = (page: Page, name: string) =>
+  page.getByRole("heading", { level: 1, name }).waitFor();
+const button = (page: Page, name: string) => page.getByRole("button", { name, exact: true });
+
+async function confirm(page: Page, name: string): Promise<void> {
+  await page.getByRole("dialog").getByRole("button", { name, exact: true }).click();
+  await page.locator("dialog").waitFor({ state: "detached" });
+}
+
+export const journeys: Journeys = {
+  "a drain names the tasks that it ends, and is done only when the last has ended": async ({
+    scene,
+    page,
+    visit,
+    inspect,
+  }) => {
+    const { id, process } = await scene.addAgent("worn-1", "worn");
+    await scene.run({
+      name: "evicted",
+      hostname: "worn-1",
+      tasks: { tenant: "sleep 86400", [`tenant ${MARKUP}`]: "sleep 86400" },
+    });
+    await visit("agents?name=worn-1");
+    await page.getByRole("link", { name: "worn-1", exact: true }).click();
+    await verdict(page, "worn-1 runs 2 tasks");
+    await page.getByText("Agent up for").waitFor();
+    await inspect("agent");
+
+    await button(page, "Drain…").click();
+    await page.getByText("This ends 2 tasks of 1 framework.").waitFor();
+    await page.getByText("room for all of them").waitFor();
+    await page.getByLabel("Deadline").fill("soon");
+    await page.getByRole("button", { name: "Drain and end", disabled: true }).waitFor();
+    await page.getByLabel("Deadline").fill("1h");
+    await inspect("agent-drain");
+    // A paused agent keeps the drain open for as long as the test looks at it.
+    process.child.kill("SIGSTOP");
+    try {
+      await confirm(page, "Drain and end 2 tasks");
+      await verdict(page, "worn-1 is draining: 2 tasks left");
+      await page.getByText("The deadline is in").waitFor();
+      await page.getByLabel("Remaining tasks").getByText(MARKUP).waitFor();
+    } finally {
+      process.child.kill("SIGCONT");
+    }
+    await verdict(page, "worn-1 is drained");
+    const {
+      agents: [{ drain, tasks }],
+    } = await scene.operator.records.search("agents", { id, fields: ["drain", "tasks"] });
+    expect([
+      tasks,
+      Date.parse(drain.deadline) - Date.parse(drain.started),
+      drain.mark_gone,
+    ]).toEqual([0, 3_600_000, false]);
+
+    await button(page, "Reactivate…").click();
+    await confirm(page, "Reactivate");
+    await button(page, "Deactivate…").click();
+    await confirm(page, "Deactivate");
+    await verdict(page, "worn-1 is deactivated");
+    await button(page, "Mark gone…").click();
+    await page.getByText("This ends").waitFor();
+    expect(await button(page, "Mark gone").isDisabled()).toBe(true);
+    await page.getByLabel("to confirm").fill("worn-1");
+    await confirm(page, "Mark gone");
+    await verdict(page, "worn-1 is gone");
+  },
+
+  "the heat map sums its groups, and leads to an agent by keyboard": async ({
+    page,
+    visit,
+    inspect,
+  }) => {
+    await visit("agents?view=map&text=node-");
+    await page.getByLabel("Resource").selectOption("mem");
+    await page.waitForURL(/resource=mem/);
+    await page
+      .getByLabel("Groups of agents")
+      .getByRole("row", { name: /east.* GB/ })
+      .waitFor();
+    const map = page.getByRole("application");
+    await map.press("Home");
+    await map.getByText(/node-1.*of 8 GB mem asked/).waitFor();
+    await inspect("agents-map");
+    await map.press("ArrowRight");
+    await map.getByText("node-2").waitFor();
+    await map.press("Enter");
+    await verdict(page, "node-2");
+  },
+
+  "adding a machine shows its command, and notices when it joins": async ({
+    scene,
+    page,
+    visit,
+    inspect,
+  }) => {
+    await visit("agents");
+    await page.getByRole("link", { name: "node-1", exact: true }).waitFor();
+    await inspect("agents");
+    await button(page, "Add a machine…").click();
+    await page.getByLabel("Name (optional)").fill("fresh-1");
+    await page
+      .getByText(`npx rimrock-agent --master ${scene.cluster.url} --hostname fresh-1`)
+      .waitFor();
+    await page.getByText("Waiting for a machine to join").waitFor();
+    const { id } = await scene.addAgent("fresh-1", "fresh");
+    await page.getByText("fresh-1 has joined with 4 cpus").waitFor();
+    await scene.operator.change({
+      type: "MARK_AGENT_GONE",
+      mark_agent_gone: { agent_id: { value: id } },
+    });
+  },
+
+  "maintenance is scheduled, removed, begun and ended": async ({ scene, page, visit, inspect }) => {
+    await scene.addAgent("dusty-1", "dusty");
+    await scene.run({ name: "lodger", hostname: "dusty-1", tasks: { lodger: "sleep 86400" } });
+    await visit("maintenance");
+    await button(page, "Schedule…").click();
+    await page.getByRole("checkbox", { name: "dusty-1" }).check();
+    await page.getByLabel("Lasts").fill("30m");
+    const command = await page.getByText(/^rimrock maintenance schedule.*30m/).innerText();
+    await confirm(page, "Schedule 1 machine");
+    await page.getByLabel("Calendar").getByText("dusty-1").waitFor();
+    await page.getByText("lodger has not answered").waitFor();
+    await inspect("maintenance");
+
+    const row = page.getByRole("table", { name: "Machines" }).getByRole("row", { name: "dusty-1" });
+    await button(page, "Unschedule dusty-1").click();
+    await confirm(page, "Unschedule 1 machine");
+    await row.waitFor({ state: "detached" });
+
+    await succeed(rimrock([...command.split(" ").slice(1), "--master", scene.cluster.url]));
+    await button(page, "Take down dusty-1").click();
+    await page.getByText("This is early").waitFor();
+    await confirm(page, "Take down 1 machine and end 1 task");
+    await verdict(page, "down for maintenance");
+    await button(page, "Bring up dusty-1").click();
+    await confirm(page, "Bring up 1 machine");
+    await row.waitFor({ state: "detached" });
+  },
+};

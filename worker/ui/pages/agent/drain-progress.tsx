@@ -1,0 +1,91 @@
+/** A drain under way: a list that empties, and the time left. */
+import type { ListedAgent } from "../../../protocol/records/lists.ts";
+import type { DrainRecord } from "../../../protocol/records/records.ts";
+import { isTerminal } from "../../../protocol/task-state.ts";
+import { search } from "../../client/api.ts";
+import { frameworkLink, taskLink } from "../../client/links.ts";
+import { useRead } from "../../client/read.ts";
+import { Loaded } from "../../parts/loaded.tsx";
+import { Empty, Section } from "../../parts/page.tsx";
+import { TaskState } from "../../parts/state.tsx";
+import { Table } from "../../parts/table.tsx";
+import { Time, useNowMs } from "../../parts/time.tsx";
+import { isConnected } from "../../text/agent-verdict.ts";
+
+export function DrainProgress({
+  agent,
+  drain,
+}: {
+  readonly agent: ListedAgent;
+  readonly drain: DrainRecord;
+}) {
+  const read = useRead(() => readAwaited(agent.id), { on: { types: ["task"], agent: agent.id } });
+  const nowMs = useNowMs();
+  const { started, deadline } = drain;
+  return (
+    <Section title="What the drain waits for">
+      <p class="warning">
+        It began <Time at={started} />.{" "}
+        {deadline ? (
+          <strong>
+            The deadline {Date.parse(deadline) > nowMs ? "is" : "was"} <Time at={deadline} />.
+          </strong>
+        ) : (
+          "It has no deadline: each task gets its whole grace period."
+        )}
+        {!isConnected(agent) && " It cannot finish until the agent returns."}
+        {drain.mark_gone && " Afterwards the agent is marked gone."}
+      </p>
+      <Loaded
+        read={read}
+        what="the remaining tasks"
+        show={(tasks) =>
+          tasks.length === 0 ? (
+            <Empty>The frameworks have yet to acknowledge the last tasks or operations.</Empty>
+          ) : (
+            <Table
+              label="Remaining tasks"
+              rows={tasks}
+              keyOf={(task) => taskLink(task)}
+              columns={[
+                { head: "State", cell: (task) => <TaskState task={task} /> },
+                {
+                  head: "Task",
+                  kind: "name",
+                  cell: (task) => <a href={taskLink(task)}>{task.name || task.id}</a>,
+                },
+                {
+                  head: "Framework",
+                  kind: "text",
+                  cell: ({ framework }) => (
+                    <a href={frameworkLink(framework.id)}>{framework.name}</a>
+                  ),
+                },
+                {
+                  head: "Waits for",
+                  kind: "text",
+                  cell: ({ state }) =>
+                    isTerminal(state)
+                      ? "its framework to acknowledge the end"
+                      : "its processes to stop",
+                },
+              ]}
+            />
+          )
+        }
+      />
+    </Section>
+  );
+}
+
+/** A task that has ended holds up the drain until its framework knows. */
+async function readAwaited(agent: string) {
+  const fields = ["id", "run", "name", "state", "status", "framework", "completed"] as const;
+  const pages = await Promise.all([
+    search("tasks", { agent, fields, state: ["live"], sort: "name", limit: 1_000 }),
+    search("tasks", { agent, fields, state: ["ended"], sort: "-since" }),
+  ]);
+  // A task that ends between the two reads is in both.
+  const latest = new Map(pages.flatMap(({ tasks }) => tasks).map((task) => [taskLink(task), task]));
+  return [...latest.values()].filter(({ completed }) => !completed);
+}

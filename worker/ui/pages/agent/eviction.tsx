@@ -1,0 +1,110 @@
+/** What taking agents out of service ends, and whether that fits elsewhere. */
+import "./eviction.css";
+import type { ListedAgent } from "../../../protocol/records/lists.ts";
+import { formatAmounts, formatCount, formatNumber } from "../../../std/readable.ts";
+import { allAgents } from "../../client/all-agents.ts";
+import { search } from "../../client/api.ts";
+import { taskLink } from "../../client/links.ts";
+import type { Read } from "../../client/read.ts";
+import { Loaded } from "../../parts/loaded.tsx";
+import { State } from "../../parts/state.tsx";
+import { Table } from "../../parts/table.tsx";
+import { fitFields, placeElsewhere } from "../../text/fit.ts";
+
+const PLACED_MAX = 1_000;
+/** Each costs a search through all tasks. */
+const AGENTS_MAX = 20;
+/** Ending more tasks than this needs a typed confirmation. */
+export const UNTYPED_TASKS_MAX = 10;
+
+export async function readEviction(
+  isLeaving: (agent: Pick<ListedAgent, "id" | "hostname" | "ip">) => boolean,
+) {
+  const agents = await allAgents({
+    sort: "-free.cpus",
+    fields: [...fitFields, "ip", "state", "tasks"],
+  });
+  const leaving = agents.filter((agent) => agent.tasks > 0 && isLeaving(agent));
+  const fields = ["id", "run", "name", "framework", "role", "resources"] as const;
+  const pages = await Promise.all(
+    leaving
+      .slice(0, AGENTS_MAX)
+      .map(({ id }) =>
+        search("tasks", { agent: id, state: ["live"], sort: "name", limit: PLACED_MAX, fields }),
+      ),
+  );
+  const staying = agents.filter((agent) => agent.state === "ACTIVE" && !isLeaving(agent));
+  return {
+    count: leaving.reduce((sum, { tasks }, at) => sum + (pages[at]?.count ?? tasks), 0),
+    places: placeElsewhere(pages.flatMap(({ tasks }) => tasks).slice(0, PLACED_MAX), staying),
+  };
+}
+
+type Eviction = Awaited<ReturnType<typeof readEviction>>;
+
+export function EvictionPreview({ read }: { readonly read: Read<Eviction> }) {
+  return (
+    <Loaded
+      read={read}
+      what="what this would end"
+      show={(eviction) =>
+        eviction.count === 0 ? (
+          <p>
+            <strong>This ends no tasks.</strong>
+          </p>
+        ) : (
+          <Places {...eviction} />
+        )
+      }
+    />
+  );
+}
+
+function Places({ count, places }: Eviction) {
+  const frameworks = new Set(places.map(({ task }) => task.framework.id)).size;
+  const homeless = places.filter(({ agent }) => !agent).length;
+  const isWhole = places.length === count;
+  return (
+    <div>
+      <p class={homeless > 0 ? "warning" : ""}>
+        <strong>
+          This ends {formatCount(count, "task")} of {isWhole ? "" : "at least "}
+          {formatCount(frameworks, "framework")}.
+        </strong>{" "}
+        {!isWhole && `The list has the first ${formatNumber(places.length)}. `}
+        Other agents have{" "}
+        {homeless > 0
+          ? `no room for ${formatCount(homeless, "task")}`
+          : `room for ${count === 1 ? "it" : "all of them"}`}
+        .
+      </p>
+      <div class="eviction-tasks">
+        <Table
+          label="Tasks that would end"
+          rows={places}
+          keyOf={({ task }) => taskLink(task)}
+          columns={[
+            {
+              head: "Task",
+              kind: "name",
+              cell: ({ task }) => <a href={taskLink(task)}>{task.name || task.id}</a>,
+            },
+            { head: "Framework", kind: "text", cell: ({ task }) => task.framework.name },
+            { head: "Asks for", cell: ({ task }) => formatAmounts(task.resources) },
+            {
+              head: "Elsewhere",
+              cell: ({ agent }) =>
+                agent ? `fits on ${agent.hostname}` : <State state="FAILED" word="no room" />,
+            },
+          ]}
+        />
+      </div>
+      <p>
+        <small>
+          Each framework decides whether to start its tasks again. This estimate counts resources
+          and reservations, but not ports, volumes, quota or constraints.
+        </small>
+      </p>
+    </div>
+  );
+}

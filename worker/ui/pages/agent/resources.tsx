@@ -1,0 +1,165 @@
+/** An agent's resources: in all, by role and by task. */
+import type { ListedAgent } from "../../../protocol/records/lists.ts";
+import type { Amounts } from "../../../protocol/records/records.ts";
+import { formatAmount, formatAmounts, formatCount } from "../../../std/readable.ts";
+import { search } from "../../client/api.ts";
+import { agentLink, roleLink, taskLink } from "../../client/links.ts";
+import { useRead } from "../../client/read.ts";
+import { Bar } from "../../parts/bar.tsx";
+import { Loaded } from "../../parts/loaded.tsx";
+import { Empty, Section } from "../../parts/page.tsx";
+import { TaskState } from "../../parts/state.tsx";
+import { type Column, Table } from "../../parts/table.tsx";
+import { Time } from "../../parts/time.tsx";
+import { resourceNames } from "../../text/agent-verdict.ts";
+import { measuredOn } from "../../text/heat.ts";
+
+export function Resources({ agent }: { readonly agent: ListedAgent }) {
+  const { total, allocated, offered, free, reserved, measured } = agent;
+  const sum = (head: string, ...parts: Amounts[]): Column<string> => ({
+    head,
+    kind: "number",
+    cell: (name) =>
+      formatAmount(
+        name,
+        parts.reduce((sum, part) => sum + (part[name] ?? 0), 0),
+      ),
+  });
+  const columns: Column<string>[] = [
+    { head: "Resource", kind: "name", cell: (name) => name },
+    {
+      head: "Share",
+      kind: "text",
+      cell: (name) => (
+        <div class="agent-bar">
+          <Bar
+            name={name}
+            total={total[name]}
+            allocated={allocated[name]}
+            offered={offered[name]}
+            measured={measuredOn(agent, name)}
+          />
+        </div>
+      ),
+    },
+    sum("In use by tasks", allocated),
+    sum("Offered", offered),
+    sum("Free", free),
+    sum("In all", total),
+    sum("Reserved", ...Object.values(reserved)),
+    {
+      head: "Measured",
+      kind: "number",
+      cell: (name) =>
+        measuredOn(agent, name) === undefined ? "–" : formatAmount(name, measuredOn(agent, name)),
+    },
+  ];
+  return (
+    <Section
+      title="Resources"
+      aside={
+        measured && (
+          <small>
+            Measured <Time at={measured.time} />
+          </small>
+        )
+      }
+    >
+      <Table
+        label="Resources"
+        columns={columns}
+        rows={resourceNames([total])}
+        keyOf={(name) => name}
+      />
+    </Section>
+  );
+}
+
+export function ByRole({ agent }: { readonly agent: ListedAgent }) {
+  const allocated = new Map(Object.entries(agent.allocated_by_role));
+  const reserved = new Map(Object.entries(agent.reserved));
+  const roles = [...new Set([...allocated.keys(), ...reserved.keys()])].sort();
+  const columns: Column<string>[] = [
+    { head: "Role", kind: "name", cell: (role) => <a href={roleLink(role)}>{role}</a> },
+    {
+      head: "In use by tasks",
+      kind: "text",
+      cell: (role) => formatAmounts(allocated.get(role) ?? {}),
+    },
+    {
+      head: "Reservation",
+      kind: "text",
+      cell: (role) => `${formatAmounts(reserved.get(role) ?? {})} reserved`,
+    },
+  ];
+  return (
+    <Section title="By role">
+      {roles.length === 0 ? (
+        <Empty>No role uses or reserves anything here.</Empty>
+      ) : (
+        <Table label="Resources by role" columns={columns} rows={roles} keyOf={(role) => role} />
+      )}
+    </Section>
+  );
+}
+
+const LARGEST = 12;
+
+export function ByTask({
+  agent: { id, tasks: count, allocated },
+}: {
+  readonly agent: ListedAgent;
+}) {
+  const read = useRead(
+    () => search("tasks", { agent: id, state: ["live"], sort: "-resources.cpus", limit: LARGEST }),
+    { on: { types: ["task"], agent: id } },
+  );
+  const amounts = resourceNames([allocated]).map(
+    (name): Column<{ readonly resources: Amounts }> => ({
+      head: name,
+      kind: "number",
+      cell: ({ resources }) => formatAmount(name, resources[name]),
+    }),
+  );
+  return (
+    <Section
+      title="By task"
+      aside={
+        count > LARGEST && (
+          <span>
+            The largest of{" "}
+            <a href={agentLink(id, { tab: "tasks", state: "live" })}>
+              {formatCount(count, "task")}
+            </a>
+          </span>
+        )
+      }
+    >
+      <Loaded
+        read={read}
+        what="its tasks"
+        show={({ tasks }) =>
+          tasks.length === 0 ? (
+            <Empty>No task runs here.</Empty>
+          ) : (
+            <Table
+              label="Resources by task"
+              rows={tasks}
+              keyOf={(task) => taskLink(task)}
+              columns={[
+                { head: "State", cell: (task) => <TaskState task={task} /> },
+                {
+                  head: "Task",
+                  kind: "name",
+                  cell: (task) => <a href={taskLink(task)}>{task.name || task.id}</a>,
+                },
+                { head: "Role", kind: "text", cell: ({ role }) => role },
+                ...amounts,
+              ]}
+            />
+          )
+        }
+      />
+    </Section>
+  );
+}

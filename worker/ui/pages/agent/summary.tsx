@@ -1,0 +1,81 @@
+/** The first view of an agent. */
+import type { ListedAgent } from "../../../protocol/records/lists.ts";
+import { pageLink } from "../../client/links.ts";
+import { Facts, Section } from "../../parts/page.tsx";
+import { Time } from "../../parts/time.tsx";
+import { Why } from "../../parts/why.tsx";
+import { agentAdvice, isConnected } from "../../text/agent-verdict.ts";
+import { stateWord } from "../../text/states.ts";
+import { DrainProgress } from "./drain-progress.tsx";
+import { Health } from "./health.tsx";
+import { ByRole, ByTask, Resources } from "./resources.tsx";
+
+export function Summary({ agent }: { readonly agent: ListedAgent }) {
+  const { id, state, service, drain, obstacle, tasks } = agent;
+  const isDraining = service === "DRAINING";
+  return (
+    <div>
+      {agentAdvice[state] && (
+        <p class={state === service ? "warning" : "problem"}>
+          {obstacle && <strong>{obstacle}.</strong>} {agentAdvice[state]}
+        </p>
+      )}
+      <div>{drain && isDraining && <DrainProgress agent={agent} drain={drain} />}</div>
+      {state !== "GONE" && (
+        <div key="details">
+          <Resources agent={agent} />
+          <div class="columns">
+            <div>
+              <ByTask agent={agent} />
+              <ByRole agent={agent} />
+              <Section title="Who is offered it, and why not">
+                <Why question={{ agent: id }} version={String(tasks)} />
+              </Section>
+            </div>
+            <div>
+              <Machine {...agent} />
+              {isConnected(agent) && <Health id={id} />}
+            </div>
+          </div>
+        </div>
+      )}
+    </div>
+  );
+}
+
+function Machine({
+  ip,
+  region,
+  zone,
+  attributes,
+  version,
+  registered,
+  state,
+  service,
+}: ListedAgent) {
+  const pairs = Object.entries(attributes).map((pair) => pair.join("="));
+  return (
+    <Section title="Machine">
+      <Facts
+        facts={{
+          "Set to": service && service !== state && stateWord(service),
+          Address: ip,
+          Region: region,
+          Zone: zone,
+          Attributes:
+            pairs.length === 0 ? (
+              "none"
+            ) : (
+              <span class="agent-attributes">
+                {pairs.map((attribute) => (
+                  <a href={pageLink("agents", { attribute })}>{attribute}</a>
+                ))}
+              </span>
+            ),
+          Version: version,
+          Joined: <Time at={registered} exact />,
+        }}
+      />
+    </Section>
+  );
+}

@@ -1,0 +1,138 @@
+/** Shows the command that adds a machine, and notices when one joins. */
+import { useRef, useState } from "hono/jsx/dom";
+import type { Caller, CreatedToken } from "../../../protocol/rimrock/operator.ts";
+import { formatAmounts } from "../../../std/readable.ts";
+import { get, search, send } from "../../client/api.ts";
+import { agentLink, PREFIX } from "../../client/links.ts";
+import { useRead } from "../../client/read.ts";
+import { Command, Copyable, copy } from "../../parts/copy.tsx";
+import { closeDialog, fieldValue, openDialog } from "../../parts/dialog.tsx";
+import { Loaded } from "../../parts/loaded.tsx";
+import { State } from "../../parts/state.tsx";
+import { Time, useNowMs } from "../../parts/time.tsx";
+import { isLocal, joinCommand } from "../../text/join-command.ts";
+
+export function addMachine(): void {
+  openDialog("Add a machine", <AddMachine />);
+}
+
+interface Invitation {
+  /** Undefined if the cluster admits any agent. */
+  readonly token: CreatedToken | undefined;
+  /** When the newest agent registered. The browser's clock may differ from the master's. */
+  readonly after: string;
+}
+
+async function newestAgents() {
+  const fields = ["id", "hostname", "registered", "total"] as const;
+  return (await search("agents", { sort: "-registered", limit: 5, fields })).agents;
+}
+
+async function invite(): Promise<Invitation> {
+  const [{ open }, [newest]] = await Promise.all([get<Caller>("/whoami"), newestAgents()]);
+  const token = open?.includes("agents")
+    ? undefined
+    : await send<CreatedToken>("POST", "/tokens", {
+        kind: "join",
+        description: "made in the web UI",
+      });
+  return { token, after: newest?.registered ?? "" };
+}
+
+function AddMachine() {
+  // A read is repeated after a lost connection, which must not make another token.
+  const made = useRef<Invitation>(null);
+  const read = useRead(async () => (made.current ??= await invite()));
+  return (
+    <div>
+      <Loaded
+        read={read}
+        what="a fresh join token"
+        show={(invitation) => <Instructions {...invitation} />}
+      />
+      <div class="buttons">
+        <button type="button" onClick={closeDialog}>
+          Close
+        </button>
+      </div>
+    </div>
+  );
+}
+
+function Instructions({ token, after }: Invitation) {
+  const [name, setName] = useState("");
+  const [attributes, setAttributes] = useState("");
+  const nowMs = useNowMs();
+  const master = location.origin + PREFIX;
+  const command = joinCommand({ master, token: token?.token, name, attributes });
+  const expiresMs = (token?.expires ?? Number.POSITIVE_INFINITY) * 1_000;
+  return (
+    <div>
+      <label>
+        Name (optional)
+        <input placeholder="its host name" onInput={(event) => setName(fieldValue(event).trim())} />
+      </label>
+      <label>
+        Attributes (optional)
+        <input
+          placeholder="rack:r1;disk:ssd"
+          onInput={(event) => setAttributes(fieldValue(event).trim())}
+        />
+      </label>
+      <p>
+        {isLocal(master)
+          ? "Only this computer can reach the cluster at this address. Run this in Rimrock's folder; each further agent needs its own --work-dir."
+          : "Run this on the machine. It needs Linux, Node 20.19 or newer, and no open port."}
+      </p>
+      <p class="agents-join">
+        <Copyable text={command} />
+        <button type="button" class="primary" onClick={() => copy(command)}>
+          Copy
+        </button>
+      </p>
+      {token ? (
+        <p class="muted">
+          The token admits one machine, and {expiresMs > nowMs ? "expires" : "expired"}{" "}
+          <Time at={expiresMs} />.{" "}
+          <button type="button" class="link" onClick={addMachine}>
+            Make another
+          </button>
+          , or one for many:{" "}
+          <Command words={["token", "create", "--kind", "join", "--uses", "40"]} />
+        </p>
+      ) : (
+        <p class="muted">This cluster admits any agent, so it needs no token.</p>
+      )}
+      <Arrivals after={after} />
+    </div>
+  );
+}
+
+function Arrivals({ after }: Pick<Invitation, "after">) {
+  const read = useRead(
+    async () => (await newestAgents()).filter(({ registered = "" }) => registered > after),
+    { on: { types: ["agent.added"] } },
+  );
+  return (
+    <div aria-live="polite">
+      <Loaded
+        read={read}
+        what="the new agents"
+        show={(agents) =>
+          agents.length === 0 ? (
+            <p>
+              <State state="STARTING" word="Waiting for a machine to join" />
+            </p>
+          ) : (
+            agents.map(({ id, hostname, total }) => (
+              <p key={id}>
+                <State state="ACTIVE" word="" />
+                <a href={agentLink(id)}>{hostname}</a> has joined with {formatAmounts(total)}.
+              </p>
+            ))
+          )
+        }
+      />
+    </div>
+  );
+}

@@ -1,0 +1,81 @@
+/** Draws the heat map's cells. */
+
+import { formatCount } from "../../../std/readable.ts";
+import { heatOf, percentOf, type Scale, stepOf } from "../../text/heat.ts";
+import type { Cell, Layout } from "../../text/heat-layout.ts";
+import { stateWord } from "../../text/states.ts";
+
+/** Safari on phones leaves a larger canvas blank. */
+const PIXELS_MAX = 16_000_000;
+const SEAM = 2;
+const PADDING = 8;
+
+export function paint(canvas: HTMLCanvasElement, layout: Layout, scale: Scale): void {
+  const ratio = Math.min(devicePixelRatio, Math.sqrt(PIXELS_MAX / (layout.width * layout.height)));
+  canvas.width = layout.width * ratio;
+  canvas.height = layout.height * ratio;
+  const pen = canvas.getContext("2d");
+  if (!pen) return;
+  const colour = paletteOf(canvas);
+  pen.scale(ratio, ratio);
+  for (const cell of layout.cells) {
+    const heat = heatOf(cell.agent, scale);
+    const step = stepOf(heat);
+    const { x, y } = cell;
+    const [width, height] = [cell.width - SEAM, cell.height - SEAM];
+    pen.fillStyle = colour(step === undefined ? "bg" : `heat-${step}`);
+    pen.fillRect(x, y, width, height);
+    if (!step) {
+      pen.setLineDash(step === 0 ? [] : [2]);
+      pen.strokeStyle = colour(step === 0 ? "heat-1" : "field");
+      pen.strokeRect(x + 0.5, y + 0.5, width - 1, height - 1);
+    }
+    pen.fillStyle = colour(["text", "text", "text", "heat-ink", "bg"][step ?? 0] ?? "text");
+    if (cell.agent.state !== "ACTIVE") {
+      const side = layout.label === "name" ? 14 : 9;
+      pen.fill(new Path2D(`M${x + width} ${y}v${side}l${-side} ${-side}z`));
+    }
+    if (layout.label !== "none") writeLabel(pen, cell, layout.label, percentOf(heat));
+  }
+}
+
+function writeLabel(
+  pen: CanvasRenderingContext2D,
+  { agent, x, y, width, height }: Cell,
+  label: Layout["label"],
+  percent: number | undefined,
+): void {
+  const middle = y + height / 2 + 3;
+  pen.font = "12px system-ui, sans-serif";
+  if (label === "number") {
+    pen.textAlign = "center";
+    pen.fillText(String(percent ?? "–"), x + (width - SEAM) / 2, middle);
+    return;
+  }
+  const room = width - SEAM - 1.5 * PADDING;
+  const note = agent.state === "ACTIVE" ? formatCount(agent.tasks, "task") : stateWord(agent.state);
+  pen.fillText(
+    percent === undefined ? note : `${percent}% · ${note}`,
+    x + PADDING,
+    middle + 9,
+    room,
+  );
+  pen.font = `600 ${pen.font}`;
+  const withoutDomain = agent.hostname.replace(/\.[a-z].*/i, "");
+  let name = withoutDomain;
+  // Names differ at either end, so the middle goes.
+  for (let kept = 20; kept > 0 && pen.measureText(name).width > room; kept--)
+    name = `${withoutDomain.slice(0, kept)}…${withoutDomain.slice(-kept)}`;
+  pen.fillText(name, x + PADDING, middle - 9);
+}
+
+/** A canvas understands neither `var()` nor `light-dark()`, so the element resolves them. */
+function paletteOf(element: HTMLElement): (name: string) => string {
+  const known = new Map<string, string>();
+  return (name) => {
+    if (!known.has(name)) element.style.color = `var(--${name})`;
+    const colour = known.get(name) ?? getComputedStyle(element).color;
+    known.set(name, colour);
+    return colour;
+  };
+}
