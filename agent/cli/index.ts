@@ -28,6 +28,7 @@ import { status } from "./status.ts";
 import { taskCommands } from "./task.ts";
 import { tokenCommands } from "./token.ts";
 import { top } from "./top/top.ts";
+import { ui } from "./ui.ts";
 import { usage } from "./usage.ts";
 import { version } from "./version.ts";
 import { whatIf } from "./what-if.ts";
@@ -39,6 +40,7 @@ export const commands: readonly Command[] = [
   run,
   status,
   top,
+  ui,
   ...agentCommands,
   ...taskCommands,
   logs,

@@ -27,6 +27,7 @@ A rule may also have "roles" and "cluster". Its cluster defaults to the one that
   flags: {
     issuer: { kind: "text", placeholder: "URL", help: "the iss claim of its tokens" },
     audience: { kind: "text", placeholder: "TEXT", help: "the aud claim that tokens must have" },
+    browser: { kind: "switch", help: "offer it on the sign-in page; --audience is the client id" },
     "jwks-uri": {
       kind: "text",
       placeholder: "URL",
@@ -65,7 +66,14 @@ A rule may also have "roles" and "cluster". Its cluster defaults to the one that
     const given = file ? readRules(file) : [ruleOf(claim, { kind, principal, roles })];
     const { cluster } = await context.operator.get(WHOAMI);
     const rules = given.map((rule) => ({ ...rule, cluster: rule.cluster ?? cluster }));
-    const message = { name, issuer, audience, jwks_uri: values["jwks-uri"], rules };
+    const message = {
+      name,
+      issuer,
+      audience,
+      jwks_uri: values["jwks-uri"],
+      rules,
+      browser: values.browser || undefined,
+    };
     await context.operator.put({ path: "/issuers", name: "rimrock.operator.Issuer", message });
     return printDone(context, `${name} is trusted, with ${counted(rules.length, "rule")}`, message);
   },

@@ -144,7 +144,7 @@ async function announce(
   { terminal, json, environment }: CommandContext,
 ): Promise<void> {
   const operator = administratorAt(url, data);
-  if (!json) terminal.out(`Rimrock runs at ${url}, its state in ${data}\n`);
+  if (!json) terminal.out(`Rimrock runs at ${url}, its state in ${data}\nIts web UI: ${url}/ui/\n`);
   const joined = await waitForAgents(agents, () =>
     activeAgents(operator).catch((error: unknown) => {
       // The control plane is restarting; ask again.

@@ -77,6 +77,8 @@ test(
       "POST /agent-link/v1/token 401",
       "POST /agent-link/v1/relay/relay-1/call-reply 410",
       "POST /agent-link/v1/relay/relay-1/call-input 410",
+      "GET /session/begin 404",
+      "GET /session/callback 401",
     ]);
     // All other filtered reads have something to hide. `sight.test.ts` covers the master's here.
     const blank = outcomes.filter(

@@ -8,7 +8,7 @@ export interface Traveller {
   readonly page: Page;
   /** Opens a path below `/ui/`. */
   visit(path: string): Promise<void>;
-  /** Fails if the view has flaws: see `flawsOf`. */
+  /** Fails if the view has flaws (see `flawsOf`), or prints a command that does not parse. */
   inspect(name: string): Promise<void>;
 }
 

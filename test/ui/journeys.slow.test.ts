@@ -1,6 +1,9 @@
 /** The main journeys through the web UI, in one browser and on one cluster with real tasks. */
+import { execFileSync } from "node:child_process";
 import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { commands } from "../../agent/cli/index.ts";
+import { parseCommandLine } from "../../agent/cli/parse.ts";
 import { endEverything } from "../e2e/harness.ts";
 import { requirement } from "../support/require.ts";
 import { DESKTOP, flawsOf, launchBrowser, watchFaults } from "./browser.ts";
@@ -39,7 +42,18 @@ describe.skipIf(chromium.missing)(chromium.title("the web UI"), () => {
         scene,
         page,
         visit: async (path) => void (await page.goto(`${scene.cluster.url}/ui/${path}`)),
-        inspect: async (name) => expect(await flawsOf(page, name), name).toEqual([]),
+        inspect: async (name) => {
+          expect.soft(await flawsOf(page, name), name).toEqual([]);
+          for (const line of await page
+            .locator(".copy")
+            .filter({ hasText: /^rimrock / })
+            .allInnerTexts()) {
+            const words = execFileSync("sh", ["-c", `printf '%s\\n' ${line}`], { encoding: "utf8" })
+              .split("\n")
+              .slice(1, -1);
+            expect.soft(parseCommandLine(words, commands, {}).error?.message, line).toBeUndefined();
+          }
+        },
       });
       expect(faults).toEqual([]);
     });

@@ -24,6 +24,7 @@ import {
   SECRET,
   sees,
 } from "./permission.ts";
+import { sessionErrors } from "./session-errors.ts";
 import { usageErrors } from "./usage-errors.ts";
 
 type CallName = keyof typeof masterCalls | keyof typeof rimrockCalls;
@@ -44,6 +45,8 @@ const history = (permission: Permission) => ({ ...document(permission), errors: 
 /** The edge answers without calling the master. */
 const atEdge = (permission: Permission) => ({ kind: "READ", permission, isAtEdge: true }) as const;
 const open = atEdge(PUBLIC);
+/** Each checks credentials of its own, and stores nothing. */
+const session = { kind: "READ", permission: SECRET, errors: [sessionErrors] } as const;
 const administer = {
   kind: "CHANGE",
   permission: may("ADMINISTER"),
@@ -87,6 +90,10 @@ export const masterEndpoints = {
   "/agent-link/v1/secrets": { ...bySession, kind: "READ", permission: mayWith("REGISTER_AGENT") },
   "/agent-link/*": open,
   "/ui/*": open,
+  "/session/code": session,
+  "/session/begin": session,
+  "/session/callback": session,
+  "/session": session,
   "/health/*": open,
   "/redirect/*": open,
   "/teardown/*": { methods: { POST: "TEARDOWN" } },
@@ -187,6 +194,6 @@ export type RoutedPath = {
 
 /** The paths that `/help` and the docs list: all but those for agents, front door and UI. */
 export const listedPaths = Object.keys(masterEndpoints)
-  .filter((path) => !/^\/(?:agent|agent-link|front-door|ui)\//.test(path))
+  .filter((path) => !/^\/(?:agent|agent-link|front-door|ui|session)(?:\/|$)/.test(path))
   .map((path) => path.replace(/\/\*$/, ""))
   .sort();

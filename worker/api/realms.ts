@@ -43,6 +43,7 @@ export function realmOf(path: string): EndpointRealm {
   const named: Readonly<Record<string, EndpointRealm>> = exceptions;
   const endpoints: Readonly<Record<string, Endpoint>> = masterEndpoints;
   if (named[path] !== undefined) return named[path];
+  if (path.startsWith("/session")) return "OWN_PROOF";
   if (path.startsWith("/agent-link/")) return "agents";
   const endpoint = defined(endpoints[path], `${path} is an endpoint`);
   const isRead = "kind" in endpoint && (endpoint.kind === "READ" || endpoint.kind === "LONG_READ");

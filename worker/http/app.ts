@@ -53,8 +53,9 @@ import { machineRoutes } from "./routes/machines.ts";
 import { checkAtEdge, operatorRoute, schedulerRoute } from "./routes/master-api.ts";
 import { metricsRoutes } from "./routes/metrics.ts";
 import { secretRoutes } from "./routes/secrets.ts";
+import { sessionRoutes } from "./routes/session.ts";
 import { outputRoutes } from "./routes/task-output.ts";
-import { uiRoute } from "./routes/ui.ts";
+import { uiRoute, wayToUi } from "./routes/ui.ts";
 import { usageRoutes } from "./routes/usage.ts";
 import { targetOf } from "./target.ts";
 
@@ -100,7 +101,9 @@ export function createApp(deployment: Deployment, options: AppOptions): Hono<Edg
       return respond(context, withReadAt(context, answer));
     });
   }
-  app.notFound((context) => respond(context, edgeErrors.NOT_FOUND(context.req.path)));
+  app.notFound((context) =>
+    respond(context, wayToUi(context) ?? edgeErrors.NOT_FOUND(context.req.path)),
+  );
   app.onError((error, context) => respond(context, failed(error, context)));
   return app;
 }
@@ -132,6 +135,7 @@ function routesOf({ hookNetwork = NO_NETWORK, frontDoorKey, assets }: AppOptions
     ...outputRoutes,
     ...documentRoutes,
     ...secretRoutes,
+    ...sessionRoutes,
   };
 }
 

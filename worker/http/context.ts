@@ -24,6 +24,7 @@ import { cursorHeaders, type EventCursor } from "../protocol/records/events.ts";
 import { REQUEST_ID_HEADER, type Traced } from "../protocol/trace.ts";
 import { decodeJson } from "../protocol/wire/json.ts";
 import { err, ok } from "../std/result.ts";
+import type { Authenticator } from "./authenticator.ts";
 import type { Bucket } from "./bucket.ts";
 
 export interface EdgeEnv {
@@ -37,6 +38,7 @@ export interface EdgeEnv {
     /** For changes of the directory, which concern other clusters than the request's. */
     deployment: Deployment;
     keys: Keys;
+    authenticator: Authenticator;
     database: HistoryDatabase | undefined;
     /** Set by a read of the master, for the headers of the answer. */
     readAt: EventCursor | undefined;

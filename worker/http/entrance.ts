@@ -20,8 +20,9 @@ import { err, ok } from "../std/result.ts";
 import type { Secret } from "../std/secret.ts";
 import { Authenticator, type Verified } from "./authenticator.ts";
 import type { EdgeAnswer, EdgeContext, Route } from "./context.ts";
+import { Cookies, hasOurCookie } from "./cookies.ts";
 import { linkError } from "./routes/agent-link.ts";
-import { isOwnToken, shownIn } from "./shown.ts";
+import { isCrossSite, isOwnToken, type Shown, shownBy, shownIn } from "./shown.ts";
 import { targetOf } from "./target.ts";
 
 export interface EntranceOptions {
@@ -61,13 +62,19 @@ export class Entrance {
     const answer = entered.ok ? await route(context) : refusal(entered.error);
     if (answer.status !== 401 || answer instanceof Response) return answer;
     if (entered.ok) entered.value.forget();
-    return { ...answer, headers: { ...answer.headers, "WWW-Authenticate": challengeOf(realm) } };
+    // A Basic challenge would open the browser's own dialog over the web UI's sign-in page.
+    const isOfPage = context.req.header("Sec-Fetch-Site") === "same-origin";
+    return {
+      ...answer,
+      headers: { ...answer.headers, "WWW-Authenticate": isOfPage ? "Bearer" : challengeOf(realm) },
+    };
   }
 
   async #enter(context: EdgeContext, realm: Realm): Promise<Checked<Verified>> {
     const { headers, url } = context.req.raw;
     const isOpen = this.#openRealms.includes(realm);
-    const shown = shownIn(headers);
+    const hasSession = hasOurCookie(headers) && !headers.has("Authorization");
+    const shown = (hasSession ? await this.#sessionOf(context) : undefined) ?? shownIn(headers);
     if (shown === undefined && !isOpen) return err(admissionErrors.CREDENTIALS_MISSING());
     const entry = await this.#findCluster(context);
     let verified: Checked<Verified> = ok({ identity: {}, forget: () => {} });
@@ -83,6 +90,13 @@ export class Entrance {
       return err(directoryErrors.CLUSTER_NOT_FOUND(targetOf(url).clusterName ?? ""));
     this.#prepared(context, entry, verified.value.identity);
     return verified;
+  }
+
+  async #sessionOf(context: EdgeContext): Promise<Shown | undefined> {
+    const entry = await this.#findCluster(context);
+    const credential =
+      entry && (await new Cookies(this.#keys, entry.id, context.req.raw).read("session"));
+    return credential && shownBy(credential);
   }
 
   /** The path's prefix wins over the host name. */
@@ -112,6 +126,7 @@ export class Entrance {
     context.set("entry", entry);
     context.set("directory", this.#directory);
     context.set("deployment", this.#deployment);
+    context.set("authenticator", this.#authenticator);
     context.set("keys", this.#keys);
     return context;
   }
@@ -120,12 +135,4 @@ export class Entrance {
 /** The platform, or the local front door, overwrites this header. */
 function sourceOf(headers: Headers): string | undefined {
   return headers.get("CF-Connecting-IP") ?? undefined;
-}
-
-/** Whether a page of another site has caused the request. Only browsers send these headers. */
-function isCrossSite(headers: Headers, url: string): boolean {
-  const site = headers.get("Sec-Fetch-Site");
-  if (site !== null) return site !== "same-origin" && site !== "none";
-  const page = headers.get("Origin") ?? headers.get("Referer");
-  return page !== null && page.split("/")[2] !== url.split("/")[2];
 }

@@ -1,6 +1,7 @@
 /** Reads the credentials that a request shows. Nothing is verified here. */
 
 import { PRINCIPAL_LENGTH_MAX } from "../api/identity.ts";
+import type { Envelopes } from "../auth/envelopes.ts";
 import { peekClaims, TOKEN_ISSUER } from "../auth/tokens.ts";
 import { decodeBase64 } from "../protocol/wire/base64.ts";
 import { Secret } from "../std/secret.ts";
@@ -37,4 +38,16 @@ export function shownIn(headers: Headers): Shown | undefined {
 
 export function isOwnToken({ secret }: Shown): boolean {
   return peekClaims(secret)?.iss === TOKEN_ISSUER;
+}
+
+export function shownBy({ secret, principal }: Envelopes["session"]): Shown {
+  return { secret: new Secret(secret), principal, isAmbient: true };
+}
+
+/** Whether a page of another site has caused the request. Only browsers send these headers. */
+export function isCrossSite(headers: Headers, url: string): boolean {
+  const site = headers.get("Sec-Fetch-Site");
+  if (site !== null) return site !== "same-origin" && site !== "none";
+  const page = headers.get("Origin") ?? headers.get("Referer");
+  return page !== null && page.split("/")[2] !== url.split("/")[2];
 }

@@ -94,11 +94,20 @@ const mesosParts: { [T in MesosChange]: Reader<PartOf<master.Call, (typeof maste
 
 type RimrockPart<T extends RimrockType> = PartOf<Partial<rimrock.Call>, (typeof rimrockCalls)[T]>;
 
+const WHOLE_NUMBER = /^\d{1,9}$/;
+
+const whyParameters: Reader<rimrock.Why> = chain(
+  parameters(["framework", "role", "agent", "resources", "named"]),
+  ({ named: text, ...question }) => {
+    if (text === undefined) return ok(question);
+    if (WHOLE_NUMBER.test(text)) return ok({ ...question, named: Number(text) });
+    return err(requestErrors.PARAMETER_INVALID("named", { text, wanted: "a number" }));
+  },
+);
+
 const rimrockParts: { [T in RimrockType]: Reader<RimrockPart<T>> } = {
   WHY: (context) =>
-    context.req.method === "POST"
-      ? json("rimrock.operator.Why")(context)
-      : parameters(["framework", "role", "agent", "resources"])(context),
+    context.req.method === "POST" ? json("rimrock.operator.Why")(context) : whyParameters(context),
   WHAT_IF: json("rimrock.operator.WhatIf"),
   GET_POLICY: parameters<never>([]),
   SET_POLICY: json("rimrock.operator.SetPolicy"),
@@ -111,7 +120,7 @@ const rimrockParts: { [T in RimrockType]: Reader<RimrockPart<T>> } = {
   KILL_TASK: json("rimrock.operator.KillTask"),
   GET_AUDIT: chain(parameters(["limit", "before"]), (given) => {
     for (const [name, text] of Object.entries(given)) {
-      if (/^\d{1,9}$/.test(text)) continue;
+      if (WHOLE_NUMBER.test(text)) continue;
       return err(requestErrors.PARAMETER_INVALID(name, { text, wanted: "a number" }));
     }
     return ok({

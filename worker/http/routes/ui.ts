@@ -1,6 +1,9 @@
 /** Serves the web UI. Its files are the same for every cluster and reveal nothing about any. */
+
+import type { Answer } from "../../api/answer.ts";
 import { edgeErrors } from "../../api/edge-errors.ts";
-import { type Route, readOnly } from "../context.ts";
+import { type EdgeContext, type Route, readOnly } from "../context.ts";
+import { targetOf } from "../target.ts";
 import type { Assets } from "./agent-install.ts";
 
 /** The terminal writes style elements. */
@@ -35,4 +38,19 @@ export function uiRoute(assets: Assets | undefined): Route {
     };
     return new Response(body, { headers });
   });
+}
+
+/** Sends a browser from the cluster's address to the UI. Programs do not ask for HTML first. */
+export function wayToUi({ req }: EdgeContext): Answer | undefined {
+  if (
+    req.path !== "/" ||
+    req.method !== "GET" ||
+    !req.header("Accept")?.startsWith("text/html,application/xhtml")
+  )
+    return undefined;
+  return {
+    status: 302,
+    headers: { Location: `${targetOf(req.url).prefix}/ui/`, Vary: "Accept" },
+    body: "",
+  };
 }

@@ -80,6 +80,7 @@ export interface Why {
   readonly role?: string;
   readonly agent?: string;
   readonly resources?: string;
+  readonly named?: number;
 }
 
 /** `rimrock.operator.WhyAnswer` */
@@ -669,6 +670,7 @@ export interface Issuer {
   readonly audience: string;
   readonly jwks_uri?: string;
   readonly rules?: readonly IssuerRule[];
+  readonly browser?: boolean;
 }
 
 /** `rimrock.operator.Issuers` */

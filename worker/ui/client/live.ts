@@ -13,13 +13,21 @@ function receive(message: StreamMessage): void {
   else newEvents.set(message.events);
 }
 
+let restart = (): void => {};
+
+export function restartLive(): void {
+  restart();
+}
+
 export function startLive(): void {
   if (typeof SharedWorker === "function") {
-    new SharedWorker(STREAM_WORKER, { name: PREFIX }).port.onmessage = ({ data }) => receive(data);
+    const { port } = new SharedWorker(STREAM_WORKER, { name: PREFIX });
+    port.onmessage = ({ data }) => receive(data);
+    restart = () => port.postMessage("restart");
   } else {
     // Some mobile browsers have no shared workers.
-    void import("./stream.ts").then(({ runStream }) =>
-      runStream(PREFIX, receive, new AbortController().signal),
-    );
+    void import("./stream.ts").then(({ startStream }) => {
+      restart = startStream(PREFIX, receive);
+    });
   }
 }

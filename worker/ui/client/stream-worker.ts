@@ -2,7 +2,7 @@
  * Shares one stream among a browser's tabs, which have only six connections to a host between them.
  * The worker's name is the cluster's prefix.
  */
-import { runStream, type StreamMessage } from "./stream.ts";
+import { type StreamMessage, startStream } from "./stream.ts";
 
 const ports = new Set<MessagePort>();
 let latest: StreamMessage = { link: { state: "CONNECTING" } };
@@ -12,11 +12,14 @@ function post(message: StreamMessage): void {
   for (const port of ports) port.postMessage(message);
 }
 
+const restart = startStream(self.name, post);
+
 addEventListener("connect", (event) => {
   for (const port of event instanceof MessageEvent ? event.ports : []) {
     ports.add(port);
-    port.postMessage(latest);
+    port.onmessage = restart;
+    // A new page may come from signing in.
+    if ("link" in latest && latest.link.state === "LOST") restart();
+    else port.postMessage(latest);
   }
 });
-
-void runStream(self.name, post, new AbortController().signal);

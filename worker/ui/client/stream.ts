@@ -16,10 +16,31 @@ const types = [...new Set(eventTypes.map((type) => type.replace(/\..*/, "")))].f
 );
 
 const BATCH_MS = 10;
+/** Browsers run the timers of hidden tabs once a minute; a longer pause was a sleep. */
+const ASLEEP_MS = 70_000;
 const RETRY_MS = 3_000;
 
+/** Returns a function that begins the stream anew: with other credentials, or after a sleep. */
+export function startStream(prefix: string, post: (message: StreamMessage) => void): () => void {
+  let stop = new AbortController();
+  const restart = (): void => {
+    stop.abort();
+    stop = new AbortController();
+    post({ link: { state: "CONNECTING" } });
+    void runStream(prefix, post, stop.signal);
+  };
+  let tickMs = Date.now();
+  setInterval(() => {
+    if (Date.now() - tickMs > ASLEEP_MS) restart();
+    tickMs = Date.now();
+  }, RETRY_MS);
+  addEventListener("online", restart);
+  restart();
+  return restart;
+}
+
 /** After LOST, events may be missing: listeners read everything again at the next LIVE. */
-export async function runStream(
+async function runStream(
   prefix: string,
   post: (message: StreamMessage) => void,
   signal: AbortSignal,

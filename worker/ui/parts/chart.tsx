@@ -102,7 +102,7 @@ function optionsOf({ resource, lines }: ChartProps, element: HTMLElement): Plot.
       {
         ...axis,
         size: 24,
-        space: 80,
+        space: 50,
         grid: { show: false },
         values: (_, ticks, __, ___, step) => ticks.map((at) => tick(at, step)),
       },

@@ -1,5 +1,6 @@
 /** Shows a read. A failure appears in its place, above what was known, and the page lives on. */
 import type { Child } from "hono/jsx/dom";
+import { SchedulerError } from "../../sdk/error.ts";
 import { link } from "../client/live.ts";
 import { isRetried, type Read } from "../client/read.ts";
 import { RETRY_MS } from "../client/refresher.ts";
@@ -58,7 +59,10 @@ export function Problem({
 }) {
   return (
     <p class="problem" role="alert">
-      <strong>{lead}</strong> {error.message} {children}
+      <strong>{lead}</strong> {error.message}{" "}
+      {SchedulerError.is(error, "FORBIDDEN") &&
+        "The administrator may, and so may operators unless an access list excludes them. "}
+      {children}
     </p>
   );
 }

@@ -1,8 +1,9 @@
 /** Times: how long ago, and exactly when. */
 import { formatAge } from "../../std/readable.ts";
+import { remembered } from "../client/preferences.ts";
 import { Store, useStore } from "../client/store.ts";
 
-export const zone = new Store<"local" | "UTC">("local");
+export const zone = remembered("zone", ["local", "UTC"]);
 
 const ticks = new Store(0);
 setInterval(() => document.hidden || ticks.set(Date.now()), 5_000);
@@ -42,7 +43,8 @@ export function Time({ at, exact }: TimeProps) {
       datetime={date.toISOString()}
       title={`${exactTime(ms, "local")}\n${exactTime(ms, "UTC")}`}
     >
-      {formatAge(ms, nowMs)} {exact && <small>{exactTime(ms, inZone)}</small>}
+      {formatAge(ms, nowMs)}
+      {exact && <small> {exactTime(ms, inZone)}</small>}
     </time>
   );
 }

@@ -10,9 +10,9 @@ import { Empty } from "./page.tsx";
 import { Time } from "./time.tsx";
 
 export function Why({ question }: { readonly question: rimrock.Why }) {
-  const read = useRead(() => get<rimrock.WhyAnswer>("/why", question), {
+  const read = useRead(() => get<rimrock.WhyAnswer>("/why", { ...question, named: 200 }), {
     keys: [question],
-    on: { types: ["agent", "framework", "audit"] },
+    on: question.agent ? { agent: question.agent } : { types: ["agent", "framework", "audit"] },
     everyMs: question.agent ? 15_000 : 60_000,
   });
   const show = ({ standings = [], groups = [], agents }: rimrock.WhyAnswer) => {

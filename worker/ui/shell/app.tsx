@@ -1,43 +1,76 @@
-/** The header, and the page that the URL names. */
+/** The sign-in page, or the page that the URL names. */
 import "./shell.css";
-import { useLayoutEffect, useState } from "hono/jsx/dom";
+import { type Child, ErrorBoundary, useLayoutEffect, useState } from "hono/jsx/dom";
 import { HOME, pageLink } from "../client/links.ts";
-import { link } from "../client/live.ts";
 import { currentUrl } from "../client/location.ts";
+import { session } from "../client/session.ts";
 import { useStore } from "../client/store.ts";
+import { Problem } from "../parts/loaded.tsx";
 import { Notice } from "../parts/notice.tsx";
-import { pages, type View } from "./pages.ts";
+import { Empty, Page } from "../parts/page.tsx";
+import { Header } from "./header.tsx";
+import { pages } from "./pages.ts";
+import { SignIn } from "./sign-in.tsx";
 
 export function App() {
-  const { pathname } = useStore(currentUrl);
-  const [name = "", ...ids] = pathname.slice(HOME.length).split("/").map(decodeURIComponent);
-  const { state } = useStore(link);
+  const now = useStore(session);
+  const path = useStore(currentUrl).pathname.slice(HOME.length).replace(/\/$/, "");
   return (
     <div>
-      <header class="top">
-        <strong>Rimrock</strong>
-        <nav class="tabs" aria-label="Pages">
-          {pages.map(({ path, title }) => (
-            <a key={path} href={pageLink(path)} aria-current={path === name ? "page" : "false"}>
-              {title}
-            </a>
-          ))}
-        </nav>
-        <span class={state === "LIVE" ? "mark running" : "mark away"}>{state.toLowerCase()}</span>
-      </header>
-      <main>
-        <Routed key={pathname} name={name} ids={ids} />
-      </main>
+      {now.state === "OUT" && <SignIn why={now.why} />}
+      {now.state === "IN" && (
+        <div key={`of ${now.caller?.principal}`}>
+          <Header page={path.replace(/\/.*/, "")} caller={now.caller} />
+          <main tabIndex={-1}>
+            <Routed key={`/${path}`} path={path} />
+          </main>
+        </div>
+      )}
       <Notice />
     </div>
   );
 }
 
-function Routed({ name, ids }: { readonly name: string; readonly ids: readonly string[] }) {
-  const [{ Shown }, setShown] = useState<{ Shown?: View }>({});
+function Routed({ path }: { readonly path: string }) {
+  const [{ view }, setView] = useState<{ view?: () => Child }>({});
   useLayoutEffect(() => {
-    const page = pages.find(({ path }) => path === name);
-    void (ids.length > 0 ? page?.one?.() : page?.list())?.then((Shown) => setShown({ Shown }));
+    document.querySelector("main")?.focus({ preventScroll: true });
+    viewAt(path).then(
+      (view) => setView({ view }),
+      (error: Error) => setView({ view: () => broken(error) }),
+    );
   }, []);
-  return <div>{Shown && <Shown ids={ids} />}</div>;
+  return (
+    <div>
+      <ErrorBoundary fallbackRender={broken}>{view?.()}</ErrorBoundary>
+    </div>
+  );
+}
+
+async function viewAt(path: string): Promise<() => Child> {
+  const [name, ...ids] = path.split("/").map(decodeURIComponent);
+  const page = pages.find((each) => each.path === name);
+  const View = (await (ids.length > 0 ? page?.one?.() : page?.list())) ?? Unknown;
+  return () => <View ids={ids} />;
+}
+
+function Unknown() {
+  return (
+    <Page title="There is no such page" command={["help"]}>
+      <Empty>
+        <a href={pageLink("")}>To the overview</a>
+      </Empty>
+    </Page>
+  );
+}
+
+/** A deployment removes the files of the release before it. */
+function broken(error: Error) {
+  return (
+    <Problem error={error} lead="This page failed, perhaps because Rimrock was updated.">
+      <button type="button" onClick={() => location.reload()}>
+        Reload
+      </button>
+    </Problem>
+  );
 }

@@ -1,5 +1,5 @@
 /** The command that makes a machine an agent. */
-import { shellLine } from "./shell-words.ts";
+import { shellLine } from "../../std/shell-words.ts";
 
 export interface Joining {
   /** The cluster's URL. */

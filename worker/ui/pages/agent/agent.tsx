@@ -12,7 +12,8 @@ import { copy, Id } from "../../parts/copy.tsx";
 import { EventList } from "../../parts/event-list.tsx";
 import { TaskList } from "../../parts/list/task-list.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
-import { LogView } from "../../parts/log/log.tsx";
+import { fileAt } from "../../parts/log/files.ts";
+import { LogView } from "../../parts/log/log-view.tsx";
 import { Empty, Page, type PageAction } from "../../parts/page.tsx";
 import { State } from "../../parts/state.tsx";
 import { Tabs } from "../../parts/tabs.tsx";
@@ -106,7 +107,7 @@ function viewOf(tab: string, id: string, agent: ListedAgent | undefined) {
         The log stayed on the machine, in <code>meta/log</code> of the work directory.
       </Empty>
     );
-  return <LogView files={[{ name: "agent.log", agentId: id, path: AGENT_LOG_PATH }]} />;
+  return <LogView files={[fileAt({ agentId: id, path: AGENT_LOG_PATH })]} />;
 }
 
 /** Draining and maintenance exclude each other. */

@@ -1,6 +1,7 @@
 /** An agent's resources: in all, by role and by task. */
+
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
-import type { Amounts } from "../../../protocol/records/records.ts";
+import type { Amounts, TaskRecord } from "../../../protocol/records/records.ts";
 import { formatAmount, formatAmounts, formatCount } from "../../../std/readable.ts";
 import { search } from "../../client/api.ts";
 import { agentLink, roleLink, taskLink } from "../../client/links.ts";
@@ -142,7 +143,7 @@ export function ByTask({
           tasks.length === 0 ? (
             <Empty>No task runs here.</Empty>
           ) : (
-            <Table
+            <Table<TaskRecord>
               label="Resources by task"
               rows={tasks}
               keyOf={(task) => taskLink(task)}

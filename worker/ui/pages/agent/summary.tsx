@@ -11,7 +11,7 @@ import { Health } from "./health.tsx";
 import { ByRole, ByTask, Resources } from "./resources.tsx";
 
 export function Summary({ agent }: { readonly agent: ListedAgent }) {
-  const { id, state, service, drain, obstacle, tasks } = agent;
+  const { id, state, service, drain, obstacle } = agent;
   const isDraining = service === "DRAINING";
   return (
     <div>
@@ -29,7 +29,7 @@ export function Summary({ agent }: { readonly agent: ListedAgent }) {
               <ByTask agent={agent} />
               <ByRole agent={agent} />
               <Section title="Who is offered it, and why not">
-                <Why question={{ agent: id }} version={String(tasks)} />
+                <Why question={{ agent: id }} />
               </Section>
             </div>
             <div>

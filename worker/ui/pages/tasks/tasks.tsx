@@ -32,7 +32,7 @@ function Tasks() {
   const noun = Object.keys(filters).length > 0 ? "matching task" : "task";
   const summary = data?.reaches_back_to ? (
     <span>
-      Live, and finished since <Time at={data.reaches_back_to} />.{" "}
+      Live and finished. The oldest ended <Time at={data.reaches_back_to} />.{" "}
       <a href={pageLink("tasks", { view: "history", text: filters.text })}>Search the history</a>
     </span>
   ) : (

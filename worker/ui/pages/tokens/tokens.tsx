@@ -1,5 +1,145 @@
-import { Page } from "../../parts/page.tsx";
+/** The cluster's credentials. */
+import { useState } from "hono/jsx/dom";
+import type * as rimrock from "../../../protocol/rimrock/operator.ts";
+import { DURATION_FORM, parseDurationMs } from "../../../std/duration.ts";
+import { formatCount } from "../../../std/readable.ts";
+import { get, send } from "../../client/api.ts";
+import { useParameters } from "../../client/location.ts";
+import { useRead } from "../../client/read.ts";
+import { Copyable, Id } from "../../parts/copy.tsx";
+import { Confirm, closeDialog, fieldValue, openDialog } from "../../parts/dialog.tsx";
+import { Field } from "../../parts/field.tsx";
+import { SearchField } from "../../parts/list/filter-bar.tsx";
+import { Loaded } from "../../parts/loaded.tsx";
+import { Empty, Page } from "../../parts/page.tsx";
+import { type Column, Table } from "../../parts/table.tsx";
+import { Time } from "../../parts/time.tsx";
+
+/** Each machine has a key, so the list can be long. */
+const SHOWN = 200;
+
+const columns: readonly Column<rimrock.Token>[] = [
+  { head: "Holder", kind: "name", cell: ({ machine, principal }) => machine ?? principal },
+  { head: "Kind", cell: ({ kind, form }) => `${kind} ${form}` },
+  {
+    head: "For",
+    kind: "text",
+    cell: ({ roles = [], description }) => [...roles, description].filter(Boolean).join(", "),
+  },
+  { head: "Id", kind: "extra", cell: ({ id }) => <Id id={id} /> },
+  { head: "Created", kind: "number", cell: ({ created }) => <Time at={created * 1_000} /> },
+  {
+    head: "Expires",
+    kind: "number",
+    cell: ({ expires }) => (expires ? <Time at={expires * 1_000} /> : "never"),
+  },
+  {
+    head: "Action",
+    cell: (token) => (
+      <button type="button" class="link danger" onClick={() => confirmRevoke(token)}>
+        Revoke…
+      </button>
+    ),
+  },
+];
 
 export function TokensPage() {
-  return <Page title="Tokens" command={["help"]} />;
+  const text = useParameters().get("text") ?? "";
+  const read = useRead(() => get<rimrock.Tokens>("/tokens"), { on: { types: ["audit"] } });
+  const found = (read.data?.tokens ?? [])
+    .filter((token) => Object.values(token).join(" ").includes(text))
+    .reverse();
+  const create = {
+    label: "New token…",
+    title: "Create a token",
+    keys: ["n"],
+    run: () => openDialog("New token", <NewToken />),
+  };
+  return (
+    <Page
+      title="Tokens"
+      heading={read.data && formatCount(found.length, "credential")}
+      summary={found.length > SHOWN && `The newest ${SHOWN} are shown; search for others.`}
+      command={["token", "list"]}
+      actions={read.data ? [create] : []}
+    >
+      <div class="controls">
+        <SearchField what="credentials" text={text} />
+      </div>
+      <Loaded
+        read={read}
+        what="the credentials"
+        show={() =>
+          found.length > 0 ? (
+            <Table
+              label="Credentials"
+              columns={columns}
+              rows={found.slice(0, SHOWN)}
+              keyOf={({ id }) => id}
+            />
+          ) : (
+            <Empty>There are none. A token admits a person or a framework.</Empty>
+          )
+        }
+      />
+    </Page>
+  );
+}
+
+function confirmRevoke({ id, kind, form, principal, machine }: rimrock.Token): void {
+  const act = () => send("DELETE", `/tokens/${encodeURIComponent(id)}`).then(() => "Revoked");
+  openDialog(
+    `Revoke the ${kind} ${form} of ${machine ?? principal}?`,
+    <Confirm label="Revoke 1 credential" isDestructive command={["token", "revoke", id]} act={act}>
+      <p>Its sessions and connections end at once. This cannot be undone.</p>
+    </Confirm>,
+  );
+}
+
+function NewToken() {
+  const [terms, setTerms] = useState({ kind: "viewer", principal: "", roles: "", lifetime: "30d" });
+  const set = (name: keyof typeof terms) => (text: string) =>
+    setTerms((old) => ({ ...old, [name]: text.trim() }));
+  const { kind, principal } = terms;
+  const act = async (): Promise<string> => {
+    const lifetime = terms.lifetime ? parseDurationMs(terms.lifetime) : undefined;
+    if (lifetime?.ok === false) throw new Error(`Write the lifetime as ${DURATION_FORM}.`);
+    const roles = kind === "framework" && terms.roles ? terms.roles.split(/[\s,]+/) : undefined;
+    const { token } = await send<rimrock.CreatedToken>("POST", "/tokens", {
+      kind,
+      principal,
+      roles,
+      lifetime_seconds: lifetime && lifetime.value / 1_000,
+    });
+    openDialog(
+      `The token of ${principal}`,
+      <div>
+        <p>Copy it now. It is not shown again.</p>
+        <Copyable text={token} />
+        <div class="buttons">
+          <button type="button" onClick={closeDialog}>
+            Done
+          </button>
+        </div>
+      </div>,
+    );
+    return "Created";
+  };
+  return (
+    <Confirm label="Create" isReady={principal !== ""} act={act}>
+      <Field label="Principal" onText={set("principal")} />
+      <label>
+        Kind
+        <select onChange={(event) => set("kind")(fieldValue(event))}>
+          {["viewer", "operator", "framework"].map((name) => (
+            <option>{name}</option>
+          ))}
+        </select>
+      </label>
+      <Field label="Lifetime" initial="30d" hint="for ever" onText={set("lifetime")} />
+      <div>
+        {kind === "framework" && <Field label="Roles" hint="web, batch" onText={set("roles")} />}
+      </div>
+    </Confirm>
+  );
 }

@@ -33,7 +33,8 @@ export interface Trial {
 const AGENTS_MOST = 200;
 const TASKS_MOST = 500;
 const CHANGES_MOST = 100;
-const ROWS_MOST = 20_000;
+/** Placing tasks takes up to ten times as long as the other trials. */
+const ROWS_MOST = { withTasks: 20_000, without: 40_000 };
 /** Changing a quota, weight or priority can rescind every outstanding offer. */
 const OFFERS_MOST = 1_000;
 
@@ -123,7 +124,7 @@ function tooLargeFor({ tables }: MasterState, asked: rimrock.WhatIf): CallError 
     [
       "rows",
       tables.agent.size + tables.task.size + tables.offer.size + tables.executor.size,
-      ROWS_MOST,
+      tasks.length > 0 ? ROWS_MOST.withTasks : ROWS_MOST.without,
     ],
     ["offers", setsRoles ? tables.offer.size : 0, OFFERS_MOST],
   ] as const;

@@ -4,7 +4,7 @@ import { type Explained, type Finding, keyOf, merged } from "./finding.ts";
 
 /** Further groups are only counted. */
 const GROUPS_MAX = 60;
-/** Agents and clients named in each. */
+/** Agents and clients named in each, unless the question asks for more agents. */
 const NAMED = 5;
 
 interface Group {
@@ -23,11 +23,13 @@ interface ClientId {
 
 export class Groups {
   readonly #nameOf: (client: ClientId) => rimrock.ClientName;
+  readonly #agentsNamed: number;
   readonly #groups = new Map<string, Group>();
   readonly #leftOut = new Set<string>();
 
   /** `nameOf` is called only for the few clients that are named. */
-  constructor(nameOf: (client: ClientId) => rimrock.ClientName) {
+  constructor(nameOf: (client: ClientId) => rimrock.ClientName, agentsNamed = NAMED) {
+    this.#agentsNamed = Math.max(agentsNamed, NAMED);
     this.#nameOf = nameOf;
   }
 
@@ -46,7 +48,7 @@ export class Groups {
     if (agent !== undefined && group.lastAgent !== agent.id) {
       group.lastAgent = agent.id;
       group.agentCount++;
-      if (group.agents.length < NAMED) group.agents.push(agent);
+      if (group.agents.length < this.#agentsNamed) group.agents.push(agent);
     }
     const clientKey = `${client.frameworkId}/${client.role}`;
     if (group.clientKeys.has(clientKey)) return;

@@ -29,6 +29,8 @@ import { questionOf } from "./question.ts";
 
 const PAIRS_MAX = 100_000;
 const STANDINGS_MAX = 50;
+/** Names of agents in a group, shared among the clients: each can put an agent in another group. */
+const NAMED_MAX = 10_000;
 
 export interface WhyFacts extends rimrock.WhyAnswer {
   readonly standings: readonly StandingFacts[];
@@ -57,7 +59,11 @@ export function* why(
   const scene = yield* sceneOf(state, nowMs, seen);
   const agents = agent === undefined ? state.tables.agent.rows() : [agent];
   const examined = askers.slice(0, Math.max(1, Math.floor(PAIRS_MAX / Math.max(1, agents.length))));
-  const groups = yield* grouped(scene, examined, { agents, isOfOne });
+  const groups = new Groups(
+    scene.nameOf,
+    Math.min(call.why?.named ?? 0, NAMED_MAX / Math.max(1, examined.length)),
+  );
+  yield* addFindings(groups, scene, examined, { agents, isOfOne });
   const answer: WhyFacts = {
     policy: state.tables.cluster.get("cluster")?.policy ?? "",
     agents: agents.length,
@@ -76,17 +82,17 @@ export function* why(
 }
 
 /** Explains every client on every agent; an inactive client only if the question names it. */
-function* grouped(
+function* addFindings(
+  groups: Groups,
   scene: Scene,
   askers: readonly Asker[],
   { agents, isOfOne }: { readonly agents: readonly AgentRow[]; readonly isOfOne: boolean },
-): Generator<undefined, Groups> {
-  const groups = new Groups(scene.nameOf);
+): Generator<undefined, void> {
   const wanting = askers.filter(({ problem }) => isOfOne || problem === undefined);
   for (const asker of askers) {
     if (asker.problem !== undefined && !isOfOne) groups.add(asker.problem, undefined, idOf(asker));
   }
-  if (wanting.length === 0) return groups;
+  if (wanting.length === 0) return;
   for (const { id } of agents) {
     // Read the row again: other turns may have changed it.
     const agent = scene.state.tables.agent.get(id);
@@ -97,7 +103,6 @@ function* grouped(
       yield;
     }
   }
-  return groups;
 }
 
 function standingOf(scene: Scene, asker: Asker): StandingFacts {

@@ -1,0 +1,108 @@
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect } from "vitest";
+import { taskLink } from "../../../worker/ui/client/links.ts";
+import { newFolder } from "../../e2e/harness.ts";
+import type { Journeys } from "../journey.ts";
+import { MARKUP } from "../scene.ts";
+
+export const journeys: Journeys = {
+  "the first page leads to a failing task's last lines in one click": async ({
+    scene,
+    page,
+    inspect,
+  }) => {
+    const fail = `echo '${MARKUP}'; echo 'fatal: no such table' >&2; exit 7`;
+    await page.goto(scene.cluster.url);
+    await page.locator(".chart canvas").first().waitFor();
+    await scene.run({
+      name: "nightly",
+      hostname: "node-2",
+      tasks: { "load-1": fail, "load-2": fail },
+    });
+    const concern = page
+      .getByRole("listitem")
+      .filter({ hasText: "load of nightly failed 2 times" });
+    await concern.waitFor();
+    await inspect("overview");
+    await concern.getByRole("link").click();
+    await page.getByRole("heading", { name: /failed after .*: exit code 7/ }).waitFor();
+    for (const line of [MARKUP, "fatal: no such table"])
+      await page.getByRole("log").getByText(line).waitFor();
+    await inspect("failed-task");
+    await page.getByRole("link", { name: "Files" }).click();
+    await page.getByRole("link", { name: "stderr" }).click();
+    const [file] = await Promise.all([
+      page.waitForEvent("download"),
+      page.getByText("Download stderr").click(),
+    ]);
+    expect(readFileSync(await file.path(), "utf8")).toContain("fatal: no such table\n");
+  },
+
+  "a log opens at its end, stays put when scrolled up, and outlasts its task": async ({
+    scene,
+    page,
+    inspect,
+  }) => {
+    const gate = join(newFolder(), "gate");
+    const talk = `seq -f '%0100g' 1 900; while [ ! -e ${gate} ]; do sleep 0.2; done; echo one; printf last`;
+    const [task] = await scene.run({ name: "talker", hostname: "node-2", tasks: { talk } });
+    const stdout = {
+      path: `/frameworks/${task.framework.id}/executors/talk/runs/latest/stdout`,
+      offset: 0,
+      length: 0,
+    };
+    await expect
+      .poll(async () => (await scene.operator.readFile(task.agent.id, stdout)).size)
+      .toBe(90_900);
+    await page.goto(scene.cluster.url + taskLink(task, "log"));
+    const log = page.getByRole("log");
+    const below = () => log.evaluate((box) => box.scrollHeight - box.scrollTop - box.clientHeight);
+    await log.getByText(/0900$/).waitFor();
+    await expect.poll(below).toBeLessThan(2);
+    await log.getByText("Earlier lines").click();
+    await expect.poll(() => log.locator(".log-lines > div").count()).toBe(900);
+    const place = await log.evaluate((box) => box.scrollTop);
+    writeFileSync(gate, "");
+    await log.getByText("last").waitFor();
+    await page.getByRole("heading", { name: /finished/ }).waitFor();
+    expect(await log.evaluate((box) => box.scrollTop)).toBe(place);
+    await page.getByText("1 new line ↓").click();
+    await expect.poll(below).toBeLessThan(2);
+    await page.getByRole("searchbox").fill("0777");
+    await expect.poll(() => log.locator(".log-lines > div").count()).toBe(1);
+    await inspect("log");
+  },
+
+  "keys alone find a task, open a shell in it, and kill it": async ({
+    scene,
+    page,
+    visit,
+    inspect,
+  }) => {
+    await scene.run({ name: "keyed", hostname: "node-2", tasks: { sleeper: "sleep 86400" } });
+    const { keyboard } = page;
+    await visit("usage");
+    await page.getByRole("heading", { name: /core-hours/ }).waitFor();
+    await keyboard.type("gt");
+    await page.getByRole("link", { name: MARKUP }).waitFor();
+    await inspect("tasks");
+    await keyboard.type("/sleeper\n");
+    await page.getByRole("heading", { name: "1 matching task" }).waitFor();
+    await keyboard.type("js");
+    const screen = page.locator(".xterm-rows");
+    await screen.getByText("Enter opens a shell").waitFor();
+    await keyboard.type("\necho $((6*7))-é; exit 3\n");
+    for (const text of ["42-é", "exited with code 3"])
+      await screen.filter({ hasText: text }).waitFor();
+    await inspect("terminal");
+    await keyboard.press("Shift+Tab");
+    await keyboard.press("Control+k");
+    await inspect("palette");
+    await keyboard.type("kill");
+    await page.getByRole("option", { name: "Kill sleeper", selected: true }).waitFor();
+    await keyboard.press("Enter");
+    await page.getByRole("button", { name: "Kill 1 task" }).press("Enter");
+    await page.getByRole("heading", { name: /sleeper was killed/ }).waitFor();
+  },
+};

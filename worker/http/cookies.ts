@@ -1,0 +1,51 @@
+/** The cookies of the web UI: sealed, hidden from scripts, and one per cluster and port. */
+import { parse, serialize } from "hono/utils/cookie";
+import { type Envelopes, LIFETIME_SECONDS, openEnvelope, sealEnvelope } from "../auth/envelopes.ts";
+import type { Keys } from "../auth/keys.ts";
+
+type Purpose = "session" | "flow";
+
+const PREFIX = "__Host-rimrock";
+
+export function hasOurCookie(headers: Headers): boolean {
+  return headers.get("Cookie")?.includes(PREFIX) === true;
+}
+
+export class Cookies {
+  readonly #keys: Keys;
+  readonly #scope: string;
+  readonly #request: Request;
+
+  constructor(keys: Keys, clusterId: string, request: Request) {
+    this.#keys = keys;
+    this.#scope = clusterId;
+    this.#request = request;
+  }
+
+  async read<P extends Purpose>(purpose: P): Promise<Envelopes[P] | undefined> {
+    const name = this.#nameOf(purpose);
+    const text = parse(this.#request.headers.get("Cookie") ?? "", name)[name];
+    return text ? await openEnvelope(this.#keys, { scope: this.#scope, purpose }, text) : undefined;
+  }
+
+  /** The value for `Set-Cookie`. Without content it removes the cookie. */
+  async header<P extends Purpose>(purpose: P, content?: Envelopes[P]): Promise<string> {
+    const text = content
+      ? await sealEnvelope(this.#keys, { scope: this.#scope, purpose }, content)
+      : "";
+    // A flow's cookie must come along when the issuer sends the browser back.
+    const sameSite = purpose === "flow" ? "Lax" : "Strict";
+    return serialize(this.#nameOf(purpose), text, {
+      path: "/",
+      secure: true,
+      httpOnly: true,
+      sameSite,
+      maxAge: content ? LIFETIME_SECONDS[purpose] : 0,
+    });
+  }
+
+  #nameOf(purpose: Purpose): string {
+    const [, port = ""] = /^\w+:\/\/[^/]*:(\d+)\//.exec(this.#request.url) ?? [];
+    return `${PREFIX}-${purpose}-${this.#scope.replace(/\W/g, "-")}-${port}`;
+  }
+}

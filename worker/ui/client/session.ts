@@ -1,0 +1,61 @@
+/** Who is signed in. */
+import type * as rimrock from "../../protocol/rimrock/operator.ts";
+import { SchedulerError } from "../../sdk/error.ts";
+import { get } from "./api.ts";
+import { PREFIX } from "./links.ts";
+import { link, restartLive } from "./live.ts";
+import { errorOf } from "./read.ts";
+import { request } from "./request.ts";
+import { Store } from "./store.ts";
+
+export type Session =
+  | { readonly state: "UNKNOWN" }
+  | { readonly state: "IN"; readonly caller?: rimrock.Caller }
+  | { readonly state: "OUT"; readonly why?: string | undefined };
+
+export const session = new Store<Session>({ state: "UNKNOWN" });
+
+export async function startSession(): Promise<void> {
+  const [, code] = /^#code=(.+)$/.exec(location.hash) ?? [];
+  if (code) history.replaceState(null, "", location.pathname + location.search);
+  await (code ? signIn({ "Rimrock-Code": code }) : check()).catch((thrown: unknown) =>
+    session.set({ state: "OUT", why: errorOf(thrown).message }),
+  );
+  // The stream ends with its credential, and begins anew when another tab signs in.
+  link.subscribe(
+    () => (link.get().state === "LIVE" || session.get().state === "IN") && void check(),
+  );
+}
+
+async function check(): Promise<void> {
+  try {
+    const caller = await get<rimrock.Caller>("/whoami").catch(async (error: unknown) => {
+      if (!SchedulerError.is(error, "UNAUTHENTICATED")) throw error;
+      // The realm `readonly` may be open on its own.
+      await get("/version");
+      return { kind: "anonymous" };
+    });
+    session.set({ state: "IN", caller });
+  } catch (error) {
+    const { state } = session.get();
+    if (SchedulerError.is(error, "UNAUTHENTICATED"))
+      session.set({ state: "OUT", why: state === "IN" ? "Your session has ended." : undefined });
+    else if (state === "UNKNOWN") session.set({ state: "IN" });
+  }
+}
+
+export async function signIn(headers: Readonly<Record<string, string>>): Promise<void> {
+  if (!isSecureContext)
+    throw new Error(
+      "Browsers keep a session only over HTTPS or on localhost. Use such an address, or an SSH tunnel.",
+    );
+  await request(`${PREFIX}/session`, { method: "POST", headers });
+  restartLive();
+  await check();
+}
+
+export async function signOut(): Promise<void> {
+  await request(`${PREFIX}/session`, { method: "DELETE" });
+  restartLive();
+  await check();
+}

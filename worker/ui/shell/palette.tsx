@@ -1,0 +1,120 @@
+/** Every page, every action of this page, and any task, agent or framework, by typing. */
+import { useLayoutEffect, useState } from "hono/jsx/dom";
+import type { Action } from "../client/actions.ts";
+import { search } from "../client/api.ts";
+import { agentLink, frameworkLink, taskLink } from "../client/links.ts";
+import { navigate } from "../client/location.ts";
+import { useRead } from "../client/read.ts";
+import { useStore } from "../client/store.ts";
+import { closeDialog, fieldValue } from "../parts/dialog.tsx";
+import { ReadProblem } from "../parts/loaded.tsx";
+import { stateWord } from "../text/states.ts";
+import { allActions, singleKeys } from "./keys.ts";
+
+async function findThings(text: string): Promise<readonly Action[]> {
+  if (text.length < 2) return [];
+  const asked = { text, limit: 5 };
+  const [{ agents }, { frameworks }, { tasks }] = await Promise.all([
+    search("agents", asked),
+    search("frameworks", asked),
+    search("tasks", asked),
+  ]);
+  const opening = (title: string, state: string, href: string): Action => ({
+    title: `${title}, ${stateWord(state)}`,
+    run: () => navigate(href),
+  });
+  return [
+    ...agents.map(({ id, hostname, state }) => opening(`Agent ${hostname}`, state, agentLink(id))),
+    ...frameworks.map(({ id, name, state }) =>
+      opening(`Framework ${name}`, state, frameworkLink(id)),
+    ),
+    ...tasks.map((task) =>
+      opening(`Task ${task.name} of ${task.framework.name}`, task.state, taskLink(task)),
+    ),
+  ];
+}
+
+const keysOf = ({ keys = [] }: Action): string =>
+  keys.map((key) => (key === " " ? "Space" : key)).join(", ");
+
+export function Palette() {
+  const [{ text, chosen }, setState] = useState({ text: "", chosen: 0 });
+  const things = useRead(() => findThings(text), { keys: [text] });
+  const fits = ({ title, isMovement }: Action): boolean =>
+    !isMovement && text.split(" ").every((word) => title.toLowerCase().includes(word));
+  const entries = [...allActions().filter(fits), ...((things.isCurrent && things.data) || [])];
+  const choose = (action: Action | undefined): void => {
+    if (action) closeDialog();
+    action?.run();
+  };
+  const onKeyDown = (event: KeyboardEvent): void => {
+    const by = { ArrowDown: 1, ArrowUp: -1, Enter: 0 }[event.key];
+    if (by === undefined) return;
+    event.preventDefault();
+    if (by === 0) choose(entries[chosen]);
+    else setState({ text, chosen: (chosen + by + entries.length) % entries.length || 0 });
+  };
+  useLayoutEffect(
+    () => void document.getElementById(`entry-${chosen}`)?.scrollIntoView({ block: "nearest" }),
+    [chosen],
+  );
+  return (
+    <div class="palette">
+      <input
+        role="combobox"
+        aria-label="A page, an action or a name"
+        placeholder="A page, an action or a name"
+        aria-expanded="true"
+        aria-controls="entries"
+        aria-activedescendant={`entry-${chosen}`}
+        onKeyDown={onKeyDown}
+        onInput={(event) => setState({ text: fieldValue(event).toLowerCase().trim(), chosen: 0 })}
+      />
+      <div id="entries" role="listbox" aria-label="Matches">
+        {entries.map((entry, at) => (
+          <button
+            type="button"
+            role="option"
+            id={`entry-${at}`}
+            tabIndex={-1}
+            aria-selected={at === chosen ? "true" : "false"}
+            onClick={() => choose(entry)}
+          >
+            {entry.title} <kbd>{keysOf(entry)}</kbd>
+          </button>
+        ))}
+      </div>
+      <ReadProblem read={things} what="the names" />
+    </div>
+  );
+}
+
+export function KeyHelp() {
+  const isOn = useStore(singleKeys) === "on";
+  return (
+    <div>
+      <ul class="key-help">
+        {allActions()
+          .filter(keysOf)
+          .map((action) => (
+            <li>
+              <kbd>{keysOf(action)}</kbd> <span>{action.title}</span>
+            </li>
+          ))}
+      </ul>
+      <div class="buttons">
+        <label>
+          <input
+            type="checkbox"
+            checked={isOn}
+            onChange={() => singleKeys.set(isOn ? "off" : "on")}
+          />{" "}
+          Single keys work
+        </label>
+        <button type="button" onClick={closeDialog}>
+          Close
+        </button>
+      </div>
+    </div>
+  );
+}

@@ -1,0 +1,60 @@
+/** Signs in, and leaves the URL as it is. */
+import { useState } from "hono/jsx/dom";
+import { withParameters } from "../../sdk/parameters.ts";
+import { get } from "../client/api.ts";
+import { HOME, PREFIX } from "../client/links.ts";
+import { errorOf, useRead } from "../client/read.ts";
+import { signIn, signOut } from "../client/session.ts";
+import { Command } from "../parts/copy.tsx";
+import { Field } from "../parts/field.tsx";
+
+export function SignIn({ why }: { readonly why: string | undefined }) {
+  const { issuers = [] } = useRead(() => get<{ issuers: string[] }>("/session")).data ?? {};
+  const [secret, setSecret] = useState("");
+  const [principal, setPrincipal] = useState("");
+  const [problem, setProblem] = useState(why);
+  const report = (thrown: unknown): void => setProblem(errorOf(thrown).message);
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    const pair = String.fromCharCode(...new TextEncoder().encode(`${principal}:${secret}`));
+    signIn({
+      Authorization: principal ? `Basic ${btoa(pair)}` : `Bearer ${encodeURI(secret.trim())}`,
+    }).catch(report);
+  };
+  const to = location.pathname.slice(HOME.length) + location.search;
+  return (
+    <main class="sign-in">
+      <h1>Sign in to Rimrock</h1>
+      <p>
+        <Command words={["ui"]} /> opens this page signed in.
+      </p>
+      <div>
+        {issuers.map((issuer) => (
+          <p>
+            <a
+              href={withParameters(`${PREFIX}/session/begin`, { issuer, to })}
+            >{`Sign in with ${issuer}`}</a>
+          </p>
+        ))}
+      </div>
+      <form onSubmit={submit}>
+        <Field label="Token or password" isSecret onText={setSecret} />
+        <Field label="Principal, only with a password" onText={setPrincipal} />
+        <div role="alert">{problem && <p class="problem">{problem}</p>}</div>
+        <div class="controls">
+          <button type="submit" class="primary">
+            Sign in
+          </button>
+          <button
+            type="button"
+            onClick={() =>
+              signOut().then(() => setProblem("This cluster needs credentials."), report)
+            }
+          >
+            Go on without
+          </button>
+        </div>
+      </form>
+    </main>
+  );
+}
