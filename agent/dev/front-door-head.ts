@@ -101,14 +101,24 @@ function localHost({ socket }: IncomingMessage): string {
 function isFromForeignPage(request: IncomingMessage): boolean {
   const { headers, socket } = request;
   const site = headers["sec-fetch-site"];
-  if (site === "cross-site" || site === "same-site") return true;
+  const isLink = opensUi(request);
+  if (!isLink && (site === "cross-site" || site === "same-site")) return true;
   const isBrowser = headers["user-agent"]?.startsWith("Mozilla/") === true;
   const { host = "" } = headers;
   const page = pageHost(request);
   if (page === undefined && !isBrowser) return false;
-  if (page !== undefined && page !== host.toLowerCase()) return true;
+  if (!isLink && page !== undefined && page !== host.toLowerCase()) return true;
   // We cannot know which names other machines use for this one.
   return isLoopback(socket.localAddress ?? "") && !isOwnName(host);
+}
+
+/** Any site may link to the web UI, which changes nothing by loading, or end a sign-in. */
+function opensUi({ method, headers, url = "" }: IncomingMessage): boolean {
+  if (method !== "GET" || headers["sec-fetch-dest"] !== "document" || !url.startsWith("/"))
+    return false;
+  return /^(?:\/c\/[a-z0-9-]+)?(?:\/|\/ui(?:\/.*)?|\/session\/callback)?$/.test(
+    new URL(`http://host${url}`).pathname,
+  );
 }
 
 /** IP addresses, and names that browsers resolve themselves, cannot be rebound. */

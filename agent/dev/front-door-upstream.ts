@@ -8,6 +8,7 @@ import { Agent, type ClientRequest, request } from "node:http";
 
 /** Below workerd's 5 s by more than any pause of this process's event loop. */
 const IDLE_MS = 4_000;
+const SLOW_MS = 1_000;
 const IDLE_CONNECTIONS = 256;
 
 export interface UpstreamRequest {
@@ -55,7 +56,10 @@ export function createUpstream(port?: number): Upstream {
       if (current === undefined) return undefined;
       // Node takes the raw list as well, which keeps spelling, order and duplicates.
       const headers = rawHeaders as unknown as Record<string, string>;
-      return request({ agent, host: "127.0.0.1", port: current, method, path, headers });
+      const outgoing = request({ agent, host: "127.0.0.1", port: current, method, path, headers });
+      // Polls are slow on purpose.
+      if (!path.includes("/agent-link/")) closeIfSlow(outgoing, agent);
+      return outgoing;
     },
     hungUp: ({ header, value, host, path }) => {
       if (current === undefined || currentKey === undefined) return;
@@ -82,4 +86,14 @@ export function createUpstream(port?: number): Upstream {
       agent.destroy();
     },
   };
+}
+
+/** workerd's clock stands still during a long turn, so its 5 s may be over when it answers. */
+function closeIfSlow(outgoing: ClientRequest, agent: Agent): void {
+  const startMs = performance.now();
+  outgoing.once("response", () => {
+    if (performance.now() - startMs < SLOW_MS) return;
+    outgoing.shouldKeepAlive = false;
+    for (const socket of Object.values(agent.freeSockets).flat()) socket?.destroy();
+  });
 }
