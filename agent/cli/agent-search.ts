@@ -1,4 +1,4 @@
-/** The agents of `rimrock agent list`. A search costs a fraction of GET_AGENTS, but has no ports. */
+/** The agents of `agent list`. A search costs a fraction of GET_AGENTS, but has no ports. */
 
 import type { ListedAgent } from "../../worker/protocol/records/lists.ts";
 import { SchedulerError } from "../../worker/sdk/error.ts";

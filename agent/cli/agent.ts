@@ -1,3 +1,4 @@
+import { shortId } from "../../worker/protocol/ids.ts";
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { agentLogs } from "./agent-logs.ts";
@@ -8,7 +9,6 @@ import { agentIdOf, findAgent, type KnownAgent } from "./known-agents.ts";
 import { defineList } from "./list/list-command.ts";
 import { printListing } from "./list/listing.ts";
 import { searchFlags, searchIn } from "./list/search.ts";
-import { shortId } from "./names.ts";
 import {
   firstRows,
   type Next,

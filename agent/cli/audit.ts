@@ -1,7 +1,6 @@
 import type * as rimrock from "../../worker/protocol/rimrock/operator.ts";
 import { defineList } from "./list/list-command.ts";
 import { printListing } from "./list/listing.ts";
-import { printJson } from "./print.ts";
 
 export const audit = defineList({
   name: "audit",
@@ -26,7 +25,9 @@ last thousand refusals.`,
     const answer = "rimrock.operator.Audit";
     const { entries = [] } = await context.operator.get({ path: `/audit?limit=${limit}`, answer });
     const plain = entries.map(plainEntry);
-    if (context.json) return printJson(context, plain);
+    const empty = "no operator has changed anything yet";
+    if (context.json || context.output?.form === "template")
+      return printListing(context, { items: plain, columns: {}, empty });
     return printListing(context, {
       items: plain.flatMap(lines),
       columns: {
@@ -41,7 +42,7 @@ last thousand refusals.`,
         BEFORE: ({ before }) => before,
         AFTER: ({ after }) => after,
       },
-      empty: "no operator has changed anything yet",
+      empty,
     });
   },
 });

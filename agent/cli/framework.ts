@@ -1,3 +1,4 @@
+import { shortId } from "../../worker/protocol/ids.ts";
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as master from "../../worker/protocol/v1/master.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
@@ -7,7 +8,7 @@ import { defineCommand, fail, oneOperand, orFail } from "./command.ts";
 import { defineList } from "./list/list-command.ts";
 import { printListing } from "./list/listing.ts";
 import { searchAll, searchFlags, searchIn } from "./list/search.ts";
-import { matching, type Noun, onlyOne, shortId } from "./names.ts";
+import { matching, type Noun, onlyOne } from "./names.ts";
 import {
   firstRows,
   type Next,

@@ -1,11 +1,13 @@
 /** Lists and looks up a cluster's agents, including those that Mesos' lists omit. */
+
+import { shortId } from "../../worker/protocol/ids.ts";
 import type * as rimrock from "../../worker/protocol/rimrock/operator.ts";
 import type * as master from "../../worker/protocol/v1/master.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { SchedulerError } from "../../worker/sdk/error.ts";
 import type { Operator } from "../../worker/sdk/operator.ts";
 import { fail, orFail } from "./command.ts";
-import { matching, type Noun, nearestName, onlyOne, shortId } from "./names.ts";
+import { matching, type Noun, nearestName, onlyOne } from "./names.ts";
 import { attributeText, type PlainResources, plainResources, plainTime } from "./print.ts";
 
 export interface KnownAgent {

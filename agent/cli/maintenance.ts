@@ -1,5 +1,6 @@
 /** Maintenance commands. A machine is named by HOSTNAME/IP, or by any name of an agent on it. */
 
+import { shortId } from "../../worker/protocol/ids.ts";
 import type * as maintenance from "../../worker/protocol/v1/maintenance.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import {
@@ -16,7 +17,7 @@ import { type CommandContext, defineCommand, failUsage, orFail, someOperands } f
 import { type KnownAgent, knownAgents } from "./known-agents.ts";
 import { defineList } from "./list/list-command.ts";
 import { printListing } from "./list/listing.ts";
-import { matching, type Noun, onlyOne, shortId } from "./names.ts";
+import { matching, type Noun, onlyOne } from "./names.ts";
 import { plainTime, warn } from "./print.ts";
 
 /** What MACHINE is, for the help. */

@@ -67,8 +67,3 @@ export function lastOf(names: readonly string[], count: number): string {
   const more = names.length > count ? `, and ${names.length - count} more` : "";
   return `${names.slice(-count).join(", ")}${more}`;
 }
-
-/** The part behind the cluster's name: `S1` of an agent, `0003` of a framework. */
-export function shortId(id: string): string {
-  return id.replace(/^.*-(?=(?:S\d+|\d{4,})$)/, "");
-}

@@ -4,7 +4,6 @@ import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { Operator } from "../../worker/sdk/operator.ts";
 import type { AnyFlagValues } from "./command.ts";
 import { frameworkIdOf } from "./framework.ts";
-import { agentIdOf } from "./known-agents.ts";
 import { defineList } from "./list/list-command.ts";
 import { printListing } from "./list/listing.ts";
 import { searchAll, searchFlags, searchIn } from "./list/search.ts";
@@ -82,15 +81,7 @@ async function foundTasks(
   operator: Operator,
   search: AnyFlagValues,
 ): Promise<readonly PlainTask[]> {
-  // The search takes whole ids and names.
-  const { framework, agent } = search;
-  const tasks = await searchAll(operator, "tasks", {
-    ...search,
-    framework: /^\d{4,}$/.test(String(framework))
-      ? await frameworkIdOf(operator, String(framework))
-      : framework,
-    agent: /^S\d+$/.test(String(agent)) ? await agentIdOf(operator, String(agent)) : agent,
-  });
+  const tasks = await searchAll(operator, "tasks", search);
   return tasks.map(({ id, name, state, executor_id = "", resources, status, ...task }) => ({
     id,
     name,

@@ -1,5 +1,6 @@
 /** Finds a task and its sandbox, and prints its output. */
 
+import { shortId } from "../../worker/protocol/ids.ts";
 import type { OutputStream } from "../../worker/protocol/task-output.ts";
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
@@ -8,7 +9,7 @@ import { sandboxPlace, type TaskIds } from "../../worker/sdk/task-output.ts";
 import type { Result } from "../../worker/std/result.ts";
 import type { CommandContext, Terminal } from "./command.ts";
 import { orFail } from "./command.ts";
-import { lastOf, matching, type Noun, onlyOne, shortId } from "./names.ts";
+import { lastOf, matching, type Noun, onlyOne } from "./names.ts";
 import { paint, warn } from "./print.ts";
 
 /** How to choose among tasks that share a name. */

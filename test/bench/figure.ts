@@ -8,6 +8,7 @@ export interface Figure {
     | "ms"
     | "tasks/s"
     | "calls/s"
+    | "kB"
     | "MB"
     | "calls"
     | "commands"

@@ -23,6 +23,7 @@ import { reads } from "./reads.ts";
 import { restart } from "./restart.ts";
 import { supervisor } from "./supervisor.ts";
 import { tasks } from "./tasks.ts";
+import { ui } from "./ui.ts";
 import { why } from "./why.ts";
 
 const benchmarks: readonly Benchmark[] = [
@@ -39,6 +40,7 @@ const benchmarks: readonly Benchmark[] = [
   declines,
   reads,
   lists,
+  ui,
   why,
   cost,
   historyEvents,

@@ -4,7 +4,7 @@ import { endEverything, killAndAwaitRestart, rimrock, startCluster, succeed } fr
 
 afterEach(endEverything);
 
-test("an EventSource and `rimrock events` miss nothing when the control plane is killed", async () => {
+test("an EventSource, `rimrock events` and --watch miss nothing when the control plane is killed", async () => {
   const cluster = await startCluster({ agents: 1 });
   const command = (name: string, ...words: string[]) =>
     rimrock([name, "--master", cluster.url, ...words]);
@@ -13,6 +13,7 @@ test("an EventSource and `rimrock events` miss nothing when the control plane is
   const seen = [];
   source.onmessage = ({ data }) => seen.push(JSON.parse(data));
   const follower = command("events", "-f", "--type", "task.failed", "--json");
+  const watcher = command("ps", "--all", "--watch", "-o", "{{.message}}");
   const codes = (events) =>
     events.filter(({ type }) => type === "task.failed").map(({ task }) => task.status.exit_code);
   const printed = () => codes(follower.out.map((line) => JSON.parse(line)));
@@ -21,6 +22,7 @@ test("an EventSource and `rimrock events` miss nothing when the control plane is
   await expect.poll(() => follower.err, patience).toEqual(["no such events yet"]);
   expect(await command("run", "--", "sh", "-c", "exit 3").ended).toBe(3);
   await expect.poll(printed, patience).toEqual([3]);
+  await expect.poll(() => watcher.out.join(), patience).toContain("status 3");
   await killAndAwaitRestart(cluster, "control-plane");
   expect(await command("run", "--", "sh", "-c", "exit 4").ended).toBe(4);
 
@@ -31,6 +33,7 @@ test("an EventSource and `rimrock events` miss nothing when the control plane is
       [3, 4],
     ]);
   expect(seen.map(({ number }) => number)).toEqual(seen.map((_, at) => at + 1));
+  await expect.poll(() => watcher.out.join(), patience).toContain("status 4");
   follower.child.kill("SIGINT");
   expect(await follower.ended).toBe(0);
   expect((await succeed(command("events"))).out.join("\n")).toMatch(

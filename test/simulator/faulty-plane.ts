@@ -4,6 +4,7 @@ import { overcommitted } from "../../worker/core/invariants.ts";
 import type { Outcome } from "../../worker/core/master.ts";
 import type { Input } from "../../worker/core/state/input.ts";
 import type { MasterState } from "../../worker/core/state/state.ts";
+import { shortId } from "../../worker/protocol/ids.ts";
 import { brokenRestart, brokenRule, unequalDisk } from "../control-plane/checks.ts";
 import { ControlPlane } from "../control-plane/control-plane.ts";
 import type { StoreFaults } from "../control-plane/store.ts";
@@ -12,7 +13,7 @@ import { effectText } from "../support/effects-text.ts";
 import { OperatorReader } from "../support/operator-reader.ts";
 import { inputText, relayInputText } from "./input-text.ts";
 import { rpc } from "./network.ts";
-import { shortId, Violation, type World } from "./world.ts";
+import { Violation, type World } from "./world.ts";
 
 export class FaultyPlane extends ControlPlane {
   readonly #world: World;

@@ -1,8 +1,8 @@
 /** Inputs of the master and of relays as one line of a trace. */
 import type { Input, RelayMessage } from "../../worker/core/state/input.ts";
+import { shortId } from "../../worker/protocol/ids.ts";
 import type * as scheduler from "../../worker/protocol/v1/scheduler.ts";
 import type { RelayInput } from "../../worker/relay/input.ts";
-import { shortId } from "./world.ts";
 
 export function inputText(input: Input): string {
   switch (input.type) {

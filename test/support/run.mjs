@@ -20,7 +20,7 @@ await build({
   platform: "node",
   format: "esm",
   target: "node20",
-  external: ["vitest", "esbuild", "pg"],
+  external: ["vitest", "esbuild", "pg", "playwright-core", "axe-core"],
   sourcemap: "inline",
   logLevel: "error",
 });

@@ -54,6 +54,12 @@ describe.skipIf(chromium.missing)(chromium.title("the web UI"), () => {
             expect.soft(parseCommandLine(words, commands, {}).error?.message, line).toBeUndefined();
           }
         },
+      }).catch(async (cause) => {
+        const text = await page.locator("body").innerText();
+        throw new Error(
+          `${cause}\n${faults}\n${page.url()} shows: ${JSON.stringify(text.slice(0, 2_000))}`,
+          { cause },
+        );
       });
       expect(faults).toEqual([]);
     });

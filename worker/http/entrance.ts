@@ -74,13 +74,17 @@ export class Entrance {
     const { headers, url } = context.req.raw;
     const isOpen = this.#openRealms.includes(realm);
     const hasSession = hasOurCookie(headers) && !headers.has("Authorization");
-    const shown = (hasSession ? await this.#sessionOf(context) : undefined) ?? shownIn(headers);
+    const session = hasSession ? await this.#sessionOf(context) : undefined;
+    const shown = session ?? shownIn(headers);
     if (shown === undefined && !isOpen) return err(admissionErrors.CREDENTIALS_MISSING());
     const entry = await this.#findCluster(context);
     let verified: Checked<Verified> = ok({ identity: {}, forget: () => {} });
     // As in Mesos, an open realm ignores passwords: some clients always send one. Our own tokens
     // count, so that clients and machines can get theirs before the realm closes.
-    if (shown !== undefined && (!isOpen || (this.#keys.hasSecret && isOwnToken(shown)))) {
+    if (
+      shown !== undefined &&
+      (!isOpen || session || (this.#keys.hasSecret && isOwnToken(shown)))
+    ) {
       if (shown.isAmbient && isCrossSite(headers, url)) return err(entranceErrors.CROSS_SITE());
       const cluster = entry && { ...entry, master: this.#cluster(entry).master };
       verified = await this.#authenticator.verify({ shown, cluster, source: sourceOf(headers) });
@@ -93,6 +97,8 @@ export class Entrance {
   }
 
   async #sessionOf(context: EdgeContext): Promise<Shown | undefined> {
+    // Or JSONP would be a script that the UI's content policy allows.
+    if (/script|worker/.test(context.req.header("Sec-Fetch-Dest") ?? "")) return undefined;
     const entry = await this.#findCluster(context);
     const credential =
       entry && (await new Cookies(this.#keys, entry.id, context.req.raw).read("session"));

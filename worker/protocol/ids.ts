@@ -16,3 +16,8 @@ export type SessionId = Brand<string, "SessionId">;
 export type RelayId = Brand<string, "RelayId">;
 /** The master's own name of an offer operation: 16 bytes in base64. */
 export type OperationUuid = Brand<string, "OperationUuid">;
+
+/** The part behind the cluster's name: `S1` of an agent, `0003` of a framework. */
+export function shortId(id: string): string {
+  return id.replace(/^.*-(?=(?:S\d+|\d{4,})$)/, "");
+}

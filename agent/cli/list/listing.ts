@@ -1,7 +1,8 @@
 /** Prints a list. Only a terminal gets short ids, ages and colours, so scripts can rely on it. */
+
+import { shortId } from "../../../worker/protocol/ids.ts";
 import { formatAge } from "../../../worker/std/readable.ts";
 import { type CommandContext, failUsage, orFail } from "../command.ts";
-import { shortId } from "../names.ts";
 import { type Colour, paint, printable, printJson, tableLines } from "../print.ts";
 import { fieldsOf, fillTemplate } from "./output.ts";
 
@@ -27,7 +28,7 @@ export function printListing<T>(context: CommandContext, listing: Listing<T>): n
 }
 
 function linesOf<T>(
-  { terminal, keyboard, output }: CommandContext,
+  { terminal, keyboard, environment, output }: CommandContext,
   { items, columns, wide }: Listing<T>,
 ): readonly string[] {
   if (output?.form === "template")
@@ -42,7 +43,9 @@ function linesOf<T>(
   const cells = shown.map(([head, cell]) => {
     const texts = items.map((item) => printable(cell(item)));
     if (head === "STATE") return texts.map((state) => paint(terminal, stateColour(state), state));
-    return keyboard.size() && !isWide && head !== "NAME" ? forPeople(texts) : texts;
+    return keyboard.size() && environment.TERM !== "dumb" && !isWide && head !== "NAME"
+      ? forPeople(texts)
+      : texts;
   });
   const rows = items.map((_, row) => cells.map((column) => column[row] ?? ""));
   return tableLines(

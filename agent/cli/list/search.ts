@@ -1,4 +1,5 @@
 /** The master's searches as flags. Without them the lists use Mesos' calls, and work with Mesos. */
+
 import type {
   Listed,
   ListField,
@@ -7,6 +8,7 @@ import type {
 } from "../../../worker/protocol/records/lists.ts";
 import type { Operator } from "../../../worker/sdk/operator.ts";
 import type { AnyFlagValues } from "../command.ts";
+import { type FlagValue, failUsage } from "../command.ts";
 
 const text = (placeholder: string, help: string) => ({ kind: "text", placeholder, help }) as const;
 const texts = (placeholder: string, help: string) =>
@@ -53,16 +55,24 @@ export function searchIn(kind: ListKind, values: AnyFlagValues): AnyFlagValues |
 }
 
 export async function searchAll<K extends ListKind, F extends ListField<K> = ListField<K>>(
-  { records }: Operator,
+  operator: Operator,
   kind: K,
   parameters: AnyFlagValues & { readonly fields?: readonly F[] },
 ): Promise<readonly Pick<Listed[K], F>[]> {
+  // The master would ignore it, and a script with an unset variable would act on every row.
+  for (const [name, value] of Object.entries(parameters))
+    if ([value].flat().includes("")) failUsage(`--${name} is empty`);
+  const named = {
+    agent: await wholeId(operator, "agents", parameters.agent),
+    framework: await wholeId(operator, "frameworks", parameters.framework),
+  };
   const wanted = Number(parameters.limit ?? Number.POSITIVE_INFINITY);
   const rows: Pick<Listed[K], F>[] = [];
   for (let cursor: string | undefined; ; ) {
     const limit = Math.min(wanted - rows.length, kind === "agents" ? 10_000 : 1_000);
-    const page = await records.get<ListPage<K, F>>(`/${kind}/search`, {
+    const page = await operator.records.get<ListPage<K, F>>(`/${kind}/search`, {
       ...parameters,
+      ...named,
       limit,
       cursor,
     });
@@ -70,4 +80,11 @@ export async function searchAll<K extends ListKind, F extends ListField<K> = Lis
     cursor = page.next;
     if (cursor === undefined || rows.length >= wanted) return rows;
   }
+}
+
+/** Searches take names and whole ids, but a terminal prints `S1` and `0003`. */
+async function wholeId({ records }: Operator, kind: ListKind, word: FlagValue): Promise<FlagValue> {
+  if (!/^(?:S\d+|\d{4,})$/.test(String(word))) return word;
+  const page = await records.search(kind, { text: `-${word}`, sort: "id", fields: ["id"] });
+  return page[kind].find(({ id }) => id.endsWith(`-${word}`))?.id ?? word;
 }

@@ -1,8 +1,9 @@
 /** The screen of `rimrock top` as lines. */
+
+import { shortId } from "../../../worker/protocol/ids.ts";
 import { cutText } from "../../../worker/std/cut-text.ts";
 import type { Terminal } from "../command.ts";
 import { stateColour } from "../list/listing.ts";
-import { shortId } from "../names.ts";
 import { alignColumns, paint, printable } from "../print.ts";
 import { kinds, type Model } from "./model.ts";
 import { views } from "./views.ts";

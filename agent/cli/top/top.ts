@@ -87,7 +87,12 @@ class Top {
         { ...filters, limit: this.#height },
         { signal: this.#stop.signal },
       );
-      if (this.#model.query === query) this.#show(withPage(this.#model, kind, page));
+      if (this.#model.query !== query) return;
+      this.#show(withPage(this.#model, kind, page));
+      if (query.offset === 0 || query.offset < page.count) return;
+      // The list has shrunk to before this page.
+      this.#model = { ...this.#model, query: { ...query, offset: 0 } };
+      await this.#read();
     } catch (error) {
       this.#show({ ...this.#model, problem: errorLine(error) });
     }
@@ -112,7 +117,9 @@ class Top {
     const { command, values, operands, json } = line.value;
     const interrupt = new AbortController();
     this.#leave();
-    this.#onKey = (key) => ["ctrl-c", "escape", "q"].includes(key) && interrupt.abort();
+    this.#onKey = (key) =>
+      ["ctrl-c", "escape", "q"].includes(key) &&
+      (interrupt.signal.aborted ? this.#stop : interrupt).abort();
     terminal.out(`\n${paint(terminal, "bold", printable(`rimrock ${words.join(" ")}`))}\n`);
     await command
       .run(values, {

@@ -49,6 +49,9 @@ const INTERVAL_MIN_MS = 200;
 export function takeSample(meter: Meter): void {
   const { used, readMs, mem = 0 } = meter;
   const intervalMs = readMs - meter.sampledMs;
+  // The clock was set back, so begin a new interval.
+  if (used !== undefined && intervalMs < 0)
+    [meter.sampledMs, meter.sampledCpuSeconds] = [readMs, used.cpu_seconds];
   if (used === undefined || intervalMs < INTERVAL_MIN_MS) return;
   const cpus = measuredAmount(((used.cpu_seconds - meter.sampledCpuSeconds) * 1_000) / intervalMs);
   const sample = { clock_ms: readMs, cpus, mem: measuredAmount(mem), used: taskUseOf(used) };

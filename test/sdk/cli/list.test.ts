@@ -185,12 +185,12 @@ test("help of an unknown command is exit code 2 with the nearest one", async () 
   expect(cli.err).toContain('did you mean "agent list"?');
 });
 
-test("columns count characters, not colours", () => {
+test("columns count wide characters twice, and colours not at all", () => {
   const rows = [
     ["\u001b[32mok\u001b[0m", "x"],
     ["🚀é!", "y"],
   ];
-  expect(alignColumns(rows)).toEqual(["\u001b[32mok\u001b[0m   x", "🚀é!  y"]);
+  expect(alignColumns(rows)).toEqual(["\u001b[32mok\u001b[0m    x", "🚀é!  y"]);
 });
 
 describe("output of several tasks", () => {

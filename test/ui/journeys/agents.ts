@@ -127,7 +127,7 @@ export const journeys: Journeys = {
     const command = await page.getByText(/^rimrock maintenance schedule.*30m/).innerText();
     await confirm(page, "Schedule 1 machine");
     await page.getByLabel("Calendar").getByText("dusty-1").waitFor();
-    await page.getByText("lodger has not answered").waitFor();
+    await page.getByText("No framework has answered").waitFor();
     await inspect("maintenance");
 
     const row = page.getByRole("table", { name: "Machines" }).getByRole("row", { name: "dusty-1" });

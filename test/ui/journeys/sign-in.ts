@@ -39,7 +39,7 @@ export const journeys: Journeys = {
     page,
     inspect,
   }) => {
-    const { url, dataDir } = await startCluster({ agents: 0, args: ["--closed"] });
+    const { url, dataDir } = await startCluster({ agents: 0, env: { RIMROCK_OPEN: "no" } });
     const admin = (line: string) =>
       succeed(
         rimrock([

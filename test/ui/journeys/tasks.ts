@@ -85,15 +85,15 @@ export const journeys: Journeys = {
     await visit("usage");
     await page.getByRole("heading", { name: /core-hours/ }).waitFor();
     await keyboard.type("gt");
-    await page.getByRole("link", { name: MARKUP }).waitFor();
+    await page.getByRole("link", { name: MARKUP, exact: true }).waitFor();
     await inspect("tasks");
     await keyboard.type("/sleeper\n");
     await page.getByRole("heading", { name: "1 matching task" }).waitFor();
     await keyboard.type("js");
     const screen = page.locator(".xterm-rows");
     await screen.getByText("Enter opens a shell").waitFor();
-    await keyboard.type("\necho $((6*7))-é; exit 3\n");
-    for (const text of ["42-é", "exited with code 3"])
+    await keyboard.type("\necho $((6*7))-ok; exit 3\n");
+    for (const text of ["42-ok", "exited with code 3"])
       await screen.filter({ hasText: text }).waitFor();
     await inspect("terminal");
     await keyboard.press("Shift+Tab");

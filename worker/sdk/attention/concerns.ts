@@ -31,29 +31,31 @@ export function taskConcerns(tasks: readonly FaultyTask[]): Concern[] {
     ]);
     groups.set(key, [...(groups.get(key) ?? []), task]);
   }
-  return [...groups.values()].flatMap(([task, ...earlier]): Concern[] => {
-    const isUnhealthy = task?.state === "TASK_RUNNING";
-    if (task === undefined || (!isUnhealthy && earlier.length === 0)) return [];
-    const { id, name, framework, status } = task;
-    const trouble = isUnhealthy
-      ? `has ${formatCount(earlier.length + 1, "unhealthy task")}`
-      : `failed ${earlier.length + 1} times`;
-    return [
-      {
-        severity: "failed",
-        what: `${stemOf(name)} of ${framework.name} ${trouble}`,
-        why: status?.message ?? status?.reason ?? "Its status has no message",
-        since: (earlier.at(-1) ?? task).status?.time,
-        next: "Read its log",
-        command: ["logs", "--all", `${framework.id}/${id}`],
-        about: { kind: "task", task },
-      },
-    ];
-  });
+  return [...groups.values()]
+    .sort((a, b) => b.length - a.length)
+    .flatMap(([task, ...earlier]): Concern[] => {
+      const isUnhealthy = task?.state === "TASK_RUNNING";
+      if (task === undefined || (!isUnhealthy && earlier.length === 0)) return [];
+      const { id, name, framework, status } = task;
+      const trouble = isUnhealthy
+        ? `has ${formatCount(earlier.length + 1, "unhealthy task")}`
+        : `failed ${earlier.length + 1} times`;
+      return [
+        {
+          severity: "failed",
+          what: `${stemOf(name)} of ${framework.name} ${trouble}`,
+          why: status?.message ?? status?.reason ?? "Its status has no message",
+          since: (earlier.at(-1) ?? task).status?.time,
+          next: "Read its log",
+          command: ["logs", "--all", `${framework.id}/${id}`],
+          about: { kind: "task", task },
+        },
+      ];
+    });
 }
 
 export function stemOf(name: string): string {
-  return name.replace(/[-_. #]?\d{1,20}$/, "") || name;
+  return name.replace(/[-_. #]?(?:[0-9a-f]{8}-[0-9a-f-]{27}|\d{1,20})$/, "") || name;
 }
 
 export function agentTrouble({
@@ -173,19 +175,22 @@ export function roleConcerns(roles: readonly RoleDocument[]): Concern[] {
   });
 }
 
+/** Ten batches. */
+const BEHIND_EVENTS = 20_000;
+
 export function outboxConcerns(metrics: Readonly<Record<string, number>>): Concern[] {
   const of = (name: string): number => metrics[`rimrock/${name}`] ?? 0;
   const about = (kind: "history" | "hooks") => ({ severity: "waiting", about: { kind } }) as const;
   const waiting = `${formatCount(of("history/pending_events"), "event")} have waited up to ${formatSpan(of("history/oldest_pending_secs") * 1_000)}`;
   const hooks = of("hooks/failing") + of("hooks/disabled");
   return [
-    ...(of("history/failing")
+    ...(of("history/failing") || of("history/pending_events") > BEHIND_EVENTS
       ? [
           {
             ...about("history"),
-            what: "The history database fails",
+            what: "The history database is behind",
             why: waiting,
-            next: "See its error",
+            next: "Try a query",
             command: ["history", "tasks"],
           },
         ]

@@ -50,10 +50,14 @@ export async function survey(get: Get): Promise<Survey> {
     optional<Record<string, number>>("history and webhooks", "/metrics/snapshot"),
   ]);
   const nowMs = Date.now();
+  const isRunning = ({ state }: { state: string }): boolean => state === "TASK_RUNNING";
   const recent = tasks.tasks.filter(
-    ({ state, status }) =>
-      state === "TASK_RUNNING" || nowMs - Date.parse(status?.time ?? "") < FAILING_MS,
+    (task) => !isRunning(task) && nowMs - Date.parse(task.status?.time ?? "") < FAILING_MS,
   );
+  // Newer failures may have pushed unhealthy tasks off the page.
+  const { tasks: running } = tasks.next
+    ? await get<ListPage<"tasks">>("/tasks/search", { state: "running", healthy: false, fields })
+    : tasks;
   const explained = async (concern: Concern, at: number): Promise<Concern> => {
     if (at >= EXPLAINED || concern.severity !== "waiting" || !("id" in concern.about))
       return concern;
@@ -64,10 +68,10 @@ export async function survey(get: Get): Promise<Survey> {
   };
   const concerns = [
     ...agentConcerns(agents.agents, agents.count),
-    ...taskConcerns(recent),
+    ...taskConcerns([...recent, ...running.filter(isRunning)]),
+    ...outboxConcerns(metrics ?? {}),
     ...(await Promise.all(frameworkConcerns(frameworks.frameworks, nowMs).map(explained))),
     ...roleConcerns(roles.roles),
-    ...outboxConcerns(metrics ?? {}),
   ];
   return {
     concerns,
@@ -85,8 +89,8 @@ export function mainReason({
 }
 
 export function verdictOf({ concerns: { length }, counts, unchecked }: Survey): string {
-  if (Object.keys(counts.agents).length === 0) return "No machine has joined yet";
   if (length > 0) return `${formatCount(length, "thing needs", "things need")} attention`;
+  if (Object.keys(counts.agents).length === 0) return "No machine has joined yet";
   return unchecked.length > 0
     ? "Nothing that could be checked needs attention"
     : "Nothing needs attention";

@@ -19,7 +19,14 @@ export function restartLive(): void {
   restart();
 }
 
+/** Reads wait for the stream, but a proxy may hold it back for good. */
+const CONNECTING_MS = 3_000;
+
 export function startLive(): void {
+  setTimeout(
+    () => link.get().state === "CONNECTING" && link.set({ state: "LOST", sinceMs: Date.now() }),
+    CONNECTING_MS,
+  );
   if (typeof SharedWorker === "function") {
     const { port } = new SharedWorker(STREAM_WORKER, { name: PREFIX });
     port.onmessage = ({ data }) => receive(data);

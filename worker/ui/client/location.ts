@@ -6,6 +6,7 @@ export const currentUrl = new Store(new URL(location.href));
 
 export function navigate(href: string, { replace = false } = {}): void {
   const { pathname } = location;
+  history.replaceState({ scrollY }, "");
   history[replace ? "replaceState" : "pushState"](null, "", href);
   currentUrl.set(new URL(location.href));
   if (location.pathname !== pathname) scrollTo(0, 0);
@@ -34,7 +35,10 @@ export function setParameters(changes: Changes): void {
 
 /** Lets pages use plain anchors. */
 export function followLinks(): void {
-  addEventListener("popstate", () => currentUrl.set(new URL(location.href)));
+  addEventListener("popstate", ({ state }) => {
+    currentUrl.set(new URL(location.href));
+    if (state?.scrollY) scrollOnceLoaded(state.scrollY);
+  });
   addEventListener("click", (event) => {
     const link = event.target instanceof Element ? event.target.closest("a") : null;
     if (!(link instanceof HTMLAnchorElement) || !link.href.startsWith(location.origin + HOME))
@@ -51,4 +55,16 @@ export function followLinks(): void {
     event.preventDefault();
     navigate(link.href);
   });
+}
+
+const LOADING_MS = 2_000;
+
+/** The browser restores the position at once, when a list has no height yet. */
+function scrollOnceLoaded(y: number): void {
+  const sizes = new ResizeObserver(() => {
+    scrollTo(0, y);
+    if (scrollY >= y) sizes.disconnect();
+  });
+  sizes.observe(document.body);
+  setTimeout(() => sizes.disconnect(), LOADING_MS);
 }

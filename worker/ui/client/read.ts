@@ -4,6 +4,7 @@ import { type EventFilter, matcherOf } from "../../protocol/records/event-filter
 import { SchedulerError } from "../../sdk/error.ts";
 import { link, newEvents } from "./live.ts";
 import { Refresher } from "./refresher.ts";
+import { Store } from "./store.ts";
 
 export interface Read<T> {
   /** The latest answer. It stays while a later read runs or fails, even for other `keys`. */
@@ -24,23 +25,33 @@ export interface ReadOptions {
   readonly everyMs?: number | undefined;
 }
 
+/** The latest read that was refused for its credentials: the session may have ended. */
+export const unauthenticated = new Store<Error | undefined>(undefined);
+
 export function useRead<T>(load: () => Promise<T>, options: ReadOptions = {}): Read<T> {
   const key = JSON.stringify(options);
   const [last, setLast] = useState<Pick<Read<T>, "data" | "readMs" | "error"> & { key?: string }>(
     {},
   );
   const current = useRef<Refresher>(null);
+  const running = useRef<Promise<unknown>>(null);
   useLayoutEffect(() => {
     const refresher = new Refresher({
       everyMs: options.everyMs,
       // A read before the stream begins could miss the events in between.
       isSuspended: () => document.hidden || link.get().state === "CONNECTING",
       read: async () => {
-        const result = await load().then(
+        // Typing changes the keys faster than the master searches.
+        await running.current;
+        if (current.current !== refresher) return "DONE";
+        const loading = load().then(
           (data) => ({ data, readMs: Date.now(), error: undefined }),
           (thrown: unknown) => ({ error: errorOf(thrown) }),
         );
+        running.current = loading;
+        const result = await loading;
         if (current.current === refresher) setLast((before) => ({ ...before, ...result, key }));
+        if (SchedulerError.is(result.error, "UNAUTHENTICATED")) unauthenticated.set(result.error);
         return isRetried(result.error) ? "RETRY" : "DONE";
       },
     });

@@ -4,7 +4,7 @@ import { SchedulerError } from "../../sdk/error.ts";
 import { get } from "./api.ts";
 import { PREFIX } from "./links.ts";
 import { link, restartLive } from "./live.ts";
-import { errorOf } from "./read.ts";
+import { errorOf, unauthenticated } from "./read.ts";
 import { request } from "./request.ts";
 import { Store } from "./store.ts";
 
@@ -18,12 +18,26 @@ export const session = new Store<Session>({ state: "UNKNOWN" });
 export async function startSession(): Promise<void> {
   const [, code] = /^#code=(.+)$/.exec(location.hash) ?? [];
   if (code) history.replaceState(null, "", location.pathname + location.search);
-  await (code ? signIn({ "Rimrock-Code": code }) : check()).catch((thrown: unknown) =>
-    session.set({ state: "OUT", why: errorOf(thrown).message }),
-  );
+  await check();
+  if (code && mayUseCode())
+    await signIn({ "Rimrock-Code": code }).catch((thrown: unknown) =>
+      session.set({ state: "OUT", why: errorOf(thrown).message }),
+    );
+  addEventListener("hashchange", () => location.hash.startsWith("#code=") && location.reload());
+  unauthenticated.subscribe(() => session.get().state === "IN" && void check());
   // The stream ends with its credential, and begins anew when another tab signs in.
   link.subscribe(
     () => (link.get().state === "LIVE" || session.get().state === "IN") && void check(),
+  );
+}
+
+/** Another site may link here with a code for its own principal. */
+function mayUseCode(): boolean {
+  const now = session.get();
+  const principal = now.state === "IN" && now.caller?.principal;
+  return (
+    !principal ||
+    confirm(`You are signed in as ${principal}. Use the credentials of this link instead?`)
   );
 }
 

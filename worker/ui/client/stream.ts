@@ -15,6 +15,11 @@ const types = [...new Set(eventTypes.map((type) => type.replace(/\..*/, "")))].f
   (subject) => subject !== "offer" && subject !== "usage",
 );
 
+/** Outlasts a restart of the stream. */
+interface Outage {
+  sinceMs?: number | undefined;
+}
+
 const BATCH_MS = 10;
 /** Browsers run the timers of hidden tabs once a minute; a longer pause was a sleep. */
 const ASLEEP_MS = 70_000;
@@ -23,15 +28,19 @@ const RETRY_MS = 3_000;
 /** Returns a function that begins the stream anew: with other credentials, or after a sleep. */
 export function startStream(prefix: string, post: (message: StreamMessage) => void): () => void {
   let stop = new AbortController();
+  const outage: Outage = {};
   const restart = (): void => {
     stop.abort();
     stop = new AbortController();
     post({ link: { state: "CONNECTING" } });
-    void runStream(prefix, post, stop.signal);
+    void runStream(prefix, post, { signal: stop.signal, outage });
   };
   let tickMs = Date.now();
   setInterval(() => {
-    if (Date.now() - tickMs > ASLEEP_MS) restart();
+    if (Date.now() - tickMs > ASLEEP_MS) {
+      outage.sinceMs ??= tickMs;
+      restart();
+    }
     tickMs = Date.now();
   }, RETRY_MS);
   addEventListener("online", restart);
@@ -43,17 +52,16 @@ export function startStream(prefix: string, post: (message: StreamMessage) => vo
 async function runStream(
   prefix: string,
   post: (message: StreamMessage) => void,
-  signal: AbortSignal,
+  { signal, outage }: { signal: AbortSignal; outage: Outage },
 ): Promise<void> {
   const batch: ClusterEvent[] = [];
-  let sinceMs: number | undefined;
   const onConnected = (): void => {
-    sinceMs = undefined;
+    outage.sinceMs = undefined;
     post({ link: { state: "LIVE" } });
   };
   const onDisconnected = (): void => {
-    sinceMs ??= Date.now();
-    post({ link: { state: "LOST", sinceMs } });
+    outage.sinceMs ??= Date.now();
+    post({ link: { state: "LOST", sinceMs: outage.sinceMs } });
   };
   const open = (path: string, signal: AbortSignal) => request(prefix + path, { signal });
   while (!signal.aborted) {

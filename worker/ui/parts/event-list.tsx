@@ -13,6 +13,7 @@ import { Time } from "./time.tsx";
 function linkOf(event: ClusterEvent): string {
   if ("task" in event) return taskLink(event.task);
   if ("role" in event) return roleLink(event.role);
+  if ("hook" in event) return pageLink("events", { tab: "hooks" });
   if ("machine" in event) return pageLink("maintenance");
   const { agent, framework } = concernsOf(event);
   if (agent?.id) return agentLink(agent.id);

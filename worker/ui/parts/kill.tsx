@@ -1,4 +1,5 @@
 /** Asks before tasks are killed. */
+import { shortId } from "../../protocol/ids.ts";
 import type { TaskRecord } from "../../protocol/records/records.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import { formatCount } from "../../std/readable.ts";
@@ -10,7 +11,7 @@ const NAMED = 10;
 
 /** As commands take it. */
 export function taskOperand({ framework, id }: Pick<TaskRecord, "framework" | "id">): string {
-  return `${framework.id.replace(/^[0-9a-f-]{36}-/, "")}/${id}`;
+  return `${shortId(framework.id)}/${id}`;
 }
 
 export function confirmKill(given: readonly TaskRecord[]): void {

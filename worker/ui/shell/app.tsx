@@ -17,7 +17,7 @@ export function App() {
   const path = useStore(currentUrl).pathname.slice(HOME.length).replace(/\/$/, "");
   return (
     <div>
-      {now.state === "OUT" && <SignIn why={now.why} />}
+      {now.state === "OUT" && <SignIn key={`why ${now.why}`} why={now.why} />}
       {now.state === "IN" && (
         <div key={`of ${now.caller?.principal}`}>
           <Header page={path.replace(/\/.*/, "")} caller={now.caller} />

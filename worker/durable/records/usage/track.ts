@@ -58,6 +58,8 @@ export function addSample(
   sample: link.UsageSample,
   { sentMs, nowMs }: { sentMs: number; nowMs: number },
 ): TrackPoint | undefined {
+  // The clock was set back. A batch that is merely late is not that much older.
+  if (sentMs < track.clockMs - 600_000) track.clockMs = 0;
   const ageMs = sentMs - sample.clock_ms;
   if (!(sample.clock_ms > track.clockMs && ageMs >= 0 && ageMs < DAY_MS)) return undefined;
   const timeMs = Math.max(Math.floor(nowMs - ageMs), trackEndMs(track) + 1);

@@ -100,7 +100,7 @@ function Answers({ answers, isDown, names }: PlannedMachine & Pick<WindowProps, 
     <div>
       {answers.length === 0 && (
         <span class="muted">
-          {isDown ? "Its agents have shut down." : "No framework has been asked."}
+          {isDown ? "Its agents have shut down." : "No framework has answered."}
         </span>
       )}
       {answers.map(({ status, framework_id: { value } }) => (

@@ -19,7 +19,7 @@ const CONCERNS_SHOWN = 20;
 export function OverviewPage() {
   const read = useRead(() => survey(get), {
     on: { types: ["task", "agent", "framework", "quota", "hook"] },
-    everyMs: 90_000,
+    everyMs: 120_000,
   });
   return (
     <Page title="Overview" heading={read.data && verdictOf(read.data)} command={["status"]}>

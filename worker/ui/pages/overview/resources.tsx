@@ -19,7 +19,7 @@ export function Resources() {
   const read = useRead(() => get<ResourceSeries>("/series/resources", { since }), {
     keys: [since],
     on,
-    everyMs: 30_000,
+    everyMs: since === "1h" ? 30_000 : 300_000,
   });
   const show = ({ time, resources }: ResourceSeries) => {
     const all = Object.entries(resources)

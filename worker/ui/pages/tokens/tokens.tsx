@@ -109,7 +109,7 @@ function NewToken() {
       kind,
       principal,
       roles,
-      lifetime_seconds: lifetime && lifetime.value / 1_000,
+      lifetime_seconds: (lifetime?.value ?? 0) / 1_000,
     });
     openDialog(
       `The token of ${principal}`,

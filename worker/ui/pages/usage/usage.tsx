@@ -58,13 +58,13 @@ function hours(line: Line, measure: UsageMeasure, name: string): string {
   return formatNumber((line[measure][name] ?? 0) / 3_600 / (isSize(name) ? 1_024 : 1));
 }
 
-function nameOf({ role, framework, agent, day }: Line) {
+function nameOf({ role, framework, agent, day, hour }: Line) {
   if (role) return <a href={roleLink(role)}>{role}</a>;
   if (framework) return <a href={frameworkLink(framework.id)}>{framework.name || framework.id}</a>;
   return agent ? (
     <a href={agentLink(agent.id)}>{agent.hostname || agent.id}</a>
   ) : (
-    (day?.slice(0, 10) ?? "others")
+    (day?.slice(0, 10) ?? hour ?? "others")
   );
 }
 

@@ -1,6 +1,7 @@
 /** The keys of a list. The selected row is the one that has the focus. */
 import { type RefObject, useLayoutEffect, useRef } from "hono/jsx/dom";
 import { type Action, useActions } from "../../client/actions.ts";
+import { notify } from "../notice.tsx";
 import { revealRow } from "./viewport.ts";
 
 export interface RowAction<Row> {
@@ -34,7 +35,9 @@ export function useListKeys<Row>({ body, count, actions, rowAt }: ListKeys<Row>)
     isMovement: true,
     run: () => {
       if (!body.current || count === 0) return;
-      awaited.current = Math.max(0, Math.min(selected() + by, count - 1));
+      const { top, height } = body.current.getBoundingClientRect();
+      const from = selected() >= 0 ? selected() : Math.max(-1, Math.ceil((-top * count) / height));
+      awaited.current = Math.max(0, Math.min(from + by, count - 1));
       revealRow(body.current, { index: awaited.current, count });
       focus();
     },
@@ -43,8 +46,9 @@ export function useListKeys<Row>({ body, count, actions, rowAt }: ListKeys<Row>)
     title,
     keys: [key],
     run: () => {
-      const row = rowAt(Math.max(selected(), 0));
-      if (row !== undefined) run(row);
+      const row = rowAt(selected());
+      if (row === undefined) notify("Choose a row first, with j or k.");
+      else run(row);
     },
   });
   useActions([

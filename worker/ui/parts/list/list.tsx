@@ -4,6 +4,7 @@ import type { Listed, ListKind } from "../../../protocol/records/lists.ts";
 import { useActions } from "../../client/actions.ts";
 import { linkWith, setParameters, useParameters } from "../../client/location.ts";
 import { inOldOrder, listFilters } from "../../text/filters.ts";
+import { stateMark } from "../../text/states.ts";
 import { copy } from "../copy.tsx";
 import { Loaded } from "../loaded.tsx";
 import { Empty } from "../page.tsx";
@@ -38,7 +39,7 @@ export function List<K extends ListKind>({ children, empty, ...props }: ListProp
     {
       title: "Show only faults, or all",
       keys: ["!"],
-      run: () => setParameters({ state: filters.state ? "" : faulty }),
+      run: () => setParameters({ state: filters.state?.includes(faulty) ? "" : faulty }),
     },
   ]);
   const nothing =
@@ -80,12 +81,11 @@ function Rows<K extends ListKind>({ list, page, columns, actions = [] }: RowsPro
   const [held, setHeld] = useState<{ place: string; rows: readonly Listed[K][] } | undefined>(
     undefined,
   );
-  const timer = useRef(0);
   const rows = held?.place === place ? inOldOrder(held.rows, fresh, rowKey) : fresh;
   const hold = (): void => {
-    clearTimeout(timer.current ?? 0);
-    timer.current = setTimeout(() => setHeld(undefined), HOLD_MS);
-    if (held?.place !== place) setHeld({ place, rows });
+    if (held?.place === place) return;
+    setHeld({ place, rows });
+    setTimeout(() => setHeld(undefined), HOLD_MS);
   };
   const rowAt = (index: number) => rows[index - offset];
   useListKeys({
@@ -165,7 +165,7 @@ const Line = memo(
         data-row
         data-index={index}
         aria-rowindex={index + 2}
-        class={firstState.current === row.state ? "" : "changed"}
+        class={firstState.current === row.state ? "" : `changed ${stateMark(row.state)}`}
         style={{ top: `calc(${index} * var(--list-row))` }}
       >
         {columns.map(({ head, kind, cell }) => (

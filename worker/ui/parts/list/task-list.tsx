@@ -2,8 +2,10 @@
 import { useLayoutEffect } from "hono/jsx/dom";
 import type { ListFilter } from "../../../protocol/records/lists.ts";
 import type { TaskRecord } from "../../../protocol/records/records.ts";
+import { isTerminal } from "../../../protocol/task-state.ts";
 import { formatAmount, formatCount } from "../../../std/readable.ts";
 import { agentLink, frameworkLink, type TaskTab, taskLink } from "../../client/links.ts";
+import { newEvents } from "../../client/live.ts";
 import { navigate } from "../../client/location.ts";
 import { Store, useStore } from "../../client/store.ts";
 import { confirmKill } from "../kill.tsx";
@@ -20,6 +22,15 @@ const isSame = (a: TaskRecord, b: TaskRecord): boolean => a.run === b.run && a.i
 function toggleMark(task: TaskRecord): void {
   const others = marked.get().filter((other) => !isSame(task, other));
   marked.set(others.length < marked.get().length ? others : [...others, task]);
+}
+
+/** A mark must not outlast its task: a framework may use the id again. */
+function unmarkEnded(): void {
+  const ended = newEvents
+    .get()
+    .flatMap((event) => ("task" in event && isTerminal(event.task.state) ? event.task : []));
+  if (marked.get().length > 0)
+    marked.set(marked.get().filter((task) => !ended.some((other) => isSame(task, other))));
 }
 
 function Name({ task }: { readonly task: TaskRecord }) {
@@ -81,7 +92,8 @@ const actions: readonly RowAction<TaskRecord>[] = [
 
 export function TaskTable({ list }: { readonly list: ListState<"tasks"> }) {
   const tasks = useStore(marked);
-  useLayoutEffect(() => () => marked.set([]), []);
+  useLayoutEffect(() => () => marked.set([]), [JSON.stringify(list.filters)]);
+  useLayoutEffect(() => newEvents.subscribe(unmarkEnded), []);
   return (
     <List
       list={list}

@@ -23,7 +23,10 @@ const SETTLE_MS = 40;
 
 export function useList<K extends ListKind>(kind: K, fixed: ListFilter = {}): ListState<K> {
   const parameters = useParameters();
-  const filters = filtersIn(parameters, listFilters[kind]);
+  const filters = filtersIn(
+    parameters,
+    listFilters[kind].filter((name) => !(name in fixed)),
+  );
   const asked = { ...filters, sort: parameters.get("sort"), ...fixed };
   const query = JSON.stringify(asked);
   const [window, setWindow] = useState(windowAround(0, 0));

@@ -1,8 +1,8 @@
 /** Which rows of a list the window shows. All rows have one height, so this is a division. */
 import { type RefObject, useLayoutEffect, useState } from "hono/jsx/dom";
 
-/** The range moves in steps, so that most frames of a scroll draw nothing anew. */
-const STEP = 4;
+/** The range moves in steps, small enough that one fits into a frame. */
+const STEP = 2;
 
 export function useVisibleRows(
   body: RefObject<HTMLElement | null>,
@@ -15,8 +15,8 @@ export function useVisibleRows(
       if (!box?.height) return;
       const stepAt = (y: number): number =>
         Math.floor(((y - box.top) * count) / box.height / STEP) * STEP;
-      const first = Math.max(0, Math.min(stepAt(0), count) - STEP);
-      const end = first + Math.ceil((innerHeight * count) / box.height) + 3 * STEP;
+      const first = Math.max(0, Math.min(stepAt(0), count) - 2 * STEP);
+      const end = first + Math.ceil((innerHeight * count) / box.height) + 5 * STEP;
       setRange((old) => (old[0] === first && old[1] === end ? old : [first, end]));
     };
     const stop = new AbortController();

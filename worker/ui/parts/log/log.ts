@@ -34,7 +34,7 @@ interface Reader extends LogFile {
 
 const PIECE_BYTES = 64 * 1024;
 const PAUSE_MS = { least: 300, most: 3_000 };
-/** While the reader follows the end, older lines go. Otherwise reading stops at the larger bound. */
+/** While the view is at the end, older lines go. Otherwise reading stops at the larger bound. */
 const KEPT_LINES = { following: 3_000, reading: 20_000 };
 const CHUNK_LINES = 200;
 

@@ -1,0 +1,100 @@
+/** Lists, status, completion and top, against a cluster in memory. */
+import { expect, test } from "vitest";
+import { commands } from "../../../agent/cli/index.ts";
+import { parseCommandLine } from "../../../agent/cli/parse.ts";
+import { kinds, opened, pressed, withPage } from "../../../agent/cli/top/model.ts";
+import { views } from "../../../agent/cli/top/views.ts";
+import { FakeKeyboard } from "../../sdk/cli/fake-cli.ts";
+import { Yard } from "./yard.ts";
+
+async function busyYard() {
+  const yard = await Yard.start();
+  await yard.launchAll(["job-1", "job-2", "web", "w$(x)"]);
+  for (const id of ["job-1", "job-2"])
+    await yard.update(id, "TASK_FAILED", { message: "no\x1b[2Jdisk" });
+  return { yard, out: async (line: string, given = {}) => (await yard.run(line, given)).out };
+}
+
+test("lists take filters and forms, and shorten ids only on a terminal", async () => {
+  const { yard, out } = await busyYard();
+  expect(await out("task list --state failed --agent S0 --sort=-name -o name")).toBe(
+    "job-2\njob-1\n",
+  );
+  expect(await out("task list -a --name job-1 -o {{.resources.cpus}}:{{.message}}")).toBe(
+    "1:no?[2Jdisk\n",
+  );
+  expect(await yard.json("task list --name web")).toEqual(
+    (await yard.json("task list")).slice(0, 1),
+  );
+  expect(await yard.json("agent list --attribute rack=east")).toEqual(
+    await yard.json("agent list"),
+  );
+  expect(await out("framework list --state live -o name")).toBe(`${yard.frameworkId}\n`);
+  expect(await out("agent list")).toContain(yard.agentId);
+  const terminal = () => ({
+    keyboard: Object.assign(new FakeKeyboard(), { window: { rows: 24, columns: 80 } }),
+  });
+  expect(await out("agent list", terminal())).toMatch(/^S0 /m);
+  expect(await out("agent list -o wide", terminal())).toContain(yard.agentId);
+  expect(await yard.refusal("task list -o name --agent=")).toContain("--agent is empty");
+  expect(await yard.refusal("task list -o yaml")).toContain("wide, json, name");
+  expect(await yard.refusal("task list -o {{.nam}}")).toContain("there is no field .nam");
+});
+
+test("status names what fails, with the next step, in at most ten lines", async () => {
+  const { out } = await busyYard();
+  const text = await out("status");
+  expect(text).toMatch(/job of .* failed 2 times: no\?\[2Jdisk +rimrock logs --all 0000\/job-2/);
+  expect(text.trimEnd().split("\n").length).toBeLessThanOrEqual(10);
+});
+
+test("completion knows commands, flags and live names, but none that a shell would run", async () => {
+  const { out } = await busyYard();
+  const cases = {
+    "agent dr": "drain",
+    "ps --wa": "--watch",
+    "logs -f w": "web",
+    "task list --agent ": "node-10",
+    "ps -o w": "wide",
+  };
+  for (const [line, word] of Object.entries(cases))
+    expect(await out(`completion --candidates -- ${line}`), line).toBe(`${word}\n`);
+});
+
+test("top asks before it kills, and kills the row that it asked about", async () => {
+  const { yard } = await busyYard();
+  const press = (model, ...keys: string[]) =>
+    keys.reduce((now, key) => pressed(now, key, 10), model);
+  const listed = withPage(opened({ kind: "tasks" }), "tasks", await yard.search("tasks"));
+  const asked = withPage(
+    press(listed, "j", "ctrl-k"),
+    "tasks",
+    await yard.search("tasks", "state=failed"),
+  );
+  expect(press(asked, "enter").mode.type).toBe("LIST");
+  expect(press(asked, "y").mode).toMatchObject({
+    type: "RUN",
+    command: { words: ["task", "kill", `${yard.frameworkId}/web`] },
+  });
+  expect(press(listed, "/", "q", "enter", "N", "N", "ctrl-z").query).toMatchObject({
+    text: "q",
+    sort: "-name",
+    state: "faulty",
+  });
+  for (const kind of kinds) {
+    for (const { sort = "" } of views[kind].columns) {
+      const [row] = withPage(opened({ kind }), kind, await yard.search(kind, `sort=${sort}`)).rows;
+      for (const { words } of row.commands)
+        expect(parseCommandLine(words, commands, {}).ok, words.join(" ")).toBe(true);
+    }
+  }
+  expect(await yard.refusal("top")).toContain("needs a terminal");
+});
+
+test("why names as many agents as it is asked to", async () => {
+  const yard = await Yard.start();
+  for (let n = 0; n < 7; n++) await yard.addAgent(`more-${n}`, "west");
+  const named = async (query: string) =>
+    (await yard.site.json(`/why?resources=cpus:9999${query}`)).groups[0].agents.length;
+  expect([await named(""), await named("&named=7")]).toEqual([5, 7]);
+});

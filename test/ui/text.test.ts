@@ -1,0 +1,134 @@
+/** The parts of the web UI that compute. */
+import { afterEach, expect, test, vi } from "vitest";
+import { isStarved, outboxConcerns, taskConcerns } from "../../worker/sdk/attention/concerns.ts";
+import { formatAge, formatAmounts } from "../../worker/std/readable.ts";
+import { shellLine } from "../../worker/std/shell-words.ts";
+import { Refresher } from "../../worker/ui/client/refresher.ts";
+import { wayBack } from "../../worker/ui/text/audit.ts";
+import { inOldOrder, windowAround } from "../../worker/ui/text/filters.ts";
+import { LineSplitter, spansOf } from "../../worker/ui/text/log-lines.ts";
+import { blankRole, parseAmounts, roleTree } from "../../worker/ui/text/roles.ts";
+
+afterEach(() => void vi.useRealTimers());
+
+test("a log's characters and lines may be cut anywhere, and a huge line is broken", () => {
+  const splitter = new LineSplitter();
+  expect(
+    [...Buffer.from("é€\n\nrest")].flatMap((byte) => splitter.push(Uint8Array.of(byte))),
+  ).toEqual(["é€", ""]);
+  expect(splitter.push(Buffer.alloc(20_000, "x")).map(({ length }) => length)).toEqual([
+    8_000, 8_000,
+  ]);
+});
+
+test("of a line's escape codes only colours and emphasis remain", () => {
+  const line = "10%\r\x1b]8;;http://x\x07<b>\x1b]8;;\x07\x1b[1;91mred\x1b[0m\r";
+  expect(spansOf(line)).toEqual([
+    { text: "<b>", classes: "" },
+    { text: "red", classes: "ansi-red ansi-bold" },
+  ]);
+});
+
+test("a name in a command stays one word", () => {
+  expect(shellLine(["logs", "a'; rm $x\n", ""])).toBe(String.raw`logs 'a'\''; rm $x?' ''`);
+});
+
+test("amounts and ages read as people say them", () => {
+  expect(formatAmounts({ cpus: 0.05, mem: 1536, disk: 0 })).toBe("0.05 cpus, 1.5 GB mem, 0 disk");
+  expect([0, -180_000, 7_200_000].map((ms) => formatAge(ms, 0))).toEqual([
+    "just now",
+    "3 min ago",
+    "in 2 h",
+  ]);
+  expect(parseAmounts("cpus: 2; mem = 1.5 GB, disk=10")).toEqual({
+    ok: true,
+    value: { cpus: 2, mem: 1536, disk: 10 },
+  });
+  for (const text of ["cpus", "cpus=-1", "cpus=2GB", "cpus=1,5"])
+    expect(parseAmounts(text).ok, text).toBe(false);
+});
+
+test("the window covers the screen, and held rows change without moving", () => {
+  for (const first of [0, 24, 99, 125, 19_970]) {
+    const { offset, limit } = windowAround(first, first + 40);
+    expect([offset <= first, offset + limit >= first + 40, limit <= 200]).toEqual([
+      true,
+      true,
+      true,
+    ]);
+  }
+  expect(inOldOrder(["a1", "b1"], ["c1", "b2"], ([key]) => key)).toEqual(["a1", "b2"]);
+});
+
+test("the role tree adds parents, and shares by weight among roles with frameworks", () => {
+  const busy = (name: string, weight: number) => ({
+    ...blankRole(name),
+    weight,
+    frameworks: ["f"],
+    allocated: { cpus: 1 },
+  });
+  const tree = roleTree([busy("a/y", 3), busy("b", 1), busy("a/x", 1), blankRole("idle")]);
+  expect(tree.map(({ name, due, held }) => `${name} ${due} ${held.cpus ?? 0}`)).toEqual([
+    "a 0.5 2",
+    "a/x 0.125 1",
+    "a/y 0.375 1",
+    "b 0.5 1",
+    "idle 0 0",
+  ]);
+});
+
+test("a quota's way back restores what it was", () => {
+  const back = (before?: string) =>
+    wayBack({ subject: "role a", field: "quota", before })?.join(" ");
+  expect(back("guarantees cpus:2;mem:64, limits cpus:4")).toBe(
+    "quota set a --guarantee cpus=2 --guarantee mem=64 --limit cpus=4",
+  );
+  expect(back()).toBe("quota remove a");
+});
+
+test("one failure is no concern; two of a name, or one unhealthy task, are", () => {
+  const task = (name: string, state = "TASK_FAILED") => ({
+    id: name,
+    name,
+    state,
+    framework: { id: "f", name: "f" },
+  });
+  const tasks = [task("web-2"), task("once"), task("web-1"), task("db", "TASK_RUNNING")];
+  expect(taskConcerns(tasks).map(({ what }) => what)).toEqual([
+    "web of f failed 2 times",
+    "db of f has 1 unhealthy task",
+  ]);
+  expect(outboxConcerns({ "rimrock/history/failing": 1 })).toMatchObject([
+    { about: { kind: "history" } },
+  ]);
+});
+
+test("a framework that declines or suppresses does not starve", () => {
+  const waiting = {
+    state: "CONNECTED",
+    roles: ["a"],
+    suppressed_roles: [],
+    filters: {},
+    offers: 0,
+  };
+  const others = [{}, { filters: { a: 1 } }, { suppressed_roles: ["a"] }, { offers: 1 }];
+  expect(others.map((other) => isStarved({ ...waiting, ...other }, 0))).toEqual([
+    true,
+    false,
+    false,
+    false,
+  ]);
+});
+
+test("a burst of events costs two reads, and a hidden tab none until it is shown", async () => {
+  vi.useFakeTimers();
+  const [read, isSuspended] = [vi.fn(async () => "DONE"), vi.fn(() => false)];
+  const refresher = new Refresher({ read, isSuspended });
+  for (let event = 0; event < 100; event++) refresher.outdate();
+  await vi.advanceTimersByTimeAsync(1_000);
+  isSuspended.mockReturnValueOnce(true);
+  refresher.outdate();
+  expect(read).toHaveBeenCalledTimes(2);
+  refresher.resume();
+  expect(read).toHaveBeenCalledTimes(3);
+});
