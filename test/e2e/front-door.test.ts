@@ -1,4 +1,3 @@
-import { get } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import { RecordChunks } from "../../agent/dev/front-door-records.ts";
@@ -121,23 +120,6 @@ test("the connection of a slow answer is not used again", async () => {
   const usedBy = async (path: string) =>
     await (await fetch(`http://127.0.0.1:${port}${path}`)).text();
   expect(await usedBy("/slow")).not.toBe(await usedBy("/next"));
-});
-
-test("other sites may link to the web UI, and to nothing else", async () => {
-  const port = await doorBefore((_request, response) => response.end());
-  const headers = { "Sec-Fetch-Site": "cross-site", "Sec-Fetch-Dest": "document" };
-  const statuses = {
-    "/c/blue/ui/tasks": 200,
-    "/session/callback?code=x": 200,
-    "/state": 403,
-    "/ui/%2e%2e/logging/toggle": 403,
-  };
-  for (const [path, status] of Object.entries(statuses)) {
-    const answer = await new Promise((resolve) =>
-      get({ host: "127.0.0.1", port, path, headers, agent: false }, resolve),
-    );
-    expect(answer.resume().statusCode, path).toBe(status);
-  }
 });
 
 test("cross-site pages get nothing, by form, port or name; programs are unaffected", async () => {

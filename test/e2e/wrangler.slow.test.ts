@@ -71,6 +71,10 @@ test("a framework runs its tasks on `wrangler dev`, which serves the agent too",
       unless: () => wrangler.child.exitCode !== null,
     },
   );
+  const page = await (await fetch(`${url}/ui/tasks/a/b.c`)).text();
+  expect(await (await fetch(url + /src="([^"]+)"/.exec(page)?.[1])).text()).toContain(
+    "Sign in to Rimrock",
+  );
   const script = await (await fetch(`${url}/agent/install`)).text();
   const agentFile = Buffer.from(
     await (await fetch(`${url}/agent/rimrock-agent.mjs`)).arrayBuffer(),

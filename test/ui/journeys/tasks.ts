@@ -25,6 +25,7 @@ export const journeys: Journeys = {
       .filter({ hasText: "load of nightly failed 2 times" });
     await concern.waitFor();
     await inspect("overview");
+    expect(await page.locator(".uplot + .uplot").count()).toBe(0);
     await concern.getByRole("link").click();
     await page.getByRole("heading", { name: /failed after .*: exit code 7/ }).waitFor();
     for (const line of [MARKUP, "fatal: no such table"])

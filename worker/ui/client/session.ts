@@ -41,7 +41,15 @@ function mayUseCode(): boolean {
   );
 }
 
-async function check(): Promise<void> {
+let checking = Promise.resolve();
+
+/** One after the other, so that an answer for earlier credentials never comes last. */
+function check(): Promise<void> {
+  checking = checking.then(askWhoIsIn);
+  return checking;
+}
+
+async function askWhoIsIn(): Promise<void> {
   try {
     const caller = await get<rimrock.Caller>("/whoami").catch(async (error: unknown) => {
       if (!SchedulerError.is(error, "UNAUTHENTICATED")) throw error;
@@ -52,6 +60,7 @@ async function check(): Promise<void> {
     session.set({ state: "IN", caller });
   } catch (error) {
     const { state } = session.get();
+    if (state === "OUT") return;
     if (SchedulerError.is(error, "UNAUTHENTICATED"))
       session.set({ state: "OUT", why: state === "IN" ? "Your session has ended." : undefined });
     else if (state === "UNKNOWN") session.set({ state: "IN" });
@@ -66,6 +75,8 @@ export async function signIn(headers: Readonly<Record<string, string>>): Promise
   await request(`${PREFIX}/session`, { method: "POST", headers });
   restartLive();
   await check();
+  if (session.get().state === "OUT")
+    throw new Error("The browser has not kept the session. Allow cookies for this address.");
 }
 
 export async function signOut(): Promise<void> {

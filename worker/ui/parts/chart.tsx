@@ -4,6 +4,7 @@ import "./chart.css";
 import { useEffect, useRef } from "hono/jsx/dom";
 import Plot from "uplot";
 import { formatAmount } from "../../std/readable.ts";
+import { useAttached } from "../client/attached.ts";
 import { Store, useStore } from "../client/store.ts";
 import { exactTime, zone } from "./time.tsx";
 
@@ -36,7 +37,7 @@ export function Chart(props: ChartProps) {
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<Plot>(null);
   const data: Plot.AlignedData = [[...time], ...lines.map(({ values }) => [...values])];
-  useEffect(() => {
+  useAttached(() => {
     const element = box.current;
     if (!element) return;
     const drawn = new Plot(optionsOf(props, element), data, element);

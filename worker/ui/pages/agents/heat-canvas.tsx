@@ -1,7 +1,9 @@
 /** The heat map's canvas, with the groups' heads and a cursor for pointer and keys above it. */
-import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "hono/jsx/dom";
+
+import { useLayoutEffect, useMemo, useRef, useState } from "hono/jsx/dom";
 import { defined } from "../../../std/assert.ts";
 import { formatCount } from "../../../std/readable.ts";
+import { useAttached } from "../../client/attached.ts";
 import { agentLink } from "../../client/links.ts";
 import { navigate } from "../../client/location.ts";
 import { State } from "../../parts/state.tsx";
@@ -26,7 +28,7 @@ export function HeatCanvas({ groups, scale }: HeatProps) {
   const frame = useRef<HTMLDivElement>(null);
   const canvas = useRef<HTMLCanvasElement>(null);
   const layout = useMemo(() => layOut(width > 0 ? groups : [], width), [groups, width]);
-  useEffect(() => {
+  useAttached(() => {
     const observer = new ResizeObserver(() => setWidth(frame.current?.clientWidth ?? 0));
     if (frame.current) observer.observe(frame.current);
     return () => observer.disconnect();

@@ -64,7 +64,7 @@ export function RolesPage() {
     <Page
       title="Roles"
       heading={read.data && heading}
-      summary="A bar is the share that tasks hold; ▾ is its due by weight, [ its guarantee, ] its limit. Choose a role to change it."
+      summary="A bar is the share that tasks hold. The arrow marks its due by weight, brackets its guarantee and limit. Choose a role to change it."
       command={["role", "list"]}
       actions={[{ label: "New role…", title: "Set up a role", keys: ["n"], run: askName }]}
     >

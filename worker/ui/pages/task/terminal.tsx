@@ -1,5 +1,6 @@
 /** A shell beside a running task. Only a key press starts one, so a link from elsewhere cannot. */
-import { useEffect, useRef, useState } from "hono/jsx/dom";
+import { useRef, useState } from "hono/jsx/dom";
+import { useAttached } from "../../client/attached.ts";
 import { errorOf } from "../../client/read.ts";
 import { Problem } from "../../parts/loaded.tsx";
 import { Empty } from "../../parts/page.tsx";
@@ -24,7 +25,7 @@ export function Terminal({ task }: OfTask) {
 function Screen({ task }: OfTask) {
   const box = useRef<HTMLDivElement>(null);
   const [error, setError] = useState<Error | undefined>(undefined);
-  useEffect(() => {
+  useAttached(() => {
     const stop = new AbortController();
     import("./screen.ts")
       .then(
