@@ -7,21 +7,18 @@ import { type KnownAgent, knownAgents } from "./known-agents.ts";
 import { searchAll } from "./list/search.ts";
 import { warn } from "./print.ts";
 
-const fields = [
+const tableFields = [
   "id",
   "hostname",
-  "ip",
   "state",
   "service",
   "since",
   "obstacle",
-  "version",
   "total",
   "allocated",
-  "offered",
   "attributes",
-  "registered",
 ] as const;
+const allFields = [...tableFields, "ip", "version", "offered", "registered"] as const;
 
 export async function listAgents(
   context: CommandContext,
@@ -30,6 +27,7 @@ export async function listAgents(
   const { operator, json, output } = context;
   const whole = () => knownAgents(operator, (sentence) => warn(context, sentence));
   if (search === undefined && (json || output?.form === "template")) return await whole();
+  const fields = json || output ? allFields : tableFields;
   try {
     const found = (
       await searchAll(operator, "agents", {
@@ -48,7 +46,7 @@ export async function listAgents(
   }
 }
 
-function knownAgent(agent: Pick<ListedAgent, (typeof fields)[number]>): KnownAgent {
+function knownAgent(agent: Pick<ListedAgent, (typeof allFields)[number]>): KnownAgent {
   const {
     id,
     hostname,

@@ -7,6 +7,8 @@ import type { CommandContext, Terminal } from "./command.ts";
 /** A suggested command (without `rimrock`) and its purpose. */
 export type Next = readonly [command: string, purpose: string];
 
+const PLAIN = /^[ -~]*$/;
+
 type Rows = readonly (readonly string[])[];
 
 export interface Page {
@@ -97,7 +99,7 @@ export function alignColumns(rows: Rows): string[] {
 
 /** Columns on a terminal, without colours. Most cells are ASCII, which needs no look-up. */
 export function widthOf(cell: string): number {
-  return /^[ -~]*$/.test(cell) ? cell.length : stringWidth(cell);
+  return PLAIN.test(cell) ? cell.length : stringWidth(cell);
 }
 
 /**
@@ -156,7 +158,7 @@ export function amountsText(amounts: Amounts = {}): string {
 
 /** Neutralizes control characters: tasks choose names, and must not move the cursor. */
 export function printable(text: string): string {
-  return shownFileName(text).replace(/\p{Cc}/gu, "?");
+  return PLAIN.test(text) ? text : shownFileName(text).replace(/\p{Cc}/gu, "?");
 }
 
 /** Formats a duration, to the second at most. */

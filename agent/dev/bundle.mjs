@@ -44,6 +44,8 @@ const EXTRA_SOURCES = [
   "agent/dev/bundle.mjs",
   "agent/dev/bundle-ui.mjs",
   "package.json",
+  // Stands for the installed packages, which would take longer to hash than our own sources.
+  "node_modules/.package-lock.json",
 ];
 
 /** Starts every bundle for Node: CommonJS libraries load Node's modules with `require`. */
@@ -111,7 +113,8 @@ async function buildIntoCache() {
   makeCacheFolder();
   const fresh = join(CACHE, `building-${process.pid}-${Date.now()}`);
   try {
-    const sources = [...EXTRA_SOURCES, ...(await bundleInto(fresh, { withSdk: false }))];
+    const inputs = await bundleInto(fresh, { withSdk: false });
+    const sources = [...EXTRA_SOURCES, ...inputs.filter((path) => !path.includes("node_modules/"))];
     const folder = join(CACHE, contentHash(sources));
     try {
       renameSync(fresh, folder);

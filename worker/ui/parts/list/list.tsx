@@ -71,6 +71,7 @@ type RowsProps<K extends ListKind> = Omit<ListProps<K>, "empty"> & {
 /** Rows keep their places for so long after the pointer has moved over them. */
 const HOLD_MS = 2_000;
 
+/** Styles are texts here: an object would be set anew in each step, and restyle every row. */
 function Rows<K extends ListKind>({ list, page, columns, actions = [] }: RowsProps<K>) {
   const { count, offset, query } = page;
   const body = useRef<HTMLElement>(null);
@@ -100,12 +101,12 @@ function Rows<K extends ListKind>({ list, page, columns, actions = [] }: RowsPro
       class="list"
       aria-label={list.kind}
       aria-rowcount={count + 1}
-      style={{ "--columns": columns.map(({ width }) => `minmax(0, ${width})`).join(" ") }}
+      style={`--columns: ${columns.map(({ width }) => `minmax(0, ${width})`).join(" ")}`}
     >
       <Heads columns={columns} />
       <tbody
         ref={body}
-        style={{ height: `calc(${count} * var(--list-row))` }}
+        style={`height: calc(${count} * var(--list-row))`}
         onMouseMove={hold}
         onMouseLeave={() => setHeld(undefined)}
       >
@@ -166,7 +167,7 @@ const Line = memo(
         data-index={index}
         aria-rowindex={index + 2}
         class={firstState.current === row.state ? "" : `changed ${stateMark(row.state)}`}
-        style={{ top: `calc(${index} * var(--list-row))` }}
+        style={`top: calc(${index} * var(--list-row))`}
       >
         {columns.map(({ head, kind, cell }) => (
           <td key={head} class={kind} data-head={head}>
