@@ -32,6 +32,7 @@ const rooms = [
   "worker/relay",
   "worker/http",
   "worker/sdk",
+  "worker/frameworks",
   "worker/ui",
   "worker/", // wiring: index, env, config and what they share
   "agent/core",
@@ -102,7 +103,17 @@ const mayImport: { readonly [R in Room]: readonly Room[] } = {
   ],
   "worker/sdk": ["worker/std", "worker/protocol", "worker/resources"],
   "worker/ui": ["worker/std", "worker/protocol", "worker/resources", "worker/sdk"],
+  "worker/frameworks": [
+    "worker/std",
+    "worker/protocol",
+    "worker/resources",
+    "worker/operation",
+    "worker/api",
+    "worker/sdk",
+    "worker/",
+  ],
   "worker/": [
+    "worker/frameworks",
     "worker/history",
     "worker/auth",
     "worker/directory",
@@ -279,6 +290,8 @@ const pureFiles = [
   "revocation",
 ].map((name) => `worker/relay/${name}.ts`);
 
+const pureFolders = /^worker\/(?:frameworks\/(?:\w+\/)?(?:core|model|task)|sdk\/placement)\//;
+
 const impure: readonly (readonly [RegExp, string])[] = [
   [/\bDate\.now\b/, "Date.now: time comes with the stamp"],
   [/\bnew Date\(\)/, "new Date(): time comes with the stamp"],
@@ -442,7 +455,10 @@ test("no import leads out of the repository or to a test", () => {
 test("pure rooms know no clock, no randomness, no waiting and no console", () => {
   const offences: string[] = [];
   for (const file of all) {
-    const isPure = pureFiles.includes(file.path) || pureRooms.some((room) => room === file.room);
+    const isPure =
+      pureFiles.includes(file.path) ||
+      pureFolders.test(file.path) ||
+      pureRooms.some((room) => room === file.room);
     if (!isPure || file.path.endsWith(".mjs")) continue;
     for (const [pattern, why] of impure) {
       if (pattern.test(file.code)) offences.push(`${file.path} uses ${why}`);

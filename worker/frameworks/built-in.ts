@@ -1,0 +1,35 @@
+/** A built-in framework: a pure core, and the HTTP views that its object serves. */
+
+import type { Identity } from "../api/identity.ts";
+import type { Operator } from "../sdk/operator.ts";
+import type { Core, Kinds } from "./core/contract.ts";
+
+export interface BuiltIn<K extends Kinds> {
+  /** The name in its FrameworkInfo. */
+  readonly frameworkName: string;
+  readonly core: Core<K>;
+  /** The request's path is relative to the cluster, and keeps its percent escapes. */
+  serve(request: Request, visit: Visit<K>): Response | Promise<Response>;
+}
+
+/** What a view may use while it answers one request. */
+export interface Visit<K extends Kinds> {
+  readonly caller: Identity;
+  /** The caller's IP address. */
+  readonly source: string;
+  /** The cluster's URL as the caller reached it, without a trailing slash. */
+  readonly clusterUrl: string;
+  /** The master's public API, with the caller's rights. */
+  readonly operator: Operator;
+  frameworkId(): string | undefined;
+  nowMs(): number;
+  /** For reading only, and only until the next `await`. */
+  state(): K["state"];
+  /** Takes a step. The object holds its answers back until the step is durable. */
+  command(command: K["command"]): K["reply"];
+  /**
+   * Answers with server-sent events. `textOf` sees each durable step's notices. The host sends
+   * signs of life, and ends the stream if its reader stalls or loses its credential.
+   */
+  stream(first: string, textOf: (notices: readonly K["notice"][]) => string): Response;
+}
