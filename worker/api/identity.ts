@@ -27,6 +27,14 @@ export interface Identity {
   readonly proof?: Proof;
   /** The access lists that bind the caller. The master adds them when it admits a call. */
   readonly acls?: Acls | undefined;
+  /** For a built-in framework, the master adds the usable secrets, unless all are. */
+  readonly secrets?: readonly SecretGrant[] | undefined;
+}
+
+export interface SecretGrant {
+  readonly name: string;
+  /** Absent: in any role. */
+  readonly roles?: readonly string[];
 }
 
 /** The credential that a caller has shown, without anything secret. */

@@ -7,11 +7,19 @@ import { ANY_ROLE } from "../../resources/roles.ts";
 import { unreachable } from "../../std/assert.ts";
 import { isAuthorized, sightOf } from "../authorizer.ts";
 import type { Identity } from "../identity.ts";
-import type { Sight } from "./actions.ts";
+import type { Question, Sight } from "./actions.ts";
 import { isRoleSeen } from "./seen-roles.ts";
 
 export function seesFramework(sees: Sight, { user, principal: owner }: FrameworkRef): boolean {
   return sees({ type: "VIEW_FRAMEWORK", user, owner });
+}
+
+/** A service or a run. */
+export function seesDefinition(
+  sees: Sight,
+  { owner, user = "" }: Pick<Question, "owner" | "user">,
+): boolean {
+  return sees({ type: "VIEW_FRAMEWORK", user, owner }) && sees({ type: "VIEW_TASK", user, owner });
 }
 
 type Part = Pick<TaskRecord, "framework" | "user">;

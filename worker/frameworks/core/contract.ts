@@ -97,7 +97,7 @@ export type Effect<K extends Kinds> =
   | { readonly type: "ANNOUNCE"; readonly announcement: Announcement };
 
 /** Who saved a definition. */
-export type Author = Omit<Identity, "acls">;
+export type Author = Omit<Identity, "acls" | "secrets">;
 
 export interface Announcement {
   /** The event's type, such as `service.rolled_back`. */
