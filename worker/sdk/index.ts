@@ -3,6 +3,10 @@
 export type { ClusterEvent } from "../protocol/records/events.ts";
 export type * as hooks from "../protocol/records/hooks.ts";
 export type * as records from "../protocol/records/records.ts";
+export type { App, AppFile } from "../protocol/services/app.ts";
+export type { GroupFile } from "../protocol/services/group.ts";
+export type { Pod, PodFile } from "../protocol/services/pod.ts";
+export type { RunSpec, ServiceFile } from "../protocol/services/run-spec.ts";
 export { AGENT_LOG_PATH } from "../protocol/task-output.ts";
 export { isTerminal } from "../protocol/task-state.ts";
 export type * as agent from "../protocol/v1/agent.ts";
