@@ -22,6 +22,7 @@ const MODULES = {
   "mesos.v1.quota": "v1/quota",
   "mesos.v1.resource_provider": "v1/resource-provider",
   "mesos.v1.scheduler": "v1/scheduler",
+  "rimrock.checks": "rimrock/checks",
   "rimrock.link": "link/messages",
   "rimrock.operator": "rimrock/operator",
 };

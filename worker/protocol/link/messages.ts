@@ -18,6 +18,7 @@ export interface RegisterRequest {
   readonly executors?: readonly AgentExecutor[];
   readonly standing?: Standing;
   readonly resolves_secrets?: boolean;
+  readonly runs_several_checks?: boolean;
 }
 
 /** `rimrock.link.RegisterResponse` */
