@@ -32,19 +32,33 @@ export type OpenEvents = (path: string, signal: AbortSignal) => Promise<Response
 export async function* followEvents(
   open: OpenEvents,
   parameters: EventParameters,
-  { signal = new AbortController().signal, onConnected, onDisconnected }: FollowEventsOptions,
+  options: FollowEventsOptions,
 ): AsyncGenerator<ClusterEvent, void> {
   let { after } = parameters;
-  let failures: number | undefined;
+  const resume = (signal: AbortSignal) =>
+    open(withParameters("/events", { ...parameters, after }), signal);
+  // After a `gap` message the next attempt gets the 410.
+  for await (const { event, id, data } of followMessages(resume, options)) {
+    after = id ?? after;
+    if (event === undefined) yield JSON.parse(data);
+  }
+}
+
+type OpenStream = (signal: AbortSignal) => Promise<Response>;
+
+/** Reads server-sent events across lost connections. `isPatient` also retries the first attempt. */
+export async function* followMessages(
+  open: OpenStream,
+  options: FollowEventsOptions & { readonly isPatient?: boolean },
+): AsyncGenerator<EventSourceMessage, void> {
+  const { signal = new AbortController().signal, onConnected, onDisconnected } = options;
+  let failures = options.isPatient ? 0 : undefined;
   while (!signal.aborted) {
     try {
-      const path = withParameters("/events", { ...parameters, after });
-      // After a `gap` message the next attempt gets the 410.
-      for await (const { event, id, data } of messagesOf(open, path, signal)) {
-        after = id ?? after;
+      for await (const message of messagesOf(open, signal)) {
         failures = 0;
-        if (event === "ready") onConnected?.();
-        if (event === undefined) yield JSON.parse(data);
+        if (message.event === "ready") onConnected?.();
+        yield message;
       }
     } catch (error) {
       if (signal.aborted) return;
@@ -57,8 +71,7 @@ export async function* followEvents(
 
 /** Always ends by throwing. Silence counts only while the caller waits. */
 async function* messagesOf(
-  open: OpenEvents,
-  path: string,
+  open: OpenStream,
   caller: AbortSignal,
 ): AsyncGenerator<EventSourceMessage, never> {
   const controller = new AbortController();
@@ -75,7 +88,7 @@ async function* messagesOf(
   const decoder = new TextDecoder();
   caller.addEventListener("abort", abort);
   try {
-    const reader = (await watched(open(path, controller.signal))).body?.getReader();
+    const reader = (await watched(open(controller.signal))).body?.getReader();
     for (;;) {
       const { value } = (reader && (await watched(reader.read()))) ?? {};
       if (value === undefined)

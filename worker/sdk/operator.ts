@@ -18,6 +18,7 @@ import {
 } from "./master-client.ts";
 import { inputRecords, processOutput } from "./process-stream.ts";
 import { Records } from "./records.ts";
+import { Services } from "./services.ts";
 import { httpTransport, type Transport } from "./transport.ts";
 
 /** Longer than for the master: a call may have to wait for the agent's next poll. */
@@ -36,6 +37,7 @@ export type PutOptions<N extends MessageName> = Pick<PostOptions<N>, "path" | "n
 export class Operator {
   readonly records: Records;
   readonly hooks: Hooks;
+  readonly services: Services;
   readonly #client: MasterClient;
 
   constructor(options: OperatorOptions) {
@@ -46,6 +48,7 @@ export class Operator {
     });
     this.records = new Records(this.#client);
     this.hooks = new Hooks(this.#client);
+    this.services = new Services(this.#client);
   }
 
   ask(call: master.Call, options: CallOptions = {}): Promise<master.Response> {

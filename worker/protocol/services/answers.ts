@@ -1,0 +1,253 @@
+/** The parameters and answers of `<cluster>/services`. A version is the time it was accepted. */
+
+import type { Counts } from "../records/lists.ts";
+import type { Time } from "../records/records.ts";
+import type { TaskState } from "../v1/mesos.ts";
+import type { RunSpec } from "./run-spec.ts";
+import type { Labels, Sizes } from "./task-fields.ts";
+
+/** A service has the first of these states that applies. */
+export const serviceStates = [
+  /** It crashed so often that launching has stopped. */
+  "stopped",
+  /** Its canaries wait for `promote`. */
+  "paused",
+  /** It waits out its backoff after a failure. */
+  "failing",
+  "deploying",
+  /** An instance has no place. */
+  "waiting",
+  /** Fewer instances are ready than it wants. */
+  "degraded",
+  /** It is scaled to 0. */
+  "suspended",
+  "running",
+] as const;
+export type ServiceState = (typeof serviceStates)[number];
+
+export interface InstanceCounts {
+  readonly wanted: number;
+  readonly running: number;
+  /** Running, and passing all their checks. */
+  readonly ready: number;
+  readonly unhealthy: number;
+  readonly waiting: number;
+  /** Launched from an older definition. */
+  readonly outdated: number;
+}
+
+export interface ListedService {
+  readonly id: string;
+  readonly kind: "app" | "pod";
+  readonly state: ServiceState;
+  readonly role: string;
+  readonly version: Time;
+  readonly counts: InstanceCounts;
+  /** Of one instance. */
+  readonly resources: Sizes;
+  readonly labels: Labels;
+  /** The id of the deployment under way. */
+  readonly deployment?: string | undefined;
+  /** One sentence, unless it is running or suspended. */
+  readonly why?: string | undefined;
+}
+
+export interface Service extends ListedService {
+  readonly definition: RunSpec;
+  /** Who saved the definition. */
+  readonly author?: string | undefined;
+  /** The framework of its tasks, once that has subscribed. */
+  readonly framework_id?: string | undefined;
+  /** The first page; `next_instances` is the cursor of the second. */
+  readonly instances: readonly ServiceInstance[];
+  readonly next_instances?: string | undefined;
+  /** The one under way, or else the last. */
+  readonly last_deployment?: Deployment | undefined;
+  readonly last_failure?: Failure | undefined;
+  /** While instances wait: what keeps them off the agents. */
+  readonly obstacles: readonly Obstacle[];
+}
+
+export interface Failure {
+  readonly at: Time;
+  readonly task_id: string;
+  readonly state: TaskState;
+  readonly message: string;
+  readonly hostname?: string | undefined;
+}
+
+/** Each agent is counted at its first obstacle. */
+export interface Obstacle {
+  readonly reason: string;
+  readonly agents: number;
+  /** A few of them. */
+  readonly hostnames: readonly string[];
+}
+
+export type InstanceState =
+  | "waiting"
+  | "starting"
+  | "running"
+  | "unhealthy"
+  /** It has left the list of endpoints, and waits for its signal. */
+  | "draining"
+  | "stopping"
+  | "unreachable"
+  /** It does not run, and keeps its volumes. */
+  | "stopped";
+
+export interface ServiceInstance {
+  readonly id: string;
+  /** Its number in a set. */
+  readonly member?: number | undefined;
+  readonly state: InstanceState;
+  readonly since: Time;
+  readonly version: Time;
+  readonly outdated: boolean;
+  readonly agent_id?: string | undefined;
+  readonly hostname?: string | undefined;
+  readonly ports: readonly number[];
+  /** The ids of its persistent volumes. */
+  readonly volumes: readonly string[];
+  readonly tasks: readonly InstanceTask[];
+  readonly why?: string | undefined;
+}
+
+export interface InstanceTask {
+  readonly id: string;
+  /** A pod's container. */
+  readonly container?: string | undefined;
+  readonly state: TaskState;
+  readonly healthy?: boolean | undefined;
+}
+
+export interface ServiceVersion {
+  readonly version: Time;
+  readonly author?: string | undefined;
+  /** The fields that differ from the version before. */
+  readonly changed: readonly string[];
+}
+
+export type DeploymentState =
+  | "running"
+  | "paused"
+  | "succeeded"
+  | "failed"
+  | "cancelled"
+  /** A forced change took its place. */
+  | "superseded";
+
+/** `update` changes the definition and restarts nothing. */
+export type ServiceAction = "create" | "restart" | "scale" | "update" | "delete" | "none";
+
+export interface Deployment {
+  readonly id: string;
+  readonly state: DeploymentState;
+  readonly version: Time;
+  readonly started: Time;
+  readonly ended?: Time | undefined;
+  readonly deadline?: Time | undefined;
+  readonly author?: string | undefined;
+  readonly services: readonly DeployedService[];
+  /** What it waits for, or why it did not succeed. */
+  readonly why?: string | undefined;
+  /** The deployment that this one takes back, and the one that takes this one back. */
+  readonly rolls_back?: string | undefined;
+  readonly rolled_back_by?: string | undefined;
+}
+
+export interface DeployedService {
+  readonly id: string;
+  readonly action: ServiceAction;
+  /** While the deployment is under way. `ready` counts only the new definition's instances. */
+  readonly counts?: InstanceCounts | undefined;
+}
+
+export interface FieldChange {
+  readonly field: string;
+  readonly before?: unknown;
+  readonly after?: unknown;
+  readonly restarts: boolean;
+}
+
+export interface PlannedService {
+  readonly id: string;
+  readonly action: ServiceAction;
+  /** One sentence: what happens to its instances. */
+  readonly summary: string;
+  readonly instances: { readonly before: number; readonly after: number };
+  readonly fields: readonly FieldChange[];
+  /** Persistent volumes would be destroyed. */
+  readonly destroys_data: boolean;
+  readonly misfit?: Misfit | undefined;
+}
+
+export interface Misfit {
+  /** True if the agents could not hold it even when empty. Otherwise it waits for room. */
+  readonly impossible: boolean;
+  readonly why: string;
+}
+
+export interface Plan {
+  /** In the order of their dependencies. */
+  readonly services: readonly PlannedService[];
+  /** The deployments that `force` would supersede. */
+  readonly locked_by: readonly string[];
+}
+
+export interface ChangeParameters {
+  /** Answers with the plan, and changes nothing. */
+  readonly plan?: boolean | undefined;
+  /** Supersedes deployments of the same services, instead of answering 409. */
+  readonly force?: boolean | undefined;
+  /** Accepts what the present agents can never hold, instead of answering 422. */
+  readonly anyway?: boolean | undefined;
+}
+
+export interface Changed {
+  readonly plan: Plan;
+  /** Absent with `plan`, and if nothing differs and nothing is under way. */
+  readonly deployment?: Deployment | undefined;
+}
+
+/**
+ * What follows the kill. `restart`: it starts again, on its volumes if it has any. `scale`: the
+ * service shrinks. `wipe`: its volumes are destroyed, and a new instance starts. `replace`: as
+ * `wipe`, without waiting for a machine that is away.
+ */
+export const killModes = ["restart", "scale", "wipe", "replace"] as const;
+export type KillMode = (typeof killModes)[number];
+
+export interface Killed {
+  readonly instances: readonly ServiceInstance[];
+  readonly deployment?: Deployment | undefined;
+}
+
+export interface PageRequest {
+  readonly limit?: number | undefined;
+  /** The `next` of the page before. */
+  readonly cursor?: string | undefined;
+}
+
+export interface ServiceFilter extends PageRequest {
+  /** Any of these. */
+  readonly state?: readonly string[] | undefined;
+  /** Only this id and those below it. */
+  readonly group?: string | undefined;
+  /** Every word must occur in the id. */
+  readonly text?: string | undefined;
+  readonly role?: string | undefined;
+  /** All of them, as `key` or `key=value`. */
+  readonly label?: readonly string[] | undefined;
+}
+
+/** `next` is absent on the last page. */
+export type Page<Name extends string, Item> = { readonly [N in Name]: readonly Item[] } & {
+  readonly next?: string | undefined;
+};
+
+/** Ordered by id. `count` is the matches on all pages; `states` ignores the filter `state`. */
+export type ServicePage = Page<"services", ListedService> & {
+  readonly count: number;
+  readonly states: Counts<ServiceState>;
+};

@@ -1,0 +1,146 @@
+/** Deploys and inspects a cluster's services. Use it as `operator.services`. */
+
+import type {
+  Changed,
+  ChangeParameters,
+  Deployment,
+  Killed,
+  KillMode,
+  Page,
+  PageRequest,
+  Service,
+  ServiceFilter,
+  ServiceInstance,
+  ServicePage,
+  ServiceVersion,
+} from "../protocol/services/answers.ts";
+import type { RunSpec, ServiceFile } from "../protocol/services/run-spec.ts";
+import { type FollowEventsOptions, followMessages } from "./follow-events.ts";
+import type { CallOptions, MasterClient } from "./master-client.ts";
+import { withParameters } from "./parameters.ts";
+
+export type ChangeOptions = ChangeParameters & CallOptions;
+type PageOptions = PageRequest & CallOptions;
+
+/** Every method rejects with a `SchedulerError` on failure. */
+export class Services {
+  readonly #client: MasterClient;
+
+  constructor(client: MasterClient) {
+    this.#client = client;
+  }
+
+  list(options: ServiceFilter & CallOptions = {}): Promise<ServicePage> {
+    return this.#get("", options);
+  }
+
+  get(id: string, options: CallOptions = {}): Promise<Service> {
+    return this.#get("/service", { ...options, id });
+  }
+
+  instances(id: string, options: PageOptions = {}): Promise<Page<"instances", ServiceInstance>> {
+    return this.#get("/instances", { ...options, id });
+  }
+
+  /** Newest first. */
+  versions(id: string, options: PageOptions = {}): Promise<Page<"versions", ServiceVersion>> {
+    return this.#get("/versions", { ...options, id });
+  }
+
+  definition(id: string, options: { version?: string } & CallOptions = {}): Promise<RunSpec> {
+    return this.#get("/definition", { ...options, id });
+  }
+
+  /** A service's deployments, newest first. */
+  history(id: string, options: PageOptions = {}): Promise<Page<"deployments", Deployment>> {
+    return this.#get("/deployments", { ...options, id });
+  }
+
+  /** Creates or replaces apps, pods and groups, in one deployment. A string is their JSON. */
+  deploy(
+    file: ServiceFile | readonly ServiceFile[] | string,
+    options: ChangeOptions = {},
+  ): Promise<Changed> {
+    return this.#post("", options, typeof file === "string" ? file : JSON.stringify(file));
+  }
+
+  scale(id: string, instances: number, options: ChangeOptions = {}): Promise<Changed> {
+    return this.#post("/scale", { ...options, id, instances });
+  }
+
+  restart(id: string, options: ChangeOptions = {}): Promise<Changed> {
+    return this.#post("/restart", { ...options, id });
+  }
+
+  /** Deploys an older version: by default the last that differs in more than its count. */
+  rollback(id: string, options: { version?: string } & ChangeOptions = {}): Promise<Changed> {
+    return this.#post("/rollback", { ...options, id });
+  }
+
+  /** Deletes a service or a whole group, with versions and persistent volumes. */
+  delete(id: string, options: ChangeOptions = {}): Promise<Changed> {
+    return this.#post("/delete", { ...options, id });
+  }
+
+  /** An instance is named by its id, a task's id, the start of its UUID or its number in a set. */
+  kill(
+    id: string,
+    instances: readonly string[],
+    options: { mode?: KillMode } & Omit<ChangeOptions, "anyway"> = {},
+  ): Promise<Killed> {
+    return this.#post("/kill", { ...options, id, instance: instances });
+  }
+
+  deployment(deploymentId: string, options: CallOptions = {}): Promise<Deployment> {
+    return this.#get(pathOf(deploymentId), options);
+  }
+
+  /** Lets a deployment go on beyond its canaries. */
+  promote(deploymentId: string, options: CallOptions = {}): Promise<Deployment> {
+    return this.#post(`${pathOf(deploymentId)}/promote`, options);
+  }
+
+  /** Ends a deployment and takes it back or, with `keep`, leaves things as they are. */
+  cancel(
+    deploymentId: string,
+    options: { keep?: boolean } & CallOptions = {},
+  ): Promise<Deployment> {
+    return this.#post(`${pathOf(deploymentId)}/cancel`, options);
+  }
+
+  /** Yields the deployment now and after each change, until it ends. Reconnects by itself. */
+  async *follow(
+    deploymentId: string,
+    options: FollowEventsOptions = {},
+  ): AsyncGenerator<Deployment, void> {
+    const open = (signal: AbortSignal) =>
+      this.#client.stream(`/services${pathOf(deploymentId)}/events`, signal);
+    for await (const { event, data } of followMessages(open, { ...options, isPatient: true })) {
+      if (event !== undefined) continue;
+      const deployment: Deployment = JSON.parse(data);
+      yield deployment;
+      if (deployment.ended !== undefined) return;
+    }
+  }
+
+  async #get<Answer, P extends CallOptions>(
+    path: string,
+    { signal, ...query }: P,
+  ): Promise<Answer> {
+    const request = { path: withParameters(`/services${path}`, query) };
+    return JSON.parse(await this.#client.json(request, { signal }));
+  }
+
+  async #post<Answer, P extends CallOptions>(
+    path: string,
+    { signal, ...query }: P,
+    body = "{}",
+  ): Promise<Answer> {
+    const request = { path: withParameters(`/services${path}`, query), body };
+    return JSON.parse(await this.#client.json({ ...request, method: "POST" }, { signal }));
+  }
+}
+
+function pathOf(deploymentId: string): string {
+  return `/deployments/${encodeURIComponent(deploymentId)}`;
+}
