@@ -31,6 +31,15 @@ export type { SchedulerEvent, SchedulerEventType } from "./event.ts";
 export { longLived } from "./long-lived.ts";
 export type { CallOptions } from "./master-client.ts";
 export { Operator, type OperatorOptions } from "./operator.ts";
+export { type Capacity, capacityFor } from "./placement/capacity.ts";
+export { checkConstraint } from "./placement/constraints.ts";
+export type { Constraint, Needs, PartNeeds, VolumeNeeds } from "./placement/needs.ts";
+export { type Holding, OfferPool } from "./placement/offer-pool.ts";
+export type { Circumstances, Claim, Placement, Placer, Wish } from "./placement/placer.ts";
+export { type FunnelStep, type RejectionReason, Rejections } from "./placement/reasons.ts";
+export { type Site, siteOf } from "./placement/site.ts";
+export { Spread } from "./placement/spread.ts";
+export { chooseVictims } from "./placement/victims.ts";
 export {
   cpusOf,
   memOf,
@@ -50,6 +59,7 @@ export {
   type SchedulerOptions,
   type TaskToLaunch,
 } from "./scheduler.ts";
+export { TaskLedger } from "./task-ledger.ts";
 export {
   type FoundOutput,
   findOutput,

@@ -10,6 +10,19 @@ export class Ledger {
   /** Ids that await an answer to a reconciliation. */
   readonly #unanswered = new Set<string>();
 
+  get isAnswered(): boolean {
+    return this.#unanswered.size === 0;
+  }
+
+  has(id: string): boolean {
+    return this.#alive.has(id);
+  }
+
+  agentOf(id: string): { readonly value: string } | undefined {
+    const value = this.#alive.get(id);
+    return value ? { value } : undefined;
+  }
+
   add(id: string, agentId?: string): void {
     this.#alive.set(id, agentId);
   }
@@ -32,10 +45,7 @@ export class Ledger {
 
   /** The entries left to reconcile, oldest first. */
   unanswered() {
-    return [...this.#unanswered].map((value) => {
-      const agentId = this.#alive.get(value);
-      return { id: { value }, agent_id: agentId ? { value: agentId } : undefined };
-    });
+    return [...this.#unanswered].map((value) => ({ id: { value }, agent_id: this.agentOf(value) }));
   }
 }
 

@@ -167,7 +167,7 @@ function isReserved(resource: mesos.Resource): boolean {
   return (resource.reservations?.length ?? 0) > 0 || (resource.role ?? "*") !== "*";
 }
 
-function isPlain(resource: mesos.Resource): boolean {
+export function isPlain(resource: mesos.Resource): boolean {
   const { disk } = resource;
   const isVolume = disk?.persistence !== undefined || disk?.volume !== undefined;
   // A disk with a source is a whole device or a mount, not to be cut.
@@ -177,6 +177,6 @@ function isPlain(resource: mesos.Resource): boolean {
   );
 }
 
-function toThousandths(resource: mesos.Resource): number {
+export function toThousandths(resource: mesos.Resource): number {
   return Math.round((resource.scalar?.value ?? 0) * 1_000);
 }

@@ -2,7 +2,7 @@
 
 import { RE2JS } from "re2js";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { compileExpression } from "../../../worker/core/facts/expression.ts";
+import { compileExpression } from "../../../worker/protocol/expression.ts";
 
 function matches(expression: string, text: string): boolean {
   const compiled = compileExpression(expression);

@@ -4,6 +4,12 @@
  * verdicts are bounded caches.
  */
 
+import {
+  compileExpression,
+  type Expression,
+  type ExpressionError,
+  expressionErrors,
+} from "../../protocol/expression.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { assert } from "../../std/assert.ts";
 import { describeError, type ErrorOf } from "../../std/error-table.ts";
@@ -12,12 +18,6 @@ import { OFFER_CONSTRAINTS_LENGTH_MAX } from "../state/constants.ts";
 import type { AgentRow, FrameworkRow } from "../state/rows.ts";
 import { decodeStored } from "../state/stored.ts";
 import { agentAttributes, agentDomain } from "./agent.ts";
-import {
-  compileExpression,
-  type Expression,
-  type ExpressionError,
-  expressionErrors,
-} from "./expression.ts";
 import { offerConstraintsOf } from "./framework.ts";
 
 export interface ConstraintSet {

@@ -5,10 +5,10 @@
 
 import type { Realm } from "../../api/realms.ts";
 import { versionFacts } from "../../protocol/build-facts.ts";
+import { EXPRESSION_BYTES, PROGRAM_SIZE } from "../../protocol/expression.ts";
 import type * as master from "../../protocol/v1/master.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
 import { formatDuration } from "../../std/duration.ts";
-import { EXPRESSION_BYTES, PROGRAM_SIZE } from "../facts/expression.ts";
 import { masterInfo } from "../facts/master-info.ts";
 import {
   AGENT_MEMORY_MS,

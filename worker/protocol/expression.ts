@@ -3,9 +3,9 @@
  * time, so it cannot stall the master; oversized expressions are refused before compiling.
  */
 import { RE2JS, RE2JSException } from "re2js";
-import { utf8Length } from "../../protocol/wire/utf8.ts";
-import type { ErrorOf } from "../../std/error-table.ts";
-import { err, ok, type Result } from "../../std/result.ts";
+import type { ErrorOf } from "../std/error-table.ts";
+import { err, ok, type Result } from "../std/result.ts";
+import { utf8Length } from "./wire/utf8.ts";
 
 /** Whether the whole text matches. */
 export type Expression = (text: string) => boolean;
@@ -26,15 +26,18 @@ export const PROGRAM_SIZE = 100;
 /** Size with repetitions expanded. Twelve times `x{1000}` is short but takes 1 s to compile. */
 const UNROLLED_MAX = 4_096;
 
-export function compileExpression(text: string): Result<Expression, ExpressionError> {
+export function compileExpression(
+  text: string,
+  programSize = PROGRAM_SIZE,
+): Result<Expression, ExpressionError> {
   if (text.length > EXPRESSION_BYTES || utf8Length(text) > EXPRESSION_BYTES) {
     return err({ code: "EXPRESSION_TOO_LONG", limit: EXPRESSION_BYTES });
   }
-  const tooLarge = err({ code: "EXPRESSION_TOO_LARGE", limit: PROGRAM_SIZE } as const);
+  const tooLarge = err({ code: "EXPRESSION_TOO_LARGE", limit: programSize } as const);
   if (unrolledSize(text) > UNROLLED_MAX) return tooLarge;
   try {
     const compiled = RE2JS.compile(text);
-    if (compiled.programSize() > PROGRAM_SIZE) return tooLarge;
+    if (compiled.programSize() > programSize) return tooLarge;
     // A Matcher runs in memory that is bounded by the program. `testExact` would be no faster here
     // and keep an automaton of up to 8 MB for every expression.
     return ok((candidate) => compiled.matcher(candidate).matches());

@@ -1,0 +1,84 @@
+/**
+ * Orders agents so that instances spread: first over the values of GROUP_BY, then over zones, then
+ * over hosts and agents. Taking one costs a look at each group, not at each agent.
+ */
+
+import { TimerQueue } from "../../std/timer-queue.ts";
+import type { Constraint } from "./needs.ts";
+import { fieldOf, isHostname, type Site } from "./site.ts";
+import type { Spread } from "./spread.ts";
+
+interface Candidate {
+  readonly site: Site;
+  /** Decides between agents with equally many instances. */
+  readonly placed: number;
+}
+
+/** Larger than any count on one host, so that three counts make one priority. */
+const RADIX = 2 ** 17;
+
+export class Candidates<C extends Candidate> {
+  readonly #fields: readonly string[];
+  readonly #spread: Spread;
+  /** Agents that agree in all fields. The queues hold priorities in place of times. */
+  readonly #groups = new Map<string, { readonly site: Site; readonly queue: TimerQueue<C> }>();
+
+  constructor(candidates: Iterable<C>, constraints: readonly Constraint[], spread: Spread) {
+    const grouped = groupedFields(constraints);
+    // Even zones of different sizes would make hosts uneven.
+    this.#fields = grouped.some(isHostname)
+      ? grouped.filter((field) => !isHostname(field))
+      : [...grouped, "@zone"];
+    this.#spread = spread;
+    for (const candidate of candidates) this.add(candidate);
+  }
+
+  add(candidate: C): void {
+    const { site } = candidate;
+    const key = this.#fields.map((field) => fieldOf(site, field)).join("\0");
+    const group = this.#groups.get(key) ?? { site, queue: new TimerQueue<C>() };
+    this.#groups.set(key, group);
+    group.queue.set(candidate, this.#priority(candidate));
+  }
+
+  /** Removes the best candidate. */
+  take(): C | undefined {
+    for (;;) {
+      const queue = this.#bestQueue();
+      const priority = queue?.nextDueMs();
+      const candidate = queue?.takeDue(Infinity);
+      if (candidate === undefined || priority === this.#priority(candidate)) return candidate;
+      // Another agent of its host has been used since.
+      this.add(candidate);
+    }
+  }
+
+  #bestQueue(): TimerQueue<C> | undefined {
+    let best: { readonly queue: TimerQueue<C>; readonly rank: readonly number[] } | undefined;
+    for (const [key, { site, queue }] of this.#groups) {
+      const priority = queue.nextDueMs();
+      if (priority === undefined) {
+        this.#groups.delete(key);
+        continue;
+      }
+      const rank = [...this.#fields.map((field) => this.#spread.beside(site, field)), priority];
+      if (best === undefined || precedes(rank, best.rank)) best = { queue, rank };
+    }
+    return best?.queue;
+  }
+
+  #priority({ site, placed }: C): number {
+    const onHost = this.#spread.beside(site, "hostname");
+    return (onHost * RADIX + this.#spread.onAgent(site.agentId)) * RADIX + placed;
+  }
+}
+
+export function groupedFields(constraints: readonly Constraint[]): readonly string[] {
+  return constraints.filter(({ operator }) => operator === "GROUP_BY").map(({ field }) => field);
+}
+
+/** Compares by the first number that differs. */
+export function precedes(a: readonly number[], b: readonly number[]): boolean {
+  const at = a.findIndex((value, index) => value !== b[index]);
+  return at >= 0 && (a[at] ?? 0) < (b[at] ?? 0);
+}

@@ -1,0 +1,55 @@
+/** Whether instances would fit on given agents, found by placing them on paper. */
+
+import type * as mesos from "../../protocol/v1/mesos.ts";
+import { formatNumber } from "../../std/readable.ts";
+import type { Needs } from "./needs.ts";
+import { type Lot, Placer } from "./placer.ts";
+import { misfitsText, Rejections } from "./reasons.ts";
+import { type Site, siteOf } from "./site.ts";
+import { Spread } from "./spread.ts";
+
+export interface Capacity {
+  /** An entry for each instance that fits. */
+  readonly sites: readonly Site[];
+  /** Why the others do not. Undefined if all fit. */
+  readonly sentence: string | undefined;
+}
+
+/** With each agent's total as its `resources`, this says whether they can ever fit. */
+export function capacityFor(
+  agents: readonly mesos.AgentInfo[],
+  wish: {
+    readonly needs: Needs;
+    readonly instances: number;
+    readonly homeRegion?: string | undefined;
+  },
+): Capacity {
+  const { needs, instances, homeRegion } = wish;
+  const lots = new Map<string, Lot>();
+  for (const agent of agents) {
+    const site = siteOf(agent);
+    lots.set(site.agentId, { site, offerIds: [], resources: agent.resources ?? [], placed: 0 });
+  }
+  const rejections = new Rejections();
+  const circumstances = { nowMs: 0, random: () => 0, homeRegion };
+  const placer = new Placer(
+    lots,
+    { needs, instances, spread: new Spread(), rejections },
+    circumstances,
+  );
+  const claim = needs.volumes?.length ? { reservation: { key: "", volumes: "NEW" } as const } : {};
+  const sites: Site[] = [];
+  while (sites.length < instances) {
+    const placement = placer.next(claim);
+    if (placement === undefined) break;
+    sites.push(placement.site);
+  }
+  if (sites.length >= instances) return { sites, sentence: undefined };
+  if (agents.length === 0) return { sites, sentence: "The cluster has no agents." };
+  const why = misfitsText(rejections.latest().flatMap(({ misfit }) => misfit ?? []));
+  const some = `There is room for ${formatNumber(sites.length)} of ${formatNumber(instances)} instances`;
+  return {
+    sites,
+    sentence: sites.length === 0 ? `No agent fits: ${why}.` : `${some}, which leaves ${why}.`,
+  };
+}

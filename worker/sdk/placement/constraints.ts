@@ -1,0 +1,103 @@
+/**
+ * Marathon's constraints. A site that fails one keeps failing it while instances are only added,
+ * so a batch of offers needs to reject each agent once.
+ */
+
+import { compileExpression, expressionErrors } from "../../protocol/expression.ts";
+import { unreachable } from "../../std/assert.ts";
+import { describeError } from "../../std/error-table.ts";
+import { Recent } from "../../std/recent.ts";
+import type { Constraint } from "./needs.ts";
+import { fieldOf, hasValue, isValue, type Site } from "./site.ts";
+import type { Spread } from "./spread.ts";
+
+/** Enough for a list of a hundred host names. */
+const PROGRAM_SIZE = 2_000;
+const expressions = new Recent<string, ReturnType<typeof compileExpression>>(64);
+
+export interface Peers {
+  /** The instances that are placed, without those that are about to be replaced. */
+  readonly spread: Spread;
+  /** How many there should be in the end. */
+  readonly instances: number;
+}
+
+/** A sentence about what is wrong with the constraint, if anything is. */
+export function checkConstraint({ field, operator, value }: Constraint): string | undefined {
+  if (field === "") return "A constraint needs a field";
+  const isCount = /^\d+$/.test(value ?? "") && Number(value) > 0;
+  switch (operator) {
+    case "UNIQUE":
+      return value ? "UNIQUE takes no value" : undefined;
+    case "CLUSTER":
+      return undefined;
+    case "GROUP_BY":
+      return !value || isCount ? undefined : "GROUP_BY takes a whole number above 0, or no value";
+    case "MAX_PER":
+      return isCount ? undefined : "MAX_PER needs a whole number above 0";
+    case "IS":
+    case "HAS":
+      return value === undefined ? `${operator} needs a value` : undefined;
+    case "LIKE":
+    case "UNLIKE": {
+      if (value === undefined) return `${operator} needs a regular expression`;
+      const compiled = expressionOf(value);
+      if (compiled.ok) return undefined;
+      return `The regular expression ${describeError(expressionErrors, compiled.error)}`;
+    }
+    default:
+      return unreachable(operator);
+  }
+}
+
+/** Whether one more instance may go to the site. */
+export function meets(site: Site, constraint: Constraint, peers: Peers): boolean {
+  const { field, operator, value } = constraint;
+  const { spread } = peers;
+  const text = fieldOf(site, field);
+  if (!admits(constraint, text)) return false;
+  if (operator === "UNIQUE") return spread.beside(site, field) === 0;
+  if (operator === "MAX_PER") return spread.beside(site, field) < Number(value);
+  if (operator === "GROUP_BY" && value) return hasRoomInGroup(site, constraint, peers);
+  if (operator !== "CLUSTER" || value) return true;
+  const [first = text] = spread.counts(field).keys();
+  return text === first;
+}
+
+/** The part of a constraint that does not depend on other instances. */
+export function admits({ operator, value = "" }: Constraint, text: string | undefined): boolean {
+  if (text === undefined) return operator === "UNLIKE";
+  switch (operator) {
+    case "IS":
+      return isValue(text, value);
+    case "HAS":
+      return hasValue(text, value);
+    case "CLUSTER":
+      return value === "" || text === value;
+    case "LIKE":
+    case "UNLIKE": {
+      const compiled = expressionOf(value);
+      return compiled.ok && compiled.value(text) === (operator === "LIKE");
+    }
+    case "UNIQUE":
+    case "GROUP_BY":
+    case "MAX_PER":
+      return true;
+    default:
+      return unreachable(operator);
+  }
+}
+
+/** Each group holds an equal share, and the remainder goes to different groups. */
+function hasRoomInGroup(site: Site, { field, value }: Constraint, peers: Peers): boolean {
+  const { spread, instances } = peers;
+  const groups = Number(value);
+  const here = spread.beside(site, field);
+  if (here === 0) return spread.counts(field).size < groups;
+  const share = Math.floor(instances / groups);
+  return here < share || (here === share && spread.valuesAbove(field, share) < instances % groups);
+}
+
+function expressionOf(text: string) {
+  return expressions.of(text, () => compileExpression(text, PROGRAM_SIZE));
+}

@@ -1,0 +1,142 @@
+/**
+ * One batch of offers, from its arrival to the calls that answer all of it. Offers of one agent to
+ * one role are used together.
+ */
+
+import type * as mesos from "../../protocol/v1/mesos.ts";
+import type * as scheduler from "../../protocol/v1/scheduler.ts";
+import { defined } from "../../std/assert.ts";
+import { prng } from "../../std/prng.ts";
+import { type Circumstances, type Lot, type Placement, Placer, type Wish } from "./placer.ts";
+import { keyOf, releaseOperations } from "./reservations.ts";
+import { type Site, siteOf } from "./site.ts";
+
+/** Nothing is placed on an agent this long before its maintenance. */
+const MAINTENANCE_LEAD_MS = 300_000;
+
+export interface Answer<Author> {
+  readonly call: scheduler.Call;
+  /** For an ACCEPT, an entry for each operation. */
+  readonly authors?: readonly Author[];
+}
+
+/** What an instance has reserved, as far as it is on offer. */
+export interface Holding {
+  readonly key: string;
+  readonly site: Site;
+  readonly role: string;
+}
+
+interface OpenLot<Author> extends Lot {
+  readonly operations: mesos.OfferOperation[];
+  readonly authors: Author[];
+}
+
+/** `Author` is whatever the scheduler wants to know about each operation of an answer. */
+export class OfferPool<Author = void> {
+  /** By role, then by agent id. */
+  readonly #lots = new Map<string, Map<string, OpenLot<Author>>>();
+  readonly #circumstances: Circumstances;
+
+  constructor(offers: readonly mesos.Offer[], circumstances: Circumstances) {
+    this.#circumstances = circumstances;
+    // Shuffled, or the first agent would get the first instance of every service.
+    for (const offer of prng(circumstances.random() * 2 ** 32).shuffle([...offers])) {
+      const role = offer.allocation_info?.role ?? "*";
+      const lots = this.#lots.get(role) ?? new Map<string, OpenLot<Author>>();
+      const lot = lots.get(offer.agent_id.value) ?? {
+        site: siteOf(offer),
+        unavailableUntilMs: unavailableUntilMs(offer, circumstances.nowMs),
+        offerIds: [],
+        resources: [],
+        placed: 0,
+        operations: [],
+        authors: [],
+      };
+      lot.offerIds.push(offer.id);
+      lot.resources = [...lot.resources, ...(offer.resources ?? [])];
+      this.#lots.set(role, lots.set(offer.agent_id.value, lot));
+    }
+  }
+
+  roles(): readonly string[] {
+    return [...this.#lots.keys()];
+  }
+
+  sites(role: string): readonly Site[] {
+    return Array.from(this.#lots.get(role)?.values() ?? [], ({ site }) => site);
+  }
+
+  placer(wish: Wish): Placer {
+    return new Placer(this.#lots.get(wish.needs.role) ?? new Map(), wish, this.#circumstances);
+  }
+
+  /** Adds the placement's preparations, and the LAUNCH or LAUNCH_GROUP that uses it. */
+  launch(placement: Placement, operation: mesos.OfferOperation, author: Author): void {
+    addOperations(this.#lotOf(placement), [...placement.preparations, operation], author);
+  }
+
+  /** The instances whose reservations or volumes are on offer and unused. */
+  holdings(): readonly Holding[] {
+    return [...this.#lots].flatMap(([role, lots]) =>
+      [...lots.values()].flatMap(({ site, resources }) => {
+        const keys = resources.flatMap((it) => keyOf(it, this.#circumstances.principal) ?? []);
+        return Array.from(new Set(keys), (key) => ({ key, site, role }));
+      }),
+    );
+  }
+
+  /** Destroys an instance's volumes with their data, and gives up its reservations. */
+  release(holding: Holding, author: Author): void {
+    const lot = this.#lotOf(holding);
+    const isHeld = (it: mesos.Resource) => keyOf(it, this.#circumstances.principal) === holding.key;
+    addOperations(lot, releaseOperations(lot.resources.filter(isHeld)), author);
+    lot.resources = lot.resources.filter((it) => !isHeld(it));
+  }
+
+  /** What is left is refused for `refuseSeconds`, or until its agent's maintenance ends. */
+  answers(refuseSeconds: number): readonly Answer<Author>[] {
+    const answers: Answer<Author>[] = [];
+    const declined = new Map<number, mesos.OfferID[]>();
+    for (const lot of [...this.#lots.values()].flatMap((lots) => [...lots.values()])) {
+      const { offerIds: offer_ids, operations, authors, unavailableUntilMs = Infinity } = lot;
+      const leftMs = unavailableUntilMs - this.#circumstances.nowMs;
+      const refuse_seconds = Math.min(refuseSeconds, Math.ceil(leftMs / 1_000));
+      if (operations.length > 0) {
+        const accept = { offer_ids, operations, filters: { refuse_seconds } };
+        answers.push({ call: { type: "ACCEPT", accept }, authors });
+      } else {
+        const ids = declined.get(refuse_seconds) ?? [];
+        declined.set(refuse_seconds, ids);
+        ids.push(...offer_ids);
+      }
+    }
+    for (const [refuse_seconds, offer_ids] of declined) {
+      answers.push({
+        call: { type: "DECLINE", decline: { offer_ids, filters: { refuse_seconds } } },
+      });
+    }
+    return answers;
+  }
+
+  #lotOf({ site, role }: Pick<Holding, "site" | "role">): OpenLot<Author> {
+    return defined(this.#lots.get(role)?.get(site.agentId), "the agent is in this pool");
+  }
+}
+
+function addOperations<Author>(
+  lot: OpenLot<Author>,
+  operations: readonly mesos.OfferOperation[],
+  author: Author,
+): void {
+  lot.operations.push(...operations);
+  lot.authors.push(...operations.map(() => author));
+}
+
+function unavailableUntilMs({ unavailability }: mesos.Offer, nowMs: number): number | undefined {
+  if (unavailability === undefined) return undefined;
+  const { start, duration } = unavailability;
+  const startMs = Number(start.nanoseconds / 1_000_000n);
+  const endMs = duration ? startMs + Number(duration.nanoseconds / 1_000_000n) : Infinity;
+  return startMs - MAINTENANCE_LEAD_MS <= nowMs && nowMs < endMs ? endMs : undefined;
+}

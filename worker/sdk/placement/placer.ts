@@ -1,0 +1,182 @@
+/** Chooses an agent for one instance of a service after another. */
+
+import type * as mesos from "../../protocol/v1/mesos.ts";
+import { ANY_ROLE } from "../../resources/roles.ts";
+import { assert } from "../../std/assert.ts";
+import { cutText } from "../../std/cut-text.ts";
+import { err } from "../../std/result.ts";
+import { Candidates } from "./candidates.ts";
+import { admits, meets, type Peers } from "./constraints.ts";
+import { type Constraint, constraintText, type Needs } from "./needs.ts";
+import type { Misfit, Rejections } from "./reasons.ts";
+import type { Holder } from "./reservations.ts";
+import { findVolume, type Share, takeShare, usableResources } from "./share.ts";
+import { fieldOf, type Site } from "./site.ts";
+
+export interface Circumstances {
+  readonly nowMs: number;
+  /** In [0, 1). */
+  readonly random: () => number;
+  /** The framework's principal, which its reservations and volumes have to name. */
+  readonly principal?: string | undefined;
+  /** The master's region. Only a constraint on `@region` lets an instance leave it. */
+  readonly homeRegion?: string | undefined;
+}
+
+/** Each placement is added to `spread`. */
+export interface Wish extends Peers {
+  readonly needs: Needs;
+  readonly rejections?: Pick<Rejections, "record"> | undefined;
+  /**
+   * Agents whose offers may still come. GROUP_BY without a number keeps their share for them, so
+   * name them only for a short while: full agents never make an offer.
+   */
+  readonly awaited?: readonly Site[] | undefined;
+}
+
+/** What sets one instance apart from the others. */
+export interface Claim {
+  /** The only agent that it may use. */
+  readonly agentId?: string | undefined;
+  /** Needed with volumes. */
+  readonly reservation?:
+    | {
+        /** Names the instance for good. It must not contain "#" or "/". */
+        readonly key: string;
+        /**
+         * NEW creates what is missing; use it until a task has started on the volumes. EXISTING
+         * waits for them, and ignores constraints, since the data cannot move.
+         */
+        readonly volumes: "NEW" | "EXISTING";
+      }
+    | undefined;
+}
+
+export interface Placement extends Share {
+  readonly site: Site;
+  readonly role: string;
+}
+
+/** What is left of one agent's offers to one role. */
+export interface Lot {
+  readonly site: Site;
+  readonly offerIds: mesos.OfferID[];
+  /** Set if the agent is in or near maintenance. Infinite if that has no end. */
+  readonly unavailableUntilMs?: number | undefined;
+  resources: readonly mesos.Resource[];
+  /** Instances of any service that this batch has put here. */
+  placed: number;
+}
+
+export class Placer {
+  readonly #lots: ReadonlyMap<string, Lot>;
+  readonly #wish: Wish;
+  readonly #circumstances: Circumstances;
+  /** For GROUP_BY without a number, the most that one value may hold for now. */
+  readonly #shares: ReadonlyMap<Constraint, number>;
+  #candidates: Candidates<Lot> | undefined;
+
+  /** `lots`: by agent id. */
+  constructor(lots: ReadonlyMap<string, Lot>, wish: Wish, circumstances: Circumstances) {
+    this.#lots = lots;
+    this.#wish = wish;
+    this.#circumstances = circumstances;
+    this.#shares = sharesWhileWaiting(lots, wish);
+  }
+
+  /** Takes resources for one instance. Undefined if no agent fits. */
+  next(claim: Claim = {}): Placement | undefined {
+    const { needs, spread } = this.#wish;
+    const { agentId, reservation } = claim;
+    assert(reservation !== undefined || !needs.volumes?.length, "volumes come with a reservation");
+    if (agentId !== undefined) {
+      const lot = this.#lots.get(agentId);
+      return lot && this.#placeOn(lot, claim);
+    }
+    assert(reservation?.volumes !== "EXISTING", "existing volumes come with their agent's id");
+    this.#candidates ??= new Candidates(this.#lots.values(), needs.constraints ?? [], spread);
+    for (let lot = this.#candidates.take(); lot !== undefined; lot = this.#candidates.take()) {
+      const placement = this.#placeOn(lot, claim);
+      if (placement === undefined) continue;
+      this.#candidates.add(lot);
+      return placement;
+    }
+    return undefined;
+  }
+
+  #placeOn(lot: Lot, { reservation }: Claim): Placement | undefined {
+    const { needs, spread, rejections } = this.#wish;
+    const { nowMs, random, principal } = this.#circumstances;
+    const { site, resources, offerIds } = lot;
+    const holder = reservation && { key: reservation.key, role: needs.role, principal };
+    const obstacle =
+      (holder && reservation?.volumes === "EXISTING"
+        ? volumeMisfit(lot, needs, holder)
+        : (roleMisfit(lot, needs, holder) ?? this.#constraintMisfit(site))) ??
+      maintenanceMisfit(lot);
+    const taken = obstacle ? err(obstacle) : takeShare(resources, needs, { holder, random });
+    const misfit = taken.ok ? undefined : taken.error;
+    rejections?.record({ site, offerId: offerIds[0]?.value ?? "", atMs: nowMs, misfit });
+    if (!taken.ok) return undefined;
+    lot.resources = taken.value.rest;
+    lot.placed++;
+    spread.add(site);
+    return { ...taken.value.share, site, role: needs.role };
+  }
+
+  #constraintMisfit(site: Site): Misfit | undefined {
+    const reason = "UnfulfilledConstraint";
+    const { constraints = [] } = this.#wish.needs;
+    const { homeRegion = site.region } = this.#circumstances;
+    const isRemote = site.region !== undefined && site.region !== homeRegion;
+    if (isRemote && !constraints.some(({ field }) => field === "@region")) {
+      return { reason, phrase: `outside the region ${homeRegion}` };
+    }
+    const broken = constraints.find((constraint) => {
+      const share = this.#shares.get(constraint);
+      const isFull =
+        share !== undefined && this.#wish.spread.beside(site, constraint.field) >= share;
+      return isFull || !meets(site, constraint, this.#wish);
+    });
+    return broken && { reason, phrase: `ruled out by ${cutText(constraintText(broken), 200)}` };
+  }
+}
+
+function roleMisfit(lot: Lot, needs: Needs, holder: Holder | undefined): Misfit | undefined {
+  const reason = "UnfulfilledRole";
+  if (holder?.role === ANY_ROLE) {
+    return { reason, phrase: "on which the role * cannot reserve a volume" };
+  }
+  if (lot.placed > 0 || usableResources(lot.resources, needs, holder).length > 0) return undefined;
+  const roles = (needs.acceptedRoles ?? [needs.role]).join(" or ");
+  return { reason, phrase: `without resources for the role ${roles}` };
+}
+
+function volumeMisfit(lot: Lot, needs: Needs, holder: Holder): Misfit | undefined {
+  const usable = usableResources(lot.resources, needs, holder);
+  const missing = needs.volumes?.find((volume) => !findVolume(usable, volume, holder));
+  const reason = "NoCorrespondingReservationFound";
+  return missing && { reason, phrase: `without the volume ${missing.containerPath}` };
+}
+
+function maintenanceMisfit({ unavailableUntilMs }: Lot): Misfit | undefined {
+  if (unavailableUntilMs === undefined) return undefined;
+  return { reason: "AgentMaintenance", phrase: "in or near maintenance" };
+}
+
+function sharesWhileWaiting(
+  lots: ReadonlyMap<string, Lot>,
+  { needs: { constraints = [] }, awaited = [], instances }: Wish,
+): ReadonlyMap<Constraint, number> {
+  const shares = new Map<Constraint, number>();
+  const isAdmitted = (site: Site) => constraints.every((it) => admits(it, fieldOf(site, it.field)));
+  for (const constraint of constraints) {
+    if (constraint.operator !== "GROUP_BY" || constraint.value) continue;
+    const absent = awaited.filter((site) => !lots.has(site.agentId) && isAdmitted(site));
+    if (absent.length === 0) continue;
+    const offered = [...lots.values()].map(({ site }) => site).filter(isAdmitted);
+    const values = new Set([...absent, ...offered].map((site) => fieldOf(site, constraint.field)));
+    shares.set(constraint, Math.ceil(instances / values.size));
+  }
+  return shares;
+}

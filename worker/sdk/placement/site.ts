@@ -1,0 +1,66 @@
+/** An agent as constraints see it. */
+
+import type * as mesos from "../../protocol/v1/mesos.ts";
+
+/** Plain JSON, so that a scheduler can store where its tasks are. */
+export interface Site {
+  readonly agentId: string;
+  readonly hostname: string;
+  readonly region?: string;
+  readonly zone?: string;
+  /** As text: `2.5`, `[1-3,5-7]`, `{a,b}`. */
+  readonly attributes: Readonly<Record<string, string>>;
+}
+
+export function siteOf(agent: mesos.Offer | mesos.AgentInfo): Site {
+  const domain = agent.domain?.fault_domain;
+  // Of two attributes with one name, the first counts.
+  const attributes = (agent.attributes ?? []).toReversed();
+  return {
+    agentId: ("agent_id" in agent ? agent.agent_id : agent.id)?.value ?? "",
+    hostname: agent.hostname,
+    ...(domain && { region: domain.region.name, zone: domain.zone.name }),
+    attributes: Object.fromEntries(attributes.map((it) => [it.name, comparedText(it)])),
+  };
+}
+
+export function isHostname(field: string): boolean {
+  return field === "hostname" || field === "@hostname";
+}
+
+export function fieldOf(site: Site, field: string): string | undefined {
+  if (isHostname(field)) return site.hostname;
+  if (field === "@region") return site.region;
+  if (field === "@zone") return site.zone;
+  return Object.hasOwn(site.attributes, field) ? site.attributes[field] : undefined;
+}
+
+export function comparedText({ scalar, ranges, set, text }: mesos.Attribute): string {
+  if (scalar !== undefined) return numberText(scalar.value);
+  if (set !== undefined) return `{${(set.item ?? []).toSorted().join(",")}}`;
+  if (ranges === undefined) return text?.value ?? "";
+  const sorted = (ranges.range ?? []).toSorted((a, b) => Number(a.begin - b.begin));
+  return `[${sorted.map(({ begin, end }) => `${begin}-${end}`).join(",")}]`;
+}
+
+/** Whether a field's text is `value`. "2.50" is the number 2.5. */
+export function isValue(text: string, value: string): boolean {
+  if (text === value) return true;
+  return value.trim() !== "" && Number.isFinite(+value) && text === numberText(+value);
+}
+
+/** As `isValue`, but a set or ranges also match their members. */
+export function hasValue(text: string, value: string): boolean {
+  if (isValue(text, value) || text === `[${value}]`) return true;
+  const members = text.slice(1, -1).split(",");
+  if (text.startsWith("{")) return members.includes(value);
+  if (!text.startsWith("[") || !/^\d+$/.test(value)) return false;
+  return members.some((range) => {
+    const [begin, end] = range.split("-");
+    return Number(begin) <= +value && +value <= Number(end);
+  });
+}
+
+function numberText(value: number): string {
+  return String(Math.round(value * 1_000) / 1_000);
+}
