@@ -28,7 +28,13 @@ export function capacityFor(
   const lots = new Map<string, Lot>();
   for (const agent of agents) {
     const site = siteOf(agent);
-    lots.set(site.agentId, { site, offerIds: [], resources: agent.resources ?? [], placed: 0 });
+    lots.set(site.agentId, {
+      site,
+      offerIds: [],
+      resources: agent.resources ?? [],
+      placed: 0,
+      room: Infinity,
+    });
   }
   const rejections = new Rejections();
   const circumstances = { nowMs: 0, random: () => 0, homeRegion };

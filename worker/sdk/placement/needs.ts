@@ -11,6 +11,8 @@ export interface Needs {
   readonly volumes?: readonly VolumeNeeds[] | undefined;
   /** Leaves agents with free GPUs to others, unless it needs a GPU itself. */
   readonly sparesGpus?: boolean | undefined;
+  /** What old agents cannot do. Offers say so if the framework has the label for agents' limits. */
+  readonly abilities?: readonly ("secrets" | "several_checks")[] | undefined;
 }
 
 export interface PartNeeds {

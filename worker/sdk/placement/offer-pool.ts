@@ -3,6 +3,7 @@
  * one role are used together.
  */
 
+import { OPERATIONS_PER_CALL } from "../../protocol/limits.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { defined } from "../../std/assert.ts";
@@ -13,6 +14,8 @@ import { type Site, siteOf } from "./site.ts";
 
 /** Nothing is placed on an agent this long before its maintenance. */
 const MAINTENANCE_LEAD_MS = 300_000;
+/** An instance takes up to three operations. */
+const INSTANCES_PER_CALL = Math.floor(OPERATIONS_PER_CALL / 3);
 
 export interface Answer<Author> {
   readonly call: scheduler.Call;
@@ -50,6 +53,8 @@ export class OfferPool<Author = void> {
         offerIds: [],
         resources: [],
         placed: 0,
+        room: INSTANCES_PER_CALL,
+        limits: offer.rimrock,
         operations: [],
         authors: [],
       };
@@ -86,12 +91,18 @@ export class OfferPool<Author = void> {
     );
   }
 
-  /** Destroys an instance's volumes with their data, and gives up its reservations. */
-  release(holding: Holding, author: Author): void {
+  /**
+   * Destroys an instance's volumes with their data, and gives up its reservations. Returns false
+   * if the answer is full; the holding is then offered again.
+   */
+  release(holding: Holding, author: Author): boolean {
     const lot = this.#lotOf(holding);
+    if (lot.room <= 0) return false;
+    lot.room--;
     const isHeld = (it: mesos.Resource) => keyOf(it, this.#circumstances.principal) === holding.key;
     addOperations(lot, releaseOperations(lot.resources.filter(isHeld)), author);
     lot.resources = lot.resources.filter((it) => !isHeld(it));
+    return true;
   }
 
   /** What is left is refused for `refuseSeconds`, or until its agent's maintenance ends. */
@@ -100,7 +111,7 @@ export class OfferPool<Author = void> {
     const declined = new Map<number, mesos.OfferID[]>();
     for (const lot of [...this.#lots.values()].flatMap((lots) => [...lots.values()])) {
       const { offerIds: offer_ids, operations, authors, unavailableUntilMs = Infinity } = lot;
-      const leftMs = unavailableUntilMs - this.#circumstances.nowMs;
+      const leftMs = lot.room <= 0 ? 0 : unavailableUntilMs - this.#circumstances.nowMs;
       const refuse_seconds = Math.min(refuseSeconds, Math.ceil(leftMs / 1_000));
       if (operations.length > 0) {
         const accept = { offer_ids, operations, filters: { refuse_seconds } };

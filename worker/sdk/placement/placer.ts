@@ -66,6 +66,9 @@ export interface Lot {
   resources: readonly mesos.Resource[];
   /** Instances of any service that this batch has put here. */
   placed: number;
+  /** How many more its one ACCEPT can carry. */
+  room: number;
+  readonly limits?: mesos.Offer["rimrock"];
 }
 
 export class Placer {
@@ -108,11 +111,13 @@ export class Placer {
     const { needs, spread, rejections } = this.#wish;
     const { nowMs, random, principal } = this.#circumstances;
     const { site, resources, offerIds } = lot;
+    if (lot.room <= 0) return undefined;
     const holder = reservation && { key: reservation.key, role: needs.role, principal };
     const obstacle =
       (holder && reservation?.volumes === "EXISTING"
         ? volumeMisfit(lot, needs, holder)
         : (roleMisfit(lot, needs, holder) ?? this.#constraintMisfit(site))) ??
+      abilityMisfit(lot, needs) ??
       maintenanceMisfit(lot);
     const taken = obstacle ? err(obstacle) : takeShare(resources, needs, { holder, random });
     const misfit = taken.ok ? undefined : taken.error;
@@ -120,6 +125,7 @@ export class Placer {
     if (!taken.ok) return undefined;
     lot.resources = taken.value.rest;
     lot.placed++;
+    lot.room--;
     spread.add(site);
     return { ...taken.value.share, site, role: needs.role };
   }
@@ -157,6 +163,14 @@ function volumeMisfit(lot: Lot, needs: Needs, holder: Holder): Misfit | undefine
   const missing = needs.volumes?.find((volume) => !findVolume(usable, volume, holder));
   const reason = "NoCorrespondingReservationFound";
   return missing && { reason, phrase: `without the volume ${missing.containerPath}` };
+}
+
+function abilityMisfit({ limits }: Lot, { abilities }: Needs): Misfit | undefined {
+  const lacking = abilities?.find((ability) => limits?.[`lacks_${ability}`]);
+  const what = lacking === "secrets" ? "secrets" : "these checks";
+  return (
+    lacking && { reason: "UnfulfilledConstraint", phrase: `in need of an upgrade for ${what}` }
+  );
 }
 
 function maintenanceMisfit({ unavailableUntilMs }: Lot): Misfit | undefined {

@@ -1,0 +1,102 @@
+/**
+ * What every core does towards the master: it follows its subscription, reconciles, repeats kills,
+ * answers offers, and asks for declined ones again when its needs change.
+ */
+
+import type * as mesos from "../../protocol/v1/mesos.ts";
+import { OfferPool } from "../../sdk/placement/offer-pool.ts";
+import { TaskLedger } from "../../sdk/task-ledger.ts";
+import type { Row, Table } from "../../std/table.ts";
+import type { Author, Input, Kinds, MasterEvent } from "./contract.ts";
+import type { Tables } from "./tables.ts";
+import type { Turn } from "./turn.ts";
+
+/** An offer that grows returns at once. Any other would only wake the object. */
+const REFUSE_SECONDS = 86_400;
+const KEY = "session";
+
+/** What has to outlast the object's sleep. */
+interface SessionRow extends Row {
+  readonly homeRegion?: string | undefined;
+  readonly isReconciling: boolean;
+}
+
+export class Session {
+  /** The core adds, kills and forgets its tasks; `hear` reports their updates. */
+  readonly ledger = new TaskLedger();
+  readonly #principal: string;
+  readonly #rows: Table<SessionRow>;
+  readonly #reviving = new Set<string>();
+  #frameworkId: string | undefined;
+  #homeRegion: string | undefined;
+
+  constructor(tables: Tables, principal: string) {
+    this.#principal = principal;
+    this.#rows = tables.open<SessionRow>(KEY, () => KEY);
+    this.#homeRegion = this.#rows.get(KEY)?.homeRegion;
+  }
+
+  /** Set while the subscription stands. */
+  get frameworkId(): string | undefined {
+    return this.#frameworkId;
+  }
+
+  get homeRegion(): string | undefined {
+    return this.#homeRegion;
+  }
+
+  /** Call this with each input and each of its events, before the core handles it. */
+  hear<K extends Kinds>(turn: Turn<K>, heard: Input<K> | MasterEvent): void {
+    if (heard.type === "UPDATE") this.ledger.update(heard.status);
+    else if (heard.type === "SUBSCRIBED") {
+      this.#frameworkId = heard.framework_id.value;
+      this.#homeRegion = heard.master_info?.domain?.fault_domain?.region.name;
+      this.ledger.subscribed();
+      // Finds the tasks that the core does not know.
+      turn.effects.push({ type: "CALL", call: { type: "RECONCILE", reconcile: {} } });
+    } else if (heard.type === "RESTARTED" && heard.frameworkId !== undefined) {
+      this.#frameworkId = heard.frameworkId;
+      if (this.#rows.get(KEY)?.isReconciling) this.ledger.subscribed();
+      else this.ledger.resumed();
+    } else if (heard.type === "DISCONNECTED") {
+      this.#frameworkId = undefined;
+      this.ledger.disconnected();
+    }
+  }
+
+  /** Accepts what `use` takes from the pool, and declines the rest until `revive`. */
+  answer<K extends Kinds>(
+    { nowMs, random, effects }: Turn<K>,
+    offers: readonly mesos.Offer[],
+    use: (pool: OfferPool<Author>) => void,
+  ): void {
+    const pool = new OfferPool<Author>(offers, {
+      nowMs,
+      random: random.next,
+      principal: this.#principal,
+      homeRegion: this.#homeRegion,
+    });
+    use(pool);
+    for (const answer of pool.answers(REFUSE_SECONDS)) effects.push({ type: "CALL", ...answer });
+  }
+
+  /** Something waits in the role that a declined offer might suit. */
+  revive(role: string): void {
+    this.#reviving.add(role);
+  }
+
+  /** Call this last in each step, before the Changes are taken. */
+  finish<K extends Kinds>({ nowMs, random, effects }: Turn<K>): void {
+    const roles = [...this.#reviving];
+    this.#reviving.clear();
+    if (this.#frameworkId === undefined) return;
+    for (const call of this.ledger.due(nowMs, random.next())) effects.push({ type: "CALL", call });
+    if (roles.length > 0)
+      effects.push({ type: "CALL", call: { type: "REVIVE", revive: { roles } } });
+    const row = { seq: 0, homeRegion: this.#homeRegion, isReconciling: !this.ledger.isReconciled };
+    const stored = this.#rows.get(KEY);
+    if (stored?.isReconciling !== row.isReconciling || stored.homeRegion !== row.homeRegion) {
+      this.#rows.put(row);
+    }
+  }
+}
