@@ -1,4 +1,15 @@
 /** The query parameters of `/history/KIND`. */
+
+import {
+  anyText,
+  DEFAULT_PAGE_SIZE,
+  listOf,
+  moment,
+  oneOf,
+  pageSize,
+  readParameters,
+  single,
+} from "../api/parameters.ts";
 import type { Checked } from "../api/request.ts";
 import { enumRows } from "../protocol/descriptors.ts";
 import {
@@ -14,16 +25,6 @@ import { agentStates, frameworkStates } from "../protocol/records/records.ts";
 import { ok } from "../std/result.ts";
 import type { EdgeContext } from "./context.ts";
 import { pairs, stateParameter } from "./list-parameters.ts";
-import {
-  anyText,
-  DEFAULT_PAGE_SIZE,
-  listOf,
-  moment,
-  oneOf,
-  pageSize,
-  readParameters,
-  single,
-} from "./parameters.ts";
 
 const statesOf: { readonly [K in HistoryKind]: readonly string[] } = {
   tasks: Object.keys(enumRows["mesos.v1.TaskState"] ?? {}),

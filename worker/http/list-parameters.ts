@@ -1,6 +1,16 @@
 /** The query parameters of the three searches. */
 
 import { base64url } from "jose";
+import {
+  anyText,
+  listOf,
+  moment,
+  oneOf,
+  type Parameter,
+  single,
+  truth,
+  wholeNumber,
+} from "../api/parameters.ts";
 import type { ListPlace, ListSort } from "../durable/records/lists/list.ts";
 import { enumRows } from "../protocol/descriptors.ts";
 import {
@@ -11,15 +21,6 @@ import {
   stateGroups,
 } from "../protocol/records/lists.ts";
 import { agentStates, frameworkStates } from "../protocol/records/records.ts";
-import {
-  anyText,
-  listOf,
-  moment,
-  oneOf,
-  type Parameter,
-  single,
-  wholeNumber,
-} from "./parameters.ts";
 
 const TEXT_LENGTH_MAX = 200;
 const PAIRS_MAX = 20;
@@ -54,7 +55,7 @@ const ownFilters = {
   label: pairs,
   attribute: pairs,
   run: anyNumber,
-  healthy: single("true or false", (text) => [true, false].find((value) => String(value) === text)),
+  healthy: truth,
 };
 
 const forms: { readonly [K in ListKind]: ListForm<K> } = {

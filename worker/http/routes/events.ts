@@ -1,10 +1,6 @@
 /** The numbered events: as a stream, and in pages back from the newest. */
 
 import type { Answer } from "../../api/answer.ts";
-import { requestErrors } from "../../api/request-errors.ts";
-import { typesMatching } from "../../protocol/records/event-filter.ts";
-import { eventTypes, parseCursor } from "../../protocol/records/events.ts";
-import { byMethod, type EdgeAnswer, type EdgeContext, type Route, readOnly } from "../context.ts";
 import {
   anyText,
   DEFAULT_PAGE_SIZE,
@@ -13,7 +9,11 @@ import {
   pageSize,
   readParameters,
   single,
-} from "../parameters.ts";
+} from "../../api/parameters.ts";
+import { requestErrors } from "../../api/request-errors.ts";
+import { typesMatching } from "../../protocol/records/event-filter.ts";
+import { eventTypes, parseCursor } from "../../protocol/records/events.ts";
+import { byMethod, type EdgeAnswer, type EdgeContext, type Route, readOnly } from "../context.ts";
 import { queriedAnswer, queryMaster } from "../query.ts";
 import { longAnswer } from "./master-api.ts";
 

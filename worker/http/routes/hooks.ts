@@ -4,6 +4,7 @@ import { type Answer, DONE } from "../../api/answer.ts";
 import { edgeErrors } from "../../api/edge-errors.ts";
 import { hookErrors } from "../../api/hook-errors.ts";
 import { checkHookUrl } from "../../api/hook-reach.ts";
+import { oneOf, readParameters } from "../../api/parameters.ts";
 import type { Checked } from "../../api/request.ts";
 import { randomHex } from "../../auth/keys.ts";
 import { type HookNetwork, sendMessage } from "../../hooks/send.ts";
@@ -17,7 +18,6 @@ import { parseJson } from "../../protocol/wire/json-text.ts";
 import { systemRuntime } from "../../runtime.ts";
 import { err } from "../../std/result.ts";
 import { byMethod, type EdgeContext, pathArgument, type Route, readText } from "../context.ts";
-import { oneOf, readParameters } from "../parameters.ts";
 import { queriedAnswer, queryMaster } from "../query.ts";
 import { changeRimrock } from "./master-api.ts";
 

@@ -1,6 +1,7 @@
 /** The searches of tasks, agents and frameworks. */
 
 import type { Answer } from "../../api/answer.ts";
+import { DEFAULT_PAGE_SIZE, readParameters } from "../../api/parameters.ts";
 import type { Checked } from "../../api/request.ts";
 import { requestErrors } from "../../api/request-errors.ts";
 import type { FoundList, ListQuery, ListSort } from "../../durable/records/lists/list.ts";
@@ -9,7 +10,6 @@ import { cursorHeaders } from "../../protocol/records/events.ts";
 import type { ListKind } from "../../protocol/records/lists.ts";
 import { type EdgeContext, type Route, readOnly } from "../context.ts";
 import { listCursorText, listParameters } from "../list-parameters.ts";
-import { DEFAULT_PAGE_SIZE, readParameters } from "../parameters.ts";
 import { queryMaster } from "../query.ts";
 
 export const listRoutes = {

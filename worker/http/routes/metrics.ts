@@ -3,13 +3,13 @@
 import { type Answer, answerOf } from "../../api/answer.ts";
 import { addAgentSeries } from "../../api/metrics/agent-series.ts";
 import { EXPOSITION_TYPE, Exposition } from "../../api/metrics/exposition.ts";
+import { readParameters, single } from "../../api/parameters.ts";
 import type { Shard } from "../../durable/metrics/scrape.ts";
 import { type AgentAnswers, ObjectUnreached } from "../../ports.ts";
 import type { AgentId, RelayId } from "../../protocol/ids.ts";
 import { decodeJson } from "../../protocol/wire/json.ts";
 import { systemRuntime, within } from "../../runtime.ts";
 import { type EdgeContext, type Route, readOnly } from "../context.ts";
-import { readParameters, single } from "../parameters.ts";
 import { queryMaster } from "../query.ts";
 import { logRequest } from "../request-log.ts";
 import { targetOf } from "../target.ts";

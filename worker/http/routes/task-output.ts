@@ -5,6 +5,7 @@ import { linkErrors } from "../../api/edge-errors.ts";
 import { masterEndpoints } from "../../api/master-endpoints.ts";
 import { refusedCall } from "../../api/master-errors.ts";
 import { outputErrors } from "../../api/output-errors.ts";
+import { anyText, oneOf, readParameters } from "../../api/parameters.ts";
 import type { Permission } from "../../api/permission.ts";
 import { type Checked, JSON_ONLY, readPost } from "../../api/request.ts";
 import { requestErrors } from "../../api/request-errors.ts";
@@ -19,7 +20,6 @@ import { utf8Length } from "../../protocol/wire/utf8.ts";
 import { err, ok } from "../../std/result.ts";
 import type { Bucket, ObjectName } from "../bucket.ts";
 import { type EdgeContext, readOnly, requestOf } from "../context.ts";
-import { anyText, oneOf, readParameters } from "../parameters.ts";
 import { linkError, unreadable } from "./agent-link.ts";
 
 export const outputRoutes = {

@@ -1,6 +1,14 @@
 /** Resource-seconds, and resources over time. */
 
 import type { Answer } from "../../api/answer.ts";
+import {
+  anyText,
+  listOf,
+  moment,
+  oneOf,
+  readParameters,
+  wholeNumber,
+} from "../../api/parameters.ts";
 import type { Checked } from "../../api/request.ts";
 import { usageErrors } from "../../api/usage-errors.ts";
 import { type HistoryReach, historySources } from "../../protocol/records/history.ts";
@@ -16,7 +24,6 @@ import { HOUR_MS, periodStartMs } from "../../std/periods.ts";
 import { err, ok } from "../../std/result.ts";
 import { type EdgeContext, type Route, readOnly } from "../context.ts";
 import { databaseFor, orUnavailable } from "../history-database.ts";
-import { anyText, listOf, moment, oneOf, readParameters, wholeNumber } from "../parameters.ts";
 import { queriedAnswer, queryMaster } from "../query.ts";
 
 export const usageRoutes = {

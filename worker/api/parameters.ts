@@ -1,12 +1,11 @@
 /** Reads a request's query parameters by a table of their forms. */
 
-import { edgeErrors } from "../api/edge-errors.ts";
-import type { Checked } from "../api/request.ts";
-import { requestErrors } from "../api/request-errors.ts";
 import { MOMENT_FORM, parseMomentMs } from "../std/moment.ts";
 import { nearest } from "../std/nearest.ts";
 import { err, ok } from "../std/result.ts";
-import type { EdgeContext } from "./context.ts";
+import { edgeErrors } from "./edge-errors.ts";
+import type { Checked } from "./request.ts";
+import { requestErrors } from "./request-errors.ts";
 
 export interface Parameter<T> {
   /** Continues "give ...". */
@@ -21,7 +20,7 @@ export type ParameterValues<Table> = {
 
 /** Rejects parameters that the table lacks. An empty value counts as absent. */
 export function readParameters<Table extends Record<string, Parameter<unknown>>>(
-  { req }: EdgeContext,
+  { req }: { readonly req: { queries(): Record<string, string[]> } },
   table: Table,
 ): Checked<ParameterValues<Table>> {
   const known = Object.keys(table);
@@ -77,6 +76,10 @@ export function wholeNumber({ min, max }: { min: number; max: number }): Paramet
 }
 
 export const anyText = single("one value", (text) => text);
+
+export const truth = single("true or false", (text) =>
+  [true, false].find((value) => String(value) === text),
+);
 
 /** In milliseconds since 1970. */
 export const moment = single(MOMENT_FORM, (text) => parseMomentMs(text, Date.now()));
