@@ -1,4 +1,6 @@
 /** The times of a check, with Mesos' defaults, and what counts as healthy (semantics.md#checks). */
+import type { HttpResponse, ReadinessCheck } from "../../worker/protocol/rimrock/checks.ts";
+import { healthChecksOf } from "../../worker/protocol/task-checks.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { unreachable } from "../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
@@ -8,8 +10,10 @@ const INTERVAL_S = 10;
 const TIMEOUT_S = 20;
 const GRACE_S = 10;
 const FAILURES_TO_KILL = 3;
+const READINESS_INTERVAL_S = 30;
+const READINESS_TIMEOUT_S = 10;
 
-export interface Plan {
+interface Plan {
   /** From the task's start to the first check. */
   readonly delayMs: number;
   /** From the end of one check to the start of the next. */
@@ -22,11 +26,54 @@ export interface Plan {
   readonly failuresToKill: number;
 }
 
-export function checkPlan(check: mesos.CheckInfo): Plan {
+/** `index`: its place among the task's checks of that purpose. */
+export type PlannedCheck = { readonly kind: CheckKind; readonly plan: Plan } & (
+  | { readonly purpose: "CHECK"; readonly check: mesos.CheckInfo }
+  | {
+      readonly purpose: "HEALTH";
+      readonly check: mesos.HealthCheck;
+      readonly index: number;
+      readonly ignoresHttp1xx: boolean;
+    }
+  | { readonly purpose: "READINESS"; readonly check: ReadinessCheck; readonly index: number }
+);
+
+export function plannedChecks(task: mesos.TaskInfo): readonly PlannedCheck[] {
+  const { check: plain, rimrock } = task;
+  const all: PlannedCheck[] = [];
+  if (plain) all.push({ kind: "CHECK", purpose: "CHECK", check: plain, plan: checkPlan(plain) });
+  for (const [index, check] of healthChecksOf(task).entries()) {
+    const neverKills = rimrock !== undefined && check.consecutive_failures === 0;
+    all.push({
+      kind: index === 0 ? "HEALTH" : `HEALTH-${index}`,
+      purpose: "HEALTH",
+      check,
+      index,
+      plan: {
+        ...healthPlan(check),
+        ...(neverKills && { failuresToKill: Number.POSITIVE_INFINITY }),
+      },
+      ignoresHttp1xx: rimrock?.ignoring_http_1xx?.includes(index) === true,
+    });
+  }
+  for (const [index, check] of (rimrock?.readiness_checks ?? []).entries()) {
+    const { interval_seconds = READINESS_INTERVAL_S, timeout_seconds = READINESS_TIMEOUT_S } =
+      check;
+    const plan = checkPlan({ delay_seconds: 0, interval_seconds, timeout_seconds });
+    all.push({ kind: `READINESS-${index}`, purpose: "READINESS", check, index, plan });
+  }
+  return all;
+}
+
+export function plannedCheck(task: mesos.TaskInfo, kind: CheckKind): PlannedCheck | undefined {
+  return plannedChecks(task).find((each) => each.kind === kind);
+}
+
+function checkPlan(check: mesos.CheckInfo): Plan {
   return { ...times(check), graceMs: 0, failuresToKill: Number.POSITIVE_INFINITY };
 }
 
-export function healthPlan(check: mesos.HealthCheck): Plan {
+function healthPlan(check: mesos.HealthCheck): Plan {
   return {
     ...times(check),
     graceMs: 1_000 * (check.grace_period_seconds ?? GRACE_S),
@@ -71,12 +118,14 @@ function isGoodStatus(code: number, statuses: readonly number[] | undefined): bo
   return code >= 200 && code < 400;
 }
 
-/** A task's CheckInfo and HealthCheck run independently. */
-export type CheckKind = "CHECK" | "HEALTH";
+/** Names one of a task's checks, which all run independently. */
+export type CheckKind = "CHECK" | "HEALTH" | `${"HEALTH" | "READINESS"}-${number}`;
+
+export type HttpContent = Omit<HttpResponse, "status">;
 
 export type CheckResult =
   | { readonly kind: "EXIT_CODE"; readonly code: number }
-  | { readonly kind: "STATUS_CODE"; readonly code: number }
+  | { readonly kind: "STATUS_CODE"; readonly code: number; readonly content?: HttpContent }
   /** `why`: the reason for a failed connection. */
   | { readonly kind: "CONNECTION"; readonly succeeded: boolean; readonly why?: string }
   /** The check timed out or could not run. `why` continues a sentence. */

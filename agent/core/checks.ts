@@ -2,39 +2,54 @@
  * Checks and health checks of the tasks that the agent runs itself (semantics.md#checks): when they
  * run, what is reported, and when a task is killed. The shell runs them.
  *
- * Only the last reported result is stored. After a restart, checks and failure counts start again.
+ * Only the last reported result is stored. After a restart, the checks go on from there.
  */
 
-import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { encodeJson } from "../../worker/protocol/wire/json.ts";
+import { defined } from "../../worker/std/assert.ts";
 import type { ContainerId } from "../containerizer/containerizer.ts";
 import {
   type CheckKind,
   type CheckResult,
-  checkPlan,
   checkStatusInfo,
-  healthPlan,
   isHealthy,
-  type Plan,
+  type PlannedCheck,
+  plannedCheck,
+  plannedChecks,
 } from "./check-plan.ts";
+import {
+  emptyResults,
+  type Judgement,
+  judgeHealth,
+  judgeReadiness,
+  overallHealth,
+} from "./check-results.ts";
 import { killRun } from "./container-life.ts";
 import { taskInfo } from "./facts.ts";
 import type { Input } from "./input.ts";
 import { CHECK_PAUSE_MIN_MS } from "./limits.ts";
 import type { RunRow } from "./rows.ts";
-import type { AgentState, StepContext } from "./state.ts";
+import type { AgentState, CheckProgress, StepContext } from "./state.ts";
 import { aliveStatus, type StatusReason } from "./status.ts";
 import { addUpdate, withRepeatedStatus } from "./updates.ts";
 
-const kinds: readonly CheckKind[] = ["CHECK", "HEALTH"];
+/** Until its first success, a check is repeated after this share of the time since the start. */
+const EAGER_PAUSE_SHARE = 0.25;
+const EAGER_PAUSE_MIN_MS = 20;
 
 /** Called when a run becomes RUNNING, or is recovered in that stage. */
 export function startChecks(state: AgentState, context: StepContext, run: RunRow): void {
   if (run.stage.state !== "RUNNING" || run.entrustedBy !== undefined) return;
-  const task = taskInfo(state, run);
-  for (const kind of kinds) {
-    const plan = planOf(task, kind);
-    if (plan === undefined) continue;
+  const checks = plannedChecks(taskInfo(state, run));
+  if (checks.length === 0) return;
+  state.checkProgress.set(run.containerId, {
+    kinds: checks.map(({ kind }) => kind),
+    failures: 0,
+    hasSucceeded: run.healthy === true,
+  });
+  for (const check of checks) {
+    const { kind, plan } = check;
+    if (check.purpose === "READINESS" && !isAwaited(context, run, check)) continue;
     const firstMs = run.stage.startedMs + plan.delayMs;
     // After a restart all checks are overdue. Spread them out to avoid a burst.
     const isOverdue = firstMs < context.nowMs;
@@ -54,7 +69,8 @@ export function runDueChecks(state: AgentState, context: StepContext): void {
     if (run?.stage.state !== "RUNNING") continue;
     state.runningChecks.add(key);
     const task = taskInfo(state, run);
-    context.effects.push({ type: "CHECK", containerId, kind, task, pid: run.pid });
+    const mayFail = isAwaited(context, run, plannedCheck(task, kind));
+    context.effects.push({ type: "CHECK", containerId, kind, task, pid: run.pid, mayFail });
   }
 }
 
@@ -72,13 +88,13 @@ function followRuns(state: AgentState, context: StepContext): void {
 
 /** Also cancels the checks in progress. */
 function stopChecks(state: AgentState, context: StepContext, containerId: ContainerId): void {
-  for (const kind of kinds) {
+  for (const kind of state.checkProgress.get(containerId)?.kinds ?? []) {
     const key = timerKey(containerId, kind);
     state.checkTimers.delete(key);
     if (!state.runningChecks.delete(key)) continue;
     context.effects.push({ type: "CANCEL_CHECK", containerId, kind });
   }
-  state.health.delete(containerId);
+  state.checkProgress.delete(containerId);
 }
 
 export function checkDone(
@@ -88,13 +104,57 @@ export function checkDone(
 ): void {
   const key = timerKey(containerId, kind);
   const run = state.run.get(containerId);
-  const plan = run && planOf(taskInfo(state, run), kind);
-  if (!state.runningChecks.delete(key) || plan === undefined) return;
-  if (run?.stage.state !== "RUNNING") return;
-  const pauseMs = Math.max(plan.intervalMs, CHECK_PAUSE_MIN_MS);
-  state.checkTimers.set(key, context.nowMs + pauseMs);
-  if (kind === "CHECK") checked(state, context, run, result);
-  else healthChecked(state, context, run, { plan, result });
+  if (!state.runningChecks.delete(key) || run?.stage.state !== "RUNNING") return;
+  const task = taskInfo(state, run);
+  const check = defined(plannedCheck(task, kind), "only planned checks run");
+  const progress = defined(state.checkProgress.get(containerId), "a checked run has progress");
+  const runningMs = context.nowMs - run.stage.startedMs;
+  if (check.purpose === "CHECK") checked(state, context, run, result);
+  else if (check.purpose === "HEALTH" && task.rimrock === undefined) {
+    healthChecked(state, context, run, { ...check, result, progress, runningMs });
+  } else {
+    const reported = run.checkResults ?? emptyResults(task);
+    const latest = progress.results ?? reported;
+    const seen = { result, runningMs, wallMs: context.wallMs, latest, reported };
+    const judged =
+      check.purpose === "HEALTH" ? judgeHealth(check, seen) : judgeReadiness(check, seen);
+    progress.results = judged.results;
+    follow(state, context, run, judged);
+  }
+  const isEager = isAwaited(context, state.run.get(containerId), check);
+  if (check.purpose === "READINESS" && !isEager) return;
+  const pauseMs = Math.max(check.plan.intervalMs, CHECK_PAUSE_MIN_MS);
+  const eagerMs = Math.max(Math.ceil(runningMs * EAGER_PAUSE_SHARE), EAGER_PAUSE_MIN_MS);
+  state.checkTimers.set(key, context.nowMs + (isEager ? Math.min(eagerMs, pauseMs) : pauseMs));
+}
+
+/** Whether one of several checks has yet to pass, and its failure would not count. */
+function isAwaited(
+  context: StepContext,
+  run: RunRow | undefined,
+  check: PlannedCheck | undefined,
+): boolean {
+  if (run?.checkResults === undefined || run.stage.state !== "RUNNING") return false;
+  const { health_checks, readiness_checks } = run.checkResults;
+  if (check?.purpose === "READINESS") return !readiness_checks?.[check.index]?.ready;
+  return (
+    check?.purpose === "HEALTH" &&
+    health_checks?.[check.index]?.healthy === undefined &&
+    context.nowMs - run.stage.startedMs < check.plan.graceMs
+  );
+}
+
+function follow(state: AgentState, context: StepContext, run: RunRow, judged: Judgement): void {
+  const { results, action, message } = judged;
+  if (action === "NONE") return;
+  const healthy = overallHealth(results);
+  const reason =
+    healthy !== run.healthy || action === "KILL"
+      ? "REASON_TASK_HEALTH_CHECK_STATUS_UPDATED"
+      : "REASON_TASK_CHECK_STATUS_UPDATED";
+  const next = { ...run, healthy, checkResults: results };
+  const reported = reportRunning(state, context, next, { reason, message });
+  if (action === "KILL") killRun(state, context, reported, { cause: "UNHEALTHY" });
 }
 
 /** Reports a result only if it differs from the last one. */
@@ -107,30 +167,30 @@ function checked(state: AgentState, context: StepContext, run: RunRow, result: C
   reportRunning(state, context, next, { reason: "REASON_TASK_CHECK_STATUS_UPDATED" });
 }
 
+interface HealthOutcome extends Extract<PlannedCheck, { readonly purpose: "HEALTH" }> {
+  readonly result: CheckResult;
+  readonly progress: CheckProgress;
+  readonly runningMs: number;
+}
+
+/** Mesos' rules, which report every failure. */
 function healthChecked(
   state: AgentState,
   context: StepContext,
   run: RunRow,
-  { plan, result }: { readonly plan: Plan; readonly result: CheckResult },
+  { check, plan, result, progress, runningMs }: HealthOutcome,
 ): void {
-  const { stage, containerId } = run;
-  const before = state.health.get(containerId) ?? {
-    failures: 0,
-    hasSucceeded: run.healthy === true,
-  };
-  const { health_check: check } = taskInfo(state, run);
   const health = isHealthy(result, check);
   const reason = "REASON_TASK_HEALTH_CHECK_STATUS_UPDATED";
   if (health.ok) {
-    state.health.set(containerId, { failures: 0, hasSucceeded: true });
+    progress.failures = 0;
+    progress.hasSucceeded = true;
     if (run.healthy === true) return;
     reportRunning(state, context, { ...run, healthy: true }, { reason });
     return;
   }
-  const sinceMs = stage.state === "RUNNING" ? context.nowMs - stage.startedMs : 0;
-  if (!before.hasSucceeded && sinceMs <= plan.graceMs) return;
-  const failures = before.failures + 1;
-  state.health.set(containerId, { failures, hasSucceeded: before.hasSucceeded });
+  if (!progress.hasSucceeded && runningMs <= plan.graceMs) return;
+  const failures = ++progress.failures;
   const message = `Health check failed (${failures} in a row): ${health.error}`;
   const reported = reportRunning(state, context, { ...run, healthy: false }, { reason, message });
   if (failures < plan.failuresToKill) return;
@@ -145,11 +205,6 @@ function reportRunning(
 ): RunRow {
   const status = { ...aliveStatus(state, run, "TASK_RUNNING"), ...facts };
   return state.run.put(withRepeatedStatus(run, addUpdate(state, context, run, status)));
-}
-
-function planOf({ check, health_check }: mesos.TaskInfo, kind: CheckKind): Plan | undefined {
-  if (kind === "CHECK") return check && checkPlan(check);
-  return health_check && healthPlan(health_check);
 }
 
 function timerKey(containerId: ContainerId, kind: CheckKind): string {

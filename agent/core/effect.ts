@@ -65,6 +65,8 @@ export type Effect =
       readonly kind: CheckKind;
       readonly task: mesos.TaskInfo;
       readonly pid?: number;
+      /** The task is still starting, and a failure will not count against it. */
+      readonly mayFail?: boolean;
     }
   /** Lost: it ended with the process. */
   | {

@@ -9,6 +9,7 @@ import { type SecretHolder, secretVariables } from "../../worker/protocol/secret
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { encodeJson } from "../../worker/protocol/wire/json.ts";
 import { emptyStatus } from "./check-plan.ts";
+import { emptyResults } from "./check-results.ts";
 import { complete } from "./completed.ts";
 import { beginLaunch, finish } from "./container-life.ts";
 import { secretText } from "./container-spec.ts";
@@ -112,9 +113,12 @@ function launch(
 }
 
 /** A task with a check reports a check status from its first update on. */
-function checkStatusOf({ check }: mesos.TaskInfo): Pick<RunRow, "checkStatus"> {
-  if (check === undefined) return {};
-  return { checkStatus: encodeJson("mesos.v1.CheckStatusInfo", emptyStatus(check)) };
+function checkStatusOf(task: mesos.TaskInfo): Pick<RunRow, "checkStatus" | "checkResults"> {
+  const { check, rimrock } = task;
+  return {
+    ...(check && { checkStatus: encodeJson("mesos.v1.CheckStatusInfo", emptyStatus(check)) }),
+    ...(rimrock && { checkResults: emptyResults(task) }),
+  };
 }
 
 function obstacleOf(

@@ -34,6 +34,7 @@ export function registerRequest(state: AgentState): link.RegisterRequest {
     ip: facts.ip,
     version: facts.version,
     resolves_secrets: true,
+    runs_several_checks: true,
     ...(resources === undefined ? {} : { resources }),
     capabilities: facts.capabilities.map((type) => ({ type })),
     ...(state.standing.number > 0 && { standing: state.standing }),

@@ -7,6 +7,7 @@
  * 3. An update row lives from the moment it is made until it is acknowledged.
  */
 import type { AgentId, ExecutorId, FrameworkId, TaskId } from "../../worker/protocol/ids.ts";
+import type { CheckResults } from "../../worker/protocol/rimrock/checks.ts";
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { Change, Row } from "../../worker/std/table.ts";
@@ -107,6 +108,8 @@ export interface RunRow extends Row, RunKey, SandboxIds, Launchable {
   readonly healthy?: boolean;
   /** CheckStatusInfo as wire JSON. Absent: the agent runs no check for it. */
   readonly checkStatus?: string;
+  /** As last reported. Present if the task has the `rimrock` field. */
+  readonly checkResults?: CheckResults;
   /** The uuids of its custom executor's most recent updates, in base64, oldest first. */
   readonly receivedUuids?: readonly string[];
   /** TaskInfo as wire JSON. */

@@ -5,12 +5,14 @@
  * Invariant: losing a volatile part only delays a message or a wake-up.
  */
 import type * as link from "../../worker/protocol/link/messages.ts";
+import type { CheckResults } from "../../worker/protocol/rimrock/checks.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { assert, defined } from "../../worker/std/assert.ts";
 import type { Prng } from "../../worker/std/prng.ts";
 import { type Change, Table } from "../../worker/std/table.ts";
 import { TimerQueue } from "../../worker/std/timer-queue.ts";
 import { type ContainerId, containerId } from "../containerizer/containerizer.ts";
+import type { CheckKind } from "./check-plan.ts";
 import type { Effect, ExitReason } from "./effect.ts";
 import type { ExecutorTimes } from "./limits.ts";
 import {
@@ -72,7 +74,7 @@ export interface AgentState extends Tables {
   readonly checkTimers: TimerQueue<string>;
   /** By kind and container: the checks that the shell is running. */
   readonly runningChecks: Set<string>;
-  readonly health: Map<ContainerId, HealthState>;
+  readonly checkProgress: Map<ContainerId, CheckProgress>;
   /** Executors that may be idle or have something due. */
   readonly executorsToCheck: Set<ContainerId>;
   /** By container: the open stream of a custom executor. */
@@ -141,7 +143,7 @@ export function newState(facts: AgentFacts, rows: StoredRows): AgentState {
     executorsToCheck: new Set(rows.executor.map(({ containerId }) => containerId)),
     checkTimers: new TimerQueue(),
     runningChecks: new Set(),
-    health: new Map(),
+    checkProgress: new Map(),
     executorStreams: new Map(),
     executorReturns: new Map(),
     executorLimits: new Map(),
@@ -212,9 +214,11 @@ function maxSeq(rows: StoredRows): number {
   return max;
 }
 
-/** The progress of one health check. */
-interface HealthState {
-  readonly failures: number;
-  /** Whether it has succeeded, as far as this process knows. */
-  readonly hasSucceeded: boolean;
+export interface CheckProgress {
+  readonly kinds: readonly CheckKind[];
+  /** Of a health check under Mesos' rules, as far as this process knows. */
+  failures: number;
+  hasSucceeded: boolean;
+  /** Of several checks. Its counts and times may be newer than those reported. */
+  results?: CheckResults;
 }

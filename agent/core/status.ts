@@ -111,9 +111,14 @@ export function runningStatus(
 }
 
 /** Every status of a task with a check carries the check's status. */
-function checkStatus({ checkStatus }: RunRow): Pick<StatusFacts, "check_status"> {
-  if (checkStatus === undefined) return {};
-  return { check_status: decodeStored("mesos.v1.CheckStatusInfo", checkStatus) };
+function checkStatus({
+  checkStatus,
+  checkResults,
+}: RunRow): Pick<StatusFacts, "check_status" | "rimrock"> {
+  return {
+    ...(checkStatus && { check_status: decodeStored("mesos.v1.CheckStatusInfo", checkStatus) }),
+    ...(checkResults && { rimrock: checkResults }),
+  };
 }
 
 /** `cause`: why the container was being killed; undefined = it ended by itself. */

@@ -3,6 +3,7 @@ import {
   containerWithoutSecrets,
   healthCheckWithoutSecrets,
 } from "../../worker/protocol/secrets.ts";
+import { withoutCheckResults } from "../../worker/protocol/task-checks.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { decodeBase64 } from "../../worker/protocol/wire/base64.ts";
 import { assert } from "../../worker/std/assert.ts";
@@ -43,7 +44,7 @@ export function taskWithHistory(run: RunRow, pending?: PendingUpdate): mesos.Tas
   const earlier = (run.earlierStatuses ?? []).map((status) =>
     decodeStored("mesos.v1.TaskStatus", status),
   );
-  const statuses = [...earlier, ...(task.statuses ?? [])];
+  const statuses = [...earlier, ...(task.statuses ?? [])].map(withoutCheckResults);
   return {
     ...task,
     ...(statuses.length > 0 && { statuses }),

@@ -55,18 +55,18 @@ export class Checker {
     const signal = AbortSignal.any([cancelled.signal, timeout.signal]);
     const result = await this.#make(request, check, signal);
     clearTimeout(timer);
-    const isOver = await this.#isOver(request.containerId, { result, signal: cancelled.signal });
+    const isOver = await this.#isOver(request, { result, signal: cancelled.signal });
     if (this.#running.get(key) === cancelled) this.#running.delete(key);
     return isOver ? undefined : result;
   }
 
   /** Waits briefly after a failure: connections and children die just before the task does. */
   async #isOver(
-    containerId: ContainerId,
+    { containerId, mayFail }: CheckRequest,
     { result, signal }: { readonly result: CheckResult; readonly signal: AbortSignal },
   ): Promise<boolean> {
     const { containerizer } = this.#options;
-    if (!signal.aborted && isFailure(result)) {
+    if (!signal.aborted && !mayFail && isFailure(result)) {
       await sleep(ENDING_MS, undefined, { signal }).catch(() => {});
     }
     return signal.aborted || (await containerizer.hasEnded(containerId));

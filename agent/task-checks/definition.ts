@@ -1,7 +1,7 @@
 /** A common form for checks and health checks. */
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { unreachable } from "../../worker/std/assert.ts";
-import { type CheckKind, checkPlan, healthPlan } from "../core/check-plan.ts";
+import { type CheckKind, type PlannedCheck, plannedCheck } from "../core/check-plan.ts";
 
 export interface HttpCheck {
   readonly type: "HTTP";
@@ -9,6 +9,9 @@ export interface HttpCheck {
   readonly host: string;
   readonly port: number;
   readonly path: string;
+  /** Takes the first answer even if it is a redirect, or an interim one that nothing follows. */
+  readonly takesFirstAnswer?: boolean;
+  readonly keepsContent?: boolean;
 }
 
 export interface TcpCheck {
@@ -30,19 +33,27 @@ export interface Check {
 
 /** Undefined if the task has no such check, or one that the master would have rejected. */
 export function checkOf(task: mesos.TaskInfo, kind: CheckKind): Check | undefined {
-  switch (kind) {
-    case "CHECK": {
-      const { check } = task;
-      const definition = check && ofCheck(check);
-      return definition && { definition, timeoutMs: checkPlan(check).timeoutMs };
-    }
+  const planned = plannedCheck(task, kind);
+  const definition = planned && definitionOf(task, planned);
+  return definition && { definition, timeoutMs: planned.plan.timeoutMs };
+}
+
+function definitionOf(task: mesos.TaskInfo, planned: PlannedCheck): CheckDefinition | undefined {
+  switch (planned.purpose) {
+    case "CHECK":
+      return ofCheck(planned.check);
     case "HEALTH": {
-      const { health_check: check } = task;
-      const definition = check && ofHealthCheck(check);
-      return definition && { definition, timeoutMs: healthPlan(check).timeoutMs };
+      const { type, http } = planned.check;
+      if (task.rimrock && type === "HTTP" && http)
+        return { ...ofHttp(http), takesFirstAnswer: true };
+      return ofHealthCheck(planned.check);
+    }
+    case "READINESS": {
+      const { http, preserve_last_response } = planned.check;
+      return { ...ofHttp(http), takesFirstAnswer: true, keepsContent: preserve_last_response };
     }
     default:
-      return unreachable(kind);
+      return unreachable(planned);
   }
 }
 
@@ -68,12 +79,8 @@ function ofHealthCheck(check: mesos.HealthCheck): CheckDefinition | undefined {
   switch (type) {
     case "COMMAND":
       return command && { type, command };
-    case "HTTP": {
-      if (http === undefined) return undefined;
-      const { port, path = "/", protocol } = http;
-      const scheme = http.scheme === "https" ? "https" : "http";
-      return { type, scheme, host: hostOf(protocol), port, path };
-    }
+    case "HTTP":
+      return http && ofHttp(http);
     case "TCP":
       return tcp && { type, host: hostOf(tcp.protocol), port: tcp.port };
     case "UNKNOWN":
@@ -82,6 +89,12 @@ function ofHealthCheck(check: mesos.HealthCheck): CheckDefinition | undefined {
     default:
       return unreachable(type);
   }
+}
+
+function ofHttp(http: mesos.HealthCheckHTTPCheckInfo): HttpCheck {
+  const { port, path = "/", protocol } = http;
+  const scheme = http.scheme === "https" ? "https" : "http";
+  return { type: "HTTP", scheme, host: hostOf(protocol), port, path };
 }
 
 /** The task's loopback address. */

@@ -10,7 +10,8 @@ import { addAbortSignal } from "node:stream";
 import { text as readText } from "node:stream/consumers";
 import { connect as connectSecurely } from "node:tls";
 import { captureProgram } from "../containerizer/host/programs.ts";
-import type { CheckResult } from "../core/check-plan.ts";
+import type { CheckResult, HttpContent } from "../core/check-plan.ts";
+import { readContent } from "./content.ts";
 import type { HttpCheck, TcpCheck } from "./definition.ts";
 
 export type NetworkCheck = HttpCheck | TcpCheck;
@@ -64,19 +65,18 @@ function hasOtherNetwork(pid: number): boolean {
 /** The limit of curl, which Mesos uses. */
 const REDIRECTS_MAX = 50;
 
-/** Sends a GET and follows redirects. Certificates are not verified. */
-export async function checkHttp(
-  { scheme, host, port, path }: HttpCheck,
-  signal: AbortSignal,
-): Promise<CheckResult> {
+/** Sends a GET. Certificates are not verified. */
+export async function checkHttp(check: HttpCheck, signal: AbortSignal): Promise<CheckResult> {
+  const { scheme, host, port, path } = check;
   const name = host.includes(":") ? `[${host}]` : host;
   let url = new URL(`${scheme}://${name}:${port}${path}`);
   for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
-    const answer = await askStatus(url, signal);
+    const answer = await askStatus(url, check, signal);
     if ("cause" in answer) {
       return { kind: "NONE", why: `${describeFailure(answer.cause, signal)} at ${url.origin}` };
     }
-    const { status, location } = answer;
+    const { status, location, content } = answer;
+    if (check.takesFirstAnswer) return { kind: "STATUS_CODE", code: status, content };
     if (location === undefined || !URL.canParse(location, url.href))
       return { kind: "STATUS_CODE", code: status };
     url = new URL(location, url);
@@ -114,29 +114,44 @@ function checkTcp({ host, port }: TcpCheck, signal: AbortSignal): Promise<CheckR
  */
 type Answer =
   /** `location`: a redirect's target, verbatim. */
-  | { readonly status: number; readonly location: string | undefined }
+  | {
+      readonly status: number;
+      readonly location: string | undefined;
+      readonly content?: HttpContent;
+    }
   | { readonly cause: NodeJS.ErrnoException };
 
 /** Stop looking for the status, or the end of a redirect's headers, after this much. */
 const HEAD_BYTES_MAX = 1024 * 1024;
 
-function askStatus(url: URL, signal: AbortSignal): Promise<Answer> {
+/** The content has to begin within this much of the response. */
+const KEPT_BYTES_MAX = 32 * 1024;
+
+function askStatus(url: URL, check: HttpCheck, signal: AbortSignal): Promise<Answer> {
   return new Promise((resolve) => {
     const socket = connectTo(url);
     const head = new Head();
     let bytes = 0;
+    let kept = "";
+    let found: Answer | undefined;
     const finish = (answer: Answer): void => {
       socket.destroy();
-      resolve(answer);
+      const status = check.takesFirstAnswer ? head.interimStatus : undefined;
+      if ("cause" in answer) resolve(status ? { status, location: undefined } : answer);
+      else resolve(check.keepsContent ? { ...answer, content: readContent(kept).content } : answer);
     };
+    const wantsMore = () =>
+      check.keepsContent && bytes < KEPT_BYTES_MAX && !readContent(kept).isComplete;
     socket.on("data", (piece: Buffer) => {
+      const text = piece.toString("latin1");
+      if (check.keepsContent && bytes < KEPT_BYTES_MAX) kept += text;
       bytes += piece.length;
-      const answer = head.read(piece.toString("latin1"));
-      if (answer !== undefined) finish(answer);
+      found ??= head.read(text);
+      if (found !== undefined && ("cause" in found || !wantsMore())) finish(found);
       else if (bytes > HEAD_BYTES_MAX) finish(head.end());
     });
-    socket.once("end", () => finish(head.end()));
-    socket.on("error", (cause) => finish({ cause }));
+    socket.once("end", () => finish(found ?? head.end()));
+    socket.on("error", (cause) => finish(found ?? { cause }));
     addAbortSignal(signal, socket);
     socket.write(requestFor(url));
   });
@@ -171,6 +186,7 @@ class Head {
   /** Undefined until the status line arrives. */
   #status: number | undefined;
   #location: string | undefined;
+  interimStatus: number | undefined;
 
   /** Undefined if more input is needed. */
   read(text: string): Answer | undefined {
@@ -211,6 +227,7 @@ class Head {
     }
     const status = this.#status;
     if (status >= 300) return { status, location: this.#location };
+    this.interimStatus = status;
     this.#status = undefined;
     return undefined;
   }

@@ -28,6 +28,7 @@ export function placesOf(secret: object) {
     { command },
     { check: { type: "COMMAND", command: { command } } },
     { health_check: { type: "COMMAND", command } },
+    { rimrock: { health_checks: [{ type: "COMMAND", command }] } },
     { container: { type: "MESOS", volumes } },
     { container: { type: "MESOS", mesos: { image } } },
     {
@@ -56,6 +57,7 @@ export async function addAgent(site: TestDeployment, more = {}) {
     await machine.register({
       agent_info: { hostname: machine.hostname, resources: resources(100) },
       resolves_secrets: true,
+      runs_several_checks: true,
       ...more,
     }),
   ).toBe("ok");

@@ -150,7 +150,9 @@ export class Machine {
         return this.#later(() => this.#reportRemovals());
       case "CHECK": {
         const { containerId, kind } = effect;
-        const result = { kind: "EXIT_CODE", code: this.#world.dice("check").below(2) } as const;
+        // A service passes its checks: the invariants count its healthy instances.
+        const code = effect.task.rimrock ? 0 : this.#world.dice("check").below(2);
+        const result = { kind: "EXIT_CODE", code } as const;
         return this.#later(({ submit }) =>
           submit({ type: "CHECK_DONE", containerId, kind, result }),
         );

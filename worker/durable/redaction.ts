@@ -31,6 +31,7 @@ function redactedText(text: string, field: string, parent: string): string {
   if (ID_FIELD.test(field))
     return text.replace(/^([^/]*\/)?(.*)/s, (_, key = "", id) => key + aliasOf(id));
   if (SECRET_FIELD.test(field) || (field === "value" && SECRET_LIST.test(parent))) return HIDDEN;
+  if (parent === "last_response" && field === "body") return HIDDEN;
   const shown = withoutUriPasswords(text);
   // An inline file, or a query, which may be a signature.
   return parent === "uris" ? shown.replace(/(^\s*data:|\?).*/is, "$1...") : shown;

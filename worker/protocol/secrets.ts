@@ -2,10 +2,14 @@
  * Finds, replaces and redacts the secrets in messages. They are for the task, not for readers of
  * cluster state.
  */
+import { checkCommandsOf } from "./task-checks.ts";
 import type * as mesos from "./v1/mesos.ts";
 
 /** A task, an executor, or a part of one. */
-export type SecretHolder = Pick<mesos.TaskInfo, "command" | "container" | "check" | "health_check">;
+export type SecretHolder = Pick<
+  mesos.TaskInfo,
+  "command" | "container" | "check" | "health_check" | "rimrock"
+>;
 export type SecretMapper = (secret: mesos.Secret) => mesos.Secret;
 
 export const SECRET_NAME = /^\/?\w[\w./-]{0,253}$/;
@@ -16,13 +20,9 @@ export const SECRET_BYTES = 64 * 1024;
 export const SECRETS_PER_CLUSTER = 1_000;
 
 /** The variables of the command and its checks that are secrets. */
-export function secretVariables({
-  command,
-  check,
-  health_check,
-}: SecretHolder): readonly mesos.EnvironmentVariable[] {
+export function secretVariables(holder: SecretHolder): readonly mesos.EnvironmentVariable[] {
   const found: mesos.EnvironmentVariable[] = [];
-  for (const each of [command, check?.command?.command, health_check?.command]) {
+  for (const each of [holder.command, ...checkCommandsOf(holder)]) {
     for (const variable of each?.environment?.variables ?? []) {
       if (variable.type === "SECRET") found.push(variable);
     }

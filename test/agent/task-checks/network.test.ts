@@ -164,3 +164,42 @@ describe.skipIf(root.missing)(root.title("a task with a network of its own"), ()
     expect(machines).toMatchObject({ kind: "CONNECTION", succeeded: false });
   });
 });
+
+describe("a check that takes the first answer", () => {
+  const ask = async (listener: RequestListener) => {
+    const place = {
+      scheme: "http",
+      host: "127.0.0.1",
+      port: await serve(listener),
+      path: "/",
+    } as const;
+    return await checkNetwork(
+      { type: "HTTP", ...place, takesFirstAnswer: true, keepsContent: true },
+      here,
+      never,
+    );
+  };
+
+  test("follows no redirect", async () => {
+    const headers = { location: "/", "content-type": "text/plain", "content-length": 5 };
+    expect(await ask((_, response) => response.writeHead(302, headers).write("moved"))).toEqual({
+      kind: "STATUS_CODE",
+      code: 302,
+      content: { content_type: "text/plain", body: "moved" },
+    });
+  });
+
+  test("keeps 1 KiB of an endless chunked body, in whole characters", async () => {
+    const result = await ask((_, response) => {
+      response.writeProcessing();
+      response.write("a");
+      response.write("é".repeat(600));
+    });
+    expect(result).toMatchObject({ code: 200, content: { body: `a${"é".repeat(511)}` } });
+  });
+
+  test("reports an interim status that nothing follows", async () => {
+    const result = await ask(({ socket }) => socket.end("HTTP/1.1 102 Processing\r\n\r\n"));
+    expect(result).toMatchObject({ code: 102 });
+  });
+});

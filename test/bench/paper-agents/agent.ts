@@ -52,6 +52,7 @@ export class PaperAgent {
         ip: "127.0.0.1",
         version: "1.12.0",
         capabilities: [{ type: "MULTI_ROLE" }],
+        runs_several_checks: true,
         last_command: this.#acknowledged,
         resources: this.#resources,
         ...this.#tasks.inventory(),

@@ -1,12 +1,13 @@
 /**
  * The tasks of one paper agent. Nothing runs: a task starts at once, and finishes after N seconds
- * if its command is `sleep N`, or else after the agent's default duration.
+ * if its command is `sleep N`, or else after the agent's default duration. Its checks pass.
  */
 import { randomBytes } from "node:crypto";
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import { isTerminal } from "../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { defined } from "../../../worker/std/assert.ts";
+import { passedChecks } from "../../support/passed-checks.ts";
 
 /** The longest delay that setTimeout accepts. A longer task runs until it is killed. */
 const TIMEOUT_MAX_MS = 2 ** 31 - 1;
@@ -58,6 +59,8 @@ export class PaperTasks {
     this.#options.counts.started++;
     this.#update(run, "TASK_STARTING");
     this.#update(run, "TASK_RUNNING");
+    const passed = passedChecks(task, Date.now() / 1_000);
+    if (passed !== undefined) this.#update(run, "TASK_RUNNING", passed);
     const seconds = /^sleep (\d*\.?\d+)$/.exec(task.command?.value ?? "")?.[1];
     const durationMs = seconds === undefined ? this.#options.taskMs : Number(seconds) * 1_000;
     if (durationMs === 0) this.#end(run, "TASK_FINISHED");
@@ -175,7 +178,7 @@ export class PaperTasks {
     );
   }
 
-  #update(run: Run, state: mesos.TaskState): void {
+  #update(run: Run, state: mesos.TaskState, more?: Partial<mesos.TaskStatus>): void {
     run.state = state;
     run.unacknowledged.push({
       task_id: run.key.task_id,
@@ -184,6 +187,7 @@ export class PaperTasks {
       executor_id: executorOf(run),
       timestamp: Date.now() / 1_000,
       uuid: randomBytes(16),
+      ...more,
     });
   }
 }

@@ -275,3 +275,83 @@ describe("checks", () => {
     expect(made(bench.pass(600_000))).toEqual([]);
   });
 });
+
+describe("several checks", () => {
+  const answer = (code: number, body = ""): CheckResult => ({
+    kind: "STATUS_CODE",
+    code,
+    content: { content_type: "text/plain", body },
+  });
+  const warm = { name: "warm", http: { port: 80, statuses: [204] }, interval_seconds: 2 };
+
+  test("make a task healthy when all pass, and unhealthy when one fails", () => {
+    const bench = running({ health_check: health, rimrock: { health_checks: [health] } });
+    const [first] = next(bench, "HEALTH", connected);
+    expect(first?.healthy).toBeUndefined();
+    expect(first?.rimrock?.health_checks).toMatchObject([{ healthy: true }, {}]);
+    expect(done(bench, "HEALTH-1", connected)).toMatchObject([{ healthy: true }]);
+    expect(next(bench, "HEALTH-1", connected)).toEqual([]);
+    const failed = { healthy: false, last_failure_cause: "connection refused" };
+    expect(next(bench, "HEALTH-1", refused)).toMatchObject([
+      { healthy: false, rimrock: { health_checks: [{ healthy: true }, failed] } },
+    ]);
+    expect(next(bench, "HEALTH-1", refused)).toEqual([]);
+    expect(next(bench, "HEALTH-1", refused)).toMatchObject([
+      { message: "Health check failed (3 in a row): connection refused" },
+      { state: "TASK_KILLING" },
+    ]);
+    expect(types(bench.effects)).toContain("CANCEL_CHECK");
+  });
+
+  test("never kill with a limit of 0, and report the failure once", () => {
+    const bench = running({ health_check: { ...health, consecutive_failures: 0 }, rimrock: {} });
+    const sent = Array.from({ length: 10 }, () => next(bench, "HEALTH", refused)).flat();
+    expect(sent).toMatchObject([{ state: "TASK_RUNNING", healthy: false }]);
+    expect(next(bench, "HEALTH", connected)).toMatchObject([{ healthy: true }]);
+  });
+
+  test("retry early in the grace period, and say once why they wait", () => {
+    const slow = { ...health, interval_seconds: 60, grace_period_seconds: 300 };
+    const bench = running({ health_check: slow, rimrock: {} });
+    bench.pass(1_000);
+    expect(done(bench, "HEALTH", refused)).toEqual([]);
+    const [waiting] = next(bench, "HEALTH", refused);
+    expect(waiting?.healthy).toBeUndefined();
+    expect(waiting?.rimrock?.health_checks).toEqual([{ last_failure_cause: "connection refused" }]);
+    expect(next(bench, "HEALTH", refused)).toEqual([]);
+    expect(next(bench, "HEALTH", connected)).toMatchObject([{ healthy: true }]);
+    expect(made(bench.pass(59_999))).toEqual([]);
+    expect(next(bench, "HEALTH", refused)).toMatchObject([{ healthy: false }]);
+  });
+
+  test("ignore a 1xx status only where asked to", () => {
+    const check = { ...health, type: "HTTP", http: { port: 80 } } as const;
+    const bench = running({ rimrock: { health_checks: [check, check], ignoring_http_1xx: [0] } });
+    expect(next(bench, "HEALTH", answer(102))).toEqual([]);
+    expect(done(bench, "HEALTH-1", answer(102))).toMatchObject([{ healthy: false }]);
+  });
+
+  test("ask for readiness until a listed status comes, and never again", () => {
+    const bench = running({ rimrock: { readiness_checks: [warm] } });
+    const last_response = { status: 200, body: "10%" };
+    expect(done(bench, "READINESS-0", answer(200, "10%"))).toMatchObject([
+      { rimrock: { ready: false, readiness_checks: [{ name: "warm", last_response }] } },
+    ]);
+    expect(next(bench, "READINESS-0", answer(200, "20%"))).toEqual([]);
+    expect(next(bench, "READINESS-0", answer(204))).toMatchObject([{ rimrock: { ready: true } }]);
+    expect(made(bench.pass(60_000))).toEqual([]);
+  });
+
+  test("go on after a restart of the agent, except those that are ready", () => {
+    const bench = running({ health_check: health, rimrock: { readiness_checks: [warm, warm] } });
+    done(bench, "READINESS-0", answer(204));
+    next(bench, "HEALTH", connected);
+    bench.crash([{ containerId: bench.containerOf(1), state: "RUNNING", pid: PID }]);
+    bench.register();
+    expect(made(bench.pass(2_000)).toSorted()).toEqual(["HEALTH", "READINESS-1"]);
+    expect(done(bench, "HEALTH", connected)).toEqual([]);
+    expect(done(bench, "READINESS-1", answer(204))).toMatchObject([
+      { healthy: true, rimrock: { ready: true } },
+    ]);
+  });
+});

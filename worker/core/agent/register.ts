@@ -207,6 +207,7 @@ function agentFacts(request: link.RegisterRequest, total: Resources): AgentFacts
     port: info.port ?? 5051,
     version: request.version,
     resolvesSecrets: request.resolves_secrets,
+    runsSeveralChecks: request.runs_several_checks,
     capabilities: [...new Set((request.capabilities ?? []).flatMap(({ type }) => type ?? []))],
     total,
     sessionId: request.session_id as SessionId,

@@ -2,13 +2,15 @@
  * Builds Offer messages. The same agents are offered again and again, so their parts and resources
  * are cached together with their encoding for as long as they do not change.
  */
+
+import { AGENT_LIMITS_LABEL } from "../../protocol/task-checks.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { keepEncoded } from "../../protocol/wire/kept.ts";
 import { renderResources } from "../../resources/render.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { Recent } from "../../std/recent.ts";
 import { agentAttributes, agentDomain, unavailabilityOf } from "../facts/agent.ts";
-import { hasCapability } from "../facts/framework.ts";
+import { frameworkInfo, hasCapability } from "../facts/framework.ts";
 import type { AgentRow, FrameworkRow, OfferRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 
@@ -40,7 +42,7 @@ export function offerToSend(
   framework: FrameworkRow,
   agent: AgentRow,
 ): mesos.Offer {
-  const message = offerMessage(offer, framework, agent);
+  const message = withLimits(offerMessage(offer, framework, agent), framework, agent);
   const { executor, machine } = state.tables;
   // Most clusters have neither.
   if (executor.size === 0 && machine.size === 0) return message;
@@ -51,11 +53,22 @@ export function offerToSend(
   return { ...message, executor_ids, unavailability: unavailabilityOf(state, agent) };
 }
 
+/** Names what an agent of an older release lacks, if the framework asked for that. */
+function withLimits(offer: mesos.Offer, framework: FrameworkRow, agent: AgentRow): mesos.Offer {
+  const { runsSeveralChecks, resolvesSecrets } = agent;
+  if ((runsSeveralChecks && resolvesSecrets) || !formOf(framework).showsLimits) return offer;
+  return {
+    ...offer,
+    rimrock: { lacks_several_checks: !runsSeveralChecks, lacks_secrets: !resolvesSecrets },
+  };
+}
+
 /** How a framework wants its offers. */
 interface Form {
   readonly framework_id: mesos.FrameworkID;
   readonly multiRole: boolean;
   readonly refined: boolean;
+  readonly showsLimits: boolean;
   readonly allocations: Map<string, mesos.ResourceAllocationInfo>;
 }
 
@@ -64,10 +77,12 @@ const forms = new WeakMap<FrameworkRow, Form>();
 function formOf(framework: FrameworkRow): Form {
   const known = forms.get(framework);
   if (known !== undefined) return known;
+  const labels = frameworkInfo(framework).labels?.labels ?? [];
   const form: Form = {
     framework_id: keepEncoded("mesos.v1.Offer", "framework_id", { value: framework.id }),
     multiRole: hasCapability(framework, "MULTI_ROLE"),
     refined: hasCapability(framework, "RESERVATION_REFINEMENT"),
+    showsLimits: labels.some(({ key, value }) => key === AGENT_LIMITS_LABEL && value === "true"),
     allocations: new Map(),
   };
   forms.set(framework, form);

@@ -12,6 +12,7 @@ import { hasExpired } from "../../api/identity.ts";
 import { masterCalls } from "../../api/master-calls.ts";
 import type { Sight } from "../../api/rights/actions.ts";
 import type { StreamId } from "../../protocol/ids.ts";
+import { withoutCheckResults } from "../../protocol/task-checks.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import type * as master from "../../protocol/v1/master.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
@@ -202,7 +203,7 @@ class Events {
     const framework = this.#frameworkOf(task);
     const task_updated = {
       framework_id: { value: task.frameworkId },
-      status: { ...status, state: shownState(framework, status.state) },
+      status: { ...withoutCheckResults(status), state: shownState(framework, status.state) },
       state: shownState(framework, state),
     };
     this.#add({ type: "TASK_UPDATED", task_updated }, { task });

@@ -153,6 +153,8 @@ export interface AgentRow extends Row {
   readonly capabilities: readonly mesos.AgentInfoCapabilityType[];
   /** It fetches secrets of type REFERENCE; agents of older releases do not. */
   readonly resolvesSecrets?: boolean | undefined;
+  /** It runs the checks in a task's `rimrock` field; agents of older releases do not. */
+  readonly runsSeveralChecks?: boolean | undefined;
   /** The registered resources, as converted by offer operations since. */
   readonly total: Resources;
   readonly relayId: RelayId;

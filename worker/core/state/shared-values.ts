@@ -113,6 +113,7 @@ export function leanAgentRow(row: AgentRow, shared: SharedValues): AgentRow {
     version: shared.text(row.version),
     capabilities: shared.json(row.capabilities),
     resolvesSecrets: row.resolvesSecrets,
+    runsSeveralChecks: row.runsSeveralChecks,
     total: shared.resources(row.total),
     relayId: shared.text(row.relayId),
     sessionId: row.sessionId,

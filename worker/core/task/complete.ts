@@ -7,6 +7,7 @@
  */
 
 import { containerWithoutSecrets, healthCheckWithoutSecrets } from "../../protocol/secrets.ts";
+import { verdictsOf, withoutCheckResults } from "../../protocol/task-checks.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
@@ -67,7 +68,8 @@ function keptStatus(status: mesos.TaskStatus): string {
   const { task_id, state, source, reason, agent_id, executor_id, timestamp, uuid } = status;
   const message = `${(status.message ?? "").slice(0, 1_000)} […]`;
   const facts = { task_id, state, source, reason, message, agent_id, executor_id, timestamp, uuid };
-  return encodeJson("mesos.v1.TaskStatus", facts);
+  const checks = { healthy: status.healthy, rimrock: status.rimrock && verdictsOf(status.rimrock) };
+  return encodeJson("mesos.v1.TaskStatus", { ...facts, ...checks });
 }
 
 /** Deletes the task's row and adds the task to its framework's completed tasks. */
@@ -133,7 +135,7 @@ export function taskMessage(texts: BodyTexts, task: TaskRow): mesos.Task {
       // Normal form drops zero amounts, but show them because the task listed them.
       ...(info?.resources ?? []).filter(({ scalar }) => scalar?.value === 0),
     ],
-    statuses: task.statuses.map(decodeStatus),
+    statuses: task.statuses.map((text) => withoutCheckResults(decodeStatus(text))),
     // Absent until the agent has sent an update.
     status_update_state: task.statusUuid === undefined ? undefined : task.statusState,
     status_update_uuid: task.statusUuid === undefined ? undefined : storedUuid(task.statusUuid),

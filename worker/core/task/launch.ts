@@ -5,6 +5,7 @@
 
 import { isAuthorized } from "../../api/authorizer.ts";
 import type { ExecutorId, TaskId } from "../../protocol/ids.ts";
+import { checkCommandsOf } from "../../protocol/task-checks.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
 import { equals, normalize, subtract } from "../../resources/algebra.ts";
@@ -96,6 +97,8 @@ function launchTask(turn: Turn, framework: FrameworkRow, task: mesos.TaskInfo, p
   return { ...pool, resources: afterUse(pool.resources, neededBy(valid.value)) };
 }
 
+const CHECKS_NEED_AGENT = "has checks in 'rimrock', which a custom executor would ignore";
+
 interface ValidTask {
   readonly resources: Resources;
   /** Absent: the task has a command. */
@@ -119,6 +122,7 @@ function validateTask(
   if ((task.command === undefined) === (task.executor === undefined)) {
     return err("Task should have exactly one of command and executor");
   }
+  if (task.rimrock && task.executor) return err(`Task ${CHECKS_NEED_AGENT}`);
   const executor = executorOfTask(turn.state, framework, task, pool);
   if (!executor.ok) return executor;
   const use = secretUseOf(turn, { task, executor: task.executor }, pool);
@@ -153,14 +157,13 @@ function forbiddenUser(
   framework: FrameworkRow,
   task: mesos.TaskInfo,
 ): string | undefined {
-  const { command, executor, check, health_check } = task;
+  const { command, executor } = task;
   const inherited = executor?.command?.user || frameworkInfo(framework).user;
   const own = command?.user || inherited;
   const users = new Set([
     own,
     executor?.command ? inherited : own,
-    check?.command?.command.user || own,
-    health_check?.command?.user || own,
+    ...checkCommandsOf(task).map(({ user }) => user || own),
   ]);
   const caller = frameworkCaller(turn, framework.principal);
   for (const user of users) {
@@ -355,6 +358,7 @@ function problemInGroup(
 ): string | undefined {
   // Only the default executor needs a command.
   if (task.command === undefined && executor.type === "DEFAULT") return "has no command";
+  if (task.rimrock && executor.type !== "DEFAULT") return CHECKS_NEED_AGENT;
   if (task.container?.type === "DOCKER") {
     return "has a container of type DOCKER, which cannot be in a group; use MESOS";
   }

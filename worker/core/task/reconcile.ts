@@ -121,6 +121,7 @@ function answerKnown(turn: Turn, framework: FrameworkRow, task: TaskRow): void {
     executor_id: executorId && { value: executorId },
     healthy: known?.healthy,
     check_status: known?.check_status,
+    rimrock: known?.rimrock,
     container_status: known?.container_status,
     unreachable_time: known?.unreachable_time,
   });

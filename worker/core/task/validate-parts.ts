@@ -2,8 +2,12 @@
  * Validates commands, containers and health checks (semantics.md#validation). The
  * agent validates whatever depends on its machine or configuration.
  */
+
+import type { ReadinessCheck } from "../../protocol/rimrock/checks.ts";
 import { SECRET_NAME } from "../../protocol/secrets.ts";
+import { CHECK_NAME_BYTES, CHECKS_PER_TASK, healthChecksOf } from "../../protocol/task-checks.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
+import { encodeUtf8 } from "../../protocol/wire/utf8.ts";
 import { unreachable } from "../../std/assert.ts";
 
 /** `owner` begins the message, such as "Task" or "Executor". */
@@ -102,13 +106,50 @@ const MEMBERS = {
 
 const PORT_MAX = 65_535;
 
-/** Why the task's `check` or `health_check` cannot be run. */
+/** Why one of the task's checks cannot be run. */
 export function validateChecks(task: mesos.TaskInfo): string | undefined {
-  return validateCheck(task.check) ?? validateHealthCheck(task.health_check);
+  return (
+    validateCheck(task.check) ??
+    validateHealthCheck("Task's health_check", task.health_check) ??
+    validateSeveralChecks(task)
+  );
 }
 
-export function hasNetworkCheck({ check, health_check }: mesos.TaskInfo): boolean {
-  return [check?.type, health_check?.type].some((type) => type === "HTTP" || type === "TCP");
+export function hasNetworkCheck(task: mesos.TaskInfo): boolean {
+  if (task.rimrock?.readiness_checks?.length) return true;
+  return [task.check, ...healthChecksOf(task)].some(
+    (each) => each?.type === "HTTP" || each?.type === "TCP",
+  );
+}
+
+function validateSeveralChecks(task: mesos.TaskInfo): string | undefined {
+  if (task.rimrock === undefined) return undefined;
+  const { health_checks = [], readiness_checks = [], ignoring_http_1xx = [] } = task.rimrock;
+  const all = healthChecksOf(task);
+  if (Math.max(all.length, readiness_checks.length) > CHECKS_PER_TASK) {
+    return `Task may have ${CHECKS_PER_TASK} health checks and as many readiness checks at most`;
+  }
+  const owner = "Task's rimrock";
+  const stray = ignoring_http_1xx.find((index) => all[index]?.type !== "HTTP");
+  if (stray !== undefined)
+    return `${owner}.ignoring_http_1xx has ${stray}, which is not the index of an HTTP check`;
+  return [
+    ...health_checks.map((each, at) => validateHealthCheck(`${owner}.health_checks[${at}]`, each)),
+    ...readiness_checks.map((each, at) =>
+      validateReadiness(`${owner}.readiness_checks[${at}]`, each),
+    ),
+  ].find((problem) => problem !== undefined);
+}
+
+function validateReadiness(owner: string, check: ReadinessCheck): string | undefined {
+  const { name, http } = check;
+  if (encodeUtf8(name).length > CHECK_NAME_BYTES)
+    return `${owner}'s name is longer than ${CHECK_NAME_BYTES} bytes`;
+  const status = http.statuses?.find((code) => code < 100 || code > 999);
+  if (status !== undefined) return `${owner} waits for the status ${status}; use 100 to 999`;
+  return (
+    validateHttp(owner, http) ?? validateScheme(owner, http.scheme) ?? validateTimes(owner, check)
+  );
 }
 
 function validateCheck(check: mesos.CheckInfo | undefined): string | undefined {
@@ -124,9 +165,11 @@ function validateCheck(check: mesos.CheckInfo | undefined): string | undefined {
   );
 }
 
-function validateHealthCheck(check: mesos.HealthCheck | undefined): string | undefined {
+function validateHealthCheck(
+  owner: string,
+  check: mesos.HealthCheck | undefined,
+): string | undefined {
   if (check === undefined) return undefined;
-  const owner = "Task's health_check";
   const { command, http, tcp, grace_period_seconds: grace } = check;
   return (
     validateType(owner, check.type, {

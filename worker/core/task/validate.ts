@@ -31,7 +31,8 @@ export function validateTaskItself(
     validateId(state, framework, task) ??
     validateAgent(task, pool) ??
     validateTimes(task) ??
-    validateChecks(task);
+    validateChecks(task) ??
+    validateAgentRunsChecks(task, pool);
   if (failure !== undefined) return err(failure);
   const resources = validateResources("Task", task.resources, pool);
   if (!resources.ok) return resources;
@@ -40,6 +41,11 @@ export function validateTaskItself(
     validateContainer("Task", task.container) ??
     validateLimits(task, resources.value, pool);
   return later === undefined ? resources : err(later);
+}
+
+function validateAgentRunsChecks(task: mesos.TaskInfo, { agent }: Pool): string | undefined {
+  if (task.rimrock === undefined || agent.runsSeveralChecks) return undefined;
+  return `Agent ${agent.id} does not run the checks in 'rimrock'; upgrade and restart it`;
 }
 
 function validateId(

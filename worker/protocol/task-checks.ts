@@ -1,0 +1,43 @@
+/** Several health checks and readiness checks in one task (semantics.md#several-checks). */
+import type { CheckResults } from "./rimrock/checks.ts";
+import type * as mesos from "./v1/mesos.ts";
+
+/** Of health checks, and again of readiness checks. */
+export const CHECKS_PER_TASK = 16;
+export const CHECK_NAME_BYTES = 256;
+
+/** A framework that sets this label to `true` sees in offers what an older agent lacks. */
+export const AGENT_LIMITS_LABEL = "rimrock.agent_limits";
+
+/** In the order of their results. */
+export function healthChecksOf({
+  health_check,
+  rimrock,
+}: Pick<mesos.TaskInfo, "health_check" | "rimrock">): readonly mesos.HealthCheck[] {
+  const further = rimrock?.health_checks ?? [];
+  return health_check === undefined ? further : [health_check, ...further];
+}
+
+export function checkCommandsOf(
+  task: Pick<mesos.TaskInfo, "check" | "health_check" | "rimrock">,
+): readonly mesos.CommandInfo[] {
+  return [task.check?.command, ...healthChecksOf(task)]
+    .map((each) => each?.command)
+    .filter((command) => command !== undefined);
+}
+
+/** Drops causes and responses, so that the rest has a bounded size. */
+export function verdictsOf({ health_checks, readiness_checks, ready }: CheckResults): CheckResults {
+  return {
+    health_checks: health_checks?.slice(0, CHECKS_PER_TASK).map(({ healthy }) => ({ healthy })),
+    readiness_checks: readiness_checks
+      ?.slice(0, CHECKS_PER_TASK)
+      .map((each) => ({ name: each.name.slice(0, CHECK_NAME_BYTES), ready: each.ready })),
+    ready,
+  };
+}
+
+/** Only the task's framework asked for our field. Other readers may refuse unknown fields. */
+export function withoutCheckResults(status: mesos.TaskStatus): mesos.TaskStatus {
+  return status.rimrock === undefined ? status : { ...status, rimrock: undefined };
+}
