@@ -3,6 +3,7 @@
  * containerizer (`src/docker/docker.cpp`, RunOptions).
  */
 
+import { readParameters } from "../../worker/protocol/docker/parameters.ts";
 import { secretVariables } from "../../worker/protocol/secrets.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { decodeUtf8 } from "../../worker/protocol/wire/utf8.ts";
@@ -17,7 +18,6 @@ import {
   SECRETS_LABEL,
 } from "../containerizer/docker/spec.ts";
 import { amountOf } from "./amount.ts";
-import { readParameters } from "./docker-parameters.ts";
 import { plainVolumes } from "./secret-volumes.ts";
 
 /** The parts of a container's spec that are Docker's own. */

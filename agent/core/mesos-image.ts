@@ -4,10 +4,10 @@
  * docs/container-image.md.
  */
 
+import { imageName } from "../../worker/protocol/docker/image-name.ts";
 import { referencesOf, type SecretHolder } from "../../worker/protocol/secrets.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { ContainerSpec, ImageSpec } from "../containerizer/containerizer.ts";
-import { imageName } from "../containerizer/docker/image-name.ts";
 import { DOCKER_SANDBOX } from "../containerizer/docker/spec.ts";
 import {
   credentialsObstacle,

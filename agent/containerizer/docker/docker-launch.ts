@@ -7,6 +7,7 @@ import { closeSync, lstatSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { imageName } from "../../../worker/protocol/docker/image-name.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { findBeneath, namesOf } from "../cgroups/space/beneath.ts";
 import {
@@ -35,7 +36,6 @@ import { createBody } from "./create-body.ts";
 import { type EngineCalls, isStatus, lacksImage } from "./engine-calls.ts";
 import type { DockerError } from "./errors.ts";
 import type { Execs } from "./execs.ts";
-import { imageName } from "./image-name.ts";
 import type { Images } from "./images.ts";
 import { type Inspected, terminationOf } from "./inspected.ts";
 import type { LogPump } from "./log-pump.ts";

@@ -3,12 +3,12 @@
  * pull, which is aborted when the last of them is cancelled.
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import { type ImageName, imageName } from "../../../worker/protocol/docker/image-name.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { SharedJobs } from "../host/waiting.ts";
 import { type CredentialSource, credentialsFor } from "./credentials.ts";
 import { type Engine, jsonLines, query } from "./engine.ts";
 import type { DockerError } from "./errors.ts";
-import { type ImageName, imageName } from "./image-name.ts";
 import { type Json, number, objectOf, text } from "./json.ts";
 
 export interface PullOptions {

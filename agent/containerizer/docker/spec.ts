@@ -1,4 +1,6 @@
-/** The Docker part of a container spec. Has no imports, because the pure core builds it. */
+/** The Docker part of a container spec. Imports only types, because the pure core builds it. */
+
+import type { DockerOverrides } from "../../../worker/protocol/docker/parameters.ts";
 
 export type DockerNetwork =
   | { readonly mode: "host" | "bridge" | "none" }
@@ -27,16 +29,6 @@ export interface DockerVolume {
   /** Absolute. */
   readonly containerPath: string;
   readonly readOnly: boolean;
-}
-
-/** Fields of the Engine's create request, as the flags of `docker run` set them. */
-export interface DockerOverrides {
-  readonly config: Readonly<Record<string, unknown>>;
-  readonly hostConfig: Readonly<Record<string, unknown>>;
-  /** For the container's only network. */
-  readonly endpoint: Readonly<Record<string, unknown>>;
-  /** Like "linux/arm64". */
-  readonly platform?: string;
 }
 
 export interface DockerSpec {

@@ -6,6 +6,8 @@
  * 2. Nested containers find their parent's root through that directory.
  * 3. A download is aborted when its last waiter is cancelled.
  */
+
+import { imageName } from "../../../worker/protocol/docker/image-name.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import {
   type ContainerId,
@@ -20,7 +22,6 @@ import {
   type Launched,
   type Recovery,
 } from "../containerizer.ts";
-import { imageName } from "../docker/image-name.ts";
 import { ForwardingContainerizer } from "../forwarding.ts";
 import { tellTask } from "../supervisor/output.ts";
 import { ContainerFolders } from "./container-folders.ts";

@@ -5,11 +5,11 @@
 import { randomUUID } from "node:crypto";
 import { open, rm } from "node:fs/promises";
 import { join } from "node:path";
+import type { ImageName } from "../../../worker/protocol/docker/image-name.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { ImageSpec } from "../containerizer.ts";
 import { findLogin, type RegistryLogin } from "../docker/credentials.ts";
 import { describeDockerError } from "../docker/errors.ts";
-import type { ImageName } from "../docker/image-name.ts";
 import { errnoOf } from "../host/files.ts";
 import { SharedJobs } from "../host/waiting.ts";
 import { importArchive } from "./archive.ts";

@@ -19,9 +19,9 @@ import {
 } from "node:http";
 import { request as httpsRequest } from "node:https";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { ImageName } from "../../../worker/protocol/docker/image-name.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { RegistryLogin } from "../docker/credentials.ts";
-import type { ImageName } from "../docker/image-name.ts";
 import { listOf, objectOf, parseJson, text } from "../docker/json.ts";
 import { describeTransferError, errnoOf } from "../host/files.ts";
 import { type Descriptor, digestOf, MANIFEST_TYPES } from "./manifest.ts";

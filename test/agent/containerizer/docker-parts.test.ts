@@ -16,7 +16,7 @@ import {
 import { Engine } from "../../../agent/containerizer/docker/engine.ts";
 import { EngineCalls } from "../../../agent/containerizer/docker/engine-calls.ts";
 import { entryOf, type Frame, framesOf } from "../../../agent/containerizer/docker/exec-streams.ts";
-import { imageName } from "../../../agent/containerizer/docker/image-name.ts";
+import { imageName } from "../../../worker/protocol/docker/image-name.ts";
 import { newContainerId } from "./harness.ts";
 
 let folder = "";

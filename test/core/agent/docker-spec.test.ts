@@ -1,10 +1,10 @@
 /** From a task to its Docker container: what Mesos' rules make of it, and what they refuse. */
 import assert from "node:assert/strict";
 import { describe, test } from "vitest";
-import { readParameters } from "../../../agent/core/docker-parameters.ts";
 import { dockerEnvironment, dockerPart } from "../../../agent/core/docker-spec.ts";
 import { taskGraceMs } from "../../../agent/core/facts.ts";
 import { launchObstacle } from "../../../agent/core/launch.ts";
+import { readParameters } from "../../../worker/protocol/docker/parameters.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 
 type Docker = Partial<mesos.ContainerInfoDockerInfo>;

@@ -1,6 +1,5 @@
 /** Parsing of registry challenges, platform lists and image names. */
 import { describe, expect, test } from "vitest";
-import { imageName } from "../../../../agent/containerizer/docker/image-name.ts";
 import { parseManifest } from "../../../../agent/containerizer/images/manifest.ts";
 import {
   type MachineFacts,
@@ -8,6 +7,7 @@ import {
   platformsOf,
 } from "../../../../agent/containerizer/images/platforms.ts";
 import { parseChallenge, placeOf } from "../../../../agent/containerizer/images/registry.ts";
+import { imageName } from "../../../../worker/protocol/docker/image-name.ts";
 import { defined } from "../../../../worker/std/assert.ts";
 
 describe("a challenge", () => {

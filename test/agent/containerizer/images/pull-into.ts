@@ -1,12 +1,13 @@
 /** One image, pulled into a store of its own, to look at. */
-import type { ImageName } from "../../../../agent/containerizer/docker/image-name.ts";
-import { imageName } from "../../../../agent/containerizer/docker/image-name.ts";
+
 import { LayeredTree } from "../../../../agent/containerizer/images/layered-tree.ts";
 import type { ImageConfig } from "../../../../agent/containerizer/images/manifest.ts";
 import type { ImageSource } from "../../../../agent/containerizer/images/options.ts";
 import { Pulls } from "../../../../agent/containerizer/images/pulls.ts";
 import { ImageStore } from "../../../../agent/containerizer/images/store.ts";
 import { Outward } from "../../../../agent/outward/outward.ts";
+import type { ImageName } from "../../../../worker/protocol/docker/image-name.ts";
+import { imageName } from "../../../../worker/protocol/docker/image-name.ts";
 
 const outward = new Outward({ keepAlive: false });
 

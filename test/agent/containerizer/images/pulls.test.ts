@@ -4,11 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import type { ImageSpec } from "../../../../agent/containerizer/containerizer.ts";
-import { imageName } from "../../../../agent/containerizer/docker/image-name.ts";
 import type { ImageOptions } from "../../../../agent/containerizer/images/options.ts";
 import { Pulls } from "../../../../agent/containerizer/images/pulls.ts";
 import { ImageStore, type StoredImage } from "../../../../agent/containerizer/images/store.ts";
 import { Outward } from "../../../../agent/outward/outward.ts";
+import { imageName } from "../../../../worker/protocol/docker/image-name.ts";
 import { assert } from "../../../../worker/std/assert.ts";
 import type { Result } from "../../../../worker/std/result.ts";
 import {

@@ -4,9 +4,18 @@
  * weaken isolation need the operator's permission.
  */
 
-import type * as mesos from "../../worker/protocol/v1/mesos.ts";
-import { err, ok, type Result } from "../../worker/std/result.ts";
-import type { DockerOverrides } from "../containerizer/docker/spec.ts";
+import { err, ok, type Result } from "../../std/result.ts";
+import type * as mesos from "../v1/mesos.ts";
+
+/** Fields of the Engine's create request, as the flags of `docker run` set them. */
+export interface DockerOverrides {
+  readonly config: Readonly<Record<string, unknown>>;
+  readonly hostConfig: Readonly<Record<string, unknown>>;
+  /** For the container's only network. */
+  readonly endpoint: Readonly<Record<string, unknown>>;
+  /** Like "linux/arm64". */
+  readonly platform?: string;
+}
 
 interface ReadParameters {
   readonly overrides: DockerOverrides;

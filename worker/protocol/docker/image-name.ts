@@ -2,8 +2,9 @@
  * Names of images: `[registry/]path[:tag][@digest]`, as Docker reads them.
  * Source: https://github.com/distribution/reference (grammar in `reference.go`).
  */
-import { err, ok, type Result } from "../../../worker/std/result.ts";
-import type { DockerError } from "./errors.ts";
+import { err, ok, type Result } from "../../std/result.ts";
+
+type Malformed = { readonly code: "IMAGE_NAME_MALFORMED"; readonly image: string };
 
 export interface ImageName {
   /** As given. */
@@ -23,7 +24,7 @@ const HOST = /^(?:[A-Za-z0-9](?:[A-Za-z0-9.-]*[A-Za-z0-9])?|\[[0-9a-fA-F:]+\])(?
 const TAG = /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}$/;
 const DIGEST = /^[a-z0-9]+(?:[+._-][a-z0-9]+)*:[0-9a-fA-F]{32,}$/;
 
-export function imageName(text: string): Result<ImageName, DockerError> {
+export function imageName(text: string): Result<ImageName, Malformed> {
   const malformed = err({ code: "IMAGE_NAME_MALFORMED", image: text } as const);
   if (text.length > LENGTH_MAX) return malformed;
   const [tagged = "", digest, more] = text.split("@");
