@@ -1,6 +1,7 @@
 /** A group: a folder of apps, pods and groups. */
 
 import type { AppFile } from "./app.ts";
+import type { PodFile } from "./pod.ts";
 
 /** As stored. Its members are the ids below its own. */
 export interface Group {
@@ -15,6 +16,7 @@ export interface Group {
 export interface GroupFile {
   readonly id: string;
   readonly apps?: readonly AppFile[];
+  readonly pods?: readonly PodFile[];
   readonly groups?: readonly GroupFile[];
   readonly dependencies?: readonly string[];
   readonly enforceRole?: boolean;

@@ -40,6 +40,16 @@ export function schedulingOf(spec: RunSpec): Omit<Scheduling, "placement"> {
   };
 }
 
+export function acceptedRolesOf(spec: RunSpec): readonly string[] | undefined {
+  return (isPod(spec) ? spec.scheduling.placement : spec).acceptedResourceRoles;
+}
+
+/** A pod always has an executor. An app has one only if it names a program. */
+export function executorSizesOf(spec: RunSpec): Partial<Sizes> | undefined {
+  if (!isPod(spec) && ["", "//cmd"].includes(spec.executor)) return undefined;
+  return spec.executorResources ?? {};
+}
+
 export function constraintsOf(spec: RunSpec): readonly Constraint[] {
   if (!isPod(spec)) return spec.constraints;
   return spec.scheduling.placement.constraints.map(({ fieldName, operator, value }) =>
@@ -50,7 +60,7 @@ export function constraintsOf(spec: RunSpec): readonly Constraint[] {
 /** What one instance takes, with its executor and without its persistent volumes. */
 export function sizesOf(spec: RunSpec): Sizes {
   const tasks = isPod(spec) ? spec.containers.map(({ resources }) => resources) : [spec];
-  const parts: readonly Partial<Sizes>[] = [...tasks, spec.executorResources ?? {}];
+  const parts: readonly Partial<Sizes>[] = [...tasks, executorSizesOf(spec) ?? {}];
   const sum = (name: keyof Sizes) =>
     parts.reduce((total, part) => total + Math.round((part[name] ?? 0) * 1000), 0) / 1000;
   return { cpus: sum("cpus"), mem: sum("mem"), disk: sum("disk"), gpus: sum("gpus") };

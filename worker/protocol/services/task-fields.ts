@@ -77,7 +77,7 @@ export interface ExternalDisk {
   readonly name: string;
   readonly provider: string;
   readonly size?: number | undefined;
-  readonly options: Readonly<Record<string, unknown>>;
+  readonly options: Labels;
   readonly shared: boolean;
 }
 

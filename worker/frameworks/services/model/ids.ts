@@ -61,3 +61,8 @@ export function parseTaskId(taskId: string): TaskIdParts | undefined {
   const incarnation = count === undefined ? undefined : Number(count);
   return { specId, instanceId: instanceIdOf(specId, uuid), name, incarnation };
 }
+
+/** The name in DNS of a set's member. */
+export function memberName(specId: string, index: number): string {
+  return `${index}.${segmentsOf(specId).reverse().join("-").replaceAll(".", "-")}.marathon.mesos`;
+}

@@ -1,0 +1,27 @@
+/** What the tasks of one launch are made of. */
+
+import type { RunSpec } from "../../../protocol/services/run-spec.ts";
+import type { Placement } from "../../../sdk/placement/placer.ts";
+
+export interface Launch {
+  readonly spec: RunSpec;
+  readonly version: string;
+  readonly instanceId: string;
+  readonly incarnation: number;
+  readonly frameworkId: string;
+  /** For `needsOf(spec)`. */
+  readonly placement: Pick<Placement, "site" | "parts" | "volumes">;
+  /** Of the service's top-level group. */
+  readonly enforceRole?: boolean | undefined;
+  readonly member?: { readonly index: number; readonly members: readonly Member[] } | undefined;
+}
+
+/** Empty until the member has been placed. */
+interface Member {
+  readonly hostname?: string | undefined;
+  readonly hostPorts?: readonly number[] | undefined;
+}
+
+export function hostPortsOf({ placement }: Launch): number[] {
+  return placement.parts.flatMap(({ ports }) => ports);
+}

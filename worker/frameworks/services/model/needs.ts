@@ -1,0 +1,60 @@
+/** What one instance of a service asks of an agent. */
+
+import {
+  acceptedRolesOf,
+  constraintsOf,
+  executorSizesOf,
+  isPod,
+  persistentVolumesOf,
+  portsOf,
+  type RunSpec,
+  tasksOf,
+} from "../../../protocol/services/run-spec.ts";
+import type { Needs, PartNeeds } from "../../../sdk/placement/needs.ts";
+import { placementConstraints } from "../../task/constraints.ts";
+
+/**
+ * Has a part for each task, and then one for the executor, if there is one. `keptPorts` are the
+ * host ports of an earlier launch, which a member of a set takes again.
+ */
+export function needsOf(spec: RunSpec, keptPorts: readonly number[] = []): Needs {
+  const asked = portsOf(spec).filter(({ hostPort }) => hostPort !== undefined);
+  const fixed = new Set(asked.map(({ hostPort }) => hostPort));
+  const ports = asked.map(({ container, hostPort }, index) => {
+    const kept = keptPorts[index] ?? 0;
+    return { container, number: hostPort || (fixed.has(kept) ? 0 : kept) };
+  });
+  const tasks = isPod(spec) ? spec.containers : [{ name: undefined, resources: spec }];
+  const parts = tasks.map(
+    ({ name, resources: { cpus, mem, disk, gpus } }): PartNeeds => ({
+      scalars: { cpus, mem, disk, gpus },
+      ports: ports.filter(({ container }) => container === name).map(({ number }) => number),
+    }),
+  );
+  const executor = executorSizesOf(spec);
+  const abilities: NonNullable<Needs["abilities"]>[number][] = [];
+  if (Object.keys(spec.secrets).length > 0) abilities.push("secrets");
+  if (hasAgentChecks(spec)) abilities.push("several_checks");
+  return {
+    role: spec.role,
+    acceptedRoles: acceptedRolesOf(spec),
+    parts: executor === undefined ? parts : [...parts, { scalars: { ...executor } }],
+    constraints: placementConstraints(constraintsOf(spec)),
+    volumes: persistentVolumesOf(spec).map(
+      ({ containerPath, type, size, maxSize, constraints }) => ({
+        containerPath,
+        type,
+        sizeMb: size,
+        maxSizeMb: maxSize,
+        constraints: placementConstraints(constraints),
+      }),
+    ),
+    abilities,
+  };
+}
+
+/** A custom executor runs its task's checks itself. */
+function hasAgentChecks(spec: RunSpec): boolean {
+  if (!isPod(spec) && executorSizesOf(spec) !== undefined) return false;
+  return tasksOf(spec).some((task) => task.healthChecks + task.readinessChecks > 0);
+}

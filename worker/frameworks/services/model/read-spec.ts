@@ -1,0 +1,175 @@
+/** From what people send to what is stored. The rules and the service ports come afterwards. */
+
+import type { App } from "../../../protocol/services/app.ts";
+import type { HealthCheck } from "../../../protocol/services/checks.ts";
+import type { Pod } from "../../../protocol/services/pod.ts";
+import { isPod } from "../../../protocol/services/run-spec.ts";
+import type {
+  Container,
+  PortDefinition,
+  PortMapping,
+} from "../../../protocol/services/task-fields.ts";
+import { withoutUndefined } from "../../../std/plain-json.ts";
+import { ok, type Result } from "../../../std/result.ts";
+import { type Refusal, refuse } from "../../task/refusal.ts";
+import { type Dialect, parse } from "../../task/schema.ts";
+import { isOnHost } from "../../task/task-rules.ts";
+import { TASK_DEFAULTS } from "../../task/task-schema.ts";
+import { appSchema, type SentApp } from "./app-schema.ts";
+import { defaultOptions, defaultPolicies, normalNetworks, withDelay } from "./defaults.ts";
+import { absoluteId, parentOf } from "./ids.ts";
+import { type AppUpdate, withoutOldFields } from "./old-fields.ts";
+import { podSchema } from "./pod-schema.ts";
+import type { Reading } from "./tree.ts";
+
+/** MERGE keeps the stored value of each field that is not given. */
+export type UpdateMode = "REPLACE" | "MERGE";
+
+const APP_DEFAULTS = {
+  ...TASK_DEFAULTS,
+  instances: 1,
+  executor: "",
+  requirePorts: false,
+  healthChecks: [],
+  readinessChecks: [],
+  killSelection: "YOUNGEST_FIRST",
+  backoffSeconds: 1,
+  backoffFactor: 1.15,
+  maxLaunchDelaySeconds: 300,
+  dependencies: [],
+} satisfies Partial<App>;
+
+const RESIDENCY = {
+  relaunchEscalationTimeoutSeconds: 3600,
+  taskLostBehavior: "WAIT_FOREVER",
+} as const;
+const DEFAULT_PORT: PortDefinition = { port: 0, protocol: "tcp", name: "default", labels: {} };
+const ANY_MAPPING: PortMapping = { containerPort: 0, servicePort: 0, protocol: "tcp", labels: {} };
+
+export function readApp(
+  id: string,
+  document: unknown,
+  reading: Reading,
+  mode: UpdateMode,
+): Result<App, Refusal> {
+  const { dialect, tree } = reading;
+  const sent = parse(appSchema, document, dialect);
+  if (!sent.ok) return sent;
+  const found = tree.spec(id);
+  const stored = found === undefined || isPod(found) ? undefined : found;
+  const modern = withoutOldFields(sent.value, stored);
+  if (!modern.ok) return modern;
+  const { id: _, ...update } = modern.value;
+  const base = mode === "MERGE" ? stored : undefined;
+  const app = { id, ...APP_DEFAULTS, ...base, ...update };
+  const networking = networkingOf(update, base, dialect);
+  if (!networking.ok) return networking;
+  const rimrock = { ...(base?.rimrock ?? defaultOptions(dialect, stored)), ...update.rimrock };
+  const volumes = app.container?.volumes ?? [];
+  const defaults = defaultPolicies({ id, labels: app.labels, rimrock, volumes }, reading);
+  return ok(
+    withoutUndefined({
+      ...app,
+      ...networking.value,
+      role: app.role ?? defaults.role,
+      healthChecks: app.healthChecks.map((check) => normalHealthCheck(check, dialect)),
+      check: app.check && withDelay(app.check, dialect),
+      upgradeStrategy: { ...defaults.upgrade, ...app.upgradeStrategy },
+      unreachableStrategy: app.unreachableStrategy ?? defaults.unreachableStrategy,
+      dependencies: [...new Set(app.dependencies.map((path) => absoluteId(path, parentOf(id))))],
+      residency:
+        app.residency ?? (volumes.some(({ persistent }) => persistent) ? RESIDENCY : undefined),
+      rimrock,
+    }),
+  );
+}
+
+type Networking = Pick<App, "networks" | "container" | "portDefinitions" | "requirePorts">;
+
+function networkingOf(
+  update: AppUpdate,
+  base: App | undefined,
+  dialect: Dialect,
+): Result<Networking, Refusal> {
+  const {
+    container,
+    portDefinitions = [DEFAULT_PORT],
+    requirePorts = false,
+    ...app
+  } = { ...base, ...update };
+  const networks = normalNetworks(app.networks ?? []);
+  if (isOnHost(networks)) {
+    if (dialect === "RIMROCK" && update.container?.portMappings?.length) {
+      const advice = 'add "networks": [{"mode": "container/bridge"}]';
+      return refuse("/container/portMappings", `are not allowed with host-networking; ${advice}`);
+    }
+    const unmapped = container && withoutUndefined({ ...container, portMappings: undefined });
+    return ok({ networks, container: unmapped, portDefinitions, requirePorts });
+  }
+  if (base?.portDefinitions?.length && !update.portDefinitions && !update.container) {
+    return refuse("", "portDefinitions are only allowed with host-networking");
+  }
+  const mappings = [...(container?.portMappings ?? [{ ...ANY_MAPPING, name: "default" }])];
+  while (mappings.length < (update.portDefinitions?.length ?? 0)) mappings.push(ANY_MAPPING);
+  const isBridged = networks[0]?.mode === "container/bridge";
+  const portMappings = isBridged
+    ? mappings.map((mapping) => ({ ...mapping, hostPort: mapping.hostPort ?? 0 }))
+    : mappings;
+  const mapped: Container = { type: "MESOS", volumes: [], ...container, portMappings };
+  return ok({ networks, container: mapped, portDefinitions: undefined, requirePorts: false });
+}
+
+/** Drops the fields that the check's protocol does not read. Clients send them all. */
+function normalHealthCheck(
+  sent: NonNullable<SentApp["healthChecks"]>[number],
+  dialect: Dialect,
+): HealthCheck {
+  const {
+    path,
+    port,
+    portIndex,
+    ignoreHttp1xx = false,
+    ipProtocol = "IPv4",
+    ...check
+  } = withDelay(sent, dialect);
+  if (check.protocol === "COMMAND") return check;
+  return withoutUndefined({
+    ...check,
+    ...(check.protocol.includes("HTTP") && { path }),
+    ...(check.protocol.startsWith("HTTP") && { ignoreHttp1xx }),
+    port,
+    portIndex: portIndex ?? (port === undefined ? 0 : undefined),
+    ipProtocol,
+  });
+}
+
+export function readPod(id: string, document: unknown, reading: Reading): Result<Pod, Refusal> {
+  const { dialect, tree } = reading;
+  const sent = parse(podSchema, document, dialect);
+  if (!sent.ok) return sent;
+  const { scheduling, ...pod } = sent.value;
+  const rimrock = { ...defaultOptions(dialect, tree.spec(id)), ...pod.rimrock };
+  const defaults = defaultPolicies({ ...pod, id, rimrock }, reading);
+  const { constraints, acceptedResourceRoles = [] } = scheduling.placement;
+  return ok({
+    ...pod,
+    id,
+    role: pod.role ?? defaults.role,
+    networks: normalNetworks(pod.networks),
+    containers: pod.containers.map(({ healthCheck, check, ...container }) => ({
+      ...container,
+      ...(healthCheck && { healthCheck: withDelay(healthCheck, dialect) }),
+      ...(check && { check: withDelay(check, dialect) }),
+    })),
+    scheduling: {
+      ...scheduling,
+      placement: {
+        constraints,
+        ...(acceptedResourceRoles.length > 0 && { acceptedResourceRoles }),
+      },
+      upgrade: { ...defaults.upgrade, ...scheduling.upgrade },
+      unreachableStrategy: scheduling.unreachableStrategy ?? defaults.unreachableStrategy,
+    },
+    rimrock,
+  });
+}

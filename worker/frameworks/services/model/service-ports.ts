@@ -1,0 +1,66 @@
+/** Service ports: the numbers on which load balancers offer an app. */
+
+import type { App } from "../../../protocol/services/app.ts";
+import { isPod, portsOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
+import { err, ok, type Result } from "../../../std/result.ts";
+import type { Refusal } from "../../task/refusal.ts";
+import type { Tree } from "./tree.ts";
+
+const FIRST = 10_000;
+const LAST = 19_999;
+
+export function servicePortsOf(spec: RunSpec): number[] {
+  return portsOf(spec).flatMap(({ servicePort }) => servicePort ?? []);
+}
+
+/** Replaces each 0 by a number that the stored app has, or else by one that no app has. */
+export function withServicePorts(
+  specs: readonly RunSpec[],
+  tree: Tree,
+): Result<RunSpec[], Refusal> {
+  const asked = new Set(specs.flatMap(servicePortsOf));
+  let next = FIRST;
+  const takeFree = (): number => {
+    while (asked.has(next) || tree.hasServicePort(next)) next++;
+    return next++;
+  };
+  const numbered = specs.map((spec) =>
+    isPod(spec)
+      ? spec
+      : withNumbers(
+          spec,
+          keptPorts(spec, tree.spec(spec.id)).map((port) => port || takeFree()),
+        ),
+  );
+  if (next <= LAST + 1) return ok(numbered);
+  const message = `All service ports from ${FIRST} to ${LAST} are in use. Name a port, or send "portDefinitions": [] if the app needs none.`;
+  return err({ status: 500, message, details: [] });
+}
+
+/** A port keeps its number by name; the others take what is left, in order. */
+function keptPorts(app: App, stored: RunSpec | undefined): number[] {
+  const before = stored === undefined ? [] : portsOf(stored);
+  const byName = new Map(before.map(({ name, servicePort }) => [name, servicePort]));
+  const left = new Set(stored && servicePortsOf(stored));
+  for (const port of servicePortsOf(app)) left.delete(port);
+  const take = (port = 0): number => (left.delete(port) ? port : 0);
+  return portsOf(app)
+    .map(({ name, servicePort }) => servicePort || (name ? take(byName.get(name)) : 0))
+    .map((port) => port || take(left.values().next().value));
+}
+
+function withNumbers(app: App, ports: readonly number[]): App {
+  const { container } = app;
+  if (container?.portMappings === undefined) {
+    const portDefinitions = app.portDefinitions?.map((each, index) => ({
+      ...each,
+      port: ports[index] ?? 0,
+    }));
+    return { ...app, portDefinitions };
+  }
+  const portMappings = container.portMappings.map((each, index) => ({
+    ...each,
+    servicePort: ports[index] ?? 0,
+  }));
+  return { ...app, container: { ...container, portMappings } };
+}

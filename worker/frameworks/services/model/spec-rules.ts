@@ -1,0 +1,147 @@
+/** All rules for one definition, including those that compare it with the stored one. */
+
+import {
+  acceptedRolesOf,
+  instancesOf,
+  isPod,
+  isResident,
+  persistentVolumesOf,
+  portsOf,
+  type RunSpec,
+  schedulingOf,
+  sizesOf,
+} from "../../../protocol/services/run-spec.ts";
+import { isSameJson } from "../../../std/plain-json.ts";
+import type { Problems } from "../../task/refusal.ts";
+import { decimal } from "../../task/schema.ts";
+import { appProblems, marathonAppProblems } from "./app-rules.ts";
+import { enforcedRole, isSingleInstance } from "./defaults.ts";
+import { podProblems } from "./pod-rules.ts";
+import { INSTANCES_MAX } from "./shared-schema.ts";
+import type { Reading, Tree } from "./tree.ts";
+
+/** Each member gets the list of all in one variable. */
+const MEMBERS_MAX = 256;
+
+export function* specProblems(spec: RunSpec, { dialect, tree }: Reading): Problems {
+  const stored = tree.spec(spec.id);
+  if (stored !== undefined && isPod(stored) !== isPod(spec)) {
+    yield ["", "Applications and Pods may not share the same id"];
+    return;
+  }
+  yield* isPod(spec) ? podProblems(spec) : appProblems(spec);
+  // Marathon's clients can still change an app that our own API has taken beyond its rules.
+  if (dialect === "MARATHON" && marathonProblems(stored).length === 0)
+    yield* marathonProblems(spec);
+  yield* roleProblems(spec, tree);
+  yield* countProblems(spec);
+  yield* policyProblems(spec);
+  if (stored !== undefined) yield* updateProblems(stored, spec);
+}
+
+function marathonProblems(spec: RunSpec | undefined) {
+  return spec === undefined || isPod(spec) ? [] : [...marathonAppProblems(spec)];
+}
+
+/** The names of the external volumes that only one task may use. */
+export function exclusiveVolumesOf(spec: RunSpec): string[] {
+  const volumes = isPod(spec) ? [] : (spec.container?.volumes ?? []);
+  return volumes.flatMap(({ external }) => (external?.shared === false ? external.name : []));
+}
+
+function* roleProblems(spec: RunSpec, tree: Tree): Problems {
+  const { id, role } = spec;
+  const kind = isPod(spec) ? "pod" : "app";
+  const enforced = enforcedRole(id, tree) ?? role;
+  if (role !== enforced && role !== tree.spec(id)?.role)
+    yield ["/role", `got ${role}, expected one of: [${enforced}]`];
+  if (role === "*" && isResident(spec)) yield ["/role", `Resident ${kind}s cannot have the role *`];
+  else if (role === "*" && spec.rimrock.set) yield ["/role", "A set cannot have the role *"];
+  const accepted = acceptedRolesOf(spec) ?? [];
+  if (accepted.some((each) => each !== "*" && each !== role)) {
+    const allowed = [...new Set(["*", role])].join(" and ");
+    yield ["/acceptedResourceRoles", `acceptedResourceRoles can only contain ${allowed}`];
+  } else if (isResident(spec) && accepted.some((each) => each !== "*")) {
+    yield [
+      "/acceptedResourceRoles",
+      `A resident ${kind} must have \`acceptedResourceRoles = ["*"]\`.`,
+    ];
+  }
+}
+
+function* countProblems(spec: RunSpec): Problems {
+  const { everyAgent, set } = spec.rimrock;
+  const count = instancesOf(spec);
+  const path = isPod(spec) ? "/scaling/instances" : "/instances";
+  const most = set === undefined ? INSTANCES_MAX : MEMBERS_MAX;
+  if (!Number.isInteger(count) || count < 0 || count > most)
+    yield [path, `got ${count}, expected between 0 and ${most}`];
+  if (everyAgent && count > 1)
+    yield [path, "must be 1 for a service on every agent, or 0 to suspend it"];
+  if (everyAgent && set) yield ["/rimrock", "must not have both everyAgent and set"];
+  if (count <= 1 && !everyAgent) return;
+  if (isSingleInstance(spec.labels)) yield ["", "Single instance app may only have one instance"];
+  if (exclusiveVolumesOf(spec).length > 0) {
+    yield [
+      "",
+      `Number of instances is limited to 1 when declaring DVDI volumes in app [${spec.id}]`,
+    ];
+  }
+}
+
+function* policyProblems(spec: RunSpec): Problems {
+  const { upgrade, unreachableStrategy } = schedulingOf(spec);
+  const { set } = spec.rimrock;
+  const isSingle = isSingleInstance(spec.labels);
+  const isExclusive = isSingle || isResident(spec) || exclusiveVolumesOf(spec).length > 0;
+  const mustBeZero = { minimumHealthCapacity: isSingle, maximumOverCapacity: isExclusive || set };
+  for (const name of ["minimumHealthCapacity", "maximumOverCapacity"] as const) {
+    if (!mustBeZero[name] || upgrade[name] === 0) continue;
+    yield [
+      `${isPod(spec) ? "/upgrade" : "/upgradeStrategy"}/${name}`,
+      `got ${decimal(upgrade[name])}, expected 0.0`,
+    ];
+  }
+  if (unreachableStrategy !== "disabled" && isResident(spec)) {
+    yield [
+      "",
+      `unreachableStrategy must be disabled for ${isPod(spec) ? "pods with persistent volumes" : "resident tasks"}`,
+    ];
+  } else if (unreachableStrategy !== "disabled" && set) {
+    yield ["", "unreachableStrategy must be disabled for a set; use its replaceAfterSeconds"];
+  }
+}
+
+const NEW_SERVICE = "If you need to make this change, please create a new service.";
+
+function* updateProblems(before: RunSpec, after: RunSpec): Problems {
+  const changes = (part: (spec: RunSpec) => unknown) => !isSameJson(part(before), part(after));
+  if (changes(({ rimrock }) => rimrock.set === undefined)) {
+    yield ["/rimrock/set", `A service cannot become a set, or stop being one. ${NEW_SERVICE}`];
+  }
+  if (!isResident(before) && !isResident(after)) return;
+  if (
+    changes((spec) =>
+      Object.fromEntries(persistentVolumesOf(spec).map((each) => [each.containerPath, each])),
+    )
+  ) {
+    yield [
+      "",
+      isPod(after)
+        ? "persistent volumes cannot be updated"
+        : "Persistent volumes can not be changed!",
+    ];
+    return;
+  }
+  const fixed = (what: string, forApps: string = what) =>
+    isPod(after)
+      ? `${what} cannot be updated if a pod has persistent volumes`
+      : `Services with persistent volumes configured may not change ${forApps}. ${NEW_SERVICE}`;
+  for (const name of ["cpus", "mem", "disk", "gpus"] as const) {
+    if (changes((spec) => sizesOf(spec)[name]))
+      yield [isPod(after) ? "" : `/${name}`, fixed(name, "resource requirements")];
+  }
+  if (changes((spec) => portsOf(spec).flatMap(({ hostPort }) => hostPort ?? [])))
+    yield ["", fixed("host ports")];
+  if (before.role !== after.role) yield ["/role", fixed("role", "their role")];
+}

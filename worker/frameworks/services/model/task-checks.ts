@@ -1,0 +1,121 @@
+/** From a definition's checks to a TaskInfo's. The agent runs them inside the task's network. */
+
+import type { App } from "../../../protocol/services/app.ts";
+import type {
+  Check,
+  CheckedPort,
+  CheckTimes,
+  HealthCheck,
+  PodHealthCheck,
+  Probe,
+} from "../../../protocol/services/checks.ts";
+import type { PodContainer } from "../../../protocol/services/pod.ts";
+import type * as mesos from "../../../protocol/v1/mesos.ts";
+import { assert } from "../../../std/assert.ts";
+import type { BoundPort } from "../../task/ports.ts";
+import { FIRST_CHECK_SECONDS } from "./defaults.ts";
+
+type TaskChecks = Pick<mesos.TaskInfo, "check" | "health_check" | "rimrock">;
+type Ports = readonly BoundPort[];
+
+/** An interval of 0 would keep a processor of the agent busy. */
+const LEAST_INTERVAL_SECONDS = 0.05;
+
+export function appChecks({ check, healthChecks, readinessChecks }: App, ports: Ports): TaskChecks {
+  const general = check && { check: checkInfo(check, ports) };
+  if (healthChecks.length + readinessChecks.length === 0) return { ...general };
+  const [first, ...others] = healthChecks.map((each) =>
+    healthInfo(asProbe(each), ports, each.ipProtocol),
+  );
+  const readiness_checks = readinessChecks.map((each) => ({
+    name: each.name,
+    http: {
+      scheme: each.protocol.toLowerCase(),
+      port: portOf({ endpoint: each.portName }, ports),
+      path: requestPath(each.path),
+      statuses: each.httpStatusCodesForReady,
+    },
+    ...rhythmOf(each),
+    preserve_last_response: each.preserveLastResponse,
+  }));
+  const ignoring_http_1xx = healthChecks.flatMap(({ ignoreHttp1xx }, index) =>
+    ignoreHttp1xx ? index : [],
+  );
+  return {
+    ...general,
+    ...(first && { health_check: first }),
+    rimrock: { health_checks: others, readiness_checks, ignoring_http_1xx },
+  };
+}
+
+export function containerChecks({ check, healthCheck }: PodContainer, ports: Ports): TaskChecks {
+  return {
+    ...(check && { check: checkInfo(check, ports) }),
+    // Even when empty, `rimrock` asks the agent for Marathon's rules and for each check's result.
+    ...(healthCheck && { health_check: healthInfo(healthCheck, ports), rimrock: {} }),
+  };
+}
+
+function asProbe(check: HealthCheck): PodHealthCheck {
+  const { protocol, command, intervalSeconds } = check;
+  if (command !== undefined) return { ...check, exec: { command: { shell: command.value } } };
+  const delaySeconds = protocol.startsWith("MESOS_")
+    ? check.delaySeconds
+    : Math.min(check.delaySeconds, intervalSeconds, FIRST_CHECK_SECONDS);
+  if (protocol.endsWith("TCP")) return { ...check, delaySeconds, tcp: check };
+  return {
+    ...check,
+    delaySeconds,
+    http: { ...check, scheme: protocol.endsWith("HTTPS") ? "HTTPS" : "HTTP" },
+  };
+}
+
+function healthInfo(
+  check: PodHealthCheck,
+  ports: Ports,
+  protocol: mesos.NetworkInfoProtocol = "IPv4",
+): mesos.HealthCheck {
+  const { http, tcp, command, ...common } = checkInfo(check, ports);
+  return {
+    ...common,
+    ...command,
+    ...(http && {
+      http: { ...http, protocol, scheme: check.http?.scheme?.toLowerCase() ?? "http" },
+    }),
+    ...(tcp && { tcp: { ...tcp, protocol } }),
+    grace_period_seconds: check.gracePeriodSeconds,
+    consecutive_failures: check.maxConsecutiveFailures,
+  };
+}
+
+function checkInfo(check: Check, ports: Ports): mesos.CheckInfo {
+  return { ...probeInfo(check, ports), ...rhythmOf(check), delay_seconds: check.delaySeconds };
+}
+
+function rhythmOf({ intervalSeconds, timeoutSeconds }: Omit<CheckTimes, "delaySeconds">) {
+  return {
+    interval_seconds: Math.max(intervalSeconds, LEAST_INTERVAL_SECONDS),
+    timeout_seconds: timeoutSeconds,
+  };
+}
+
+function probeInfo({ http, tcp, exec }: Probe, ports: Ports): mesos.CheckInfo {
+  if (http !== undefined)
+    return { type: "HTTP", http: { port: portOf(http, ports), path: requestPath(http.path) } };
+  if (tcp !== undefined) return { type: "TCP", tcp: { port: portOf(tcp, ports) } };
+  const { shell, argv } = exec?.command ?? {};
+  const command = argv ? { shell: false, value: argv[0], arguments: argv } : { value: shell };
+  return { type: "COMMAND", command: { command } };
+}
+
+function portOf({ port, portIndex, endpoint }: CheckedPort, ports: Ports): number {
+  const named =
+    portIndex === undefined ? ports.find(({ name }) => name === endpoint) : ports[portIndex];
+  const number = port ?? named?.listening;
+  assert(number !== undefined, "the checks of an accepted definition name its ports");
+  return number;
+}
+
+function requestPath(path = "/"): string {
+  return path.replace(/^\/?/, "/").replace(/[^\x21-\x7e]+/g, encodeURIComponent);
+}

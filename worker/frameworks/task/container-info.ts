@@ -1,0 +1,98 @@
+/** From the fields of an accepted definition to a ContainerInfo. */
+
+import type {
+  Docker,
+  LinuxInfo,
+  Secrets,
+  TaskFields,
+  Volume,
+} from "../../protocol/services/task-fields.ts";
+import type * as mesos from "../../protocol/v1/mesos.ts";
+import { assert } from "../../std/assert.ts";
+import { withoutUndefined } from "../../std/plain-json.ts";
+import { DRIVER_OPTION } from "./container-rules.ts";
+import type { BoundPort } from "./ports.ts";
+
+const DOCKER_NETWORKS = { host: "HOST", "container/bridge": "BRIDGE", container: "USER" } as const;
+
+export function containerInfo(
+  task: TaskFields,
+  taskId: string,
+  ports: readonly BoundPort[],
+): mesos.ContainerInfo | undefined {
+  const { container, secrets, tty } = task;
+  if (container === undefined && !tty) return undefined;
+  const docker = container?.docker;
+  const volumes = container?.volumes.flatMap((volume) => volumeOf(volume, secrets) ?? []);
+  if (container?.type !== "DOCKER" || docker === undefined) {
+    return withoutUndefined<mesos.ContainerInfo>({
+      type: "MESOS",
+      volumes,
+      mesos: docker && { image: imageOf(docker, secrets) },
+      linux_info: container?.linuxInfo && linuxInfoOf(container.linuxInfo),
+      tty_info: tty ? {} : undefined,
+    });
+  }
+  const { mode = "host", name } = task.networks[0] ?? {};
+  return {
+    type: "DOCKER",
+    volumes,
+    docker: {
+      image: docker.image,
+      network: DOCKER_NETWORKS[mode],
+      port_mappings: mode === "host" ? [] : ports.flatMap(mappingsOf),
+      privileged: docker.privileged,
+      force_pull_image: docker.forcePullImage,
+      parameters: [...docker.parameters, { key: "label", value: `MESOS_TASK_ID=${taskId}` }],
+    },
+    ...(name && { network_infos: [{ name }] }),
+    // DockerInfo has no field for a registry's credentials.
+    ...(docker.pullConfig && { mesos: { image: imageOf(docker, secrets) } }),
+  };
+}
+
+export function secretOf(declared: string, secrets: Secrets): mesos.Secret {
+  const [name, ...key] = secrets[declared]?.source.split(":") ?? [];
+  assert(name !== undefined, "an accepted definition declares the secrets that it uses");
+  return { type: "REFERENCE", reference: { name, ...(key.length > 0 && { key: key.join(":") }) } };
+}
+
+function mappingsOf({ hostPort, listening, protocols }: BoundPort) {
+  if (hostPort === undefined) return [];
+  return protocols.map((protocol) => ({
+    host_port: hostPort,
+    container_port: listening,
+    protocol,
+  }));
+}
+
+function imageOf({ image, pullConfig, forcePullImage }: Docker, secrets: Secrets): mesos.Image {
+  const config = pullConfig && { config: secretOf(pullConfig.secret, secrets) };
+  return { type: "DOCKER", docker: { name: image, ...config }, cached: !forcePullImage };
+}
+
+/** Undefined for a persistent volume, which is one of the task's resources. */
+export function volumeOf(volume: Volume, secrets: Secrets): mesos.Volume | undefined {
+  const { containerPath: container_path, mode = "RO", hostPath, external, secret } = volume;
+  if (hostPath !== undefined) return { container_path, mode, host_path: hostPath };
+  if (secret !== undefined) {
+    return {
+      container_path,
+      mode: "RO",
+      source: { type: "SECRET", secret: secretOf(secret, secrets) },
+    };
+  }
+  if (external === undefined) return undefined;
+  const docker_volume = { name: external.name, driver: external.options[DRIVER_OPTION] };
+  return { container_path, mode, source: { type: "DOCKER_VOLUME", docker_volume } };
+}
+
+export function linuxInfoOf({ seccomp, ipcInfo }: LinuxInfo): mesos.LinuxInfo {
+  return withoutUndefined({
+    seccomp:
+      seccomp &&
+      (seccomp.unconfined ? { unconfined: true } : { profile_name: seccomp.profileName }),
+    ipc_mode: ipcInfo?.mode,
+    shm_size: ipcInfo?.shmSize,
+  });
+}

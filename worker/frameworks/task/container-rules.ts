@@ -1,0 +1,157 @@
+/** Rules for a container and its volumes: Marathon's, and what the agents cannot do. */
+
+import { readParameters } from "../../protocol/docker/parameters.ts";
+import type {
+  Constraint,
+  Container,
+  Docker,
+  ExternalDisk,
+  LinuxInfo,
+  PersistentDisk,
+  PortMapping,
+  Secrets,
+  TaskFields,
+  Volume,
+} from "../../protocol/services/task-fields.ts";
+import { constraintProblems } from "./constraints.ts";
+import { below, eachBelow, hasDuplicates, isExactlyOne, type Problems } from "./refusal.ts";
+
+export function* containerProblems(container: Container, task: TaskFields): Problems {
+  const { type, docker, volumes, portMappings = [], linuxInfo } = container;
+  if (docker !== undefined) yield* below("/docker", dockerProblems(docker, task));
+  else if (type === "DOCKER") yield ["/docker", "not defined"];
+  if (linuxInfo !== undefined && type === "DOCKER") {
+    yield ["/linuxInfo", "is only supported in a container of type MESOS"];
+  }
+  yield* linuxProblems(linuxInfo);
+  yield* below("/portMappings", mappingProblems(portMappings, task));
+  yield* eachBelow("/volumes", volumes, (volume) => volumeProblems(volume, task));
+  if (hasDuplicates(volumes.map(({ external }) => external?.name))) {
+    yield ["/volumes", "Volume names must be unique"];
+  }
+  yield* below("/volumes", mountPointProblems(volumes.map(({ containerPath }) => containerPath)));
+}
+
+function* dockerProblems(docker: Docker, { container, networks, secrets }: TaskFields): Problems {
+  yield* pullConfigProblems(docker, secrets);
+  if (container?.type === "MESOS") {
+    if (docker.parameters.length > 0) yield ["/parameters", "must be empty"];
+    if (docker.privileged) yield ["/privileged", "is only supported in a container of type DOCKER"];
+    return;
+  }
+  const read = readParameters(docker.parameters);
+  if (!read.ok) {
+    yield ["/parameters", read.error];
+  } else if (Object.keys(read.value.overrides.endpoint).length > 0 && !networks[0]?.name) {
+    yield ["/parameters", "'ip', 'ip6' and 'network-alias' need a container network"];
+  }
+}
+
+export function* pullConfigProblems(
+  { pullConfig }: Pick<Docker, "pullConfig">,
+  secrets: Secrets,
+): Problems {
+  if (pullConfig !== undefined && !Object.hasOwn(secrets, pullConfig.secret)) {
+    yield ["/pullConfig", "pullConfig.secret must refer to an existing secret"];
+  }
+}
+
+export function* linuxProblems({ seccomp, ipcInfo }: LinuxInfo = {}): Problems {
+  if (seccomp !== undefined && seccomp.unconfined === (seccomp.profileName !== undefined)) {
+    yield ["/linuxInfo/seccomp", "must either have a profileName or be unconfined"];
+  }
+  if (ipcInfo?.shmSize !== undefined && ipcInfo.mode !== "PRIVATE") {
+    yield ["/linuxInfo/ipcInfo", "shmSize needs the mode PRIVATE"];
+  }
+}
+
+function* mappingProblems(mappings: readonly PortMapping[], { networks }: TaskFields): Problems {
+  if (hasDuplicates(mappings.map(({ name }) => name))) yield ["", "Port names must be unique."];
+  if (hasDuplicates(mappings.map(({ hostPort }) => hostPort))) {
+    yield ["", "Host ports must be unique; for both protocols on one port, write 'udp,tcp'."];
+  }
+  for (const [index, { networkNames = [] }] of mappings.entries()) {
+    if (networkNames.some((name) => name !== networks[0]?.name)) {
+      yield [`(${index})/networkNames`, "must name one of the app's networks"];
+    }
+  }
+}
+
+export function leadsOut(path: string): boolean {
+  return path.split("/").includes("..");
+}
+
+/** The places at which the volumes of one container appear. */
+export function* mountPointProblems(paths: readonly string[]): Problems {
+  const taken = new Set(["", "/", "stdout", "stderr"]);
+  for (const [index, path] of paths.entries()) {
+    const names = path.split("/").filter((name) => name !== "" && name !== ".");
+    const normal = (path.startsWith("/") ? "/" : "") + names.join("/");
+    if (leadsOut(path)) yield [`(${index})`, `the path '${path}' must not contain '..'`];
+    if (taken.has(normal)) yield [`(${index})`, `the path '${path}' is already in use`];
+    taken.add(normal);
+  }
+}
+
+function* volumeProblems(volume: Volume, { container, secrets }: TaskFields): Problems {
+  const { containerPath, mode, hostPath, persistent, external, secret } = volume;
+  if (!isExactlyOne(hostPath, persistent, external, secret)) {
+    yield ["", "must have exactly one of hostPath, persistent, external and secret"];
+  }
+  if (mode === undefined && secret === undefined) yield ["/mode", "is required: RO or RW"];
+  if (hostPath !== undefined && leadsOut(hostPath)) yield ["/hostPath", "must not contain '..'"];
+  if (container?.type === "DOCKER" && [containerPath, hostPath].join().includes(":")) {
+    yield ["", "Docker cannot mount a path that contains ':'"];
+  }
+  yield* secretVolumeProblems(secret, secrets);
+  if (external !== undefined) yield* below("/external", externalProblems(external, container));
+  if (persistent === undefined) return;
+  if (containerPath.includes("/")) yield ["/containerPath", 'value must not contain "/"'];
+  else if (!/^(?!\.\.?$)[\w.-]{1,63}$/.test(containerPath)) {
+    yield ["/containerPath", "must be a folder name of up to 63 letters, digits, '_', '.' and '-'"];
+  }
+  if (mode === "RO") yield ["/mode", "does not equal RW"];
+  yield* below("/persistent", persistentProblems(persistent));
+}
+
+export function* secretVolumeProblems(secret: string | undefined, secrets: Secrets): Problems {
+  if (secret !== undefined && !Object.hasOwn(secrets, secret)) {
+    yield ["", "volume.secret must refer to an existing secret"];
+  }
+}
+
+export function* persistentProblems({
+  type,
+  size,
+  maxSize,
+  constraints,
+}: PersistentDisk): Problems {
+  if (maxSize !== undefined && type !== "mount") yield ["", "Only mount volumes can have maxSize"];
+  if (maxSize !== undefined && maxSize <= size) yield ["", "Max size must be larger than size"];
+  if (type === "root" && constraints.length > 0) {
+    yield ["", "Constraints on root volumes are not supported"];
+  }
+  yield* eachBelow("/constraints", constraints, diskConstraintProblems);
+}
+
+function diskConstraintProblems(constraint: Constraint): Problems {
+  const [field, operator] = constraint;
+  if (field !== "path") return [["", `Unsupported constraint ${constraint.join()}`]];
+  if (operator === "LIKE" || operator === "UNLIKE") return constraintProblems(constraint);
+  return [["", "Operator must be one of LIKE, UNLIKE"]];
+}
+
+export const DRIVER_OPTION = "dvdi/driver";
+
+function* externalProblems(
+  { options, size }: ExternalDisk,
+  container: Container | undefined,
+): Problems {
+  if (container?.type !== "DOCKER") {
+    yield ["", "external volumes are not supported in MESOS containers; use the type DOCKER"];
+    return;
+  }
+  if (!options[DRIVER_OPTION]) yield ["/options", `must contain ${DRIVER_OPTION}`];
+  if (Object.keys(options).length > 1) yield ["/options", `must only contain ${DRIVER_OPTION}`];
+  if (size !== undefined) yield ["/size", "must be undefined for Docker containers"];
+}

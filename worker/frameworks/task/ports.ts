@@ -1,0 +1,23 @@
+/** The ports of a task once an agent has been chosen. */
+
+import type { Port } from "../../protocol/services/run-spec.ts";
+
+export interface BoundPort extends Port {
+  /** The number on which the task listens, in its own network. */
+  readonly listening: number;
+}
+
+/** For a port with neither a number nor a host port. Below the kernel's ephemeral range. */
+const FIRST_SPARE_PORT = 20_000;
+
+/** `hostPorts` has a number for each port that takes one of the agent. */
+export function bindPorts(ports: readonly Port[], hostPorts: readonly number[]): BoundPort[] {
+  const given = hostPorts.values();
+  const taken = new Set([...hostPorts, ...ports.map(({ containerPort }) => containerPort)]);
+  let spare = FIRST_SPARE_PORT;
+  return ports.map((port) => {
+    const hostPort = port.hostPort === undefined ? undefined : given.next().value;
+    while (taken.has(spare)) spare++;
+    return { ...port, hostPort, listening: port.containerPort || hostPort || spare++ };
+  });
+}

@@ -1,0 +1,168 @@
+/**
+ * The building blocks of definitions' schemas. A wrong type is a 400, a wrong value a 422. The
+ * dialect reaches each block as valibot's language.
+ */
+
+import * as v from "valibot";
+import { QUOTED_LENGTH } from "../../protocol/limits.ts";
+import { isObject } from "../../protocol/wire/descriptor.ts";
+import { nearest } from "../../std/nearest.ts";
+import { err, ok, type Result } from "../../std/result.ts";
+import { invalid, type Problem, type Refusal } from "./refusal.ts";
+
+/** MARATHON ignores unknown fields and counts whole seconds. RIMROCK does neither. */
+export type Dialect = "MARATHON" | "RIMROCK";
+
+const INT_MAX = 2 ** 31 - 1;
+const LIST_ITEMS = 1_000;
+const MAP_ENTRIES = 20_000;
+const UNKNOWN_FIELDS_NAMED = 5;
+
+/** Marathon's codes for wrong types, and our words for them. */
+const WRONG_TYPES: ReadonlyMap<string, string> = new Map([
+  ["error.path.missing", "is required"],
+  ["error.expected.jsobject", "must be an object"],
+  ["error.expected.jsarray", "must be a list"],
+  ["error.expected.jsstring", "must be text; put it in quotes"],
+  ["error.expected.jsnumber", "must be a number"],
+  ["error.expected.int", "must be a whole number"],
+  ["error.expected.jsboolean", "must be true or false"],
+]);
+
+export function parse<Output>(
+  schema: v.GenericSchema<unknown, Output>,
+  document: unknown,
+  dialect: Dialect,
+): Result<Output, Refusal> {
+  const parsed = v.safeParse(schema, document, { lang: dialect, abortPipeEarly: true });
+  if (parsed.success) return ok(parsed.output);
+  const problemOf = ({ path, message }: v.GenericIssue): Problem => [
+    (path ?? []).map(({ key }) => (typeof key === "number" ? `(${key})` : `/${key}`)).join(""),
+    dialect === "RIMROCK" ? (WRONG_TYPES.get(message) ?? message) : message,
+  ];
+  const mistyped = parsed.issues.filter(({ message }) => WRONG_TYPES.has(message));
+  if (mistyped.length === 0) return err(invalid(parsed.issues.map(problemOf)));
+  return err({ ...invalid(mistyped.map(problemOf)), status: 400, message: "Invalid JSON" });
+}
+
+const anyObject = v.custom<Record<string, unknown>>(isObject, "error.expected.jsobject");
+
+/** An object in which null means "not given". `ignored`: the fields that only answers have. */
+export function fields<const Entries extends v.ObjectEntries>(
+  entries: Entries,
+  ignored: readonly string[] = [],
+) {
+  return v.pipe(
+    anyObject,
+    v.rawTransform(({ dataset: { value: input }, config, addIssue }): unknown => {
+      const given = Object.entries(input).filter(([, each]) => each !== null && each !== undefined);
+      const isUnknown = (key: string) => !Object.hasOwn(entries, key) && !ignored.includes(key);
+      const unknown = config.lang === "RIMROCK" ? given.filter(([key]) => isUnknown(key)) : [];
+      for (const [key] of unknown.slice(0, UNKNOWN_FIELDS_NAMED)) {
+        addIssue({ message: unknownField(key, Object.keys(entries)), path: [step(input, key)] });
+      }
+      return Object.fromEntries(given);
+    }),
+    v.object(entries, "error.path.missing"),
+  );
+}
+
+/** What other systems, or the other kind of service, call a field. */
+const OTHER_NAMES: ReadonlyMap<string, string> = new Map([
+  ["command", "cmd"],
+  ["memory", "mem"],
+  ["replicas", "instances"],
+  ["count", "instances"],
+  ["instances", "scaling"],
+  ["name", "id"],
+  ["environment", "env"],
+  ["env", "environment"],
+  ["image", "container"],
+  ["volumes", "container"],
+]);
+
+function unknownField(key: string, known: readonly string[]): string {
+  const meant =
+    known.find((name) => name === OTHER_NAMES.get(key) || name === `${key}Seconds`) ??
+    nearest(key.slice(0, QUOTED_LENGTH), known);
+  return `is not a known field${meant === undefined ? "" : `; did you mean '${meant}'?`}`;
+}
+
+function step(input: Record<string, unknown>, key: string): v.ObjectPathItem {
+  return { type: "object", origin: "value", input, key, value: input[key] };
+}
+
+/** Unlike valibot's `record`, it keeps keys such as `constructor`. */
+export function mapOf<Value>(schema: v.GenericSchema<unknown, Value>) {
+  return v.pipe(
+    anyObject,
+    v.maxEntries(MAP_ENTRIES, `must not have more than ${MAP_ENTRIES} entries`),
+    v.transform((input) => new Map(Object.entries(input).filter(([, each]) => each !== null))),
+    v.map(text, schema),
+    v.transform((entries) => Object.fromEntries(entries)),
+  );
+}
+
+export function listOf<Item>(item: v.GenericSchema<unknown, Item>, most: number = LIST_ITEMS) {
+  return v.pipe(
+    v.custom<unknown[]>(Array.isArray, "error.expected.jsarray"),
+    v.maxLength(most, `must not have more than ${most} items`),
+    v.array(item),
+  );
+}
+
+export const text = v.pipe(
+  v.string("error.expected.jsstring"),
+  v.check((given) => !/[\0\p{Surrogate}]/u.test(given), "must be valid text without NUL"),
+);
+
+export const filledText = v.pipe(text, v.nonEmpty("must not be empty"));
+
+export function matching(pattern: RegExp) {
+  return v.pipe(text, v.regex(pattern, `must fully match regular expression '${pattern.source}'`));
+}
+
+export function oneOf<const Options extends readonly string[]>(...options: Options) {
+  return v.pipe(text, v.picklist(options, `must be one of: ${options.join(", ")}`));
+}
+
+export const flag = v.boolean("error.expected.jsboolean");
+
+const anyNumber = v.number("error.expected.jsnumber");
+
+/** As Java prints a double: 128 is `128.0`. */
+export function decimal(value: number): string {
+  return Number.isInteger(value) ? value.toFixed(1) : String(value);
+}
+
+function within(least: number, most: number, shown: (value: number) => string) {
+  return v.check(
+    (value: number) => value >= least && value <= most,
+    ({ input }) =>
+      input < least && most === INT_MAX
+        ? `got ${shown(input)}, expected ${shown(least)} or more`
+        : `got ${shown(input)}, expected between ${shown(least)} and ${shown(most)}`,
+  );
+}
+
+export function amount(least: number, most: number = INT_MAX) {
+  return v.pipe(anyNumber, within(least, most, decimal));
+}
+
+export function whole(least: number, most: number = INT_MAX) {
+  return v.pipe(anyNumber, v.integer("error.expected.int"), within(least, most, String));
+}
+
+export const seconds = v.pipe(
+  anyNumber,
+  v.rawCheck(({ dataset, config, addIssue }) => {
+    if (config.lang === "RIMROCK" || Number.isInteger(dataset.value)) return;
+    addIssue({ message: "error.expected.int" });
+  }),
+  within(0, INT_MAX, String),
+);
+
+/** A field that is refused by name. */
+export function refused(why: string) {
+  return v.optional(v.never(why));
+}

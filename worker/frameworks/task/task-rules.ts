@@ -1,0 +1,114 @@
+/** Rules for the fields of one task that a schema cannot express. The sentences are Marathon's. */
+
+import type {
+  Artifact,
+  Constraint,
+  Network,
+  ResourceLimits,
+  Secrets,
+  Sizes,
+  TaskFields,
+  Variables,
+} from "../../protocol/services/task-fields.ts";
+import { utf8Length } from "../../protocol/wire/utf8.ts";
+import { constraintProblems } from "./constraints.ts";
+import { containerProblems, leadsOut } from "./container-rules.ts";
+import { below, eachBelow, hasDuplicates, type Problems } from "./refusal.ts";
+import { decimal } from "./schema.ts";
+
+const VARIABLE_NAME_BYTES = 1_000;
+
+export function* taskProblems(task: TaskFields): Problems {
+  const { cmd, args, container } = task;
+  if (cmd === undefined ? args.length === 0 && !container?.docker : args.length > 0) {
+    yield ["", "AppDefinition must either contain one of 'cmd' or 'args', and/or a 'container'."];
+  }
+  if (cmd !== undefined && cmd.length < 2) yield ["/cmd", "must not be an empty string"];
+  if (args[0] === "" && !container?.docker) yield ["/args(0)", "must not be empty"];
+  yield* below("/env", variableProblems(task.env, task.secrets));
+  yield* below("/resourceLimits", limitProblems(task.resourceLimits, task));
+  yield* eachBelow("/fetch", task.fetch, artifactProblems);
+  yield* placementProblems(task.constraints);
+  yield* networkProblems(task.networks, container?.type ?? "MESOS");
+  if (container !== undefined) yield* below("/container", containerProblems(container, task));
+  if (task.tty && container?.type === "DOCKER") {
+    yield ["/tty", "a terminal is not supported in a container of type DOCKER; use MESOS"];
+  }
+}
+
+export function* placementProblems(constraints: readonly Constraint[]): Problems {
+  yield* eachBelow("/constraints", constraints, constraintProblems);
+  if (hasDuplicates(constraints.map((parts) => JSON.stringify(parts)))) {
+    yield ["/constraints", "Constraints must be unique."];
+  }
+}
+
+export function* variableProblems(variables: Variables, secrets: Secrets): Problems {
+  for (const [name, value] of Object.entries(variables)) {
+    if (name === "" || name.includes("=") || utf8Length(name) > VARIABLE_NAME_BYTES) {
+      yield [`/${name}`, `a variable's name has 1 to ${VARIABLE_NAME_BYTES} bytes and no '='`];
+    }
+    if (typeof value !== "string" && !Object.hasOwn(secrets, value.secret)) {
+      yield [`/${name}/secret`, "references an undefined secret"];
+    }
+  }
+}
+
+function* limitProblems(limits: ResourceLimits | undefined, sizes: Sizes): Problems {
+  for (const name of ["cpus", "mem"] as const) {
+    const limit = limits?.[name];
+    if (typeof limit !== "number" || limit >= sizes[name]) continue;
+    const requested = `requested resource (${decimal(sizes[name])})`;
+    yield [`/${name}`, `resource limit must be greater than or equal to ${requested}`];
+  }
+}
+
+export function* artifactProblems({ uri, destPath }: Artifact): Problems {
+  if (/^https?:/i.test(uri) && !/^https?:\/\/[^\s/]\S*$/i.test(uri)) {
+    yield ["/uri", "URI has invalid syntax."];
+  }
+  if (destPath === undefined) {
+    if (uri.startsWith("data:")) yield ["/destPath", "is required for a data: URI"];
+  } else if (destPath.startsWith("/") || leadsOut(destPath)) {
+    yield ["/destPath", "must be a path inside the sandbox"];
+  }
+}
+
+export function isOnHost(networks: readonly Network[]): boolean {
+  return networks.every(({ mode }) => mode === "host");
+}
+
+export function* networkProblems(
+  networks: readonly Network[],
+  engine: "DOCKER" | "MESOS",
+): Problems {
+  const mistake = networkMistake(networks);
+  if (mistake !== undefined) {
+    yield ["/networks", mistake];
+  } else if (engine === "MESOS" && !isOnHost(networks)) {
+    const advice = "use the host network, or an app with a container of type DOCKER";
+    yield ["/networks", `CNI networks of MESOS containers are not supported; ${advice}`];
+  } else if (networks.length > 1) {
+    yield [
+      "",
+      "may only specify a single container network when using the Docker container engine",
+    ];
+  }
+}
+
+function networkMistake(networks: readonly Network[]): string | undefined {
+  for (const { mode, name, labels = {} } of networks) {
+    if (mode !== "container" && networks.length > 1) {
+      return "May specify a single host network, single bridge network, or else 1-to-n container networks";
+    }
+    if (mode === "host" && (name || Object.keys(labels).length > 0)) {
+      return "Host networks may not have names or labels";
+    }
+    if (mode === "container/bridge" && name) return "Bridge networks may not have names";
+    if (mode === "container" && !name) {
+      return "Network name must be specified when container network is selected.";
+    }
+  }
+  const isRepeated = hasDuplicates(networks.map(({ name }) => name));
+  return isRepeated ? "Duplicate networks are not allowed" : undefined;
+}

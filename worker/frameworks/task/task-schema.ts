@@ -1,0 +1,205 @@
+/** The schemas of the fields that describe one task. Parts of a field get their defaults here. */
+
+import * as v from "valibot";
+import { imageName } from "../../protocol/docker/image-name.ts";
+import { SECRET_NAME, SECRET_NAME_RULE } from "../../protocol/secrets.ts";
+import type { TaskFields } from "../../protocol/services/task-fields.ts";
+import { isObject } from "../../protocol/wire/descriptor.ts";
+import { utf8Length } from "../../protocol/wire/utf8.ts";
+import {
+  amount,
+  fields,
+  filledText,
+  flag,
+  listOf,
+  mapOf,
+  matching,
+  oneOf,
+  refused,
+  seconds,
+  text,
+  whole,
+} from "./schema.ts";
+
+/** Linux passes no argument or variable over 128 KiB. The rest is room for a variable's name. */
+export const WORD_BYTES = 130_000;
+
+/** An argument of a program, or the value of a variable. */
+export const word = v.pipe(
+  text,
+  v.check(
+    (given) => utf8Length(given) <= WORD_BYTES,
+    `is longer than the ${WORD_BYTES} bytes that Linux passes to a program; fetch it as a file`,
+  ),
+);
+
+export const path = v.pipe(filledText, v.maxBytes(1024, "must not be longer than 1024 bytes"));
+export const name = matching(/^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/);
+export const port = whole(0, 65_535);
+export const labels = mapOf(text);
+export const secretReference = fields({ secret: filledText });
+export const variables = mapOf(v.lazy((given) => (isObject(given) ? secretReference : word)));
+
+/** `NAME:KEY` picks a member of a secret that is a JSON object. */
+const secretSource = v.pipe(
+  filledText,
+  v.check((source) => SECRET_NAME.test(source.split(":", 1).join()), SECRET_NAME_RULE),
+);
+export const secrets = mapOf(fields({ source: secretSource }));
+
+export const image = v.pipe(
+  filledText,
+  v.check((given) => imageName(given).ok, "is not an image name like example.com/team/image:tag"),
+);
+
+const limit = v.lazy((given) => (typeof given === "string" ? oneOf("unlimited") : amount(0)));
+export const resourceLimits = fields({ cpus: v.optional(limit), mem: v.optional(limit) });
+
+/** A `data:` URI holds the file itself. */
+export const uri = v.lazy((given) =>
+  typeof given === "string" && given.startsWith("data:") ? text : path,
+);
+
+export const artifact = fields({
+  uri,
+  extract: v.optional(flag, true),
+  executable: v.optional(flag, false),
+  cache: v.optional(flag, false),
+  destPath: v.optional(path),
+});
+
+export const constraintValue = v.pipe(
+  v.unknown(),
+  v.transform((given) => (typeof given === "number" ? String(given) : given)),
+  text,
+);
+
+export const CONSTRAINTS_MAX = 100;
+
+const constraints = listOf(
+  v.pipe(
+    listOf(constraintValue),
+    v.mapItems((part, index) => (index === 1 ? part.toUpperCase() : part)),
+  ),
+  CONSTRAINTS_MAX,
+);
+
+export const networkName = matching(/^[a-zA-Z0-9][-\w.]{0,62}$/);
+
+export const network = fields({
+  mode: v.optional(oneOf("host", "container/bridge", "container"), "container"),
+  name: v.optional(networkName),
+  labels: v.optional(labels),
+});
+
+export const portEntries = {
+  protocol: v.optional(oneOf("tcp", "udp", "udp,tcp"), "tcp"),
+  name: v.optional(name),
+  labels: v.optional(labels, {}),
+};
+
+const portMappings = listOf(
+  fields({
+    containerPort: v.optional(port, 0),
+    hostPort: v.optional(port),
+    servicePort: v.optional(port, 0),
+    ...portEntries,
+    networkNames: v.optional(listOf(text)),
+  }),
+);
+
+export const persistentDisk = fields({
+  type: v.optional(oneOf("root", "path", "mount"), "root"),
+  size: whole(1),
+  maxSize: v.optional(whole(1)),
+  profileName: refused("disk profiles are not supported: agents have no resource providers"),
+  constraints: v.optional(constraints, []),
+});
+
+const externalDisk = v.lazy((given) =>
+  isObject(given) && given.provider === "csi"
+    ? v.never("CSI volumes are not supported; use a persistent volume, or dvdi with Docker")
+    : fields({
+        name: filledText,
+        provider: oneOf("dvdi"),
+        size: v.optional(whole(0)),
+        options: v.optional(labels, {}),
+        shared: v.optional(flag, false),
+      }),
+);
+
+const volume = fields({
+  containerPath: path,
+  mode: v.optional(oneOf("RO", "RW")),
+  hostPath: v.optional(path),
+  persistent: v.optional(persistentDisk),
+  external: v.optional(externalDisk),
+  secret: v.optional(filledText),
+});
+
+export const linuxInfo = fields({
+  seccomp: v.optional(
+    fields({ profileName: v.optional(path), unconfined: v.optional(flag, false) }),
+  ),
+  ipcInfo: v.optional(
+    fields({ mode: oneOf("PRIVATE", "SHARE_PARENT"), shmSize: v.optional(whole(0)) }),
+  ),
+});
+
+export const NO_APPC = "AppC images are not supported; use a Docker or OCI image";
+
+const docker = fields({
+  image,
+  forcePullImage: v.optional(flag, false),
+  privileged: v.optional(flag, false),
+  parameters: v.optional(listOf(fields({ key: filledText, value: word })), []),
+  pullConfig: v.optional(secretReference),
+  credential: refused("must be empty; name a secret in pullConfig"),
+  // These two are old forms of `networks` and of the container's `portMappings`.
+  network: v.optional(oneOf("BRIDGE", "HOST", "NONE", "USER")),
+  portMappings: v.optional(portMappings),
+});
+
+const container = fields({
+  type: v.optional(oneOf("DOCKER", "MESOS"), "DOCKER"),
+  docker: v.optional(docker),
+  appc: refused(NO_APPC),
+  portMappings: v.optional(portMappings),
+  volumes: v.optional(listOf(volume), []),
+  linuxInfo: v.optional(linuxInfo),
+});
+
+/** All optional, because an update may give any of them. TASK_DEFAULTS has the rest. */
+export const taskEntries = {
+  cmd: v.optional(word),
+  args: v.optional(listOf(word)),
+  user: v.optional(text),
+  cpus: v.optional(amount(0.001)),
+  mem: v.optional(amount(0)),
+  disk: v.optional(amount(0)),
+  gpus: v.optional(whole(0)),
+  resourceLimits: v.optional(resourceLimits),
+  env: v.optional(variables),
+  secrets: v.optional(secrets),
+  labels: v.optional(labels),
+  fetch: v.optional(listOf(artifact)),
+  container: v.optional(container),
+  networks: v.optional(listOf(network)),
+  constraints: v.optional(constraints),
+  taskKillGracePeriodSeconds: v.optional(seconds),
+  tty: v.optional(flag),
+};
+
+export const TASK_DEFAULTS: TaskFields = {
+  args: [],
+  cpus: 1,
+  mem: 128,
+  disk: 0,
+  gpus: 0,
+  env: {},
+  secrets: {},
+  labels: {},
+  fetch: [],
+  networks: [{ mode: "host" }],
+  constraints: [],
+};

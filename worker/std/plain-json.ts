@@ -1,0 +1,22 @@
+/** Plain JSON values, in which a member that is undefined counts as absent. */
+
+/** The order of an object's members does not matter. */
+export function isSameJson(a: unknown, b: unknown): boolean {
+  if (a === b) return true;
+  if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;
+  if (Array.isArray(a) !== Array.isArray(b)) return false;
+  const [left, right] = [definedEntries(a), new Map(definedEntries(b))];
+  return (
+    left.length === right.size && left.every(([key, each]) => isSameJson(each, right.get(key)))
+  );
+}
+
+/** A shallow copy. */
+export function withoutUndefined<Value extends object>(value: Value): Value {
+  // Only optional members can be undefined, so the type still holds.
+  return Object.fromEntries(definedEntries(value)) as Value;
+}
+
+function definedEntries(value: object): [string, unknown][] {
+  return Object.entries(value).filter(([, each]) => each !== undefined);
+}
