@@ -223,6 +223,11 @@ export class TestAgent {
     });
   }
 
+  /** Resolves once the relay holds a poll: when it has two, it answers the older one. */
+  async holdPoll(): Promise<void> {
+    await Promise.race([this.poll(), this.poll()]);
+  }
+
   /** Polls until commands come, and acknowledges them with the next poll. */
   async commands(): Promise<TestCommand[]> {
     for (;;) {

@@ -125,7 +125,7 @@ test("events are kept for a reader that is behind, up to 16 MB, and an active re
           }
         })();
     }
-    await sleep(50);
+    while (ended.length === 0) await sleep(5);
     const status = {
       task_id: { value: "t" },
       state: "TASK_RUNNING",
@@ -135,11 +135,14 @@ test("events are kept for a reader that is behind, up to 16 MB, and an active re
     const event = { type: "TASK_UPDATED", task_updated } as const;
     // All in one turn, so no reader can keep up.
     for (let sent = 0; sent < 7; sent++) streams.publish(event);
-    await sleep(50);
-    ended.push(bytesRead > (7 * BEHIND_BYTES) / 8 ? "all read" : `${bytesRead} read`);
-    for (let sent = 0; sent < 3; sent++) {
+    const hasRead = async (events: number) => {
+      while (bytesRead <= (events * BEHIND_BYTES) / 8) await sleep(5);
+    };
+    await hasRead(7);
+    ended.push("all read");
+    for (let sent = 8; sent <= 10; sent++) {
       streams.publish(event);
-      await sleep(20);
+      await hasRead(sent);
     }
     return ended;
   });

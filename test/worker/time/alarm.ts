@@ -43,7 +43,9 @@ test("a framework's failover timeout passes although the object slept through it
   await framework.close();
   // The end of the stream is noticed with the next write to it.
   await TestAgent.register();
-  await sleep(50);
+  await expect
+    .poll(async () => (await request("/frameworks")).text())
+    .toContain('"connected":false');
   await abortAllDurableObjects();
   passTime(60_000);
   expect(await runDurableObjectAlarm(masterStub())).toBe(true);
@@ -83,18 +85,17 @@ test("agents that vanish together with their relay become unreachable", async ()
   await runDurableObjectAlarm(masterStub());
   passTime(80_000);
   await runDurableObjectAlarm(masterStub());
-  await sleep(100);
+  // The master's call is on its way. A look at the relay would wake it too, so only wait.
+  await sleep(1_000);
   expect(await unreachableAgents()).toBe(0);
   passTime(76_000);
   expect(await runDurableObjectAlarm(relayStub())).toBe(true);
-  await sleep(100);
-  expect(await unreachableAgents()).toBe(3);
+  await expect.poll(unreachableAgents).toBe(3);
 });
 
 test("an agent that was unreachable and comes back has to register again", async () => {
   const agent = await TestAgent.register();
-  void agent.poll();
-  await sleep(50);
+  await agent.holdPoll();
   passTime(76_000);
   await runDurableObjectAlarm(relayStub());
   await expect.poll(unreachableAgents, { timeout: 10_000 }).toBe(1);

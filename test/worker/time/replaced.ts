@@ -25,8 +25,7 @@ async function unreachableAgents(): Promise<number> {
 
 test("a replaced relay does not declare the agents of its successor unreachable", async () => {
   const agent = await TestAgent.register();
-  void agent.poll().catch(() => {});
-  await sleep(50);
+  await agent.holdPoll();
   await runInDurableObject(relayStub(), async (_old, state) => {
     const next = new RelayObject(state, env as unknown as Env);
     await sleep(50);

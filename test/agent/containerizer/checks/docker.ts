@@ -370,8 +370,9 @@ const dockerChecks: Checks = {
   "a nested command gets its terminal size, and is notified of a resize": (kind) =>
     inLab(kind, async (lab) => {
       const { containerId: inside } = await start(lab, "sleep 60");
+      // Older Engines set the first size by a resize too, whose signal may arrive after the trap.
       const command =
-        "test -t 0 && test -t 1 && stty size; trap 'stty size; exit 5' WINCH; " +
+        "test -t 0 && test -t 1 && stty size; trap 'stty size | grep -v ^33 && exit 5' WINCH; " +
         "echo ready; while :; do sleep 0.05; done";
       const terminal = { rows: 33, columns: 101 };
       const spec = await start(lab, command, { inside, terminal });
