@@ -21,7 +21,10 @@ const sharedModules = {
 };
 
 /** Node parses extra certificates at every start, and these tests start it hundreds of times. */
-const loopbackOnly = { NODE_EXTRA_CA_CERTS: "" };
+const loopbackOnly = {
+  NODE_EXTRA_CA_CERTS: "",
+  REGISTRY_CA_CERTS: process.env.NODE_EXTRA_CA_CERTS ?? "",
+};
 
 const slow = ["test/**/*.slow.test.ts"];
 const emulated = ["test/agent/containerizer/cgroup-v2.slow.test.ts"];
@@ -42,7 +45,8 @@ const inWorkerd = (files: { name: string; include: string[]; exclude?: string[] 
 });
 
 /** Vitest starts large files first. These are small, but the run would end waiting for them. */
-const LONG = /\/(?:containerizer|docker-contract|suspended|mesos-go|package|journeys)\.[\w.]+$/;
+const LONG =
+  /\/(?:clients|storage|containerizer|docker-contract|suspended|mesos-go|package|journeys)\.[\w.]+$/;
 
 class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -100,11 +104,12 @@ export default defineConfig({
       {
         // Too expensive for every commit; CI runs them.
         test: {
+          ...sharedModules,
           name: "slow",
-          expect,
+          env: loopbackOnly,
           include: slow,
           exclude: [...emulated, "test/worker/**"],
-          testTimeout: 300_000,
+          testTimeout: 300_000 * patience,
           hookTimeout: 120_000,
         },
       },

@@ -16,6 +16,10 @@ import {
 
 afterEach(endEverything);
 
+process.env.NODE_EXTRA_CA_CERTS = process.env.REGISTRY_CA_CERTS;
+// `npm ci` has filled the cache.
+process.env.npm_config_prefer_offline = "true";
+
 /** Starts a cluster with `command`, runs a task on it, and returns its URL. */
 async function serve(command: readonly string[], folder: string): Promise<string> {
   const [program = "", ...before] = command;
