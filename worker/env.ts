@@ -1,6 +1,7 @@
 /** The Worker's bindings, and the stubs of the Durable Objects behind them. */
 
 import type { HookReach } from "./api/hook-reach.ts";
+import { CLUSTER_DELETED } from "./backup-ports.ts";
 import type { Variables } from "./config.ts";
 import type { HookNetwork } from "./hooks/send.ts";
 import type { Stubs } from "./objects.ts";
@@ -13,6 +14,7 @@ import { Recent } from "./std/recent.ts";
 export interface Env extends Variables {
   readonly MASTER: DurableObjectNamespace;
   readonly RELAY: DurableObjectNamespace;
+  readonly FRAMEWORK: DurableObjectNamespace;
   readonly DIRECTORY: DurableObjectNamespace;
   /** The folder that wrangler.toml names; `rimrock start` serves its own agent there. */
   readonly ASSETS?: Fetcher;
@@ -28,9 +30,11 @@ const RELAYS_TRIED = 1_000;
 export function stubsOf(env: Env, clusterId: string): Stubs {
   const master = stubMaker<ReturnType<Stubs["master"]>>(env, env.MASTER);
   const relay = stubMaker<ReturnType<Stubs["relay"]>>(env, env.RELAY);
+  const framework = stubMaker<ReturnType<Stubs["framework"]>>(env, env.FRAMEWORK);
   return {
     master: () => master(clusterId),
     relay: (relayId) => relay(`${clusterId}/${relayId}`),
+    framework: (name) => framework(`${clusterId}/${name}`),
   };
 }
 
@@ -99,6 +103,15 @@ export async function enlistRelay(
   const isListed = await directoryOf(env).addRelay(clusterId, relayId);
   if (isListed) rememberCluster(ctx, clusterId);
   return isListed;
+}
+
+/** Deletes all that the object stores, and ends it. */
+export function wipeObject(ctx: DurableObjectState): Promise<void> {
+  return ctx.blockConcurrencyWhile(async () => {
+    await ctx.storage.deleteAll();
+    await ctx.storage.sync();
+    ctx.abort(CLUSTER_DELETED);
+  });
 }
 
 function isNew({ storage }: DurableObjectState, clusterId: string): boolean {

@@ -1,7 +1,9 @@
 /** Implements the ports of a cluster on the stubs of its objects. */
 
+import type { BuiltInName } from "./api/built-ins.ts";
 import type { Proof } from "./api/identity.ts";
 import { CLUSTER_DELETED, type ExportCall, type KeeperPort } from "./backup-ports.ts";
+import type { FrameworkPort, FrameworkRpc } from "./built-in-ports.ts";
 import { addressIn } from "./config.ts";
 import type { MasterCall, RelayBatch, RelayBatchAnswer } from "./core/relay/exchange.ts";
 import type { Principal } from "./core/state/input.ts";
@@ -44,6 +46,8 @@ export interface MasterRpc
   serves(type: rimrock.CallType): Promise<boolean>;
   /** Like `apply`, but answers only when the relays have received the turn's messages. */
   applyEverywhere: MasterPort["apply"];
+  /** A built-in framework asks for an exchange. */
+  collect(name: BuiltInName): Promise<void>;
   /** Undefined: the turn failed, and no part of the batch was applied. */
   relayBatch(batch: RelayBatch): Promise<RelayBatchAnswer | undefined>;
 }
@@ -67,11 +71,16 @@ type RelayStub = RelayRpc & Pick<RelayPort, "wipe"> & Fetchable;
 export interface Stubs {
   master(): MasterStub;
   relay(relayId: RelayId): RelayStub;
+  framework(name: BuiltInName): FrameworkRpc & Fetchable;
 }
 
 /** `hasAddress`: the deployment configures the address at which clients reach it. */
 export function clusterOf(stubs: Stubs, { hasAddress }: { readonly hasAddress: boolean }): Cluster {
-  const cluster = { master: masterPort(stubs), relay: (id: RelayId) => relayPort(stubs, id) };
+  const cluster = {
+    master: masterPort(stubs),
+    relay: (id: RelayId) => relayPort(stubs, id),
+    framework: (name: BuiltInName) => frameworkPort(stubs, name),
+  };
   if (hasAddress) return cluster;
   return { ...cluster, reachedAt: (url) => ({ ...cluster, master: masterPort(stubs, url) }) };
 }
@@ -112,6 +121,7 @@ function masterPort(stubs: Stubs, url?: string): MasterPort {
       post({ type: "DOCUMENT", principal: reader(principal), path, query }, documentOf),
     setLoggingLevel: (...asked) => reached((master) => master.setLoggingLevel(...asked)),
     authorize: (...asked) => reached((master) => master.authorize(...asked)),
+    admit: (...asked) => reached((master) => master.admit(...asked)),
     passwordOf: (...asked) => reached((master) => master.passwordOf(...asked)),
     passwords: (...asked) => reached((master) => master.passwords(...asked)),
     loginFailed: (...asked) => reached((master) => master.loginFailed(...asked)),
@@ -167,6 +177,23 @@ function relayPort(stubs: Stubs, relayId: RelayId): RelayPort {
         // The relay object sets it, to one of these.
         return refusal === null ? response : (refusal as CallRefusal);
       }),
+  };
+}
+
+function frameworkPort(stubs: Stubs, name: BuiltInName): FrameworkPort {
+  const stub = () => stubs.framework(name);
+  return {
+    request: (request, rest = new Uint8Array()) => {
+      const head = new TextEncoder().encode(`${JSON.stringify(request)}\n`);
+      const body = new Uint8Array(head.length + rest.length);
+      body.set(head);
+      body.set(rest, head.length);
+      return reach(name, () => stub().fetch(OBJECT_URL, { method: "POST", body }));
+    },
+    stage: (line) => reach(name, () => stub().stage(line)),
+    checkStaged: () => reach(name, () => stub().checkStaged()),
+    renewed: (cause) => reach(name, () => stub().renewed(cause)),
+    wipe: () => reach(name, () => stub().wipe()),
   };
 }
 

@@ -2,11 +2,13 @@
  * The edge's interface to the objects. It has no platform types, so tests can replace either side.
  */
 
+import type { BuiltInName } from "./api/built-ins.ts";
 import type { PasswordHash, Proof } from "./api/identity.ts";
 import type { CallError } from "./api/master-errors.ts";
 import type { Permission } from "./api/permission.ts";
 import type { Checked } from "./api/request.ts";
 import type { ExportCall, KeeperPort, LivesPort } from "./backup-ports.ts";
+import type { FrameworkPort } from "./built-in-ports.ts";
 import type { DocumentPath as StateDocumentPath } from "./core/operator/documents/index.ts";
 import type { RimrockFacts } from "./core/operator/rimrock/reads.ts";
 import type { Reply } from "./core/state/effect.ts";
@@ -21,6 +23,7 @@ import type * as agent from "./protocol/v1/agent.ts";
 import type * as master from "./protocol/v1/master.ts";
 import type * as scheduler from "./protocol/v1/scheduler.ts";
 import type { MessageEncoding } from "./protocol/wire/encoding.ts";
+import type { Result } from "./std/result.ts";
 
 /** FAILED: the turn hit a bug, and wrote and sent nothing. */
 export type Applied =
@@ -141,6 +144,12 @@ export interface MasterPort extends KeeperPort {
     call: string,
     permission: Permission,
   ): Promise<CallError | undefined>;
+  /** Like `authorize`, and returns the caller with its rights, for a built-in framework. */
+  admit(
+    principal: Principal,
+    call: string,
+    permission: Permission,
+  ): Promise<Result<Principal, CallError>>;
   /** The hash to check a password against, if any. Equal guesses have equal `guess` digests. */
   passwordOf(claimed: Principal, guess: string): Promise<PasswordHash | RefusedRead | undefined>;
   /** The hashes of these principals' passwords, for a caller that may replace them. */
@@ -254,6 +263,7 @@ export interface Cluster {
   /** This cluster with `url` as the master's address. Absent if the address is configured. */
   readonly reachedAt?: (url: string) => Cluster;
   relay(relayId: RelayId): RelayPort;
+  framework(name: BuiltInName): FrameworkPort;
 }
 
 export interface DirectoryPort extends LivesPort {

@@ -3,6 +3,7 @@
  * implement them in production; tests implement them in memory, on virtual time.
  */
 
+import type { BuiltInName } from "./api/built-ins.ts";
 import { writeLog } from "./log.ts";
 import type { LogFields } from "./std/log-line.ts";
 
@@ -47,7 +48,10 @@ export const systemRuntime: Runtime = {
 };
 
 /** Its log lines name the object. */
-export function objectRuntime(component: "master" | "relay", clusterId: string): Runtime {
+export function objectRuntime(
+  component: "master" | "relay" | BuiltInName,
+  clusterId: string,
+): Runtime {
   return { ...systemRuntime, ...logOf({ component, cluster_id: clusterId }) };
 }
 

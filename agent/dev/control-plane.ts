@@ -55,6 +55,7 @@ export const workerSettings = {
     MASTER: { className: "MasterObject", useSQLite: true },
     RELAY: { className: "RelayObject", useSQLite: true },
     DIRECTORY: { className: "DirectoryObject", useSQLite: true },
+    FRAMEWORK: { className: "FrameworkObject", useSQLite: true },
   },
 };
 

@@ -38,7 +38,7 @@ async function serve(scripts: { edge: string; object: string }): Promise<string>
   const durableObjects = { MASTER: all.MASTER, RELAY: all.RELAY };
   // A new class always runs the new version.
   const directory = (script: string) =>
-    script.includes("DirectoryObject") && { DIRECTORY: all.DIRECTORY };
+    script.includes("DirectoryObject") && { DIRECTORY: all.DIRECTORY, FRAMEWORK: all.FRAMEWORK };
   const modules = (contents: string) => [
     { type: "ESModule" as const, path: "worker.mjs", contents },
   ];

@@ -6,11 +6,15 @@
  * pass. That call throws once a host has thrown or logged an error.
  */
 
+import type { BuiltInName } from "../../worker/api/built-ins.ts";
+import { CLUSTER_DELETED } from "../../worker/backup-ports.ts";
 import { defaultSettings, type MasterSettings } from "../../worker/core/state/settings.ts";
 import type { MasterState } from "../../worker/core/state/state.ts";
 import type { LivesPorts } from "../../worker/durable/backup/lives.ts";
 import type { LifePorts } from "../../worker/durable/life.ts";
 import { MasterHost, type MasterPorts } from "../../worker/durable/master-host.ts";
+import { FrameworkHost, type FrameworkPorts } from "../../worker/frameworks/host/framework-host.ts";
+import { builtIns } from "../../worker/frameworks/index.ts";
 import { clusterOf, type Stubs } from "../../worker/objects.ts";
 import type { Cluster } from "../../worker/ports.ts";
 import type { RelayId } from "../../worker/protocol/ids.ts";
@@ -24,6 +28,7 @@ import { Disk } from "../support/disk.ts";
 import { FakeRecovery, keptHost } from "./kept-host.ts";
 import { type Instance, MemoryObject, type ObjectOptions } from "./object.ts";
 import { FaultyStore, MemoryStore, type StoreFaults } from "./store.ts";
+import { MemoryTexts, type TextFaults } from "./texts.ts";
 
 export interface ControlPlaneOptions {
   /** Absent: the master runs without its keeper, so it has no imports and restores. */
@@ -37,6 +42,13 @@ export interface ControlPlaneOptions {
   readonly storeFaults?: StoreFaults;
   /** Carries a call between master and relay. Absent: it arrives at once. */
   readonly network?: <T>(call: () => Promise<T>) => Promise<T>;
+  /** Carries a call between master and built-in framework. Absent: `network` does. */
+  readonly frameworkNetwork?: ControlPlaneOptions["network"];
+  /** Replaces built-in frameworks. */
+  readonly builtIns?: Partial<typeof builtIns>;
+  /** Like `storeFaults`, for built-in frameworks. */
+  readonly textFaults?: TextFaults;
+  readonly observeFramework?: (name: BuiltInName, instance: Instance) => FrameworkPorts["observe"];
   readonly observeMaster?: LifePorts["observe"];
   readonly observeRelay?: (relayId: RelayId, instance: Instance) => RelayPorts["observe"];
   readonly onRpc?: ObjectOptions<unknown>["onRpc"];
@@ -61,9 +73,12 @@ export class ControlPlane {
   relayRowsWritten = 0;
   readonly #options: ControlPlaneOptions;
   readonly #relays = new Map<RelayId, MemoryObject<RelayHost>>();
+  readonly #frameworks = new Map<BuiltInName, MemoryObject<FrameworkHost>>();
+  readonly #texts = new Map<BuiltInName, MemoryTexts>();
   readonly #stubs: Stubs = {
     master: () => this.master.stub(),
     relay: (relayId) => this.relay(relayId).stub(),
+    framework: (name) => this.framework(name).stub(),
   };
   #durable = new Disk();
   #state: MasterState | undefined;
@@ -93,6 +108,21 @@ export class ControlPlane {
     return relay;
   }
 
+  framework(name: BuiltInName): MemoryObject<FrameworkHost> {
+    const framework = this.#frameworks.get(name) ?? this.#newFramework(name);
+    this.#frameworks.set(name, framework);
+    return framework;
+  }
+
+  /** The disk of the framework's present or next instance. */
+  texts(name: BuiltInName): MemoryTexts {
+    const { textFaults } = this.#options;
+    const texts =
+      this.#texts.get(name) ?? new MemoryTexts(textFaults && { ...textFaults, clock: this.clock });
+    this.#texts.set(name, texts);
+    return texts;
+  }
+
   #createMaster(objectPorts: ObjectPorts, instance: Instance) {
     this.#durable = this.recovery.nextSession();
     const store = this.#openStore(instance);
@@ -104,6 +134,12 @@ export class ControlPlane {
       store,
       callRelay: (call) =>
         this.#send(instance, () => this.#stubs.relay(call.relayId).fromMaster(call)),
+      callBuiltIn: (name, delivered) =>
+        this.#send(
+          instance,
+          () => this.#stubs.framework(name).exchange(delivered),
+          this.#options.frameworkNetwork,
+        ),
       observe: (state, stamped) => {
         if (instance.status === "ENDED") return () => {};
         this.#state = state;
@@ -162,11 +198,35 @@ export class ControlPlane {
     });
   }
 
-  #send<T>(from: Instance, call: () => Promise<T>): Promise<T> {
-    return from.send(() => this.#options.network?.(call) ?? call());
+  #newFramework(name: BuiltInName): MemoryObject<FrameworkHost> {
+    const { observeFramework, frameworkNetwork } = this.#options;
+    return this.#object((objectPorts, instance) => {
+      const texts = this.texts(name);
+      instance.onEnd.add(() => this.#texts.set(name, texts.survivor()));
+      const host = new FrameworkHost(this.#options.builtIns?.[name] ?? builtIns[name], {
+        ...objectPorts,
+        name,
+        texts,
+        cluster: this.cluster,
+        requestExchange: () =>
+          this.#send(instance, () => this.#stubs.master().collect(name), frameworkNetwork),
+        observe: observeFramework?.(name, instance),
+      });
+      const wipe = () => {
+        instance.end(CLUSTER_DELETED);
+        this.#texts.delete(name);
+      };
+      return { host: Object.assign(host, { wipe }), sync: () => texts.sync() };
+    });
   }
 
-  #object<H extends MasterHost | RelayHost>(create: ObjectOptions<H>["create"]): MemoryObject<H> {
+  #send<T>(from: Instance, call: () => Promise<T>, network = this.#options.network): Promise<T> {
+    return from.send(() => network?.(call) ?? call());
+  }
+
+  #object<H extends MasterHost | RelayHost | FrameworkHost>(
+    create: ObjectOptions<H>["create"],
+  ): MemoryObject<H> {
     const { onRpc, expectsError } = this.#options;
     const runtime = {
       uuid: () => uuid(this.random),

@@ -55,6 +55,8 @@ export class TestDeployment {
   readonly ports: ControlPlaneOptions["ports"] = {};
   /** Further options of the edge. Call `newEdge` after a change. */
   options: Partial<AppOptions> = {};
+  /** Further options for clusters that start from now on. */
+  planeOptions: ControlPlaneOptions = {};
   admin = "";
   edge: ReturnType<typeof createApp>;
   readonly #settings: Partial<MasterSettings> & { openRealms: readonly Realm[] };
@@ -89,6 +91,7 @@ export class TestDeployment {
         random: prng(this.planes.size + 1),
         settings: this.#settings,
         onRpc: (value) => void this.rpcs.push(value),
+        ...this.planeOptions,
       });
     this.planes.set(id, plane);
     return plane;

@@ -23,7 +23,11 @@ export function edge(answers: Answers = {}): Edge {
   const asked: (readonly [string, ...unknown[]])[] = [];
   const master = noting<MasterPort>("master", answers.master ?? {}, asked);
   const relay = noting<RelayPort>("relay", answers.relay ?? {}, asked);
-  const cluster: Cluster = { master, relay: () => relay };
+  const cluster: Cluster = {
+    master,
+    relay: () => relay,
+    framework: (name) => noting(name, {}, asked),
+  };
   const app = openApp(cluster);
   const request = async (path: string, init?: RequestInit): Promise<Response> =>
     app.request(`http://master.example:5050${path}`, init);

@@ -2,7 +2,7 @@
  * The network between the master's event stream and a framework. Events arrive in order until the
  * stream breaks; those in transit may then be lost.
  */
-import { EVENTS_STALLED_MS } from "../../worker/durable/event-reader.ts";
+import { EVENTS_STALLED_MS } from "../../worker/event-reader.ts";
 import type { StreamId } from "../../worker/protocol/ids.ts";
 import type * as scheduler from "../../worker/protocol/v1/scheduler.ts";
 import { decodeJson } from "../../worker/protocol/wire/json.ts";

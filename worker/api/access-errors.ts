@@ -30,6 +30,7 @@ export const entranceErrors = {
   }),
   ...withStatus(403, {
     CROSS_SITE: () => "Pages of other sites may not use the browser's credentials here.",
+    CROSS_SITE_CHANGE: () => "Pages of other sites need a token to change this cluster.",
   }),
   ...withStatus(
     503,

@@ -2,6 +2,7 @@
 
 import { ANY_ROLE, checkRole } from "../resources/roles.ts";
 import { err, ok, type Result } from "../std/result.ts";
+import { builtInOfPrincipal } from "./built-ins.ts";
 import type { Acls } from "./rights/acls.ts";
 
 export type CallerKind =
@@ -31,6 +32,9 @@ export interface Identity {
   readonly secrets?: readonly SecretGrant[] | undefined;
 }
 
+/** Who saved a definition of a built-in framework. */
+export type Author = Omit<Identity, "acls" | "secrets">;
+
 export interface SecretGrant {
   readonly name: string;
   /** Absent: in any role. */
@@ -39,8 +43,11 @@ export interface SecretGrant {
 
 /** The credential that a caller has shown, without anything secret. */
 export interface Proof {
-  /** What vouches for it: a row of the master, the root secret, or an OpenID Connect issuer. */
-  readonly type: "STORED" | "ROOT" | "ISSUER";
+  /**
+   * What vouches for it: a row of the master, the root secret, an OpenID Connect issuer, or the
+   * master's own call to a built-in framework.
+   */
+  readonly type: "STORED" | "ROOT" | "ISSUER" | "BUILT_IN";
   readonly id: string;
   /** Distinguishes a password from the principal's earlier ones. */
   readonly salt?: string;
@@ -90,6 +97,8 @@ export function parseGrant(
   if (kind === undefined) return err(`The kind must be one of ${kinds.join(", ")}.`);
   const problem = principalProblem(principal) ?? rolesProblem(roles);
   if (problem !== undefined) return err(problem);
+  if (builtInOfPrincipal(principal))
+    return err(`The principal '${principal}' belongs to a built-in framework.`);
   if (kind !== "framework") {
     return roles.length === 0 ? ok({ kind, principal }) : err("Only a framework has roles.");
   }

@@ -6,6 +6,7 @@
 import { credentialErrors, directoryErrors, machineErrors } from "./access-errors.ts";
 import type { ErrorTable } from "./answer.ts";
 import { backupErrors } from "./backup-errors.ts";
+import type { BuiltInName } from "./built-ins.ts";
 import type { EndpointEntry } from "./call.ts";
 import { linkErrors, relayErrors } from "./edge-errors.ts";
 import { eventErrors } from "./event-errors.ts";
@@ -29,8 +30,18 @@ import { usageErrors } from "./usage-errors.ts";
 
 type CallName = keyof typeof masterCalls | keyof typeof rimrockCalls;
 
+/** A built-in framework answers. The entry is for GET and HEAD; others need `BUILT_IN_CHANGE`. */
+export interface BuiltInEndpoint extends EndpointEntry {
+  readonly builtIn: BuiltInName;
+  /** Set for the API of another product: the framework sees every path below this one. */
+  readonly foreignRoot?: string;
+}
+
+export const BUILT_IN_CHANGE = { kind: "CHANGE", permission: mayWith("RUN_TASK") } as const;
+
 export type Endpoint =
   | (EndpointEntry & { readonly isAtEdge?: true })
+  | BuiltInEndpoint
   /** Each method stands for a call, with that call's permission and errors. */
   | { readonly methods: Readonly<Record<string, CallName>> }
   /** Likewise, but the endpoint's route chooses and builds the call. */
@@ -53,6 +64,12 @@ const administer = {
   errors: [directoryErrors, backupErrors],
   isAtEdge: true,
 } as const;
+
+const definitions = (builtIn: BuiltInName) => ({
+  ...document(sees("VIEW_FRAMEWORK", "VIEW_TASK")),
+  builtIn,
+});
+const marathon = { ...definitions("services"), foreignRoot: "/marathon" };
 
 export const masterEndpoints = {
   "/api/v1/scheduler/*": { api: "SCHEDULER" },
@@ -160,6 +177,13 @@ export const masterEndpoints = {
   "/audit/*": { methods: { GET: "GET_AUDIT" } },
   "/events/search": { ...document(WHOLE_STATE), errors: [eventErrors] },
   "/events": { kind: "STREAM", permission: WHOLE_STATE, errors: [eventErrors] },
+  "/services/endpoints/*": { ...definitions("services"), permission: may("READ_ENDPOINTS") },
+  "/services/*": definitions("services"),
+  "/runs/*": definitions("runs"),
+  "/ping": open,
+  "/marathon/ping": open,
+  "/marathon/*": marathon,
+  "/v2/*": marathon,
   "/acls/check/*": { calls: ["CHECK_ACCESS"] },
   "/acls/*": { calls: ["GET_ACLS", "SET_ACLS"] },
   "/secrets/*": {
@@ -189,7 +213,9 @@ export type EndpointCall = CallsOf<Endpoints[MasterPath]>;
 
 /** The paths that need a route of their own. */
 export type RoutedPath = {
-  [P in MasterPath]: Endpoints[P] extends { readonly methods: object } ? never : P;
+  [P in MasterPath]: Endpoints[P] extends { readonly methods: object } | BuiltInEndpoint
+    ? never
+    : P;
 }[MasterPath];
 
 /** The paths that `/help` and the docs list: all but those for agents, front door and UI. */

@@ -31,6 +31,10 @@ export const commonErrors = {
 /** The first two sentences are Mesos', because clients match on them. */
 export const frameworkErrors = {
   ...withStatus(403, { FRAMEWORK_NOT_SUBSCRIBED: (_: Framework) => "Framework is not subscribed" }),
+  ...withStatus(409, {
+    FRAMEWORK_BUILT_IN: ({ frameworkId, name }: Framework & { name: string }) =>
+      `Framework ${frameworkId} is built in, and would return at once. To end its tasks, delete its ${name}.`,
+  }),
   ...withStatus(400, {
     FRAMEWORK_NOT_FOUND: (_: Framework) => "Framework cannot be found",
     PRINCIPAL_MISMATCH: ({ frameworkId, principal }: Framework & { principal: string }) =>

@@ -14,6 +14,8 @@ export type EndpointRealm = Realm | "PUBLIC" | "OWN_PROOF";
 const exceptions: { readonly [P in MasterPath]?: EndpointRealm } = {
   "/ui/*": "PUBLIC",
   "/health/*": "PUBLIC",
+  "/ping": "PUBLIC",
+  "/marathon/ping": "PUBLIC",
   "/agent/install": "PUBLIC",
   "/agent/rimrock-agent.mjs": "PUBLIC",
   "/front-door/v1/hang-up": "OWN_PROOF",
@@ -46,6 +48,8 @@ export function realmOf(path: string): EndpointRealm {
   if (path.startsWith("/session")) return "OWN_PROOF";
   if (path.startsWith("/agent-link/")) return "agents";
   const endpoint = defined(endpoints[path], `${path} is an endpoint`);
+  // Definitions show commands and variables, which the readonly realm does not.
+  if ("builtIn" in endpoint) return "readwrite";
   const isRead = "kind" in endpoint && (endpoint.kind === "READ" || endpoint.kind === "LONG_READ");
   return isRead ? "readonly" : "readwrite";
 }

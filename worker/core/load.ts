@@ -1,5 +1,5 @@
 import { isTerminal } from "../protocol/task-state.ts";
-import { type Change, Table } from "../std/table.ts";
+import { type Change, type Recorder, Table } from "../std/table.ts";
 import { Allocation } from "./allocator/allocation.ts";
 import { type ColdReader, ColdStore } from "./state/cold.ts";
 import { Filters } from "./state/filters.ts";
@@ -30,35 +30,7 @@ export function loadState(rows: StoredRows, options: StateOptions): MasterState 
     state.changes.push(change);
     follow(state, change);
   };
-  const table = <T extends TableName>(name: T): Table<Rows[T]> =>
-    new Table<Rows[T]>({ name, keyOf: keyOf[name], record });
-  const tables: Tables = {
-    cluster: table("cluster"),
-    counter: table("counter"),
-    framework: table("framework"),
-    completedFramework: table("completedFramework"),
-    stream: table("stream"),
-    agent: table("agent"),
-    goneAgent: table("goneAgent"),
-    offer: table("offer"),
-    task: table("task"),
-    executor: table("executor"),
-    operation: table("operation"),
-    update: table("update"),
-    command: table("command"),
-    acl: table("acl"),
-    role: table("role"),
-    audit: table("audit"),
-    credential: table("credential"),
-    machine: table("machine"),
-    secret: table("secret"),
-    hook: table("hook"),
-    inverseOffer: table("inverseOffer"),
-    inverseAnswer: table("inverseAnswer"),
-    subscriber: table("subscriber"),
-    relay: table("relay"),
-    relayWatch: table("relayWatch"),
-  };
+  const tables = createTables(record);
   const settings = options.settings ?? defaultSettings;
   const filters = new Filters((client, agent) => allocation.filtersChanged(client, agent));
   const allocation: Allocation = new Allocation(tables, filters, settings);
@@ -88,6 +60,40 @@ export function loadState(rows: StoredRows, options: StateOptions): MasterState 
     state.next.set(name, tables.counter.get(name)?.reserved ?? firstNumber(name));
   }
   return state;
+}
+
+function createTables(record: Recorder): Tables {
+  const table = <T extends TableName>(name: T): Table<Rows[T]> =>
+    new Table<Rows[T]>({ name, keyOf: keyOf[name], record });
+  return {
+    cluster: table("cluster"),
+    counter: table("counter"),
+    framework: table("framework"),
+    completedFramework: table("completedFramework"),
+    stream: table("stream"),
+    agent: table("agent"),
+    goneAgent: table("goneAgent"),
+    offer: table("offer"),
+    task: table("task"),
+    executor: table("executor"),
+    operation: table("operation"),
+    update: table("update"),
+    command: table("command"),
+    acl: table("acl"),
+    role: table("role"),
+    audit: table("audit"),
+    credential: table("credential"),
+    machine: table("machine"),
+    secret: table("secret"),
+    hook: table("hook"),
+    builtIn: table("builtIn"),
+    authorLimit: table("authorLimit"),
+    inverseOffer: table("inverseOffer"),
+    inverseAnswer: table("inverseAnswer"),
+    subscriber: table("subscriber"),
+    relay: table("relay"),
+    relayWatch: table("relayWatch"),
+  };
 }
 
 function loadTable<T extends TableName>(

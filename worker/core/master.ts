@@ -21,6 +21,7 @@ import { settleDrains } from "./agent/service.ts";
 import { reportUndeliveredEnds } from "./agent/unreachable.ts";
 import { watchAgent } from "./agent/watch.ts";
 import { allocate } from "./allocator/allocate.ts";
+import { endRests, noteBuiltIn } from "./framework/built-in.ts";
 import { schedulerCall } from "./framework/call.ts";
 import { heartbeat, recoverAll, sendBacklogs, streamClosed } from "./framework/connection.ts";
 import { removeFramework } from "./framework/remove.ts";
@@ -35,7 +36,7 @@ import { auditAgentCall, auditDroppedHistory, auditRefusal } from "./state/audit
 import type { ColdChange } from "./state/cold.ts";
 import type { Counted } from "./state/counters.ts";
 import type { Effect } from "./state/effect.ts";
-import type { Input, StampedInput } from "./state/input.ts";
+import type { Input, Report, StampedInput } from "./state/input.ts";
 import type { Rows, TableName } from "./state/rows.ts";
 import { createCounterRows, type MasterState, newSeq } from "./state/state.ts";
 import type { Turn } from "./state/turn.ts";
@@ -63,6 +64,7 @@ export function step(state: MasterState, stamped: StampedInput, probe?: Probe): 
     nowMs: stamped.nowMs,
     random: prng(stamped.seed),
     principal: stamped.principal,
+    authors: stamped.input.type === "SCHEDULER_CALL" ? stamped.input.authors : undefined,
     effects: [],
     counters: probe?.counters,
     refusedTasks: probe?.refusedTasks,
@@ -77,6 +79,7 @@ export function step(state: MasterState, stamped: StampedInput, probe?: Probe): 
   if (probe !== undefined && state.allocation.hasWork()) probe.allocating(() => allocate(turn));
   else allocate(turn);
   settleInverseOffers(turn);
+  endRests(turn);
   const { changes } = state;
   state.changes = [];
   return { changes, coldChanges: state.cold.takeChanges(), effects: turn.effects };
@@ -123,6 +126,19 @@ function handle(turn: Turn, input: Input): void {
       return;
     case "RELAY_BATCH":
       relayBatch(turn, input);
+      return;
+    default:
+      handleReport(turn, input);
+  }
+}
+
+function handleReport(turn: Turn, input: Report): void {
+  switch (input.type) {
+    case "BUILT_IN_RESTS":
+      noteBuiltIn(turn.state, { name: input.name, isResting: input.isResting });
+      return;
+    case "BUILT_IN_ANNOUNCES":
+      noteBuiltIn(turn.state, { name: input.name, isResting: false, announced: input.announced });
       return;
     case "DIRECTORY_CHANGED":
       directoryChanged(turn, input);

@@ -2,22 +2,10 @@
 
 import type { CallError } from "../api/master-errors.ts";
 import type { Applied, RefusedRead } from "../ports.ts";
-import type { MessageEncoding } from "../protocol/wire/encoding.ts";
 import type { LongReads } from "./long-reads.ts";
 
 export function refusal(error: CallError): Applied {
   return { type: "REPLIED", reply: { type: "REFUSED", error } };
-}
-
-export function streamHeaders(
-  type: MessageEncoding | "text/event-stream",
-): Readonly<Record<string, string>> {
-  return {
-    "Content-Type": type,
-    // Without it the dev server gzips the stream, and holds everything back until a block is full.
-    "Content-Encoding": "identity",
-    "Cache-Control": "no-transform",
-  };
 }
 
 /** `body` undefined: too many reads wait. */

@@ -16,9 +16,10 @@ import type { Input, Principal } from "../core/state/input.ts";
 import type { PrincipalLimits } from "../core/state/settings.ts";
 import { BURST_SECONDS } from "../core/state/settings.ts";
 import type { MasterState } from "../core/state/state.ts";
+import { secretGrantsOf } from "../core/task/secrets.ts";
 import type { Runtime } from "../runtime.ts";
 import { Recent } from "../std/recent.ts";
-import { err, type Result } from "../std/result.ts";
+import { err, ok, type Result } from "../std/result.ts";
 import type { Rate } from "../std/token-buckets.ts";
 import { TokenBuckets } from "../std/token-buckets.ts";
 
@@ -70,6 +71,13 @@ export class Gate {
     if (error === undefined) return caller;
     this.refused(claimed, passage.call, error);
     return err(error);
+  }
+
+  /** For a request that a built-in framework answers. A change also gets the usable secrets. */
+  admit(claimed: Principal, call: string, permission: Permission): Result<Principal, CallError> {
+    const caller = this.enter(claimed, { call, permission });
+    if (!caller.ok || permission.kind !== "OBJECTS") return caller;
+    return ok({ ...caller.value, secrets: secretGrantsOf(this.#ports.state(), caller.value) });
   }
 
   /** Audits the refusal if it concerns the caller, and not a mistake in the call. */

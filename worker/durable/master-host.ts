@@ -9,6 +9,7 @@
  */
 
 import { agentCalls } from "../api/agent-calls.ts";
+import type { BuiltInName } from "../api/built-ins.ts";
 import type { PasswordHash } from "../api/identity.ts";
 import { masterCalls, rimrockCalls } from "../api/master-calls.ts";
 import { masterEndpoints } from "../api/master-endpoints.ts";
@@ -26,6 +27,7 @@ import type { Input, MachineInput, Principal } from "../core/state/input.ts";
 import type { MasterSettings } from "../core/state/settings.ts";
 import { secretsForAgent } from "../core/task/secrets.ts";
 import { Unfinished } from "../core/what-if.ts";
+import { streamHeaders } from "../event-reader.ts";
 import {
   type MasterRpc,
   NO_STREAM_HEADER,
@@ -52,12 +54,14 @@ import { decodeJsonWithin } from "../protocol/wire/json.ts";
 import { type ObjectPorts, type Runtime, stackOf } from "../runtime.ts";
 import { assert, defined, unreachable } from "../std/assert.ts";
 import { least } from "../std/least.ts";
-import { readAnswer, refusal, streamHeaders } from "./answers.ts";
+import { readAnswer, refusal } from "./answers.ts";
+import { BuiltInLinks, type BuiltInPorts } from "./built-in-links.ts";
 import { Gate } from "./gate.ts";
 import { Life, type LifePorts, type TakenTurn } from "./life.ts";
 import { LongReads } from "./long-reads.ts";
 import { type Delivery, Outbox } from "./outbox.ts";
 import { ReadService } from "./read-service.ts";
+import { readingOf } from "./reading.ts";
 import { askRimrock } from "./reads.ts";
 import type { QueryContext } from "./records/query.ts";
 import { type RelayCallPorts, RelayCalls } from "./relay-calls.ts";
@@ -66,7 +70,7 @@ import { Streams } from "./streams.ts";
 import { Timers } from "./timers.ts";
 import { logFault, logTurn } from "./turn-log.ts";
 
-export type MasterPorts = ObjectPorts & LifePorts & RelayCallPorts;
+export type MasterPorts = ObjectPorts & LifePorts & RelayCallPorts & BuiltInPorts;
 
 /** The principal of what the master does on its own behalf. */
 const self: Principal = {};
@@ -84,6 +88,7 @@ export class MasterHost implements Served<MasterRpc> {
   readonly #reads: ReadService;
   #life: Life | undefined;
   #relays: RelayCalls;
+  #builtIns: BuiltInLinks | undefined;
   /** The level that an operator has set for a while. It does not survive an eviction. */
   #logging = { level: 0, untilMs: 0 };
 
@@ -161,6 +166,14 @@ export class MasterHost implements Served<MasterRpc> {
   authorize(claimed: Principal, call: string, permission: Permission): CallError | undefined {
     const caller = this.#gate.enter(claimed, { call, permission });
     return caller.ok ? undefined : caller.error;
+  }
+
+  admit(...asked: Parameters<Gate["admit"]>): ReturnType<Gate["admit"]> {
+    return this.#gate.admit(...asked);
+  }
+
+  collect(name: BuiltInName): void {
+    this.#builtIns?.collect(name);
   }
 
   passwordOf(claimed: Principal, guess: string): PasswordHash | RefusedRead | undefined {
@@ -339,7 +352,13 @@ export class MasterHost implements Served<MasterRpc> {
       logFault(this.#runtime, first.error);
       throw first.error.thrown;
     }
+    this.#builtIns = new BuiltInLinks(this.#ports, {
+      state: life.state,
+      outbox: this.#outbox,
+      turn: (principal, input) => this.#turn(principal, input),
+    });
     this.#perform(life, first.value);
+    this.#builtIns.start();
     for (const relay of life.state.tables.relay.values()) this.#relays.announce(relay.id);
   }
 
@@ -362,6 +381,7 @@ export class MasterHost implements Served<MasterRpc> {
       this.#outbox.clear();
       this.#streams.closeAll();
       this.#longReads.closeAll();
+      this.#builtIns?.close();
       this.#relays.close();
       this.#relays = new RelayCalls(this.#ports);
       this.#begin();
@@ -382,6 +402,7 @@ export class MasterHost implements Served<MasterRpc> {
     }
     if (lastEvent !== undefined) deliveries.push({ type: "EVENTS_STORED", number: lastEvent });
     this.#outbox.push(life.turn, deliveries);
+    this.#builtIns?.follow(outcome.changes);
     this.#proceed(life);
     return reply;
   }
@@ -392,6 +413,7 @@ export class MasterHost implements Served<MasterRpc> {
   }
 
   #deliver(delivery: Delivery, turn: number): void {
+    if (this.#builtIns?.deliver(delivery)) return;
     switch (delivery.type) {
       case "SEND_EVENT":
         this.#streams.send(delivery.streamId, delivery.event);
@@ -433,35 +455,11 @@ export class MasterHost implements Served<MasterRpc> {
     vitals.stored(this.#runtime.monotonicMs() - began, this.#runtime.nowMs());
   }
 
-  /** The caller sees the address at which it reached the master. */
   #reading(principal: Principal): QueryContext {
-    const { address } = principal;
-    const { state: live, counters, vitals, recorder, nowMs: lastMs } = this.#current();
-    const state =
-      address === undefined ? live : { ...live, settings: { ...live.settings, address } };
-    const nowMs = Math.max(lastMs, this.#runtime.nowMs());
-    const { effects, turns } = this.#outbox.waiting;
-    const shell = () => ({
-      ...vitals.metrics(nowMs),
-      ...this.#slices.metrics(),
-      "master/event_queue_dispatches": effects,
-      "registrar/queued_operations": turns,
-      "registrar/registry_size_bytes": this.#ports.store.sizeBytes,
-      // What this cluster costs.
-      "rimrock/store/rows_written": this.#ports.store.rowsWritten,
-      ...recorder.metrics(),
-    });
-    const { log, followers } = recorder;
-    return {
-      principal,
-      state,
-      log,
-      followers,
-      counters,
-      nowMs,
-      shell,
-      loggingLevel: this.#loggingLevel(nowMs),
-    };
+    const life = this.#current();
+    const nowMs = Math.max(life.nowMs, this.#runtime.nowMs());
+    const parts = { life, store: this.#ports.store, outbox: this.#outbox, slices: this.#slices };
+    return readingOf(parts, { principal, nowMs, loggingLevel: this.#loggingLevel(nowMs) });
   }
 
   #current(): Life {

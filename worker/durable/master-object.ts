@@ -41,6 +41,7 @@ export class MasterObject extends DurableObject<Env> implements Served<MasterRpc
       history: historyOf(env),
       abort: (reason) => ctx.abort(reason),
       callRelay: (call) => stubs.relay(call.relayId).fromMaster(call),
+      callBuiltIn: (name, delivered) => stubs.framework(name).exchange(delivered),
     };
     this.#keeper = new Keeper(new MasterHost(ports, settings), {
       ...ports,
@@ -92,6 +93,14 @@ export class MasterObject extends DurableObject<Env> implements Served<MasterRpc
 
   authorize(...args: Parameters<MasterHost["authorize"]>) {
     return this.#keeper.serve((host) => host.authorize(...args));
+  }
+
+  admit(...args: Parameters<MasterHost["admit"]>) {
+    return this.#keeper.serve((host) => host.admit(...args));
+  }
+
+  collect(...args: Parameters<MasterHost["collect"]>) {
+    return this.#keeper.serve((host) => host.collect(...args));
   }
 
   passwordOf(...args: Parameters<MasterHost["passwordOf"]>) {

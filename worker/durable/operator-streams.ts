@@ -6,6 +6,7 @@
  *    `BEHIND_BYTES` behind is cut off, the slowest first.
  */
 import type { Snapshot } from "../core/operator/snapshot.ts";
+import { EventReader, type StreamEnd } from "../event-reader.ts";
 import type { StreamId } from "../protocol/ids.ts";
 import type * as master from "../protocol/v1/master.ts";
 import type { MessageEncoding } from "../protocol/wire/encoding.ts";
@@ -13,7 +14,6 @@ import { encodeRecord } from "../protocol/wire/record-io.ts";
 import type { CancelTimer, Runtime } from "../runtime.ts";
 import { defined } from "../std/assert.ts";
 import { encodeMessage } from "./encode-message.ts";
-import { EventReader, type StreamEnd } from "./event-reader.ts";
 import type { LongRead } from "./long-reads.ts";
 import { readSubscribed } from "./reads.ts";
 import type { Piece, Slice, Slices } from "./slices.ts";

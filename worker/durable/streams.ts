@@ -5,12 +5,13 @@
  * 2. As a last resort against huge events, all frameworks together may leave
  *    `ALL_STREAMS_QUEUED_BYTES` unread. The reader with the largest backlog is cut off first.
  */
+
+import { cutLargest, EventReader } from "../event-reader.ts";
 import type { StreamId } from "../protocol/ids.ts";
 import type * as scheduler from "../protocol/v1/scheduler.ts";
 import type { MessageEncoding } from "../protocol/wire/encoding.ts";
 import { encodeRecord } from "../protocol/wire/record-io.ts";
 import { encodeMessage } from "./encode-message.ts";
-import { EventReader } from "./event-reader.ts";
 import { OperatorStreams, type StreamOptions } from "./operator-streams.ts";
 
 /** The object has 128 MB for everything. */
@@ -98,11 +99,6 @@ export class Streams {
 
   #cutLargest(): void {
     const readers = [...this.#open.values()].map(({ reader }) => reader);
-    this.#queuedAtMost = readers.reduce((sum, { queuedBytes }) => sum + queuedBytes, 0);
-    for (const reader of readers.sort((a, b) => b.queuedBytes - a.queuedBytes)) {
-      if (this.#queuedAtMost <= ALL_STREAMS_QUEUED_BYTES) return;
-      this.#queuedAtMost -= reader.queuedBytes;
-      reader.cut();
-    }
+    this.#queuedAtMost = cutLargest(readers, ALL_STREAMS_QUEUED_BYTES);
   }
 }

@@ -1,8 +1,77 @@
-/**
- * The class reserved for built-in frameworks; nothing binds or calls it. A deployment cannot roll
- * back across a new class, so wrangler.toml declares this one together with the directory's.
- */
+/** Runs a framework's host in a Durable Object. Every method with a string name is open to RPC. */
 
 import { DurableObject } from "cloudflare:workers";
+import { builtInNames } from "../api/built-ins.ts";
+import { CLUSTER_DELETED } from "../backup-ports.ts";
+import type { FrameworkRpc } from "../built-in-ports.ts";
+import { hasAddress } from "../config.ts";
+import { type Env, stubsOf, wipeObject } from "../env.ts";
+import { clusterOf } from "../objects.ts";
+import type { Served } from "../ports.ts";
+import { objectRuntime } from "../runtime.ts";
+import { defined } from "../std/assert.ts";
+import { FrameworkHost } from "./host/framework-host.ts";
+import { SqlTexts } from "./host/sql-texts.ts";
+import { builtIns } from "./index.ts";
 
-export class FrameworkObject extends DurableObject {}
+export class FrameworkObject extends DurableObject<Env> implements Served<FrameworkRpc> {
+  readonly #host: FrameworkHost;
+
+  constructor(ctx: DurableObjectState, env: Env) {
+    super(ctx, env);
+    // An object that its alarm wakes does not know its name.
+    const objectName = ctx.id.name ?? ctx.storage.kv.get<string>("name") ?? "";
+    const [clusterId = "", suffix] = objectName.split("/");
+    const name = defined(
+      builtInNames.find((each) => each === suffix),
+      `the object '${objectName}' is a built-in framework`,
+    );
+    const stubs = stubsOf(env, clusterId);
+    this.#host = new FrameworkHost(builtIns[name], {
+      name,
+      runtime: objectRuntime(name, clusterId),
+      texts: new SqlTexts(ctx.storage, () => ctx.storage.kv.put("name", objectName)),
+      alarm: ctx.storage,
+      abort: (reason) => ctx.abort(reason),
+      cluster: clusterOf(stubs, { hasAddress: hasAddress(env) }),
+      // A request that was admitted before its cluster was deleted may write after the wipe.
+      requestExchange: () =>
+        stubs
+          .master()
+          .collect(name)
+          .catch((error: unknown) =>
+            String(error).includes(CLUSTER_DELETED) ? this.wipe() : Promise.reject(error),
+          ),
+    });
+    ctx.blockConcurrencyWhile(() => this.#host.start());
+  }
+
+  exchange(...args: Parameters<FrameworkHost["exchange"]>) {
+    return this.#host.exchange(...args);
+  }
+
+  stage(...args: Parameters<FrameworkHost["stage"]>) {
+    return this.#host.stage(...args);
+  }
+
+  checkStaged() {
+    return this.#host.checkStaged();
+  }
+
+  renewed(...args: Parameters<FrameworkHost["renewed"]>) {
+    return this.#host.renewed(...args);
+  }
+
+  wipe(): Promise<void> {
+    return wipeObject(this.ctx);
+  }
+
+  /** RPC could return a stream too, but would not cancel it when the client has gone. */
+  override fetch(request: Request): Promise<Response> {
+    return this.#host.fetch(request);
+  }
+
+  override alarm(): void {
+    this.#host.alarm();
+  }
+}

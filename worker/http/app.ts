@@ -39,11 +39,13 @@ import { agentApiRoute } from "./routes/agent-api.ts";
 import { type Assets, agentFileRoute, installRoute } from "./routes/agent-install.ts";
 import { linkError, linkRoutes } from "./routes/agent-link.ts";
 import { backupRoutes } from "./routes/backup.ts";
+import { builtInRoute } from "./routes/built-in.ts";
 import { callRoute } from "./routes/call-endpoints.ts";
 import { credentialRoutes } from "./routes/credentials.ts";
 import { directoryRoutes } from "./routes/directory.ts";
 import { documentRoutes } from "./routes/documents.ts";
 import { eventRoutes } from "./routes/events.ts";
+import { foreignApi, pingRoute } from "./routes/foreign-api.ts";
 import { hangUpRoute } from "./routes/front-door.ts";
 import { helpRoute } from "./routes/help.ts";
 import { historyRoutes } from "./routes/history.ts";
@@ -83,6 +85,14 @@ export function createApp(deployment: Deployment, options: AppOptions): Hono<Edg
   });
   const routes: Readonly<Record<string, Route>> = routesOf(options);
   for (const [path, endpoint] of Object.entries(masterEndpoints)) {
+    if ("builtIn" in endpoint) {
+      const route = builtInRoute(endpoint);
+      const entered: Route = (context) =>
+        entrance.serve(context, realmOf(path), route).catch((error) => failed(error, context));
+      const served = "foreignRoot" in endpoint ? foreignApi(entered) : entered;
+      app.all(path, async (context) => respond(context, await served(context)));
+      continue;
+    }
     const route =
       "methods" in endpoint
         ? callRoute(endpoint.methods)
@@ -120,6 +130,8 @@ function routesOf({ hookNetwork = NO_NETWORK, frontDoorKey, assets }: AppOptions
     "/agent/:agent/api/v1/*": agentApiRoute,
     "/ui/*": uiRoute(assets),
     "/help/*": helpRoute,
+    "/ping": pingRoute,
+    "/marathon/ping": pingRoute,
     "/hooks/*": hookRoute(hookNetwork),
     ...aclRoutes,
     ...backupRoutes,

@@ -22,8 +22,9 @@ export function shownIn(headers: Headers): Shown | undefined {
     const assertion = headers.get("Cf-Access-Jwt-Assertion");
     return assertion ? { secret: new Secret(assertion), isAmbient: true } : undefined;
   }
-  const [, scheme, text = ""] = /^(basic|bearer) +(\S+)$/i.exec(authorization) ?? [];
-  if (scheme?.toLowerCase() === "bearer") return { secret: new Secret(text), isAmbient: false };
+  const [, scheme, text = ""] = /^(basic +|bearer +|token=)(\S+)$/i.exec(authorization) ?? [];
+  // Clients of Marathon send `token=`.
+  if (scheme && !/^basic/i.test(scheme)) return { secret: new Secret(text), isAmbient: false };
   const bytes = decodeBase64(text);
   const pair = bytes.ok ? new TextDecoder().decode(bytes.value) : "";
   // A principal may contain colons if its secret is a token, which has none.

@@ -3,7 +3,7 @@
 import { DurableObject } from "cloudflare:workers";
 import { CLUSTER_DELETED } from "../backup-ports.ts";
 import { settingsOf } from "../config.ts";
-import { clusterOfObject, type Env, enlistRelay, stubsOf } from "../env.ts";
+import { clusterOfObject, type Env, enlistRelay, stubsOf, wipeObject } from "../env.ts";
 import type { RelayRpc } from "../objects.ts";
 import type { Served } from "../ports.ts";
 import { objectRuntime } from "../runtime.ts";
@@ -31,12 +31,7 @@ export class RelayObject extends DurableObject<Env> implements Served<RelayRpc> 
   }
 
   wipe(): Promise<void> {
-    const { ctx } = this;
-    return ctx.blockConcurrencyWhile(async () => {
-      await ctx.storage.deleteAll();
-      await ctx.storage.sync();
-      ctx.abort(CLUSTER_DELETED);
-    });
+    return wipeObject(this.ctx);
   }
 
   poll(...args: Parameters<RelayHost["poll"]>) {

@@ -58,6 +58,8 @@ export type PlainAction =
         | "JOIN"
         /** Ours: the reads that Mesos grants to every authenticated caller. */
         | "READ_CLUSTER"
+        /** Ours: the addresses of services. */
+        | "READ_ENDPOINTS"
         | "READ_REGISTRY"
         | "READ_AUDIT"
         | "REGISTER_AGENT"

@@ -75,6 +75,7 @@ function isSeen(
   if ("task" in event) return seesTask(sees, event.task);
   if ("executor" in event) return seesPart(sees, "VIEW_EXECUTOR", event.executor);
   if ("framework" in event) return seesFramework(sees, event.framework);
+  if ("definition" in event) return seesDefinition(sees, event.definition);
   if ("offers" in event) return seesFramework(sees, event.offers.framework);
   if ("inverse_offer" in event) return seesFramework(sees, event.inverse_offer.framework);
   if ("machine" in event)

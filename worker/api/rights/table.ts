@@ -68,6 +68,7 @@ export const rights: { readonly [T in Question["type"]]: Right } = {
   PRUNE_IMAGES: of(OPERATORS, "prune_images"),
 
   READ_CLUSTER: of(CLIENTS),
+  READ_ENDPOINTS: of([...CLIENTS, "agent"]),
   READ_AUDIT: of(OPERATORS),
   READ_REGISTRY: of(READERS),
   GET_ENDPOINT_WITH_PATH: of(CLIENTS, "get_endpoints"),

@@ -5,6 +5,7 @@ import type { Identity } from "../../api/identity.ts";
 import { type Acls, NO_ACLS } from "../../api/rights/acls.ts";
 import { EVENT_LISTS } from "../../api/rights/table.ts";
 import { defined } from "../../std/assert.ts";
+import { builtInOfStream } from "../framework/built-in.ts";
 import { cutStream } from "../framework/connection.ts";
 import type { Principal } from "../state/input.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
@@ -24,6 +25,8 @@ export function replaceAcls(turn: Turn, acls: Acls): void {
   if (acls.permissive && Object.keys(acls.lists).length === 0) acl.delete("acl");
   else acl.put({ ...acls, seq: acl.get("acl")?.seq ?? newSeq(turn.state) });
   for (const { id, frameworkId, proof } of stream.rows()) {
+    // The lists bind the authors of a built-in framework, at each launch.
+    if (builtInOfStream(id)) continue;
     const { principal, roles } = defined(framework.get(frameworkId), "a stream has its framework");
     const isAllowed = isAuthorized(
       { value: principal, acls },

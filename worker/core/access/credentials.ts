@@ -1,5 +1,6 @@
 /** The cluster's credentials: whom they admit, and what ends with them. */
 
+import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import { hasExpired, type PasswordHash, passwordId } from "../../api/identity.ts";
 import type { CallError } from "../../api/master-errors.ts";
 import { err, ok, type Result } from "../../std/result.ts";
@@ -25,6 +26,8 @@ export function admitCaller(
       ? ok(claimed)
       : err({ code: "CREDENTIALS_MISSING" });
   }
+  // An issuer may vouch for any name.
+  if (builtInOfPrincipal(claimed.value)) return err({ code: "CREDENTIALS_WRONG" });
   if (proof.type !== "STORED") return ok(claimed);
   const row = credentialOf(state, proof);
   if (row === undefined) return err({ code: "CREDENTIALS_REVOKED" });

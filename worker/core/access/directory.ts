@@ -1,5 +1,6 @@
 /** What a change of the deployment's directory means for one cluster. */
 
+import { revokeIssuerAuthors } from "../facts/authors.ts";
 import { appendAudit, auditText } from "../state/audit-log.ts";
 import type { Input } from "../state/input.ts";
 import { reply, type Turn } from "../state/turn.ts";
@@ -16,6 +17,10 @@ export function directoryChanged(
     ...(after && { after: auditText(after) }),
   };
   appendAudit(turn, { call: callName, changes: [{ subject, field, ...values }] });
-  if (issuer !== undefined) revokeCredential(turn, issuer);
+  if (issuer !== undefined) {
+    revokeCredential(turn, issuer);
+    if (after === undefined) revokeIssuerAuthors(turn.state, issuer.id);
+    else turn.state.tables.authorLimit.delete(issuer.id);
+  }
   reply(turn, { type: "DONE" });
 }

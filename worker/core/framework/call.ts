@@ -14,6 +14,7 @@ import { authorized, refuse, reply, sendCommands, type Turn } from "../state/tur
 import { kill } from "../task/kill.ts";
 import { reconcile } from "../task/reconcile.ts";
 import { acknowledge } from "../task/update.ts";
+import { isImpostor } from "./built-in.ts";
 import { accept, decline, revive, suppress } from "./offers.ts";
 import { removeFramework } from "./remove.ts";
 import { updateFramework } from "./subscribe.ts";
@@ -112,6 +113,8 @@ function admit(
   if (principal !== undefined && principal !== framework.principal) {
     return err({ code: "PRINCIPAL_MISMATCH", frameworkId, principal });
   }
+  if (isImpostor(turn, framework.principal))
+    return err({ code: "NOT_AUTHORIZED", action: "CALL_AS_FRAMEWORK" });
   // Two tokens of one principal may have different roles.
   if (!isGranted(turn.principal, { type: "REGISTER_FRAMEWORK", roles: framework.roles })) {
     return err({ code: "NOT_AUTHORIZED", action: "CALL_AS_FRAMEWORK" });

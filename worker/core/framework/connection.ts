@@ -16,6 +16,7 @@ import type { FrameworkConnection, FrameworkRow, StreamRow } from "../state/rows
 import { sendEvent, type Turn } from "../state/turn.ts";
 import { answerKnownTask, reconcileTask } from "../task/reconcile.ts";
 import { sendNews } from "../task/update.ts";
+import { resumeRest } from "./built-in.ts";
 import { removeFramework } from "./remove.ts";
 
 /** A stream ended from outside. A stream that was already replaced changes nothing. */
@@ -72,6 +73,7 @@ function deactivate(turn: Turn, framework: FrameworkRow, connection: FrameworkCo
 export function recoverAll(turn: Turn): void {
   for (const framework of [...turn.state.tables.framework.values()]) {
     const { connection } = framework;
+    if (resumeRest(turn.state, framework)) continue;
     if (connection.state === "CONNECTED") recover(turn, framework);
     else if (connection.removeAtMs >= turn.nowMs - OUTAGE_MS) continue;
     else if (connection.state === "RECOVERED") recover(turn, framework);

@@ -3,6 +3,7 @@
  * rest returns with a filter (semantics.md#accepting).
  */
 
+import type { Author, Identity } from "../../api/identity.ts";
 import type { OperationType } from "../../operation/operation.ts";
 import type { OfferId } from "../../protocol/ids.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
@@ -10,6 +11,7 @@ import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { common } from "../../resources/algebra.ts";
 import { pooled } from "../../resources/shared.ts";
 import { err, ok, type Result } from "../../std/result.ts";
+import { authorInRole } from "../facts/authors.ts";
 import { hasCapability } from "../facts/framework.ts";
 import type { Pool } from "../offer/offer.ts";
 import {
@@ -20,6 +22,7 @@ import {
   refuseMs,
 } from "../offer/refuse.ts";
 import { malformedOperation, performOperation, refuseOperation } from "../operation/perform.ts";
+import { auditRefusal } from "../state/audit-log.ts";
 import { count, countFor } from "../state/counters.ts";
 import type { AgentRow, FrameworkRow, OfferRow } from "../state/rows.ts";
 import type { Turn } from "../state/turn.ts";
@@ -69,7 +72,10 @@ export function accept(turn: Turn, framework: FrameworkRow, call: scheduler.Call
   let left = pool;
   for (const operation of wellFormed) {
     const before = left;
-    left = perform(turn, framework, operation, left);
+    const author = turn.authors?.[call.operations?.indexOf(operation) ?? -1];
+    left = turn.authors
+      ? performFor(turn, framework, { operation, author }, left)
+      : perform(turn, framework, operation, left);
     if (left !== before) countFor(turn, framework.id, "operations", operation.type);
   }
   // Converted resources that no task took are offered again at once.
@@ -104,6 +110,33 @@ function perform(turn: Turn, framework: FrameworkRow, operation: Operation, pool
     default:
       return performOperation(turn, framework, { ...operation, type }, pool);
   }
+}
+
+/** A built-in framework needs no author only to give back its own reservations and volumes. */
+function performFor(
+  turn: Turn,
+  framework: FrameworkRow,
+  { operation, author }: { readonly operation: Operation; readonly author: Author | undefined },
+  pool: Pool,
+): Pool {
+  const performAs = (principal: Identity) =>
+    perform({ ...turn, principal }, framework, operation, pool);
+  if (operation.type === "UNRESERVE" || operation.type === "DESTROY")
+    return performAs({ ...turn.principal, kind: "framework", roles: [pool.role] });
+  const caller = author
+    ? authorInRole(turn.state, author, pool.role)
+    : err("The operation has no author");
+  if (caller.ok) return performAs(caller.value);
+  auditRefusal({ ...turn, principal: author ?? turn.principal }, operation.type, {
+    code: "NOT_AUTHORIZED",
+    action: "REGISTER_FRAMEWORK",
+  });
+  const reason =
+    operation.type === "LAUNCH_GROUP"
+      ? "REASON_TASK_GROUP_UNAUTHORIZED"
+      : "REASON_TASK_UNAUTHORIZED";
+  reportRefusal(turn, framework, operation, { state: "TASK_ERROR", reason, message: caller.error });
+  return pool;
 }
 
 /** Reports per task or by operation id; an operation with neither fails silently. */

@@ -22,6 +22,7 @@ import { count, countFor } from "../state/counters.ts";
 import type { FrameworkConnection, FrameworkRow } from "../state/rows.ts";
 import { clusterId, newSeq, takeNumber } from "../state/state.ts";
 import { carryOut, refuse, reply, sendCommands, sendEvent, type Turn } from "../state/turn.ts";
+import { builtInOfStream, isImpostor } from "./built-in.ts";
 import { auditAdoption, checkClaim, isAdoption, mayUseRoles, withPrincipal } from "./ownership.ts";
 import { validateSubscribe, validateUpdate } from "./validate.ts";
 
@@ -61,6 +62,8 @@ function checkSubscribe(
     auditRefusal(turn, "SUBSCRIBE", DENIED);
     return message;
   };
+  if (isImpostor(turn, info.principal) || isImpostor(turn, known?.principal))
+    return deny("Not authorized to subscribe as a built-in framework");
   const foreign = checkClaim(turn, info, known);
   if (foreign !== undefined) return deny(foreign);
   const owned = known && isAdoption(turn, known) ? { ...known, principal: info.principal } : known;
@@ -126,12 +129,13 @@ function resubscribe(
 }
 
 function greet(turn: Turn, framework: FrameworkRow, streamId: StreamId): void {
+  const hasHeartbeats = builtInOfStream(streamId) === undefined;
   turn.state.tables.stream.put({
     seq: newSeq(turn.state),
     id: streamId,
     frameworkId: framework.id,
     ...(turn.principal.proof && { proof: turn.principal.proof }),
-    heartbeatDueMs: turn.nowMs + HEARTBEAT_INTERVAL_MS,
+    ...(hasHeartbeats && { heartbeatDueMs: turn.nowMs + HEARTBEAT_INTERVAL_MS }),
   });
   sendEvent(turn, framework, {
     type: "SUBSCRIBED",
@@ -141,7 +145,7 @@ function greet(turn: Turn, framework: FrameworkRow, streamId: StreamId): void {
       master_info: masterInfo(turn.state, turn.principal.address),
     },
   });
-  sendEvent(turn, framework, { type: "HEARTBEAT" });
+  if (hasHeartbeats) sendEvent(turn, framework, { type: "HEARTBEAT" });
 }
 
 export function errorEvent(message: string): scheduler.Event {

@@ -1,5 +1,6 @@
 /** Frameworks as operators see them, and TEARDOWN. */
 
+import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import type * as master from "../../protocol/v1/master.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { type LongMessage, longMessage } from "../../protocol/wire/long-message.ts";
@@ -84,5 +85,10 @@ export function teardown(turn: Turn, call: master.Call): void {
     return;
   }
   const action = { type: "TEARDOWN_FRAMEWORK", owner: framework.principal } as const;
-  carryOut(turn, authorized(turn, action, framework), (row) => removeFramework(turn, row));
+  const allowed = authorized(turn, action, framework);
+  const name = builtInOfPrincipal(framework.principal);
+  // A disconnected one may be left over from an import, and nothing else would end its tasks.
+  if (allowed.ok && name !== undefined && framework.connection.state === "CONNECTED")
+    refuse(turn, { code: "FRAMEWORK_BUILT_IN", frameworkId, name });
+  else carryOut(turn, allowed, (row) => removeFramework(turn, row));
 }

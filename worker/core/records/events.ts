@@ -24,8 +24,10 @@ import { amountsAsked, amountsIn, amountsOf } from "./values.ts";
 
 export function eventsOf(state: MasterState, stepped: Stepped): EventBody[] {
   const view = new TurnView(state, stepped);
-  const events: EventBody[] =
-    stepped.stamped.input.type === "RESTARTED" ? [{ type: "master.started" }] : [];
+  const { input } = stepped.stamped;
+  const events: EventBody[] = input.type === "RESTARTED" ? [{ type: "master.started" }] : [];
+  if (input.type === "BUILT_IN_ANNOUNCES")
+    for (const { type, ...definition } of input.announcements) events.push({ type, definition });
   const offers = offerEvents(view);
   for (const event of offers) if (event.type !== "offer.made") events.push(event);
   for (const change of view.changes) events.push(...eventsOfChange(change, view));

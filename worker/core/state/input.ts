@@ -3,10 +3,12 @@
  * answer. (Not "event": in Mesos an Event is what the master sends to a scheduler.)
  */
 
-import type { Identity, Proof } from "../../api/identity.ts";
+import type { BuiltInName } from "../../api/built-ins.ts";
+import type { Author, Identity, Proof } from "../../api/identity.ts";
 import type { CallError } from "../../api/master-errors.ts";
 import type { AgentId, RelayId, SessionId, StreamId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
+import type { Announcement } from "../../protocol/records/events.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import type { Traced } from "../../protocol/trace.ts";
 import type * as master from "../../protocol/v1/master.ts";
@@ -28,12 +30,18 @@ export type Input =
   /** SUBSCRIBE: the shell has opened a stream and given it this id. */
   | { readonly type: "SUBSCRIBE"; readonly streamId: StreamId; readonly call: scheduler.Call }
   /** Any other scheduler call; `streamId` is the raw header value. */
-  | { readonly type: "SCHEDULER_CALL"; readonly streamId?: StreamId; readonly call: scheduler.Call }
-  /** A stream ended from outside: its client closed it, or it was cut for reading too slowly. */
+  | {
+      readonly type: "SCHEDULER_CALL";
+      readonly streamId?: StreamId;
+      readonly call: scheduler.Call;
+      /** Only from a built-in framework: for whom it makes each operation of an ACCEPT. */
+      readonly authors?: readonly Author[];
+    }
+  /** A stream ended from outside: its client closed it, or the host cut it. */
   | {
       readonly type: "STREAM_CLOSED";
       readonly streamId: StreamId;
-      readonly cause: "CLIENT_CLOSED" | "READ_TOO_SLOWLY";
+      readonly cause: "CLIENT_CLOSED" | "READ_TOO_SLOWLY" | "CUT";
     }
   /** The framework has read everything sent before AWAIT_READER. */
   | { readonly type: "STREAM_READ"; readonly streamId: StreamId }
@@ -52,6 +60,18 @@ export type Input =
       /** Counts restarts of the relay object; absent in older releases. */
       readonly relayLife?: number | undefined;
       readonly messages: readonly RelayMessage[];
+    }
+  | Report;
+
+/** The inputs that come from the control plane itself. */
+export type Report =
+  | { readonly type: "BUILT_IN_RESTS"; readonly name: BuiltInName; readonly isResting: boolean }
+  /** Each announcement becomes an event. `announced` is the key of the last one. */
+  | {
+      readonly type: "BUILT_IN_ANNOUNCES";
+      readonly name: BuiltInName;
+      readonly announced: string;
+      readonly announcements: readonly Announcement[];
     }
   /** The host has refused a caller between two turns; the audit log records it. */
   | { readonly type: "CALLER_REFUSED"; readonly callName: string; readonly error: CallError }

@@ -23,6 +23,7 @@ import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Quantities, Resources } from "../../resources/resource.ts";
 import type { Row } from "../../std/table.ts";
 import type { AclRow, CredentialRow } from "./access-rows.ts";
+import type { AuthorLimitRow, BuiltInRow } from "./built-in-rows.ts";
 import type { HookRow } from "./hook-rows.ts";
 import type { SecretRow, SecretUse } from "./secret-rows.ts";
 
@@ -101,7 +102,8 @@ export interface StreamRow extends Row {
   readonly frameworkId: FrameworkId;
   /** The stream ends with the credential that opened it. */
   readonly proof?: Proof;
-  readonly heartbeatDueMs: number;
+  /** A built-in framework gets no heartbeats. */
+  readonly heartbeatDueMs?: number;
 }
 
 export type AgentConnection =
@@ -445,6 +447,8 @@ export interface Rows {
   machine: MachineRow;
   secret: SecretRow;
   hook: HookRow;
+  builtIn: BuiltInRow;
+  authorLimit: AuthorLimitRow;
   inverseOffer: InverseOfferRow;
   inverseAnswer: InverseAnswerRow;
   subscriber: SubscriberRow;
@@ -476,6 +480,8 @@ export const durable: { readonly [T in TableName]: (row: Rows[T]) => boolean } =
   machine: () => true,
   secret: () => true,
   hook: () => true,
+  builtIn: () => true,
+  authorLimit: () => true,
   inverseOffer: () => false,
   inverseAnswer: () => true,
   subscriber: () => false,

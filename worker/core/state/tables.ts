@@ -14,6 +14,8 @@ export const keyOf: { readonly [T in TableName]: (row: Rows[T]) => string } = {
   audit: (row) => String(row.seq),
   secret: (row) => row.name,
   hook: (row) => row.name,
+  builtIn: (row) => row.name,
+  authorLimit: (row) => row.id,
   machine: (row) => machineKey(row.hostname, row.ip),
   credential: (row) => row.id,
   relay: (row) => row.id,

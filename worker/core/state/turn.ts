@@ -4,6 +4,7 @@
  */
 
 import { isAuthorized } from "../../api/authorizer.ts";
+import type { Author } from "../../api/identity.ts";
 import type { CallError } from "../../api/master-errors.ts";
 import type { Action } from "../../api/rights/actions.ts";
 import type { TaskId } from "../../protocol/ids.ts";
@@ -23,6 +24,8 @@ export interface Turn extends Counted {
   readonly nowMs: number;
   readonly random: Prng;
   readonly principal: Principal;
+  /** Set during a call of a built-in framework. */
+  readonly authors?: readonly Author[] | undefined;
   readonly effects: Effect[];
   /** Collects refused launches for the event log: they leave no Change. */
   readonly refusedTasks?: RefusedTask[] | undefined;

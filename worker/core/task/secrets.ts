@@ -7,7 +7,7 @@
  */
 
 import { isAuthorized } from "../../api/authorizer.ts";
-import type { Identity } from "../../api/identity.ts";
+import type { Identity, SecretGrant } from "../../api/identity.ts";
 import { coversRole } from "../../api/rights/acls.ts";
 import { checkIdentifier } from "../../protocol/identifiers.ts";
 import { sessionUnder } from "../../protocol/link/keys.ts";
@@ -33,12 +33,11 @@ export function secretUseOf(
   const references = executor ? [task, executor].flatMap(referencesOf) : referencesOf(task);
   if (references.length === 0) return ok(undefined);
   const { state, principal: caller } = turn;
-  const { proof, value: principal } = caller;
-  const reachesSecrets = proof !== undefined || state.settings.openRealms.includes("access");
+  const { value: principal } = caller;
   const use: SecretUse = {
     names: [...new Set(references.map(({ name }) => name))],
     ...(principal !== undefined && { principal }),
-    isByOperator: reachesSecrets && isAuthorized(caller, { type: "MANAGE_SECRETS" }),
+    isByOperator: managesSecrets(state, caller),
   };
   const name = use.names.find((each) => !mayUse(state.tables.secret.get(each), use, role));
   if (name !== undefined) {
@@ -50,6 +49,23 @@ export function secretUseOf(
   return err(
     `Agent ${agent.id} does not resolve secrets of type REFERENCE; upgrade and restart it`,
   );
+}
+
+function managesSecrets({ settings }: MasterState, caller: Identity): boolean {
+  const reachesSecrets = caller.proof !== undefined || settings.openRealms.includes("access");
+  return reachesSecrets && isAuthorized(caller, { type: "MANAGE_SECRETS" });
+}
+
+/** Undefined if the caller may use every secret. */
+export function secretGrantsOf(
+  state: MasterState,
+  caller: Identity,
+): readonly SecretGrant[] | undefined {
+  if (managesSecrets(state, caller)) return undefined;
+  return state.tables.secret.rows().map((secret) => ({
+    name: secret.name,
+    ...(!namesPrincipal(secret, caller.value) && { roles: secret.roles }),
+  }));
 }
 
 /** Only operators learn whether a secret exists. */
@@ -69,7 +85,10 @@ function mayUse(
   role: string,
 ): boolean {
   if (secret === undefined) return false;
-  if (isByOperator || coversRole(secret.roles, role)) return true;
+  return isByOperator || coversRole(secret.roles, role) || namesPrincipal(secret, principal);
+}
+
+function namesPrincipal(secret: SecretRow, principal: string | undefined): boolean {
   return (
     principal !== undefined && secret.principals.some((pattern) => matchesGlob(pattern, principal))
   );

@@ -4,7 +4,15 @@ import type { StoreLife } from "../../backup-ports.ts";
 import type { TableName } from "../../core/state/rows.ts";
 import { isReadable, putRecords, recordsOf, seqAbove, type WholeStore } from "./records.ts";
 
-const CARRIED: readonly TableName[] = ["credential", "audit", "relay", "counter", "hook"];
+const CARRIED: readonly TableName[] = [
+  "credential",
+  "audit",
+  "relay",
+  "counter",
+  "hook",
+  "builtIn",
+  "authorLimit",
+];
 /** In characters. With one more row of these tables it still fits one stored value. */
 const PART_LENGTH = 400_000;
 

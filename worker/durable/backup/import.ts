@@ -19,7 +19,16 @@ import { stagedParts } from "./staging.ts";
 
 const TEXT_TABLES: readonly ColdTableName[] = ["taskBody", "completedTask"];
 /** These tables keep their rows, and the file adds to them. */
-const MERGED: readonly TableName[] = ["credential", "audit", "relay", "secret", "hook"];
+const MERGED: readonly TableName[] = [
+  "credential",
+  "audit",
+  "relay",
+  "secret",
+  "hook",
+  "builtIn",
+  "authorLimit",
+];
+const ONLY_IF_NEW: readonly TableName[] = ["credential", "authorLimit", "audit"];
 
 /** Returns a seq above all that the old and the new rows use. */
 export function importStaged(store: WholeStore, revive: Reviver): number {
@@ -43,7 +52,7 @@ export function importStaged(store: WholeStore, revive: Reviver): number {
     if (table === "cluster") isNew = isNewTo(row);
     seq = Math.max(seq, table === "counter" && row.name === "seq" ? row.reserved : row.seq + 1);
     if (!MERGED.includes(table)) return revive(record);
-    if ((table === "credential" || table === "audit") && !isNew) return undefined;
+    if (ONLY_IF_NEW.includes(table) && !isNew) return undefined;
     const present = table === "audit" ? undefined : kept.get(nameOf(record));
     if (present !== undefined && table !== "secret") return undefined;
     return renumbered(revive(record), present ?? seq++);

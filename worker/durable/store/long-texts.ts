@@ -4,8 +4,10 @@
  * 1. A text that fits is never split, so nearly every row costs one write.
  * 2. The set of split texts is cached, and reloaded after a rollback.
  */
+
 import { ALWAYS_FITTING_LENGTH } from "../../protocol/limits.ts";
 import { utf8Length } from "../../protocol/wire/utf8.ts";
+import { splitText } from "../../std/split-text.ts";
 
 /**
  * Bytes of one value at most: SQLite in a Durable Object takes 2 MB, and a little is left for what
@@ -31,7 +33,7 @@ export class LongTexts {
     this.delete(table, [number]);
     if (fits(text)) return text;
     this.#names().add(nameOf(table, number));
-    const [first = "", ...rest] = cut(text);
+    const [first = "", ...rest] = splitText(text, ALWAYS_FITTING_LENGTH);
     for (const [part, each] of rest.entries()) {
       const insert = "INSERT INTO long_text (owner, number, part, text) VALUES (?, ?, ?, ?)";
       this.#run(insert, table, number, part, each);
@@ -80,18 +82,6 @@ export class LongTexts {
 function fits(text: string): boolean {
   if (text.length <= ALWAYS_FITTING_LENGTH) return true;
   return text.length <= VALUE_BYTES && utf8Length(text) <= VALUE_BYTES;
-}
-
-/** Splits between characters: half a surrogate pair would not survive. */
-function cut(text: string): readonly string[] {
-  const parts: string[] = [];
-  for (let from = 0; from < text.length; ) {
-    let to = Math.min(from + ALWAYS_FITTING_LENGTH, text.length);
-    if (to < text.length && /[\ud800-\udbff]/.test(text.charAt(to - 1))) to--;
-    parts.push(text.slice(from, to));
-    from = to;
-  }
-  return parts;
 }
 
 function nameOf(table: string, number: number): string {

@@ -47,6 +47,8 @@ const rowTables: { readonly [T in TableName]: Table | undefined } = {
   credential: schema.credential,
   secret: schema.secret,
   hook: schema.hook,
+  builtIn: schema.builtIn,
+  authorLimit: schema.authorLimit,
   machine: schema.machine,
   inverseOffer: undefined,
   inverseAnswer: schema.inverseAnswer,

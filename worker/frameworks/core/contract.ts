@@ -9,7 +9,8 @@
  * 4. A step that receives offers accepts or declines all of them.
  */
 
-import type { Identity } from "../../api/identity.ts";
+import type { Author, Identity } from "../../api/identity.ts";
+import type { Announcement } from "../../protocol/records/events.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import type { SchedulerEvent } from "../../sdk/event.ts";
 import type { Change, Row } from "../../std/table.ts";
@@ -96,17 +97,4 @@ export type Effect<K extends Kinds> =
   /** Becomes exactly one event of the cluster. The host stores it until the master has it. */
   | { readonly type: "ANNOUNCE"; readonly announcement: Announcement };
 
-/** Who saved a definition. */
-export type Author = Omit<Identity, "acls" | "secrets">;
-
-export interface Announcement {
-  /** The event's type, such as `service.rolled_back`. */
-  readonly type: string;
-  /** The id of the service or run. */
-  readonly id: string;
-  readonly message: string;
-  /** With `owner` and `user`, decides who may see the event. */
-  readonly role: string;
-  readonly owner?: string | undefined;
-  readonly user?: string | undefined;
-}
+export type { Announcement, Author };

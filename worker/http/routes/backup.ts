@@ -3,6 +3,7 @@
 import { credentialErrors } from "../../api/access-errors.ts";
 import { type Answer, DONE, messageAnswer } from "../../api/answer.ts";
 import { backupErrors } from "../../api/backup-errors.ts";
+import { type BuiltInName, builtInNames } from "../../api/built-ins.ts";
 import type { Checked } from "../../api/request.ts";
 import { randomHex } from "../../auth/keys.ts";
 import { sealSecret } from "../../auth/sealing.ts";
@@ -46,10 +47,22 @@ async function importLine(context: EdgeContext): Promise<Answer> {
   const staged = await context.var.cluster.master.stage({
     previous,
     digest,
-    records: JSON.stringify(records),
+    records: JSON.stringify(records.filter((record) => builtInOf(record) === undefined)),
   });
   if (!staged.ok) return staged.error;
+  for (const name of builtInNames) {
+    const framework = context.var.cluster.framework(name);
+    const own = records.filter((record) => builtInOf(record) === name);
+    if (part.type === "HEADER") await framework.stage();
+    if (own.length > 0) await framework.stage({ digest, records: JSON.stringify(own) });
+    if (part.type === "END" && !(await framework.checkStaged()))
+      return backupErrors.BACKUP_REFUSED(`its ${name} cannot be loaded; the log says why`);
+  }
   return part.type === "END" ? renew(context, { type: "IMPORT", digest }) : DONE;
+}
+
+function builtInOf(record: unknown): BuiltInName | undefined {
+  return builtInNames.find((name) => name === Reflect.get(Object(record), "builtIn"));
 }
 
 interface SecretRecord {
@@ -116,5 +129,8 @@ async function renew(context: EdgeContext, renewal: Renewal): Promise<Answer> {
   }
   // The first call may still reach the instance that is ending.
   const census = await master.census(life).catch(() => master.census(life));
-  return census.ok ? messageAnswer("rimrock.operator.Census", census.value) : census.error;
+  if (!census.ok) return census.error;
+  for (const name of builtInNames)
+    await cluster.framework(name).renewed(renewal.type === "IMPORT" ? "IMPORT" : "RESTORE");
+  return messageAnswer("rimrock.operator.Census", census.value);
 }

@@ -6,6 +6,7 @@
 import { directoryErrors } from "../../api/access-errors.ts";
 import { type Answer, DONE } from "../../api/answer.ts";
 import { backupErrors } from "../../api/backup-errors.ts";
+import { builtInNames } from "../../api/built-ins.ts";
 import type { Checked } from "../../api/request.ts";
 import { type ClusterEntry, clusterNamed } from "../../directory/listing.ts";
 import { ClusterDeleted } from "../../ports.ts";
@@ -30,6 +31,7 @@ export async function deleteCluster(context: EdgeContext): Promise<Answer> {
   const { id } = entry;
   const cluster = deployment.cluster(id);
   await wipe(cluster.master);
+  for (const builtIn of builtInNames) await wipe(cluster.framework(builtIn));
   for (const relayId of await deployment.directory.relaysOf(id)) {
     await wipe(cluster.relay(relayId));
     await deployment.directory.removeRelay(id, relayId);

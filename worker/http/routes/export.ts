@@ -2,6 +2,7 @@
 
 import { DONE } from "../../api/answer.ts";
 import { backupErrors } from "../../api/backup-errors.ts";
+import { builtInNames } from "../../api/built-ins.ts";
 import { openSecret } from "../../auth/sealing.ts";
 import { BACKUP_VERSION, type Header, KEY_BYTES, type Part, writeLine } from "../../backup/file.ts";
 import { linesOf } from "../../backup/lines.ts";
@@ -48,7 +49,7 @@ async function* partsOf(
 ): AsyncGenerator<string, void> {
   const unopened: string[] = [];
   let records: string | undefined;
-  for await (const line of linesOf(body)) {
+  for await (const line of recordLines(context, header, body)) {
     // Within the loop, so that a reader that leaves after the header cancels the master's read.
     if (records === undefined) yield JSON.stringify(header);
     records ??= "";
@@ -64,6 +65,32 @@ async function* partsOf(
       if (record !== undefined) records += `${records && ","}${record}`;
     }
   }
+}
+
+/** The master's records, then those of the built-in frameworks. */
+async function* recordLines(
+  { var: { cluster } }: EdgeContext,
+  { salt }: Header,
+  ofMaster: AsyncIterable<Uint8Array>,
+): AsyncGenerator<string, void> {
+  if (!(yield* linesBeforeEnd(ofMaster))) return;
+  for (const name of builtInNames) {
+    const { body } = await cluster
+      .framework(name)
+      .request({ type: "EXPORT", hasSecrets: salt !== undefined });
+    if (body === null || !(yield* linesBeforeEnd(body))) return;
+  }
+  yield EXPORT_END;
+}
+
+/** Returns whether the end came. */
+async function* linesBeforeEnd(body: AsyncIterable<Uint8Array>): AsyncGenerator<string, boolean> {
+  let hasEnded = false;
+  for await (const line of linesOf(body)) {
+    hasEnded = line === EXPORT_END;
+    if (!hasEnded) yield line;
+  }
+  return hasEnded;
 }
 
 /** Only this cluster's key opens a secret, so the file holds its value, under the file's key. */

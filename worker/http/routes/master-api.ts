@@ -18,6 +18,7 @@ import {
   readPost,
 } from "../../api/request.ts";
 import { invalidCall } from "../../api/request-errors.ts";
+import { checkBytes, validateOperatorCall, validateSchedulerCall } from "../../api/validate.ts";
 import type { RimrockFacts } from "../../core/operator/rimrock/reads.ts";
 import type { Applied, RefusedRead } from "../../ports.ts";
 import type { StreamId } from "../../protocol/ids.ts";
@@ -26,7 +27,6 @@ import type * as master from "../../protocol/v1/master.ts";
 import type { MessageEncoding } from "../../protocol/wire/encoding.ts";
 import { err, ok } from "../../std/result.ts";
 import { type EdgeAnswer, type EdgeContext, requestOf } from "../context.ts";
-import { checkBytes, validateOperatorCall, validateSchedulerCall } from "../validate.ts";
 
 export async function schedulerRoute(context: EdgeContext): Promise<EdgeAnswer> {
   const request = requestOf(context);

@@ -39,6 +39,10 @@ export function describeEvent(event: EventBody): string {
   if ("agent" in event)
     return explained(`Agent ${nameOf(event.agent)} ${phrase}`, event.agent.obstacle);
   if ("framework" in event) return `Framework ${event.framework.name} ${phrase}`;
+  if ("definition" in event) {
+    const { id, message } = event.definition;
+    return message.includes(id) ? message : explained(id, message);
+  }
   if ("audit" in event) return describeAudit(event.audit);
   if ("hook" in event)
     return explained(

@@ -62,6 +62,21 @@ const verbs = {
   policy: ["changed"],
   hook: ["added", "disabled", "enabled", "removed"],
   maintenance: ["scheduled", "started", "ended"],
+  service: [
+    "saved",
+    "deleted",
+    "deploying",
+    "paused",
+    "deployed",
+    "failed",
+    "rolled_back",
+    "cancelled",
+    "crash_loop",
+    "member_held",
+    "member_replaced",
+    "stray_found",
+  ],
+  run: ["created", "finished", "failed", "killed"],
   audit: ["recorded"],
   usage: ["recorded"],
   master: ["started"],
@@ -87,6 +102,22 @@ export interface Quota {
 interface Changed<T> {
   readonly before: T;
   readonly after: T;
+}
+
+/** News of a built-in framework about one of its definitions. */
+export interface Announcement {
+  readonly type: TypeOf<"service"> | TypeOf<"run">;
+  /** The id of the service or run. */
+  readonly id: string;
+  readonly message: string;
+  readonly role: string;
+  /** With `user`, decides who may see the event. */
+  readonly owner?: string | undefined;
+  readonly user?: string | undefined;
+}
+
+interface Announced {
+  readonly definition: Omit<Announcement, "type">;
 }
 
 /** Records show their subject after the change. */
@@ -134,6 +165,8 @@ interface Bodies {
       readonly end?: Time | undefined;
     };
   };
+  service: Announced;
+  run: Announced;
   audit: { readonly audit: AuditRecord };
   usage: { readonly usage: UsageBatch };
   master: object;

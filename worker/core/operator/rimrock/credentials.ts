@@ -14,6 +14,7 @@ import { defined } from "../../../std/assert.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
 import { revokeCredential } from "../../access/credentials.ts";
 import { parseTokenTerms } from "../../access/token-terms.ts";
+import { liftAuthorLimit, limitAuthors } from "../../facts/authors.ts";
 import type { CredentialRow } from "../../state/access-rows.ts";
 import { type MasterState, newSeq } from "../../state/state.ts";
 import { carryOut, refuse, type Turn } from "../../state/turn.ts";
@@ -29,6 +30,7 @@ export function createToken(turn: Turn, { create_token: asked }: rimrock.Call): 
   carryOut(turn, checked, (row) => {
     const { credential } = turn.state.tables;
     credential.put({ ...row, ...origin(turn), id });
+    liftAuthorLimit(turn.state, row);
     for (const old of credential.rows())
       if (hasExpired(old, turn.nowMs)) revokeCredential(turn, old);
   });
@@ -37,7 +39,11 @@ export function createToken(turn: Turn, { create_token: asked }: rimrock.Call): 
 export function revokeToken(turn: Turn, { revoke_token: asked }: rimrock.Call): void {
   const row = turn.state.tables.credential.get(asked?.id ?? "");
   if (row === undefined) refuse(turn, { code: "CREDENTIAL_NOT_FOUND" });
-  else carryOut(turn, ok(row), () => revokeCredential(turn, row));
+  else
+    carryOut(turn, ok(row), () => {
+      revokeCredential(turn, row);
+      limitAuthors(turn, [row]);
+    });
 }
 
 type NewPassword = Grant & { readonly password: PasswordHash };
@@ -51,14 +57,16 @@ export function setPasswords(
   const termsOf = ({ kind, roles, password }: Partial<NewPassword>): string =>
     JSON.stringify([kind, roles, password?.hash]);
   carryOut(turn, checkPasswords(turn, asked), (wanted) => {
-    for (const row of credential.rows().filter(({ password }) => password !== undefined)) {
+    const revoked = credential.rows().filter((row) => {
       const next = wanted.get(row.id);
-      if (next === undefined ? asked.replace : termsOf(next) !== termsOf(row))
-        revokeCredential(turn, row);
-    }
+      return row.password && (next === undefined ? asked.replace : termsOf(next) !== termsOf(row));
+    });
+    for (const row of revoked) revokeCredential(turn, row);
     for (const [id, row] of wanted) {
-      if (!credential.has(id)) credential.put({ ...row, ...origin(turn), id });
+      if (!credential.has(id))
+        liftAuthorLimit(turn.state, credential.put({ ...row, ...origin(turn), id }));
     }
+    limitAuthors(turn, revoked);
   });
 }
 

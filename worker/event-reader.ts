@@ -7,7 +7,8 @@
  * 3. The platform does not report a client that left before the response started. Only its unread
  *    events reveal it.
  */
-import type { Runtime } from "../runtime.ts";
+import type { MessageEncoding } from "./protocol/wire/encoding.ts";
+import type { Runtime } from "./runtime.ts";
 
 /** Long enough for a reader to survive a short pause. */
 export const EVENTS_STALLED_MS = 75_000;
@@ -106,4 +107,26 @@ export class EventReader {
   fail(reason: string): void {
     this.#controller?.error(new Error(reason));
   }
+}
+
+export function streamHeaders(
+  type: MessageEncoding | "text/event-stream",
+): Readonly<Record<string, string>> {
+  return {
+    "Content-Type": type,
+    // Without it the dev server gzips the stream, and holds everything back until a block is full.
+    "Content-Encoding": "identity",
+    "Cache-Control": "no-transform",
+  };
+}
+
+/** Cuts off the readers with the largest backlogs until the rest fits. Returns its bytes. */
+export function cutLargest(readers: readonly EventReader[], bytesMax: number): number {
+  let bytes = readers.reduce((sum, { queuedBytes }) => sum + queuedBytes, 0);
+  for (const reader of readers.toSorted((a, b) => b.queuedBytes - a.queuedBytes)) {
+    if (bytes <= bytesMax) break;
+    bytes -= reader.queuedBytes;
+    reader.cut();
+  }
+  return bytes;
 }

@@ -2,12 +2,7 @@
  * The checks of scheduler and operator calls that need no state. The rules follow Mesos'
  * `src/master/validation.cpp`; the limits are ours.
  */
-import type { ErrorAnswer } from "../api/answer.ts";
-import { checkNeeds, firstError } from "../api/call.ts";
-import type { Identity } from "../api/identity.ts";
-import { masterCalls, schedulerCalls } from "../api/master-calls.ts";
-import { decodeText, type Posted } from "../api/request.ts";
-import { invalid } from "../api/request-errors.ts";
+
 import type { MessageName, Messages } from "../protocol/descriptors.ts";
 import * as limits from "../protocol/limits.ts";
 import type * as master from "../protocol/v1/master.ts";
@@ -18,6 +13,12 @@ import { parseJson } from "../protocol/wire/json-text.ts";
 import { utf8Length } from "../protocol/wire/utf8.ts";
 import { nearest } from "../std/nearest.ts";
 import { roughLength } from "../std/rough-length.ts";
+import type { ErrorAnswer } from "./answer.ts";
+import { checkNeeds, firstError } from "./call.ts";
+import type { Identity } from "./identity.ts";
+import { masterCalls, schedulerCalls } from "./master-calls.ts";
+import { decodeText, type Posted } from "./request.ts";
+import { invalid } from "./request-errors.ts";
 
 /** Undefined if the check passed. */
 type Problem = ErrorAnswer | undefined;

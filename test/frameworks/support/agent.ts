@@ -1,0 +1,272 @@
+/** An emulated agent on virtual time. It speaks the link protocol to the master and its relay. */
+
+import { agentCapabilities } from "../../../agent/core/registration.ts";
+import type { AgentId, RelayId } from "../../../worker/protocol/ids.ts";
+import type * as link from "../../../worker/protocol/link/messages.ts";
+import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
+import type { ControlPlane } from "../../control-plane/control-plane.ts";
+import { type Launch, TestTask } from "./task.ts";
+
+const RETRY_MS = 100;
+const RESEND_MS = 10_000;
+
+export interface AgentSite {
+  readonly plane: ControlPlane;
+  onLaunch(task: TestTask): void;
+  onKill(task: TestTask): void;
+}
+
+export class TestAgent {
+  readonly hostname: string;
+  readonly ip: string;
+  /** Until their ends are acknowledged. */
+  readonly tasks = new Map<string, TestTask>();
+  /** The total after the latest reservation or volume. */
+  resources: readonly mesos.Resource[] | undefined;
+  readonly #site: AgentSite;
+  readonly #info: mesos.AgentInfo;
+  readonly #unsent = new Set<TestTask>();
+  readonly #exits: link.ExecutorExit[] = [];
+  #registered: { agentId: AgentId; relayId: RelayId; session_id: string } | undefined;
+  /** Replaced to end the loop of an earlier connection. */
+  #connection: object | undefined;
+  #acknowledged = 0n;
+  #number = 0;
+  #isResending = false;
+
+  constructor(site: AgentSite, { ip, ...info }: mesos.AgentInfo & { ip: string }) {
+    this.#site = site;
+    this.#info = info;
+    this.hostname = info.hostname;
+    this.ip = ip;
+    this.reconnect();
+  }
+
+  get id(): string {
+    return this.#registered?.agentId ?? "";
+  }
+
+  seconds(): number {
+    return this.#site.plane.clock.nowMs / 1_000;
+  }
+
+  /** Its tasks go on. The master calls it unreachable after 75 s. */
+  disconnect(): void {
+    this.#connection = undefined;
+  }
+
+  reconnect(): void {
+    this.#connection = {};
+    void this.#stayConnected(this.#connection);
+  }
+
+  /** The machine returns with its id, reservations and volumes, but without its tasks. */
+  reboot(): void {
+    this.disconnect();
+    for (const task of this.tasks.values()) task.end("TASK_GONE", "The machine has restarted");
+    this.reconnect();
+  }
+
+  /** The tasks of a group fail together, and their executor ends with the last one. */
+  changed(task: TestTask): void {
+    this.#send([task]);
+    const { executor, framework, run_number } = task.launch;
+    if (task.isLive || executor === undefined || framework.id === undefined) return;
+    const others = [...this.tasks.values()].filter(
+      (other) => other.isLive && other.launch.run_number === run_number,
+    );
+    if (others.length === 0)
+      this.#exits.push({
+        framework_id: framework.id,
+        executor_id: executor.executor_id,
+        status: 0,
+      });
+    if (task.state !== "TASK_FINISHED") for (const other of others) other.end("TASK_KILLED");
+  }
+
+  async #stayConnected(connection: object): Promise<void> {
+    const { cluster, clock } = this.#site.plane;
+    let mustRegister = true;
+    while (this.#connection === connection) {
+      if (mustRegister) mustRegister = !(await this.#register().catch(() => false));
+      const relayId: RelayId | undefined = mustRegister ? undefined : this.#registered?.relayId;
+      const poll = {
+        ...this.#sender(),
+        poll_number: ++this.#number,
+        acknowledged_command: this.#acknowledged,
+      };
+      const answer =
+        relayId &&
+        (await cluster
+          .relay(relayId)
+          .poll(relayId, poll)
+          .catch(() => undefined));
+      if (this.#connection !== connection) return;
+      if (answer?.type === "COMMANDS") for (const command of answer.commands) this.#obey(command);
+      else await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));
+      if (answer?.type === "REFUSED" && answer.code === "REGISTER_AGAIN") mustRegister = true;
+    }
+  }
+
+  async #register(): Promise<boolean> {
+    const { plane } = this.#site;
+    const request: link.RegisterRequest = {
+      protocol_version: 1,
+      session_id: `${this.hostname}-${++this.#number}`,
+      agent_info: { ...this.#info, id: this.#registered && { value: this.id } },
+      ip: this.ip,
+      version: "1.12.0",
+      capabilities: agentCapabilities.map((type) => ({ type })),
+      resolves_secrets: true,
+      runs_several_checks: true,
+      last_command: this.#acknowledged,
+      resources: this.resources,
+      ...this.#inventory(),
+    };
+    const applied = await plane.cluster.master.apply({}, { type: "AGENT_REGISTER", request });
+    if (applied.type !== "REPLIED") return false;
+    const { reply } = applied;
+    if (reply.type === "REFUSED" && reply.error.code === "AGENT_GONE") this.#shutDown();
+    else if (reply.type === "REFUSED")
+      plane.clock.fail(`${this.hostname} was refused: ${JSON.stringify(reply.error)}`);
+    if (reply.type !== "REGISTERED") return false;
+    this.#registered = { ...reply, session_id: request.session_id };
+    this.#send(this.tasks.values());
+    return true;
+  }
+
+  #inventory(): Partial<link.RegisterRequest> {
+    const all = [...this.tasks.values()];
+    const executors = new Map<bigint, link.AgentExecutor>();
+    const tasks = all.map(({ launch, state, isLive }) => {
+      const { task, executor, run_number } = launch;
+      const { name, task_id, agent_id, resources } = task;
+      const framework_id = frameworkIdOf(launch);
+      if (executor && isLive) executors.set(run_number, { framework_id, executor });
+      return {
+        task: {
+          name,
+          task_id,
+          agent_id,
+          resources,
+          framework_id,
+          executor_id: executor?.executor_id,
+          state,
+        },
+        run_number,
+      };
+    });
+    const frameworks = new Map(
+      all.map(({ launch: { framework } }) => [framework.id?.value, framework]),
+    );
+    return { tasks, executors: [...executors.values()], frameworks: [...frameworks.values()] };
+  }
+
+  #obey(command: link.Command): void {
+    const {
+      number,
+      run_task,
+      run_task_group: group,
+      kill_task,
+      acknowledge,
+      shutdown_framework,
+    } = command;
+    if (number !== undefined && number <= this.#acknowledged) return;
+    this.#acknowledged = number ?? this.#acknowledged;
+    if (run_task) this.#launch([{ ...run_task, executor: run_task.task.executor }]);
+    if (group) this.#launch((group.task_group.tasks ?? []).map((task) => ({ ...group, task })));
+    if (kill_task) this.#kill(({ id }) => id === kill_task.task_id.value);
+    if (shutdown_framework)
+      this.#kill(
+        ({ launch }) => frameworkIdOf(launch).value === shutdown_framework.framework_id.value,
+      );
+    if (command.drain) this.#kill(() => true);
+    if (acknowledge) this.#acknowledge(acknowledge);
+    if (command.resume_updates) this.#send(this.tasks.values());
+    for (const key of command.reconcile_tasks?.tasks ?? []) this.#reconcile(key);
+    if (command.apply_operation) this.resources = command.apply_operation.resources;
+    if (command.shutdown) this.#shutDown();
+  }
+
+  #launch(launches: readonly Omit<Launch, "run_number">[]): void {
+    const tasks = launches.map(
+      (launch) => new TestTask(this, { ...launch, run_number: this.#acknowledged }),
+    );
+    for (const task of tasks) this.tasks.set(task.id, task);
+    for (const task of tasks) this.#site.onLaunch(task);
+  }
+
+  #kill(isMeant: (task: TestTask) => boolean): void {
+    for (const task of this.tasks.values())
+      if (task.isLive && isMeant(task)) this.#site.onKill(task);
+  }
+
+  #reconcile({ framework_id: id, task_id, run_number }: link.TaskKey): void {
+    if (this.tasks.has(task_id.value)) return;
+    const task = { name: "", task_id, agent_id: { value: this.id } };
+    const unknown = new TestTask(this, { framework: { id, name: "", user: "" }, task, run_number });
+    this.tasks.set(unknown.id, unknown);
+    unknown.end("TASK_DROPPED");
+  }
+
+  #acknowledge({ task_id, uuid }: link.CommandAcknowledge): void {
+    const task = this.tasks.get(task_id.value);
+    if (task === undefined) return;
+    const { unacknowledged } = task;
+    unacknowledged.splice(
+      0,
+      unacknowledged.findIndex((sent) => String(sent.uuid) === String(uuid)) + 1,
+    );
+    if (unacknowledged.length === 0 && !task.isLive) this.tasks.delete(task.id);
+  }
+
+  #shutDown(): void {
+    this.disconnect();
+    for (const task of this.tasks.values()) task.end("TASK_KILLED");
+  }
+
+  #send(tasks: Iterable<TestTask>): void {
+    if (this.#unsent.size === 0) this.#site.plane.clock.after(0, () => this.#report());
+    for (const task of tasks) this.#unsent.add(task);
+  }
+
+  #report(): void {
+    const { cluster, clock } = this.#site.plane;
+    const updates = [...this.#unsent].flatMap(({ launch, state, unacknowledged }) =>
+      unacknowledged.map((status) => ({
+        framework_id: frameworkIdOf(launch),
+        run_number: launch.run_number,
+        latest_state: state,
+        status,
+      })),
+    );
+    this.#unsent.clear();
+    const relayId = this.#connection && this.#registered?.relayId;
+    if (relayId === undefined || updates.length === 0) return;
+    const report = {
+      ...this.#sender(),
+      report_number: ++this.#number,
+      updates,
+      executor_exits: this.#exits.splice(0),
+    };
+    // A lost report is covered by the next one.
+    cluster
+      .relay(relayId)
+      .report(relayId, report, 0)
+      .catch(() => {});
+    if (this.#isResending) return;
+    this.#isResending = true;
+    clock.after(RESEND_MS, () => {
+      this.#isResending = false;
+      this.#send(this.tasks.values());
+    });
+  }
+
+  #sender() {
+    return { agent_id: { value: this.id }, session_id: this.#registered?.session_id ?? "" };
+  }
+}
+
+function frameworkIdOf({ framework }: Launch): mesos.FrameworkID {
+  return framework.id ?? { value: "" };
+}

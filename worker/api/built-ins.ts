@@ -1,0 +1,25 @@
+/** The built-in frameworks, as master, edge and agents know them. */
+
+/** These name objects and appear in backups: never change one. */
+export const builtInNames = ["services", "runs"] as const;
+export type BuiltInName = (typeof builtInNames)[number];
+
+const frameworkNames: Readonly<Record<BuiltInName, string>> = {
+  services: "marathon",
+  runs: "runs",
+};
+
+export function builtInPrincipal(frameworkName: string): string {
+  return `rimrock:${frameworkName}`;
+}
+
+export function principalOfBuiltIn(name: BuiltInName): string {
+  return builtInPrincipal(frameworkNames[name]);
+}
+
+const byPrincipal = new Map(builtInNames.map((name) => [principalOfBuiltIn(name), name]));
+
+/** No credential and no other framework may have such a principal. */
+export function builtInOfPrincipal(principal = ""): BuiltInName | undefined {
+  return byPrincipal.get(principal);
+}

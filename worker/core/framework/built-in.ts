@@ -1,0 +1,67 @@
+/**
+ * What sets a built-in framework's subscription apart: it has no heartbeats, and outlives a restart
+ * of the master if it rests. The turn that sends it an event also ends its rest.
+ */
+
+import { type BuiltInName, builtInNames, builtInOfPrincipal } from "../../api/built-ins.ts";
+import type { StreamId } from "../../protocol/ids.ts";
+import type { BuiltInRow } from "../state/built-in-rows.ts";
+import type { FrameworkRow } from "../state/rows.ts";
+import { type MasterState, newSeq } from "../state/state.ts";
+import type { Turn } from "../state/turn.ts";
+
+const PREFIX = "built-in/";
+
+export function builtInStreamId(name: BuiltInName, subscription: string): StreamId {
+  // The cast brands an id that is made here.
+  return `${PREFIX}${name}/${subscription}` as StreamId;
+}
+
+export function subscriptionOf(streamId: StreamId): string | undefined {
+  return streamId.split("/")[2];
+}
+
+export function builtInOfStream(streamId: StreamId): BuiltInName | undefined {
+  if (!streamId.startsWith(PREFIX)) return undefined;
+  return builtInNames.find((name) => streamId.startsWith(`${name}/`, PREFIX.length));
+}
+
+/** Whether the caller poses as a built-in framework, which an open realm would otherwise allow. */
+export function isImpostor({ principal: caller }: Turn, principal: string | undefined): boolean {
+  return builtInOfPrincipal(principal) !== undefined && caller.proof?.type !== "BUILT_IN";
+}
+
+export function noteBuiltIn(state: MasterState, facts: Omit<BuiltInRow, "seq">): void {
+  const known = state.tables.builtIn.get(facts.name);
+  state.tables.builtIn.put({ ...known, seq: known?.seq ?? newSeq(state), ...facts });
+}
+
+/** A framework that wants offers never rests: each offer would cost two written rows. */
+export function mayRest({ tables, outflow }: MasterState, streamId: StreamId): boolean {
+  const framework = tables.framework.get(tables.stream.get(streamId)?.frameworkId ?? "");
+  return (
+    framework !== undefined &&
+    framework.suppressedRoles.length === framework.roles.length &&
+    outflow.waiting(streamId).length === 0
+  );
+}
+
+export function endRests({ state, effects }: Turn): void {
+  for (const { name, isResting } of state.tables.builtIn.rows()) {
+    const hasNews =
+      isResting &&
+      effects.some(
+        (effect) => effect.type === "SEND_EVENT" && builtInOfStream(effect.streamId) === name,
+      );
+    if (hasNews) noteBuiltIn(state, { name, isResting: false });
+  }
+}
+
+/** Gives a resting framework its stream back after a restart. False for any other framework. */
+export function resumeRest(state: MasterState, { id, connection }: FrameworkRow): boolean {
+  if (connection.state !== "CONNECTED") return false;
+  const { streamId } = connection;
+  if (!state.tables.builtIn.get(builtInOfStream(streamId) ?? "")?.isResting) return false;
+  state.tables.stream.put({ seq: newSeq(state), id: streamId, frameworkId: id });
+  return true;
+}

@@ -1,0 +1,259 @@
+/**
+ * The master's links to built-in frameworks. An *exchange* is one call to a framework's object: it
+ * delivers events, and its answer brings the framework's calls.
+ *
+ * 1. One exchange is in flight at most, and only while the stored row says that it does not rest.
+ * 2. A failed exchange ends the subscription, like a broken stream. The master then calls until the
+ *    framework has subscribed again or is unused.
+ */
+
+import { type BuiltInName, builtInOfPrincipal, principalOfBuiltIn } from "../api/built-ins.ts";
+import { refusedCall } from "../api/master-errors.ts";
+import type { AuthoredCall, Collected, Delivered } from "../built-in-ports.ts";
+import {
+  builtInOfStream,
+  builtInStreamId,
+  mayRest,
+  subscriptionOf,
+} from "../core/framework/built-in.ts";
+import type { Reply } from "../core/state/effect.ts";
+import type { Input, Principal } from "../core/state/input.ts";
+import type { FrameworkRow } from "../core/state/rows.ts";
+import type { MasterState } from "../core/state/state.ts";
+import type { StreamId } from "../protocol/ids.ts";
+import type * as scheduler from "../protocol/v1/scheduler.ts";
+import { type CancelTimer, type Runtime, within } from "../runtime.ts";
+import { backOffMs } from "../std/back-off.ts";
+import type { Change } from "../std/table.ts";
+import type { Delivery, Outbox } from "./outbox.ts";
+
+const EXCHANGE_TIMEOUT_MS = 30_000;
+const RETRY = { initialMs: 50, maxMs: 5_000 };
+/** One good exchange does not end the back-off: the next may bring the same fatal event. */
+const FAILURES_FORGOTTEN_MS = 30_000;
+const REST_AFTER_MS = 5_000;
+
+export interface BuiltInPorts {
+  readonly runtime: Runtime;
+  readonly store: { sync(): Promise<void> };
+  callBuiltIn(name: BuiltInName, delivered: Delivered): Promise<Collected>;
+}
+
+/** One life of the master. */
+interface Master {
+  readonly state: MasterState;
+  readonly outbox: Pick<Outbox, "waiting" | "flushed">;
+  turn(principal: Principal, input: Input): Reply | undefined | "FAILED";
+}
+
+export class BuiltInLinks {
+  readonly #ports: BuiltInPorts;
+  readonly #master: Master;
+  readonly #links = new Map<BuiltInName, Link>();
+
+  constructor(ports: BuiltInPorts, master: Master) {
+    this.#ports = ports;
+    this.#master = master;
+  }
+
+  /** Call it after the life's first turn. */
+  start(): void {
+    for (const row of this.#master.state.tables.framework.values()) this.#callIfAbsent(row);
+  }
+
+  /** After a restore, agents may bring back a framework that the master has forgotten. */
+  follow(changes: readonly Change[]): void {
+    for (const { table, key, before } of changes) {
+      if (table === "framework" && !before)
+        this.#callIfAbsent(this.#master.state.tables.framework.get(key));
+    }
+  }
+
+  collect(name: BuiltInName): void {
+    this.#link(name).want();
+  }
+
+  /** False if the delivery is not for a built-in framework. */
+  deliver(delivery: Delivery): boolean {
+    if (!("streamId" in delivery)) return false;
+    const name = builtInOfStream(delivery.streamId);
+    if (name !== undefined) this.#link(name).deliver(delivery);
+    return name !== undefined;
+  }
+
+  close(): void {
+    for (const link of this.#links.values()) link.close();
+  }
+
+  #callIfAbsent(row: FrameworkRow | undefined): void {
+    const name = builtInOfPrincipal(row?.principal);
+    if (name !== undefined && row?.connection.state !== "CONNECTED") this.collect(name);
+  }
+
+  #link(name: BuiltInName): Link {
+    const link = this.#links.get(name) ?? new Link(name, this.#ports, this.#master);
+    this.#links.set(name, link);
+    return link;
+  }
+}
+
+class Link {
+  readonly #name: BuiltInName;
+  readonly #ports: BuiltInPorts;
+  readonly #master: Master;
+  /** It may subscribe to any role, but launches only with the rights of an author. */
+  readonly #principal: Principal;
+  #streamId: StreamId | undefined;
+  #events: scheduler.Event[] = [];
+  /** The core sends no further portion until the waiting events are delivered. */
+  #isAwaited = false;
+  /** The framework gets no events while it has calls left. */
+  #hasMore = false;
+  #isWanted = false;
+  #isBusy = false;
+  #isClosed = false;
+  #failures = { count: 0, lastMs: 0 };
+  #cancelRest: CancelTimer | undefined;
+
+  constructor(name: BuiltInName, ports: BuiltInPorts, master: Master) {
+    this.#name = name;
+    this.#ports = ports;
+    this.#master = master;
+    this.#principal = {
+      value: principalOfBuiltIn(name),
+      kind: "mesos",
+      proof: { type: "BUILT_IN", id: name },
+    };
+    this.#streamId = master.state.tables.stream
+      .rows()
+      .find(({ id }) => builtInOfStream(id) === name)?.id;
+  }
+
+  deliver(delivery: Extract<Delivery, { readonly streamId: StreamId }>): void {
+    if (delivery.streamId !== this.#streamId) return;
+    if (delivery.type === "SEND_EVENT") this.#events.push(delivery.event);
+    else if (delivery.type === "AWAIT_READER") this.#isAwaited = true;
+    else
+      this.#events.push({ type: "ERROR", error: { message: "The master ended the subscription" } });
+    this.want();
+  }
+
+  want(): void {
+    this.#isWanted = true;
+    if (!this.#isBusy) void this.#run();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#cancelRest?.();
+  }
+
+  async #run(): Promise<void> {
+    this.#isBusy = true;
+    this.#cancelRest?.();
+    // The caller may be in the middle of a turn's effects.
+    await undefined;
+    while (this.#isWanted && !this.#isClosed) {
+      const collected = await this.#exchange().catch((error: unknown) => {
+        this.#ports.runtime.log(`the object of ${this.#name} did not answer: ${String(error)}`);
+        return undefined;
+      });
+      if (collected === undefined || !this.#take(collected)) await this.#backOff();
+    }
+    this.#isBusy = false;
+    this.#restLater();
+  }
+
+  async #exchange(): Promise<Collected | undefined> {
+    const name = this.#name;
+    const { runtime, store } = this.#ports;
+    const row = this.#master.state.tables.builtIn.get(name);
+    if (row?.isResting !== false) this.#turn({ type: "BUILT_IN_RESTS", name, isResting: false });
+    await Promise.all([store.sync(), this.#master.outbox.flushed()]);
+    if (this.#isClosed) return undefined;
+    const streamId = this.#streamId;
+    const events = this.#hasMore ? [] : this.#events.splice(0);
+    const endsPortion = this.#isAwaited && !this.#hasMore;
+    if (endsPortion) this.#isAwaited = false;
+    this.#isWanted = this.#hasMore;
+    const delivered = {
+      subscription: streamId && subscriptionOf(streamId),
+      events,
+      announced: row?.announced,
+    };
+    const collected = await within(
+      runtime,
+      EXCHANGE_TIMEOUT_MS,
+      this.#ports.callBuiltIn(name, delivered),
+    );
+    if (endsPortion && streamId) this.#turn({ type: "STREAM_READ", streamId });
+    return collected;
+  }
+
+  /** False if the subscription cannot go on. */
+  #take(collected: Collected): boolean {
+    if (collected.type !== "CALLS") {
+      this.#unsubscribe();
+      if (collected.type !== "SUBSCRIBE") return collected.type === "UNUSED";
+      const streamId = builtInStreamId(this.#name, collected.subscription);
+      this.#streamId = streamId;
+      return this.#turn({ type: "SUBSCRIBE", streamId, call: collected.call });
+    }
+    const { calls, hasMore, announcements } = collected;
+    const [announced] = announcements.at(-1) ?? [];
+    this.#hasMore = hasMore;
+    this.#isWanted ||= hasMore || announced !== undefined;
+    if (announced !== undefined) {
+      const list = announcements.map(([, announcement]) => announcement);
+      this.#turn({ type: "BUILT_IN_ANNOUNCES", name: this.#name, announced, announcements: list });
+    }
+    return calls.every((call) => this.#call(call));
+  }
+
+  #call({ call, authors = [] }: AuthoredCall): boolean {
+    return this.#turn({ type: "SCHEDULER_CALL", streamId: this.#streamId, call, authors });
+  }
+
+  #unsubscribe(): void {
+    const streamId = this.#streamId;
+    this.#streamId = undefined;
+    this.#events = [];
+    this.#isAwaited = false;
+    this.#hasMore = false;
+    if (streamId) this.#turn({ type: "STREAM_CLOSED", streamId, cause: "CUT" });
+  }
+
+  #backOff(): Promise<void> {
+    const { runtime } = this.#ports;
+    const nowMs = runtime.nowMs();
+    const count = nowMs - this.#failures.lastMs > FAILURES_FORGOTTEN_MS ? 0 : this.#failures.count;
+    this.#failures = { count: count + 1, lastMs: nowMs };
+    this.#unsubscribe();
+    this.#isWanted = true;
+    return new Promise((resolve) =>
+      runtime.after(backOffMs(RETRY, count, runtime.seed() / 2 ** 32), resolve),
+    );
+  }
+
+  #restLater(): void {
+    const { state, outbox } = this.#master;
+    const streamId = this.#streamId;
+    if (this.#isClosed || streamId === undefined || !mayRest(state, streamId)) return;
+    this.#cancelRest = this.#ports.runtime.after(REST_AFTER_MS, () => {
+      // An event for the framework may be waiting for the disk.
+      if (outbox.waiting.effects > 0) this.#restLater();
+      else this.#turn({ type: "BUILT_IN_RESTS", name: this.#name, isResting: true });
+    });
+  }
+
+  /** Whether the master took the input. */
+  #turn(input: Input): boolean {
+    const reply = this.#isClosed ? "FAILED" : this.#master.turn(this.#principal, input);
+    if (reply === "FAILED") return false;
+    if (reply?.type !== "REFUSED") return true;
+    this.#ports.runtime.log(
+      `a call of ${this.#name} was refused: ${refusedCall(reply.error).body}`,
+    );
+    return false;
+  }
+}

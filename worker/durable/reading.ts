@@ -1,0 +1,37 @@
+/** What a read sees of the master's host. */
+
+import type { Principal } from "../core/state/input.ts";
+import type { Life } from "./life.ts";
+import type { Outbox } from "./outbox.ts";
+import type { QueryContext } from "./records/query.ts";
+import type { Slices } from "./slices.ts";
+import type { MasterStore } from "./store/master-store.ts";
+
+interface HostParts {
+  readonly life: Life;
+  readonly store: MasterStore;
+  readonly outbox: Outbox;
+  readonly slices: Slices;
+}
+
+/** The caller sees the address at which it reached the master. */
+export function readingOf(
+  { life, store, outbox, slices }: HostParts,
+  read: Pick<QueryContext, "nowMs" | "loggingLevel"> & { readonly principal: Principal },
+): QueryContext {
+  const { address } = read.principal;
+  const { state: live, counters, vitals, recorder } = life;
+  const state = address === undefined ? live : { ...live, settings: { ...live.settings, address } };
+  const { effects, turns } = outbox.waiting;
+  const shell = () => ({
+    ...vitals.metrics(read.nowMs),
+    ...slices.metrics(),
+    "master/event_queue_dispatches": effects,
+    "registrar/queued_operations": turns,
+    "registrar/registry_size_bytes": store.sizeBytes,
+    // What this cluster costs.
+    "rimrock/store/rows_written": store.rowsWritten,
+    ...recorder.metrics(),
+  });
+  return { ...read, state, log: recorder.log, followers: recorder.followers, counters, shell };
+}

@@ -1,0 +1,233 @@
+/**
+ * The host of a built-in framework's core, independent of any platform.
+ *
+ * 1. The object around it holds back the results of its methods until their writes are durable.
+ * 2. The host sends the master nothing but the request for an exchange. It repeats that, by the
+ *    alarm if need be, for as long as it has something to hand over.
+ * 3. A step that throws is undone, and counts like a restart: the state is loaded again.
+ * 4. Export and import work on a store that does not load.
+ */
+
+import type { BuiltInName } from "../../api/built-ins.ts";
+import { may } from "../../api/permission.ts";
+import type { Collected, Delivered, FrameworkRequest, FrameworkRpc } from "../../built-in-ports.ts";
+import { streamHeaders } from "../../event-reader.ts";
+import { type MasterApi, masterApiOf } from "../../master-api.ts";
+import type { Cluster, Served } from "../../ports.ts";
+import { traceFields } from "../../protocol/trace.ts";
+import { type ObjectPorts, stackOf } from "../../runtime.ts";
+import { Operator } from "../../sdk/operator.ts";
+import { inProcessTransport } from "../../sdk/transport.ts";
+import { least } from "../../std/least.ts";
+import type { BuiltIn, Visit } from "../built-in.ts";
+import type { Kinds } from "../core/contract.ts";
+import { exportStore } from "./export.ts";
+import { hasStaged, importStaged, rehearseImport, stageLine } from "./import.ts";
+import { Life, type LifePorts } from "./life.ts";
+import { Store } from "./store.ts";
+import { Streams } from "./streams.ts";
+import type { Texts } from "./texts.ts";
+import { WakeUp } from "./wake-up.ts";
+
+/** After a request for an exchange that has not come, and after a step that threw. */
+const RETRY_MS = 3_000;
+const LINE_FEED = 10;
+
+export interface FrameworkPorts<K extends Kinds = Kinds> extends ObjectPorts, LifePorts<K> {
+  readonly name: BuiltInName;
+  readonly texts: Texts;
+  readonly cluster: Cluster;
+  requestExchange(): Promise<void>;
+}
+
+type Visited = Extract<FrameworkRequest, { readonly type: "VISIT" }>;
+
+export class FrameworkHost<K extends Kinds = Kinds> implements Served<Omit<FrameworkRpc, "wipe">> {
+  readonly #builtIn: BuiltIn<K>;
+  readonly #ports: FrameworkPorts<K>;
+  readonly #store: Store;
+  readonly #streams: Streams<K["notice"]>;
+  readonly #wakeUp: WakeUp;
+  #life: Life<K> | undefined;
+  #masterApi: MasterApi | undefined;
+  /** Set while an exchange is expected. */
+  #requestAgainMs: number | undefined;
+
+  constructor(builtIn: BuiltIn<K>, ports: FrameworkPorts<K>) {
+    this.#builtIn = builtIn;
+    this.#ports = ports;
+    this.#store = new Store(ports.texts);
+    this.#wakeUp = new WakeUp(ports, () => this.#wake());
+    this.#streams = new Streams({
+      runtime: ports.runtime,
+      readmit: async (caller) => {
+        const admitted = await ports.cluster.master.admit(
+          caller,
+          "FOLLOW_EVENTS",
+          may("READ_ENDPOINTS"),
+        );
+        return admitted.ok ? admitted.value : undefined;
+      },
+    });
+  }
+
+  /** Must finish before any other method is called. */
+  start(): Promise<void> {
+    return this.#wakeUp.load();
+  }
+
+  exchange(delivered: Delivered): Collected {
+    // The master calls again by itself if the answer leaves something to hand over.
+    this.#requestAgainMs = this.#ports.runtime.nowMs() + RETRY_MS;
+    return (
+      this.#logged("an exchange", () => this.#use((life) => life.exchange(delivered))) ?? {
+        type: "FAILED",
+      }
+    );
+  }
+
+  async fetch(request: Request): Promise<Response> {
+    const bytes = new Uint8Array(await request.arrayBuffer());
+    const end = bytes.indexOf(LINE_FEED);
+    // Only the edge's port sends requests here, so the first line needs no validation.
+    const asked: FrameworkRequest = JSON.parse(new TextDecoder().decode(bytes.subarray(0, end)));
+    if (asked.type === "VISIT") return this.#serve(asked, bytes.subarray(end + 1));
+    return new Response(
+      exportStore(this.#store, { builtIn: this.#ports.name, hasSecrets: asked.hasSecrets }),
+    );
+  }
+
+  /** Never throws: the platform would retry the alarm, and give up after six attempts. */
+  alarm(): void {
+    this.#wakeUp.alarmFired();
+  }
+
+  stage(line?: Parameters<FrameworkRpc["stage"]>[0]): void {
+    stageLine(this.#ports.texts, line);
+  }
+
+  checkStaged(): boolean {
+    const rehearse = () => {
+      if (this.#takesImport()) rehearseImport(this.#ports.texts, () => this.#loadImported());
+      return true;
+    };
+    return this.#logged("the check of an import", rehearse) ?? false;
+  }
+
+  renewed(cause: "IMPORT" | "RESTORE"): void {
+    if (cause === "IMPORT" && this.#takesImport()) {
+      this.#dropLife();
+      this.#store.watchers.clear();
+      importStaged(this.#ports.texts, () => this.#loadImported());
+    } else this.stage();
+    this.#logged("a renewal", () => this.#use((life) => life.unsubscribe()));
+  }
+
+  /** With older rows, a framework in use would take its running tasks and volumes for strays. */
+  #takesImport(): boolean {
+    if (!hasStaged(this.#ports.texts)) return false;
+    const roles = this.#logged(
+      "loading",
+      () => this.#builtIn.core.demand(this.#loaded().state).roles,
+    );
+    return roles === undefined || roles.length === 0;
+  }
+
+  #loadImported(): void {
+    const { texts, runtime } = this.#ports;
+    new Life(this.#builtIn, new Store(texts), { runtime }).unsubscribe();
+  }
+
+  async #serve(visited: Visited, bytes: Uint8Array): Promise<Response> {
+    const { clusterUrl, path, method, headers, caller } = visited;
+    try {
+      const body = bytes.length > 0 ? bytes : null;
+      const request = new Request(new URL(clusterUrl).origin + path, { method, headers, body });
+      return await this.#builtIn.serve(request, this.#visit(visited));
+    } catch (error) {
+      this.#ports.runtime.logError(`a request failed: ${stackOf(error)}`, traceFields(caller));
+      const message = "The request met a bug. It is in the master's log. Please report it.";
+      return Response.json({ message }, { status: 500 });
+    }
+  }
+
+  #visit({ caller, clusterUrl, method }: Visited): Visit<K> {
+    const { runtime, cluster } = this.#ports;
+    const transport = inProcessTransport((request) => {
+      this.#masterApi ??= masterApiOf(cluster);
+      return this.#masterApi(request, caller);
+    });
+    return {
+      caller,
+      source: caller.source ?? "",
+      clusterUrl,
+      operator: new Operator({ master: clusterUrl, transport }),
+      frameworkId: () => this.#loaded().frameworkId,
+      nowMs: () => runtime.nowMs(),
+      state: () => this.#loaded().state,
+      command: (command) => this.#use((life) => life.apply({ type: "COMMAND", caller, command })),
+      stream: (first, textOf) =>
+        method === "HEAD"
+          ? new Response(null, { headers: streamHeaders("text/event-stream") })
+          : this.#streams.open(caller, first, textOf),
+    };
+  }
+
+  #wake(): void {
+    this.#logged("a timer", () =>
+      this.#use((life) => {
+        const dueMs = life.nextDueMs();
+        if (dueMs !== undefined && dueMs <= this.#ports.runtime.nowMs())
+          life.apply({ type: "TIMER_DUE" });
+      }),
+    );
+  }
+
+  #loaded(): Life<K> {
+    return this.#life ?? this.#use((life) => life);
+  }
+
+  #use<T>(change: (life: Life<K>) => T): T {
+    try {
+      this.#life ??= new Life(this.#builtIn, this.#store, this.#ports);
+      const result = change(this.#life);
+      this.#proceed(this.#life);
+      return result;
+    } catch (error) {
+      this.#dropLife();
+      const { texts, runtime } = this.#ports;
+      if (texts.spaces().length > 0) this.#wakeUp.set(runtime.nowMs() + RETRY_MS);
+      throw error;
+    }
+  }
+
+  #proceed(life: Life<K>): void {
+    const { runtime, texts, requestExchange, abort } = this.#ports;
+    this.#streams
+      .publish(life.notices.splice(0), () => texts.sync())
+      .catch((error: unknown) => abort(`a step did not become durable: ${String(error)}`));
+    if (!life.needsExchange) this.#requestAgainMs = undefined;
+    else if ((this.#requestAgainMs ?? 0) <= runtime.nowMs()) {
+      this.#requestAgainMs = runtime.nowMs() + RETRY_MS;
+      requestExchange().catch((error: unknown) =>
+        runtime.log(`the master did not answer: ${String(error)}`),
+      );
+    }
+    this.#wakeUp.set(least([life.nextDueMs(), this.#requestAgainMs]));
+  }
+
+  #dropLife(): void {
+    this.#life = undefined;
+    this.#streams.closeAll();
+  }
+
+  /** Undefined if the work throws. */
+  #logged<T>(what: string, work: () => T): T | undefined {
+    try {
+      return work();
+    } catch (error) {
+      this.#ports.runtime.logError(`${what} failed and was undone: ${stackOf(error)}`);
+      return undefined;
+    }
+  }
+}

@@ -1,0 +1,132 @@
+/**
+ * The open streams of server-sent events. With each sign of life the master admits the reader
+ * again, so a stream outlasts its credential or its access lists by one interval at most.
+ */
+
+import { hasExpired } from "../../api/identity.ts";
+import type { Visitor } from "../../built-in-ports.ts";
+import { cutLargest, EventReader, streamHeaders } from "../../event-reader.ts";
+import { type CancelTimer, type Runtime, stackOf, within } from "../../runtime.ts";
+
+/** One client of Marathon gives up after 15 s of silence. */
+const SIGN_OF_LIFE_MS = 10_000;
+/** Each agent that serves DNS may have one. */
+const STREAMS_MAX = 5_000;
+const STREAMS_PER_CREDENTIAL = 100;
+const ALL_QUEUED_BYTES = 16 * 1024 * 1024;
+
+export interface StreamPorts {
+  readonly runtime: Runtime;
+  /** Undefined if the master refuses the caller now. */
+  readmit(caller: Visitor): Promise<Visitor | undefined>;
+}
+
+type TextOf<Notice> = (notices: readonly Notice[]) => string;
+
+interface Stream<Notice> {
+  readonly caller: Visitor;
+  readonly reader: EventReader;
+  readonly textOf: TextOf<Notice>;
+  cancelTimer?: CancelTimer;
+}
+
+export class Streams<Notice> {
+  readonly #ports: StreamPorts;
+  readonly #open = new Set<Stream<Notice>>();
+
+  constructor(ports: StreamPorts) {
+    this.#ports = ports;
+  }
+
+  open(caller: Visitor, first: string, textOf: TextOf<Notice>): Response {
+    if (this.#isFullFor(caller)) {
+      const message = "Too many event streams are open. Close one, or try again later.";
+      return Response.json({ message }, { status: 429, headers: { "Retry-After": "10" } });
+    }
+    const reader = new EventReader({
+      runtime: this.#ports.runtime,
+      onDrained: () => {},
+      onEnd: () => this.#forget(stream),
+    });
+    const stream: Stream<Notice> = { caller, reader, textOf };
+    const body = reader.open();
+    this.#open.add(stream);
+    this.#watch(stream);
+    this.#write(stream, first);
+    return new Response(body, { headers: streamHeaders("text/event-stream") });
+  }
+
+  /** Sends each step's notices to the streams that are open now, once they are durable. */
+  async publish(steps: readonly (readonly Notice[])[], sync: () => Promise<void>): Promise<void> {
+    if (steps.length === 0 || this.#open.size === 0) return;
+    const streams = [...this.#open];
+    await sync();
+    let queuedBytes = this.#queuedBytes();
+    for (const stream of streams) {
+      try {
+        for (const notices of steps) queuedBytes += this.#write(stream, stream.textOf(notices));
+      } catch (error) {
+        this.#ports.runtime.logError(`an event stream failed: ${stackOf(error)}`);
+        this.#close(stream);
+      }
+      if (queuedBytes > ALL_QUEUED_BYTES) queuedBytes = this.#cutSlowest();
+    }
+  }
+
+  closeAll(): void {
+    for (const stream of this.#open) this.#close(stream);
+  }
+
+  #isFullFor({ proof, value, source }: Visitor): boolean {
+    const own = [...this.#open].filter(({ caller }) =>
+      proof ? caller.proof?.id === proof.id && caller.value === value : caller.source === source,
+    );
+    return this.#open.size >= STREAMS_MAX || own.length >= STREAMS_PER_CREDENTIAL;
+  }
+
+  #watch(stream: Stream<Notice>): void {
+    stream.cancelTimer = this.#ports.runtime.after(SIGN_OF_LIFE_MS, async () => {
+      this.#watch(stream);
+      this.#write(stream, "\n");
+      if (!(await this.#hasSameRights(stream.caller))) this.#close(stream);
+    });
+  }
+
+  async #hasSameRights(caller: Visitor): Promise<boolean> {
+    const { runtime, readmit } = this.#ports;
+    if (hasExpired(caller.proof, runtime.nowMs())) return false;
+    const asked = readmit({ ...caller, acls: undefined }).catch(() => undefined);
+    const now = await within(runtime, SIGN_OF_LIFE_MS, asked);
+    return now !== undefined && JSON.stringify(now.acls) === JSON.stringify(caller.acls);
+  }
+
+  /** Returns the bytes written. */
+  #write(stream: Stream<Notice>, text: string): number {
+    if (text === "" || !this.#open.has(stream)) return 0;
+    const bytes = new TextEncoder().encode(text);
+    stream.reader.write(bytes);
+    return bytes.length;
+  }
+
+  #queuedBytes(): number {
+    return [...this.#open].reduce((sum, { reader }) => sum + reader.queuedBytes, 0);
+  }
+
+  /** Returns the bytes that remain queued. */
+  #cutSlowest(): number {
+    return cutLargest(
+      [...this.#open].map(({ reader }) => reader),
+      ALL_QUEUED_BYTES,
+    );
+  }
+
+  #close(stream: Stream<Notice>): void {
+    if (this.#open.has(stream)) stream.reader.close();
+    this.#forget(stream);
+  }
+
+  #forget(stream: Stream<Notice>): void {
+    stream.cancelTimer?.();
+    this.#open.delete(stream);
+  }
+}

@@ -1,0 +1,22 @@
+/** The built-in frameworks. A new one also has a name in `api/built-ins.ts`, and its endpoints. */
+
+import type { BuiltInName } from "../api/built-ins.ts";
+import type { BuiltIn } from "./built-in.ts";
+import type { Kinds } from "./core/contract.ts";
+
+const absent: BuiltIn<Kinds> = {
+  frameworkName: "",
+  core: {
+    load: () => ({}),
+    step: () => ({ changes: [], effects: [] }),
+    nextDueMs: () => undefined,
+    demand: () => ({ roles: [], wanting: [] }),
+  },
+  serve: () => Response.json({ message: "This framework is not built yet." }, { status: 501 }),
+};
+
+export const builtIns: Readonly<Record<BuiltInName, BuiltIn<Kinds>>> = {
+  services: absent,
+
+  runs: absent,
+};
