@@ -19,6 +19,10 @@ const NOUNS: Readonly<Record<string, string>> = {
   pod: "task",
   pods: "task",
   frameworks: "framework",
+  services: "service",
+  svc: "service",
+  app: "service",
+  apps: "service",
   roles: "role",
   secrets: "secret",
   hooks: "hook",
@@ -111,6 +115,7 @@ const REMOVE_VERBS = ["delete", "rm", "remove", "stop", "cancel", "terminate", "
 const REMOVE_COMMANDS: Readonly<Record<string, string>> = {
   task: "task kill",
   agent: "agent drain",
+  service: "service delete",
   secret: "secret remove",
   hook: "hook remove",
   framework: "framework teardown",

@@ -51,12 +51,16 @@ export const yesFlag = {
 /** Asks for confirmation at a terminal, and ends the command on a no. Scripts are not asked. */
 export async function confirmOrFail(context: CommandContext, question: string): Promise<void> {
   const { terminal, keyboard } = context;
-  // Without a window, a script is reading the output, even if a user started it.
-  if (!keyboard.isTerminal || keyboard.size() === undefined) return;
+  if (!canAsk(context)) return;
   terminal.err(`${printable(question)} [y/N] `);
   const answer = await firstLine(keyboard.bytes());
   if (answer === undefined) terminal.err("\n");
   if (!/^\s*y(es)?\s*$/i.test(answer ?? "")) fail("nothing was done");
+}
+
+/** Without a window, a script is reading the output, even if a user started it. */
+export function canAsk({ keyboard }: CommandContext): boolean {
+  return keyboard.isTerminal && keyboard.size() !== undefined;
 }
 
 /** Undefined: the input ended before the line did. */

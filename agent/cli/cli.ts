@@ -107,7 +107,11 @@ const HINTS: { readonly [C in SchedulerErrorCode]: string } = {
 /** Translates the API calls named in the master's advice into commands. */
 const COMMANDS: readonly (readonly [advice: RegExp, command: string])[] = [
   [/'(rimrock [a-z ]+)' \([A-Z_]+\)/g, "$1"],
-  [/\bset 'force'/g, "give --force"],
+  [/\bset '(force|anyway)'/g, "give --$1"],
+  [
+    /\broll it back, or force the change/g,
+    "take it back (rimrock service cancel), or give --force",
+  ],
   [/\bGET_QUOTA\b/g, "rimrock quota list"],
   [/\bUPDATE_QUOTA\b/g, "rimrock quota set"],
   [/\bGET_AGENTS\b/g, "rimrock agent list"],

@@ -49,7 +49,7 @@ complete -c rimrock -f -a '(__rimrock)'`,
 export const completion = defineCommand({
   name: "completion",
   summary: "Print the completion script for bash, zsh or fish",
-  description: `Completes commands, flags, and the names of tasks, agents and frameworks. Load it from the
+  description: `Completes commands, flags, and the names of tasks, services and the like. Load it from the
 shell's start file: source <(rimrock completion bash), likewise for zsh; in fish,
 rimrock completion fish | source.`,
   flags: {
@@ -124,7 +124,7 @@ async function namesOf(
   );
   const parsed = parseCommandLine([...globals, "version"], commands, environment);
   if (!parsed.ok || parsed.value.kind !== "RUN") return [];
-  const { records } = connect(
+  const { records, services } = connect(
     chooseTarget({ ...parsed.value, environment }).target,
     openTransport,
   ).operator;
@@ -134,6 +134,10 @@ async function namesOf(
   ];
   if (noun === "task")
     return (await records.search("tasks", asked, options)).tasks.map(({ id }) => id);
+  if (noun === "service") {
+    const found = await services.list({ ...asked, ...options });
+    return found.services.map(({ id }) => (typed.startsWith("/") ? id : id.slice(1)));
+  }
   if (noun === "agent")
     return (await records.search("agents", asked, options)).agents.map(({ hostname }) => hostname);
   if (noun !== "framework" && noun !== "role") return [];

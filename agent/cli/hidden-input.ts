@@ -9,12 +9,8 @@ export async function readHidden(
   { keyboard, terminal }: CommandContext,
   { prompt, bytesMax }: { readonly prompt: string; readonly bytesMax: number },
 ): Promise<Uint8Array> {
+  if (!keyboard.isTerminal) return await readAll(keyboard.bytes(), bytesMax);
   const input = bounded(keyboard.bytes(), bytesMax);
-  if (!keyboard.isTerminal) {
-    const pieces: Uint8Array[] = [];
-    for await (const piece of input) pieces.push(piece);
-    return Buffer.concat(pieces);
-  }
   const leaveRaw = keyboard.raw();
   try {
     terminal.err(prompt);
@@ -23,6 +19,16 @@ export async function readHidden(
     leaveRaw();
     terminal.err("\n");
   }
+}
+
+/** Ends the command if there are more than `bytesMax`. */
+export async function readAll(
+  input: AsyncIterable<Uint8Array>,
+  bytesMax: number,
+): Promise<Uint8Array> {
+  const pieces: Uint8Array[] = [];
+  for await (const piece of bounded(input, bytesMax)) pieces.push(piece);
+  return Buffer.concat(pieces);
 }
 
 async function* bounded(

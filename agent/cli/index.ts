@@ -23,6 +23,7 @@ import { maintenanceCommands } from "./maintenance.ts";
 import { roleCommands } from "./role.ts";
 import { run } from "./run.ts";
 import { secretCommands } from "./secret.ts";
+import { serviceCommands } from "./service/index.ts";
 import { start } from "./start.ts";
 import { status } from "./status.ts";
 import { taskCommands } from "./task.ts";
@@ -41,6 +42,7 @@ export const commands: readonly Command[] = [
   status,
   top,
   ui,
+  ...serviceCommands,
   ...agentCommands,
   ...taskCommands,
   logs,

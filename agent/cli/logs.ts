@@ -4,7 +4,7 @@ import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { pause } from "../../worker/sdk/back-off.ts";
 import { SchedulerError } from "../../worker/sdk/error.ts";
 import { findOutput, type KeptOutput, outputPlace } from "../../worker/sdk/task-output.ts";
-import { type CommandContext, defineCommand, failUsage } from "./command.ts";
+import { type CommandContext, defineCommand, type FlagValues, failUsage } from "./command.ts";
 import { type LogView, lastLines, printLog, untilInterrupted } from "./log-view.ts";
 import { printable, warn } from "./print.ts";
 import { isAlive, lookUpTask } from "./task-lookup.ts";
@@ -13,6 +13,18 @@ import { idsOf, outputSink } from "./task-place.ts";
 /** How often to ask the master whether a followed task still runs. */
 const STATE_POLL_MS = 2_000;
 
+export const logFlags = {
+  follow: { kind: "switch", short: "f", help: "follow the output until the task ends" },
+  stderr: { kind: "switch", help: "its stderr instead" },
+  all: { kind: "switch", help: "show both stdout and stderr, each on its own stream" },
+  tail: {
+    kind: "integer",
+    placeholder: "N",
+    help: "begin with the last N lines of each",
+    minimum: 0,
+  },
+} as const;
+
 export const logs = defineCommand({
   name: "logs",
   summary: "Show the output of a running or ended task",
@@ -20,17 +32,7 @@ export const logs = defineCommand({
 task ends, even if the agent rotates the file. TASK is a task's id, its name, or an id
 prefix. If the sandbox or its machine is gone, shows the tail that the cluster's bucket
 has kept. The exit code is 0 when all of it was shown, 1 when not, 130 after Ctrl-C.`,
-  flags: {
-    follow: { kind: "switch", short: "f", help: "follow the output until the task ends" },
-    stderr: { kind: "switch", help: "its stderr instead" },
-    all: { kind: "switch", help: "show both stdout and stderr, each on its own stream" },
-    tail: {
-      kind: "integer",
-      placeholder: "N",
-      help: "begin with the last N lines of each",
-      minimum: 0,
-    },
-  },
+  flags: logFlags,
   operands: { kind: "words", placeholder: "TASK" },
   examples: ["rimrock logs web", "rimrock logs -f --tail 100 --all web", "rimrock logs --json web"],
   run: async (values, context) => {
@@ -39,32 +41,44 @@ has kept. The exit code is 0 when all of it was shown, 1 when not, 130 after Ctr
       const problem = word === undefined ? "of which task?" : `"${extra}" is one task too many`;
       failUsage(`${problem}\n(more: rimrock logs --help)`);
     }
-    if (values.stderr && values.all) failUsage("--all shows stderr too; leave --stderr out");
+    const choice = logChoice(values);
     const task = await lookUpTask(context, word);
-    const streams = values.all
-      ? (["stdout", "stderr"] as const)
-      : ([values.stderr ? "stderr" : "stdout"] as const);
-    return await show(context, { task, streams, ...values });
+    return await untilInterrupted(context, (signal) =>
+      showLogs(context, { ...choice, task }, signal),
+    );
   },
 });
 
-interface Wanted {
-  readonly task: mesos.Task;
+export interface LogChoice {
   readonly streams: readonly OutputStream[];
   readonly follow: boolean;
   readonly tail: number | undefined;
 }
 
-function show(context: CommandContext, wanted: Wanted): Promise<number> {
-  return untilInterrupted(context, async (signal) => {
-    const ended = wanted.follow ? endOf(context, wanted.task, signal) : Promise.resolve();
-    const shown = wanted.streams.map((stream) =>
-      showStream(context, wanted, stream, { ended, signal }),
-    );
-    const problems = (await Promise.all(shown)).flatMap((problem) => problem ?? []);
-    for (const problem of problems) warn(context, problem);
-    return problems.length === 0 ? 0 : 1;
-  });
+export function logChoice({ stderr, all, follow, tail }: FlagValues<typeof logFlags>): LogChoice {
+  if (stderr && all) failUsage("--all shows stderr too; leave --stderr out");
+  return { streams: all ? ["stdout", "stderr"] : [stderr ? "stderr" : "stdout"], follow, tail };
+}
+
+interface Wanted extends LogChoice {
+  readonly task: mesos.Task;
+  /** Begins each line. */
+  readonly prefix?: string;
+}
+
+/** Returns the exit code. */
+export async function showLogs(
+  context: CommandContext,
+  wanted: Wanted,
+  signal: AbortSignal,
+): Promise<number> {
+  const ended = wanted.follow ? endOf(context, wanted.task, signal) : Promise.resolve();
+  const shown = wanted.streams.map((stream) =>
+    showStream(context, wanted, stream, { ended, signal }),
+  );
+  const problems = (await Promise.all(shown)).flatMap((problem) => problem ?? []);
+  for (const problem of problems) warn(context, problem);
+  return problems.length === 0 ? 0 : 1;
 }
 
 /** Returns the problem, or undefined if all that is left of the stream was shown. */
@@ -77,7 +91,7 @@ async function showStream(
   const { follow, tail } = wanted;
   const task = idsOf(wanted.task);
   const what = printable(`the ${stream} of ${task.id} on agent ${task.agent.id}`);
-  const sink = outputSink(context, task.id, stream);
+  const sink = outputSink(context, task.id, stream, wanted.prefix);
   const onGap = (): void =>
     warn(
       context,

@@ -94,7 +94,8 @@ export async function bundleInto(folder, { withSdk }) {
       entryPoints: NODE_ENTRIES,
       platform: "node",
       target: "node20",
-      external: ["miniflare"],
+      // Loaded only by the commands that need them.
+      external: ["esbuild", "miniflare", "yaml"],
       banner: { js: REQUIRE_BANNER },
     }),
     build({ ...forWorkerd, entryPoints: WORKER_ENTRIES }),

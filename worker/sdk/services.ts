@@ -4,8 +4,11 @@ import type {
   Changed,
   ChangeParameters,
   Deployment,
+  Imported,
+  ImportParameters,
   Killed,
   KillMode,
+  MarathonExport,
   Page,
   PageRequest,
   Service,
@@ -13,6 +16,7 @@ import type {
   ServiceInstance,
   ServicePage,
   ServiceVersion,
+  Stray,
 } from "../protocol/services/answers.ts";
 import type { RunSpec, ServiceFile } from "../protocol/services/run-spec.ts";
 import { type FollowEventsOptions, followMessages } from "./follow-events.ts";
@@ -42,6 +46,11 @@ export class Services {
     return this.#get("/instances", { ...options, id });
   }
 
+  /** `kill` takes their ids. */
+  strays(options: CallOptions = {}): Promise<{ readonly strays: readonly Stray[] }> {
+    return this.#get("/strays", options);
+  }
+
   /** Newest first. */
   versions(id: string, options: PageOptions = {}): Promise<Page<"versions", ServiceVersion>> {
     return this.#get("/versions", { ...options, id });
@@ -64,6 +73,11 @@ export class Services {
     return this.#post("", options, typeof file === "string" ? file : JSON.stringify(file));
   }
 
+  /** Deploys what it can of a Marathon's definitions, and reports the rest. */
+  import(found: MarathonExport, options: ImportParameters & CallOptions = {}): Promise<Imported> {
+    return this.#post("/import", options, JSON.stringify(found));
+  }
+
   scale(id: string, instances: number, options: ChangeOptions = {}): Promise<Changed> {
     return this.#post("/scale", { ...options, id, instances });
   }
@@ -82,7 +96,7 @@ export class Services {
     return this.#post("/delete", { ...options, id });
   }
 
-  /** An instance is named by its id, a task's id, the start of its UUID or its number in a set. */
+  /** An instance is named by its id, a task's id, or its `instanceName`. */
   kill(
     id: string,
     instances: readonly string[],

@@ -7,6 +7,7 @@ import { isAuthorized, mayAttempt, sightOf } from "../../api/authorizer.ts";
 import type { Identity } from "../../api/identity.ts";
 import { coversRole } from "../../api/rights/acls.ts";
 import { seesDefinition } from "../../api/rights/seen-records.ts";
+import { ANY_ROLE } from "../../resources/roles.ts";
 import type { Author } from "./contract.ts";
 
 /** A saved definition, as far as rights concern it. */
@@ -102,4 +103,9 @@ function mayUseSecret({ secrets }: Identity, name: string, role: string): boolea
   if (secrets === undefined) return true;
   const grant = secrets.find((each) => each.name === name);
   return grant !== undefined && (grant.roles === undefined || coversRole(grant.roles, role));
+}
+
+/** The role of a definition that names none: `*`, unless the caller is held to other roles. */
+export function defaultRoleOf(caller: Identity): string {
+  return mayUseRole(caller, ANY_ROLE) ? ANY_ROLE : (caller.roles?.[0] ?? ANY_ROLE);
 }

@@ -78,6 +78,7 @@ export interface Failure {
 
 /** Each agent is counted at its first obstacle. */
 export interface Obstacle {
+  /** Completes "3 agents …". */
   readonly reason: string;
   readonly agents: number;
   /** A few of them. */
@@ -193,6 +194,8 @@ export interface Plan {
   readonly services: readonly PlannedService[];
   /** The deployments that `force` would supersede. */
   readonly locked_by: readonly string[];
+  /** A sentence, if the fit of some services could not be checked. */
+  readonly unchecked?: string | undefined;
 }
 
 export interface ChangeParameters {
@@ -210,15 +213,51 @@ export interface Changed {
   readonly deployment?: Deployment | undefined;
 }
 
+/** Marathon's definitions with absolute ids. A group comes without its members. */
+export interface MarathonExport {
+  readonly services: readonly Readonly<Record<string, unknown>>[];
+  readonly groups: readonly Readonly<Record<string, unknown>>[];
+}
+
+export interface ImportParameters extends ChangeParameters {
+  readonly role?: string | undefined;
+  /** Saves every service with 0 instances. */
+  readonly suspended?: boolean | undefined;
+  /** Overwrites services that exist and differ. */
+  readonly replace?: boolean | undefined;
+}
+
+export interface ImportNote {
+  readonly id: string;
+  readonly why: string;
+}
+
+export interface Imported extends Changed {
+  readonly skipped: readonly ImportNote[];
+  /** What the imported services leave behind. */
+  readonly notes: readonly ImportNote[];
+}
+
 /**
  * What follows the kill. `restart`: it starts again, on its volumes if it has any. `scale`: the
  * service shrinks. `wipe`: its volumes are destroyed, and a new instance starts. `replace`: as
- * `wipe`, without waiting for a machine that is away.
+ * `wipe`, but refused for volumes on a machine that is not lost.
  */
 export const killModes = ["restart", "scale", "wipe", "replace"] as const;
 export type KillMode = (typeof killModes)[number];
 
+/** A task or a volume of the framework that no instance explains, as after a restore. */
+export interface Stray {
+  readonly id: string;
+  readonly kind: "task" | "volume";
+  /** It may not exist. */
+  readonly service: string;
+  readonly agent_id: string;
+  readonly since: Time;
+}
+
 export interface Killed {
+  readonly strays: readonly Stray[];
   readonly instances: readonly ServiceInstance[];
   readonly deployment?: Deployment | undefined;
 }
@@ -250,4 +289,6 @@ export type Page<Name extends string, Item> = { readonly [N in Name]: readonly I
 export type ServicePage = Page<"services", ListedService> & {
   readonly count: number;
   readonly states: Counts<ServiceState>;
+  /** How many strays there are, if any. */
+  readonly strays?: number | undefined;
 };

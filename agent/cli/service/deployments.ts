@@ -1,0 +1,68 @@
+/** The commands that act on a deployment. It is named by its id or by one of its services. */
+
+import type { Deployment } from "../../../worker/protocol/services/answers.ts";
+import { type CommandContext, defineCommand, fail } from "../command.ts";
+import { serviceIn } from "./operands.ts";
+import { conclude, timeoutFlag, WAIT_HELP, waitFlags } from "./wait.ts";
+
+const operands = { kind: "words", placeholder: "SERVICE|DEPLOYMENT" } as const;
+
+export const wait = defineCommand({
+  name: "service wait",
+  summary: "Follow a service's latest deployment until it ends",
+  description: WAIT_HELP,
+  flags: timeoutFlag,
+  operands,
+  examples: ["rimrock service wait web --timeout 5m"],
+  run: async ({ timeout }, context) => {
+    const latest = await deploymentIn(context);
+    // A roll-back that succeeds must not pass for the success of what it takes back.
+    const undone = latest.id === serviceIn(context) ? undefined : latest.rolls_back;
+    const deployment = undone ? await context.operator.services.deployment(undone) : latest;
+    return await conclude(context, { deployment }, { wait: true, timeout });
+  },
+});
+
+export const promote = defineCommand({
+  name: "service promote",
+  summary: "Let an update go on beyond its canaries",
+  flags: waitFlags,
+  operands,
+  examples: ["rimrock service promote web --wait"],
+  run: async (values, context) => {
+    const deployment = await context.operator.services.promote(await runningIn(context));
+    return await conclude(context, { deployment }, values);
+  },
+});
+
+export const cancel = defineCommand({
+  name: "service cancel",
+  summary: "Take back the deployment that is under way",
+  flags: {
+    keep: { kind: "switch", help: "only end it, and keep the new definition" },
+    ...waitFlags,
+  },
+  operands,
+  examples: ["rimrock service cancel web --wait"],
+  run: async (values, context) => {
+    const { services } = context.operator;
+    const cancelled = await services.cancel(await runningIn(context), { keep: values.keep });
+    if (!context.json) context.terminal.out(`Deployment ${cancelled.id} is cancelled.\n`);
+    const back = cancelled.rolled_back_by;
+    const answer = { cancelled, deployment: back ? await services.deployment(back) : undefined };
+    return await conclude(context, answer, values);
+  },
+});
+
+async function deploymentIn(context: CommandContext): Promise<Deployment> {
+  const { services } = context.operator;
+  const word = serviceIn(context);
+  if (/^[0-9a-f]{8}-[0-9a-f-]{27}$/.test(word)) return await services.deployment(word);
+  const { deployments } = await services.history(word, { limit: 1 });
+  return deployments[0] ?? fail(`no deployment of ${word} is on record`);
+}
+
+async function runningIn(context: CommandContext): Promise<string> {
+  const { id, ended, state } = await deploymentIn(context);
+  return ended ? fail(`no deployment is under way: ${id} ended at ${ended} (${state})`) : id;
+}

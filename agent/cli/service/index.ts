@@ -1,0 +1,27 @@
+/** `rimrock service`, in the order of the help. */
+
+import { deploy, remove, restart, rollback, scale } from "./changes.ts";
+import { cancel, promote, wait } from "./deployments.ts";
+import { importServices } from "./import.ts";
+import { kill } from "./kill.ts";
+import { instances, list, strays } from "./list.ts";
+import { logs } from "./logs.ts";
+import { show } from "./show.ts";
+
+export const serviceCommands = [
+  deploy,
+  list,
+  show,
+  instances,
+  logs,
+  scale,
+  restart,
+  rollback,
+  wait,
+  promote,
+  cancel,
+  kill,
+  remove,
+  importServices,
+  strays,
+];
