@@ -28,6 +28,7 @@ export interface Holding {
   readonly key: string;
   readonly site: Site;
   readonly role: string;
+  readonly volumeIds: readonly string[];
 }
 
 interface OpenLot<Author> extends Lot {
@@ -81,12 +82,22 @@ export class OfferPool<Author = void> {
     addOperations(this.#lotOf(placement), [...placement.preparations, operation], author);
   }
 
+  /** Reserves the placement and creates its volumes, for a launch on a later offer. */
+  prepare(placement: Placement, author: Author): void {
+    addOperations(this.#lotOf(placement), placement.preparations, author);
+  }
+
   /** The instances whose reservations or volumes are on offer and unused. */
   holdings(): readonly Holding[] {
     return [...this.#lots].flatMap(([role, lots]) =>
       [...lots.values()].flatMap(({ site, resources }) => {
-        const keys = resources.flatMap((it) => keyOf(it, this.#circumstances.principal) ?? []);
-        return Array.from(new Set(keys), (key) => ({ key, site, role }));
+        const held = new Map<string, readonly string[]>();
+        for (const resource of resources) {
+          const key = keyOf(resource, this.#circumstances.principal);
+          if (key === undefined) continue;
+          held.set(key, (held.get(key) ?? []).concat(resource.disk?.persistence?.id ?? []));
+        }
+        return Array.from(held, ([key, volumeIds]) => ({ key, site, role, volumeIds }));
       }),
     );
   }

@@ -68,12 +68,7 @@ export class Rejections {
   funnel(of: "LATEST" | "ALL"): readonly FunnelStep[] {
     const counts =
       of === "ALL" ? this.#totals : count(this.latest().map((it) => it.misfit?.reason));
-    let left = [...counts.values()].reduce((sum, it) => sum + it, 0);
-    return REJECTION_REASONS.map((reason) => {
-      const step = { reason, declined: counts.get(reason) ?? 0, processed: left };
-      left -= step.declined;
-      return step;
-    });
+    return funnelOf(counts);
   }
 
   /** Undefined if no offer was rejected; then only the master knows why none comes. */
@@ -81,6 +76,18 @@ export class Rejections {
     const misfits = this.latest().flatMap(({ misfit }) => misfit ?? []);
     return misfits.length === 0 ? undefined : `No offer fits: ${misfitsText(misfits)}.`;
   }
+}
+
+/** `counts` has the offers by their first obstacle, and the used ones under undefined. */
+export function funnelOf(
+  counts: ReadonlyMap<RejectionReason | undefined, number>,
+): readonly FunnelStep[] {
+  let left = [...counts.values()].reduce((sum, it) => sum + it, 0);
+  return REJECTION_REASONS.map((reason) => {
+    const step = { reason, declined: counts.get(reason) ?? 0, processed: left };
+    left -= step.declined;
+    return step;
+  });
 }
 
 /** "3 agents with less than 4 cpus, 1 agent in or near maintenance" */
