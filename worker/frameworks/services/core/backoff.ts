@@ -1,0 +1,69 @@
+/** What follows when a task ends by itself: a growing delay, and at last a stop. */
+
+import { schedulingOf } from "../../../protocol/services/run-spec.ts";
+import { defined } from "../../../std/assert.ts";
+import { formatCount } from "../../../std/readable.ts";
+import { startedMsOf } from "./instance-facts.ts";
+import type { Failure, InstanceRow, Launch, TargetRow, Task } from "./rows.ts";
+import { definitionAt, targetOf } from "./selectors.ts";
+import { announce, type Turn } from "./turn.ts";
+
+/** A failure after so long in service begins a new row of failures. */
+const STABLE_MS = 60_000;
+/** Without it, a launch that the master refuses would be repeated as fast as offers come. */
+const REFUSED_DELAY_MS = 1_000;
+
+export function recordFailure({ state, nowMs }: Turn, instance: InstanceRow, task: Task): void {
+  const { agentId, hostname } = defined(instance.site, "a launch has a site");
+  const lastFailure = {
+    instanceId: instance.id,
+    taskId: task.id,
+    state: task.state,
+    message: task.message ?? "",
+    agentId,
+    hostname,
+    version: instance.version,
+    atMs: nowMs,
+  };
+  state.targets.put({ ...targetOf(state, instance.serviceId), lastFailure });
+}
+
+/** An old revision must not hold up its replacement, so it gets a time of its own to retry at. */
+export function backOff(turn: Turn, instance: InstanceRow, launch: Launch): number | undefined {
+  const { state, nowMs } = turn;
+  const target = targetOf(state, instance.serviceId);
+  const definition = definitionAt(state, target.id, target.version);
+  const { backoff, backoffFactor, maxLaunchDelay } = schedulingOf(definition.spec).backoff;
+  const leastMs = launch.tasks.some((it) => it.state === "TASK_ERROR") ? REFUSED_DELAY_MS : 0;
+  const bounded = (ms: number) =>
+    Math.max(leastMs, Math.round(Math.min(ms, maxLaunchDelay * 1_000)));
+  const wasStable = launch.isProved && nowMs - startedMsOf(instance) >= STABLE_MS;
+  if (instance.revision !== definition.revision) {
+    const growth = wasStable || backoff === 0 ? 1 : backoffFactor ** (instance.incarnation - 1);
+    return nowMs + bounded(backoff * 1_000 * growth);
+  }
+  if (target.backoff?.isCrashLoop) return undefined;
+  const { failures: before = 0, failedMs = 0, delayMs: lastMs = 0 } = target.backoff ?? {};
+  const quietMs = nowMs - failedMs - lastMs;
+  const grows = before > 0 && quietMs < maxLaunchDelay * 1_000;
+  const delayMs = bounded(grows ? lastMs * backoffFactor : backoff * 1_000);
+  const isInRow = !wasStable && quietMs < Math.max(STABLE_MS, maxLaunchDelay * 1_000);
+  const failures = isInRow ? before + Number(launch.stagedMs >= failedMs) : 1;
+  const { crashLimit } = definition.spec.rimrock;
+  const isCrashLoop = crashLimit > 0 && failures >= crashLimit;
+  const delayed = { ...target, backoff: { failures, failedMs: nowMs, delayMs, isCrashLoop } };
+  state.targets.put(delayed);
+  if (isCrashLoop) announce(turn, definition, "service.crash_loop", crashLoopText(delayed));
+  return undefined;
+}
+
+export function crashLoopText({ backoff, lastFailure }: TargetRow): string {
+  const failures = formatCount(backoff?.failures ?? 0, "failure");
+  return `Launching has stopped after ${failures} in a row${failureClause(lastFailure)}.`;
+}
+
+export function failureClause(failure: Failure | undefined): string {
+  if (failure === undefined) return "";
+  const { state, hostname, message } = failure;
+  return `; the last task ended as ${state} on ${hostname}${message && `: ${message.replace(/\.$/, "")}`}`;
+}

@@ -1,0 +1,140 @@
+/**
+ * Moves one service towards its target. It looks only at the present rows, so it does not matter
+ * what made the service dirty, or how often.
+ */
+
+import { defined } from "../../../std/assert.ts";
+import { least } from "../../../std/least.ts";
+import { isSameJson } from "../../../std/plain-json.ts";
+import { formatCount, formatSpan } from "../../../std/readable.ts";
+import { crashLoopText } from "./backoff.ts";
+import { advanceDeployment } from "./deployments.ts";
+import { keepOnePerAgent } from "./every-agent.ts";
+import { awaitedOf, type Fleet, fleetOf } from "./fleet.ts";
+import { isDone, isWaiting } from "./instance-facts.ts";
+import { retire, staysInPlace } from "./instances.ts";
+import { failDeployment } from "./roll-back.ts";
+import { replace, updateInPlace } from "./rolling.ts";
+import type { Rollout } from "./rows.ts";
+import { isInformed, scale } from "./scale.ts";
+import { lockOf, ownedOf } from "./selectors.ts";
+import { keepMembers } from "./sets.ts";
+import { tend, timesOf } from "./tend.ts";
+import { announce, notify, type Turn } from "./turn.ts";
+import { gatheringEndMs, wantOf } from "./want.ts";
+import { whyUnfinished } from "./why.ts";
+
+/** A stage that changes a row marks the service dirty, and the next call starts over. */
+export function converge(turn: Turn, serviceId: string): void {
+  if (!turn.state.targets.has(serviceId)) return;
+  const fleet = fleetOf(turn.state, serviceId, turn.nowMs);
+  for (const stage of [tendAll, keepCount, updateOld, judgeRollout, rest]) {
+    stage(turn, fleet);
+    if (turn.dirty.has(serviceId)) return;
+  }
+}
+
+function tendAll(turn: Turn, fleet: Fleet): void {
+  for (const instance of fleet.all) tend(turn, fleet, instance);
+}
+
+function keepCount(turn: Turn, fleet: Fleet): void {
+  const { spec } = fleet.definition;
+  if (spec.rimrock.everyAgent) keepOnePerAgent(turn, fleet);
+  else if (spec.rimrock.set !== undefined) keepMembers(turn, fleet);
+  else if (!fleet.isUpdating || staysInPlace(spec)) scale(turn, fleet);
+}
+
+function updateOld(turn: Turn, fleet: Fleet): void {
+  if (!fleet.isUpdating) return;
+  if (staysInPlace(fleet.definition.spec)) updateInPlace(turn, fleet);
+  else replace(turn, fleet);
+}
+
+function judgeRollout(turn: Turn, fleet: Fleet): void {
+  const { state, nowMs } = turn;
+  const { target, definition } = fleet;
+  const { id, rollout } = target;
+  if (rollout === undefined) return;
+  const deployment = defined(state.deployments.get(rollout.deploymentId), "a rollout is deployed");
+  if (isReached(fleet) && rollout.canaries === undefined) {
+    // The update is over, so an old instance must not return from a lost agent.
+    if (fleet.isUpdating) dropLostOld(turn, fleet);
+    state.targets.put({ ...target, rollout: undefined });
+    advanceDeployment(turn, deployment);
+  } else if (target.backoff?.isCrashLoop) {
+    failDeployment(turn, deployment, {
+      culprit: definition,
+      reason: `${id}: ${crashLoopText(target)}`,
+    });
+  } else if (!rollout.isPaused && haveCanariesProved(fleet, rollout)) {
+    state.targets.put({
+      ...target,
+      rollout: { ...rollout, isPaused: true, deadlineMs: undefined },
+    });
+    notify(turn, deployment.scopes, { type: "DEPLOYMENT_PAUSED", deployment });
+    const canaries = formatCount(fleet.fresh.filter(isDone).length, "canary", "canaries");
+    announce(turn, definition, "service.paused", `The update waits with ${canaries}.`);
+  } else if ((rollout.deadlineMs ?? Infinity) <= nowMs) {
+    const span = formatSpan(definition.spec.rimrock.deadlineSeconds * 1_000);
+    const reason = `${id} missed its deadline of ${span}. ${whyUnfinished(state, id, nowMs)}`;
+    failDeployment(turn, deployment, { culprit: definition, reason });
+  } else return;
+  turn.dirty.add(id);
+}
+
+function isReached(fleet: Fleet): boolean {
+  const { target, definition, old, leaving, isUpdating } = fleet;
+  if (leaving.length > 0 || (isUpdating && old.length > 0)) return false;
+  const counted = [...awaitedOf(fleet), ...old];
+  const isOpenEnded = definition.spec.rimrock.everyAgent && target.count > 0;
+  return (
+    (isOpenEnded ? counted.length > 0 : counted.length === target.count) && counted.every(isDone)
+  );
+}
+
+function haveCanariesProved(fleet: Fleet, { canaries }: Rollout): boolean {
+  if (canaries === undefined) return false;
+  const { target, definition, fresh } = fleet;
+  const wanted = definition.spec.rimrock.everyAgent ? canaries : Math.min(canaries, target.count);
+  return fresh.filter(isDone).length >= wanted || isReached(fleet);
+}
+
+function dropLostOld(turn: Turn, { all, definition }: Fleet): void {
+  if (staysInPlace(definition.spec)) return;
+  for (const instance of all) if (instance.revision !== definition.revision) retire(turn, instance);
+}
+
+/** Nothing is left to do now: stores what the service waits for. */
+function rest(turn: Turn, fleet: Fleet): void {
+  const { state, nowMs } = turn;
+  const { target, definition, all, active, old } = fleet;
+  const { id } = target;
+  const scopes = [ownedOf(definition)];
+  if (all.length === 0 && !state.services.has(id)) {
+    state.targets.delete(id);
+    notify(turn, scopes, { type: "SERVICE_TERMINATED", definition });
+    return;
+  }
+  const isQueued = active.some(isWaiting) || (active.length === 0 && target.count > 0);
+  const queuedMs = isQueued ? (target.queuedMs ?? nowMs) : undefined;
+  const gatheredMs = gatheringEndMs(definition.spec, queuedMs);
+  const times = all.flatMap((instance) => timesOf(state, fleet, instance));
+  times.push(gatheredMs, target.rollout?.deadlineMs ?? Infinity);
+  const isProved = old.length === 0 && lockOf(state, id) === undefined && isReached(fleet);
+  const rested = {
+    ...target,
+    queuedMs,
+    isUninformed: isInformed(state) ? undefined : true,
+    provedVersion: isProved ? target.version : target.provedVersion,
+    want: wantOf(turn, fleet, { isGathering: nowMs < gatheredMs }),
+    dueMs: least(times.filter((ms) => nowMs < ms && ms < Infinity)),
+  };
+  if (isSameJson(target, rested)) return;
+  state.targets.put(rested);
+  if (!isQueued && target.queuedMs !== undefined) state.cold.offers.delete(id);
+  if (rested.want?.digest !== target.want?.digest) {
+    for (const role of rested.want?.roles ?? []) state.session.revive(role);
+  }
+  notify(turn, scopes, { type: "WAIT_CHANGED", id });
+}

@@ -1,0 +1,154 @@
+/**
+ * The pure core of the services framework. An input changes rows and marks services dirty; then
+ * `converge` moves each dirty service towards its target.
+ */
+
+import { ANY_ROLE } from "../../../resources/roles.ts";
+import { unreachable } from "../../../std/assert.ts";
+import { least } from "../../../std/least.ts";
+import type { Core, Input, MasterEvent } from "../../core/contract.ts";
+import { beginTurn } from "../../core/turn.ts";
+import { loseAgent } from "./agents.ts";
+import type { Reply } from "./commands.ts";
+import { converge } from "./converge.ts";
+import { execute } from "./execute.ts";
+import { newStop, putInstance } from "./instances.ts";
+import { handleOffers } from "./offers.ts";
+import { isInformed } from "./scale.ts";
+import { rowsOf } from "./selectors.ts";
+import { loadState, type ServicesKinds } from "./state.ts";
+import { notify, type Turn } from "./turn.ts";
+import { handleUpdate } from "./updates.ts";
+
+/** In instances looked at. A service costs about as much as twenty. */
+const WORK_PER_TURN = 20_000;
+const WORK_PER_SERVICE = 20;
+const TIMERS_PER_TURN = 250;
+/** Enough for a load balancer to reconnect and reload. */
+const RECONNECT_MS = 5_000;
+
+export const servicesCore: Core<ServicesKinds> = {
+  load: loadState,
+  step(state, stamped) {
+    const turn: Turn = { ...beginTurn(state, stamped), dirty: new Set() };
+    const reply = handleInput(turn, stamped.input);
+    convergeDirty(turn);
+    state.session.finish(turn);
+    return { changes: state.tables.takeChanges(), effects: turn.effects, reply };
+  },
+  nextDueMs: ({ index, session }) => least([index.timers.nextDueMs(), session.ledger.nextDueMs()]),
+  demand({ index }) {
+    const wanting = new Set([
+      ...index.wantingOfRole.headings(),
+      ...index.releasesOfRole.headings(),
+    ]);
+    const roles = new Set([...index.servicesOfRole.headings(), ...wanting]);
+    return { roles: [...roles].sort(), wanting: [...wanting].sort() };
+  },
+};
+
+function handleInput(turn: Turn, input: Input<ServicesKinds>): Reply | undefined {
+  turn.state.session.hear(turn, input);
+  switch (input.type) {
+    case "COMMAND":
+      return execute(turn, input.caller, input.command);
+    case "EVENTS":
+      for (const event of input.events) handleEvent(turn, event);
+      return undefined;
+    case "TIMER_DUE":
+      takeTimers(turn);
+      return undefined;
+    case "DISCONNECTED":
+      notify(turn, [], { type: "DISCONNECTED" });
+      return undefined;
+    case "RESTARTED":
+      prolongDrains(turn, "ONCE");
+      return undefined;
+    default:
+      return unreachable(input);
+  }
+}
+
+function handleEvent(turn: Turn, event: MasterEvent): void {
+  turn.state.session.hear(turn, event);
+  switch (event.type) {
+    case "SUBSCRIBED": {
+      const frameworkId = event.framework_id.value;
+      notify(turn, [], { type: "SUBSCRIBED", frameworkId, isResumed: event.resumed });
+      prolongDrains(turn, "AGAIN");
+      break;
+    }
+    case "OFFERS":
+      // A successor can use the offer that comes with the end of the task before it.
+      convergeDirty(turn);
+      handleOffers(turn, event.offers);
+      break;
+    case "UPDATE":
+      handleUpdate(turn, event.status);
+      break;
+    case "FAILURE":
+      if (event.agent_id && !event.executor_id) loseAgent(turn, event.agent_id.value);
+      break;
+    case "MESSAGE": {
+      const [agentId, executorId] = [event.agent_id.value, event.executor_id.value];
+      notify(turn, [{ role: ANY_ROLE }], {
+        type: "MESSAGE",
+        agentId,
+        executorId,
+        data: event.data,
+      });
+      break;
+    }
+    // We hold no offers, ask for no feedback, and leave an agent only when it is drained.
+    case "RESCIND":
+    case "UPDATE_OPERATION_STATUS":
+    case "INVERSE_OFFERS":
+    case "RESCIND_INVERSE_OFFER":
+      break;
+    default:
+      unreachable(event);
+  }
+}
+
+function takeTimers({ state, nowMs, dirty }: Turn): void {
+  while (dirty.size < TIMERS_PER_TURN) {
+    const id = state.index.timers.takeDue(nowMs);
+    if (id === undefined) return;
+    dirty.add(id);
+  }
+}
+
+/**
+ * Load balancers could not hear us while we were away. Waking from sleep looks like a restart, so
+ * a restart prolongs a drain only once.
+ */
+function prolongDrains(turn: Turn, times: "ONCE" | "AGAIN"): void {
+  const { instances, index } = turn.state;
+  for (const instance of rowsOf(instances, index.instancesOfStop.get("DRAINING"))) {
+    const { launch } = instance;
+    if (launch?.stop?.state !== "DRAINING" || (times === "ONCE" && launch.stop.isProlonged))
+      continue;
+    const anew = newStop(turn, instance);
+    const graceMs = Math.min(anew.state === "DRAINING" ? anew.dueMs : 0, turn.nowMs + RECONNECT_MS);
+    const stop = { ...launch.stop, dueMs: Math.max(launch.stop.dueMs, graceMs), isProlonged: true };
+    putInstance(turn, { ...instance, launch: { ...launch, stop } });
+  }
+}
+
+/** What does not fit into this turn becomes due at once. */
+function convergeDirty(turn: Turn): void {
+  const { state, dirty, nowMs } = turn;
+  if (isInformed(state)) for (const id of state.index.uninformed) dirty.add(id);
+  let left = WORK_PER_TURN;
+  for (const id of dirty) {
+    const target = state.targets.get(id);
+    if (left <= 0 && target)
+      state.targets.put({ ...target, dueMs: nowMs + 1, isUninformed: undefined });
+    // A service that has begun goes on until it rests.
+    const isDue = left > 0;
+    while (dirty.delete(id) && isDue) {
+      converge(turn, id);
+      left -= WORK_PER_SERVICE + state.index.instancesOfService.get(id).size;
+    }
+  }
+}

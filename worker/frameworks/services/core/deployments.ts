@@ -1,0 +1,145 @@
+/** The life of a deployment. Each step hands its services new targets, and waits for them. */
+
+import { instancesOf } from "../../../protocol/services/run-spec.ts";
+import { defined } from "../../../std/assert.ts";
+import { uuid } from "../../../std/uuid.ts";
+import { recordDeployment } from "./history.ts";
+import { decommission } from "./instances.ts";
+import { type ChangePlan, hasOutdated } from "./plan.ts";
+import type { Action, Definition, Deployment, DeploymentRow, Ending, TargetRow } from "./rows.ts";
+import { affectedIds, definitionAt, instancesOfService, ownedOf } from "./selectors.ts";
+import { killStrayTasks } from "./strays.ts";
+import { announce, notify, type Turn } from "./turn.ts";
+
+export function draftDeployment(
+  turn: Turn,
+  plan: ChangePlan,
+  facts: Pick<Deployment, "version" | "author" | "isRollBack" | "rollBackOf">,
+): Deployment {
+  const scopes = plan.services
+    .flatMap(({ id, before }) => turn.state.services.get(id) ?? before ?? [])
+    .map(ownedOf);
+  return {
+    ...facts,
+    id: uuid(turn.random.fork(facts.version)),
+    startedMs: turn.nowMs,
+    steps: plan.steps,
+    step: 0,
+    groupIds: [...plan.groups.map(({ id }) => id), ...plan.removedGroups],
+    scopes: [...new Map(scopes.map((owned) => [JSON.stringify(owned), owned])).values()],
+  };
+}
+
+export function startDeployment(turn: Turn, deployment: Deployment): void {
+  const row = turn.state.deployments.put({ ...deployment, seq: turn.state.tables.newSeq() });
+  notify(turn, row.scopes, { type: "DEPLOYMENT_STARTED", deployment });
+  beginStep(turn, row, 0);
+}
+
+/** Goes on to the next step if no service of this one is pending. */
+export function advanceDeployment(turn: Turn, deployment: DeploymentRow): void {
+  if (turn.state.index.rolloutsOfDeployment.has(deployment.id)) return;
+  notify(turn, deployment.scopes, { type: "STEP_DONE", deployment });
+  beginStep(turn, deployment, deployment.step + 1);
+}
+
+/**
+ * Lifts the locks. Services whose step never began now follow their definitions, unless the
+ * `successor` takes them over. Old instances stay as they are.
+ */
+export function endDeployment(
+  turn: Turn,
+  row: DeploymentRow,
+  ending: Ending,
+  successor?: Deployment,
+): void {
+  const { state } = turn;
+  const { seq: _, ...deployment } = row;
+  const past = { ...deployment, ...ending, endedMs: turn.nowMs };
+  state.deployments.delete(row.id);
+  recordDeployment(state, past);
+  notify(turn, row.scopes, { type: "DEPLOYMENT_ENDED", deployment: past });
+  const takenOver = new Set(successor && affectedIds(successor));
+  for (const id of affectedIds(row)) {
+    const target = state.targets.get(id);
+    const service = state.services.get(id);
+    if (target?.rollout) state.targets.put({ ...target, rollout: undefined });
+    if (ending.outcome !== "SUCCEEDED") turn.dirty.add(id);
+    if (service === undefined) continue;
+    if (ending.outcome === "SUCCEEDED") {
+      markDeployed(turn, service, row);
+      continue;
+    }
+    if (!takenOver.has(id)) state.targets.put(aimedAt(turn, service));
+    const type = ending.outcome === "FAILED" ? "service.failed" : "service.cancelled";
+    announce(turn, service, type, ending.reason ?? "");
+  }
+}
+
+export function deadlineOf({ nowMs }: Turn, { spec }: Definition): number | undefined {
+  const { deadlineSeconds } = spec.rimrock;
+  return deadlineSeconds > 0 ? nowMs + Math.ceil(deadlineSeconds * 1_000) : undefined;
+}
+
+function beginStep(turn: Turn, before: DeploymentRow, step: number): void {
+  const actions = before.steps[step];
+  if (actions === undefined) {
+    endDeployment(turn, before, { outcome: "SUCCEEDED" });
+    return;
+  }
+  const deployment = step === 0 ? before : turn.state.deployments.put({ ...before, step });
+  notify(turn, deployment.scopes, { type: "STEP_STARTED", deployment });
+  for (const action of actions) beginAction(turn, deployment, action);
+  advanceDeployment(turn, deployment);
+}
+
+function beginAction(turn: Turn, deployment: Deployment, { type, id }: Action): void {
+  const { state } = turn;
+  const { isRollBack } = deployment;
+  const rollout = { deploymentId: deployment.id, action: type, startedMs: turn.nowMs, isRollBack };
+  turn.dirty.add(id);
+  if (type === "STOP") {
+    const target = state.targets.get(id);
+    if (target)
+      state.targets.put({ seq: target.seq, id, version: target.version, count: 0, rollout });
+    state.cold.offers.delete(id);
+    for (const it of instancesOfService(state, id)) decommission(turn, it, deployment.author);
+    killStrayTasks(turn, id);
+    return;
+  }
+  const service = defined(state.services.get(id), "a locked service keeps its definition");
+  const target = aimedAt(turn, service);
+  if (type === "START") {
+    state.targets.put({ ...target, count: 0 });
+    return;
+  }
+  const hasCanaries = type === "RESTART" && !isRollBack && hasOutdated(state, service);
+  const canaries = (hasCanaries && service.spec.rimrock.canaries) || undefined;
+  state.targets.put({
+    ...target,
+    backoff: type === "RESTART" || target.backoff?.isCrashLoop ? undefined : target.backoff,
+    rollout: { ...rollout, canaries, deadlineMs: deadlineOf(turn, service) },
+  });
+  announce(turn, service, "service.deploying", `Deployment ${deployment.id} has begun.`);
+}
+
+/** A new definition starts without a backoff; a new count does not. */
+function aimedAt({ state }: Turn, service: Definition): TargetRow {
+  const { id, version, spec, lastConfigChangeAt } = service;
+  const aim = { id, version, count: instancesOf(spec) };
+  const target = state.targets.get(id);
+  if (target === undefined) return { ...aim, seq: state.tables.newSeq() };
+  const isSame = definitionAt(state, id, target.version).lastConfigChangeAt === lastConfigChangeAt;
+  return { ...target, ...aim, backoff: isSame ? target.backoff : undefined };
+}
+
+function markDeployed(turn: Turn, service: Definition, { id, isRollBack }: Deployment): void {
+  const { state } = turn;
+  const target = defined(state.targets.get(service.id), "a deployed service has a target");
+  if (!hasOutdated(state, service))
+    state.targets.put({ ...target, provedVersion: service.version });
+  // All that was asked for runs now, so tasks from before a restore are surplus.
+  killStrayTasks(turn, service.id);
+  if (isRollBack) announce(turn, service, "service.rolled_back", "The earlier version runs again.");
+  else announce(turn, service, "service.deployed", `Deployment ${id} has succeeded.`);
+}

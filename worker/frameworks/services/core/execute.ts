@@ -1,0 +1,186 @@
+/** Carries out commands. A refused command has changed nothing. */
+
+import type { Identity } from "../../../api/identity.ts";
+import { instancesOf } from "../../../protocol/services/run-spec.ts";
+import { unreachable } from "../../../std/assert.ts";
+import { err, ok, type Result } from "../../../std/result.ts";
+import { authorOf, mayChange, mayWrite, type Owned } from "../../core/rights.ts";
+import type { Command, Reply } from "./commands.ts";
+import { deadlineOf, draftDeployment, endDeployment, startDeployment } from "./deployments.ts";
+import type { CommandError } from "./errors.ts";
+import { decommission, retire, stopInstance } from "./instances.ts";
+import type { Remark } from "./notices.ts";
+import { planChange } from "./plan.ts";
+import { undoDeployment } from "./roll-back.ts";
+import type { DeploymentRow } from "./rows.ts";
+import { reportSaved, savePlan } from "./save.ts";
+import {
+  definitionAt,
+  definitionOf,
+  findService,
+  ownedOf,
+  pendingTargets,
+  rowsOf,
+  seesScopes,
+  targetOf,
+} from "./selectors.ts";
+import { endStray, ownedOfStray } from "./strays.ts";
+import { notify, type Turn } from "./turn.ts";
+
+const DEPLOYMENTS_MAX = 100;
+const FORBIDDEN = err<CommandError>({
+  code: "FORBIDDEN",
+  reason: "Not authorized to change all services that this affects.",
+});
+
+type Of<Type> = Extract<Command, { readonly type: Type }>;
+
+export function execute(turn: Turn, caller: Identity, command: Command): Reply {
+  switch (command.type) {
+    case "CHANGE":
+      return change(turn, caller, command);
+    case "CANCEL":
+      return cancel(turn, caller, command);
+    case "PROMOTE":
+      return promote(turn, caller, command.deploymentId);
+    case "KILL":
+      return kill(turn, caller, command);
+    case "RESET_DELAY":
+      return resetDelay(turn, caller, command.serviceId);
+    case "REMARK":
+      passOn(turn, command.remark);
+      return ok({});
+    default:
+      return unreachable(command);
+  }
+}
+
+function change(turn: Turn, caller: Identity, command: Of<"CHANGE">): Reply {
+  const { state } = turn;
+  const { force, isRollBack = false, isSilent, remarks = [] } = command;
+  const planned = planChange(state, caller, command);
+  if (!planned.ok) return planned;
+  const plan = planned.value;
+  if (!force && plan.lockedBy.length > 0)
+    return err({ code: "LOCKED", deploymentIds: plan.lockedBy });
+  if (!force && plan.steps.length > 0 && state.deployments.size >= DEPLOYMENTS_MAX) {
+    return err({ code: "TOO_MANY_DEPLOYMENTS", limit: DEPLOYMENTS_MAX });
+  }
+  const superseded = rowsOf(state.deployments, plan.lockedBy);
+  if (
+    !mayChangeAll(
+      caller,
+      superseded.flatMap(({ scopes }) => scopes),
+    )
+  )
+    return FORBIDDEN;
+  const author = authorOf(caller);
+  const version = savePlan(turn, plan, { author });
+  for (const remark of remarks) passOn(turn, remark);
+  if (isSilent && plan.steps.length === 0) return ok({});
+  const deployment = draftDeployment(turn, plan, { version, author, isRollBack });
+  const reason = `Deployment ${deployment.id} was forced in its place.`;
+  for (const old of superseded)
+    endDeployment(turn, old, { outcome: "SUPERSEDED", reason }, deployment);
+  reportSaved(turn, plan, author);
+  startDeployment(turn, deployment);
+  retireNamed(turn, command);
+  return ok({ deployment });
+}
+
+/** The count drops at once, or a service of a later step would replace them in the meantime. */
+function retireNamed(turn: Turn, request: Of<"CHANGE">): void {
+  const { state } = turn;
+  const counts = new Map(request.change.specs.map((spec) => [spec.id, instancesOf(spec)]));
+  for (const id of request.kill ?? []) {
+    const instance = state.instances.get(id);
+    const count = instance && counts.get(instance.serviceId);
+    if (instance?.goal !== "RUNNING" || count === undefined) continue;
+    state.targets.put({ ...targetOf(state, instance.serviceId), count });
+    retire(turn, instance);
+  }
+}
+
+function cancel(turn: Turn, caller: Identity, { deploymentId, rollBack }: Of<"CANCEL">): Reply {
+  const found = changeableDeployment(turn, caller, deploymentId);
+  if (!found.ok) return found;
+  const reason = `The deployment was cancelled${caller.value ? ` by ${caller.value}` : ""}.`;
+  const ending = { outcome: "CANCELLED", reason } as const;
+  if (!rollBack) {
+    endDeployment(turn, found.value, ending);
+    return ok({});
+  }
+  const back = undoDeployment(turn, found.value, { author: authorOf(caller), ending });
+  return back.ok
+    ? ok({ deployment: back.value })
+    : err({ code: "CANNOT_ROLL_BACK", reason: back.error });
+}
+
+function promote(turn: Turn, caller: Identity, deploymentId: string): Reply {
+  const { state } = turn;
+  const found = changeableDeployment(turn, caller, deploymentId);
+  if (!found.ok) return found;
+  let reply: Reply = err({ code: "NO_CANARIES", id: deploymentId });
+  for (const target of pendingTargets(state, deploymentId)) {
+    if (target.rollout?.canaries === undefined) continue;
+    const deadlineMs = deadlineOf(turn, definitionAt(state, target.id, target.version));
+    const rollout = { ...target.rollout, canaries: undefined, isPaused: undefined, deadlineMs };
+    state.targets.put({ ...target, rollout });
+    turn.dirty.add(target.id);
+    reply = ok({ deployment: found.value });
+  }
+  return reply;
+}
+
+function kill(turn: Turn, caller: Identity, { instanceIds, wipe }: Of<"KILL">): Reply {
+  const { state } = turn;
+  const ids = [...new Set(instanceIds)];
+  const killed = ids.flatMap((id) => state.instances.get(id) ?? []);
+  const strays = ids.flatMap((id) => state.strays.get(id) ?? []);
+  const scopes = [
+    ...killed.map((instance) => ownedOf(definitionOf(state, instance))),
+    ...strays.map((stray) => ownedOfStray(state, stray)),
+  ];
+  if (!mayChangeAll(caller, scopes)) return FORBIDDEN;
+  const author = authorOf(caller);
+  for (const instance of killed) {
+    if (wipe) decommission(turn, instance, author);
+    else stopInstance(turn, instance);
+  }
+  for (const stray of strays) if (wipe || stray.kind === "TASK") endStray(turn, stray, author);
+  return ok({ killed });
+}
+
+function resetDelay(turn: Turn, caller: Identity, id: string): Reply {
+  const { state } = turn;
+  const service = findService(state, caller, id);
+  if (service === undefined) return err({ code: "SERVICE_NOT_FOUND", id });
+  if (!mayChangeAll(caller, [ownedOf(service)])) return FORBIDDEN;
+  const target = state.targets.get(id);
+  if (target?.backoff !== undefined) state.targets.put({ ...target, backoff: undefined });
+  turn.dirty.add(id);
+  return ok({});
+}
+
+function passOn(turn: Turn, remark: Remark): void {
+  const { state } = turn;
+  const { serviceId: id = "" } = remark;
+  const target = state.targets.get(id);
+  const definition = state.services.get(id) ?? (target && definitionAt(state, id, target.version));
+  notify(turn, definition ? [ownedOf(definition)] : [], { type: "REMARK", remark, definition });
+}
+
+function changeableDeployment(
+  { state }: Turn,
+  caller: Identity,
+  id: string,
+): Result<DeploymentRow, CommandError> {
+  const deployment = state.deployments.get(id);
+  if (!deployment || !seesScopes(caller, deployment))
+    return err({ code: "DEPLOYMENT_NOT_FOUND", id });
+  return mayChangeAll(caller, deployment.scopes) ? ok(deployment) : FORBIDDEN;
+}
+
+function mayChangeAll(caller: Identity, scopes: readonly Owned[]): boolean {
+  return mayWrite(caller) && scopes.every((owned) => mayChange(caller, owned));
+}

@@ -1,0 +1,87 @@
+/** One service's instances at one moment, sorted into the kinds that decisions speak of. */
+
+import { type RunSpec, schedulingOf } from "../../../protocol/services/run-spec.ts";
+import { isDone, isWaiting } from "./instance-facts.ts";
+import { staysInPlace } from "./instances.ts";
+import { delayedUntilMs } from "./queue.ts";
+import type { Definition, InstanceRow, TargetRow } from "./rows.ts";
+import { definitionAt, instancesOfService, targetOf } from "./selectors.ts";
+import type { State } from "./state.ts";
+
+export interface Fleet {
+  readonly target: TargetRow;
+  /** The target's. */
+  readonly definition: Definition;
+  readonly all: readonly InstanceRow[];
+  /** They should run, and count towards the target. */
+  readonly active: readonly InstanceRow[];
+  /** The active ones with the target's revision, and with another. */
+  readonly fresh: readonly InstanceRow[];
+  readonly old: readonly InstanceRow[];
+  /** They are on their way out, on agents within reach. */
+  readonly leaving: readonly InstanceRow[];
+  /** Only an update replaces old instances. */
+  readonly isUpdating: boolean;
+}
+
+export function fleetOf(state: State, serviceId: string, nowMs: number): Fleet {
+  const target = targetOf(state, serviceId);
+  const definition = definitionAt(state, serviceId, target.version);
+  const all = instancesOfService(state, serviceId);
+  const active = all.filter(
+    (it) => it.goal === "RUNNING" && nowMs < inactiveMsOf(definition.spec, it),
+  );
+  return {
+    target,
+    definition,
+    all,
+    active,
+    fresh: active.filter(({ revision }) => revision === definition.revision),
+    old: active.filter(({ revision }) => revision !== definition.revision),
+    leaving: all.filter((it) => it.goal !== "RUNNING" && it.launch && it.lostSinceMs === undefined),
+    isUpdating: target.rollout?.action === "RESTART",
+  };
+}
+
+/** From when on an unreachable instance no longer counts. */
+export function inactiveMsOf(spec: RunSpec, { lostSinceMs }: InstanceRow): number {
+  if (lostSinceMs === undefined) return Infinity;
+  if (spec.rimrock.everyAgent) return lostSinceMs;
+  const { unreachableStrategy } = schedulingOf(spec);
+  if (unreachableStrategy === "disabled" || staysInPlace(spec)) return Infinity;
+  return lostSinceMs + Math.ceil(unreachableStrategy.inactiveAfterSeconds * 1_000);
+}
+
+/** With `everyAgent`, an agent that has never had room does not hold a deployment up. */
+export function awaitedOf({ fresh, definition }: Fleet): readonly InstanceRow[] {
+  return definition.spec.rimrock.everyAgent ? fresh.filter((it) => it.incarnation > 0) : fresh;
+}
+
+/** When a waiting instance may be launched. */
+export function launchMsOf({ target, definition }: Fleet, instance: InstanceRow): number {
+  return instance.revision === definition.revision
+    ? delayedUntilMs(target)
+    : (instance.retryMs ?? 0);
+}
+
+/** The instances that can use an offer now, those of the target's revision first. */
+export function placeableOf(fleet: Fleet, nowMs: number): readonly InstanceRow[] {
+  return [...fleet.fresh, ...fleet.old].filter(
+    (it) => isWaiting(it) && launchMsOf(fleet, it) <= nowMs && !(it.site && memberAhead(fleet, it)),
+  );
+}
+
+/**
+ * The member that a new member waits for: one without an address, or the one before it. Members
+ * that return wait for nobody, as the others may need them to become healthy.
+ */
+export function memberAhead(
+  { target, active }: Fleet,
+  instance: InstanceRow,
+): InstanceRow | undefined {
+  const { member, incarnation } = instance;
+  const isForming = target.rollout !== undefined || target.provedVersion === undefined;
+  if (member === undefined || incarnation > 0 || !isForming) return undefined;
+  const homeless = active.find((it) => it.site === undefined && it.id !== instance.id);
+  return homeless ?? active.find((it) => it.member === member - 1 && !isDone(it));
+}

@@ -1,0 +1,135 @@
+/** The moves in an instance's life. Each marks its service dirty. */
+
+import { isResident, type RunSpec, tasksOf } from "../../../protocol/services/run-spec.ts";
+import { isTerminal } from "../../../protocol/task-state.ts";
+import { ANY_ROLE } from "../../../resources/roles.ts";
+import { uuid } from "../../../std/uuid.ts";
+import type { Author } from "../../core/contract.ts";
+import { instanceIdOf, taskIdOf } from "../model/ids.ts";
+import type { Definition, InstanceRow, Launch, ReleaseRow, Stop } from "./rows.ts";
+import { definitionOf } from "./selectors.ts";
+import { notifyOfAllTasks, type Turn } from "./turn.ts";
+
+/** A member's id ends in its number, so that its volumes can be told apart without its row. */
+const MEMBER_DIGITS = 5;
+
+export function memberInId(instanceId: string): number {
+  return Number(instanceId.slice(-MEMBER_DIGITS));
+}
+
+/** Whether its instances stay on their agents. An update then stops each before it starts it. */
+export function staysInPlace(spec: RunSpec): boolean {
+  return spec.rimrock.everyAgent || spec.rimrock.set !== undefined || isResident(spec);
+}
+
+/** A set without volumes reserves too, so that nobody takes a member's ports. */
+export function reserves(spec: RunSpec): boolean {
+  return isResident(spec) || (spec.rimrock.set !== undefined && spec.role !== ANY_ROLE);
+}
+
+export function hasVolumes({ reservation }: InstanceRow): boolean {
+  return reservation !== undefined && reservation.volumeIds.length > 0;
+}
+
+export function putInstance(turn: Turn, instance: InstanceRow): InstanceRow {
+  const before = turn.state.instances.get(instance.id);
+  turn.dirty.add(instance.serviceId);
+  turn.state.instances.put(instance);
+  forgetLostAgent(turn, before?.site?.agentId);
+  return instance;
+}
+
+export function createInstance(
+  turn: Turn,
+  { id: serviceId, version, revision }: Definition,
+  own: Partial<Pick<InstanceRow, "id" | "member" | "site" | "reservation">> = {},
+): InstanceRow {
+  const seq = turn.state.tables.newSeq();
+  // A step's seed has only 32 bits, so the time goes into the id as well.
+  const time = (turn.nowMs >>> 0).toString(16).padStart(8, "0");
+  const number = own.member?.toString().padStart(MEMBER_DIGITS, "0") ?? "";
+  const tail = `${time}${number}`.slice(-12);
+  const id = instanceIdOf(serviceId, `${uuid(turn.random).slice(0, -tail.length)}${tail}`);
+  const fresh = { goal: "RUNNING", incarnation: 0, sinceMs: turn.nowMs } as const;
+  return putInstance(turn, { seq, id, serviceId, version, revision, ...fresh, ...own });
+}
+
+export function stagedLaunch(
+  { nowMs }: Turn,
+  spec: RunSpec,
+  { id, incarnation }: Pick<InstanceRow, "id" | "incarnation">,
+): Launch {
+  const tasks = tasksOf(spec).map(({ name, healthChecks, readinessChecks }) => ({
+    id: taskIdOf(id, name, incarnation),
+    name,
+    state: "TASK_STAGING" as const,
+    changedMs: nowMs,
+    ipAddresses: [],
+    health: Array.from({ length: healthChecks }, () => ({ consecutiveFailures: 0 })),
+    isReady: readinessChecks === 0,
+  }));
+  return { stagedMs: nowMs, tasks, isProved: false };
+}
+
+/** Stores the instance and ends its launch, if it has one. What follows depends on its goal. */
+export function stopInstance(turn: Turn, instance: InstanceRow): void {
+  const { launch } = instance;
+  if (launch === undefined || launch.stop !== undefined) {
+    putInstance(turn, instance);
+    return;
+  }
+  const stop = newStop(turn, instance);
+  notifyOfAllTasks(turn, putInstance(turn, { ...instance, launch: { ...launch, stop } }));
+}
+
+/** Only an instance that may have been among the endpoints has requests to finish. */
+export function newStop({ state, nowMs }: Turn, instance: InstanceRow): Stop {
+  const { drainSeconds } = definitionOf(state, instance).spec.rimrock;
+  const mayHaveServed = instance.launch?.tasks.some(
+    (task) =>
+      task.state === "TASK_RUNNING" && task.health.every((it) => it.firstSuccessMs !== undefined),
+  );
+  if (!mayHaveServed || drainSeconds === 0) return { state: "KILLING" };
+  return { state: "DRAINING", dueMs: nowMs + Math.ceil(drainSeconds * 1_000) };
+}
+
+/** The service no longer needs it. Its volumes stay. */
+export function retire(turn: Turn, instance: InstanceRow): void {
+  if (hasVolumes(instance)) stopInstance(turn, { ...instance, goal: "STOPPED" });
+  else decommission(turn, instance, {});
+}
+
+/** It goes for good, and its volumes are destroyed in the name of `author`. */
+export function decommission(turn: Turn, instance: InstanceRow, author: Author): void {
+  if (hasVolumes(instance)) turn.state.cold.wiped.put(instance.id, author);
+  const isOver = instance.launch === undefined || instance.lostSinceMs !== undefined;
+  if (isOver) removeInstance(turn, instance);
+  else stopInstance(turn, { ...instance, goal: "DECOMMISSIONED" });
+}
+
+/** Tasks that may still run are killed when they return. Volumes stay, unless they were wiped. */
+export function removeInstance(turn: Turn, instance: InstanceRow): void {
+  const { state } = turn;
+  const { id, site, reservation, launch } = instance;
+  const keepsData = hasVolumes(instance) && state.cold.wiped.get(id) === undefined;
+  const mayRun = launch?.tasks.some((task) => !isTerminal(task.state));
+  if (mayRun || keepsData) state.cold.abandoned.put(id, turn.nowMs);
+  if (site && reservation && !keepsData) {
+    const { role, isConfirmed } = reservation;
+    askForRelease(turn, { id, agentId: site.agentId, role, isSent: !isConfirmed });
+  }
+  state.instances.delete(id);
+  turn.dirty.add(instance.serviceId);
+  forgetLostAgent(turn, site?.agentId);
+}
+
+export function askForRelease({ state }: Turn, release: Omit<ReleaseRow, "seq">): void {
+  const seq = state.releases.get(release.id)?.seq ?? state.tables.newSeq();
+  state.releases.put({ ...release, seq });
+  state.session.revive(release.role);
+}
+
+export function forgetLostAgent({ state }: Turn, agentId: string | undefined): void {
+  if (agentId === undefined || state.index.instancesOfAgent.has(agentId)) return;
+  if (state.agents.get(agentId)?.isLost) state.agents.delete(agentId);
+}

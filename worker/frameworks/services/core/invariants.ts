@@ -1,0 +1,85 @@
+/**
+ * What holds between any two steps.
+ *
+ * 1. Every service and group lies in a group.
+ * 2. At most one deployment locks a service. A deployment has a pending service, and a rollout
+ *    belongs to the current step of its deployment.
+ * 3. An unlocked service's target is its definition.
+ * 4. A deleted service has only instances that are going for good.
+ * 5. Every instance has a target, and every version that either of them names is stored.
+ * 6. A launch has a site on a known agent, and a task that has not ended. A launch whose instance
+ *    should not run is being stopped.
+ * 7. Only an instance with volumes is STOPPED, and only one with a launch is DECOMMISSIONED.
+ * 8. No two instances share a volume, or a number in a set. No instance's reservation is released.
+ * 9. A service with a waiting instance wants offers, has a timer, is in a crash loop, or is a set.
+ */
+
+import { instancesOf } from "../../../protocol/services/run-spec.ts";
+import { isTerminal } from "../../../protocol/task-state.ts";
+import { parentOf } from "../model/ids.ts";
+import { isWaiting } from "./instance-facts.ts";
+import { hasVolumes } from "./instances.ts";
+import type { InstanceRow, TargetRow } from "./rows.ts";
+import { agentOf, instancesOfService, lockOf } from "./selectors.ts";
+import type { State } from "./state.ts";
+
+/** The first that is broken, as its number and a sentence. Reads every row. */
+export function brokenInvariant(state: State): string | undefined {
+  const [first] = breaches(state);
+  return first;
+}
+
+function* breaches(state: State): Iterable<string> {
+  const { services, groups, targets, index } = state;
+  for (const { id } of [...services.values(), ...groups.values()]) {
+    if (!groups.has(parentOf(id))) yield `1: ${id} lies in no group`;
+  }
+  for (const { id } of state.deployments.values()) {
+    if (!index.rolloutsOfDeployment.has(id)) yield `2: deployment ${id} waits for nothing`;
+  }
+  for (const { id, version, spec } of services.values()) {
+    const locks = index.deploymentsOfService.get(id).size;
+    const target = targets.get(id);
+    const isAimed = target?.version === version && target.count === instancesOf(spec);
+    if (locks > 1) yield `2: ${id} is locked twice`;
+    if (locks === 0 && !isAimed) yield `3: the target of ${id} is not its definition`;
+  }
+  for (const target of targets.values()) yield* targetBreaches(state, target);
+  for (const instance of state.instances.values()) yield* instanceBreaches(state, instance);
+}
+
+function* targetBreaches(state: State, target: TargetRow): Iterable<string> {
+  const { id, rollout, version, provedVersion = version } = target;
+  const lock = lockOf(state, id);
+  const isInStep = () => lock?.steps[lock.step]?.some((action) => action.id === id);
+  if (rollout && (rollout.deploymentId !== lock?.id || !isInStep())) {
+    yield `2: the rollout of ${id} belongs to no current step`;
+  }
+  const instances = instancesOfService(state, id);
+  for (const named of new Set([version, provedVersion, ...instances.map((it) => it.version)])) {
+    if (named === state.services.get(id)?.version) continue;
+    if (!state.cold.definitions.get(`${id} ${named}`)) yield `5: ${id} has lost version ${named}`;
+  }
+  const claims = instances.flatMap((it) => [
+    it.member ?? it.id,
+    ...(it.reservation?.volumeIds ?? []),
+  ]);
+  if (new Set(claims).size < claims.length) yield `8: instances of ${id} share a volume or number`;
+  const waits = instances.some((it) => isWaiting(it) && it.member === undefined);
+  if (waits && !target.want && target.dueMs === undefined && !target.backoff?.isCrashLoop) {
+    yield `9: nothing will launch the waiting instances of ${id}`;
+  }
+}
+
+function* instanceBreaches(state: State, instance: InstanceRow): Iterable<string> {
+  const { id, serviceId, goal, launch } = instance;
+  if (!state.services.has(serviceId) && goal !== "DECOMMISSIONED")
+    yield `4: ${id} outlives its service`;
+  if (!state.targets.has(serviceId)) yield `5: ${id} has no target`;
+  if (launch && !agentOf(state, instance)) yield `6: ${id} runs on no known agent`;
+  if (launch?.tasks.every((task) => isTerminal(task.state))) yield `6: ${id} has no live task`;
+  if (launch && goal !== "RUNNING" && !launch.stop) yield `6: ${id} is not being stopped`;
+  if (goal === "STOPPED" && !hasVolumes(instance)) yield `7: ${id} is stopped without volumes`;
+  if (goal === "DECOMMISSIONED" && !launch) yield `7: ${id} should be gone`;
+  if (state.releases.has(id)) yield `8: the reservation of ${id} is being released`;
+}

@@ -1,0 +1,150 @@
+/** Places one service's waiting instances on a batch of offers. */
+
+import type { OfferPool } from "../../../sdk/placement/offer-pool.ts";
+import type { Claim, Placement, Placer } from "../../../sdk/placement/placer.ts";
+import type { Verdict } from "../../../sdk/placement/reasons.ts";
+import { Spread } from "../../../sdk/placement/spread.ts";
+import { defined } from "../../../std/assert.ts";
+import type { Author } from "../../core/contract.ts";
+import { ancestorsOf } from "../model/ids.ts";
+import { launchOperation } from "../model/launch.ts";
+import { needsOf } from "../model/needs.ts";
+import { coverAgents } from "./every-agent.ts";
+import { type Fleet, fleetOf, memberAhead, placeableOf } from "./fleet.ts";
+import { hasVolumes, putInstance, reserves, stagedLaunch, staysInPlace } from "./instances.ts";
+import { withVerdicts } from "./offer-record.ts";
+import { newReservation } from "./reservations.ts";
+import type { Definition, InstanceRow } from "./rows.ts";
+import { agentOf, definitionAt, ownedOf } from "./selectors.ts";
+import { memberSites } from "./sets.ts";
+import { nextIncarnation } from "./strays.ts";
+import { notify, notifyOfAllTasks, type Turn } from "./turn.ts";
+import { gatheringEndMs } from "./want.ts";
+
+/** The instances of one version, and where their verdicts go. */
+interface Placing {
+  readonly pool: OfferPool<Author>;
+  readonly fleet: Fleet;
+  readonly definition: Definition;
+  readonly verdicts: Verdict[];
+}
+
+/** Returns how many looks at an offer it took. */
+export function placeService(
+  turn: Turn,
+  pool: OfferPool<Author>,
+  { id, role }: { readonly id: string; readonly role: string },
+): number {
+  const { state, nowMs } = turn;
+  let fleet = fleetOf(state, id, nowMs);
+  const { spec } = fleet.definition;
+  if (spec.rimrock.everyAgent && spec.role === role) {
+    coverAgents(turn, fleet, pool.sites(role));
+    fleet = fleetOf(state, id, nowMs);
+  }
+  const verdicts: Verdict[] = [];
+  const placeable = placeableOf(fleet, nowMs).filter(({ isUpdating }) => !isUpdating);
+  for (const version of new Set(placeable.map((it) => it.version))) {
+    const definition = definitionAt(state, id, version);
+    const instances = placeable.filter((it) => it.version === version);
+    if (definition.spec.role === role)
+      placeAll(turn, { pool, fleet, definition, verdicts }, instances);
+  }
+  if (verdicts.length > 0 && fleet.active.some((it) => !state.instances.get(it.id)?.launch)) {
+    state.cold.offers.put(id, withVerdicts(state.cold.offers.get(id), verdicts));
+    notify(turn, [ownedOf(fleet.definition)], { type: "WAIT_CHANGED", id });
+  }
+  return verdicts.length;
+}
+
+function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[]): void {
+  const { pool, fleet, definition, verdicts } = placing;
+  const { spec } = definition;
+  const rejections = { record: (verdict: Verdict) => verdicts.push(verdict) };
+  let roaming: Placer | undefined;
+  for (const instance of instances) {
+    const { site, member } = instance;
+    let placer: Placer;
+    if (site === undefined) {
+      roaming ??= pool.placer({ ...peersOf(turn, placing), needs: needsOf(spec), rejections });
+      placer = roaming;
+    } else {
+      // Its peers were taken into account when its agent was chosen.
+      const needs = needsOf(spec, member === undefined ? undefined : site.hostPorts);
+      placer = pool.placer({ needs, spread: new Spread(), instances: 1, rejections });
+    }
+    const placement = placer.next(claimOf(definition, instance));
+    if (placement === undefined) continue;
+    turn.state.index.line.used(spec.role, placement.site.agentId);
+    const placed = withPlacement(instance, definition, placement);
+    putInstance(turn, placed);
+    if (memberAhead(fleet, instance)) pool.prepare(placement, definition.author);
+    else launch(turn, placing, placed, placement);
+  }
+}
+
+/** During an update, constraints hold among the instances of each revision. */
+function peersOf({ state, nowMs }: Turn, { fleet, definition }: Placing) {
+  const { target, active, leaving } = fleet;
+  const isReplacing = fleet.isUpdating && !staysInPlace(definition.spec);
+  const peers = [...active, ...leaving].filter(
+    ({ revision }) => !isReplacing || revision === definition.revision,
+  );
+  const isGathering = nowMs < gatheringEndMs(definition.spec, target.queuedMs);
+  return {
+    spread: new Spread(peers.flatMap((peer) => agentOf(state, peer) ?? [])),
+    instances: target.count,
+    awaited: isGathering ? state.agents.rows().filter(({ isLost }) => !isLost) : undefined,
+  };
+}
+
+function claimOf({ spec }: Definition, instance: InstanceRow): Claim {
+  const { id: key, site, reservation } = instance;
+  const volumes = reservation?.isConfirmed && hasVolumes(instance) ? "EXISTING" : "NEW";
+  return { agentId: site?.agentId, reservation: reserves(spec) ? { key, volumes } : undefined };
+}
+
+function withPlacement(
+  instance: InstanceRow,
+  { spec }: Definition,
+  { site, parts }: Placement,
+): InstanceRow {
+  const { agentId, hostname } = site;
+  return {
+    ...instance,
+    site: { agentId, hostname, hostPorts: parts.flatMap(({ ports }) => ports) },
+    reservation:
+      instance.reservation ?? (reserves(spec) ? newReservation(spec, instance.id) : undefined),
+  };
+}
+
+function launch(
+  turn: Turn,
+  { pool, definition }: Placing,
+  instance: InstanceRow,
+  placement: Placement,
+): void {
+  const { state, nowMs } = turn;
+  const { spec, version, author } = definition;
+  const { id, member: index } = instance;
+  const incarnation = nextIncarnation(state, instance);
+  const operation = launchOperation({
+    spec,
+    version,
+    instanceId: id,
+    incarnation,
+    frameworkId: defined(state.session.frameworkId, "offers come with a subscription"),
+    placement,
+    enforceRole: state.groups.get(ancestorsOf(spec.id).at(-2) ?? "")?.enforceRole,
+    member:
+      index === undefined
+        ? undefined
+        : { index, members: memberSites(fleetOf(state, spec.id, nowMs)) },
+  });
+  pool.launch(placement, operation, author);
+  const staged = stagedLaunch(turn, spec, { id, incarnation });
+  notifyOfAllTasks(
+    turn,
+    putInstance(turn, { ...instance, incarnation, launch: staged, retryMs: undefined }),
+  );
+}

@@ -1,0 +1,46 @@
+/** Answers a batch of offers. */
+
+import type * as mesos from "../../../protocol/v1/mesos.ts";
+import { ANY_ROLE } from "../../../resources/roles.ts";
+import { textHash } from "../../../std/text-hash.ts";
+import { meetAgent } from "./agents.ts";
+import { placeService } from "./launch.ts";
+import { reviewHoldings } from "./reservations.ts";
+import type { Turn } from "./turn.ts";
+
+/** In looks at an offer. A service's stored statistics cost about as much as ten. */
+const WORK_PER_TURN = 5_000;
+const WORK_PER_SERVICE = 10;
+
+export function handleOffers(turn: Turn, offers: readonly mesos.Offer[]): void {
+  const { session, index } = turn.state;
+  session.answer(turn, offers, (pool) => {
+    for (const site of pool.roles().flatMap((role) => pool.sites(role))) meetAgent(turn, site);
+    reviewHoldings(turn, pool);
+    for (const role of pool.roles()) {
+      let left = WORK_PER_TURN;
+      const isServed = index.line.serve(role, fingerprintsOf(turn, offers, role), (id) => {
+        if (left <= 0) return false;
+        left -= WORK_PER_SERVICE + placeService(turn, pool, { id, role });
+        return true;
+      });
+      if (!isServed) session.revive(role);
+    }
+  });
+}
+
+/** By agent id, a hash of all that decides whether an offer fits. */
+function fingerprintsOf({ nowMs }: Turn, offers: readonly mesos.Offer[], role: string) {
+  const fingerprints = new Map<string, number>();
+  for (const { id: _, ...offer } of offers) {
+    if ((offer.allocation_info?.role ?? ANY_ROLE) !== role) continue;
+    const agentId = offer.agent_id.value;
+    const { start, duration } = offer.unavailability ?? {};
+    const isOver =
+      start && duration && Number(start.nanoseconds + duration.nanoseconds) / 1e6 <= nowMs;
+    const facts = [fingerprints.get(agentId), offer, isOver];
+    const text = JSON.stringify(facts, (_key, it) => (typeof it === "bigint" ? `${it}` : it));
+    fingerprints.set(agentId, textHash(text));
+  }
+  return fingerprints;
+}

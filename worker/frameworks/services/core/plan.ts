@@ -1,0 +1,195 @@
+/** What a change would do, and whether its caller may make it. Nothing here writes. */
+
+import type { Identity } from "../../../api/identity.ts";
+import {
+  instancesOf,
+  isPod,
+  isResident,
+  type RunSpec,
+  tasksOf,
+  withInstances,
+} from "../../../protocol/services/run-spec.ts";
+import { isSameJson } from "../../../std/plain-json.ts";
+import { err, ok, type Result } from "../../../std/result.ts";
+import { mayChange, mayWrite, saveRefusal } from "../../core/rights.ts";
+import { dependencyLevels } from "../model/dependencies.ts";
+import { changeKind } from "../model/difference.ts";
+import { changedTree, type TreeChange } from "../model/tree.ts";
+import type { ChangeRequest } from "./commands.ts";
+import type { CommandError } from "./errors.ts";
+import type { Action, ActionType, Definition, Version } from "./rows.ts";
+import {
+  definitionAt,
+  instancesOfService,
+  lockOf,
+  ownedOf,
+  servicesBelow,
+  treeOf,
+} from "./selectors.ts";
+import type { State } from "./state.ts";
+
+/** A deployment is one row, and a row holds 2 MB. Ids are ASCII. */
+const STEPS_BYTES_MAX = 1_700_000;
+
+export interface ServiceChange {
+  readonly id: string;
+  readonly before: Definition | undefined;
+  /** Undefined for a deletion. */
+  readonly spec: RunSpec | undefined;
+  readonly kind: "CREATE" | "DELETE" | "SCALE" | "IN_PLACE" | "RESTART";
+  /** The revision that it keeps or returns to. Undefined for a new one. */
+  readonly revision?: Version | undefined;
+}
+
+export interface ChangePlan {
+  readonly steps: readonly (readonly Action[])[];
+  /** Only the services and groups that the change touches. */
+  readonly services: readonly ServiceChange[];
+  readonly groups: TreeChange["groups"];
+  readonly removedGroups: readonly string[];
+  /** The deployments that stand in its way. */
+  readonly lockedBy: readonly string[];
+}
+
+/** A lock is not an error here: see `lockedBy`. */
+export function planChange(
+  state: State,
+  caller: Identity,
+  request: ChangeRequest,
+): Result<ChangePlan, CommandError> {
+  const { change } = request;
+  const restart = new Set(request.restart);
+  const changed = change.specs.flatMap((spec) => serviceChange(state, spec, restart) ?? []);
+  const plan = planOf(state, change, changed);
+  const reason = changeRefusal(state, caller, { ...change, groups: plan.groups });
+  if (reason !== undefined) return err({ code: "FORBIDDEN", reason });
+  const id = unshrinkable(state, request);
+  if (id !== undefined) return err({ code: "CANNOT_SHRINK", id });
+  const bytes = JSON.stringify([plan.steps, plan.removedGroups, plan.groups.map((it) => it.id)]);
+  return bytes.length > STEPS_BYTES_MAX ? err({ code: "TOO_LARGE" }) : ok(plan);
+}
+
+/** Stops the named instances, and lowers their services' counts by as many. */
+export function scaleDownRequest(
+  state: State,
+  instanceIds: readonly string[],
+  force: boolean,
+): ChangeRequest {
+  const specs = new Map<string, RunSpec>();
+  for (const id of new Set(instanceIds)) {
+    const instance = state.instances.get(id);
+    if (instance?.goal !== "RUNNING") continue;
+    const spec = specs.get(instance.serviceId) ?? state.services.get(instance.serviceId)?.spec;
+    if (spec) specs.set(spec.id, withInstances(spec, Math.max(0, instancesOf(spec) - 1)));
+  }
+  const change = { specs: [...specs.values()], groups: [], removedSpecs: [], removedGroups: [] };
+  return { change, force, kill: instanceIds };
+}
+
+export function planOf(
+  state: State,
+  change: TreeChange,
+  changed: readonly ServiceChange[],
+): ChangePlan {
+  const tree = treeOf(state);
+  const deleted = change.removedSpecs.flatMap((id): ServiceChange[] => {
+    const before = state.services.get(id);
+    return before === undefined ? [] : [{ id, before, spec: undefined, kind: "DELETE" }];
+  });
+  const moves = new Map(
+    changed.map((it) => [it.id, actionOf(it, it.kind === "RESTART" ? "RESTART" : "SCALE")]),
+  );
+  const levels = dependencyLevels([...moves.keys()], changedTree(tree, change));
+  const steps = [
+    deleted.map((it) => actionOf(it, "STOP")),
+    changed.filter(({ kind }) => kind === "CREATE").map((it) => actionOf(it, "START")),
+    ...levels.map((ids) => ids.flatMap((id) => moves.get(id) ?? [])),
+  ];
+  const services = [...deleted, ...changed];
+  return {
+    steps: steps.filter(({ length }) => length > 0),
+    services,
+    groups: change.groups.filter((group) => !isSameJson(group, tree.group(group.id))),
+    removedGroups: change.removedGroups,
+    lockedBy: [...new Set(services.flatMap(({ id }) => lockOf(state, id)?.id ?? []))],
+  };
+}
+
+/** Whether an instance that should run has another revision. */
+export function hasOutdated(state: State, { id, revision }: Definition): boolean {
+  return instancesOfService(state, id).some(
+    (instance) => instance.goal === "RUNNING" && instance.revision !== revision,
+  );
+}
+
+function actionOf({ id, before, spec = before?.spec }: ServiceChange, type: ActionType): Action {
+  return { type, id, isPod: spec !== undefined && isPod(spec) };
+}
+
+function serviceChange(
+  state: State,
+  spec: RunSpec,
+  restart: ReadonlySet<string>,
+): ServiceChange | undefined {
+  const { id } = spec;
+  const before = state.services.get(id);
+  const sides = { id, before, spec };
+  if (before === undefined) return { ...sides, kind: "CREATE" };
+  const replacing = instancesOf(spec) === 0 ? "SCALE" : "RESTART";
+  if (restart.has(id)) return { ...sides, kind: replacing };
+  const kind = changeKind(before.spec, spec);
+  if (kind === "RESTART") return { ...sides, kind: replacing, revision: liveRevision(state, spec) };
+  const kept = { ...sides, revision: before.revision };
+  const isLocked = lockOf(state, id) !== undefined;
+  // A change that is forced on an update carries that update on.
+  if (kind !== "NONE") {
+    return { ...kept, kind: isLocked && hasOutdated(state, before) ? replacing : kind };
+  }
+  if (isLocked) return undefined;
+  // The same definition again takes up what a failed or cancelled deployment left undone.
+  if (hasOutdated(state, before)) return { ...kept, kind: replacing };
+  const target = state.targets.get(id);
+  const isUndone = target?.backoff?.isCrashLoop || target?.provedVersion !== before.version;
+  return isUndone ? { ...kept, kind: "SCALE" } : undefined;
+}
+
+/** The revision of instances that already run what `spec` asks for. */
+function liveRevision(state: State, spec: RunSpec): Version | undefined {
+  const live = instancesOfService(state, spec.id).filter(({ goal }) => goal === "RUNNING");
+  return [...new Set(live.map(({ version }) => version))]
+    .map((version) => definitionAt(state, spec.id, version))
+    .find((old) => changeKind(old.spec, spec) !== "RESTART")?.revision;
+}
+
+function changeRefusal(state: State, caller: Identity, change: TreeChange): string | undefined {
+  if (!mayWrite(caller)) return "Not authorized to change services.";
+  const ids = [...change.specs.map(({ id }) => id), ...change.removedSpecs];
+  const touched = [
+    ...ids.flatMap((id) => state.services.get(id) ?? []),
+    // A group's dependencies and role bind everything below it.
+    ...change.groups.flatMap(({ id }) => servicesBelow(state, id)),
+  ];
+  if (!touched.every((service) => mayChange(caller, ownedOf(service)))) {
+    return "Not authorized to change a service of another principal or role.";
+  }
+  for (const spec of change.specs) {
+    const refusal = saveRefusal(caller, {
+      role: spec.role,
+      users: tasksOf(spec).map(({ user }) => user),
+      secrets: Object.values(spec.secrets).map(({ source }) => source),
+      hasPersistentVolumes: isResident(spec),
+    });
+    if (refusal !== undefined) return refusal;
+  }
+  return undefined;
+}
+
+function unshrinkable(state: State, { change, kill = [] }: ChangeRequest): string | undefined {
+  const specs = new Map(change.specs.map((spec) => [spec.id, spec]));
+  return kill
+    .flatMap((id) => state.instances.get(id) ?? [])
+    .find(({ serviceId, member = Infinity }) => {
+      const spec = specs.get(serviceId);
+      return spec !== undefined && (spec.rimrock.everyAgent || member < instancesOf(spec));
+    })?.serviceId;
+}

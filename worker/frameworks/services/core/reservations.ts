@@ -1,0 +1,98 @@
+/** Compares the reservations in a batch of offers with our rows. */
+
+import {
+  isResident,
+  persistentVolumesOf,
+  type RunSpec,
+} from "../../../protocol/services/run-spec.ts";
+import type { Holding, OfferPool } from "../../../sdk/placement/offer-pool.ts";
+import { persistenceId } from "../../../sdk/placement/reservations.ts";
+import type { Author } from "../../core/contract.ts";
+import { parseTaskId, ROOT } from "../model/ids.ts";
+import { isWaiting } from "./instance-facts.ts";
+import { createInstance, memberInId, putInstance, removeInstance } from "./instances.ts";
+import type { InstanceRow, Reservation } from "./rows.ts";
+import { definitionOf, instancesOfService, rowsOf } from "./selectors.ts";
+import { noteStray } from "./strays.ts";
+import type { Turn } from "./turn.ts";
+
+export function newReservation(spec: RunSpec, instanceId: string): Reservation {
+  const paths = persistentVolumesOf(spec).map(({ containerPath }) => containerPath);
+  const volumeIds = paths.map((path) => persistenceId(instanceId, path));
+  return { role: spec.role, volumeIds, isConfirmed: false };
+}
+
+export function reviewHoldings(turn: Turn, pool: OfferPool<Author>): void {
+  const { state } = turn;
+  const holdings = pool.holdings();
+  for (const holding of holdings) {
+    const instance = state.instances.get(holding.key);
+    if (instance === undefined) reviewOrphan(turn, pool, holding);
+    else if (instance.launch === undefined) confirm(turn, instance, holding);
+  }
+  const offered = new Set(holdings.map(({ key }) => key));
+  for (const role of pool.roles()) {
+    const ids = pool
+      .sites(role)
+      .flatMap(({ agentId }) => [...state.index.releasesOfAgent.get(agentId)]);
+    for (const release of rowsOf(state.releases, ids)) {
+      const isGone = release.isSent && release.role === role && !offered.has(release.id);
+      if (isGone) state.releases.delete(release.id);
+    }
+  }
+}
+
+/** An instance follows its data, also to an agent that has returned under a new id. */
+function confirm(turn: Turn, instance: InstanceRow, holding: Holding): void {
+  const { agentId, hostname } = holding.site;
+  const { spec } = definitionOf(turn.state, instance);
+  const { reservation = newReservation(spec, instance.id), site, lostSinceMs } = instance;
+  if (reservation.isConfirmed && (site?.agentId === agentId || lostSinceMs === undefined)) return;
+  if (!holdsAll(holding, reservation)) return;
+  putInstance(turn, {
+    ...instance,
+    site: { agentId, hostname, hostPorts: site?.hostPorts ?? [] },
+    reservation: { ...reservation, isConfirmed: true },
+    lostSinceMs: undefined,
+  });
+}
+
+function reviewOrphan(turn: Turn, pool: OfferPool<Author>, holding: Holding): void {
+  const { state } = turn;
+  const {
+    key: id,
+    role,
+    site: { agentId },
+  } = holding;
+  const wiper = state.cold.wiped.get(id);
+  if (wiper !== undefined || holding.volumeIds.length === 0) {
+    const release = state.releases.get(id);
+    const isSent = pool.release(holding, wiper ?? {});
+    if (release !== undefined && isSent) state.releases.put({ ...release, agentId, isSent });
+    return;
+  }
+  const serviceId = parseTaskId(id)?.specId ?? ROOT;
+  if (!adopt(turn, serviceId, holding))
+    noteStray(turn, { id, kind: "VOLUME", serviceId, agentId, role });
+}
+
+/** An instance that would start on empty volumes takes its service's forgotten ones instead. */
+function adopt(turn: Turn, serviceId: string, holding: Holding): boolean {
+  const { state } = turn;
+  const { key: id } = holding;
+  const blank = instancesOfService(state, serviceId).find(
+    (it) => isWaiting(it) && !it.site && (it.member === undefined || it.member === memberInId(id)),
+  );
+  if (blank === undefined || state.cold.abandoned.get(id) !== undefined) return false;
+  const definition = definitionOf(state, blank);
+  const { spec } = definition;
+  if (!isResident(spec) || !holdsAll(holding, newReservation(spec, id))) return false;
+  removeInstance(turn, blank);
+  confirm(turn, createInstance(turn, definition, { id, member: blank.member }), holding);
+  state.strays.delete(id);
+  return true;
+}
+
+function holdsAll(holding: Holding, { role, volumeIds }: Reservation): boolean {
+  return holding.role === role && volumeIds.every((id) => holding.volumeIds.includes(id));
+}

@@ -1,0 +1,92 @@
+/** Replaces old instances with new ones, within the bounds of the upgrade strategy. */
+
+import { type RunSpec, schedulingOf } from "../../../protocol/services/run-spec.ts";
+import { awaitedOf, type Fleet } from "./fleet.ts";
+import { isDone, isServing } from "./instance-facts.ts";
+import { retire, staysInPlace, stopInstance } from "./instances.ts";
+import type { InstanceRow } from "./rows.ts";
+import { addInstances, inKillOrder, isInformed, retireSurplus } from "./scale.ts";
+import { definitionAt } from "./selectors.ts";
+import type { State } from "./state.ts";
+import type { Turn } from "./turn.ts";
+
+export interface Bounds {
+  /** The update stops no serving instance if that would leave fewer. */
+  readonly minHealthy: number;
+  readonly maxCapacity: number;
+}
+
+/** Marathon's arithmetic. The bounds differ by at least 1, or nothing could move. */
+export function rollingBounds(
+  spec: RunSpec,
+  {
+    count,
+    isRollBack = false,
+  }: { readonly count: number; readonly isRollBack?: boolean | undefined },
+): Bounds {
+  const { minimumHealthCapacity, maximumOverCapacity } = schedulingOf(spec).upgrade;
+  // In floating point, 100 × 0.07 is a little more than 7.
+  const times = (factor: number) => Math.round(count * factor * 1e6) / 1e6;
+  const asked = Math.ceil(times(minimumHealthCapacity));
+  const most = Math.floor(times(1 + maximumOverCapacity));
+  const maxCapacity = staysInPlace(spec) ? count : Math.max(most, asked + 1);
+  const wanted = isRollBack || spec.rimrock.set !== undefined ? count : asked;
+  return { minHealthy: Math.max(0, Math.min(wanted, maxCapacity - 1)), maxCapacity };
+}
+
+/** Starts new instances beside the old ones. */
+export function replace(turn: Turn, fleet: Fleet): void {
+  const { target, definition, fresh, old, active, leaving } = fleet;
+  const { count, rollout: { canaries, isRollBack } = {} } = target;
+  const { minHealthy, maxCapacity } = rollingBounds(definition.spec, { count, isRollBack });
+  const wanted = Math.min(count, canaries ?? count);
+  addInstances(
+    turn,
+    fleet,
+    Math.min(wanted - fresh.length, maxCapacity - active.length - leaving.length),
+  );
+  retireSurplus(turn, fleet, fresh, count);
+  const failed = new Set(failedAttempts(turn.state, fleet));
+  for (const instance of failed) retire(turn, instance);
+  const needed = Math.max(0, minHealthy - fresh.filter(isDone).length);
+  // Before a promotion, old instances go only to make room for the canaries.
+  const kept = canaries === undefined ? needed : Math.max(needed, maxCapacity - wanted);
+  retireSurplus(
+    turn,
+    fleet,
+    old.filter((it) => !failed.has(it)),
+    kept,
+  );
+}
+
+/** Stops old instances, which then start again where they were. */
+export function updateInPlace(turn: Turn, fleet: Fleet): void {
+  const { state } = turn;
+  const { target, definition, old } = fleet;
+  if (!isInformed(state)) return;
+  const { canaries = Infinity, isRollBack } = target.rollout ?? {};
+  const begun = [...awaitedOf(fleet), ...old.filter((it) => it.isUpdating)];
+  const pending = inKillOrder(
+    state,
+    fleet,
+    old.filter((it) => !it.isUpdating),
+  );
+  const count = begun.length + pending.length;
+  const width = count - rollingBounds(definition.spec, { count, isRollBack }).minHealthy;
+  const down = begun.filter((it) => !isDone(it));
+  // A member that has yet to start may wait for a broken one, whose update costs nothing.
+  const restarting = down.filter(({ incarnation }) => incarnation > 0);
+  const next = pending
+    .filter((it, at) => at < width - (isServing(it) ? down : restarting).length)
+    .slice(0, Math.max(0, canaries - begun.length));
+  const failed = failedAttempts(state, fleet).filter((it) => !it.isUpdating);
+  for (const it of new Set([...next, ...failed])) stopInstance(turn, { ...it, isUpdating: true });
+}
+
+/** What an earlier update left behind, and never got to work. It only takes up room. */
+function failedAttempts(state: State, { target, old }: Fleet): readonly InstanceRow[] {
+  if (!isInformed(state)) return [];
+  const { id, provedVersion } = target;
+  const proved = provedVersion && definitionAt(state, id, provedVersion).revision;
+  return old.filter((it) => it.revision !== proved && !it.launch?.isProved && !isServing(it));
+}

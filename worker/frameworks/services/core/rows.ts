@@ -1,0 +1,254 @@
+/** What the services framework stores. Every row is plain JSON. */
+
+import type { ReadinessResult } from "../../../protocol/rimrock/checks.ts";
+import type { Group } from "../../../protocol/services/group.ts";
+import type { RunSpec } from "../../../protocol/services/run-spec.ts";
+import type * as mesos from "../../../protocol/v1/mesos.ts";
+import type { Site } from "../../../sdk/placement/site.ts";
+import type { Row } from "../../../std/table.ts";
+import type { Author } from "../../core/contract.ts";
+import type { Owned } from "../../core/rights.ts";
+
+/** When a change was accepted, as `2026-01-31T10:11:12.345Z`. No two changes share a version. */
+export type Version = string;
+
+/** One version of an app or a pod. */
+export interface Definition {
+  readonly id: string;
+  readonly spec: RunSpec;
+  readonly version: Version;
+  /** Versions whose instances can stand in for each other share a revision. */
+  readonly revision: Version;
+  readonly createdAt: Version;
+  readonly lastConfigChangeAt: Version;
+  readonly lastScalingAt: Version;
+  /** The principal that created the service. */
+  readonly owner?: string | undefined;
+  readonly author: Author;
+}
+
+/** The newest definition. The row goes as soon as a deletion is accepted. */
+export interface ServiceRow extends Definition, Row {}
+
+export interface VersionedGroup extends Group {
+  /** The last change of the group, or of anything below it. */
+  readonly version: Version;
+}
+
+export interface GroupRow extends VersionedGroup, Row {}
+
+/**
+ * What the engine keeps running for a service. It lags behind the definition until the service's
+ * step begins, and outlasts a deleted definition until the last task has ended.
+ */
+export interface TargetRow extends Row {
+  readonly id: string;
+  readonly version: Version;
+  readonly count: number;
+  /** The last version that ran in full. A failed deployment returns to it. */
+  readonly provedVersion?: Version | undefined;
+  readonly rollout?: Rollout | undefined;
+  readonly backoff?: Backoff | undefined;
+  readonly lastFailure?: Failure | undefined;
+  readonly want?: Want | undefined;
+  /** Since when it has had instances left to launch. */
+  readonly queuedMs?: number | undefined;
+  /** It was last looked at during a reconciliation, and needs another look after it. */
+  readonly isUninformed?: boolean | undefined;
+  readonly dueMs?: number | undefined;
+}
+
+/** A service needs offers. */
+export interface Want {
+  readonly roles: readonly string[];
+  /** Changes whenever an offer that the service has declined might suit it now. */
+  readonly digest: number;
+}
+
+/** A service's action in the current step of a deployment, until that action is done. */
+export interface Rollout {
+  readonly deploymentId: string;
+  readonly action: ActionType;
+  readonly startedMs: number;
+  readonly isRollBack: boolean;
+  readonly deadlineMs?: number | undefined;
+  /** How many instances of the new revision may run before a promotion. */
+  readonly canaries?: number | undefined;
+  /** The canaries have proved themselves. No deadline runs. */
+  readonly isPaused?: boolean | undefined;
+}
+
+export interface Backoff {
+  /** Failures in a row. Instances that were launched together and fail count once. */
+  readonly failures: number;
+  readonly failedMs: number;
+  readonly delayMs: number;
+  /** `crashLimit` is reached: nothing is launched until a change, a restart or RESET_DELAY. */
+  readonly isCrashLoop: boolean;
+}
+
+export interface Failure {
+  readonly instanceId: string;
+  readonly taskId: string;
+  readonly state: mesos.TaskState;
+  readonly message: string;
+  readonly agentId: string;
+  readonly hostname: string;
+  readonly version: Version;
+  readonly atMs: number;
+}
+
+/** STOPPED keeps its volumes and waits for a scale-up. DECOMMISSIONED goes for good. */
+export type Goal = "RUNNING" | "STOPPED" | "DECOMMISSIONED";
+
+export interface InstanceRow extends Row {
+  readonly id: string;
+  readonly serviceId: string;
+  /** Of its launch, or of its next launch while it has none. */
+  readonly version: Version;
+  readonly revision: Version;
+  readonly goal: Goal;
+  /** The number of launches so far. */
+  readonly incarnation: number;
+  /** When it was created, or when its last launch ended. */
+  readonly sinceMs: number;
+  /** Its number in a named set, from 0. */
+  readonly member?: number | undefined;
+  /** Where it runs. Without a launch: the only place where it may run. */
+  readonly site?: InstanceSite | undefined;
+  readonly reservation?: Reservation | undefined;
+  readonly launch?: Launch | undefined;
+  /** Since when its agent has been unreachable or gone. */
+  readonly lostSinceMs?: number | undefined;
+  /** After a failure of an old revision, which does not share the backoff. */
+  readonly retryMs?: number | undefined;
+  /** An update has stopped it, and its next launch is of the target's version. */
+  readonly isUpdating?: boolean | undefined;
+}
+
+export interface InstanceSite {
+  readonly agentId: string;
+  readonly hostname: string;
+  /** One for each of the definition's ports that has a host port. */
+  readonly hostPorts: readonly number[];
+}
+
+export interface Reservation {
+  readonly role: string;
+  /** Persistence ids, in the order of the definition's persistent volumes. */
+  readonly volumeIds: readonly string[];
+  /** An offer or a task has shown that the agent has it. */
+  readonly isConfirmed: boolean;
+}
+
+/** The tasks of one incarnation, until all of them have ended. */
+export interface Launch {
+  readonly stagedMs: number;
+  /** An app has one; a pod has one for each container. */
+  readonly tasks: readonly Task[];
+  /** It has been healthy and ready or, without checks, has run for `proofSeconds`. */
+  readonly isProved: boolean;
+  /** Set once it has left the list of endpoints. */
+  readonly stop?: Stop | undefined;
+}
+
+export type Stop =
+  | { readonly state: "DRAINING"; readonly dueMs: number; readonly isProlonged?: boolean }
+  | { readonly state: "KILLING" };
+
+export interface Task {
+  readonly id: string;
+  readonly name: string;
+  /** As the master reported it. Views show `shownState`. */
+  readonly state: mesos.TaskState;
+  readonly changedMs: number;
+  readonly startedMs?: number | undefined;
+  readonly message?: string | undefined;
+  readonly ipAddresses: readonly string[];
+  /** One for each health check. */
+  readonly health: readonly Health[];
+  /** True from the start if there is no readiness check. */
+  readonly isReady: boolean;
+  readonly readiness?: readonly ReadinessResult[] | undefined;
+  /** The last result of the definition's `check`. */
+  readonly check?: mesos.CheckStatusInfo | undefined;
+}
+
+/** Agents report failures and recoveries, not every success. */
+export interface Health {
+  /** Undefined before the first result. */
+  readonly isAlive?: boolean | undefined;
+  readonly consecutiveFailures: number;
+  readonly firstSuccessMs?: number | undefined;
+  readonly lastSuccessMs?: number | undefined;
+  readonly lastFailureMs?: number | undefined;
+  readonly lastFailureCause?: string | undefined;
+}
+
+/** SCALE also stands for a change that restarts nothing. */
+export type ActionType = "STOP" | "START" | "SCALE" | "RESTART";
+
+export interface Action {
+  readonly type: ActionType;
+  readonly id: string;
+  readonly isPod: boolean;
+}
+
+export interface Deployment {
+  readonly id: string;
+  readonly version: Version;
+  readonly author: Author;
+  readonly startedMs: number;
+  readonly steps: readonly (readonly Action[])[];
+  /** The current step, from 0. */
+  readonly step: number;
+  readonly isRollBack: boolean;
+  /** The deployment that this one undoes. */
+  readonly rollBackOf?: string | undefined;
+  /** The groups that it created, changed or removed. */
+  readonly groupIds: readonly string[];
+  /** A caller sees the deployment if it may see all of these. */
+  readonly scopes: readonly Owned[];
+}
+
+export interface DeploymentRow extends Deployment, Row {}
+
+export interface Ending {
+  /** FAILED: by its deadline or a crash loop. SUPERSEDED: by a forced change. */
+  readonly outcome: "SUCCEEDED" | "FAILED" | "CANCELLED" | "SUPERSEDED";
+  /** A sentence, unless it succeeded. */
+  readonly reason?: string | undefined;
+  /** The deployment that undoes it. */
+  readonly rolledBackBy?: string | undefined;
+}
+
+export interface PastDeployment extends Deployment, Ending {
+  readonly endedMs: number;
+}
+
+/** An agent, as its last offer described it. */
+export interface AgentRow extends Site, Row {
+  /** The master has reported its loss. The row stays while an instance names it. */
+  readonly isLost?: boolean | undefined;
+}
+
+/** The reservation of a wiped or deleted instance, until an offer shows that it is gone. */
+export interface ReleaseRow extends Row {
+  /** The instance's. */
+  readonly id: string;
+  readonly agentId: string;
+  readonly role: string;
+  readonly isSent: boolean;
+}
+
+/** A task or a volume of this framework that no row explains, as after a restore. */
+export interface StrayRow extends Row {
+  /** A task's id, or for volumes their instance's. */
+  readonly id: string;
+  readonly kind: "TASK" | "VOLUME";
+  readonly serviceId: string;
+  readonly agentId: string;
+  /** `*` for a task of an unknown service. */
+  readonly role: string;
+  readonly sinceMs: number;
+}

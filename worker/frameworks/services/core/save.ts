@@ -1,0 +1,143 @@
+/** Stores the definitions of an accepted change under one new version, and drops old versions. */
+
+import { instancesOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
+import { defined } from "../../../std/assert.ts";
+import type { Author, ColdTable } from "../../core/contract.ts";
+import { changeKind } from "../model/difference.ts";
+import { ancestorsOf, ROOT } from "../model/ids.ts";
+import { dropUnlisted } from "./history.ts";
+import type { ChangePlan, ServiceChange } from "./plan.ts";
+import type { Definition, Version } from "./rows.ts";
+import { EMPTY_ROOT, groupOf, instancesOfService, lockOf, ownedOf } from "./selectors.ts";
+import type { State } from "./state.ts";
+import { announce, notify, type Turn } from "./turn.ts";
+import { storedVersions, VERSIONS_KEPT } from "./versions.ts";
+
+/** For this long, a group can return to a version that has a deleted member. */
+const DELETED_KEPT_MS = 30 * 86_400_000;
+/** More than any one id has. */
+const ALL = 10_000;
+
+export interface Saving {
+  readonly author: Author;
+  /** By id, the definitions that a roll-back brings back. They keep their owners and authors. */
+  readonly restored?: ReadonlyMap<string, Definition> | undefined;
+}
+
+export function savePlan(turn: Turn, plan: ChangePlan, saving: Saving): Version {
+  const { state } = turn;
+  const lastMs = Date.parse((state.groups.get(ROOT) ?? EMPTY_ROOT).version);
+  const version = new Date(Math.max(turn.nowMs, lastMs + 1)).toISOString();
+  purgeDeleted(turn, 10 + plan.services.length + plan.removedGroups.length);
+  for (const change of plan.services) {
+    const { id, spec } = change;
+    const after = spec && nextDefinition(change, spec, version, saving);
+    state.cold.definitions.put(`${id} ${version}`, after ?? "DELETED");
+    if (after === undefined) {
+      state.services.delete(id);
+      state.cold.deletions.put(`${version} ${id}`, "SERVICE");
+    } else {
+      state.services.put({ ...after, seq: state.services.get(id)?.seq ?? state.tables.newSeq() });
+    }
+    dropOldVersions(state, id);
+  }
+  saveGroups(state, plan, version);
+  return version;
+}
+
+export function reportSaved(turn: Turn, plan: ChangePlan, { value }: Author): void {
+  const by = value === undefined ? "" : ` by ${value}`;
+  for (const { id, before } of plan.services) {
+    const after = turn.state.services.get(id);
+    const shown = defined(after ?? before, "a changed service has a definition");
+    notify(turn, [ownedOf(shown)], { type: "DEFINITION_CHANGED", id, before, after });
+    if (after === undefined) announce(turn, shown, "service.deleted", `Deleted${by}.`);
+    else announce(turn, after, "service.saved", `Version ${after.version} was saved${by}.`);
+  }
+}
+
+function nextDefinition(
+  change: ServiceChange,
+  spec: RunSpec,
+  version: Version,
+  saving: Saving,
+): Definition {
+  const { id, before, revision = version } = change;
+  const restored = saving.restored?.get(id);
+  const { createdAt, owner } = before ??
+    restored ?? { createdAt: version, owner: saving.author.value };
+  const isSameConfig =
+    before?.revision === revision && changeKind(before.spec, spec) !== "IN_PLACE";
+  const isSameCount = isSameConfig && instancesOf(before.spec) === instancesOf(spec);
+  return {
+    id,
+    spec,
+    version,
+    revision,
+    createdAt,
+    lastConfigChangeAt: isSameConfig ? before.lastConfigChangeAt : version,
+    lastScalingAt: isSameCount ? before.lastScalingAt : version,
+    owner,
+    author: (restored ?? saving).author,
+  };
+}
+
+function saveGroups(state: State, plan: ChangePlan, version: Version): void {
+  const { groups: versions, deletions } = state.cold;
+  for (const id of plan.removedGroups.filter((each) => each !== ROOT)) {
+    state.groups.delete(id);
+    versions.put(`${id} ${version}`, "DELETED");
+    deletions.put(`${version} ${id}`, "GROUP");
+  }
+  const sent = new Map(plan.groups.map((group) => [group.id, group]));
+  const touched = [...plan.services.map(({ id }) => id), ...sent.keys(), ...plan.removedGroups];
+  for (const id of new Set([ROOT, ...sent.keys(), ...touched.flatMap(ancestorsOf)])) {
+    const known = sent.get(id) ?? groupOf(state, id);
+    if (known === undefined) continue;
+    const group = { id, dependencies: known.dependencies, enforceRole: known.enforceRole, version };
+    state.groups.put({ ...group, seq: state.groups.get(id)?.seq ?? state.tables.newSeq() });
+    versions.put(`${id} ${version}`, group);
+    for (const old of storedVersions(versions, id, ALL).slice(VERSIONS_KEPT)) {
+      versions.delete(`${id} ${old}`);
+    }
+  }
+}
+
+function dropOldVersions(state: State, id: string): void {
+  const old = storedVersions(state.cold.definitions, id, ALL).slice(VERSIONS_KEPT);
+  if (old.length === 0) return;
+  const target = state.targets.get(id);
+  const launched = instancesOfService(state, id).map(({ version }) => version);
+  const used = new Set([target?.version, target?.provedVersion, ...launched]);
+  for (const version of old) {
+    if (!used.has(version)) state.cold.definitions.delete(`${id} ${version}`);
+  }
+}
+
+/** Forgets what was deleted long ago, and the groups' versions that would lack it. */
+function purgeDeleted({ state, nowMs }: Turn, limit: number): void {
+  const { deletions, definitions, groups, historyKeys } = state.cold;
+  for (const [key, kind] of deletions.entries({ limit })) {
+    const [deletedAt = "", id = ""] = key.split(" ");
+    if (Date.parse(deletedAt) > nowMs - DELETED_KEPT_MS) return;
+    // The versions of a service that was created again are dropped by their number.
+    const isBack = kind === "SERVICE" && state.services.has(id);
+    if (!isBack && (state.targets.has(id) || lockOf(state, id)) && kind === "SERVICE") continue;
+    deletions.delete(key);
+    if (isBack) continue;
+    const isPast = (version: Version) => version <= deletedAt;
+    dropVersions(kind === "SERVICE" ? definitions : groups, id, isPast);
+    dropUnlisted(state, dropVersions(historyKeys, id, isPast));
+    for (const above of ancestorsOf(id)) dropVersions(groups, above, (it) => it < deletedAt);
+  }
+}
+
+function dropVersions(
+  table: ColdTable<unknown>,
+  id: string,
+  isDropped: (version: Version) => boolean,
+): readonly Version[] {
+  const dropped = storedVersions(table, id, ALL).filter(isDropped);
+  for (const version of dropped) table.delete(`${id} ${version}`);
+  return dropped;
+}

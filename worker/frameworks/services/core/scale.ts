@@ -1,0 +1,90 @@
+/** Keeps the right number of instances. */
+
+import { schedulingOf } from "../../../protocol/services/run-spec.ts";
+import { chooseVictims } from "../../../sdk/placement/victims.ts";
+import { needsOf } from "../model/needs.ts";
+import type { Fleet } from "./fleet.ts";
+import { isDone, isRunning, isServing, isWaiting, startedMsOf } from "./instance-facts.ts";
+import { createInstance, putInstance, retire } from "./instances.ts";
+import type { InstanceRow } from "./rows.ts";
+import { agentOf, isOutdated } from "./selectors.ts";
+import type { State } from "./state.ts";
+import type { Turn } from "./turn.ts";
+
+/** A service has rows for so many waiting instances, however many it asks for. */
+export const WAITING_MAX = 1_000;
+
+export function scale(turn: Turn, fleet: Fleet): void {
+  const { active, target } = fleet;
+  addInstances(turn, fleet, target.count - active.length);
+  retireSurplus(turn, fleet, active, target.count);
+}
+
+/** Instances that keep volumes come back first. */
+export function addInstances(turn: Turn, fleet: Fleet, count: number): void {
+  if (count <= 0) return;
+  const stopped = fleet.all.filter(({ goal }) => goal === "STOPPED").slice(0, count);
+  for (const instance of stopped) resume(turn, instance);
+  const room = WAITING_MAX - fleet.fresh.filter(isWaiting).length;
+  for (let left = Math.min(count - stopped.length, room); left > 0; left--) {
+    createInstance(turn, fleet.definition);
+  }
+}
+
+export function resume(turn: Turn, instance: InstanceRow): void {
+  putInstance(turn, { ...instance, goal: "RUNNING", isUpdating: true });
+}
+
+/** Those that do not serve go first; then those whose going evens out GROUP_BY. */
+export function retireSurplus(
+  turn: Turn,
+  fleet: Fleet,
+  instances: readonly InstanceRow[],
+  kept: number,
+): void {
+  const { state } = turn;
+  if (instances.length <= kept || !isInformed(state)) return;
+  const victims = chooseVictims(inKillOrder(state, fleet, instances), {
+    count: instances.length - kept,
+    constraints: needsOf(fleet.definition.spec).constraints ?? [],
+    siteOf: (instance) => (isDone(instance) ? agentOf(state, instance) : undefined),
+  });
+  for (const victim of victims) retire(turn, victim);
+}
+
+/** Until a reconciliation is over, an instance that looks healthy may be dead. */
+export function isInformed({ session }: State): boolean {
+  return session.ledger.isReconciled;
+}
+
+export function inKillOrder(
+  state: State,
+  { definition }: Fleet,
+  instances: readonly InstanceRow[],
+): readonly InstanceRow[] {
+  const sign = schedulingOf(definition.spec).killSelection === "YOUNGEST_FIRST" ? -1 : 1;
+  const ranked = instances.map((instance) => ({
+    instance,
+    worth: 2 * worthOf(instance) + Number(!isOutdated(state, instance)),
+    place: instance.member === undefined ? sign * startedMsOf(instance) : -instance.member,
+  }));
+  ranked.sort(
+    (a, b) => a.worth - b.worth || a.place - b.place || sign * (a.instance.seq - b.instance.seq),
+  );
+  return ranked.map(({ instance }) => instance);
+}
+
+/** The first of these stages that applies. */
+function worthOf(instance: InstanceRow): number {
+  const { launch, site, lostSinceMs } = instance;
+  return [
+    site === undefined,
+    lostSinceMs !== undefined,
+    launch === undefined || launch.stop !== undefined,
+    launch?.tasks.some(({ state }) => state === "TASK_STAGING"),
+    !isRunning(instance),
+    !isServing(instance),
+    !isDone(instance),
+    true,
+  ].indexOf(true);
+}

@@ -1,0 +1,147 @@
+/** Reads of the present state. A function that takes a caller leaves out what it may not see. */
+
+import type { Identity } from "../../../api/identity.ts";
+import { tasksOf } from "../../../protocol/services/run-spec.ts";
+import { defined } from "../../../std/assert.ts";
+import type { Row, Table } from "../../../std/table.ts";
+import { maySee, type Owned, seesAll } from "../../core/rights.ts";
+import { ROOT } from "../model/ids.ts";
+import type { Tree } from "../model/tree.ts";
+import type * as rows from "./rows.ts";
+import type { State } from "./state.ts";
+
+/** The root before the first change. */
+export const EMPTY_ROOT: rows.VersionedGroup = {
+  id: ROOT,
+  dependencies: [],
+  enforceRole: false,
+  version: "1970-01-01T00:00:00.000Z",
+};
+
+/** The whole tree, whoever asks. */
+export function treeOf(state: State): Tree {
+  const { servicesOfGroup, groupsOfGroup, servicesOfPort } = state.index;
+  return {
+    spec: (id) => state.services.get(id)?.spec,
+    group: (id) => {
+      const group = groupOf(state, id);
+      return group && { id, dependencies: group.dependencies, enforceRole: group.enforceRole };
+    },
+    children: (id) => [...servicesOfGroup.get(id), ...groupsOfGroup.get(id)],
+    hasServicePort: (port) => servicesOfPort.has(port),
+  };
+}
+
+export function ownedOf({ spec, owner }: Pick<rows.Definition, "spec" | "owner">): Owned {
+  return { role: spec.role, owner, user: spec.user ?? tasksOf(spec)[0]?.user };
+}
+
+/** For deployments and notices. */
+export function seesScopes(
+  caller: Identity,
+  about: { readonly scopes: readonly Owned[] },
+): boolean {
+  return seesAll(caller) || about.scopes.every((owned) => maySee(caller, owned));
+}
+
+export function findService(
+  state: State,
+  caller: Identity,
+  id: string,
+): rows.ServiceRow | undefined {
+  const service = state.services.get(id);
+  return service && maySee(caller, ownedOf(service)) ? service : undefined;
+}
+
+/** All services below a group, at any depth. */
+export function listServices(
+  state: State,
+  caller: Identity,
+  groupId: string = ROOT,
+): readonly rows.ServiceRow[] {
+  const all = groupId === ROOT ? state.services.rows() : servicesBelow(state, groupId);
+  return seesAll(caller) ? all : all.filter((service) => maySee(caller, ownedOf(service)));
+}
+
+export function servicesBelow(state: State, groupId: string): readonly rows.ServiceRow[] {
+  const { servicesOfGroup, groupsOfGroup } = state.index;
+  const deeper = [...groupsOfGroup.get(groupId)].flatMap((id) => servicesBelow(state, id));
+  return [...rowsOf(state.services, servicesOfGroup.get(groupId)), ...deeper];
+}
+
+export function groupOf(state: State, id: string): rows.VersionedGroup | undefined {
+  return state.groups.get(id) ?? (id === ROOT ? EMPTY_ROOT : undefined);
+}
+
+/** A group's direct members. */
+export function membersOf(state: State, caller: Identity, groupId: string) {
+  const services = rowsOf(state.services, state.index.servicesOfGroup.get(groupId));
+  return {
+    services: services.filter((service) => maySee(caller, ownedOf(service))),
+    groups: rowsOf(state.groups, state.index.groupsOfGroup.get(groupId)),
+  };
+}
+
+/** Oldest first, whatever their goal. */
+export function instancesOfService(state: State, serviceId: string): readonly rows.InstanceRow[] {
+  return rowsOf(state.instances, state.index.instancesOfService.get(serviceId));
+}
+
+/** A version that a target or an instance names. Such a version is never dropped. */
+export function definitionAt(state: State, id: string, version: rows.Version): rows.Definition {
+  const newest = state.services.get(id);
+  if (newest?.version === version) return newest;
+  return state.recent.of(`${id} ${version}`, (key) => {
+    const stored = state.cold.definitions.get(key);
+    return defined(stored === "DELETED" ? undefined : stored, `version ${key} is kept`);
+  });
+}
+
+/** The instance's own ports, checks and sizes; of the newest version if that restarted nothing. */
+export function definitionOf(state: State, instance: rows.InstanceRow): rows.Definition {
+  const newest = state.services.get(instance.serviceId);
+  if (newest?.revision === instance.revision) return newest;
+  return definitionAt(state, instance.serviceId, instance.version);
+}
+
+export function isOutdated(state: State, instance: rows.InstanceRow): boolean {
+  return state.services.get(instance.serviceId)?.revision !== instance.revision;
+}
+
+/** Has the region, the zone and the attributes. */
+export function agentOf(state: State, { site }: rows.InstanceRow): rows.AgentRow | undefined {
+  return site && state.agents.get(site.agentId);
+}
+
+export function listDeployments(state: State, caller: Identity): readonly rows.DeploymentRow[] {
+  return state.deployments.rows().filter((deployment) => seesScopes(caller, deployment));
+}
+
+/** The deployment that locks a service. */
+export function lockOf(state: State, serviceId: string): rows.DeploymentRow | undefined {
+  return rowsOf(state.deployments, state.index.deploymentsOfService.get(serviceId))[0];
+}
+
+export function affectedIds({ steps }: Pick<rows.Deployment, "steps">): readonly string[] {
+  return [...new Set(steps.flat().map(({ id }) => id))];
+}
+
+/** The services of the current step that are not done. Each has a `rollout`. */
+export function pendingTargets(state: State, deploymentId: string): readonly rows.TargetRow[] {
+  return rowsOf(state.targets, state.index.rolloutsOfDeployment.get(deploymentId));
+}
+
+export function straysOf(state: State, serviceId: string): readonly rows.StrayRow[] {
+  return rowsOf(state.strays, state.index.straysOfService.get(serviceId));
+}
+
+/** In the order of their creation, which an index does not keep across a reload. */
+export function rowsOf<R extends Row>(table: Table<R>, keys: Iterable<string>): R[] {
+  const found = Array.from(keys, (key) => defined(table.get(key), "an index names a row"));
+  return found.sort((a, b) => a.seq - b.seq);
+}
+
+/** A service has a target as long as it has an instance. */
+export function targetOf(state: State, serviceId: string): rows.TargetRow {
+  return defined(state.targets.get(serviceId), `${serviceId} has a target`);
+}

@@ -1,0 +1,151 @@
+/** The tables of the services framework, and what is derived from them. */
+
+import { builtInPrincipal } from "../../../api/built-ins.ts";
+import { isTerminal } from "../../../protocol/task-state.ts";
+import type { TaskLedger } from "../../../sdk/task-ledger.ts";
+import { Recent } from "../../../std/recent.ts";
+import { TimerQueue } from "../../../std/timer-queue.ts";
+import type { Author, Stored } from "../../core/contract.ts";
+import { Session } from "../../core/session.ts";
+import { dueTimes, type Follower, Tables } from "../../core/tables.ts";
+import { parentOf, ROOT } from "../model/ids.ts";
+import { servicePortsOf } from "../model/service-ports.ts";
+import type { Command, Reply } from "./commands.ts";
+import type { Notice } from "./notices.ts";
+import { OfferLine } from "./offer-line.ts";
+import type { OfferRecord } from "./offer-record.ts";
+import type * as rows from "./rows.ts";
+import { SetIndex } from "./set-index.ts";
+
+export const FRAMEWORK_NAME = "marathon";
+
+export interface ServicesKinds {
+  readonly state: State;
+  readonly command: Command;
+  readonly reply: Reply;
+  readonly notice: Notice;
+}
+
+export interface State extends Readonly<ReturnType<typeof openTables>> {
+  readonly tables: Tables;
+  readonly index: Index;
+  readonly cold: Readonly<ReturnType<typeof openCold>>;
+  /** Old definitions that were read lately, by their cold key. */
+  readonly recent: Recent<string, rows.Definition>;
+  readonly session: Session;
+}
+
+type Index = Readonly<ReturnType<typeof emptyIndex>>;
+
+export function loadState(stored: Stored): State {
+  const tables = new Tables(stored);
+  const index = emptyIndex();
+  const session = new Session(tables, builtInPrincipal(FRAMEWORK_NAME));
+  return {
+    ...openTables(tables, index, session.ledger),
+    tables,
+    index,
+    cold: openCold(stored),
+    recent: new Recent(16),
+    session,
+  };
+}
+
+function emptyIndex() {
+  return {
+    servicesOfGroup: new SetIndex(),
+    groupsOfGroup: new SetIndex(),
+    servicesOfPort: new SetIndex<number>(),
+    servicesOfRole: new SetIndex(),
+    wantingOfRole: new SetIndex(),
+    rolloutsOfDeployment: new SetIndex(),
+    deploymentsOfService: new SetIndex(),
+    instancesOfService: new SetIndex(),
+    instancesOfAgent: new SetIndex(),
+    instancesOfStop: new SetIndex<rows.Stop["state"]>(),
+    releasesOfAgent: new SetIndex(),
+    releasesOfRole: new SetIndex(),
+    straysOfService: new SetIndex(),
+    lostOfHost: new SetIndex(),
+    uninformed: new Set<string>(),
+    timers: new TimerQueue<string>(),
+    line: new OfferLine(),
+  };
+}
+
+function openTables(tables: Tables, index: Index, ledger: TaskLedger) {
+  const idOf = ({ id }: { readonly id: string }) => id;
+  return {
+    services: tables.open<rows.ServiceRow>("service", idOf, [
+      index.servicesOfGroup.follower(({ id }) => [parentOf(id)]),
+      index.servicesOfPort.follower(({ spec }) => servicePortsOf(spec)),
+      index.servicesOfRole.follower(({ spec }) => [spec.role]),
+    ]),
+    groups: tables.open<rows.GroupRow>("group", idOf, [
+      index.groupsOfGroup.follower(({ id }) => (id === ROOT ? [] : [parentOf(id)])),
+    ]),
+    targets: tables.open<rows.TargetRow>("target", idOf, [
+      index.wantingOfRole.follower(({ want }) => want?.roles ?? []),
+      (id, before, after) => index.line.follow(id, before?.want, after?.want),
+      index.rolloutsOfDeployment.follower(({ rollout }) => (rollout ? [rollout.deploymentId] : [])),
+      (id, _, after) =>
+        after?.isUninformed ? index.uninformed.add(id) : index.uninformed.delete(id),
+      dueTimes(index.timers, ({ dueMs }) => dueMs),
+    ]),
+    instances: tables.open<rows.InstanceRow>("instance", idOf, [
+      index.instancesOfService.follower(({ serviceId }) => [serviceId]),
+      index.instancesOfAgent.follower(({ site }) => (site ? [site.agentId] : [])),
+      index.instancesOfStop.follower(({ launch }) => (launch?.stop ? [launch.stop.state] : [])),
+      index.lostOfHost.follower(({ site, lostSinceMs }) =>
+        site && lostSinceMs !== undefined ? [site.hostname] : [],
+      ),
+      liveTasks(ledger),
+    ]),
+    deployments: tables.open<rows.DeploymentRow>("deployment", idOf, [
+      index.deploymentsOfService.follower(({ steps }) => steps.flat().map(idOf)),
+    ]),
+    agents: tables.open<rows.AgentRow>("agent", ({ agentId }) => agentId),
+    releases: tables.open<rows.ReleaseRow>("release", idOf, [
+      index.releasesOfAgent.follower(({ agentId }) => [agentId]),
+      index.releasesOfRole.follower(({ role }) => [role]),
+    ]),
+    strays: tables.open<rows.StrayRow>("stray", idOf, [
+      index.straysOfService.follower(({ serviceId }) => [serviceId]),
+      (id, _, after) => after?.kind === "TASK" && ledger.add(id, after.agentId),
+    ]),
+  };
+}
+
+/** A space parts the pieces of a key: it sorts before every character of an id. */
+function openCold(stored: Stored) {
+  return {
+    /** By id and version. */
+    definitions: stored.cold<rows.Definition | "DELETED">("definition"),
+    groups: stored.cold<rows.VersionedGroup | "DELETED">("group_version"),
+    /** By version and id: what was deleted then. */
+    deletions: stored.cold<"SERVICE" | "GROUP">("deletion"),
+    /** By version. */
+    history: stored.cold<rows.PastDeployment>("history"),
+    /** Keys of `history`: by a deployment's id, and by a service's id and the version. */
+    historyKeys: stored.cold<rows.Version>("history_key"),
+    /** By service id, while it is queued. */
+    offers: stored.cold<OfferRecord>("offers"),
+    /** By instance or task id: when it was given up while it might still run. */
+    abandoned: stored.cold<number>("abandoned"),
+    /** By instance id: who gave up its volumes. Nothing else permits destroying them. */
+    wiped: stored.cold<Author>("wiped"),
+  };
+}
+
+function liveTasks(ledger: TaskLedger): Follower<rows.InstanceRow> {
+  return (_, before, after) => {
+    const live = after?.launch?.tasks.filter(({ state }) => !isTerminal(state)) ?? [];
+    for (const { id } of before?.launch?.tasks ?? []) {
+      if (!live.some((task) => task.id === id)) ledger.forget(id);
+    }
+    for (const { id } of live) {
+      ledger.add(id, after?.site?.agentId);
+      if (after?.launch?.stop?.state === "KILLING") ledger.kill(id);
+    }
+  };
+}

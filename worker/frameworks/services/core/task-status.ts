@@ -1,0 +1,49 @@
+/** Folds a status into a task. What the status leaves out stays as it was. */
+
+import type { HealthResult } from "../../../protocol/rimrock/checks.ts";
+import type * as mesos from "../../../protocol/v1/mesos.ts";
+import { cutText } from "../../../std/cut-text.ts";
+import type { Health, Task } from "./rows.ts";
+
+const MESSAGE_LENGTH = 1_000;
+
+export function withStatus(task: Task, status: mesos.TaskStatus, nowMs: number): Task {
+  const { state, rimrock: results } = status;
+  const addresses = status.container_status?.network_infos
+    ?.flatMap(({ ip_addresses = [] }) => ip_addresses)
+    .flatMap(({ ip_address }) => ip_address ?? []);
+  const message = status.message && cutText(status.message, MESSAGE_LENGTH);
+  return {
+    ...task,
+    ...(state !== task.state && { state, changedMs: nowMs, message }),
+    startedMs: task.startedMs ?? (state === "TASK_RUNNING" ? nowMs : undefined),
+    ipAddresses: addresses?.length ? addresses : task.ipAddresses,
+    health: task.health.map((health, at) => {
+      const result = results?.health_checks?.[at];
+      return result ? reportedHealth(result, nowMs) : overallHealth(health, status.healthy, nowMs);
+    }),
+    isReady: task.isReady || results?.ready === true,
+    readiness: results?.readiness_checks ?? task.readiness,
+    check: status.check_status ?? task.check,
+  };
+}
+
+function reportedHealth(result: HealthResult, nowMs: number): Health {
+  const msOf = (seconds: number | undefined) => seconds && Math.round(seconds * 1_000);
+  return {
+    isAlive: result.healthy,
+    consecutiveFailures: result.consecutive_failures ?? 0,
+    firstSuccessMs: msOf(result.first_success) ?? (result.healthy ? nowMs : undefined),
+    lastSuccessMs: msOf(result.last_success),
+    lastFailureMs: msOf(result.last_failure),
+    lastFailureCause: result.last_failure_cause,
+  };
+}
+
+/** Older agents and custom executors report only whether the task is healthy. */
+function overallHealth(before: Health, isAlive: boolean | undefined, nowMs: number): Health {
+  if (isAlive === undefined || isAlive === before.isAlive) return before;
+  if (!isAlive) return { ...before, isAlive, consecutiveFailures: 1, lastFailureMs: nowMs };
+  const firstSuccessMs = before.firstSuccessMs ?? nowMs;
+  return { ...before, isAlive, consecutiveFailures: 0, firstSuccessMs, lastSuccessMs: nowMs };
+}

@@ -1,0 +1,101 @@
+/** What time and the target do to a single instance. */
+
+import { type RunSpec, schedulingOf, tasksOf } from "../../../protocol/services/run-spec.ts";
+import { formatSpan } from "../../../std/readable.ts";
+import { type Fleet, inactiveMsOf, launchMsOf } from "./fleet.ts";
+import { isServing, isWaiting, startedMsOf } from "./instance-facts.ts";
+import { hasVolumes, putInstance, removeInstance, reserves, staysInPlace } from "./instances.ts";
+import type { InstanceRow } from "./rows.ts";
+import { definitionOf } from "./selectors.ts";
+import type { State } from "./state.ts";
+import { announce, type Turn } from "./turn.ts";
+
+/** An instance of `everyAgent` has no successor, so there is no hurry to forget it. */
+const EVERY_AGENT_KEPT_MS = 86_400_000;
+
+export function tend(turn: Turn, fleet: Fleet, instance: InstanceRow): void {
+  const { state, nowMs } = turn;
+  const { launch } = instance;
+  if (expungeMsOf(fleet.definition.spec, instance) <= nowMs) expunge(turn, fleet, instance);
+  else if (launch === undefined) followTarget(turn, fleet, instance);
+  else if (killMsOf(state, instance) <= nowMs) {
+    putInstance(turn, { ...instance, launch: { ...launch, stop: { state: "KILLING" } } });
+  } else if (proofMsOf(state, instance) <= nowMs) {
+    putInstance(turn, { ...instance, launch: { ...launch, isProved: true } });
+  }
+}
+
+/** The times at which something changes for the instance. Some are past, or infinite. */
+export function timesOf(state: State, fleet: Fleet, instance: InstanceRow): readonly number[] {
+  const { spec } = fleet.definition;
+  return [
+    inactiveMsOf(spec, instance),
+    expungeMsOf(spec, instance),
+    killMsOf(state, instance),
+    proofMsOf(state, instance),
+    isWaiting(instance) ? launchMsOf(fleet, instance) : Infinity,
+  ];
+}
+
+/** When an instance on a lost agent is given up. */
+export function expungeMsOf(spec: RunSpec, instance: InstanceRow): number {
+  const { lostSinceMs, goal, launch } = instance;
+  if (lostSinceMs === undefined || goal === "STOPPED") return Infinity;
+  if (goal === "DECOMMISSIONED") return lostSinceMs;
+  const { set, everyAgent } = spec.rimrock;
+  const after = (seconds = Infinity) => lostSinceMs + Math.ceil(seconds * 1_000);
+  if (set !== undefined) return after(set.replaceAfterSeconds);
+  if (hasVolumes(instance)) return Infinity;
+  if (everyAgent) return lostSinceMs + (launch ? EVERY_AGENT_KEPT_MS : 0);
+  if (launch === undefined || launch.stop !== undefined) return lostSinceMs;
+  const { unreachableStrategy } = schedulingOf(spec);
+  return unreachableStrategy === "disabled"
+    ? Infinity
+    : after(unreachableStrategy.expungeAfterSeconds);
+}
+
+/** A drain does not end while the master is away: it starts over with the next subscription. */
+function killMsOf({ session }: State, { launch }: InstanceRow): number {
+  const isConnected = session.frameworkId !== undefined;
+  return isConnected && launch?.stop?.state === "DRAINING" ? launch.stop.dueMs : Infinity;
+}
+
+function proofMsOf(state: State, instance: InstanceRow): number {
+  if (instance.launch?.isProved || !isServing(instance)) return Infinity;
+  const { spec } = definitionOf(state, instance);
+  if (tasksOf(spec).some((task) => task.healthChecks + task.readinessChecks > 0)) return 0;
+  return startedMsOf(instance) + Math.ceil(spec.rimrock.proofSeconds * 1_000);
+}
+
+function expunge(turn: Turn, { definition }: Fleet, instance: InstanceRow): void {
+  const { member, goal, site, lostSinceMs = 0 } = instance;
+  removeInstance(turn, instance);
+  if (member === undefined || goal !== "RUNNING") return;
+  const away = `${site?.hostname} has been away for ${formatSpan(turn.nowMs - lostSinceMs)}`;
+  announce(turn, definition, "service.member_replaced", `Member ${member} starts afresh: ${away}.`);
+}
+
+/** During an update, an old instance that died returns as it was until its turn comes. */
+function followTarget(turn: Turn, fleet: Fleet, instance: InstanceRow): void {
+  const { spec, version, revision } = fleet.definition;
+  const { goal, incarnation, isUpdating, reservation, site } = instance;
+  if (goal !== "RUNNING" || (instance.version === version && !isUpdating)) return;
+  const isOld = instance.revision !== revision;
+  if (isOld && fleet.isUpdating && !isUpdating && (incarnation > 0 || !staysInPlace(spec))) return;
+  const keepsPlace = reservation
+    ? hasVolumes(instance) || (reserves(spec) && reservation.role === spec.role)
+    : site === undefined || staysInPlace(spec);
+  if (!keepsPlace) {
+    removeInstance(turn, instance);
+    return;
+  }
+  const member = spec.rimrock.set && instance.member;
+  putInstance(turn, {
+    ...instance,
+    version,
+    revision,
+    member,
+    isUpdating: undefined,
+    retryMs: undefined,
+  });
+}

@@ -1,0 +1,43 @@
+/** One step of the services framework, and its ways of reporting. */
+
+import type { Announcement } from "../../core/contract.ts";
+import type { Owned } from "../../core/rights.ts";
+import type { Turn as CoreTurn } from "../../core/turn.ts";
+import type { NoticeBody } from "./notices.ts";
+import type { Definition, InstanceRow, Task } from "./rows.ts";
+import { definitionOf, ownedOf } from "./selectors.ts";
+import type { ServicesKinds } from "./state.ts";
+
+export interface Turn extends CoreTurn<ServicesKinds> {
+  /** The services to move towards their targets before the step ends. */
+  readonly dirty: Set<string>;
+}
+
+export function notify(turn: Turn, scopes: readonly Owned[], body: NoticeBody): void {
+  turn.effects.push({ type: "NOTIFY", notice: { ...body, scopes, atMs: turn.nowMs } });
+}
+
+type TaskNews =
+  | { readonly type: "TASK_CHANGED" | "TASK_READY" | "KILLED_UNHEALTHY" }
+  | { readonly type: "HEALTH_CHANGED" | "HEALTH_CHECK_FAILED"; readonly check: number };
+
+export function notifyOfTask(turn: Turn, instance: InstanceRow, task: Task, news: TaskNews): void {
+  const definition = definitionOf(turn.state, instance);
+  notify(turn, [ownedOf(definition)], { ...news, definition, instance, task });
+}
+
+export function notifyOfAllTasks(turn: Turn, instance: InstanceRow): void {
+  for (const task of instance.launch?.tasks ?? []) {
+    notifyOfTask(turn, instance, task, { type: "TASK_CHANGED" });
+  }
+}
+
+export function announce(
+  turn: Turn,
+  definition: Definition,
+  type: Announcement["type"],
+  message: string,
+): void {
+  const announcement = { type, id: definition.id, message, ...ownedOf(definition) };
+  turn.effects.push({ type: "ANNOUNCE", announcement });
+}

@@ -1,0 +1,112 @@
+/** Status updates. Handling one twice changes nothing. */
+
+import { isTerminal } from "../../../protocol/task-state.ts";
+import type * as mesos from "../../../protocol/v1/mesos.ts";
+import { isSameJson } from "../../../std/plain-json.ts";
+import { parseTaskId } from "../model/ids.ts";
+import { backOff, recordFailure } from "./backoff.ts";
+import { isAway, shownState } from "./instance-facts.ts";
+import { putInstance, removeInstance, stagedLaunch, staysInPlace } from "./instances.ts";
+import type { InstanceRow, Launch, Task } from "./rows.ts";
+import { definitionOf } from "./selectors.ts";
+import { unknownTask } from "./strays.ts";
+import { withStatus } from "./task-status.ts";
+import { notifyOfTask, type Turn } from "./turn.ts";
+
+export function handleUpdate(turn: Turn, status: mesos.TaskStatus): void {
+  const before = instanceOf(turn, status);
+  const old = before?.launch?.tasks.find(({ id }) => id === status.task_id.value);
+  if (before?.launch === undefined || old === undefined) {
+    unknownTask(turn, status);
+    return;
+  }
+  const task = withStatus(old, status, turn.nowMs);
+  if (isTerminal(old.state) || isSameJson(old, task)) return;
+  const tasks = before.launch.tasks.map((each) => (each === old ? task : each));
+  const launch = { ...before.launch, tasks };
+  const isLost = tasks.some(({ state }) => isAway(state)) || takesAgentAway(status);
+  const { reservation } = before;
+  const instance = {
+    ...before,
+    launch,
+    lostSinceMs: isLost ? (before.lostSinceMs ?? turn.nowMs) : undefined,
+    ...(reservation &&
+      task.startedMs !== undefined && { reservation: { ...reservation, isConfirmed: true } }),
+  };
+  reportChanges(turn, instance, { old, task });
+  if (task.state === "TASK_KILLED" && status.healthy === false && launch.stop === undefined) {
+    notifyOfTask(turn, instance, task, { type: "KILLED_UNHEALTHY" });
+    recordFailure(turn, instance, task);
+  }
+  if (tasks.every(({ state }) => isTerminal(state))) endLaunch(turn, instance, status);
+  else putInstance(turn, instance);
+}
+
+/** After a restore, a later launch than the row knows may run on the instance's reservation. */
+function instanceOf(turn: Turn, status: mesos.TaskStatus): InstanceRow | undefined {
+  const { instanceId = "", incarnation = 0 } = parseTaskId(status.task_id.value) ?? {};
+  const known = turn.state.instances.get(instanceId);
+  if (!known?.reservation || incarnation <= known.incarnation) return known;
+  const isHere = status.agent_id?.value === known.site?.agentId && !isTerminal(status.state);
+  if (!isHere || known.goal !== "RUNNING") return known;
+  const { spec } = definitionOf(turn.state, known);
+  const launch = stagedLaunch(turn, spec, { id: known.id, incarnation });
+  return putInstance(turn, { ...known, incarnation, launch, isUpdating: undefined });
+}
+
+/** The agent is drained, or taken down for maintenance. */
+function takesAgentAway({ state, reason }: mesos.TaskStatus): boolean {
+  return state === "TASK_LOST" || (isTerminal(state) && reason === "REASON_AGENT_DRAINING");
+}
+
+function reportChanges(
+  turn: Turn,
+  instance: InstanceRow,
+  { old, task }: { readonly old: Task; readonly task: Task },
+): void {
+  if (shownState(instance, old) !== shownState(instance, task)) {
+    notifyOfTask(turn, instance, task, { type: "TASK_CHANGED" });
+  }
+  for (const [check, { isAlive, consecutiveFailures }] of task.health.entries()) {
+    const before = old.health[check];
+    if (consecutiveFailures > (before?.consecutiveFailures ?? 0)) {
+      notifyOfTask(turn, instance, task, { type: "HEALTH_CHECK_FAILED", check });
+    }
+    if (isAlive !== before?.isAlive) {
+      notifyOfTask(turn, instance, task, { type: "HEALTH_CHANGED", check });
+    }
+  }
+  if (task.isReady && !old.isReady) notifyOfTask(turn, instance, task, { type: "TASK_READY" });
+}
+
+function endLaunch(
+  turn: Turn,
+  instance: InstanceRow & { readonly launch: Launch },
+  status: mesos.TaskStatus,
+): void {
+  const failed = failedTask(instance.launch, status);
+  if (failed !== undefined) recordFailure(turn, instance, failed);
+  const retryMs = failed && backOff(turn, instance, instance.launch);
+  const stays = staysInPlace(definitionOf(turn.state, instance).spec);
+  if (stays && status.state === "TASK_GONE_BY_OPERATOR") {
+    // The machine never returns, so there is nothing to wait for or to release.
+    removeInstance(turn, { ...instance, reservation: undefined });
+  } else if (instance.goal === "DECOMMISSIONED") removeInstance(turn, instance);
+  else {
+    const freed = stays ? {} : { site: undefined, lostSinceMs: undefined };
+    putInstance(turn, { ...instance, ...freed, launch: undefined, sinceMs: turn.nowMs, retryMs });
+  }
+}
+
+/** The task that ended the launch by itself. Kills and lost launches do not count. */
+function failedTask({ tasks, stop }: Launch, status: mesos.TaskStatus): Task | undefined {
+  const { state, reason } = status;
+  const hasRun = tasks.some(({ startedMs }) => startedMs !== undefined);
+  const wasLost =
+    reason === "REASON_INVALID_OFFERS" ||
+    (reason === "REASON_RECONCILIATION" && state === "TASK_GONE" && !hasRun);
+  if (stop || wasLost || takesAgentAway(status) || state === "TASK_GONE_BY_OPERATOR")
+    return undefined;
+  if (tasks.every((task) => task.state === "TASK_FINISHED")) return tasks[0];
+  return tasks.find((task) => task.state !== "TASK_KILLED" && task.state !== "TASK_FINISHED");
+}

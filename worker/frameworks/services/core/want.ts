@@ -1,0 +1,45 @@
+/** Whether a service needs offers. */
+
+import { constraintsOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
+import { textHash } from "../../../std/text-hash.ts";
+import { type Fleet, placeableOf } from "./fleet.ts";
+import type { Want } from "./rows.ts";
+import { definitionOf } from "./selectors.ts";
+import type { Turn } from "./turn.ts";
+
+/** A little longer than the master withholds an agent after two declines. */
+const GATHERING_MS = 1_500;
+
+export function wantOf(
+  { state, nowMs }: Turn,
+  fleet: Fleet,
+  { isGathering }: { readonly isGathering: boolean },
+): Want | undefined {
+  const { target, definition, all, active } = fleet;
+  const placeable = placeableOf(fleet, nowMs);
+  // An offer is the only sign that an agent has returned without our task.
+  const lost = all.filter(
+    ({ lostSinceMs, goal }) => lostSinceMs !== undefined && goal === "RUNNING",
+  );
+  const roles = new Set([...placeable, ...lost].map((it) => definitionOf(state, it).spec.role));
+  if (definition.spec.rimrock.everyAgent && target.count > 0) roles.add(definition.spec.role);
+  if (roles.size === 0) return undefined;
+  const waiting = placeable.map(({ id, incarnation, version, site }) => [
+    id,
+    incarnation,
+    version,
+    site?.agentId,
+  ]);
+  // An instance that goes may free a value of a constraint.
+  const counts = [all.length, active.length, target.count];
+  const digest = textHash([target.version, isGathering, counts, waiting].join());
+  return { roles: [...roles], digest };
+}
+
+/** Until then, GROUP_BY without a number keeps a share for agents whose offers may still come. */
+export function gatheringEndMs(spec: RunSpec, queuedMs: number | undefined): number {
+  const spreads = constraintsOf(spec).some(
+    ([, operator, value]) => operator === "GROUP_BY" && !value,
+  );
+  return spreads && queuedMs !== undefined ? queuedMs + GATHERING_MS : 0;
+}
