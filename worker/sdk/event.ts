@@ -2,8 +2,8 @@
  * The events that a scheduler receives, one shape per type.
  *
  * The wire's event is a bag of optional sub-messages; here every type has exactly its own fields,
- * with the wire's names, and a repeated field is always there. Two more come from the SDK itself:
- * DISCONNECTED, and `resumed` on SUBSCRIBED.
+ * with the wire's names, and a repeated field is always there. Three more come from the SDK itself:
+ * DISCONNECTED, RECONCILED, and `resumed` on SUBSCRIBED.
  */
 import type * as mesos from "../protocol/v1/mesos.ts";
 import type * as wire from "../protocol/v1/scheduler.ts";
@@ -40,6 +40,8 @@ interface EventFields {
   HEARTBEAT: Readonly<Record<never, never>>;
   /** The stream is lost and will be opened again after `retry_in_ms`; tasks go on meanwhile. */
   DISCONNECTED: { readonly error: SchedulerError; readonly retry_in_ms: number };
+  /** Only with `reportsReconciled`: the updates before it cover every task that may be alive. */
+  RECONCILED: Readonly<Record<never, never>>;
 }
 
 export type SchedulerEventType = keyof EventFields;
@@ -49,9 +51,11 @@ export type SchedulerEvent<T extends SchedulerEventType = SchedulerEventType> = 
   [K in T]: { readonly type: K } & EventFields[K];
 }[T];
 
+type WireEvent = Exclude<SchedulerEvent, { readonly type: "DISCONNECTED" | "RECONCILED" }>;
+
 /** One decoded record. ERROR is not an event: it ends the stream. */
 export type Decoded =
-  | { readonly kind: "EVENT"; readonly event: SchedulerEvent }
+  | { readonly kind: "EVENT"; readonly event: WireEvent }
   | { readonly kind: "ERROR"; readonly message: string }
   /** A type of a newer master. */
   | { readonly kind: "UNKNOWN" };
@@ -107,7 +111,7 @@ export function fromWire(event: wire.Event, resumed: boolean): Result<Decoded, s
 function made<M>(
   part: M | undefined,
   name: string,
-  make: (part: M) => SchedulerEvent,
+  make: (part: M) => WireEvent,
 ): Result<Decoded, string> {
   return part === undefined ? err(name) : ok({ kind: "EVENT", event: make(part) });
 }

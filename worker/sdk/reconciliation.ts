@@ -3,8 +3,6 @@
  * until each is answered. The answers are ordinary events.
  */
 
-import { TASKS_PER_RECONCILE } from "../protocol/limits.ts";
-import { isTerminal } from "../protocol/task-state.ts";
 import type * as mesos from "../protocol/v1/mesos.ts";
 import type * as wire from "../protocol/v1/scheduler.ts";
 import { type BackOffOptions, backOffMs } from "../std/back-off.ts";
@@ -12,14 +10,24 @@ import { pause } from "./back-off.ts";
 import type { Connection } from "./connection.ts";
 import { SchedulerError } from "./error.ts";
 import { Ledger } from "./ledger.ts";
+import { TaskLedger } from "./task-ledger.ts";
 
 interface ReconciliationOptions {
   readonly connection: Connection;
   readonly backOff: BackOffOptions;
   readonly random: () => number;
+  /** Whether `takeEnd` reports the end of each round. */
+  readonly findsEnd: boolean;
 }
 
 type Question = Pick<wire.Call, "type" | "reconcile" | "reconcile_operations">;
+
+const ALL_TASKS: Question = { type: "RECONCILE", reconcile: {} };
+/**
+ * Nothing marks the last answer to ALL_TASKS. But the master answers in order, so a question about
+ * a task that does not exist is answered after it.
+ */
+const PROBE_ID = "rimrock-end-of-reconciliation";
 
 const IS_OPERATION_TERMINAL: { readonly [S in mesos.OperationState]: boolean } = {
   OPERATION_UNSUPPORTED: false,
@@ -36,11 +44,12 @@ const IS_OPERATION_TERMINAL: { readonly [S in mesos.OperationState]: boolean } =
 
 export class Reconciliation {
   readonly #options: ReconciliationOptions;
-  readonly #tasks = new Ledger();
+  readonly #tasks = new TaskLedger();
   readonly #operations = new Ledger();
   /** Aborted when a new round starts. */
   #round = new AbortController();
   #isAsking = false;
+  #owesEnd = false;
 
   constructor(options: ReconciliationOptions) {
     this.#options = options;
@@ -54,14 +63,24 @@ export class Reconciliation {
     this.#round = round;
     session.addEventListener("abort", () => round.abort(), { once: true, signal: round.signal });
     this.#isAsking = false;
-    if (takesOver) this.#ask({ type: "RECONCILE", reconcile: {} }, round.signal);
-    this.#tasks.askAll();
+    this.#owesEnd = this.#options.findsEnd;
+    if (takesOver && this.#options.findsEnd) this.#tasks.add(PROBE_ID, undefined);
+    else if (takesOver) this.#ask(ALL_TASKS, round.signal);
+    this.#tasks.subscribed();
     this.#operations.askAll();
     this.#askUntilAnswered();
   }
 
   stop(): void {
     this.#round.abort();
+    this.#tasks.disconnected();
+  }
+
+  /** Returns true once for each stream, when every question has its answer. */
+  takeEnd(): boolean {
+    if (!this.#owesEnd || !this.#tasks.isReconciled || !this.#operations.isAnswered) return false;
+    this.#owesEnd = false;
+    return true;
   }
 
   /** Records an ACCEPT before it is sent: from then on, its tasks and operations may exist. */
@@ -79,8 +98,12 @@ export class Reconciliation {
     this.#askUntilAnswered();
   }
 
-  taskUpdated({ task_id, state, agent_id }: mesos.TaskStatus): void {
-    this.#tasks.update(task_id.value, { isTerminal: isTerminal(state), agentId: agent_id?.value });
+  /** Returns false for the answer to the probe, which concerns nobody else. */
+  taskUpdated(status: mesos.TaskStatus): boolean {
+    const isProbe = status.task_id.value === PROBE_ID;
+    if (isProbe) this.#tasks.forget(PROBE_ID);
+    else this.#tasks.update(status);
+    return !isProbe;
   }
 
   operationUpdated({ operation_id, state, agent_id }: mesos.OperationStatus): void {
@@ -105,12 +128,8 @@ export class Reconciliation {
   }
 
   #questions(): readonly Question[] {
-    const questions: Question[] = [];
-    const tasks = this.#tasks.unanswered().map(({ id, agent_id }) => ({ task_id: id, agent_id }));
-    for (let from = 0; from < tasks.length; from += TASKS_PER_RECONCILE) {
-      const reconcile = { tasks: tasks.slice(from, from + TASKS_PER_RECONCILE) };
-      questions.push({ type: "RECONCILE", reconcile });
-    }
+    const questions: Question[] = [...this.#tasks.questions()];
+    if (this.#tasks.has(PROBE_ID)) questions.unshift(ALL_TASKS);
     const operations = this.#operations
       .unanswered()
       .map(({ id, agent_id }) => ({ operation_id: id, agent_id }));

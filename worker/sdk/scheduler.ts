@@ -37,13 +37,15 @@ import { Inbox } from "./inbox.ts";
 import { RecentUpdates } from "./ledger.ts";
 import { type CallOptions, MasterClient } from "./master-client.ts";
 import { Reconciliation } from "./reconciliation.ts";
+import { RECONCILE_BACK_OFF } from "./task-ledger.ts";
 import { httpTransport, type Transport } from "./transport.ts";
 
 /** Defaults for unset options. */
 export const SCHEDULER_DEFAULTS = {
   acknowledge: "AUTOMATIC",
   backOff: { initialMs: 200, maxMs: 15_000 },
-  reconcileBackOff: { initialMs: 5_000, maxMs: 60_000 },
+  reconcileBackOff: RECONCILE_BACK_OFF,
+  reportsReconciled: false,
   callTimeoutMs: 15_000,
   subscribeTimeoutMs: 30_000,
   heartbeatsMissedMax: 5,
@@ -69,6 +71,8 @@ export interface SchedulerOptions extends AccessOptions {
   readonly acknowledge?: "AUTOMATIC" | "EXPLICIT";
   readonly backOff?: BackOffOptions;
   readonly reconcileBackOff?: BackOffOptions;
+  /** Delivers RECONCILED after each SUBSCRIBED, behind the last answer of its reconciliation. */
+  readonly reportsReconciled?: boolean;
   readonly callTimeoutMs?: number;
   readonly subscribeTimeoutMs?: number;
   readonly heartbeatsMissedMax?: number;
@@ -115,8 +119,13 @@ export class Scheduler {
       client: this.#client,
       subscribeCall: (frameworkId) => this.#subscribeCall(frameworkId),
     });
-    const { reconcileBackOff: backOff, random } = this.#options;
-    this.#reconciliation = new Reconciliation({ connection: this.#connection, backOff, random });
+    const { reconcileBackOff: backOff, random, reportsReconciled: findsEnd } = this.#options;
+    this.#reconciliation = new Reconciliation({
+      connection: this.#connection,
+      backOff,
+      random,
+      findsEnd,
+    });
   }
 
   /** Known from the first SUBSCRIBED on; keep it to take the framework over after a restart. */
@@ -339,6 +348,7 @@ export class Scheduler {
       {
         event: async (event) => {
           if (this.#arrived(event, { inbox, abort })) inbox.put(event);
+          if (this.#reconciliation.takeEnd()) inbox.put({ type: "RECONCILED" });
           await inbox.room();
         },
         lost: (error, retryMs) => {
@@ -366,7 +376,7 @@ export class Scheduler {
       case "RESCIND":
         return !withdrawWaiting(inbox, event.offer_id.value);
       case "UPDATE":
-        this.#reconciliation.taskUpdated(event.status);
+        if (!this.#reconciliation.taskUpdated(event.status)) return false;
         return this.#isNew(event.status.uuid, () => this.acknowledge(event.status));
       case "UPDATE_OPERATION_STATUS": {
         const { status } = event;

@@ -78,7 +78,10 @@ export type Input<K extends Kinds> =
   /** The master has admitted the caller, so the authorizer can decide about it. */
   | { readonly type: "COMMAND"; readonly caller: Identity; readonly command: K["command"] };
 
-export type MasterEvent = Exclude<SchedulerEvent, { readonly type: "DISCONNECTED" | "HEARTBEAT" }>;
+export type MasterEvent = Exclude<
+  SchedulerEvent,
+  { readonly type: "DISCONNECTED" | "RECONCILED" | "HEARTBEAT" }
+>;
 
 export interface Outcome<K extends Kinds> {
   readonly changes: readonly Change[];

@@ -168,5 +168,5 @@ function eventsOf(sent: scheduler.Event, resumed: boolean): readonly MasterEvent
   const read = fromWire(sent, resumed);
   if (!read.ok || read.value.kind !== "EVENT") return [];
   const { event } = read.value;
-  return event.type === "HEARTBEAT" || event.type === "DISCONNECTED" ? [] : [event];
+  return event.type === "HEARTBEAT" ? [] : [event];
 }
