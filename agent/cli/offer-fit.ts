@@ -2,6 +2,7 @@
  * Which offers a task of `rimrock run` can use, and a sentence about those that it cannot. Pure.
  */
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
+import { comparedText, hasValue } from "../../worker/sdk/placement/site.ts";
 import { takeResources, type Wanted } from "../../worker/sdk/resources.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { attributeText } from "./print.ts";
@@ -31,7 +32,7 @@ export function fitTasks(
     if (attribute === undefined) {
       return err({ isPermanent: true, sentence: `${where} has no attribute ${name}` });
     }
-    if (!matches(attribute, value)) {
+    if (!hasValue(comparedText(attribute), value)) {
       const sentence = `${where} has ${name}=${attributeText(attribute)}, not ${value}`;
       return err({ isPermanent: true, sentence });
     }
@@ -53,22 +54,4 @@ export function fitTasks(
     return err({ isPermanent: false, sentence });
   }
   return ok(fitting);
-}
-
-/** Text is compared as it is, a number as a number; a range or a set matches what is in it. */
-function matches(attribute: mesos.Attribute, value: string): boolean {
-  switch (attribute.type) {
-    case "TEXT":
-      return attribute.text?.value === value;
-    case "SCALAR":
-      return value.trim() !== "" && attribute.scalar?.value === Number(value);
-    case "SET":
-      return attribute.set?.item?.includes(value) ?? false;
-    case "RANGES": {
-      if (!/^\d+$/.test(value)) return attributeText(attribute) === value;
-      const number = BigInt(value);
-      const ranges = attribute.ranges?.range ?? [];
-      return ranges.some(({ begin, end }) => begin <= number && number <= end);
-    }
-  }
 }

@@ -169,13 +169,17 @@ function abilityMisfit({ limits }: Lot, { abilities }: Needs): Misfit | undefine
   const lacking = abilities?.find((ability) => limits?.[`lacks_${ability}`]);
   const what = lacking === "secrets" ? "secrets" : "these checks";
   return (
-    lacking && { reason: "UnfulfilledConstraint", phrase: `in need of an upgrade for ${what}` }
+    lacking && {
+      reason: "UnfulfilledConstraint",
+      phrase: `in need of an upgrade for ${what}`,
+      isOnlyInOffers: true,
+    }
   );
 }
 
 function maintenanceMisfit({ unavailableUntilMs }: Lot): Misfit | undefined {
   if (unavailableUntilMs === undefined) return undefined;
-  return { reason: "AgentMaintenance", phrase: "in or near maintenance" };
+  return { reason: "AgentMaintenance", phrase: "in or near maintenance", isOnlyInOffers: true };
 }
 
 function sharesWhileWaiting(
