@@ -114,6 +114,7 @@ const REMOVE_VERBS = ["delete", "rm", "remove", "stop", "cancel", "terminate", "
 
 const REMOVE_COMMANDS: Readonly<Record<string, string>> = {
   task: "task kill",
+  runs: "runs kill",
   agent: "agent drain",
   service: "service delete",
   secret: "secret remove",

@@ -22,6 +22,7 @@ import { logs } from "./logs.ts";
 import { maintenanceCommands } from "./maintenance.ts";
 import { roleCommands } from "./role.ts";
 import { run } from "./run.ts";
+import { runsCommands } from "./runs.ts";
 import { secretCommands } from "./secret.ts";
 import { serviceCommands } from "./service/index.ts";
 import { start } from "./start.ts";
@@ -39,6 +40,7 @@ export const commands: readonly Command[] = [
   start,
   demo,
   run,
+  ...runsCommands,
   status,
   top,
   ui,

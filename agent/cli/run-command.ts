@@ -1,99 +1,35 @@
-/**
- * Builds the task of `rimrock run` from its flags: command, environment, container and files. Files
- * travel inside the task as `data:` URIs, so no server is needed.
- */
+/** Reads the flags of `rimrock run` that describe its task: name, image, volumes and files. */
 
 import { readFileSync, statSync } from "node:fs";
 import { basename } from "node:path";
-import type * as mesos from "../../worker/protocol/v1/mesos.ts";
+import { RUN_FILES_BYTES, type RunFile, type RunVolume } from "../../worker/protocol/runs.ts";
+import { isInSandbox, isOutputFile, isTaskName, NAME_RULE } from "../../worker/sdk/run-task.ts";
 import { formatBytes } from "../../worker/std/bytes.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import type { OperandValues } from "./command.ts";
 import { parseEach } from "./parse.ts";
-import type { RunSecrets } from "./run-secrets.ts";
 
-export interface CommandFlags {
-  readonly environment: ReadonlyMap<string, string>;
-  readonly user: string | undefined;
-  readonly workdir: string | undefined;
-  readonly uris: readonly mesos.CommandInfoURI[];
-  readonly secrets: RunSecrets;
-}
-
-export function commandInfo(
-  { words, afterDashes }: OperandValues,
-  { environment, user, workdir, uris, secrets }: CommandFlags,
-): mesos.CommandInfo {
-  const [first = ""] = words;
-  const plain = [...environment].map(([name, value]) => ({ name, value }));
-  const variables = [...plain, ...secrets.variables];
-  const argv = afterDashes ? words : ["sh", "-c", first];
-  return {
-    // Mesos has no field for the working directory.
-    ...(workdir !== undefined
-      ? { shell: false, value: "sh", arguments: ["sh", "-c", ENTER, workdir, ...argv] }
-      : afterDashes
-        ? { shell: false, value: first, arguments: [...words] }
-        : { shell: true, value: first }),
-    ...(variables.length > 0 && { environment: { variables } }),
-    ...(user !== undefined && { user }),
-    ...(uris.length > 0 && { uris }),
-  };
-}
-
-const ENTER = 'cd -- "$0" && exec "$@"';
-
-/** Undefined if the task needs no ContainerInfo. The error is a sentence for the user. */
-export function containerInfo(
+export function imageOf(
   image: string | undefined,
-  hostVolumes: readonly string[],
-  { volumes: secretVolumes, config }: RunSecrets,
-): Result<mesos.ContainerInfo | undefined, string> {
-  if (image === undefined && config) return err("--image-secret needs an --image");
-  if (image === "") return err("--image names no image: write one like alpine:3");
-  const parsed = parseEach(hostVolumes, volumeOf);
-  if (!parsed.ok) return parsed;
-  const volumes = [...parsed.value, ...secretVolumes];
-  if (image === undefined && volumes.length === 0) return ok(undefined);
-  return ok({
-    type: "MESOS",
-    ...(volumes.length > 0 && { volumes }),
-    ...(image !== undefined && {
-      mesos: { image: { type: "DOCKER", docker: { name: image, config } } },
-    }),
-  });
+  secret: string | undefined,
+): Result<string | undefined, string> {
+  if (image === undefined && secret) return err("--image-secret needs an --image");
+  return image === "" ? err("--image names no image: write one like alpine:3") : ok(image);
 }
 
-function volumeOf(text: string): Result<mesos.Volume, string> {
-  const [host_path = "", container_path = "", mode = "rw", extra] = text.split(":");
-  if (container_path === "" || extra !== undefined || (mode !== "ro" && mode !== "rw")) {
+export function volumeOf(text: string): Result<RunVolume, string> {
+  const [hostPath = "", containerPath = "", mode = "rw", extra] = text.split(":");
+  if (containerPath === "" || extra !== undefined || (mode !== "ro" && mode !== "rw")) {
     return err(`--volume "${text}" is none: write HOST:CONTAINER or HOST:CONTAINER:ro`);
   }
-  if (!host_path.startsWith("/")) {
+  if (!hostPath.startsWith("/")) {
     return err(`--volume "${text}": HOST is a path on the agent's machine; make it absolute`);
   }
-  return ok({ host_path, container_path, mode: mode === "ro" ? "RO" : "RW" });
+  return ok({ hostPath, containerPath, mode: mode === "ro" ? "RO" : "RW" });
 }
 
-/** Leaves room in a task id for the instance, run and launch suffixes. */
-const NAME_LENGTH = 200;
-
-/** The name becomes part of task ids and folder names. */
-export function taskName(
-  given: string | undefined,
-  operands: OperandValues,
-): Result<string, string> {
-  const [first = ""] = operands.words;
-  const program = operands.afterDashes ? first : (first.trim().split(/\s/)[0] ?? "");
-  if (given === undefined) {
-    const name = basename(program).replaceAll(/[^\w.-]/g, "");
-    return ok(name.slice(0, NAME_LENGTH) || "task");
-  }
-  if (/^[\w.-][\w. -]*$/.test(given) && given.length <= NAME_LENGTH && !/^\.+$/.test(given)) {
-    return ok(given);
-  }
-  const rule = `letters, digits, ".", "_", "-" and blanks, at most ${NAME_LENGTH}`;
-  return err(`--name "${given}" cannot be a task's name: ${rule}`);
+export function taskName(given: string | undefined): Result<string | undefined, string> {
+  if (given === undefined || isTaskName(given)) return ok(given);
+  return err(`--name "${given}" cannot be a task's name: ${NAME_RULE}`);
 }
 
 export function pairs(flag: string, texts: readonly string[]) {
@@ -104,24 +40,9 @@ export function pairs(flag: string, texts: readonly string[]) {
   });
 }
 
-/** Total for all files. Base64 adds a third, and the rest of the task needs room too. */
-export const FILES_BYTES = 1024 ** 2;
-
-const FIRST_URI = "data:,";
-
-/** Whether a failed task's message shows that its agent is too old for `data:` URIs. */
-export function isFromOldAgent(message: string): boolean {
-  return message.includes(`Failed to fetch '${FIRST_URI}'`);
-}
-
-/** The agent writes these two itself. */
-const TAKEN_NAMES: ReadonlySet<string> = new Set(["stdout", "stderr"]);
-
 /** The error is a sentence for the user. */
-export function readFiles(
-  texts: readonly string[],
-): Result<readonly mesos.CommandInfoURI[], string> {
-  const uris: mesos.CommandInfoURI[] = [];
+export function readFiles(texts: readonly string[]): Result<readonly RunFile[], string> {
+  const files: RunFile[] = [];
   const names = new Set<string>();
   let sum = 0;
   for (const text of texts) {
@@ -133,20 +54,15 @@ export function readFiles(
     const file = readOne(local);
     if (!file.ok) return file;
     sum += file.value.bytes.length;
-    if (sum > FILES_BYTES) return err(tooLarge(local, sum));
-    const data = file.value.bytes.toString("base64");
-    const { isExecutable: executable } = file.value;
-    const value = `data:;base64,${data}`;
-    uris.push({ value, output_file: name, extract: false, executable });
+    if (sum > RUN_FILES_BYTES) return err(tooLarge(local, sum));
+    const { bytes, isExecutable: executable } = file.value;
+    files.push({ name, base64: bytes.toString("base64"), executable });
   }
-  const [first] = uris;
-  if (first === undefined) return ok([]);
-  // An old agent quotes the first URI in its error, so keep that one short.
-  return ok([{ value: FIRST_URI, output_file: first.output_file, extract: false }, ...uris]);
+  return ok(files);
 }
 
 function tooLarge(local: string, sum: number): string {
-  const most = formatBytes(FILES_BYTES);
+  const most = formatBytes(RUN_FILES_BYTES);
   const size = `${(sum / 1024 ** 2).toFixed(1)}MB`;
   return (
     `with ${local} the files have ${size}, and a task carries at most ${most}: ` +
@@ -166,14 +82,13 @@ function placeOf(text: string): Result<Place, string> {
   const local = colon < 0 ? text : text.slice(0, colon);
   const given = colon < 0 ? "" : text.slice(colon + 1);
   const name = given === "" || given.endsWith("/") ? `${given}${basename(local)}` : given;
-  const parts = name.split("/");
   if (name.startsWith("/")) {
     return err(`--file "${text}": a file goes into the task's own folder; write a relative NAME`);
   }
-  if (parts.some((part) => part === "" || part === "." || part === "..")) {
+  if (!isInSandbox(name)) {
     return err(`--file "${text}" names no file in the task's folder: write --file LOCAL:NAME`);
   }
-  if (TAKEN_NAMES.has(name)) {
+  if (isOutputFile(name)) {
     return err(`--file "${text}": ${name} is the task's own output; give it another name`);
   }
   return ok({ local, name });
@@ -189,7 +104,7 @@ function readOne(
   try {
     const { mode, size } = statSync(path);
     // Refuse an oversized file before reading it.
-    if (size > FILES_BYTES) return err(tooLarge(path, size));
+    if (size > RUN_FILES_BYTES) return err(tooLarge(path, size));
     return ok({ bytes: readFileSync(path), isExecutable: (mode & 0o111) !== 0 });
   } catch (error) {
     const { code = String(error) } = error as NodeJS.ErrnoException;

@@ -7,10 +7,10 @@ import { commandExitCode } from "../../worker/protocol/exit-code.ts";
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { SchedulerError } from "../../worker/sdk/error.ts";
+import { isFromOldAgent } from "../../worker/sdk/run-task.ts";
 import { followFile, outputPath } from "../../worker/sdk/sandbox.ts";
 import type { CommandContext } from "./command.ts";
 import { paint } from "./print.ts";
-import { isFromOldAgent } from "./run-command.ts";
 import { FAILOVER_SECONDS, type RunListener, type WaitState } from "./run-tasks.ts";
 import { outputSink } from "./task-place.ts";
 

@@ -1,23 +1,25 @@
+import {
+  RUN_DEFAULTS,
+  RUN_FILES_BYTES,
+  RUN_INSTANCES_MAX,
+  type RunSettings,
+  type RunTask,
+} from "../../worker/protocol/runs.ts";
 import { longLived } from "../../worker/sdk/long-lived.ts";
+import { commandInfo, containerInfo, nameOf } from "../../worker/sdk/run-task.ts";
 import { formatBytes } from "../../worker/std/bytes.ts";
 import { type CommandContext, defineCommand, failUsage, orFail } from "./command.ts";
 import { EXIT_INTERRUPTED, EXIT_NO_STATUS, EXIT_TIMEOUT, exitCodeOf } from "./exit-code.ts";
-import {
-  commandInfo,
-  containerInfo,
-  FILES_BYTES,
-  pairs,
-  readFiles,
-  taskName,
-} from "./run-command.ts";
+import { parseEach } from "./parse.ts";
+import { imageOf, pairs, readFiles, taskName, volumeOf } from "./run-command.ts";
 import { type RunPrinter, runPrinter } from "./run-printer.ts";
 import { runSecrets, secretFlags } from "./run-secrets.ts";
 import { FAILOVER_SECONDS, type InstanceEnd, RunFramework } from "./run-tasks.ts";
+import { submitRun } from "./runs.ts";
 
 /** When to first explain a wait, and how often to repeat it. */
 const FIRST_WAIT_MS = 2_000;
 const NEXT_WAIT_MS = 10_000;
-const INSTANCES_MAX = 1_000;
 /** The longest delay that a timer supports. */
 const TIMEOUT_MAX_MS = 24 * 86_400_000;
 /** How long to wait for killed tasks; longer than an agent's grace period. */
@@ -36,25 +38,29 @@ Exit code: the command's own; 128 + n when signal n ended it; 125 when the task 
 not 0. Ctrl-C and --timeout kill the tasks and wait up to ${STOP_MS / 1_000} s for their end; a second Ctrl-C
 leaves at once.
 
-A --file travels within the task, ${formatBytes(FILES_BYTES)} in all, and keeps its executable bit. It lies in the
+A --file travels within the task, ${formatBytes(RUN_FILES_BYTES)} in all, and keeps its executable bit. It lies in the
 folder that the command starts in; with an --image that sets another one, in $MESOS_SANDBOX.
 --image and --volume need agents whose containerizer is cgroups.
 
-With --json every line of stdout is one event: STATE, OUTPUT and, last, EXIT.`,
+With --json every line of stdout is one event: STATE, OUTPUT and, last, EXIT.
+
+With --detach the cluster takes the run over, and the command prints its id and returns. See
+rimrock runs for following it, and for groups of tasks.`,
   flags: {
+    detach: { kind: "switch", short: "d", help: "leave the run to the cluster, and print its id" },
     cpus: {
       kind: "number",
       placeholder: "N",
       help: "cpus of each task",
       minimum: 0.01,
-      fallback: 0.1,
+      fallback: RUN_DEFAULTS.cpus,
     },
     mem: {
       kind: "size",
       placeholder: "SIZE",
       help: "memory of each task, such as 512M; a bare number is MB",
       minimum: 1,
-      fallback: 32,
+      fallback: RUN_DEFAULTS.mem,
     },
     disk: { kind: "size", placeholder: "SIZE", help: "disk of each task", minimum: 0, fallback: 0 },
     name: { kind: "text", placeholder: "NAME", help: "name of the task (default: the command's)" },
@@ -90,7 +96,7 @@ With --json every line of stdout is one event: STATE, OUTPUT and, last, EXIT.`,
       placeholder: "N",
       help: "how many tasks to run",
       minimum: 1,
-      maximum: INSTANCES_MAX,
+      maximum: RUN_INSTANCES_MAX,
       fallback: 1,
     },
     "agent-attribute": {
@@ -114,20 +120,40 @@ With --json every line of stdout is one event: STATE, OUTPUT and, last, EXIT.`,
     "rimrock run --image python:3 --file job.py --mem 512M --timeout 10m -- python job.py",
     "rimrock run --secret PGPASSWORD=db-password --secret-file key.pem=tls-key -- ./serve",
     "rimrock run --agent-attribute rack=r1 'hostname; nproc'",
+    "rimrock run --detach --name backup --timeout 2h --file backup.sh -- ./backup.sh",
   ],
   run: async (values, context) => {
     const refuse = (problem: string) => failUsage(`${problem}\n(more: rimrock run --help)`);
-    const environment = new Map(orFail(pairs("env", values.env), refuse));
-    const attributes = new Map(orFail(pairs("agent-attribute", values["agent-attribute"]), refuse));
-    const name = orFail(taskName(values.name, context.operands), refuse);
-    const secrets = orFail(runSecrets(values), refuse);
-    const container = orFail(containerInfo(values.image, values.volume, secrets), refuse);
-    const uris = orFail(readFiles(values.file), refuse);
     const { cpus, mem, disk, instances, role, timeout, user, workdir } = values;
+    const { words, afterDashes } = context.operands;
+    const attributes = new Map(orFail(pairs("agent-attribute", values["agent-attribute"]), refuse));
+    const task: RunTask = {
+      name: orFail(taskName(values.name), refuse),
+      command: afterDashes ? words : (words[0] ?? ""),
+      cpus,
+      mem,
+      disk,
+      workdir,
+      env: Object.fromEntries(orFail(pairs("env", values.env), refuse)),
+      ...orFail(runSecrets(values), refuse),
+      image: orFail(imageOf(values.image, values["image-secret"]), refuse),
+      volumes: orFail(parseEach(values.volume, volumeOf), refuse),
+      files: orFail(readFiles(values.file), refuse),
+    };
+    if (values.detach) {
+      const timeoutSeconds = timeout && timeout / 1_000;
+      const settings: RunSettings = { role, user, instances, timeoutSeconds };
+      return submitRun(context, {
+        ...task,
+        ...settings,
+        attributes: Object.fromEntries(attributes),
+      });
+    }
+    const name = nameOf(task);
     const names = Array.from({ length: instances }, (_, at) =>
       instances === 1 ? name : `${name}-${at + 1}`,
     );
-    const command = commandInfo(context.operands, { environment, user, workdir, uris, secrets });
+    const [command, container] = [commandInfo(task, user), containerInfo(task)];
     const printer = runPrinter(context, { areMany: instances > 1 });
     const framework = new RunFramework({
       master: context.master.url,

@@ -4,6 +4,7 @@ import { runSecrets } from "../../agent/cli/run-secrets.ts";
 import { Keys } from "../../worker/auth/keys.ts";
 import { openSecret } from "../../worker/auth/sealing.ts";
 import { SECRET_BYTES } from "../../worker/protocol/secrets.ts";
+import { commandInfo, containerInfo } from "../../worker/sdk/run-task.ts";
 import { FakeKeyboard } from "../sdk/cli/fake-cli.ts";
 import { User } from "./user.ts";
 
@@ -71,7 +72,13 @@ test("the flags of run become references", () => {
     "secret-file": ["a/b=key"],
     "image-secret": "login",
   });
-  expect(secrets.ok && secrets.value).toMatchObject({
+  const task = { command: "true", image: "alpine", ...(secrets.ok && secrets.value) };
+  const container = containerInfo(task);
+  expect({
+    ...commandInfo(task, undefined).environment,
+    ...container,
+    ...container?.mesos?.image?.docker,
+  }).toMatchObject({
     variables: [
       { name: "A", secret: { reference: { name: "db", key: "user" } } },
       { name: "TOKEN", secret: { reference: { name: "TOKEN" } } },

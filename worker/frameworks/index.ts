@@ -3,6 +3,7 @@
 import type { BuiltInName } from "../api/built-ins.ts";
 import type { BuiltIn } from "./built-in.ts";
 import type { Kinds } from "./core/contract.ts";
+import { runs } from "./runs/runs.ts";
 
 const absent: BuiltIn<Kinds> = {
   frameworkName: "",
@@ -18,5 +19,5 @@ const absent: BuiltIn<Kinds> = {
 export const builtIns: Readonly<Record<BuiltInName, BuiltIn<Kinds>>> = {
   services: absent,
 
-  runs: absent,
+  runs,
 };

@@ -3,6 +3,7 @@
 export type { ClusterEvent } from "../protocol/records/events.ts";
 export type * as hooks from "../protocol/records/hooks.ts";
 export type * as records from "../protocol/records/records.ts";
+export type * as runs from "../protocol/runs.ts";
 export type * as services from "../protocol/services/answers.ts";
 export type { App, AppFile } from "../protocol/services/app.ts";
 export type { GroupFile } from "../protocol/services/group.ts";

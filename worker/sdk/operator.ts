@@ -18,6 +18,7 @@ import {
 } from "./master-client.ts";
 import { inputRecords, processOutput } from "./process-stream.ts";
 import { Records } from "./records.ts";
+import { Runs } from "./runs.ts";
 import { Services } from "./services.ts";
 import { httpTransport, type Transport } from "./transport.ts";
 
@@ -37,6 +38,7 @@ export type PutOptions<N extends MessageName> = Pick<PostOptions<N>, "path" | "n
 export class Operator {
   readonly records: Records;
   readonly hooks: Hooks;
+  readonly runs: Runs;
   readonly services: Services;
   readonly #client: MasterClient;
 
@@ -48,6 +50,7 @@ export class Operator {
     });
     this.records = new Records(this.#client);
     this.hooks = new Hooks(this.#client);
+    this.runs = new Runs(this.#client);
     this.services = new Services(this.#client);
   }
 

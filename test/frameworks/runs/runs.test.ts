@@ -1,0 +1,203 @@
+import { expect, test } from "vitest";
+import type * as maintenance from "../../../worker/protocol/v1/maintenance.ts";
+import { Operator } from "../../../worker/sdk/operator.ts";
+import { inProcessTransport } from "../../../worker/sdk/transport.ts";
+import { startRuns } from "./cluster.ts";
+
+const command = "work";
+
+test("instances spread, and a failed one is not launched again", async () => {
+  const { cluster, api, started } = await startRuns({ agents: 2 });
+  const { id } = await api.create({ command, instances: 2 });
+  const [first, second] = cluster.tasks();
+  expect(first?.agent).not.toBe(second?.agent);
+  first?.end("TASK_FAILED", "Command exited with status 3");
+  second?.end("TASK_FINISHED");
+  await cluster.advance(5_000);
+  cluster.restartFramework("runs");
+  const run = await api.get(id);
+  expect(run).toMatchObject({ state: "FAILED", message: "Command exited with status 3" });
+  expect(run.tasks.map(({ exitCode }) => exitCode).sort()).toEqual([0, 3]);
+  expect(started.sort()).toEqual([`${id}.1`, `${id}.2`]);
+});
+
+test("a waiting run says why, lets others pass, and starts when there is room", async () => {
+  const { cluster, api, started } = await startRuns();
+  const far = await api.create({ command, attributes: { rack: "r1" } });
+  const large = await api.create({ command, cpus: 5, instances: 2 });
+  await cluster.advance(1_000);
+  cluster.restartFramework("runs");
+  expect((await api.get(far.id)).why).toBe("No agent fits: 1 agent ruled out by rack:HAS:r1.");
+  expect((await api.get(large.id)).why).toMatch(/Too little is free now.*less than 5 cpus/);
+  cluster.tasks()[0]?.end("TASK_FINISHED");
+  await cluster.advance(1_000);
+  await cluster.addAgent({ attributes: "rack:r1" });
+  expect(started).toEqual([`${large.id}.1`, `${large.id}.2`, far.id]);
+});
+
+test("a run names the quota or the maintenance that holds it back", async () => {
+  const { cluster, api, operator, started } = await startRuns();
+  const quota_configs = [{ role: "batch", limits: { cpus: { value: 1 } } }];
+  await cluster.request("POST", "/api/v1", {
+    type: "UPDATE_QUOTA",
+    update_quota: { quota_configs },
+  });
+  const limited = await api.create({ command, role: "batch", cpus: 2 });
+  expect((await api.get(limited.id)).why).toMatch(/may have cpus:1 at most/);
+  const unavailability = { start: { nanoseconds: BigInt(cluster.nowMs()) * 1_000_000n } };
+  const schedule = (windows: readonly maintenance.Window[]) =>
+    operator.change({
+      type: "UPDATE_MAINTENANCE_SCHEDULE",
+      update_maintenance_schedule: { schedule: { windows } },
+    });
+  await schedule([{ machine_ids: [{ hostname: "agent-1", ip: "10.0.0.1" }], unavailability }]);
+  const { id } = await api.create({ command });
+  await cluster.advance(1_000);
+  expect((await api.get(id)).why).toMatch(/maintenance/);
+  await schedule([]);
+  await cluster.advance(1_000);
+  expect(started).toEqual([id]);
+});
+
+test("the time limit cancels what waits and kills what runs, also after a restart", async () => {
+  const { cluster, api, started } = await startRuns();
+  const { id } = await api.create({ command, cpus: 5, instances: 2, timeoutSeconds: 10 });
+  cluster.restartFramework("runs");
+  await cluster.advance(9_999);
+  expect(cluster.tasks()).toHaveLength(1);
+  await cluster.advance(2_000);
+  expect(await api.get(id)).toMatchObject({ state: "TIMED_OUT", counts: { KILLED: 2 } });
+  expect(started).toHaveLength(1);
+});
+
+test("an unreachable task is not replaced, and its kill waits for the agent", async () => {
+  const { cluster, api, started } = await startRuns({ agents: 2 });
+  const { id } = await api.create({ command });
+  const agent = cluster.tasks()[0]?.agent;
+  agent?.disconnect();
+  await cluster.advance(150_000);
+  expect((await api.get(id)).tasks).toMatchObject([{ state: "TASK_UNREACHABLE" }]);
+  expect((await api.kill(id)).state).toBe("KILLING");
+  cluster.restartFramework("runs");
+  agent?.reconnect();
+  await cluster.advance(5_000);
+  expect([(await api.get(id)).state, started]).toEqual(["KILLED", [id]]);
+});
+
+test.each(["answer", "framework", "master"])(
+  "a run starts once, in whichever call the %s is lost",
+  async (lost) => {
+    const { cluster, api, started } = await startRuns();
+    cluster.onLaunch = (task) => {
+      started.push(task.id);
+      task.end("TASK_FINISHED");
+    };
+    for (let at = 0; at < 6; at++) {
+      let calls = 0;
+      cluster.network = async (call) => {
+        const isLost = calls++ === at;
+        const answer = await call();
+        if (!isLost) return answer;
+        if (lost === "framework") cluster.restartFramework("runs");
+        if (lost === "master") cluster.plane.master.evict();
+        throw new Error("the call was lost");
+      };
+      // The crash may cut this answer off too.
+      await cluster.request("POST", `/runs?key=${at}`, { command }).catch(() => {});
+      await cluster.advance(40_000);
+      const { id } = await api.create({ command }, { key: String(at) });
+      expect([(await api.get(id)).state, started.length]).toEqual(["FINISHED", at + 1]);
+    }
+    expect(started.join()).toContain("_try2");
+  },
+);
+
+test("a request whose answer is lost creates one run, and its key fits no other", async () => {
+  const { cluster, api, started } = await startRuns();
+  let requests = 0;
+  const transport = inProcessTransport(async (request) => {
+    const answer = await cluster.fetch(request);
+    if (requests++ > 0) return answer;
+    await answer.text();
+    cluster.restartFramework("runs");
+    return new Response("", { status: 502 });
+  });
+  const { id } = await new Operator({ master: cluster.url, transport }).runs.create({ command });
+  expect(started).toEqual([id]);
+  await api.create({ command }, { key: "k" });
+  await expect(api.create({ command: "other" }, { key: "k" })).rejects.toMatchObject({
+    status: 409,
+  });
+});
+
+test("the largest files reach every instance, and no answer repeats them", async () => {
+  const { cluster, api, started } = await startRuns();
+  const files = [{ name: "a", base64: Buffer.alloc(1024 ** 2).toString("base64") }];
+  const { id } = await api.create({ command, files, instances: 4 });
+  await cluster.advance(2_000);
+  expect(started).toHaveLength(4);
+  expect((await api.get(id)).definition).toEqual({ command, files: [{ name: "a" }], instances: 4 });
+});
+
+test("a run belongs to its author", async () => {
+  const { cluster, api } = await startRuns({ secure: true });
+  const web = {
+    token: await cluster.token({ kind: "framework", principal: "web", roles: ["web"] }),
+  };
+  const other = {
+    token: await cluster.token({ kind: "framework", principal: "other", roles: ["other"] }),
+  };
+  const viewer = { token: await cluster.token({ kind: "viewer", principal: "viewer" }) };
+  const definition = {
+    command,
+    role: "web",
+    user: "nobody",
+    cpus: 5,
+    instances: 2,
+    env: { A: "private" },
+  };
+  const post = async (path: string, body: object, as: object) =>
+    (await cluster.request("POST", path, body, as)).status;
+  const { id } = (await cluster.request("POST", "/runs", definition, web)).json;
+  expect(await post("/runs", definition, other)).toBe(403);
+  expect(await post("/runs", { ...definition, secrets: { A: "db" } }, web)).toBe(403);
+  expect(await post(`/runs/${id}/kill`, {}, other)).toBe(404);
+  expect(await post(`/runs/${id}/kill`, {}, viewer)).toBe(403);
+  expect((await cluster.request("GET", "/runs", undefined, other)).json.count).toBe(0);
+  expect((await cluster.request("GET", `/runs/${id}`, undefined, viewer)).text).not.toContain(
+    "private",
+  );
+  expect((await cluster.request("GET", `/runs/${id}`, undefined, web)).json.why).toMatch(/5 cpus/);
+  expect(await post("/runs/plan", { ...definition, cpus: 1 }, web)).toBe(200);
+  expect(await post(`/runs/${id}/kill`, {}, web)).toBe(200);
+  expect(await api.get(id)).toMatchObject({ state: "KILLED", message: "Killed by web" });
+});
+
+test("a bad definition is refused with its field, and creates nothing", async () => {
+  const { cluster, api } = await startRuns({ agents: 0 });
+  const file = (name: string, base64 = "") => ({ command, files: [{ name, base64 }] });
+  for (const [body, status, words] of [
+    ["{", 400, "not JSON"],
+    [[], 400, "must be an object"],
+    [{}, 400, "command: is required"],
+    [{ command: [] }, 422, "command: must not be empty"],
+    [{ command, memory: 1 }, 422, "did you mean 'mem'"],
+    [{ command, cpus: 0 }, 422, "cpus"],
+    [{ command, instances: 1_001 }, 422, "instances"],
+    [{ command, role: "a b" }, 422, "role"],
+    [{ command, name: "a/b" }, 422, "name"],
+    [{ command, image: "A B" }, 422, "image"],
+    [{ command, secrets: { "A-B": "db" } }, 422, "secrets"],
+    [{ tasks: [] }, 422, "must not be empty"],
+    [{ tasks: [{ command }, { command }] }, 422, "different names"],
+    [{ command: "é".repeat(33_000) }, 422, "64 KB"],
+    [file("../a"), 422, "files[0].name"],
+    [file("a", "?"), 422, "base64"],
+    [file("a", Buffer.alloc(1024 ** 2 + 1).toString("base64")), 422, "1 MB"],
+  ] as const) {
+    const answer = await cluster.request("POST", "/runs", body);
+    expect([answer.status, answer.text]).toEqual([status, expect.stringContaining(words)]);
+  }
+  expect((await cluster.request("GET", "/runs?state=odd")).status).toBe(400);
+  expect((await api.list()).count).toBe(0);
+});

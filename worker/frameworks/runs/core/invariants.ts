@@ -1,0 +1,24 @@
+/** What holds between any two steps. Tests and the simulator check it. */
+
+import { assert } from "../../../std/assert.ts";
+import { isOver } from "./rows.ts";
+import type { State } from "./state.ts";
+
+export function checkInvariants(state: State): void {
+  let instanceCount = 0;
+  for (const run of state.runs.values()) {
+    const instances = state.instancesOf(run);
+    instanceCount += instances.length;
+    const waits = instances.some((instance) => instance.state === "WAITING");
+    const alive = instances
+      .flatMap(({ launch }) => launch?.tasks ?? [])
+      .filter((it) => !isOver(it));
+    const isQueued = state.roles.get(run.role)?.waiting.has(run.id) ?? false;
+    const isLive = waits || alive.length > 0;
+    assert(waits === isQueued, `run ${run.id} is queued while an instance waits`);
+    assert(!(waits && run.stop), `the stopped run ${run.id} launches nothing`);
+    assert(isLive === (run.endedMs === undefined), `run ${run.id} ends with its last task`);
+    for (const { id } of alive) assert(state.session.ledger.has(id), `the ledger has task ${id}`);
+  }
+  assert(instanceCount === state.instances.size, "every instance belongs to a run");
+}

@@ -1,0 +1,28 @@
+/** What the core of runs takes and gives. */
+
+import type { RunDefinition } from "../../../protocol/runs.ts";
+import type { Result } from "../../../std/result.ts";
+import type { Turn } from "../../core/turn.ts";
+import type { RunRow } from "./rows.ts";
+import type { State } from "./state.ts";
+
+export interface CreateRun {
+  readonly type: "CREATE";
+  /** Has passed `parseRun`. */
+  readonly definition: RunDefinition;
+  readonly request?: RunRow["request"];
+}
+
+export interface RunRefusal {
+  readonly status: 403 | 404 | 409;
+  readonly message: string;
+}
+
+export interface RunsKinds {
+  readonly state: State;
+  readonly command: CreateRun | { readonly type: "KILL"; readonly id: string };
+  readonly reply: Result<RunRow, RunRefusal>;
+  readonly notice: never;
+}
+
+export type RunsTurn = Turn<RunsKinds>;

@@ -1,0 +1,74 @@
+/** What is stored about runs. Their definitions stay on disk. */
+
+import type { InstanceState } from "../../../protocol/runs.ts";
+import { isTerminal } from "../../../protocol/task-state.ts";
+import type * as mesos from "../../../protocol/v1/mesos.ts";
+import type { Needs } from "../../../sdk/placement/needs.ts";
+import type { Site } from "../../../sdk/placement/site.ts";
+import type { Row } from "../../../std/table.ts";
+import type { Author } from "../../core/contract.ts";
+import type { Owned } from "../../core/rights.ts";
+
+export interface RunRow extends Row, Owned {
+  readonly id: string;
+  readonly name: string;
+  /** The client's key, and a digest of the definition that came with it. */
+  readonly request?: { readonly key: string; readonly digest: string };
+  readonly author: Author;
+  readonly needs: Needs;
+  readonly instances: number;
+  /** Over all instances. */
+  readonly tasks: number;
+  /** Of the definition, which each launch carries. */
+  readonly bytes: number;
+  readonly createdMs: number;
+  readonly deadlineMs?: number;
+  /** Why an agent was last declined, if the master's list of agents does not show the reason. */
+  readonly obstacle?: string;
+  readonly stop?: Stop;
+  readonly endedMs?: number;
+}
+
+export interface Stop {
+  readonly state: "KILLED" | "TIMED_OUT";
+  readonly message: string;
+}
+
+export interface InstanceRow extends Row {
+  readonly runId: string;
+  /** From 1. */
+  readonly number: number;
+  readonly state: InstanceState;
+  readonly launches: number;
+  /** Absent while it waits, and if it was killed before a launch. */
+  readonly launch?: Launch;
+}
+
+export interface Launch {
+  readonly frameworkId: string;
+  readonly site: Site;
+  readonly tasks: readonly TaskEntry[];
+  /** Set by the first update. From then on, the instance is never launched again. */
+  readonly mayHaveRun: boolean;
+  /** When to ask about unreachable tasks: the master does not report that it forgets them. */
+  readonly askAtMs?: number;
+}
+
+export interface TaskEntry {
+  readonly id: string;
+  readonly state: mesos.TaskState;
+  readonly message?: string;
+}
+
+export function instanceKey({ runId, number }: Pick<InstanceRow, "runId" | "number">): string {
+  return `${runId}/${number}`;
+}
+
+/** TASK_UNKNOWN is not terminal, but no further update follows it. */
+export function isOver({ state }: Pick<TaskEntry, "state">): boolean {
+  return isTerminal(state) || state === "TASK_UNKNOWN";
+}
+
+export function hasFailed(task: TaskEntry): boolean {
+  return isOver(task) && task.state !== "TASK_FINISHED" && task.state !== "TASK_KILLED";
+}

@@ -1,0 +1,83 @@
+/** Follows the tasks of runs. An update may arrive twice, or after a reconciliation's answer. */
+
+import type { InstanceState } from "../../../protocol/runs.ts";
+import type * as mesos from "../../../protocol/v1/mesos.ts";
+import { cutText } from "../../../std/cut-text.ts";
+import { endIfDone } from "./endings.ts";
+import type { RunsTurn } from "./kinds.ts";
+import { hasFailed, type InstanceRow, isOver, type Launch, type TaskEntry } from "./rows.ts";
+
+const LAUNCHES_MAX = 10;
+const MESSAGE_LENGTH = 400;
+const ASK_EVERY_MS = 30 * 60_000;
+
+export function applyUpdate(turn: RunsTurn, status: mesos.TaskStatus): void {
+  const { state } = turn;
+  const instance = state.instanceOfTask(status.task_id.value);
+  if (instance?.launch === undefined) {
+    // A task that a restored backup does not know is still somebody's work, so it runs on.
+    state.session.ledger.forget(status.task_id.value);
+    return;
+  }
+  const run = state.run(instance.runId);
+  if (!instance.launch.mayHaveRun && neverArrived(status) && instance.launches < LAUNCHES_MAX) {
+    state.instances.put({ ...instance, state: run.stop ? "KILLED" : "WAITING", launch: undefined });
+    if (!run.stop) state.session.revive(run.role);
+  } else record(turn, instance, instance.launch, status);
+  endIfDone(turn, run);
+}
+
+export function askAboutUnreachable({ state, nowMs }: RunsTurn): void {
+  for (;;) {
+    const instance = state.instances.get(state.questions.takeDue(nowMs) ?? "");
+    if (instance?.launch === undefined) return;
+    const { launch } = instance;
+    for (const task of launch.tasks) if (!isOver(task)) state.session.ledger.ask(task.id);
+    state.instances.put({ ...instance, launch: { ...launch, askAtMs: nowMs + ASK_EVERY_MS } });
+  }
+}
+
+/**
+ * The master keeps a task until its end is acknowledged, and we store an update before that. So a
+ * task without updates that it does not know on a connected agent was never launched.
+ */
+function neverArrived({ state, reason }: mesos.TaskStatus): boolean {
+  return (
+    (state === "TASK_DROPPED" && reason === "REASON_INVALID_OFFERS") ||
+    (state === "TASK_GONE" && reason === "REASON_RECONCILIATION")
+  );
+}
+
+function record(
+  { state, nowMs }: RunsTurn,
+  instance: InstanceRow,
+  before: Launch,
+  status: mesos.TaskStatus,
+): void {
+  const tasks = before.tasks.map((task) =>
+    task.id === status.task_id.value ? updated(task, status) : task,
+  );
+  if (before.mayHaveRun && tasks.every((task, index) => task === before.tasks[index])) return;
+  const isAway = tasks.some((task) => task.state === "TASK_UNREACHABLE");
+  const launch = {
+    ...before,
+    tasks,
+    mayHaveRun: true,
+    askAtMs: isAway ? nowMs + ASK_EVERY_MS : undefined,
+  };
+  state.instances.put({ ...instance, state: stateOf(tasks), launch });
+}
+
+/** Only the agent's own update has the exit code, so it replaces an answer with the same state. */
+function updated(task: TaskEntry, { state, reason, message }: mesos.TaskStatus): TaskEntry {
+  const isStale = state === task.state ? reason === "REASON_RECONCILIATION" : isOver(task);
+  return isStale
+    ? task
+    : { id: task.id, state, message: message && cutText(message, MESSAGE_LENGTH) };
+}
+
+function stateOf(tasks: readonly TaskEntry[]): InstanceState {
+  if (!tasks.every(isOver)) return "RUNNING";
+  if (tasks.some(hasFailed)) return "FAILED";
+  return tasks.some(({ state }) => state === "TASK_KILLED") ? "KILLED" : "FINISHED";
+}

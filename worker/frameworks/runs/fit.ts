@@ -1,0 +1,79 @@
+/** Where a run would start, and why it waits. Asks the master, so it is current after any sleep. */
+
+import type { WhyAnswer } from "../../protocol/rimrock/operator.ts";
+import type { RunFit } from "../../protocol/runs.ts";
+import { SchedulerError } from "../../sdk/error.ts";
+import { capacityFor } from "../../sdk/placement/capacity.ts";
+import { type Needs, totalScalars } from "../../sdk/placement/needs.ts";
+import { formatCount } from "../../std/readable.ts";
+import type { Visit } from "../built-in.ts";
+import { emptied, minus, type Survey, surveyMachines, withRoom } from "../machines.ts";
+import type { RunsKinds } from "./core/kinds.ts";
+import type { RunRow } from "./core/rows.ts";
+
+/** Most runs fit on the emptiest few agents, so the others are rarely read. */
+const AGENTS_READ = { first: 100, all: 10_000 };
+const AGENTS_NAMED = 10;
+
+export async function fitOf(
+  visit: Visit<RunsKinds>,
+  needs: Needs,
+  instances: number,
+): Promise<RunFit> {
+  const wish = { needs, instances, homeRegion: visit.state().session.homeRegion };
+  const read = (limit: number) => surveyMachines(visit.operator, { limit, wantsDetails: false });
+  const survey = await read(AGENTS_READ.first);
+  let fit = fitOn(survey, wish);
+  if (fit.starts !== "NOW" && !survey.isComplete) fit = fitOn(await read(AGENTS_READ.all), wish);
+  const sentence = fit.starts === "NOW" ? await withheld(visit, needs) : undefined;
+  return sentence === undefined ? fit : { starts: "LATER", sentence, agents: [] };
+}
+
+export async function whyWaiting(
+  visit: Visit<RunsKinds>,
+  { needs, obstacle }: RunRow,
+): Promise<string> {
+  if (visit.state().session.frameworkId === undefined)
+    return "The framework is connecting to the master.";
+  try {
+    const { starts, sentence } = await fitOf(visit, needs, 1);
+    if (starts !== "NOW") return sentence;
+    return obstacle ?? "There is room, and it waits for the master's offer.";
+  } catch (error) {
+    if (!SchedulerError.is(error)) throw error;
+    return `It waits for an offer, and the master does not say why: ${error.message}`;
+  }
+}
+
+function fitOn({ machines }: Survey, wish: Parameters<typeof capacityFor>[1]): RunFit {
+  // Instances may run one after the other, so room for one is enough.
+  const never = capacityFor(machines.map(emptied), { ...wish, instances: 1 }).sentence;
+  if (never !== undefined) return { starts: "NEVER", sentence: never, agents: [] };
+  const free = machines
+    .filter(({ state }) => state === "ACTIVE")
+    .map((it) => withRoom(it, minus(it.total, it.allocated)));
+  if (free.length === 0)
+    return { starts: "LATER", sentence: "No agent takes tasks now.", agents: [] };
+  const { sites, sentence } = capacityFor(free, wish);
+  const used = [...new Set(sites)];
+  const agents = used.slice(0, AGENTS_NAMED).map(({ agentId: id, hostname }) => ({ id, hostname }));
+  return sentence === undefined
+    ? {
+        starts: "NOW",
+        sentence: `It can start now, on ${formatCount(used.length, "agent")}.`,
+        agents,
+      }
+    : { starts: "LATER", sentence: `Too little is free now. ${sentence}`, agents };
+}
+
+/** The master's reason, if it would offer the role none of the room: a quota, say. */
+async function withheld({ operator }: Visit<RunsKinds>, needs: Needs): Promise<string | undefined> {
+  const resources = Array.from(totalScalars(needs), (pair) => pair.join(":")).join(";");
+  const { groups = [] } = await operator.records.get<WhyAnswer>("/why", {
+    role: needs.role,
+    resources,
+  });
+  if (groups.some(({ reason }) => reason === "AVAILABLE")) return undefined;
+  const text = (groups.find(({ reason }) => reason.startsWith("QUOTA")) ?? groups[0])?.text;
+  return text && `The master offers no room: ${text.replace(/\.?$/, ".")}`;
+}

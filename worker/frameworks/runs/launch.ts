@@ -1,0 +1,104 @@
+/** From a run's definition to its needs and its launches. Pure. */
+
+import { RUN_DEFAULTS, type RunDefinition, type RunTask } from "../../protocol/runs.ts";
+import type * as mesos from "../../protocol/v1/mesos.ts";
+import type { Needs } from "../../sdk/placement/needs.ts";
+import type { Placement } from "../../sdk/placement/placer.ts";
+import { commandInfo, containerInfo, nameOf, referenceTo, tasksOf } from "../../sdk/run-task.ts";
+
+/** The least that the master accepts for a group's executor. */
+const EXECUTOR_NEEDS = { scalars: { cpus: 0.01, mem: 32, disk: 1 } };
+/** Two names and the suffixes fit into a task id. */
+const ID_PART_LENGTH = 100;
+
+export function runName(definition: RunDefinition): string {
+  return "tasks" in definition ? (definition.name ?? "group") : nameOf(definition);
+}
+
+/** A name as part of an id: it needs no quotes in a shell, and does not look like a flag. */
+export function idPart(name: string): string {
+  return name.slice(0, ID_PART_LENGTH).replace(/^-|[^\w-]/g, "_");
+}
+
+export function secretsOf(definition: RunDefinition): readonly string[] {
+  return tasksOf(definition)
+    .flatMap(({ secrets = {}, secretFiles = {}, imageSecret = "" }) => [
+      ...Object.values(secrets),
+      ...Object.values(secretFiles),
+      imageSecret,
+    ])
+    .flatMap((text) => referenceTo(text)?.reference?.name ?? []);
+}
+
+export function withoutContents(definition: RunDefinition): RunDefinition {
+  const strip = (task: RunTask): RunTask => ({
+    ...task,
+    files: task.files?.map(({ name, executable }) => ({ name, executable })),
+  });
+  return "tasks" in definition
+    ? { ...definition, tasks: definition.tasks.map(strip) }
+    : strip(definition);
+}
+
+export function needsOf(definition: RunDefinition): Needs {
+  const { role = RUN_DEFAULTS.role, attributes = {} } = definition;
+  const parts = tasksOf(definition).map((task) => {
+    const { cpus = RUN_DEFAULTS.cpus, mem = RUN_DEFAULTS.mem, disk = 0, gpus = 0 } = task;
+    return { scalars: { cpus, mem, disk, gpus } };
+  });
+  return {
+    role,
+    parts: "tasks" in definition ? [...parts, EXECUTOR_NEEDS] : parts,
+    constraints: Object.entries(attributes).map(([field, value]) => ({
+      field,
+      operator: "HAS",
+      value,
+    })),
+    abilities: secretsOf(definition).length > 0 ? ["secrets"] : [],
+  };
+}
+
+interface Attempt {
+  readonly frameworkId: string;
+  readonly runId: string;
+  /** The instance's, from 1. */
+  readonly number: number;
+  /** Including this one. */
+  readonly launches: number;
+}
+
+/** Task ids are `RUN[.INSTANCE][_tryN][.TASK]`, so a plain run and its task have the same id. */
+export function launchOf(
+  definition: RunDefinition,
+  { site, parts }: Placement,
+  { frameworkId, runId, number, launches }: Attempt,
+): { readonly operation: mesos.OfferOperation; readonly taskIds: readonly string[] } {
+  const isGroup = "tasks" in definition;
+  const isAlone = (definition.instances ?? 1) === 1;
+  const id = `${runId}${isAlone ? "" : `.${number}`}${launches === 1 ? "" : `_try${launches}`}`;
+  const tasks = tasksOf(definition).map((task, index): mesos.TaskInfo => {
+    const name = nameOf(task);
+    const env = { RIMROCK_RUN_ID: runId, RIMROCK_RUN_INSTANCE: String(number), ...task.env };
+    return {
+      name: isAlone ? name : `${name}-${number}`,
+      task_id: { value: isGroup ? `${id}.${idPart(name)}` : id },
+      agent_id: { value: site.agentId },
+      resources: parts[index]?.resources,
+      command: commandInfo({ ...task, env }, definition.user),
+      container: containerInfo(task),
+      labels: { labels: [{ key: "run", value: runId }] },
+    };
+  });
+  const taskIds = tasks.map(({ task_id }) => task_id.value);
+  if (!isGroup) return { taskIds, operation: { type: "LAUNCH", launch: { task_infos: tasks } } };
+  const executor: mesos.ExecutorInfo = {
+    type: "DEFAULT",
+    executor_id: { value: id },
+    framework_id: { value: frameworkId },
+    resources: parts.at(-1)?.resources,
+  };
+  return {
+    taskIds,
+    operation: { type: "LAUNCH_GROUP", launch_group: { executor, task_group: { tasks } } },
+  };
+}

@@ -1,0 +1,15 @@
+/** Runs in words, for the command and the web UI. */
+
+import { shellLine } from "../std/shell-words.ts";
+import type { ListedRun, RunTask } from "./runs.ts";
+
+/** "2 waiting, 1 running" */
+export function countsText({ counts }: ListedRun): string {
+  return Object.entries(counts)
+    .flatMap(([state, count]) => (count > 0 ? `${count} ${state.toLowerCase()}` : []))
+    .join(", ");
+}
+
+export function commandText({ command }: RunTask): string {
+  return typeof command === "string" ? command : shellLine(command);
+}

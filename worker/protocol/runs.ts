@@ -1,0 +1,134 @@
+/** The plain JSON of `<cluster>/runs`: commands that run once, with nobody attached. */
+
+import type * as mesos from "./v1/mesos.ts";
+
+export const RUN_DEFAULTS = { cpus: 0.1, mem: 32, role: "*", instances: 1 } as const;
+export const RUN_INSTANCES_MAX = 1_000;
+/** Total for all files. Base64 adds a third, and the rest of the task needs room too. */
+export const RUN_FILES_BYTES = 1024 ** 2;
+
+export interface RunTask {
+  /** Default: the program's. */
+  readonly name?: string;
+  /** A line for `sh -c`, or a program and its arguments. */
+  readonly command: string | readonly string[];
+  readonly cpus?: number;
+  /** MB. */
+  readonly mem?: number;
+  /** MB. */
+  readonly disk?: number;
+  readonly gpus?: number;
+  readonly env?: Readonly<Record<string, string>>;
+  /** Variable → `SECRET` or `SECRET:KEY`. */
+  readonly secrets?: Readonly<Record<string, string>>;
+  /** Path → `SECRET` or `SECRET:KEY`. */
+  readonly secretFiles?: Readonly<Record<string, string>>;
+  readonly image?: string;
+  readonly imageSecret?: string;
+  readonly volumes?: readonly RunVolume[];
+  readonly files?: readonly RunFile[];
+  readonly workdir?: string;
+}
+
+export interface RunVolume {
+  readonly hostPath: string;
+  readonly containerPath: string;
+  /** Default: RW. */
+  readonly mode?: "RO" | "RW";
+}
+
+export interface RunFile {
+  /** Relative to the task's sandbox. */
+  readonly name: string;
+  /** Required in a request; answers leave it out. */
+  readonly base64?: string;
+  readonly executable?: boolean;
+}
+
+export interface RunSettings {
+  readonly name?: string;
+  readonly role?: string;
+  readonly user?: string;
+  readonly instances?: number;
+  /** Only agents with all of these attributes. */
+  readonly attributes?: Readonly<Record<string, string>>;
+  /** Counts from the run's creation, so it also bounds the wait. */
+  readonly timeoutSeconds?: number;
+}
+
+/** The `tasks` of a group start together on one agent, and end when one of them fails. */
+export type RunDefinition = RunSettings & (RunTask | { readonly tasks: readonly RunTask[] });
+
+export type InstanceState = "WAITING" | "RUNNING" | "FINISHED" | "FAILED" | "KILLED";
+
+/** A run is WAITING as long as one of its instances is. */
+export const runStates = [
+  "WAITING",
+  "RUNNING",
+  "KILLING",
+  "FINISHED",
+  "FAILED",
+  "KILLED",
+  "TIMED_OUT",
+] as const;
+export type RunState = (typeof runStates)[number];
+
+export interface ListedRun {
+  readonly id: string;
+  readonly name: string;
+  readonly state: RunState;
+  readonly role: string;
+  readonly owner?: string;
+  readonly instances: number;
+  readonly counts: Readonly<Record<InstanceState, number>>;
+  /** ISO 8601, like the other times. */
+  readonly created: string;
+  readonly deadline?: string;
+  readonly ended?: string;
+  /** Why it has failed or is killed. */
+  readonly message?: string;
+}
+
+export interface Run extends ListedRun {
+  readonly frameworkId?: string;
+  /** Those that have been launched. */
+  readonly tasks: readonly LaunchedTask[];
+  /** One sentence, while it waits. */
+  readonly why?: string;
+  /** Only for callers who may kill the run: its variables may be confidential. */
+  readonly definition?: RunDefinition;
+}
+
+export interface LaunchedTask {
+  readonly id: string;
+  readonly state: mesos.TaskState;
+  readonly agent: { readonly id: string; readonly hostname: string };
+  readonly message?: string;
+  readonly exitCode?: number;
+}
+
+export interface RunFilter {
+  /** `live`: all that have not ended. */
+  readonly state?: RunState | "live";
+  /** An id or a name. */
+  readonly run?: string;
+  readonly limit?: number;
+  readonly cursor?: string;
+}
+
+/** Newest first. */
+export interface RunPage {
+  readonly runs: readonly ListedRun[];
+  /** How many match the filter. */
+  readonly count: number;
+  readonly next?: string;
+}
+
+/** Where a definition would run. */
+export interface RunFit {
+  /** LATER: once resources are free. NEVER: not on the present agents. */
+  readonly starts: "NOW" | "LATER" | "NEVER";
+  readonly sentence: string;
+  /** Some of the agents that have room now. */
+  readonly agents: readonly { readonly id: string; readonly hostname: string }[];
+}
