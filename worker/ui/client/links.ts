@@ -23,6 +23,13 @@ export function roleLink(role: string): string {
   return pageLink("roles", { role });
 }
 
+/** Stands for the form. Every run's id has a suffix. */
+export const NEW_RUN = "new";
+
+export function runLink(id: string): string {
+  return pageLink(`runs/${encodeURIComponent(id)}`);
+}
+
 export type TaskTab = "log" | "files" | "terminal" | "definition";
 
 export function taskLink(

@@ -15,7 +15,7 @@ export function Tabs({ label, parameter, tabs }: TabsProps) {
       {Object.entries(tabs).map(([value, text]) => (
         <a
           key={value}
-          href={linkWith({ [parameter]: value })}
+          href={linkWith({ [parameter]: value, cursor: undefined })}
           aria-current={value === chosen ? "true" : "false"}
         >
           {text}

@@ -29,6 +29,13 @@ export const pages: readonly PageEntry[] = [
     one: async () => (await import("../pages/task/task.tsx")).TaskPage,
   },
   {
+    path: "runs",
+    title: "Runs",
+    key: "n",
+    list: async () => (await import("../pages/runs/runs.tsx")).RunsPage,
+    one: async () => (await import("../pages/run/run.tsx")).RunPage,
+  },
+  {
     path: "agents",
     title: "Agents",
     key: "a",

@@ -3,6 +3,7 @@
 export type Mark = "waiting" | "running" | "unhealthy" | "done" | "killed" | "failed" | "away";
 
 const MARKS: Readonly<Record<string, Mark>> = {
+  waiting: "waiting",
   staging: "waiting",
   starting: "waiting",
   killing: "waiting",
@@ -17,6 +18,7 @@ const MARKS: Readonly<Record<string, Mark>> = {
   deactivated: "killed",
   removed: "killed",
   failed: "failed",
+  "timed out": "failed",
   error: "failed",
   dropped: "failed",
   obstructed: "failed",

@@ -15,6 +15,7 @@ import { useList } from "../../parts/list/use-list.ts";
 import { Loaded } from "../../parts/loaded.tsx";
 import { Older } from "../../parts/older.tsx";
 import { Empty, Page } from "../../parts/page.tsx";
+import { runSomething } from "../../parts/run-something.ts";
 import { Table } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
 import { filterFlags, filtersIn } from "../../text/filters.ts";
@@ -44,6 +45,7 @@ function Tasks() {
       heading={data && formatCount(data.count, noun)}
       summary={summary}
       command={["task", "list", "--all", ...filterFlags(filters)]}
+      actions={[runSomething]}
     >
       <TaskTable list={list} />
     </Page>

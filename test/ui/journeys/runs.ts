@@ -1,0 +1,47 @@
+import { expect } from "vitest";
+import type { Journeys } from "../journey.ts";
+import { MARKUP } from "../scene.ts";
+
+export const journeys: Journeys = {
+  "a run waits with its reason, is cancelled, and runs again as a group": async ({
+    page,
+    visit,
+    inspect,
+  }) => {
+    const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
+    const heading = (name: string) => page.getByRole("heading", { name }).waitFor();
+    const json = page.getByLabel("The same as JSON");
+    const command = page.getByLabel("Command", { exact: true });
+    await visit("runs");
+    await press("Run something…");
+    await json.fill("{");
+    await page.getByText("The definition is not JSON").waitFor();
+    await json.fill('{"name": "greet", "cpus": 9999}');
+    await expect.poll(() => page.getByLabel("CPUs").inputValue()).toBe("9999");
+    await command.fill(`echo '${MARKUP}'`);
+    await page.reload();
+    await page.getByText(/It would wait.*less than 9,999 cpus/).waitFor();
+    await press("Run");
+    await heading("greet is waiting");
+    await page.getByText(/less than 9,999 cpus/).waitFor();
+    await visit("runs?state=waiting");
+    const link = page.getByRole("link", { name: /^greet-/ });
+    await link.waitFor();
+    await inspect("runs");
+    await link.click();
+    await press("Kill…");
+    await press("Kill the run");
+    await heading("greet was killed");
+
+    await press("Run again…");
+    await page.getByLabel("CPUs").fill("0.01");
+    await press("Add a task");
+    await command.nth(1).fill("true");
+    await page.getByText("It can start now").waitFor();
+    await inspect("run-something");
+    await press("Run");
+    await page.getByRole("log").getByText(MARKUP).waitFor();
+    await heading("group has finished");
+    await inspect("run");
+  },
+};

@@ -1,0 +1,128 @@
+/** Run something: a form beside its JSON, and where it would start. */
+import "./run.css";
+import { useEffect, useMemo, useRef, useState } from "hono/jsx/dom";
+import type { ListedRun, RunFit } from "../../../protocol/runs.ts";
+import { send } from "../../client/api.ts";
+import { agentLink, runLink } from "../../client/links.ts";
+import { navigate } from "../../client/location.ts";
+import { errorOf, isRetried, type Read, useRead } from "../../client/read.ts";
+import { useStore } from "../../client/store.ts";
+import { Command } from "../../parts/copy.tsx";
+import { Problem } from "../../parts/loaded.tsx";
+import { Page } from "../../parts/page.tsx";
+import { commandWords, type Draft, draftTasks, parseDraft } from "../../text/run-draft.ts";
+import { draftText } from "./draft.ts";
+import { RunForm, SharedField } from "./form.tsx";
+
+/** Each plan reads the agents, so it waits for a pause in the typing. */
+const PAUSE_MS = 300;
+const JSON_FIELD = { key: "json", label: "The same as JSON", hint: "", hasLines: true } as const;
+
+export function NewRun() {
+  const text = useStore(draftText);
+  const parsed = parseDraft(text);
+  const lastValid = useRef<Draft>({});
+  if (parsed.ok) lastValid.current = parsed.value;
+  const draft = lastValid.current ?? {};
+  return (
+    <Page
+      title="Run something"
+      summary="It runs once, and goes on when you close this page."
+      command={["run", "--help"]}
+    >
+      <div class="columns run-new">
+        <fieldset disabled={!parsed.ok}>
+          <RunForm draft={draft} />
+        </fieldset>
+        <div>
+          <SharedField field={JSON_FIELD} text={text} onText={(next) => draftText.set(next)} />
+          <p class="muted">
+            JSON also takes disk, gpus, workdir, volumes, files, secretFiles and imageSecret.
+          </p>
+          <Start draft={draft} mistake={parsed.ok ? undefined : parsed.error} />
+        </div>
+      </div>
+    </Page>
+  );
+}
+
+function Start({
+  draft,
+  mistake,
+}: {
+  readonly draft: Draft;
+  readonly mistake: string | undefined;
+}) {
+  const json = JSON.stringify(draft);
+  const isComplete = mistake === undefined && draftTasks(draft).every(({ command }) => command);
+  const plan = usePlan(isComplete ? json : "");
+  const [outcome, setOutcome] = useState<Error | "BUSY" | undefined>(undefined);
+  // A second click after a lost answer finds the first run.
+  const key = useMemo(() => crypto.getRandomValues(new Uint32Array(4)).join("-"), [json]);
+  const start = () => {
+    setOutcome("BUSY");
+    send<ListedRun>("POST", `/runs?key=${key}`, draft).then(
+      ({ id }) => navigate(runLink(id)),
+      (thrown: unknown) => setOutcome(errorOf(thrown)),
+    );
+  };
+  return (
+    <div>
+      <div role="status">
+        {isComplete ? (
+          <Fit plan={plan} />
+        ) : (
+          <p class={mistake ? "problem" : "muted"}>
+            {mistake ?? "Give each task a command to see where it would start."}
+          </p>
+        )}
+      </div>
+      <div>
+        {outcome instanceof Error && (
+          <Problem
+            error={outcome}
+            lead={isRetried(outcome) ? "It is safe to try again." : "It was refused."}
+          />
+        )}
+      </div>
+      <p>
+        <button
+          type="button"
+          class="primary"
+          disabled={!isComplete || outcome === "BUSY"}
+          onClick={start}
+        >
+          Run
+        </button>
+      </p>
+      <p>{isComplete && !plan.error && <Command words={commandWords(draft)} />}</p>
+    </div>
+  );
+}
+
+function usePlan(json: string): Read<RunFit | null> {
+  const [asked, setAsked] = useState(json);
+  useEffect(() => {
+    const timer = setTimeout(() => setAsked(json), PAUSE_MS);
+    return () => clearTimeout(timer);
+  }, [json]);
+  return useRead(
+    async () => (asked ? send<RunFit>("POST", "/runs/plan", JSON.parse(asked)) : null),
+    { keys: [asked], everyMs: 60_000 },
+  );
+}
+
+function Fit({ plan: { data, error } }: { readonly plan: Read<RunFit | null> }) {
+  if (error) return <p class="problem">{error.message}</p>;
+  if (!data) return <p class="muted">Looking for room…</p>;
+  return (
+    <p class={data.starts === "NOW" ? "controls" : "controls warning"}>
+      <span>{data.starts === "NOW" ? data.sentence : `It would wait. ${data.sentence}`}</span>
+      {data.agents.map(({ id, hostname }) => (
+        <a key={id} href={agentLink(id)}>
+          {hostname}
+        </a>
+      ))}
+    </p>
+  );
+}

@@ -1,0 +1,189 @@
+/** One run: why it waits, or its tasks and their log. */
+import { useEffect } from "hono/jsx/dom";
+import { commandText, countsText } from "../../../protocol/run-text.ts";
+import type { LaunchedTask, Run } from "../../../protocol/runs.ts";
+import { tasksOf } from "../../../sdk/run-task.ts";
+import { formatCount } from "../../../std/readable.ts";
+import { get, search, send } from "../../client/api.ts";
+import { agentLink, NEW_RUN, pageLink, roleLink, runLink, taskLink } from "../../client/links.ts";
+import { navigate } from "../../client/location.ts";
+import { useRead } from "../../client/read.ts";
+import { Id } from "../../parts/copy.tsx";
+import { Confirm, openDialog } from "../../parts/dialog.tsx";
+import { Loaded } from "../../parts/loaded.tsx";
+import { TaskLog } from "../../parts/log/task-log.tsx";
+import { Empty, Facts, Page, type PageAction, Section } from "../../parts/page.tsx";
+import { State } from "../../parts/state.tsx";
+import { Table } from "../../parts/table.tsx";
+import { Time } from "../../parts/time.tsx";
+import { setDraft } from "./draft.ts";
+import { NewRun } from "./new-run.tsx";
+
+const TASKS_SHOWN = 20;
+const POLL_MS = { starting: 1_000, later: 10_000 };
+const VERDICTS: Readonly<Record<Run["state"], string>> = {
+  WAITING: "is waiting",
+  RUNNING: "is running",
+  KILLING: "is being killed",
+  FINISHED: "has finished",
+  FAILED: "has failed",
+  KILLED: "was killed",
+  TIMED_OUT: "has timed out",
+};
+
+export function RunPage({ ids: [id = ""] }: { readonly ids: readonly string[] }) {
+  return <div>{id === NEW_RUN ? <NewRun /> : <OneRun id={id} />}</div>;
+}
+
+function OneRun({ id }: { readonly id: string }) {
+  const read = useRead(() => get<Run>(`/runs/${encodeURIComponent(id)}`), {
+    keys: [id],
+    on: { types: ["run"] },
+  });
+  const run = read.data;
+  // The master reports a task's state a moment before the run knows it, so events would not do.
+  const isChanging = run !== undefined && run.ended === undefined;
+  const isStarting = run?.tasks.some(
+    ({ state }) => state === "TASK_STAGING" || state === "TASK_STARTING",
+  );
+  useEffect(() => {
+    if (!isChanging) return undefined;
+    const isNew = Date.now() - Date.parse(run.created) < POLL_MS.later;
+    const timer = setTimeout(read.refresh, isStarting || isNew ? POLL_MS.starting : POLL_MS.later);
+    return () => clearTimeout(timer);
+  }, [run]);
+  return (
+    <Page
+      title={run?.name ?? id}
+      heading={run && `${run.name} ${VERDICTS[run.state]}`}
+      summary={run?.message}
+      command={["runs", "show", id]}
+      actions={run ? actionsOf(run, read.refresh) : []}
+    >
+      <Loaded read={read} what="the run" show={(shown) => <Details run={shown} />} />
+    </Page>
+  );
+}
+
+function actionsOf(run: Run, refresh: () => void): readonly PageAction[] {
+  const { id, name, definition, ended } = run;
+  if (definition === undefined) return [];
+  const edit = () => {
+    setDraft(definition);
+    navigate(runLink(NEW_RUN));
+  };
+  const act = async () => {
+    await send("POST", `/runs/${encodeURIComponent(id)}/kill`, {});
+    refresh();
+    return `Killing ${name}`;
+  };
+  const kill = () =>
+    openDialog(
+      `Kill ${name}?`,
+      <Confirm label="Kill the run" isDestructive command={["runs", "kill", id]} act={act}>
+        <p>{`Its instances: ${countsText(run)}. Those that wait will not start.`}</p>
+      </Confirm>,
+    );
+  const again = { label: "Run again…", title: `Run ${name} again`, run: edit };
+  return ended
+    ? [again]
+    : [
+        again,
+        { label: "Kill…", title: `Kill ${name}`, keys: ["x"], isDestructive: true, run: kill },
+      ];
+}
+
+function Details({ run }: { readonly run: Run }) {
+  const {
+    id,
+    why,
+    role,
+    owner,
+    created,
+    deadline,
+    ended,
+    definition,
+    frameworkId = "",
+    tasks,
+  } = run;
+  const logged = tasks.find(({ state }) => state === "TASK_FAILED") ?? tasks[0];
+  return (
+    <div>
+      <div>{why && <p class="warning">{why}</p>}</div>
+      <Facts
+        facts={{
+          Id: <Id id={id} />,
+          Command:
+            definition &&
+            tasksOf(definition).map((task) => (
+              <div>
+                <code>{commandText(task)}</code>
+              </div>
+            )),
+          Instances: countsText(run),
+          Role: role === "*" ? role : <a href={roleLink(role)}>{role}</a>,
+          Owner: owner,
+          Created: <Time at={created} />,
+          "Time limit": !ended && deadline && <Time at={deadline} />,
+          Ended: ended && <Time at={ended} />,
+        }}
+      />
+      <div>{logged && <Tasks run={run} />}</div>
+      <div>{logged && <Log key={logged.id} framework={frameworkId} id={logged.id} />}</div>
+    </div>
+  );
+}
+
+function Tasks({ run: { id: runId, tasks, frameworkId = "" } }: { readonly run: Run }) {
+  const framework = { id: frameworkId, name: "runs", user: "" };
+  const all = tasks.length > TASKS_SHOWN && (
+    <a href={pageLink("tasks", { label: `run=${runId}` })}>All of them</a>
+  );
+  return (
+    <Section title={formatCount(tasks.length, "task")} aside={all}>
+      <Table<LaunchedTask>
+        label="Tasks"
+        rows={tasks.slice(0, TASKS_SHOWN)}
+        keyOf={({ id }) => id}
+        columns={[
+          { head: "State", cell: ({ state }) => <State state={state} /> },
+          {
+            head: "Task",
+            kind: "name",
+            cell: ({ id }) => <a href={taskLink({ id, framework })}>{id}</a>,
+          },
+          {
+            head: "Agent",
+            cell: ({ agent }) => <a href={agentLink(agent.id)}>{agent.hostname}</a>,
+          },
+          { head: "Message", kind: "text", cell: ({ message }) => message },
+        ]}
+      />
+    </Section>
+  );
+}
+
+function Log({ framework, id }: { readonly framework: string; readonly id: string }) {
+  const read = useRead(() => search("tasks", { framework, id, limit: 1 }), {
+    on: { types: ["task"], framework, task: id },
+  });
+  return (
+    <Section title={`Log of ${id}`}>
+      <Loaded
+        read={read}
+        what="the task"
+        show={({ tasks: [task] }) =>
+          task === undefined || task.state === "TASK_STAGING" ? (
+            <Empty>
+              {task
+                ? "It has not started yet."
+                : "The master does not list this task. Its own page also looks in the history."}
+            </Empty>
+          ) : (
+            <TaskLog task={task} isBrief />
+          )
+        }
+      />
+    </Section>
+  );
+}
