@@ -55,7 +55,7 @@ test("a run names the quota or the maintenance that holds it back", async () => 
   await cluster.advance(1_000);
   expect((await api.get(id)).why).toMatch(/maintenance/);
   await schedule([]);
-  await cluster.advance(1_000);
+  await cluster.advance(60_000);
   expect(started).toEqual([id]);
 });
 

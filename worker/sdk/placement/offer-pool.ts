@@ -14,6 +14,8 @@ import { type Site, siteOf } from "./site.ts";
 
 /** Nothing is placed on an agent this long before its maintenance. */
 const MAINTENANCE_LEAD_MS = 300_000;
+/** Maintenance that is called off lifts no filter, so such an agent is looked at again. */
+const MAINTENANCE_REFUSAL_MS = 60_000;
 /** An instance takes up to three operations. */
 const INSTANCES_PER_CALL = Math.floor(OPERATIONS_PER_CALL / 3);
 
@@ -116,13 +118,13 @@ export class OfferPool<Author = void> {
     return true;
   }
 
-  /** What is left is refused for `refuseSeconds`, or until its agent's maintenance ends. */
+  /** What is left is refused for `refuseSeconds`, unless it may be of use sooner. */
   answers(refuseSeconds: number): readonly Answer<Author>[] {
     const answers: Answer<Author>[] = [];
     const declined = new Map<number, mesos.OfferID[]>();
     for (const lot of [...this.#lots.values()].flatMap((lots) => [...lots.values()])) {
-      const { offerIds: offer_ids, operations, authors, unavailableUntilMs = Infinity } = lot;
-      const leftMs = lot.room <= 0 ? 0 : unavailableUntilMs - this.#circumstances.nowMs;
+      const { offerIds: offer_ids, operations, authors } = lot;
+      const leftMs = longestRefusalMs(lot, this.#circumstances.nowMs);
       const refuse_seconds = Math.min(refuseSeconds, Math.ceil(leftMs / 1_000));
       if (operations.length > 0) {
         const accept = { offer_ids, operations, filters: { refuse_seconds } };
@@ -144,6 +146,12 @@ export class OfferPool<Author = void> {
   #lotOf({ site, role }: Pick<Holding, "site" | "role">): OpenLot<Author> {
     return defined(this.#lots.get(role)?.get(site.agentId), "the agent is in this pool");
   }
+}
+
+function longestRefusalMs({ room, unavailableUntilMs }: Lot, nowMs: number): number {
+  if (room <= 0) return 0;
+  if (unavailableUntilMs === undefined) return Infinity;
+  return Math.min(unavailableUntilMs - nowMs, MAINTENANCE_REFUSAL_MS);
 }
 
 function addOperations<Author>(
