@@ -4,20 +4,6 @@ import type { BuiltInName } from "../api/built-ins.ts";
 import type { BuiltIn } from "./built-in.ts";
 import type { Kinds } from "./core/contract.ts";
 import { runs } from "./runs/runs.ts";
+import { services } from "./services/services.ts";
 
-const absent: BuiltIn<Kinds> = {
-  frameworkName: "",
-  core: {
-    load: () => ({}),
-    step: () => ({ changes: [], effects: [] }),
-    nextDueMs: () => undefined,
-    demand: () => ({ roles: [], wanting: [] }),
-  },
-  serve: () => Response.json({ message: "This framework is not built yet." }, { status: 501 }),
-};
-
-export const builtIns: Readonly<Record<BuiltInName, BuiltIn<Kinds>>> = {
-  services: absent,
-
-  runs,
-};
+export const builtIns: Readonly<Record<BuiltInName, BuiltIn<Kinds>>> = { services, runs };

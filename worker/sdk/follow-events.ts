@@ -1,6 +1,6 @@
 /** Follows `/events` across lost connections, so that each event arrives once and in order. */
 
-import { createParser, type EventSourceMessage } from "eventsource-parser";
+import { createParser } from "eventsource-parser";
 import type { EventFilter } from "../protocol/records/event-filter.ts";
 import type { ClusterEvent } from "../protocol/records/events.ts";
 import { backOffMs } from "../std/back-off.ts";
@@ -44,13 +44,20 @@ export async function* followEvents(
   }
 }
 
+/** The parser is bundled, so the SDK's declarations cannot name its types. */
+interface Message {
+  readonly event?: string | undefined;
+  readonly id?: string | undefined;
+  readonly data: string;
+}
+
 type OpenStream = (signal: AbortSignal) => Promise<Response>;
 
 /** Reads server-sent events across lost connections. `isPatient` also retries the first attempt. */
 export async function* followMessages(
   open: OpenStream,
   options: FollowEventsOptions & { readonly isPatient?: boolean },
-): AsyncGenerator<EventSourceMessage, void> {
+): AsyncGenerator<Message, void> {
   const { signal = new AbortController().signal, onConnected, onDisconnected } = options;
   let failures = options.isPatient ? 0 : undefined;
   while (!signal.aborted) {
@@ -70,10 +77,7 @@ export async function* followMessages(
 }
 
 /** Always ends by throwing. Silence counts only while the caller waits. */
-async function* messagesOf(
-  open: OpenStream,
-  caller: AbortSignal,
-): AsyncGenerator<EventSourceMessage, never> {
+async function* messagesOf(open: OpenStream, caller: AbortSignal): AsyncGenerator<Message, never> {
   const controller = new AbortController();
   const abort = (): void => controller.abort();
   const watched = <T>(promise: Promise<T>): Promise<T> => {
@@ -83,7 +87,7 @@ async function* messagesOf(
     );
     return abortable(promise, controller.signal).finally(() => clearTimeout(timer));
   };
-  const messages: EventSourceMessage[] = [];
+  const messages: Message[] = [];
   const parser = createParser({ onEvent: (message) => messages.push(message) });
   const decoder = new TextDecoder();
   caller.addEventListener("abort", abort);

@@ -107,5 +107,6 @@ function mayUseSecret({ secrets }: Identity, name: string, role: string): boolea
 
 /** The role of a definition that names none: `*`, unless the caller is held to other roles. */
 export function defaultRoleOf(caller: Identity): string {
-  return mayUseRole(caller, ANY_ROLE) ? ANY_ROLE : (caller.roles?.[0] ?? ANY_ROLE);
+  const roles = [ANY_ROLE, ...(caller.roles ?? [])].filter((role) => !role.endsWith("/%"));
+  return roles.find((role) => mayUseRole(caller, role)) ?? ANY_ROLE;
 }

@@ -22,7 +22,7 @@ export function whyWaiting(state: State, serviceId: string, nowMs: number): stri
   }
   if (target === undefined) return undefined;
   if (target.backoff?.isCrashLoop) return crashLoopText(target);
-  if (target.rollout?.isPaused) return "The canaries run; promote the update, or roll it back.";
+  if (target.rollout?.isPaused) return "The canaries run; promote the update, or cancel it.";
   const fleet = fleetOf(state, serviceId, nowMs);
   const behind = [...fleet.fresh, ...fleet.leaving, ...fleet.old].filter((it) => !isDone(it));
   const first = behind.find((it) => !it.site || !memberAhead(fleet, it));
@@ -37,14 +37,14 @@ export function whyUnfinished(state: State, serviceId: string, nowMs: number): s
   return why ?? "No suitable agent has made an offer.";
 }
 
-/** Undefined if it waits for nothing, or for an offer that fits. */
-export function whyInstanceWaits(
+/** As `whyWaiting`, for each of some instances of one service. */
+export function whyInstancesWait(
   state: State,
-  instance: InstanceRow,
+  instances: readonly InstanceRow[],
   nowMs: number,
-): string | undefined {
-  if (isDone(instance)) return undefined;
-  return whyInFleet(fleetOf(state, instance.serviceId, nowMs), instance, nowMs);
+): readonly (string | undefined)[] {
+  const fleet = instances[0] && fleetOf(state, instances[0].serviceId, nowMs);
+  return instances.map((it) => (fleet && !isDone(it) ? whyInFleet(fleet, it, nowMs) : undefined));
 }
 
 function whyInFleet(fleet: Fleet, instance: InstanceRow, nowMs: number): string | undefined {

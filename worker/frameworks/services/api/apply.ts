@@ -1,0 +1,73 @@
+/** The one way from a change to its deployment: authorize, check the fit, describe, command. */
+
+import { truth } from "../../../api/parameters.ts";
+import type { Changed, ChangeParameters } from "../../../protocol/services/answers.ts";
+import { defaultRoleOf } from "../../core/rights.ts";
+import type { ChangeRequest } from "../core/commands.ts";
+import { type ChangePlan, planChange } from "../core/plan.ts";
+import { groupOf, lockOf, seesScopes, treeOf } from "../core/selectors.ts";
+import { checkFit, type Fit } from "../fit/fit.ts";
+import { ROOT } from "../model/ids.ts";
+import type { Reading } from "../model/tree.ts";
+import { accepted, refuse, type ServicesVisit } from "./asking.ts";
+import { currentDeployment } from "./deployments.ts";
+import { shownPlan, wishesOf } from "./plan.ts";
+
+export const CHANGE_PARAMETERS = { plan: truth, force: truth, anyway: truth };
+
+type Asked = Omit<ChangeRequest, "force">;
+
+export function readingOf(visit: ServicesVisit): Reading {
+  return {
+    dialect: "RIMROCK",
+    tree: treeOf(visit.state()),
+    defaultRole: defaultRoleOf(visit.caller),
+  };
+}
+
+/** `build` runs again if another change arrives while the master is asked about its agents. */
+export async function apply(
+  visit: ServicesVisit,
+  how: ChangeParameters,
+  build: () => Asked,
+): Promise<Changed> {
+  const treeVersion = () => groupOf(visit.state(), ROOT)?.version;
+  const [version, asked] = [treeVersion(), build()];
+  const fit = await fitOf(visit, asked);
+  return commit(visit, how, treeVersion() === version ? asked : build(), fit);
+}
+
+export function fitOf(visit: ServicesVisit, asked: Asked): Promise<Fit> {
+  return checkFit(visit, wishesOf(planned(visit, asked)));
+}
+
+export function commit(
+  visit: ServicesVisit,
+  how: ChangeParameters,
+  asked: Asked,
+  fit: Fit,
+): Changed {
+  const state = visit.state();
+  const { specs } = asked.change;
+  const steps = planned(visit, asked);
+  const plan = shownPlan(state, steps, asked, fit);
+  if (how.plan) return { plan };
+  const [first, ...others] = how.anyway ? [] : plan.services.filter((it) => it.misfit?.impossible);
+  if (first !== undefined) {
+    const more = others.length > 0 ? ` The plan names ${others.length} more.` : "";
+    refuse(
+      422,
+      `'${first.id}' cannot run on the present agents. ${first.misfit?.why}${more} To save it and let it wait, set 'anyway'.`,
+    );
+  }
+  const isIdle = steps.services.length + steps.groups.length + steps.removedGroups.length === 0;
+  // A caller that repeats its request after a lost answer gets the deployment that it began.
+  const deployment = isIdle
+    ? specs.map(({ id }) => lockOf(state, id)).find((it) => it && seesScopes(visit.caller, it))
+    : accepted(visit.command({ type: "CHANGE", ...asked, force: how.force ?? false })).deployment;
+  return { plan, deployment: deployment && currentDeployment(visit, deployment.id) };
+}
+
+function planned(visit: ServicesVisit, asked: Asked): ChangePlan {
+  return accepted(planChange(visit.state(), visit.caller, { ...asked, force: false }));
+}

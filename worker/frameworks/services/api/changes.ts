@@ -1,0 +1,102 @@
+/** The routes that change definitions. */
+
+import { anyText, wholeNumber } from "../../../api/parameters.ts";
+import type { Changed } from "../../../protocol/services/answers.ts";
+import { instancesOf, type RunSpec, withInstances } from "../../../protocol/services/run-spec.ts";
+import { pastDeployments } from "../core/history.ts";
+import type { ServiceRow } from "../core/rows.ts";
+import { groupOf, treeOf } from "../core/selectors.ts";
+import { VERSIONS_KEPT, versionsOf } from "../core/versions.ts";
+import { changeFile, changeSpecs } from "../model/changes.ts";
+import { changeKind } from "../model/difference.ts";
+import { ROOT } from "../model/ids.ts";
+import { NO_CHANGE, removeGroup, type TreeChange } from "../model/tree.ts";
+import { apply, CHANGE_PARAMETERS, readingOf } from "./apply.ts";
+import {
+  type Asking,
+  bodyOf,
+  idOf,
+  parametersOf,
+  refuse,
+  required,
+  type ServicesVisit,
+  serviceNamed,
+  valid,
+} from "./asking.ts";
+import { seenVersion, versionNamed } from "./reads.ts";
+
+const OF_ONE = { ...CHANGE_PARAMETERS, id: anyText };
+
+export async function deploy(asking: Asking): Promise<Changed> {
+  const { env: visit } = asking;
+  const how = parametersOf(asking, CHANGE_PARAMETERS);
+  const document = await bodyOf(asking);
+  return await apply(visit, how, () => ({ change: valid(changeFile(document, readingOf(visit))) }));
+}
+
+export function scale(asking: Asking): Promise<Changed> {
+  const { env: visit } = asking;
+  const count = wholeNumber({ min: 0, max: 2 ** 31 - 1 });
+  const { id, instances, ...how } = parametersOf(asking, { ...OF_ONE, instances: count });
+  return apply(visit, how, () => {
+    const { spec } = serviceNamed(visit, id);
+    return { change: changeTo(visit, withInstances(spec, required(instances, "instances"))) };
+  });
+}
+
+export function restart(asking: Asking): Promise<Changed> {
+  const { id, ...how } = parametersOf(asking, OF_ONE);
+  return apply(asking.env, how, () => {
+    const { spec } = serviceNamed(asking.env, id);
+    return { change: { ...NO_CHANGE, specs: [spec] }, restart: [spec.id] };
+  });
+}
+
+export function rollback(asking: Asking): Promise<Changed> {
+  const { env: visit } = asking;
+  const { id, version, ...how } = parametersOf(asking, { ...OF_ONE, version: anyText });
+  return apply(visit, how, () => {
+    const service = serviceNamed(visit, id);
+    const spec = version ? versionNamed(visit, service, version).spec : previous(visit, service);
+    return { change: changeTo(visit, spec), isRollBack: true };
+  });
+}
+
+export function remove(asking: Asking): Promise<Changed> {
+  const { env: visit } = asking;
+  const { id: given, ...how } = parametersOf(asking, OF_ONE);
+  const id = idOf(given);
+  // A script with an unset variable would send "/".
+  if (id === ROOT) refuse(400, "The root holds every service. Delete its members one by one.");
+  return apply(visit, how, () => ({
+    change: groupOf(visit.state(), id)
+      ? removeGroup(id, treeOf(visit.state()))
+      : { ...NO_CHANGE, removedSpecs: [serviceNamed(visit, id).id] },
+  }));
+}
+
+function changeTo(visit: ServicesVisit, spec: RunSpec): TreeChange {
+  return valid(changeSpecs([spec], readingOf(visit)));
+}
+
+/** The last other definition whose deployment succeeded, with today's number of instances. */
+function previous(visit: ServicesVisit, service: ServiceRow): RunSpec {
+  const state = visit.state();
+  const past = pastDeployments(state, visit.caller, {
+    serviceId: service.id,
+    limit: VERSIONS_KEPT,
+  });
+  const unproved = new Set(
+    past.flatMap(({ outcome, version }) => (outcome === "SUCCEEDED" ? [] : version)),
+  );
+  for (const version of versionsOf(state, service).filter((it) => !unproved.has(it))) {
+    const old = seenVersion(visit, service, version)?.spec ?? service.spec;
+    const isSameKind = old.rimrock.everyAgent === service.spec.rimrock.everyAgent;
+    const spec = isSameKind ? withInstances(old, instancesOf(service.spec)) : old;
+    if (changeKind(service.spec, spec) !== "NONE") return spec;
+  }
+  return refuse(
+    409,
+    `Service '${service.id}' has no other definition that was deployed with success.`,
+  );
+}

@@ -1,0 +1,210 @@
+/** The routes below `/services/deployments`. */
+
+import { anyText, DEFAULT_PAGE_SIZE, pageSize, truth } from "../../../api/parameters.ts";
+import type { Deployment, Page, ServiceAction } from "../../../protocol/services/answers.ts";
+import { instancesOf } from "../../../protocol/services/run-spec.ts";
+import { cutText } from "../../../std/cut-text.ts";
+import { findDeployment, pastDeployments } from "../core/history.ts";
+import { isServing } from "../core/instance-facts.ts";
+import type { Notice } from "../core/notices.ts";
+import type * as rows from "../core/rows.ts";
+import {
+  affectedIds,
+  isOutdated,
+  listDeployments,
+  lockOf,
+  pendingTargets,
+} from "../core/selectors.ts";
+import type { State } from "../core/state.ts";
+import { entryBefore } from "../core/versions.ts";
+import {
+  type Asking,
+  accepted,
+  idOf,
+  parametersOf,
+  refuse,
+  type ServicesVisit,
+  serviceNamed,
+} from "./asking.ts";
+import { Explainer, engineWhy } from "./explainer.ts";
+import { countsOf, timeOf } from "./shapes.ts";
+
+const ENDINGS = {
+  SUCCEEDED: "succeeded",
+  FAILED: "failed",
+  CANCELLED: "cancelled",
+  SUPERSEDED: "superseded",
+} as const;
+const ACTIONS = { START: "create", STOP: "delete", RESTART: "restart", SCALE: "scale" } as const;
+/** A stream reports progress less often by this much for each service and instance. */
+const REPORT_MS = 0.5;
+const SMALL_SIZE = 100;
+
+/** Newest first, of one service or of all. */
+export function history(asking: Asking): Page<"deployments", Deployment> {
+  const { env: visit } = asking;
+  const {
+    id,
+    cursor,
+    limit = DEFAULT_PAGE_SIZE,
+  } = parametersOf(asking, { id: anyText, cursor: anyText, limit: pageSize });
+  const found = recentDeployments(visit, {
+    serviceId: id && idOf(id),
+    before: cursor,
+    limit: limit + 1,
+  });
+  // A deleted service keeps its history for a while.
+  if (found.length === 0 && id !== undefined) serviceNamed(visit, id);
+  return {
+    deployments: found.slice(0, limit).map((it) => shownDeployment(visit, it)),
+    next: found.length > limit ? found[limit - 1]?.version : undefined,
+  };
+}
+
+export function recentDeployments(
+  visit: ServicesVisit,
+  request: Parameters<typeof pastDeployments>[2],
+): readonly rows.Deployment[] {
+  const [state, { serviceId, before }] = [visit.state(), request];
+  const running = listDeployments(state, visit.caller).filter(
+    ({ id, version }) =>
+      (!serviceId || lockOf(state, serviceId)?.id === id) && (!before || version < before),
+  );
+  return [...running, ...pastDeployments(state, visit.caller, request)].sort((a, b) =>
+    a.version < b.version ? 1 : -1,
+  );
+}
+
+export async function oneDeployment(asking: Asking): Promise<Deployment> {
+  const { env: visit } = asking;
+  const deployment = currentDeployment(visit, askedId(asking));
+  const slowest = slowestOf(visit.state(), deployment.id);
+  if (slowest === undefined) return deployment;
+  const { why } = await new Explainer(visit).explain(slowest);
+  return { ...deployment, why: why && `${slowest}: ${why}` };
+}
+
+export function promote(asking: Asking): Deployment {
+  parametersOf(asking, {});
+  const deploymentId = askedId(asking);
+  accepted(asking.env.command({ type: "PROMOTE", deploymentId }));
+  return currentDeployment(asking.env, deploymentId);
+}
+
+export function cancel(asking: Asking): Deployment {
+  const { keep } = parametersOf(asking, { keep: truth });
+  const deploymentId = askedId(asking);
+  accepted(asking.env.command({ type: "CANCEL", deploymentId, rollBack: !keep }));
+  return currentDeployment(asking.env, deploymentId);
+}
+
+/** Sends the deployment now, and again whenever a step has changed it. */
+export function deploymentEvents(asking: Asking): Response {
+  const { env: visit } = asking;
+  const first = currentDeployment(visit, askedId(asking));
+  const ids = new Set(first.services.map(({ id }) => id));
+  const size = first.services.reduce((sum, { counts }) => sum + 1 + (counts?.wanted ?? 0), 0);
+  const messageOf = (deployment: Deployment) => `data: ${JSON.stringify(deployment)}\n\n`;
+  const isOwn = (notice: Notice) => "deployment" in notice && notice.deployment.id === first.id;
+  const isProgress = (notice: Notice) => "instance" in notice && ids.has(notice.instance.serviceId);
+  let [sent, sentMs] = [messageOf(first), visit.nowMs()];
+  return visit.stream(`event: ready\ndata:\n\n${sent}`, (notices) => {
+    const isDue = size <= SMALL_SIZE || visit.nowMs() - sentMs >= size * REPORT_MS;
+    if (!notices.some((notice) => isOwn(notice) || (isDue && isProgress(notice)))) return "";
+    const found = findDeployment(visit.state(), visit.caller, first.id);
+    const message = found ? messageOf(shownDeployment(visit, found)) : sent;
+    if (message === sent) return "";
+    [sent, sentMs] = [message, visit.nowMs()];
+    return message;
+  });
+}
+
+export function currentDeployment(visit: ServicesVisit, id: string): Deployment {
+  const found = findDeployment(visit.state(), visit.caller, id);
+  return shownDeployment(
+    visit,
+    found ?? refuse(404, `There is no deployment '${cutText(id, 100)}'.`),
+  );
+}
+
+export function shownDeployment(
+  visit: ServicesVisit,
+  deployment: rows.Deployment | rows.PastDeployment,
+): Deployment {
+  const state = visit.state();
+  const { id, version, startedMs, author, rollBackOf } = deployment;
+  const common = {
+    id,
+    version,
+    started: timeOf(startedMs),
+    author: author.value,
+    rolls_back: rollBackOf,
+  };
+  const services = servicesOf(state, deployment);
+  if ("outcome" in deployment) {
+    const { outcome, endedMs, reason, rolledBackBy } = deployment;
+    return {
+      ...common,
+      state: ENDINGS[outcome],
+      ended: timeOf(endedMs),
+      services,
+      why: reason,
+      rolled_back_by: rolledBackBy,
+    };
+  }
+  const pending = pendingTargets(state, id);
+  const deadlines = pending.flatMap(({ rollout }) => rollout?.deadlineMs ?? []);
+  const slowest = slowestOf(state, id);
+  const why = slowest && engineWhy(visit, slowest);
+  const isReady = (it: rows.InstanceRow) => isServing(it) && !isOutdated(state, it);
+  return {
+    ...common,
+    state:
+      pending.length > 0 && pending.every(({ rollout }) => rollout?.isPaused)
+        ? "paused"
+        : "running",
+    deadline: deadlines.length > 0 ? timeOf(Math.min(...deadlines)) : undefined,
+    services: services.map((it) => ({ ...it, counts: countsOf(state, it.id, isReady) })),
+    why: why && `${slowest}: ${why}`,
+  };
+}
+
+/** A new service is started and then scaled, so its first action counts. */
+function servicesOf(state: State, deployment: rows.Deployment): Deployment["services"] {
+  const types = new Map(
+    deployment.steps
+      .flat()
+      .toReversed()
+      .map(({ id, type }) => [id, type]),
+  );
+  const actionOf = (id: string): ServiceAction => {
+    const action = ACTIONS[types.get(id) ?? "SCALE"];
+    return action === "scale" &&
+      types.size <= SMALL_SIZE &&
+      keepsCount(state, id, deployment.version)
+      ? "update"
+      : action;
+  };
+  return affectedIds(deployment).map((id) => ({ id, action: actionOf(id) }));
+}
+
+function keepsCount({ cold }: State, id: string, version: rows.Version): boolean {
+  const before = entryBefore<rows.Definition>(cold.definitions, id, version);
+  const after = cold.definitions.get(`${id} ${version}`);
+  return (
+    before !== undefined &&
+    typeof after === "object" &&
+    instancesOf(before.spec) === instancesOf(after.spec)
+  );
+}
+
+/** The id of the service that best explains what the deployment waits for. */
+function slowestOf(state: State, deploymentId: string): string | undefined {
+  const pending = pendingTargets(state, deploymentId);
+  const moving = pending.filter(({ rollout }) => !rollout?.isPaused);
+  return (moving.find(({ queuedMs }) => queuedMs !== undefined) ?? moving[0] ?? pending[0])?.id;
+}
+
+function askedId({ req }: Asking): string {
+  return req.param("deployment") ?? "";
+}

@@ -1,0 +1,113 @@
+/** Takes over a Marathon's definitions in one deployment, leaving out those that are refused. */
+
+import * as v from "valibot";
+import { anyText, truth } from "../../../api/parameters.ts";
+import type {
+  Imported,
+  ImportNote,
+  ImportParameters,
+  MarathonExport,
+} from "../../../protocol/services/answers.ts";
+import { dependenciesOf, isResident, withInstances } from "../../../protocol/services/run-spec.ts";
+import { cutText } from "../../../std/cut-text.ts";
+import type { Result } from "../../../std/result.ts";
+import { type Refusal, refusalText } from "../../task/refusal.ts";
+import { errorText } from "../core/errors.ts";
+import { planChange } from "../core/plan.ts";
+import type { Fit } from "../fit/fit.ts";
+import { changeApps, changeGroup, changePod } from "../model/changes.ts";
+import { changeKind } from "../model/difference.ts";
+import type { Reading, TreeChange } from "../model/tree.ts";
+import { CHANGE_PARAMETERS, commit, fitOf, readingOf } from "./apply.ts";
+import { type Asking, bodyOf, parametersOf, refuse, type ServicesVisit } from "./asking.ts";
+import { GrowingTree } from "./growing-tree.ts";
+
+const PARAMETERS = { ...CHANGE_PARAMETERS, role: anyText, suspended: truth, replace: truth };
+
+type Document = MarathonExport["services"][number];
+
+export async function importMarathon(asking: Asking): Promise<Imported> {
+  const { env: visit } = asking;
+  const how = parametersOf(asking, PARAMETERS);
+  const found = await bodyOf(asking);
+  const documents = v.array(v.looseObject({}));
+  if (!v.is(v.object({ services: documents, groups: documents }), found))
+    refuse(400, "The body needs 'services' and 'groups', each a list of definitions.");
+  const fit = await fitOf(visit, { change: sift(visit, found, how, new Map()).draft.change() });
+  const { draft, skipped } = sift(visit, found, how, how.anyway ? new Map() : fit.misfits);
+  const notes = notesOf(visit, draft);
+  return { ...commit(visit, how, { change: draft.change() }, fit), skipped, notes };
+}
+
+function sift(
+  visit: ServicesVisit,
+  found: MarathonExport,
+  how: ImportParameters,
+  misfits: Fit["misfits"],
+) {
+  const base = readingOf(visit);
+  const draft = new GrowingTree(base.tree);
+  const reading: Reading = { ...base, dialect: "MARATHON", tree: draft };
+  const skipped: ImportNote[] = [];
+  const consider = (id: unknown, read: Result<TreeChange, Refusal>) => {
+    const skip = (why: string) =>
+      void skipped.push({ id: cutText(typeof id === "string" ? id : "?", 200), why });
+    if (!read.ok) return skip(refusalText(read.error));
+    const specs = read.value.specs.map((spec) => (how.suspended ? withInstances(spec, 0) : spec));
+    const change = { ...read.value, specs };
+    const misfit = misfits.get(specs[0]?.id ?? "");
+    const why =
+      objection(visit, change, how) ??
+      (misfit?.impossible && `It cannot run on the present agents. ${misfit.why}`);
+    return why ? skip(why) : draft.add(change);
+  };
+  for (const { id, dependencies, enforceRole } of found.groups) {
+    if (!how.replace && typeof id === "string" && base.tree.group(id)) continue;
+    const document = { id, dependencies, enforceRole: how.role ? undefined : enforceRole };
+    consider(id, changeGroup({ document }, reading));
+  }
+  for (const service of found.services) {
+    const document = how.role ? inRole(service, how.role) : service;
+    consider(
+      service.id,
+      "containers" in document
+        ? changePod({ document }, reading)
+        : changeApps([{ document }], reading, "REPLACE"),
+    );
+  }
+  return { draft, skipped };
+}
+
+function objection(
+  visit: ServicesVisit,
+  change: TreeChange,
+  how: ImportParameters,
+): string | undefined {
+  const plan = planChange(visit.state(), visit.caller, { change, force: false });
+  if (!plan.ok) return errorText(plan.error);
+  const differs = plan.value.services.some(
+    ({ before, spec }) => before && spec && changeKind(before.spec, spec) !== "NONE",
+  );
+  return differs && !how.replace ? "It exists here with another definition." : undefined;
+}
+
+/** The roles whose resources it accepted belong to its old role. */
+function inRole(document: Document, role: string): Document {
+  const pod = v.looseObject({ scheduling: v.looseObject({ placement: v.looseObject({}) }) });
+  if (!v.is(pod, document)) return { ...document, role, acceptedResourceRoles: undefined };
+  const placement = { ...document.scheduling.placement, acceptedResourceRoles: undefined };
+  return { ...document, role, scheduling: { ...document.scheduling, placement } };
+}
+
+function notesOf(visit: ServicesVisit, draft: GrowingTree): readonly ImportNote[] {
+  const fresh = draft.change().specs.filter(({ id }) => !visit.state().services.get(id));
+  return fresh.flatMap((spec) => {
+    const missing = dependenciesOf(spec).filter((id) => !draft.spec(id) && !draft.group(id));
+    const secrets = Object.values(spec.secrets).map(({ source }) => source);
+    return [
+      isResident(spec) && "Its persistent volumes start empty; copy the data yourself.",
+      secrets.length > 0 && `The values of its secrets are not copied: ${secrets.join(", ")}.`,
+      missing.length > 0 && `It starts without its dependency ${missing.join(", ")}.`,
+    ].flatMap((why) => (why ? { id: spec.id, why } : []));
+  });
+}

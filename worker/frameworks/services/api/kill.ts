@@ -1,0 +1,94 @@
+/** Kills instances and strays. */
+
+import { anyText, oneOf, truth } from "../../../api/parameters.ts";
+import {
+  type Killed,
+  type KillMode,
+  killModes,
+  type Stray,
+} from "../../../protocol/services/answers.ts";
+import { instanceName, isNamed } from "../../../protocol/services/instance-name.ts";
+import { cutText } from "../../../std/cut-text.ts";
+import { maySee } from "../../core/rights.ts";
+import { scaleDownRequest } from "../core/plan.ts";
+import type { InstanceRow } from "../core/rows.ts";
+import { instancesOfService } from "../core/selectors.ts";
+import {
+  type Asking,
+  accepted,
+  idOf,
+  parametersOf,
+  refuse,
+  required,
+  type ServicesVisit,
+  serviceNamed,
+  texts,
+} from "./asking.ts";
+import { currentDeployment } from "./deployments.ts";
+import { shownInstance, shownStray } from "./shapes.ts";
+
+const PARAMETERS = {
+  id: anyText,
+  instance: texts,
+  mode: oneOf(killModes),
+  plan: truth,
+  force: truth,
+};
+
+/** Kills nothing unless every name is known. */
+export function kill(asking: Asking): Killed {
+  const { env: visit } = asking;
+  const { id, instance, mode = "restart", plan, force = false } = parametersOf(asking, PARAMETERS);
+  const state = visit.state();
+  const names = required(instance, "instance");
+  const strays = seenStrays(visit).filter((it) => it.service === idOf(id) && names.includes(it.id));
+  const others = names.filter((name) => !strays.some((stray) => stray.id === name));
+  const rows = [...new Set(others.map((name) => instanceNamed(visit, id, name)))];
+  for (const row of rows) checkMode(row, mode);
+  if (mode !== "wipe" && strays.some(({ kind }) => kind === "volume" || mode !== "restart"))
+    refuse(409, "A stray task can be killed or wiped, and a stray volume can only be wiped.");
+  const found = { instances: rows.map((row) => shownInstance(state, row)), strays };
+  if (plan) return found;
+  const instanceIds = [...rows, ...strays].map((it) => it.id);
+  const { deployment } = accepted(
+    visit.command(
+      mode === "scale"
+        ? { type: "CHANGE", ...scaleDownRequest(state, instanceIds, force) }
+        : { type: "KILL", instanceIds, wipe: mode !== "restart" },
+    ),
+  );
+  return { ...found, deployment: deployment && currentDeployment(visit, deployment.id) };
+}
+
+export function seenStrays(visit: ServicesVisit): readonly Stray[] {
+  return visit
+    .state()
+    .strays.rows()
+    .filter(({ role }) => maySee(visit.caller, { role }))
+    .map(shownStray);
+}
+
+function instanceNamed(
+  visit: ServicesVisit,
+  serviceId: string | undefined,
+  name: string,
+): InstanceRow {
+  const { id } = serviceNamed(visit, serviceId);
+  const [found, other] = instancesOfService(visit.state(), id).filter((it) => isNamed(it, name));
+  if (found === undefined) refuse(404, `Service '${id}' has no instance '${cutText(name, 200)}'.`);
+  return other
+    ? refuse(409, `'${name}' may be ${found.id} or ${other.id}. Give the whole id.`)
+    : found;
+}
+
+function checkMode(instance: InstanceRow, mode: KillMode): void {
+  const { launch, reservation, lostSinceMs, site } = instance;
+  const name = instanceName(instance);
+  if (mode === "restart" && launch === undefined)
+    refuse(409, `Instance ${name} has no task to kill.`);
+  if (mode === "replace" && reservation?.volumeIds.length && lostSinceMs === undefined)
+    refuse(
+      409,
+      `Instance ${name} has its volumes on ${site?.hostname}, which is not lost. To destroy them all the same, wipe it.`,
+    );
+}

@@ -1,0 +1,136 @@
+/** Describes the engine's plan for people: what happens to each service, and why. */
+
+import type { Plan, PlannedService } from "../../../protocol/services/answers.ts";
+import {
+  constraintsOf,
+  instancesOf,
+  isResident,
+  type RunSpec,
+} from "../../../protocol/services/run-spec.ts";
+import { isSameJson } from "../../../std/plain-json.ts";
+import { formatCount, formatSpan } from "../../../std/readable.ts";
+import type { ChangeRequest } from "../core/commands.ts";
+import type { ChangePlan, ServiceChange } from "../core/plan.ts";
+import { rollingBounds } from "../core/rolling.ts";
+import { instancesOfService } from "../core/selectors.ts";
+import type { State } from "../core/state.ts";
+import type { Fit, Wish } from "../fit/fit.ts";
+import { differences } from "../model/difference.ts";
+
+const ACTIONS = {
+  CREATE: "create",
+  DELETE: "delete",
+  SCALE: "scale",
+  IN_PLACE: "update",
+  RESTART: "restart",
+} as const;
+
+/** The services that ask more of the agents. Shrinking is never refused for lack of room. */
+export function wishesOf({ services }: ChangePlan): readonly Wish[] {
+  return services.flatMap(({ before, spec, kind }) => {
+    const restarts = kind === "RESTART";
+    const grows = countOf(spec) > countOf(before?.spec);
+    const isConstrained =
+      spec && before && !isSameJson(constraintsOf(spec), constraintsOf(before.spec));
+    return spec && (restarts || grows || isConstrained) ? [{ spec, restarts }] : [];
+  });
+}
+
+export function shownPlan(
+  state: State,
+  plan: ChangePlan,
+  { change: { specs }, isRollBack }: Pick<ChangeRequest, "change" | "isRollBack">,
+  { misfits, unchecked }: Fit,
+): Plan {
+  const stepOf = new Map(plan.steps.flatMap((step, at) => step.map(({ id }) => [id, at] as const)));
+  const changed = plan.services
+    .toSorted((a, b) => (stepOf.get(a.id) ?? 0) - (stepOf.get(b.id) ?? 0))
+    .map((change) => ({
+      ...plannedService(state, { ...change, isRollBack }),
+      misfit: misfits.get(change.id),
+    }));
+  const unchanged = specs
+    .filter(({ id }) => !stepOf.has(id))
+    .map(
+      (spec): PlannedService => ({
+        id: spec.id,
+        action: "none",
+        summary: "Stays as it is.",
+        instances: { before: countOf(spec), after: countOf(spec) },
+        fields: [],
+        destroys_data: false,
+      }),
+    );
+  return { services: [...changed, ...unchanged], locked_by: plan.lockedBy, unchecked };
+}
+
+type Described = ServiceChange & Pick<ChangeRequest, "isRollBack">;
+
+function plannedService(state: State, change: Described): PlannedService {
+  const { id, before, spec, kind, revision } = change;
+  const instances = instancesOfService(state, id);
+  const volumes = spec ? 0 : instances.flatMap((it) => it.reservation?.volumeIds ?? []).length;
+  const stopped = instances.filter((it) => it.launch && it.revision !== revision).length;
+  const loss = volumes > 0 ? `, and destroys ${formatCount(volumes, "persistent volume")}` : "";
+  return {
+    id,
+    action: ACTIONS[kind],
+    summary: spec
+      ? summaryOf(change, spec, stopped)
+      : `Is deleted, which stops ${counted(stopped)}${loss}.`,
+    instances: { before: countOf(before?.spec), after: countOf(spec) },
+    fields: before && spec ? differences(before.spec, spec) : [],
+    destroys_data: volumes > 0,
+  };
+}
+
+function summaryOf(
+  { kind, before, isRollBack }: Described,
+  spec: RunSpec,
+  outdated: number,
+): string {
+  const more = countOf(spec) - countOf(before?.spec);
+  const some = (count: number) =>
+    spec.rimrock.everyAgent ? "an instance on every agent" : counted(count);
+  if (kind === "CREATE")
+    return more > 0 ? `Is new, and starts ${some(more)}.` : "Is new, and suspended.";
+  if (kind === "RESTART")
+    return outdated > 0
+      ? restartText(spec, { outdated, isRollBack })
+      : `Runs ${some(countOf(spec))}; none has to restart.`;
+  if (more > 0) return `Starts ${some(more)}; nothing restarts.`;
+  if (more < 0)
+    return `Stops ${some(-more)}; ${isResident(spec) ? "all volumes stay" : "nothing restarts"}.`;
+  return kind === "SCALE" && countOf(spec) > 0
+    ? "Takes up what its last deployment left undone."
+    : "Is updated; nothing restarts or moves.";
+}
+
+function restartText(
+  spec: RunSpec,
+  { outdated, isRollBack }: { outdated: number; isRollBack: boolean | undefined },
+): string {
+  const { set, everyAgent, canaries, rollBack, deadlineSeconds } = spec.rimrock;
+  const count = everyAgent ? outdated : countOf(spec);
+  const kept = Math.min(rollingBounds(spec, { count, isRollBack }).minHealthy, outdated);
+  const pace = kept > 0 ? `keeping at least ${kept} up` : "which may leave none up meanwhile";
+  const parts = [
+    `Restarts ${counted(outdated)}`,
+    set ? "one at a time" : pace,
+    !isRollBack &&
+      canaries > 0 &&
+      `with a pause after ${formatCount(canaries, "canary", "canaries")}`,
+    rollBack &&
+      deadlineSeconds > 0 &&
+      `and goes back unless it succeeds within ${formatSpan(deadlineSeconds * 1_000)}`,
+  ];
+  return `${parts.filter(Boolean).join(", ")}.`;
+}
+
+function countOf(spec: RunSpec | undefined): number {
+  return spec === undefined ? 0 : instancesOf(spec);
+}
+
+function counted(instances: number): string {
+  return formatCount(instances, "instance");
+}

@@ -1,0 +1,193 @@
+/** The routes that read services, their instances and their versions. */
+
+import {
+  anyText,
+  DEFAULT_PAGE_SIZE,
+  listOf,
+  oneOf,
+  pageSize,
+  wholeNumber,
+} from "../../../api/parameters.ts";
+import {
+  type Page,
+  type Service,
+  type ServiceFilter,
+  type ServiceInstance,
+  type ServicePage,
+  type ServiceState,
+  type ServiceVersion,
+  serviceStates,
+} from "../../../protocol/services/answers.ts";
+import type { RunSpec } from "../../../protocol/services/run-spec.ts";
+import { cutText } from "../../../std/cut-text.ts";
+import { maySee } from "../../core/rights.ts";
+import type { Definition, ServiceRow } from "../core/rows.ts";
+import { instancesOfService, listServices, ownedOf } from "../core/selectors.ts";
+import { findVersion, versionsOf } from "../core/versions.ts";
+import { whyInstancesWait } from "../core/why.ts";
+import { differences } from "../model/difference.ts";
+import { absoluteId, isBelow } from "../model/ids.ts";
+import {
+  type Asking,
+  parametersOf,
+  refuse,
+  type ServicesVisit,
+  serviceNamed,
+  texts,
+} from "./asking.ts";
+import { recentDeployments, shownDeployment } from "./deployments.ts";
+import { Explainer, type Explanation } from "./explainer.ts";
+import { seenStrays } from "./kill.ts";
+import { listedService, shownFailure, shownInstance, stateOf } from "./shapes.ts";
+
+const LIST_PARAMETERS = {
+  state: listOf(oneOf(serviceStates)),
+  group: anyText,
+  text: anyText,
+  role: anyText,
+  label: texts,
+  cursor: anyText,
+  limit: wholeNumber({ min: 0, max: 1_000 }),
+};
+
+export async function list(asking: Asking): Promise<ServicePage> {
+  const { env: visit } = asking;
+  const {
+    cursor = "",
+    limit = DEFAULT_PAGE_SIZE,
+    ...filter
+  } = parametersOf(asking, LIST_PARAMETERS);
+  const state = visit.state();
+  const states: { [S in ServiceState]?: number } = {};
+  const matches: ServiceRow[] = [];
+  for (const service of listServices(state, visit.caller).filter(matcher(filter))) {
+    const name = stateOf(state, service.id, visit.nowMs());
+    states[name] = (states[name] ?? 0) + 1;
+    if (filter.state?.includes(name) ?? true) matches.push(service);
+  }
+  const rest = matches.filter(({ id }) => id > cursor).sort((a, b) => (a.id < b.id ? -1 : 1));
+  const strays = seenStrays(visit).length || undefined;
+  const explainer = new Explainer(visit);
+  const services = await Promise.all(
+    rest.slice(0, limit).map(async (service) => {
+      const listed = listedService(state, service, visit.nowMs());
+      return isSettled(listed.state)
+        ? listed
+        : { ...listed, why: (await explainer.explain(service.id)).why };
+    }),
+  );
+  const next = rest.length > limit ? services.at(-1)?.id : undefined;
+  return { services, count: matches.length, states, strays, next };
+}
+
+function isSettled(state: ServiceState): boolean {
+  return state === "running" || state === "suspended";
+}
+
+function matcher({ group = "/", text = "", role, label = [] }: ServiceFilter) {
+  const groupId = absoluteId(group);
+  const words = text.toLowerCase().split(/\s+/);
+  const pairs = label.map((pair) => pair.split(/=(.*)/s));
+  return ({ id, spec }: ServiceRow): boolean =>
+    (id === groupId || isBelow(id, groupId)) &&
+    words.every((word) => id.includes(word)) &&
+    (role === undefined || `${spec.role}/`.startsWith(`${role}/`)) &&
+    pairs.every(
+      ([key = "", value]) =>
+        Object.hasOwn(spec.labels, key) && (value === undefined || spec.labels[key] === value),
+    );
+}
+
+export async function oneService(asking: Asking): Promise<Service> {
+  const { env: visit } = asking;
+  const service = serviceNamed(visit, parametersOf(asking, { id: anyText }).id);
+  const state = visit.state();
+  const failure = state.targets.get(service.id)?.lastFailure;
+  const [deployment] = recentDeployments(visit, { serviceId: service.id, limit: 1 });
+  const known = {
+    ...listedService(state, service, visit.nowMs()),
+    definition: service.spec,
+    author: service.author.value,
+    framework_id: visit.frameworkId(),
+    last_deployment: deployment && shownDeployment(visit, deployment),
+    last_failure: failure && shownFailure(failure),
+  };
+  const { next, why, ...page } = await explainedInstances(visit, service.id, {});
+  return { ...known, why: isSettled(known.state) ? undefined : why, ...page, next_instances: next };
+}
+
+export async function instances(asking: Asking): Promise<Page<"instances", ServiceInstance>> {
+  const cursor = wholeNumber({ min: 0, max: Number.MAX_SAFE_INTEGER });
+  const { id, ...request } = parametersOf(asking, { id: anyText, cursor, limit: pageSize });
+  const page = await explainedInstances(asking.env, serviceNamed(asking.env, id).id, request);
+  return { instances: page.instances, next: page.next };
+}
+
+async function explainedInstances(
+  visit: ServicesVisit,
+  id: string,
+  { cursor = -1, limit = DEFAULT_PAGE_SIZE }: { cursor?: number; limit?: number },
+): Promise<Page<"instances", ServiceInstance> & Explanation> {
+  const state = visit.state();
+  const rest = instancesOfService(state, id).filter(({ seq }) => seq > cursor);
+  const page = rest.slice(0, limit).sort((a, b) => (a.member ?? 0) - (b.member ?? 0));
+  const whys = whyInstancesWait(state, page, visit.nowMs());
+  const shown = page.map((it, at) => ({ ...shownInstance(state, it), why: whys[at] }));
+  const explanation = await new Explainer(visit).explain(id);
+  return {
+    ...explanation,
+    instances: shown.map((it) =>
+      it.state === "waiting" ? { ...it, why: it.why ?? explanation.why } : it,
+    ),
+    next: rest.length > limit ? String(rest[limit - 1]?.seq) : undefined,
+  };
+}
+
+export function versions(asking: Asking): Page<"versions", ServiceVersion> {
+  const { env: visit } = asking;
+  const {
+    id,
+    cursor,
+    limit = DEFAULT_PAGE_SIZE,
+  } = parametersOf(asking, { id: anyText, cursor: anyText, limit: pageSize });
+  const service = serviceNamed(visit, id);
+  const rest = versionsOf(visit.state(), service).filter((it) => !cursor || it < cursor);
+  const shown = rest.slice(0, limit).map((version, at) => {
+    const [after, before] = [version, rest[at + 1]].map((it) =>
+      it ? seenVersion(visit, service, it) : undefined,
+    );
+    const changed = before && after ? differences(before.spec, after.spec) : [];
+    return { version, author: after?.author.value, changed: changed.map(({ field }) => field) };
+  });
+  return { versions: shown, next: rest.length > limit ? shown.at(-1)?.version : undefined };
+}
+
+export function definition(asking: Asking): RunSpec {
+  const { id, version } = parametersOf(asking, { id: anyText, version: anyText });
+  const service = serviceNamed(asking.env, id);
+  return versionNamed(asking.env, service, version ?? service.version).spec;
+}
+
+export function versionNamed(
+  visit: ServicesVisit,
+  service: ServiceRow,
+  version: string,
+): Definition {
+  return (
+    seenVersion(visit, service, version) ??
+    refuse(
+      404,
+      `Service '${service.id}' has no version '${cutText(version, 100)}'; its newest is ${service.version}.`,
+    )
+  );
+}
+
+/** An old version may have had another role or user. */
+export function seenVersion(
+  visit: ServicesVisit,
+  service: ServiceRow,
+  version: string,
+): Definition | undefined {
+  const found = findVersion(visit.state(), service, version);
+  return found && maySee(visit.caller, ownedOf(found)) ? found : undefined;
+}

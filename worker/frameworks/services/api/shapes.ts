@@ -1,0 +1,122 @@
+/** Turns the rows of services and instances into answers. */
+
+import type { Time } from "../../../protocol/records/records.ts";
+import type {
+  Failure,
+  InstanceCounts,
+  InstanceState,
+  ListedService,
+  ServiceInstance,
+  ServiceState,
+  Stray,
+} from "../../../protocol/services/answers.ts";
+import { APP_TASK, instancesOf, isPod, sizesOf } from "../../../protocol/services/run-spec.ts";
+import {
+  healthOf,
+  isRunning,
+  isServing,
+  isWaiting,
+  shownState,
+  startedMsOf,
+  taskHealth,
+} from "../core/instance-facts.ts";
+import { wantedCount } from "../core/queue.ts";
+import type * as rows from "../core/rows.ts";
+import { instancesOfService, isOutdated, lockOf } from "../core/selectors.ts";
+import type { State } from "../core/state.ts";
+
+export function timeOf(ms: number): Time {
+  return new Date(ms).toISOString();
+}
+
+export function listedService(
+  state: State,
+  service: rows.ServiceRow,
+  nowMs: number,
+): ListedService {
+  const { id, spec, version } = service;
+  return {
+    id,
+    kind: isPod(spec) ? "pod" : "app",
+    state: stateOf(state, id, nowMs),
+    role: spec.role,
+    version,
+    counts: countsOf(state, id),
+    resources: sizesOf(spec),
+    labels: spec.labels,
+    deployment: lockOf(state, id)?.id,
+  };
+}
+
+export function stateOf(state: State, id: string, nowMs: number): ServiceState {
+  const { backoff, rollout } = state.targets.get(id) ?? {};
+  const { wanted, ready, waiting } = countsOf(state, id);
+  if (backoff?.isCrashLoop && waiting > 0) return "stopped";
+  if (rollout?.isPaused) return "paused";
+  if (backoff && waiting > 0 && nowMs < backoff.failedMs + backoff.delayMs) return "failing";
+  if (lockOf(state, id)) return "deploying";
+  if (waiting > 0) return "waiting";
+  if (ready < wanted) return "degraded";
+  return wanted === 0 ? "suspended" : "running";
+}
+
+/** Also for a deleted service whose tasks still run. */
+export function countsOf(state: State, id: string, isReady = isServing): InstanceCounts {
+  const instances = instancesOfService(state, id);
+  const count = (holds: (instance: rows.InstanceRow) => unknown) => instances.filter(holds).length;
+  const [spec, target] = [state.services.get(id)?.spec, state.targets.get(id)];
+  const defined = spec ? instancesOf(spec) : 0;
+  return {
+    wanted: target && spec?.rimrock.everyAgent ? wantedCount(state, target) : defined,
+    running: count(isRunning),
+    ready: count(isReady),
+    unhealthy: count((it) => isRunning(it) && healthOf(it) === false),
+    waiting: count(isWaiting),
+    outdated: count((it) => it.launch && isOutdated(state, it)),
+  };
+}
+
+export function shownInstance(state: State, instance: rows.InstanceRow): ServiceInstance {
+  const { id, member, version, site, reservation, launch, lostSinceMs } = instance;
+  return {
+    id,
+    member,
+    state: instanceState(instance),
+    since: timeOf(lostSinceMs ?? startedMsOf(instance)),
+    version,
+    outdated: launch !== undefined && isOutdated(state, instance),
+    agent_id: site?.agentId,
+    hostname: site?.hostname,
+    ports: site?.hostPorts ?? [],
+    volumes: reservation?.volumeIds ?? [],
+    tasks: (launch?.tasks ?? []).map((task) => ({
+      id: task.id,
+      container: task.name === APP_TASK ? undefined : task.name,
+      state: shownState(instance, task),
+      healthy: taskHealth(task),
+    })),
+  };
+}
+
+function instanceState(instance: rows.InstanceRow): InstanceState {
+  const { launch, lostSinceMs } = instance;
+  if (lostSinceMs !== undefined) return "unreachable";
+  if (launch === undefined) return isWaiting(instance) ? "waiting" : "stopped";
+  if (launch.stop) return launch.stop.state === "DRAINING" ? "draining" : "stopping";
+  if (isServing(instance)) return "running";
+  return healthOf(instance) === false ? "unhealthy" : "starting";
+}
+
+export function shownFailure({ atMs, taskId, state, message, hostname }: rows.Failure): Failure {
+  return { at: timeOf(atMs), task_id: taskId, state, message, hostname };
+}
+
+export function shownStray({ id, kind, serviceId, agentId, sinceMs }: rows.StrayRow): Stray {
+  return {
+    id,
+    kind: kind === "TASK" ? "task" : "volume",
+    service: serviceId,
+    agent_id: agentId,
+    since: timeOf(sinceMs),
+  };
+}

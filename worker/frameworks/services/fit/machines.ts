@@ -1,0 +1,110 @@
+/** The agents and quota limits, as the master's public reads show them to the caller. */
+
+import type { ListedAgent } from "../../../protocol/records/lists.ts";
+import type { Amounts } from "../../../protocol/records/records.ts";
+import type { RoleDocument, RolesDocument } from "../../../protocol/records/roles.ts";
+import type * as mesos from "../../../protocol/v1/mesos.ts";
+import type { Operator } from "../../../sdk/operator.ts";
+import { scalar } from "../../../sdk/resources.ts";
+
+const FIELDS = [
+  "id",
+  "hostname",
+  "state",
+  "region",
+  "zone",
+  "attributes",
+  "total",
+  "reserved",
+  "allocated",
+] as const;
+/** Only GET_AGENTS has ports and kinds of disks, and it cannot be paged. */
+const DETAILED_MAX = 1_000;
+const ANY_PORT: mesos.Resource = {
+  name: "ports",
+  type: "RANGES",
+  ranges: { range: [{ begin: 1n, end: 65_535n }] },
+};
+
+export interface Machine extends Pick<ListedAgent, (typeof FIELDS)[number]> {
+  /** Its ports, and its path and mount disks. Undefined if they were not read. */
+  readonly details: readonly mesos.Resource[] | undefined;
+}
+
+export interface Survey {
+  /** The emptiest first. */
+  readonly machines: readonly Machine[];
+  readonly isComplete: boolean;
+  readonly hasDetails: boolean;
+  readonly roles: readonly RoleDocument[];
+}
+
+export async function surveyMachines(
+  operator: Operator,
+  { limit, wantsDetails }: { readonly limit: number; readonly wantsDetails: boolean },
+): Promise<Survey> {
+  const asked = { state: ["live", "away"], sort: "-free.cpus", fields: FIELDS, limit } as const;
+  const [{ agents, count }, { roles }] = await Promise.all([
+    operator.records.search("agents", asked),
+    operator.records.get<RolesDocument>("/roles"),
+  ]);
+  const hasDetails = wantsDetails && count <= DETAILED_MAX;
+  const answer = hasDetails ? await operator.ask({ type: "GET_AGENTS" }) : undefined;
+  const details = new Map(
+    answer?.get_agents?.agents?.map(({ agent_info: { id, resources = [] } }) => [
+      id?.value,
+      resources.filter(({ name, disk }) => name === "ports" || disk?.source),
+    ]),
+  );
+  const machines = agents.map((agent) => ({ ...agent, details: details.get(agent.id) }));
+  return { machines, isComplete: agents.length === count, hasDetails, roles };
+}
+
+/** The machine with nothing running on it. */
+export function emptied(machine: Machine): mesos.AgentInfo {
+  const reserved = Object.entries(machine.reserved).flatMap(([role, amounts]) =>
+    scalars(amounts).map(
+      (it): mesos.Resource => ({ ...it, reservations: [{ type: "STATIC", role }] }),
+    ),
+  );
+  const unreserved = Object.values(machine.reserved).reduce(minus, machine.total);
+  return agentInfo(machine, [...scalars(unreserved), ...reserved]);
+}
+
+export function withRoom(machine: Machine, room: Amounts): mesos.AgentInfo {
+  return agentInfo(machine, scalars(room));
+}
+
+export function minus(from: Amounts, taken: Amounts): Amounts {
+  return Object.fromEntries(
+    Object.entries(from).map(([name, it]) => [name, it - (taken[name] ?? 0)]),
+  );
+}
+
+function scalars(amounts: Amounts): readonly mesos.Resource[] {
+  return Object.entries(amounts).flatMap(([name, it]) => (it >= 0.001 ? scalar(name, it) : []));
+}
+
+function agentInfo(machine: Machine, resources: readonly mesos.Resource[]): mesos.AgentInfo {
+  const { id, hostname, region, zone, details = [ANY_PORT] } = machine;
+  return {
+    id: { value: id },
+    hostname,
+    resources: [...resources, ...details],
+    attributes: Object.entries(machine.attributes).map(([name, text]) => ({
+      name,
+      type: "TEXT",
+      text: { value: comparable(text) },
+    })),
+    domain:
+      region && zone
+        ? { fault_domain: { region: { name: region }, zone: { name: zone } } }
+        : undefined,
+  };
+}
+
+/** Lists write sets and ranges with spaces. Constraints compare them without, and sets sorted. */
+function comparable(text: string): string {
+  if (/^\{.*\}$/.test(text)) return `{${text.slice(1, -1).split(", ").sort().join()}}`;
+  return /^\[.*\]$/.test(text) ? text.replaceAll(", ", ",") : text;
+}
