@@ -3,6 +3,7 @@
  * for one that the agent has forgotten, which then is closed to callers with limited rights.
  */
 
+import { sandboxOwner } from "../../worker/api/author-label.ts";
 import type { Place } from "../../worker/api/permission.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { ContainerId } from "../containerizer/containerizer.ts";
@@ -43,7 +44,7 @@ async function sandboxPlaces(view: AgentView, path: string): Promise<readonly Pl
   if (runs.size > 0)
     return await Promise.all([...runs.values()].map((row) => executorPlace(view, row)));
   const [other] = ofFramework;
-  return [{ owner: other && (await executorPlace(view, other)).owner }];
+  return [{ owner: other && (await frameworkOf(view, other))?.principal }];
 }
 
 async function containerPlace(view: AgentView, chain: ContainerChain): Promise<Place> {
@@ -58,16 +59,27 @@ async function containerPlace(view: AgentView, chain: ContainerChain): Promise<P
 }
 
 /** A command task is its own executor. */
-async function executorPlace({ state, history }: AgentView, row: Occupant): Promise<Place> {
-  const framework =
-    state.framework.get(row.frameworkId) ?? (await history.framework(row.frameworkId));
+async function executorPlace(view: AgentView, row: Occupant): Promise<Place> {
+  const { state, history } = view;
+  const framework = await frameworkOf(view, row);
   if (framework === undefined) return {};
-  const { principal: owner, user } = decodeStored("mesos.v1.FrameworkInfo", framework.info);
   const id = outermostId(row);
   const executor =
     [...state.executor.values(), ...state.run.values()].find((live) => live.containerId === id) ??
     (await (id === row.containerId ? history.run(id) : history.executor(id)));
-  return { owner, user: executor && (namedUser(executor) || user) };
+  const info = executor && infoOf(executor);
+  return {
+    owner: sandboxOwner(framework, info),
+    user: info && (info.command?.user || framework.user),
+  };
+}
+
+async function frameworkOf(
+  { state, history }: AgentView,
+  { frameworkId }: Occupant,
+): Promise<mesos.FrameworkInfo | undefined> {
+  const row = state.framework.get(frameworkId) ?? (await history.framework(frameworkId));
+  return row && decodeStored("mesos.v1.FrameworkInfo", row.info);
 }
 
 function occupants({ state }: AgentView): readonly Occupant[] {
@@ -80,6 +92,10 @@ function outermostId(row: Occupant): ContainerId {
 
 /** The user that a task or executor names for itself. */
 export function namedUser(row: RunRow | ExecutorRow): string | undefined {
+  return infoOf(row).command?.user;
+}
+
+function infoOf(row: RunRow | ExecutorRow): mesos.TaskInfo | mesos.ExecutorInfo {
   const name = "taskId" in row ? "mesos.v1.TaskInfo" : "mesos.v1.ExecutorInfo";
-  return decodeStored(name, row.info).command?.user;
+  return decodeStored(name, row.info);
 }

@@ -130,6 +130,7 @@ export const mayImport: { readonly [R in Room]: readonly Room[] } = {
   "agent/outward": ["worker/std", "worker/sdk"],
   "agent/task-checks": ["worker/std", "worker/protocol", "agent/core", "agent/containerizer"],
   "agent/shell": [
+    "worker/api", // whose output it uploads
     "worker/std",
     "worker/protocol",
     "worker/resources",

@@ -1,5 +1,6 @@
 /** Finds the runs that a commit ends, and notes what an upload needs once they are forgotten. */
 
+import { sandboxOwner } from "../../../worker/api/author-label.ts";
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import { OUTPUT_OWNER_BYTES } from "../../../worker/protocol/task-output.ts";
 import type { Change } from "../../../worker/std/table.ts";
@@ -71,11 +72,13 @@ function ownerOf(
   };
   const framework = infoOf("framework", run.frameworkId);
   if (framework === undefined) return {};
-  const { principal: owner, user: usual } = decodeStored("mesos.v1.FrameworkInfo", framework);
+  const frameworkInfo = decodeStored("mesos.v1.FrameworkInfo", framework);
   const [name, info] =
     run.parentId === undefined
       ? (["mesos.v1.TaskInfo", run.info] as const)
       : (["mesos.v1.ExecutorInfo", infoOf("executor", run.parentId)] as const);
-  const user = info && (decodeStored(name, info).command?.user || usual);
+  const executor = info === undefined ? undefined : decodeStored(name, info);
+  const owner = sandboxOwner(frameworkInfo, executor);
+  const user = executor && (executor.command?.user || frameworkInfo.user);
   return Buffer.byteLength([owner, user].join("")) > OUTPUT_OWNER_BYTES ? {} : { owner, user };
 }

@@ -57,12 +57,13 @@ export function paperView(directory: string, hostname = "host"): AgentView {
 export function addRun(
   { state }: AgentView,
   name: string,
-  { principal, user }: { principal?: string; user?: string },
+  { principal, user, author }: { principal?: string; user?: string; author?: string },
 ): RunRow {
   const frameworkId = name as FrameworkId;
   const info = JSON.stringify({ user: "u", name, principal, id: { value: name } });
   state.framework.put({ seq: newSeq(state), id: frameworkId, info, capabilities: [] });
-  const task = { name, task_id: { value: name }, agent_id: { value: agentId } };
+  const labels = author && { labels: [{ key: "rimrock.author", value: author }] };
+  const task = { name, labels, task_id: { value: name }, agent_id: { value: agentId } };
   return state.run.put({
     seq: newSeq(state),
     agentId,

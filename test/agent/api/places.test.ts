@@ -54,6 +54,15 @@ test("a framework reads its own sandboxes, and no path or link leads to another'
   }
 });
 
+test("the author of a built-in framework's task reads that sandbox, and no other", async () => {
+  start("authored", { principal: "rimrock:marathon", author: "p" });
+  start("foreign", { principal: "rimrock:marathon", author: "q" });
+  start("labelled", { principal: "q", author: "p" });
+  const forgotten = "/frameworks/authored/executors/other/runs/latest/stdout";
+  const paths = [log("authored"), log("foreign"), log("labelled"), forgotten];
+  expect(await Promise.all(paths.map((path) => read(path)))).toEqual([200, 403, 403, 403]);
+});
+
 test("a framework id that spells another's in escaped bytes does not open its sandbox", async () => {
   start("é", { principal: "q" });
   start("\uefc3\uefa9", { principal: "p" });

@@ -22,10 +22,13 @@ export function seesDefinition(
   return sees({ type: "VIEW_FRAMEWORK", user, owner }) && sees({ type: "VIEW_TASK", user, owner });
 }
 
-type Part = Pick<TaskRecord, "framework" | "user">;
+type Part = Pick<TaskRecord, "framework" | "user" | "author">;
 
 export function seesTask(sees: Sight, task: Part): boolean {
-  return seesPart(sees, "VIEW_TASK", task);
+  const { author: owner, user } = task;
+  return owner === undefined
+    ? seesPart(sees, "VIEW_TASK", task)
+    : seesDefinition(sees, { owner, user });
 }
 
 function seesPart(

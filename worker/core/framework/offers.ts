@@ -3,6 +3,7 @@
  * rest returns with a filter (semantics.md#accepting).
  */
 
+import { withAuthorLabel } from "../../api/author-label.ts";
 import type { Author, Identity } from "../../api/identity.ts";
 import type { OperationType } from "../../operation/operation.ts";
 import type { OfferId } from "../../protocol/ids.ts";
@@ -119,8 +120,13 @@ function performFor(
   { operation, author }: { readonly operation: Operation; readonly author: Author | undefined },
   pool: Pool,
 ): Pool {
+  // Other kinds of author reach every sandbox anyway.
+  const labelled = withAuthorLabel(
+    operation,
+    author?.kind === "framework" ? author.value : undefined,
+  );
   const performAs = (principal: Identity) =>
-    perform({ ...turn, principal }, framework, operation, pool);
+    perform({ ...turn, principal }, framework, labelled, pool);
   if (operation.type === "UNRESERVE" || operation.type === "DESTROY")
     return performAs({ ...turn.principal, kind: "framework", roles: [pool.role] });
   const caller = author

@@ -47,6 +47,7 @@ export function taskRecord(
     framework,
     agent,
     user,
+    author: row.author,
     executor_id: executorOf(row),
     ...containerIdsIn(messages),
     resources: amountsIn(row.resources),

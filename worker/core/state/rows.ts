@@ -210,6 +210,8 @@ export interface TaskRow extends Row {
   readonly name: string;
   /** The user that the task or its executor names instead of the framework's. */
   readonly user?: string;
+  /** The principal for which a built-in framework has launched it. */
+  readonly author?: string;
   /** The role its resources are allocated to. */
   readonly role: string;
   readonly resources: Resources;

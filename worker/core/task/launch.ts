@@ -200,6 +200,7 @@ export function addTask(
   state.cold.put("taskBody", seq, encodeJson("mesos.v1.TaskInfo", withRole(task, pool.role)));
   const user = task.command?.user || task.executor?.command?.user;
   const { traceparent } = turn.principal;
+  const author = turn.authors && turn.principal.value;
   state.tables.task.put({
     seq,
     frameworkId: framework.id,
@@ -214,6 +215,7 @@ export function addTask(
     group: group && { executorId, taskIds: group.taskIds },
     name: task.name,
     ...(user && { user }),
+    ...(author && { author }),
     role: pool.role,
     resources,
     state: "TASK_STAGING",

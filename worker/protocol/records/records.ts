@@ -55,6 +55,8 @@ export interface TaskRecord {
   readonly agent: AgentRef;
   /** Absent if it is the framework's. */
   readonly user?: string | undefined;
+  /** The principal for which a built-in framework has launched it. */
+  readonly author?: string | undefined;
   /** Absent for a command task. */
   readonly executor_id?: string | undefined;
   readonly container_id?: string | undefined;

@@ -64,6 +64,7 @@ export class CompletedTasks {
       state,
       role,
       user,
+      author: task.author,
       run,
       // The same as its row's, so that a task keeps its place when it completes.
       tie: run !== undefined && life === this.#life ? run : archivedTie(position),

@@ -133,6 +133,9 @@ class LiveTask implements TaskEntry {
   get user() {
     return this.source.user;
   }
+  get author() {
+    return this.source.author;
+  }
   get run() {
     return this.source.seq;
   }

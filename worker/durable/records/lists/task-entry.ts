@@ -13,7 +13,10 @@ export interface LatestStatus {
 export interface TaskEntry
   extends ListEntry,
     LatestStatus,
-    Pick<TaskRecord, "run" | "role" | "user" | "framework" | "agent" | "labels" | "resources"> {
+    Pick<
+      TaskRecord,
+      "run" | "role" | "user" | "author" | "framework" | "agent" | "labels" | "resources"
+    > {
   readonly state: mesos.TaskState;
   readonly launchedMs: number;
   /** Its row, or its position on the shelf. */
