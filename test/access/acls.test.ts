@@ -73,7 +73,7 @@ test("lists add no rights, and take none from the administrator", () => {
   const allowed = (caller: Identity, file: object) =>
     actions.filter(under(file, caller)).map(({ type }) => type);
   const generous = { view_flags: list("flags", "ANY ANY") };
-  expect(allowed({ kind: "agent" }, generous)).toEqual(["REGISTER_AGENT"]);
+  expect(allowed({ kind: "agent" }, generous)).toEqual(["REGISTER_AGENT", "READ_ENDPOINTS"]);
   expect(allowed({ kind: "join" }, generous)).toEqual(["JOIN"]);
   const kindless: Identity = { proof: { type: "ROOT", id: "x" } };
   expect(allowed(kindless, generous)).toEqual([]);

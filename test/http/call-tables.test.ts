@@ -28,5 +28,7 @@ test("only probes, help, whoami, the UI's files and the agent's installer need n
     "/redirect/*",
     "/version/*",
     "/help/*",
+    "/ping",
+    "/marathon/ping",
   ]);
 });

@@ -29,7 +29,12 @@ export interface Visit<K extends Kinds> {
   command(command: K["command"]): K["reply"];
   /**
    * Answers with server-sent events. `textOf` sees each durable step's notices. The host sends
-   * signs of life, and ends the stream if its reader stalls or loses its credential.
+   * signs of life, and ends the stream if its reader stalls or loses its credential. `onEnd` runs
+   * outside any step, unless the object ends first.
    */
-  stream(first: string, textOf: (notices: readonly K["notice"][]) => string): Response;
+  stream(
+    first: string,
+    textOf: (notices: readonly K["notice"][]) => string,
+    onEnd?: () => void,
+  ): Response;
 }

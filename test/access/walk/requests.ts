@@ -119,6 +119,18 @@ const PLAIN = `/agent/install /agent/rimrock-agent.mjs /agent-link /health /redi
 
 type Requests = Readonly<Record<string, readonly Asked[]>>;
 
+const app = { id: "/new", cmd: "true", role };
+
+const builtInRequests: Requests = {
+  "/ping": [get()],
+  "/marathon/ping": [get()],
+  "/services/endpoints": [get()],
+  "/services": [get(), post(app)],
+  "/runs": [get(), post({ command: "true", role })],
+  "/marathon": [get("/v2/apps"), post(app, "/v2/apps")],
+  "/v2": [get("/groups"), put(app, "/apps/new")],
+};
+
 /** By path: one request for each call of the endpoint, in the order of its row. */
 export function endpointRequests(lab: Lab): Requests {
   const { frameworkId } = lab.framework;
@@ -133,6 +145,7 @@ export function endpointRequests(lab: Lab): Requests {
     "/session/begin": [get()],
     "/session/callback": [get()],
     "/ui": [get()],
+    ...builtInRequests,
     "/events": [get("?after=0")],
     "/events/search": [get()],
     "/front-door/v1/hang-up": [post({ stream_id: lab.framework.id })],

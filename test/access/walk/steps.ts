@@ -2,7 +2,11 @@
 import { agentCalls } from "../../../worker/api/agent-calls.ts";
 import type { EndpointEntry } from "../../../worker/api/call.ts";
 import { masterCalls, rimrockCalls, schedulerCalls } from "../../../worker/api/master-calls.ts";
-import { type Endpoint, masterEndpoints } from "../../../worker/api/master-endpoints.ts";
+import {
+  BUILT_IN_CHANGE,
+  type Endpoint,
+  masterEndpoints,
+} from "../../../worker/api/master-endpoints.ts";
 import { realmOf } from "../../../worker/api/realms.ts";
 import { assert, defined } from "../../../worker/std/assert.ts";
 import type { Lab } from "./lab.ts";
@@ -77,7 +81,8 @@ function endpointSteps(lab: Lab): readonly Step[] {
     return all.map((asked, at) => {
       const call = calls[at] ?? "UNKNOWN";
       unwalked.delete(call);
-      const { kind, permission } = "kind" in endpoint ? endpoint : rows[call];
+      const row = "kind" in endpoint ? endpoint : rows[call];
+      const { kind, permission } = "builtIn" in endpoint && asked.body ? BUILT_IN_CHANGE : row;
       const name = `${asked.method ?? (asked.body ? "POST" : "GET")} ${path}`;
       const isPublic = realmOf(key) === "PUBLIC";
       return { name, kind, permission, isPublic, asked: { ...asked, path: path + asked.path } };

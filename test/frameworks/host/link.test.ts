@@ -52,7 +52,8 @@ test.each(FAULTS)("nothing is lost or doubled if %s fails %s any one call", asyn
       throw new Error("lost");
     };
     for (const id of ["a", "b"]) {
-      await c.wish({ id });
+      // The answer may be lost too.
+      await c.fetch("/services", { method: "POST", body: JSON.stringify({ id }) });
       await c.advance(80_000);
     }
     const names = c.tasks().map(({ info }) => info.name);

@@ -102,7 +102,10 @@ export class TestCluster {
     });
     const { status, headers } = answer;
     const text = await this.until(answer.text());
-    const isJson = text !== "" && headers.get("Content-Type")?.startsWith("application/json");
+    const isJson =
+      text !== "" &&
+      !headers.has("Mesos-Stream-Id") &&
+      headers.get("Content-Type")?.startsWith("application/json");
     return { status, headers, text, json: isJson ? JSON.parse(text) : undefined };
   }
 

@@ -86,18 +86,21 @@ test("without a name or a stored id, only the default cluster's objects know the
 test("a deleted cluster's objects are empty, and late calls do not bring them back", async () => {
   const { blue, directory, send } = await begin();
   expect(await directory.relaysOf("blue~1")).toEqual([relayId]);
+  await blue.framework("runs").stage({ digest: "d", records: "[]" });
   await send("/clusters/blue", undefined, "DELETE");
   await expect(blue.master.passwordOf({}, "")).rejects.toThrow(ClusterDeleted);
   // A relay refuses only if it has lost its stored cluster id.
   await expect(blue.relay(relayId).callerHungUp(relayId, "")).rejects.toThrow(ClusterDeleted);
-  const left = await runInDurableObject(
+  for (const object of [
     bindings.MASTER.getByName("blue~1"),
-    async (_, { storage }) => [
+    bindings.FRAMEWORK.getByName("blue~1/runs"),
+  ]) {
+    const left = await runInDurableObject(object, async (_, { storage }) => [
       ...storage.kv.list(),
       ...storage.sql.exec("SELECT name FROM sqlite_master WHERE name NOT GLOB '_cf_*'"),
       await storage.getAlarm(),
-    ],
-  );
-  expect(left).toEqual([null]);
+    ]);
+    expect(left).toEqual([null]);
+  }
   expect(await directory.relaysOf("blue~1")).toEqual([]);
 });

@@ -24,15 +24,18 @@ test.each([
     ...place,
     MASTER: namespace("master"),
     RELAY: namespace("relay"),
+    FRAMEWORK: namespace("framework"),
     DIRECTORY: namespace("directory"),
   };
   const stubs = stubsOf(env, "default");
   stubs.master();
   stubs.relay("relay-0" as RelayId);
+  stubs.framework("runs");
   await directoryOf(env).listing();
   expect(made).toEqual([
     ["master", `${area} default`, hint],
     ["relay", `${area} default/relay-0`, hint],
+    ["framework", `${area} default/runs`, hint],
     ["directory", `${area} directory`, hint],
   ]);
 });

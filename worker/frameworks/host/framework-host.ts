@@ -166,10 +166,14 @@ export class FrameworkHost<K extends Kinds = Kinds> implements Served<Omit<Frame
       nowMs: () => runtime.nowMs(),
       state: () => this.#loaded().state,
       command: (command) => this.#use((life) => life.apply({ type: "COMMAND", caller, command })),
-      stream: (first, textOf) =>
+      stream: (first, textOf, onEnd = () => {}) =>
         method === "HEAD"
           ? new Response(null, { headers: streamHeaders("text/event-stream") })
-          : this.#streams.open(caller, first, textOf),
+          : this.#streams.open(first, {
+              caller,
+              textOf,
+              onEnd: () => this.#logged("the end of a stream", onEnd),
+            }),
     };
   }
 

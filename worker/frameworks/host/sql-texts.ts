@@ -83,7 +83,14 @@ export class SqlTexts implements Texts {
   }
 
   spaces(): readonly string[] {
-    return this.#column("SELECT DISTINCT space FROM entry ORDER BY space");
+    const spaces: string[] = [];
+    // DISTINCT would read every row.
+    const query = "SELECT space FROM entry WHERE space > ? ORDER BY space LIMIT 1";
+    for (;;) {
+      const [next] = this.#column(query, spaces.at(-1) ?? "");
+      if (next === undefined) return spaces;
+      spaces.push(next);
+    }
   }
 
   clear(space: string): void {

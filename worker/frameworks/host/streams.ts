@@ -21,12 +21,14 @@ export interface StreamPorts {
   readmit(caller: Visitor): Promise<Visitor | undefined>;
 }
 
-type TextOf<Notice> = (notices: readonly Notice[]) => string;
-
-interface Stream<Notice> {
+interface Listener<Notice> {
   readonly caller: Visitor;
+  textOf(notices: readonly Notice[]): string;
+  onEnd(): void;
+}
+
+interface Stream<Notice> extends Listener<Notice> {
   readonly reader: EventReader;
-  readonly textOf: TextOf<Notice>;
   cancelTimer?: CancelTimer;
 }
 
@@ -38,8 +40,8 @@ export class Streams<Notice> {
     this.#ports = ports;
   }
 
-  open(caller: Visitor, first: string, textOf: TextOf<Notice>): Response {
-    if (this.#isFullFor(caller)) {
+  open(first: string, listener: Listener<Notice>): Response {
+    if (this.#isFullFor(listener.caller)) {
       const message = "Too many event streams are open. Close one, or try again later.";
       return Response.json({ message }, { status: 429, headers: { "Retry-After": "10" } });
     }
@@ -48,7 +50,7 @@ export class Streams<Notice> {
       onDrained: () => {},
       onEnd: () => this.#forget(stream),
     });
-    const stream: Stream<Notice> = { caller, reader, textOf };
+    const stream: Stream<Notice> = { ...listener, reader };
     const body = reader.open();
     this.#open.add(stream);
     this.#watch(stream);
@@ -127,6 +129,6 @@ export class Streams<Notice> {
 
   #forget(stream: Stream<Notice>): void {
     stream.cancelTimer?.();
-    this.#open.delete(stream);
+    if (this.#open.delete(stream)) queueMicrotask(stream.onEnd);
   }
 }
