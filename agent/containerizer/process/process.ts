@@ -29,16 +29,19 @@ import {
 import { checkSupervisor } from "../supervisor/self-test.ts";
 import { SupervisedContainerizer } from "../supervisor/supervised-containerizer.ts";
 import { SPARE_SUPERVISORS } from "../supervisor/supervisors.ts";
+import { isLinkable, linkGroupVolumes } from "./group-volumes.ts";
 
 class ProcessIsolation implements Isolation {
   readonly #table = new ProcessTable();
 
-  prepare({ spec }: Preparation): Result<Entry, LaunchError> {
+  prepare({ spec, account }: Preparation): Result<Entry, LaunchError> {
     const what = isolationAskedBy(spec);
     if (what !== undefined) {
       const why = "it isolates nothing; start the agent with --containerizer cgroups";
       return err({ code: "NOT_SUPPORTED", what, why });
     }
+    const linked = linkGroupVolumes({ spec, account });
+    if (!linked.ok) return linked;
     const resourceLimits = processLimits(spec);
     return ok({ joinFiles: [], ...(resourceLimits && { resourceLimits }) });
   }
@@ -85,7 +88,7 @@ class ProcessIsolation implements Isolation {
 }
 
 function isolationAskedBy(spec: ContainerSpec): string | undefined {
-  const volume = spec.volumes?.[0];
+  const volume = spec.volumes?.find((each) => !isLinkable(each));
   if (volume !== undefined) return `the volume at '${volume.containerPath}'`;
   if (spec.image !== undefined) return `the image '${spec.image.name}'`;
   if (spec.hostname !== undefined) return "a host name of its own";

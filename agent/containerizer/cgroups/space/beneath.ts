@@ -10,6 +10,7 @@ import {
   fstatSync,
   mkdirSync,
   openSync,
+  symlinkSync,
 } from "node:fs";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type { Account } from "../../containerizer.ts";
@@ -46,6 +47,29 @@ export function findBeneath(
   names: readonly string[],
   creation?: Creation,
 ): Result<Found, string> {
+  return withOpened(folder, names, creation, (at) => {
+    const { dev, ino, ...stat } = fstatSync(at);
+    return { identity: `${dev}:${ino}`, isFolder: (stat.mode & 0o170000) === 0o040000 };
+  });
+}
+
+/** Makes a symlink at `names` under `folder`, and the folders above it. The error is an errno. */
+export function linkBeneath(
+  folder: string,
+  names: readonly string[],
+  { target, account }: { readonly target: string; readonly account: Account | undefined },
+): Result<void, string> {
+  return withOpened(folder, names.slice(0, -1), { kind: "FOLDER", account, mode: 0o755 }, (at) =>
+    symlinkSync(target, `/proc/self/fd/${at}/${names.at(-1)}`),
+  );
+}
+
+function withOpened<Value>(
+  folder: string,
+  names: readonly string[],
+  creation: Creation | undefined,
+  use: (descriptor: number) => Value,
+): Result<Value, string> {
   let at: number | undefined;
   try {
     at = openSync(folder, O_RDONLY | O_DIRECTORY | O_NOFOLLOW);
@@ -55,8 +79,7 @@ export function findBeneath(
       closeSync(at);
       at = next;
     }
-    const { dev, ino, ...stat } = fstatSync(at);
-    return ok({ identity: `${dev}:${ino}`, isFolder: (stat.mode & 0o170000) === 0o040000 });
+    return ok(use(at));
   } catch (cause) {
     return err(errnoOf(cause));
   } finally {

@@ -79,9 +79,17 @@ interface Source extends Found {
 }
 
 function findSource(context: VolumeContext, volume: VolumeMount): Result<Source, Refusal> {
-  const { source } = volume;
-  if (source.kind === "HOST" || source.kind === "AGENT") return hostSource(context, volume);
-  const { spec, account } = context;
+  const { kind } = volume.source;
+  return kind === "HOST" || kind === "AGENT"
+    ? hostSource(context, volume)
+    : sandboxSource(context, volume);
+}
+
+/** Creates the folder if it is missing. */
+export function sandboxSource(
+  { spec, account }: Pick<VolumeContext, "spec" | "account">,
+  { source }: VolumeMount,
+): Result<Source, Refusal> {
   const [folder, whose] =
     source.kind === "SANDBOX"
       ? [spec.sandboxDirectory, "its sandbox"]
