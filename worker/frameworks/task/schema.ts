@@ -83,7 +83,8 @@ const OTHER_NAMES: ReadonlyMap<string, string> = new Map([
 
 function unknownField(key: string, known: readonly string[]): string {
   const meant =
-    known.find((name) => name === OTHER_NAMES.get(key) || name === `${key}Seconds`) ??
+    known.find((name) => name === OTHER_NAMES.get(key)) ??
+    known.find((name) => key.length > 2 && name.startsWith(key)) ??
     nearest(key.slice(0, QUOTED_LENGTH), known);
   return `is not a known field${meant === undefined ? "" : `; did you mean '${meant}'?`}`;
 }
@@ -122,13 +123,24 @@ export function matching(pattern: RegExp) {
   return v.pipe(text, v.regex(pattern, `must fully match regular expression '${pattern.source}'`));
 }
 
+/** In any case, as Marathon reads them. */
 export function oneOf<const Options extends readonly string[]>(...options: Options) {
-  return v.pipe(text, v.picklist(options, `must be one of: ${options.join(", ")}`));
+  const spelt = (given: string) =>
+    options.find((each) => each.toLowerCase() === given.toLowerCase()) ?? given;
+  return v.pipe(
+    text,
+    v.transform(spelt),
+    v.picklist(options, `must be one of: ${options.join(", ")}`),
+  );
 }
 
 export const flag = v.boolean("error.expected.jsboolean");
 
-const anyNumber = v.number("error.expected.jsnumber");
+/** JSON text may say -0, but it would be stored as 0. */
+const anyNumber = v.pipe(
+  v.number("error.expected.jsnumber"),
+  v.transform((value) => value + 0),
+);
 
 /** As Java prints a double: 128 is `128.0`. */
 export function decimal(value: number): string {

@@ -90,7 +90,8 @@ export function portsOf(spec: RunSpec): readonly Port[] {
       endpoints.map(({ protocol, containerPort, ...rest }) => ({
         ...rest,
         containerPort: isOnHost ? undefined : containerPort,
-        protocols: protocol,
+        // An endpoint may name what it speaks over TCP, such as `http`.
+        protocols: [...new Set(protocol.map((each) => (each === "udp" ? each : "tcp")))],
         container,
       })),
     );

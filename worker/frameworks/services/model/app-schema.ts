@@ -1,6 +1,7 @@
 /** An app as it is sent. Every field is optional, because an update may give any of them. */
 
 import * as v from "valibot";
+import { CHECKS_PER_TASK } from "../../../protocol/task-checks.ts";
 import {
   amount,
   fields,
@@ -22,8 +23,6 @@ import {
   uri,
 } from "../../task/task-schema.ts";
 import * as shared from "./shared-schema.ts";
-
-const CHECKS_MAX = 16;
 
 const healthCheck = fields({
   protocol: v.optional(
@@ -97,8 +96,8 @@ export const appSchema = fields(
     executorResources: v.optional(shared.executorResources),
     portDefinitions: v.optional(listOf(fields({ port: v.optional(port, 0), ...portEntries }))),
     requirePorts: v.optional(flag),
-    healthChecks: v.optional(listOf(healthCheck, CHECKS_MAX)),
-    readinessChecks: v.optional(listOf(readinessCheck, CHECKS_MAX)),
+    healthChecks: v.optional(listOf(healthCheck, CHECKS_PER_TASK)),
+    readinessChecks: v.optional(listOf(readinessCheck, CHECKS_PER_TASK)),
     check: v.optional(shared.check),
     upgradeStrategy: v.optional(shared.upgradeStrategy),
     unreachableStrategy: v.optional(shared.unreachableStrategy),

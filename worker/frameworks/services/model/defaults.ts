@@ -79,15 +79,8 @@ export function defaultPolicies(
   };
 }
 
-/** Marathon's own checks begin after one interval, or after this long if that is sooner. */
-export const FIRST_CHECK_SECONDS = 5;
-
-export function withDelay<Check extends { intervalSeconds: number; delaySeconds?: number }>(
-  check: Check,
-  dialect: Dialect,
-) {
-  const soon = Math.floor(Math.min(check.intervalSeconds, FIRST_CHECK_SECONDS));
-  return { ...check, delaySeconds: check.delaySeconds ?? (dialect === "RIMROCK" ? soon : 15) };
+export function withDelay<Check extends { delaySeconds?: number }>(check: Check, dialect: Dialect) {
+  return { ...check, delaySeconds: check.delaySeconds ?? (dialect === "RIMROCK" ? 0 : 15) };
 }
 
 export function normalNetworks(networks: readonly Network[]): readonly Network[] {

@@ -22,7 +22,7 @@ const endpoint = fields({
   containerPort: v.optional(task.port),
   // Pods are on the host's network, where every endpoint takes a port of the agent.
   hostPort: v.optional(task.port, 0),
-  protocol: v.optional(listOf(oneOf("tcp", "udp")), ["tcp"]),
+  protocol: v.optional(listOf(task.name, 16), ["tcp"]),
   labels: v.optional(task.labels, {}),
   networkNames: v.optional(listOf(text)),
 });

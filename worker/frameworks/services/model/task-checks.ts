@@ -13,11 +13,12 @@ import type { PodContainer } from "../../../protocol/services/pod.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { assert } from "../../../std/assert.ts";
 import type { BoundPort } from "../../task/ports.ts";
-import { FIRST_CHECK_SECONDS } from "./defaults.ts";
 
 type TaskChecks = Pick<mesos.TaskInfo, "check" | "health_check" | "rimrock">;
 type Ports = readonly BoundPort[];
 
+/** Marathon's own checks begin after one interval, or after this long if that is sooner. */
+const FIRST_CHECK_SECONDS = 5;
 /** An interval of 0 would keep a processor of the agent busy. */
 const LEAST_INTERVAL_SECONDS = 0.05;
 
