@@ -41,7 +41,8 @@ export async function change(
 ): Promise<number> {
   const { plan, force, anyway, yes = true } = values;
   if (plan && (values.wait || values.timeout)) failUsage("--plan starts nothing to wait for");
-  if (!plan && !yes && canAsk(context)) await confirmDeletion(context, await send({ plan: true }));
+  if (!plan && !yes && canAsk(context))
+    await confirmDeletion(context, await send({ plan: true }), values);
   const changed = await send({ plan, force, anyway });
   if (!context.json) printPlan(context.terminal, changed.plan);
   if (!plan) return await conclude(context, changed, values);
@@ -50,16 +51,22 @@ export async function change(
 }
 
 function judgePlan({ services, locked_by }: Plan, { force, anyway }: Values): number {
-  if (!anyway && services.some(({ misfit }) => misfit?.impossible))
-    fail("this would be refused; if more agents will join, give --anyway");
+  const unfit = services.find(({ misfit }) => misfit?.impossible);
+  if (unfit && !anyway)
+    fail(`this would be refused, since ${unfit.id} cannot fit; --anyway lets it wait`);
   if (!force && locked_by.length > 0)
     fail(`this would be refused while deployment ${locked_by[0]} runs; --force supersedes that`);
   return 0;
 }
 
-async function confirmDeletion(context: CommandContext, { plan }: Changed): Promise<void> {
+async function confirmDeletion(
+  context: CommandContext,
+  { plan }: Changed,
+  values: Values,
+): Promise<void> {
   const deleted = plan.services.filter(({ action }) => action === "delete");
   if (deleted.length === 0) return;
+  judgePlan(plan, values);
   const ids = deleted.map(({ id }) => id);
   const data = deleted.some((service) => service.destroys_data) ? " and persistent volumes" : "";
   await confirmOrFail(context, `Delete ${lastOf(ids, 10)} for good, with all versions${data}?`);

@@ -1,7 +1,9 @@
 /** The commands that act on a deployment. It is named by its id or by one of its services. */
 
 import type { Deployment } from "../../../worker/protocol/services/answers.ts";
+import { confirmOrFail, yesFlag } from "../change.ts";
 import { type CommandContext, defineCommand, fail } from "../command.ts";
+import { lastOf } from "../names.ts";
 import { serviceIn } from "./operands.ts";
 import { conclude, timeoutFlag, WAIT_HELP, waitFlags } from "./wait.ts";
 
@@ -30,7 +32,8 @@ export const promote = defineCommand({
   operands,
   examples: ["rimrock service promote web --wait"],
   run: async (values, context) => {
-    const deployment = await context.operator.services.promote(await runningIn(context));
+    const { id } = await runningIn(context);
+    const deployment = await context.operator.services.promote(id);
     return await conclude(context, { deployment }, values);
   },
 });
@@ -38,16 +41,25 @@ export const promote = defineCommand({
 export const cancel = defineCommand({
   name: "service cancel",
   summary: "Take back the deployment that is under way",
+  description: "The services that it has created are deleted, with their volumes.",
   flags: {
     keep: { kind: "switch", help: "only end it, and keep the new definition" },
     ...waitFlags,
+    ...yesFlag,
   },
   operands,
   examples: ["rimrock service cancel web --wait"],
   run: async (values, context) => {
     const { services } = context.operator;
-    const cancelled = await services.cancel(await runningIn(context), { keep: values.keep });
-    if (!context.json) context.terminal.out(`Deployment ${cancelled.id} is cancelled.\n`);
+    const { keep, yes } = values;
+    const running = await runningIn(context);
+    const created = running.services.flatMap(({ id, action }) => (action === "create" ? id : []));
+    const lost = keep ? "" : lastOf(created, 10);
+    if (lost && !yes)
+      await confirmOrFail(context, `This deletes ${lost}, with any persistent volumes. Go on?`);
+    const cancelled = await services.cancel(running.id, { keep });
+    if (!context.json)
+      context.terminal.out(`The deployment is cancelled${lost && `, which deletes ${lost}`}.\n`);
     const back = cancelled.rolled_back_by;
     const answer = { cancelled, deployment: back ? await services.deployment(back) : undefined };
     return await conclude(context, answer, values);
@@ -62,7 +74,10 @@ async function deploymentIn(context: CommandContext): Promise<Deployment> {
   return deployments[0] ?? fail(`no deployment of ${word} is on record`);
 }
 
-async function runningIn(context: CommandContext): Promise<string> {
-  const { id, ended, state } = await deploymentIn(context);
-  return ended ? fail(`no deployment is under way: ${id} ended at ${ended} (${state})`) : id;
+async function runningIn(context: CommandContext): Promise<Deployment> {
+  const deployment = await deploymentIn(context);
+  const { id, ended, state } = deployment;
+  return ended
+    ? fail(`no deployment is under way: ${id} ended at ${ended} (${state})`)
+    : deployment;
 }

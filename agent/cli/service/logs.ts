@@ -38,7 +38,7 @@ last failure. With -f it also follows the instances that start later, until Ctrl
     const tasks = tasksOf(instances, names);
     return await untilInterrupted(context, async (signal) => {
       if (values.failed || (tasks.length === 0 && !values.follow))
-        return await showFailure(context, id, { ...choice, signal });
+        return await showFailure(context, id, { ...choice, signal, failed: values.failed });
       if (tasks.length > TASKS_MAX)
         warn(
           context,
@@ -71,10 +71,14 @@ function tasksOf(instances: readonly ServiceInstance[], names: readonly string[]
     );
 }
 
-async function showFailure(context: CommandContext, id: string, choice: Choice): Promise<number> {
+async function showFailure(
+  context: CommandContext,
+  id: string,
+  choice: Choice & { readonly failed: boolean },
+): Promise<number> {
   const { last_failure: failure, why = "" } = await context.operator.services.get(id);
   if (failure === undefined)
-    fail(`${id} has no such output, and no task of it has failed. ${why}`.trim());
+    fail(`no task of ${id} ${choice.failed ? "" : "runs or "}has failed. ${why}`.trim());
   warn(context, printable(`this task failed at ${failure.at}: ${failure.message}`));
   const task = await lookUpTask(context, failure.task_id);
   return await showLogs(context, { ...choice, task, streams: ["stdout", "stderr"] }, choice.signal);
@@ -86,19 +90,23 @@ async function followAll(
   { signal, ...choice }: Choice,
 ): Promise<number> {
   const seen = new Set<string>();
-  let { tail } = choice;
+  // Tasks that start later are shown from their first line.
+  let first: ReadonlyMap<string, string> | undefined;
   for await (const _ of changes(context.operator, ["service", "task"], signal)) {
     try {
       const tasks = await current();
+      first ??= new Map(tasks);
       const fresh = tasks.filter(([taskId]) => !seen.has(taskId));
       const room = Math.max(0, TASKS_MAX - (tasks.length - fresh.length));
       for (const [taskId, prefix] of fresh.slice(0, room)) {
         const task = await lookUpTask(context, taskId);
         seen.add(taskId);
-        void showLogs(context, { ...choice, tail, task, prefix }, signal);
+        const tail = first.has(taskId) ? choice.tail : undefined;
+        // A task whose agent or master did not answer is tried again in the next round.
+        void showLogs(context, { ...choice, tail, task, prefix }, signal).then(
+          (code) => code === 0 || seen.delete(taskId),
+        );
       }
-      // Later tasks are shown from their first line.
-      tail = undefined;
     } catch (error) {
       if (!SchedulerError.is(error) || !error.retryable) throw error;
     }

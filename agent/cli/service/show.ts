@@ -34,17 +34,18 @@ export const show = defineCommand({
       services.history(id, { limit }),
     ]);
     const cells = Object.values(instanceColumns);
+    const instances = service.instances.map((it) =>
+      it.why === service.why ? { ...it, why: undefined } : it,
+    );
     const tables = Object.entries({
-      instances: firstRows(
-        service.instances.map((instance) => cells.map((cell) => cell(instance))),
-      ),
+      instances: firstRows(instances.map((instance) => cells.map((cell) => cell(instance)))),
       obstacles: service.obstacles.map(({ agents, reason, hostnames }) => [
         counted(agents, "agent"),
         reason,
         hostnames.join(", "),
       ]),
       deployments: deployments.map((deployment) => deploymentRow(deployment, service.id)),
-      versions: versions.map(({ version, author = "-", changed }) => [
+      versions: versions.map(({ version, author = "", changed }) => [
         version,
         author,
         changed.join(", "),

@@ -1,6 +1,6 @@
 /** `--wait`: follows a deployment, and the roll-back after it. Progress goes to stderr. */
 
-import type { Deployment } from "../../../worker/protocol/services/answers.ts";
+import type { Deployment, InstanceCounts } from "../../../worker/protocol/services/answers.ts";
 import { formatSpan } from "../../../worker/std/readable.ts";
 import { type CommandContext, EXIT_FAILED, type Flags, type FlagValues } from "../command.ts";
 import { EXIT_TIMEOUT } from "../exit-code.ts";
@@ -8,8 +8,8 @@ import { untilInterrupted } from "../log-view.ts";
 import { counted, printable, printJson, warn } from "../print.ts";
 
 const EXIT_PAUSED = 3;
-/** After this long without progress, the cluster is asked why. */
-const STALL_MS = 2_000;
+/** The stream lacks the master's reasons, so they are asked for this long after a change. */
+const STALL_MS = 3_000;
 
 export const timeoutFlag = {
   timeout: {
@@ -107,11 +107,11 @@ function narrator({ terminal }: CommandContext): (kind: "progress" | "why", line
 }
 
 function progressOf({ services }: Deployment): string {
-  const sum = (name: "ready" | "wanted" | "running" | "outdated" | "waiting" | "unhealthy") =>
+  const sum = (name: keyof InstanceCounts) =>
     services.reduce((total, { counts }) => total + (counts?.[name] ?? 0), 0);
   const subject = services.length === 1 ? services[0]?.id : counted(services.length, "service");
-  if (sum("wanted") === 0) return `${subject}: ${sum("running")} still running`;
-  const others = (["outdated", "waiting", "unhealthy"] as const)
+  if (sum("wanted") === 0) return `${subject}: stopping`;
+  const others = (["outdated", "unhealthy"] as const)
     .filter((name) => sum(name) > 0)
     .map((name) => `, ${sum(name)} ${name}`);
   return `${subject}: ${sum("ready")} of ${sum("wanted")} ready${others.join("")}`;

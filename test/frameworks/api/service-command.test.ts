@@ -39,7 +39,7 @@ describe("a plan", () => {
     await cluster.request("POST", "/api/v1", limitOf("team", 1));
     const mount = { containerPath: "data", mode: "RW", persistent: { type: "mount", size: 1 } };
     for (const [fields, why] of [
-      [{ cpus: 4.001 }, "with less than 4"],
+      [{ cpus: 4.001 }, "with less than 4.*reserved for 'other'"],
       [{ instances: 5 }, "room for 4 of 5"],
       [{ instances: 2, constraints: [["hostname", "UNIQUE"]] }, "hostname:UNIQUE"],
       [{ constraints: [["rack", "IS", "3"]] }, "rack:IS:3"],
@@ -151,6 +151,15 @@ test("volumes go only by wipe or delete, and only after a yes", async () => {
   expect(await volumes()).toEqual([expect.not.stringContaining(String(before))]);
   expect((await run("delete db --wait", { answer: "y\n" })).code).toBe(0);
   expect(cluster.tasks()).toEqual([]);
+});
+
+test("cancelling a first deployment asks before it deletes the service", async () => {
+  const { cluster, deploy, run, services } = await openShell();
+  cluster.onLaunch = () => {};
+  await deploy(app("db", WITH_VOLUME));
+  expect((await run("cancel db", { answer: "n\n" })).err).toContain("This deletes /db");
+  expect((await run("cancel db --keep", { answer: "n\n" })).code).toBe(0);
+  expect(await services.get("db")).toMatchObject({ last_deployment: { state: "cancelled" } });
 });
 
 test("lists are filtered and paged, and bad requests get a sentence", async () => {

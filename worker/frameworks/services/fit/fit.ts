@@ -11,6 +11,7 @@ import {
   sizesOf,
 } from "../../../protocol/services/run-spec.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
+import { mayUse } from "../../../resources/roles.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
 import { capacityFor } from "../../../sdk/placement/capacity.ts";
 import type { Needs } from "../../../sdk/placement/needs.ts";
@@ -88,13 +89,19 @@ class Trial {
           unchecked: `The change is too large to check whether ${spec.id} and those after it fit.`,
         };
       steps += this.#empty.length + instancesOf(spec);
-      const never =
-        quotaProblem(spec, this.#survey) ??
-        this.#place(this.#empty, this.#needs(spec), instancesOf(spec)).sentence;
+      const never = quotaProblem(spec, this.#survey) ?? this.#capacityProblem(spec);
       const why = never ?? this.#roomProblem(wish);
       if (why !== undefined) misfits.set(spec.id, { impossible: never !== undefined, why });
     }
     return { misfits };
+  }
+
+  #capacityProblem(spec: RunSpec): string | undefined {
+    const { sentence } = this.#place(this.#empty, this.#needs(spec), instancesOf(spec));
+    if (!sentence?.includes("less than")) return sentence;
+    const roles = this.#survey.machines.flatMap(({ reserved }) => Object.keys(reserved));
+    const other = roles.find((role) => !mayUse(spec.role, role));
+    return other ? `${sentence} What is reserved for '${other}' does not count.` : sentence;
   }
 
   #needs(spec: RunSpec): Needs {
