@@ -71,7 +71,8 @@ async function deploymentIn(context: CommandContext): Promise<Deployment> {
   const word = serviceIn(context);
   if (/^[0-9a-f]{8}-[0-9a-f-]{27}$/.test(word)) return await services.deployment(word);
   const { deployments } = await services.history(word, { limit: 1 });
-  return deployments[0] ?? fail(`no deployment of ${word} is on record`);
+  const latest = deployments[0] ?? fail(`no deployment of ${word} is on record`);
+  return latest.services_left_out ? await services.deployment(latest.id) : latest;
 }
 
 async function runningIn(context: CommandContext): Promise<Deployment> {

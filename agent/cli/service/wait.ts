@@ -110,7 +110,7 @@ function progressOf({ services }: Deployment): string {
   const sum = (name: keyof InstanceCounts) =>
     services.reduce((total, { counts }) => total + (counts?.[name] ?? 0), 0);
   const subject = services.length === 1 ? services[0]?.id : counted(services.length, "service");
-  if (sum("wanted") === 0) return `${subject}: stopping`;
+  if (sum("wanted") === 0) return `${subject}: going to 0 instances`;
   const others = (["outdated", "unhealthy"] as const)
     .filter((name) => sum(name) > 0)
     .map((name) => `, ${sum(name)} ${name}`);

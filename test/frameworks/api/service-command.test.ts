@@ -78,6 +78,35 @@ test("a service that waits says why, and starts when an agent joins", async () =
   `);
 });
 
+test("a service names the framework that holds the offers", async () => {
+  const { cluster, deploy, services } = await openShell();
+  const subscribe = { framework_info: { name: "hoarder", user: "" } };
+  const { body } = await cluster.fetch("/api/v1/scheduler", {
+    method: "POST",
+    headers: { "Content-Type": "application/json" },
+    body: JSON.stringify({ type: "SUBSCRIBE", subscribe }),
+  });
+  await deploy(app("web"));
+  expect((await services.list()).services[0]?.why).toContain("offered to 'hoarder'");
+  await body?.cancel();
+});
+
+test("definitions that arrive together get different service ports", async () => {
+  const { services } = await openShell();
+  await Promise.all(["a", "b"].map((id) => services.deploy(app(id))));
+  const [a, b] = await Promise.all(["a", "b"].map((id) => services.definition(id)));
+  expect({ ...a, id: "" }).not.toEqual({ ...b, id: "" });
+});
+
+test("a service does not carry every service of its large deployment", async () => {
+  const { services } = await openShell();
+  await services.deploy(Array.from({ length: 101 }, (_, at) => app(`a${at}`, { instances: 0 })));
+  expect((await services.get("a100")).last_deployment).toMatchObject({
+    services: expect.arrayContaining([{ id: "/a100", action: "create" }]),
+    services_left_out: 1,
+  });
+});
+
 describe("--wait", () => {
   test("exits with 1 after the roll-back of an update that misses its deadline", async () => {
     const { cluster, deploy, start, run, services } = await openShell();

@@ -150,6 +150,8 @@ export interface Deployment {
   readonly deadline?: Time | undefined;
   readonly author?: string | undefined;
   readonly services: readonly DeployedService[];
+  /** In a history and in a Service, a large deployment does not name them all. */
+  readonly services_left_out?: number | undefined;
   /** What it waits for, or why it did not succeed. */
   readonly why?: string | undefined;
   /** The deployment that this one takes back, and the one that takes this one back. */

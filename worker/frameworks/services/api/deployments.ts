@@ -38,6 +38,7 @@ const ENDINGS = {
 const ACTIONS = { START: "create", STOP: "delete", RESTART: "restart", SCALE: "scale" } as const;
 /** A stream reports progress less often by this much for each service and instance. */
 const REPORT_MS = 0.5;
+/** Up to this size, a deployment is reported at once and in full. */
 const SMALL_SIZE = 100;
 
 /** Newest first, of one service or of all. */
@@ -56,7 +57,7 @@ export function history(asking: Asking): Page<"deployments", Deployment> {
   // A deleted service keeps its history for a while.
   if (found.length === 0 && id !== undefined) serviceNamed(visit, id);
   return {
-    deployments: found.slice(0, limit).map((it) => shownDeployment(visit, it)),
+    deployments: found.slice(0, limit).map((it) => listedDeployment(visit, it, id && idOf(id))),
     next: found.length > limit ? found[limit - 1]?.version : undefined,
   };
 }
@@ -127,7 +128,23 @@ export function currentDeployment(visit: ServicesVisit, id: string): Deployment 
   );
 }
 
-export function shownDeployment(
+/** Names only some services of a large deployment, and `serviceId` among them. */
+export function listedDeployment(
+  visit: ServicesVisit,
+  deployment: rows.Deployment,
+  serviceId: string | undefined,
+): Deployment {
+  const ids = affectedIds(deployment);
+  if (ids.length <= SMALL_SIZE) return shownDeployment(visit, deployment);
+  const named = new Set(ids.filter((id, at) => at < SMALL_SIZE - 1 || id === serviceId));
+  const steps = deployment.steps.map((step) => step.filter(({ id }) => named.has(id)));
+  return {
+    ...shownDeployment(visit, { ...deployment, steps }),
+    services_left_out: ids.length - named.size,
+  };
+}
+
+function shownDeployment(
   visit: ServicesVisit,
   deployment: rows.Deployment | rows.PastDeployment,
 ): Deployment {

@@ -35,7 +35,7 @@ import {
   serviceNamed,
   texts,
 } from "./asking.ts";
-import { recentDeployments, shownDeployment } from "./deployments.ts";
+import { listedDeployment, recentDeployments } from "./deployments.ts";
 import { Explainer, type Explanation } from "./explainer.ts";
 import { seenStrays } from "./kill.ts";
 import { listedService, shownFailure, shownInstance, stateOf } from "./shapes.ts";
@@ -109,7 +109,7 @@ export async function oneService(asking: Asking): Promise<Service> {
     definition: service.spec,
     author: service.author.value,
     framework_id: visit.frameworkId(),
-    last_deployment: deployment && shownDeployment(visit, deployment),
+    last_deployment: deployment && listedDeployment(visit, deployment, service.id),
     last_failure: failure && shownFailure(failure),
   };
   const { next, why, ...page } = await explainedInstances(visit, service.id, {});
