@@ -4,7 +4,7 @@
  */
 
 import type * as mesos from "../../protocol/v1/mesos.ts";
-import { OfferPool } from "../../sdk/placement/offer-pool.ts";
+import { type Answer, OfferPool } from "../../sdk/placement/offer-pool.ts";
 import { TaskLedger } from "../../sdk/task-ledger.ts";
 import type { Row, Table } from "../../std/table.ts";
 import type { Author, Input, Kinds, MasterEvent } from "./contract.ts";
@@ -13,6 +13,8 @@ import type { Turn } from "./turn.ts";
 
 /** An offer that grows returns at once. Any other would only wake the object. */
 const REFUSE_SECONDS = 86_400;
+/** Each takes a call of its own. */
+const LEFT_OVERS_MAX = 16;
 const KEY = "session";
 
 /** What has to outlast the object's sleep. */
@@ -77,7 +79,11 @@ export class Session {
       homeRegion: this.#homeRegion,
     });
     use(pool);
-    for (const answer of pool.answers(REFUSE_SECONDS)) effects.push({ type: "CALL", ...answer });
+    const answers = pool.answers(REFUSE_SECONDS);
+    const isOfUse = answers.some(({ call }) => call.type === "ACCEPT");
+    for (const answer of isOfUse ? answers.flatMap(asLeftOvers) : answers) {
+      effects.push({ type: "CALL", ...answer });
+    }
   }
 
   /** Something waits in the role that a declined offer might suit. */
@@ -99,4 +105,26 @@ export class Session {
       this.#rows.put(row);
     }
   }
+}
+
+/**
+ * Two declines within a second withhold an agent for a second (decision 6), so launches in quick
+ * succession would all go to the agent used last. An ACCEPT without operations returns an offer as
+ * left over instead. A batch that launches nothing is declined, and braked.
+ */
+function asLeftOvers(answer: Answer<Author>): readonly Answer<Author>[] {
+  if (answer.call.decline === undefined) return [answer];
+  const { offer_ids = [], filters } = answer.call.decline;
+  const answers = offer_ids
+    .slice(0, LEFT_OVERS_MAX)
+    .map(
+      (id): Answer<Author> => ({
+        call: { type: "ACCEPT", accept: { offer_ids: [id], operations: [], filters } },
+        authors: [],
+      }),
+    );
+  const decline = { offer_ids: offer_ids.slice(LEFT_OVERS_MAX), filters };
+  return decline.offer_ids.length === 0
+    ? answers
+    : [...answers, { call: { type: "DECLINE", decline } }];
 }
