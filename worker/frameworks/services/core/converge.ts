@@ -13,6 +13,7 @@ import { keepOnePerAgent } from "./every-agent.ts";
 import { awaitedOf, type Fleet, fleetOf } from "./fleet.ts";
 import { isDone, isWaiting } from "./instance-facts.ts";
 import { retire, staysInPlace } from "./instances.ts";
+import { adoptFromStrayTasks } from "./reservations.ts";
 import { failDeployment } from "./roll-back.ts";
 import { replace, updateInPlace } from "./rolling.ts";
 import type { Rollout } from "./rows.ts";
@@ -28,7 +29,7 @@ import { whyUnfinished } from "./why.ts";
 export function converge(turn: Turn, serviceId: string): void {
   if (!turn.state.targets.has(serviceId)) return;
   const fleet = fleetOf(turn.state, serviceId, turn.nowMs);
-  for (const stage of [tendAll, keepCount, updateOld, judgeRollout, rest]) {
+  for (const stage of [tendAll, keepCount, adoptFromStrayTasks, updateOld, judgeRollout, rest]) {
     stage(turn, fleet);
     if (turn.dirty.has(serviceId)) return;
   }

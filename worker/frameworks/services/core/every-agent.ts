@@ -7,6 +7,7 @@ import { admits } from "../../../sdk/placement/constraints.ts";
 import { fieldOf, type Site } from "../../../sdk/placement/site.ts";
 import { needsOf } from "../model/needs.ts";
 import type { Fleet } from "./fleet.ts";
+import { isDone } from "./instance-facts.ts";
 import { createInstance, retire, stopInstance } from "./instances.ts";
 import { resume } from "./scale.ts";
 import { agentOf } from "./selectors.ts";
@@ -24,14 +25,18 @@ export function coverAgents(turn: Turn, fleet: Fleet, sites: readonly Site[]): v
   }
 }
 
-/** A running instance on an agent that no longer fits stays until an update stops it. */
+/** Agents that no longer fit keep their instances until one runs on an agent that does. */
 export function keepOnePerAgent(turn: Turn, fleet: Fleet): void {
   const { target, definition, all, old, isUpdating } = fleet;
   const isAdmitted = admission(turn.state, fleet);
+  const hasMoved = all
+    .filter(isDone)
+    .flatMap((it) => agentOf(turn.state, it) ?? [])
+    .some(isAdmitted);
   const covered = new Set<string>();
   for (const instance of all.filter(({ goal }) => goal === "RUNNING")) {
     const site = agentOf(turn.state, instance);
-    const fits = site !== undefined && (instance.launch !== undefined || isAdmitted(site));
+    const fits = site !== undefined && (isAdmitted(site) || (instance.launch && !hasMoved));
     if (target.count === 0 || !fits || covered.has(site.agentId)) {
       retire(turn, instance);
       continue;

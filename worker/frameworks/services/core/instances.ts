@@ -2,7 +2,6 @@
 
 import { isResident, type RunSpec, tasksOf } from "../../../protocol/services/run-spec.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
-import { ANY_ROLE } from "../../../resources/roles.ts";
 import { uuid } from "../../../std/uuid.ts";
 import type { Author } from "../../core/contract.ts";
 import { instanceIdOf, taskIdOf } from "../model/ids.ts";
@@ -19,12 +18,12 @@ export function memberInId(instanceId: string): number {
 
 /** Whether its instances stay on their agents. An update then stops each before it starts it. */
 export function staysInPlace(spec: RunSpec): boolean {
-  return spec.rimrock.everyAgent || spec.rimrock.set !== undefined || isResident(spec);
+  return spec.rimrock.everyAgent || reserves(spec);
 }
 
 /** A set without volumes reserves too, so that nobody takes a member's ports. */
 export function reserves(spec: RunSpec): boolean {
-  return isResident(spec) || (spec.rimrock.set !== undefined && spec.role !== ANY_ROLE);
+  return isResident(spec) || spec.rimrock.set !== undefined;
 }
 
 export function hasVolumes({ reservation }: InstanceRow): boolean {
@@ -42,7 +41,7 @@ export function putInstance(turn: Turn, instance: InstanceRow): InstanceRow {
 export function createInstance(
   turn: Turn,
   { id: serviceId, version, revision }: Definition,
-  own: Partial<Pick<InstanceRow, "id" | "member" | "site" | "reservation">> = {},
+  own: Partial<Pick<InstanceRow, "id" | "member" | "site">> = {},
 ): InstanceRow {
   const seq = turn.state.tables.newSeq();
   // A step's seed has only 32 bits, so the time goes into the id as well.
@@ -121,6 +120,12 @@ export function removeInstance(turn: Turn, instance: InstanceRow): void {
   state.instances.delete(id);
   turn.dirty.add(instance.serviceId);
   forgetLostAgent(turn, site?.agentId);
+}
+
+/** Gives up a place whose reservation never came about. Volumes that a task may have used stay. */
+export function dropUnreserved(turn: Turn, instance: InstanceRow): void {
+  if (instance.incarnation === 0) decommission(turn, instance, {});
+  else removeInstance(turn, instance);
 }
 
 export function askForRelease({ state }: Turn, release: Omit<ReleaseRow, "seq">): void {

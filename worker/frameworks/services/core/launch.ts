@@ -11,7 +11,14 @@ import { launchOperation } from "../model/launch.ts";
 import { needsOf } from "../model/needs.ts";
 import { coverAgents } from "./every-agent.ts";
 import { type Fleet, fleetOf, memberAhead, placeableOf } from "./fleet.ts";
-import { hasVolumes, putInstance, reserves, stagedLaunch, staysInPlace } from "./instances.ts";
+import {
+  dropUnreserved,
+  hasVolumes,
+  putInstance,
+  reserves,
+  stagedLaunch,
+  staysInPlace,
+} from "./instances.ts";
 import { withVerdicts } from "./offer-record.ts";
 import { newReservation } from "./reservations.ts";
 import type { Definition, InstanceRow } from "./rows.ts";
@@ -73,8 +80,13 @@ function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[
       const needs = needsOf(spec, member === undefined ? undefined : site.hostPorts);
       placer = pool.placer({ needs, spread: new Spread(), instances: 1, rejections });
     }
+    const asked = verdicts.length;
     const placement = placer.next(claimOf(definition, instance));
-    if (placement === undefined) continue;
+    if (placement === undefined) {
+      const isRefused = verdicts.length > asked;
+      if (isRefused && instance.reservation?.isConfirmed === false) dropUnreserved(turn, instance);
+      continue;
+    }
     turn.state.index.line.used(spec.role, placement.site.agentId);
     const placed = withPlacement(instance, definition, placement);
     putInstance(turn, placed);

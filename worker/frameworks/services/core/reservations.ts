@@ -9,12 +9,15 @@ import type { Holding, OfferPool } from "../../../sdk/placement/offer-pool.ts";
 import { persistenceId } from "../../../sdk/placement/reservations.ts";
 import type { Author } from "../../core/contract.ts";
 import { parseTaskId, ROOT } from "../model/ids.ts";
+import type { Fleet } from "./fleet.ts";
 import { isWaiting } from "./instance-facts.ts";
 import { createInstance, memberInId, putInstance, removeInstance } from "./instances.ts";
-import type { InstanceRow, Reservation } from "./rows.ts";
-import { definitionOf, instancesOfService, rowsOf } from "./selectors.ts";
-import { noteStray } from "./strays.ts";
+import type { InstanceRow, InstanceSite, Reservation } from "./rows.ts";
+import { definitionOf, instancesOfService, rowsOf, straysOf } from "./selectors.ts";
+import { endStray, noteStray } from "./strays.ts";
 import type { Turn } from "./turn.ts";
+
+type Found = Omit<Holding, "site"> & { readonly site: Omit<InstanceSite, "hostPorts"> };
 
 export function newReservation(spec: RunSpec, instanceId: string): Reservation {
   const paths = persistentVolumesOf(spec).map(({ containerPath }) => containerPath);
@@ -43,7 +46,7 @@ export function reviewHoldings(turn: Turn, pool: OfferPool<Author>): void {
 }
 
 /** An instance follows its data, also to an agent that has returned under a new id. */
-function confirm(turn: Turn, instance: InstanceRow, holding: Holding): void {
+function confirm(turn: Turn, instance: InstanceRow, holding: Found): void {
   const { agentId, hostname } = holding.site;
   const { spec } = definitionOf(turn.state, instance);
   const { reservation = newReservation(spec, instance.id), site, lostSinceMs } = instance;
@@ -76,23 +79,44 @@ function reviewOrphan(turn: Turn, pool: OfferPool<Author>, holding: Holding): vo
     noteStray(turn, { id, kind: "VOLUME", serviceId, agentId, role });
 }
 
-/** An instance that would start on empty volumes takes its service's forgotten ones instead. */
-function adopt(turn: Turn, serviceId: string, holding: Holding): boolean {
+/** A stray task gives way, so that a waiting instance can start on its volumes. */
+export function adoptFromStrayTasks(turn: Turn, { definition, active }: Fleet): void {
   const { state } = turn;
-  const { key: id } = holding;
+  if (!isResident(definition.spec) || !active.some(isWaiting)) return;
+  for (const stray of straysOf(state, definition.id)) {
+    const { instanceId: id, incarnation } = parseTaskId(stray.id) ?? {};
+    if (id === undefined || incarnation === undefined || state.instances.has(id)) continue;
+    if (state.cold.wiped.get(id) !== undefined) continue;
+    const { agentId } = stray;
+    const site = { agentId, hostname: state.agents.get(agentId)?.hostname ?? agentId };
+    const heir = adopt(turn, definition.id, {
+      ...newReservation(definition.spec, id),
+      key: id,
+      site,
+    });
+    if (heir === undefined) continue;
+    putInstance(turn, { ...heir, incarnation });
+    endStray(turn, stray, {});
+  }
+}
+
+/** An instance that would start on empty volumes takes its service's forgotten ones instead. */
+function adopt(turn: Turn, serviceId: string, found: Found): InstanceRow | undefined {
+  const { state } = turn;
+  const { key: id } = found;
   const blank = instancesOfService(state, serviceId).find(
     (it) => isWaiting(it) && !it.site && (it.member === undefined || it.member === memberInId(id)),
   );
-  if (blank === undefined || state.cold.abandoned.get(id) !== undefined) return false;
+  if (blank === undefined || state.cold.abandoned.get(id) !== undefined) return undefined;
   const definition = definitionOf(state, blank);
   const { spec } = definition;
-  if (!isResident(spec) || !holdsAll(holding, newReservation(spec, id))) return false;
+  if (!isResident(spec) || !holdsAll(found, newReservation(spec, id))) return undefined;
   removeInstance(turn, blank);
-  confirm(turn, createInstance(turn, definition, { id, member: blank.member }), holding);
+  confirm(turn, createInstance(turn, definition, { id, member: blank.member }), found);
   state.strays.delete(id);
-  return true;
+  return state.instances.get(id);
 }
 
-function holdsAll(holding: Holding, { role, volumeIds }: Reservation): boolean {
+function holdsAll(holding: Found, { role, volumeIds }: Reservation): boolean {
   return holding.role === role && volumeIds.every((id) => holding.volumeIds.includes(id));
 }

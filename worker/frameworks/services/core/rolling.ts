@@ -1,6 +1,6 @@
 /** Replaces old instances with new ones, within the bounds of the upgrade strategy. */
 
-import { type RunSpec, schedulingOf } from "../../../protocol/services/run-spec.ts";
+import { isPod, type RunSpec, schedulingOf } from "../../../protocol/services/run-spec.ts";
 import { awaitedOf, type Fleet } from "./fleet.ts";
 import { isDone, isServing } from "./instance-facts.ts";
 import { retire, staysInPlace, stopInstance } from "./instances.ts";
@@ -29,7 +29,9 @@ export function rollingBounds(
   const times = (factor: number) => Math.round(count * factor * 1e6) / 1e6;
   const asked = Math.ceil(times(minimumHealthCapacity));
   const most = Math.floor(times(1 + maximumOverCapacity));
-  const maxCapacity = staysInPlace(spec) ? count : Math.max(most, asked + 1);
+  const isAttached =
+    !isPod(spec) && spec.container?.volumes.some((it) => it.external?.shared === false);
+  const maxCapacity = staysInPlace(spec) || isAttached ? count : Math.max(most, asked + 1);
   const wanted = isRollBack || spec.rimrock.set !== undefined ? count : asked;
   return { minHealthy: Math.max(0, Math.min(wanted, maxCapacity - 1)), maxCapacity };
 }

@@ -12,7 +12,7 @@ import type { State } from "./state.ts";
 import type { Turn } from "./turn.ts";
 
 /** A service has rows for so many waiting instances, however many it asks for. */
-export const WAITING_MAX = 1_000;
+const WAITING_MAX = 1_000;
 
 export function scale(turn: Turn, fleet: Fleet): void {
   const { active, target } = fleet;

@@ -1,24 +1,18 @@
 /** Named sets: exactly one instance for each number below the count. */
 
 import type { Fleet } from "./fleet.ts";
-import { createInstance, putInstance, retire } from "./instances.ts";
+import { createInstance, retire } from "./instances.ts";
 import { resume } from "./scale.ts";
 import type { Turn } from "./turn.ts";
 
 export function keepMembers(turn: Turn, { target, definition, all, active, leaving }: Fleet): void {
   // A wiped member holds its number until its task has ended.
   const byNumber = new Map(all.map((instance) => [instance.member, instance]));
-  // They are from before the service became a set.
-  const unnumbered = active.filter(({ member }) => member === undefined);
   for (let member = 0; member < target.count; member++) {
     const known = byNumber.get(member);
     if (known?.goal === "STOPPED") resume(turn, known);
-    if (known !== undefined) continue;
-    const heir = unnumbered.shift();
-    if (heir === undefined) createInstance(turn, definition, { member });
-    else putInstance(turn, { ...heir, member });
+    if (known === undefined) createInstance(turn, definition, { member });
   }
-  for (const instance of unnumbered) retire(turn, instance);
   // The last member leaves first, and alone.
   const surplus = active.filter(({ member = -1 }) => member >= target.count);
   surplus.sort((a, b) => (b.member ?? 0) - (a.member ?? 0));

@@ -4,10 +4,11 @@ import { type RunSpec, schedulingOf, tasksOf } from "../../../protocol/services/
 import { formatSpan } from "../../../std/readable.ts";
 import { type Fleet, inactiveMsOf, launchMsOf } from "./fleet.ts";
 import { isServing, isWaiting, startedMsOf } from "./instance-facts.ts";
-import { hasVolumes, putInstance, removeInstance, reserves, staysInPlace } from "./instances.ts";
+import { hasVolumes, putInstance, removeInstance, staysInPlace } from "./instances.ts";
 import type { InstanceRow } from "./rows.ts";
 import { definitionOf } from "./selectors.ts";
 import type { State } from "./state.ts";
+import { noteStray } from "./strays.ts";
 import { announce, type Turn } from "./turn.ts";
 
 /** An instance of `everyAgent` has no successor, so there is no hurry to forget it. */
@@ -68,9 +69,18 @@ function proofMsOf(state: State, instance: InstanceRow): number {
 }
 
 function expunge(turn: Turn, { definition }: Fleet, instance: InstanceRow): void {
-  const { member, goal, site, lostSinceMs = 0 } = instance;
+  const { id, serviceId, member, goal, site, reservation, lostSinceMs = 0 } = instance;
   removeInstance(turn, instance);
   if (member === undefined || goal !== "RUNNING") return;
+  if (site && reservation?.isConfirmed && hasVolumes(instance)) {
+    noteStray(turn, {
+      id,
+      serviceId,
+      kind: "VOLUME",
+      agentId: site.agentId,
+      role: reservation.role,
+    });
+  }
   const away = `${site?.hostname} has been away for ${formatSpan(turn.nowMs - lostSinceMs)}`;
   announce(turn, definition, "service.member_replaced", `Member ${member} starts afresh: ${away}.`);
 }
@@ -83,18 +93,16 @@ function followTarget(turn: Turn, fleet: Fleet, instance: InstanceRow): void {
   const isOld = instance.revision !== revision;
   if (isOld && fleet.isUpdating && !isUpdating && (incarnation > 0 || !staysInPlace(spec))) return;
   const keepsPlace = reservation
-    ? hasVolumes(instance) || (reserves(spec) && reservation.role === spec.role)
+    ? reservation.role === spec.role
     : site === undefined || staysInPlace(spec);
   if (!keepsPlace) {
     removeInstance(turn, instance);
     return;
   }
-  const member = spec.rimrock.set && instance.member;
   putInstance(turn, {
     ...instance,
     version,
     revision,
-    member,
     isUpdating: undefined,
     retryMs: undefined,
   });

@@ -88,8 +88,13 @@ function endLaunch(
   if (failed !== undefined) recordFailure(turn, instance, failed);
   const retryMs = failed && backOff(turn, instance, instance.launch);
   const stays = staysInPlace(definitionOf(turn.state, instance).spec);
-  if (stays && status.state === "TASK_GONE_BY_OPERATOR") {
-    // The machine never returns, so there is nothing to wait for or to release.
+  const { incarnation, reservation } = instance;
+  const wasNeverReserved =
+    status.reason === "REASON_INVALID_OFFERS" &&
+    incarnation === 1 &&
+    reservation?.isConfirmed === false;
+  if (wasNeverReserved || (stays && status.state === "TASK_GONE_BY_OPERATOR")) {
+    // There is nothing on that machine to wait for, or to release.
     removeInstance(turn, { ...instance, reservation: undefined });
   } else if (instance.goal === "DECOMMISSIONED") removeInstance(turn, instance);
   else {
