@@ -28,7 +28,7 @@ export function commandOf(task: TestTask): string | undefined {
   return task.info.command?.value;
 }
 
-/** A task's command decides its fate: `crash` fails, `sick` stays unhealthy, `slow` stays staging. */
+/** The command decides: `crash` fails, `sick` stays unhealthy, `slow` stays staging. */
 function obey(task: TestTask): void {
   if (commandOf(task) === "slow") return;
   task.run();
@@ -42,13 +42,14 @@ export async function startEngine(agents: ClusterOptions["agents"] = 1) {
   /** After each step. */
   const counts: { readonly serving: number; readonly launched: number }[] = [];
   let latest: State | undefined;
+  let aheadMs = 0;
   let onVisit = (_: Visit<ServicesKinds>) => {};
   const services: BuiltIn<ServicesKinds> = {
     frameworkName: "marathon",
     core: {
       ...servicesCore,
       step(state, stamped) {
-        const outcome = servicesCore.step(state, stamped);
+        const outcome = servicesCore.step(state, { ...stamped, nowMs: stamped.nowMs + aheadMs });
         const broken = brokenInvariant(state);
         assert(broken === undefined, `invariant ${broken}`);
         latest = state;
@@ -90,6 +91,10 @@ export async function startEngine(agents: ClusterOptions["agents"] = 1) {
     counts,
     state,
     send,
+    /** Moves only the clock that the core sees. */
+    skipAhead(ms: number) {
+      aheadMs += ms;
+    },
     deployFile,
     deploy: (app: object, request?: Partial<ChangeRequest>, token?: string) =>
       deployFile({ id: "/web", cmd: "v1", cpus: 0.1, ...app }, request, token),

@@ -156,3 +156,19 @@ test("a principal cannot change, kill or cancel the work of another", async () =
   expect(replies.map(({ ok }) => ok)).toEqual([false, false, false, false]);
   expect(engine.commands()).toEqual(["slow"]);
 });
+
+test.each([
+  { app: { instances: 2 }, left: ["agent-2", "agent-2"] },
+  { app: { rimrock: { everyAgent: true } }, left: ["agent-2"] },
+])("a drained agent holds no update up: $app", async ({ app, left }) => {
+  const { cluster, ...engine } = await startEngine(2);
+  await engine.deploy(app);
+  const { onKill } = cluster;
+  cluster.onKill = (task) => task.report({ state: "TASK_KILLED", reason: "REASON_AGENT_DRAINING" });
+  const drain_agent = { agent_id: { value: cluster.agents[0]?.id } };
+  await cluster.request("POST", "/api/v1", { type: "DRAIN_AGENT", drain_agent });
+  cluster.onKill = onKill;
+  await engine.deploy({ ...app, cmd: "v2" });
+  await cluster.advance(2_000);
+  expect([engine.hosts(), engine.state().deployments.size]).toEqual([left, 0]);
+});

@@ -148,3 +148,13 @@ test.each(["ended", "running"])(
     expect([engine.volumes().length, engine.state().deployments.size]).toEqual([3, 0]);
   },
 );
+
+test("a member whose agent is marked gone starts on another", async () => {
+  const { cluster, ...engine } = await startEngine(2);
+  await engine.deploy({ ...SET, instances: 1 });
+  const { agent } = engine.task();
+  const mark_agent_gone = { agent_id: { value: agent.id } };
+  await cluster.request("POST", "/api/v1", { type: "MARK_AGENT_GONE", mark_agent_gone });
+  await cluster.advance(2_000);
+  expect(cluster.tasks().map((task) => task.agent === agent)).toEqual([false]);
+});

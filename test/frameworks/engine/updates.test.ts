@@ -176,3 +176,23 @@ test("old versions and deployments are dropped, but not the version of a running
   expect(storedVersions(engine.state().cold.definitions, "/web", 100)).toHaveLength(51);
   expect(engine.history()).toHaveLength(50);
 });
+
+test("an update starts without the delay, which the crashed version still sits out", async () => {
+  const engine = await startEngine();
+  await engine.deploy({ backoffSeconds: 10 });
+  engine.task().end();
+  await engine.cluster.settle();
+  await engine.deploy({ cmd: "slow" });
+  expect(engine.commands()).toEqual(["slow"]);
+});
+
+test("a deleted service is purged after 30 days, with the group versions that had it", async () => {
+  const engine = await startEngine(0);
+  await engine.deploy({ instances: 0 });
+  await engine.remove();
+  engine.skipAhead(31 * 86_400_000);
+  await engine.deploy({ id: "/other", instances: 0 });
+  expect(storedVersions(engine.state().cold.definitions, "/web")).toEqual([]);
+  expect(groupVersionsOf(engine.state(), "/")).toHaveLength(2);
+  expect(engine.history()).toHaveLength(1);
+});

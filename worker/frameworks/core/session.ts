@@ -115,14 +115,12 @@ export class Session {
 function asLeftOvers(answer: Answer<Author>): readonly Answer<Author>[] {
   if (answer.call.decline === undefined) return [answer];
   const { offer_ids = [], filters } = answer.call.decline;
-  const answers = offer_ids
-    .slice(0, LEFT_OVERS_MAX)
-    .map(
-      (id): Answer<Author> => ({
-        call: { type: "ACCEPT", accept: { offer_ids: [id], operations: [], filters } },
-        authors: [],
-      }),
-    );
+  const answers = offer_ids.slice(0, LEFT_OVERS_MAX).map(
+    (id): Answer<Author> => ({
+      call: { type: "ACCEPT", accept: { offer_ids: [id], operations: [], filters } },
+      authors: [],
+    }),
+  );
   const decline = { offer_ids: offer_ids.slice(LEFT_OVERS_MAX), filters };
   return decline.offer_ids.length === 0
     ? answers

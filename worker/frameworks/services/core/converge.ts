@@ -20,7 +20,7 @@ import type { Rollout } from "./rows.ts";
 import { isInformed, scale } from "./scale.ts";
 import { lockOf, ownedOf } from "./selectors.ts";
 import { keepMembers } from "./sets.ts";
-import { tend, timesOf } from "./tend.ts";
+import { needsTending, tend, timesOf } from "./tend.ts";
 import { announce, notify, type Turn } from "./turn.ts";
 import { gatheringEndMs, wantOf } from "./want.ts";
 import { whyUnfinished } from "./why.ts";
@@ -36,7 +36,7 @@ export function converge(turn: Turn, serviceId: string): void {
 }
 
 function tendAll(turn: Turn, fleet: Fleet): void {
-  for (const instance of fleet.all) tend(turn, fleet, instance);
+  for (const instance of fleet.all.filter(needsTending)) tend(turn, fleet, instance);
 }
 
 function keepCount(turn: Turn, fleet: Fleet): void {
@@ -120,7 +120,7 @@ function rest(turn: Turn, fleet: Fleet): void {
   const isQueued = active.some(isWaiting) || (active.length === 0 && target.count > 0);
   const queuedMs = isQueued ? (target.queuedMs ?? nowMs) : undefined;
   const gatheredMs = gatheringEndMs(definition.spec, queuedMs);
-  const times = all.flatMap((instance) => timesOf(state, fleet, instance));
+  const times = all.filter(needsTending).flatMap((instance) => timesOf(state, fleet, instance));
   times.push(gatheredMs, target.rollout?.deadlineMs ?? Infinity);
   const isProved = old.length === 0 && lockOf(state, id) === undefined && isReached(fleet);
   const rested = {

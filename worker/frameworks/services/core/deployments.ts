@@ -4,7 +4,8 @@ import { instancesOf } from "../../../protocol/services/run-spec.ts";
 import { defined } from "../../../std/assert.ts";
 import { uuid } from "../../../std/uuid.ts";
 import { recordDeployment } from "./history.ts";
-import { decommission } from "./instances.ts";
+import { isWaiting } from "./instance-facts.ts";
+import { decommission, putInstance } from "./instances.ts";
 import { type ChangePlan, hasOutdated } from "./plan.ts";
 import type { Action, Definition, Deployment, DeploymentRow, Ending, TargetRow } from "./rows.ts";
 import { affectedIds, definitionAt, instancesOfService, ownedOf } from "./selectors.ts";
@@ -113,6 +114,7 @@ function beginAction(turn: Turn, deployment: Deployment, { type, id }: Action): 
     state.targets.put({ ...target, count: 0 });
     return;
   }
+  if (type === "RESTART") handDownDelay(turn, id);
   const hasCanaries = type === "RESTART" && !isRollBack && hasOutdated(state, service);
   const canaries = (hasCanaries && service.spec.rimrock.canaries) || undefined;
   state.targets.put({
@@ -121,6 +123,15 @@ function beginAction(turn: Turn, deployment: Deployment, { type, id }: Action): 
     rollout: { ...rollout, canaries, deadlineMs: deadlineOf(turn, service) },
   });
   announce(turn, service, "service.deploying", `Deployment ${deployment.id} has begun.`);
+}
+
+/** The waiting instances of the old revision sit out its delay; the new revision has none. */
+function handDownDelay(turn: Turn, id: string): void {
+  const backoff = turn.state.targets.get(id)?.backoff;
+  if (backoff === undefined) return;
+  for (const instance of instancesOfService(turn.state, id).filter(isWaiting)) {
+    putInstance(turn, { ...instance, retryMs: backoff.failedMs + backoff.delayMs });
+  }
 }
 
 /** A new definition starts without a backoff; a new count does not. */

@@ -28,6 +28,8 @@ import { nextIncarnation } from "./strays.ts";
 import { notify, notifyOfAllTasks, type Turn } from "./turn.ts";
 import { gatheringEndMs } from "./want.ts";
 
+const WORK_PER_LAUNCH = 10;
+
 /** The instances of one version, and where their verdicts go. */
 interface Placing {
   readonly pool: OfferPool<Author>;
@@ -36,7 +38,7 @@ interface Placing {
   readonly verdicts: Verdict[];
 }
 
-/** Returns how many looks at an offer it took. */
+/** Returns the work that it took, in looks at an offer. */
 export function placeService(
   turn: Turn,
   pool: OfferPool<Author>,
@@ -61,7 +63,7 @@ export function placeService(
     state.cold.offers.put(id, withVerdicts(state.cold.offers.get(id), verdicts));
     notify(turn, [ownedOf(fleet.definition)], { type: "WAIT_CHANGED", id });
   }
-  return verdicts.length;
+  return verdicts.reduce((work, { misfit }) => work + (misfit ? 1 : WORK_PER_LAUNCH), 0);
 }
 
 function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[]): void {

@@ -26,6 +26,11 @@ export function tend(turn: Turn, fleet: Fleet, instance: InstanceRow): void {
   }
 }
 
+/** Most instances are at rest: only a status or a decision changes them. */
+export function needsTending({ launch, lostSinceMs }: InstanceRow): boolean {
+  return !launch?.isProved || launch.stop !== undefined || lostSinceMs !== undefined;
+}
+
 /** The times at which something changes for the instance. Some are past, or infinite. */
 export function timesOf(state: State, fleet: Fleet, instance: InstanceRow): readonly number[] {
   const { spec } = fleet.definition;
