@@ -20,6 +20,7 @@ export type RequirementName =
   | "minio"
   | "chromium"
   | "python"
+  | "python-marathon"
   | "prometheus"
   | "archivers"
   | "image-tools";
@@ -79,6 +80,10 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
     existsSync("/usr/bin/chromium") ? undefined : "Chromium missing; apt-get install chromium",
   minio: () => (onPath("minio") ? undefined : "minio missing; conda-forge has it as minio-server"),
   python: () => (onPath("python3") ? undefined : "python3 missing; apt-get install python3"),
+  "python-marathon": () =>
+    existsSync("/usr/lib/python3/dist-packages/marathon")
+      ? undefined
+      : "Marathon's client missing; apt-get install python3-marathon",
   prometheus: () =>
     onPath("prometheus") && onPath("promtool")
       ? undefined

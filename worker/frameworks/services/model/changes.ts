@@ -48,12 +48,17 @@ export function changePod(sent: Sent, reading: Reading): Changed {
   return change([{ ...sent, kind: "pods" }], reading, "REPLACE");
 }
 
-/** The group is the change's first. A relative id hangs below the URL's, unless it repeats that. */
+/** The group is the change's first. */
 export function changeGroup(sent: Sent, reading: Reading): Changed {
+  const entry = { document: sent.document, id: groupPathOf(sent), kind: "groups" } as const;
+  return change([entry], reading, "REPLACE");
+}
+
+/** A relative id hangs below the URL's, unless it repeats that. */
+export function groupPathOf(sent: Sent): string {
   const base = absoluteId(sent.id ?? ROOT);
   const own = ownId(sent) ?? base;
-  const id = own.startsWith("/") || absoluteId(own) === base ? own : `${base}/${own}`;
-  return change([{ document: sent.document, id, kind: "groups" }], reading, "REPLACE");
+  return own.startsWith("/") || absoluteId(own) === base ? own : `${base}/${own}`;
 }
 
 /** An app, a pod or a group, or a list of them. */

@@ -6,11 +6,13 @@ import { err, ok, type Result } from "../../../std/result.ts";
 import type { Refusal } from "../../task/refusal.ts";
 import type { Tree } from "./tree.ts";
 
-const FIRST = 10_000;
-const LAST = 19_999;
+export const FIRST_SERVICE_PORT = 10_000;
+export const LAST_SERVICE_PORT = 19_999;
 
 export function servicePortsOf(spec: RunSpec): number[] {
-  return portsOf(spec).flatMap(({ servicePort }) => servicePort ?? []);
+  if (isPod(spec)) return [];
+  const defined = spec.portDefinitions?.map(({ port }) => port);
+  return defined ?? spec.container?.portMappings?.map(({ servicePort }) => servicePort) ?? [];
 }
 
 /** Replaces each 0 by a number that the stored app has, or else by one that no app has. */
@@ -19,7 +21,7 @@ export function withServicePorts(
   tree: Tree,
 ): Result<RunSpec[], Refusal> {
   const asked = new Set(specs.flatMap(servicePortsOf));
-  let next = FIRST;
+  let next = FIRST_SERVICE_PORT;
   const takeFree = (): number => {
     while (asked.has(next) || tree.hasServicePort(next)) next++;
     return next++;
@@ -32,8 +34,10 @@ export function withServicePorts(
           keptPorts(spec, tree.spec(spec.id)).map((port) => port || takeFree()),
         ),
   );
-  if (next <= LAST + 1) return ok(numbered);
-  const message = `All service ports from ${FIRST} to ${LAST} are in use. Name a port, or send "portDefinitions": [] if the app needs none.`;
+  if (next <= LAST_SERVICE_PORT + 1) return ok(numbered);
+  const message =
+    `All service ports from ${FIRST_SERVICE_PORT} to ${LAST_SERVICE_PORT} are in use. ` +
+    'Name a port, or send "portDefinitions": [] if the app needs none.';
   return err({ status: 500, message, details: [] });
 }
 
