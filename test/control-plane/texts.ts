@@ -12,6 +12,8 @@ type Undo = readonly [space: string, key: string, before: string | undefined];
 export class MemoryTexts implements Texts {
   rowsWritten = 0;
   readonly #spaces = new Map<string, Map<string, string>>();
+  /** The keys of each space that has been listed. */
+  readonly #sorted = new Map<string, string[]>();
   readonly #faults: (TextFaults & { readonly clock: Clock }) | undefined;
   readonly #pending: Undo[][] = [];
   #open: Undo[] | undefined;
@@ -36,11 +38,18 @@ export class MemoryTexts implements Texts {
   }
 
   keys(space: string, { prefix = "", after, order, limit }: KeyRange): readonly string[] {
-    const isBeyond = (key: string) =>
-      after === undefined || (order === "DESCENDING" ? key < after : key > after);
-    const all = [...(this.#spaces.get(space)?.keys() ?? [])];
-    const keys = all.filter((key) => key.startsWith(prefix) && isBeyond(key)).sort();
-    return (order === "DESCENDING" ? keys.reverse() : keys).slice(0, limit);
+    const keys = this.#sorted.get(space) ?? [...(this.#spaces.get(space)?.keys() ?? [])].sort();
+    this.#sorted.set(space, keys);
+    const first = countWhile(keys, (key) => key < prefix);
+    const end = countWhile(keys, (key) => key < prefix || key.startsWith(prefix));
+    if (order === "DESCENDING") {
+      const below = countWhile(keys, (key) => after === undefined || key < after);
+      const to = Math.min(end, below);
+      return keys.slice(Math.max(first, to - limit), to).reverse();
+    }
+    const passed = countWhile(keys, (key) => after !== undefined && key <= after);
+    const from = Math.max(first, passed);
+    return keys.slice(from, Math.min(end, from + limit));
   }
 
   values(space: string): Iterable<string> {
@@ -103,7 +112,21 @@ export class MemoryTexts implements Texts {
   #put([space, key, text]: Undo): void {
     const texts = this.#spaces.get(space) ?? new Map<string, string>();
     this.#spaces.set(space, texts);
+    const sorted = this.#sorted.get(space) ?? [];
+    const at = countWhile(sorted, (each) => each < key);
+    sorted.splice(at, texts.has(key) ? 1 : 0, ...(text === undefined ? [] : [key]));
     if (text === undefined) texts.delete(key);
     else texts.set(key, text);
   }
+}
+
+/** A binary search: `holds` is true for the first keys only. */
+function countWhile(keys: readonly string[], holds: (key: string) => boolean): number {
+  let [low, high] = [0, keys.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (holds(keys[middle] ?? "")) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }
