@@ -68,6 +68,7 @@ function readConfig(given: GivenOptions, sources: OptionSources) {
     port: given.value("port"),
     /** Without --port, the agent picks a free port if the default is taken. */
     isPortGiven: given.text("port") !== undefined,
+    dns: given.value("dns"),
     insecureLocal: given.has("insecure-local"),
     /** Only the resources that were given; the agent discovers the other kinds. */
     resources: readResources(given, defaultRole) ?? [],

@@ -13,7 +13,7 @@ import type { AgentView } from "./api/view.ts";
 import { buildFacts } from "./build.ts";
 import { runChecks } from "./check/run-checks.ts";
 import { type Config, readCommandLine } from "./config.ts";
-import { newState } from "./core/state.ts";
+import { type AgentState, newState } from "./core/state.ts";
 import { readTextFile } from "./options/sources.ts";
 import { helpText, variableOf } from "./options/table.ts";
 import { HEADERS_VARIABLE } from "./outward/headers.ts";
@@ -26,7 +26,7 @@ import {
   launchParts,
   MESOS_VERSION,
   makeContainerizer,
-  makeTransport,
+  makePoster,
   makeUpkeep,
   makeUploader,
   openApi,
@@ -39,8 +39,10 @@ import { ContainerInputs } from "./shell/containers/container-input.ts";
 import { ExecutorStreams } from "./shell/executor-streams.ts";
 import { History } from "./shell/history.ts";
 import { closeInheritedDescriptors } from "./shell/inherited-descriptors.ts";
+import { pollTransport } from "./shell/link/poll.ts";
 import { stderrLog } from "./shell/log.ts";
 import { LogFile } from "./shell/log-file.ts";
+import type { Transport } from "./shell/ports.ts";
 import { reconfigure } from "./shell/reconfiguration.ts";
 import { keepStartReserve } from "./shell/reserve-space.ts";
 import { exit, handleSignals, shutDownRunning } from "./shell/shutdown.ts";
@@ -109,7 +111,7 @@ async function run(setup: Setup): Promise<void> {
   log(`agent ${rows.agent[0]?.id ?? "(new)"} at ${work.path}, ${describeAgent(config, port)}`);
   const history = new History(join(metaDirectory, "history"));
   const parts = { ...setup, ...launchParts(setup, { state, containerizer, port }), history };
-  const transport = orRefuse(makeTransport(setup, state));
+  const transport = await connect(setup, state);
   const tailBytes = (): number | undefined => runner.host.session.outputTailBytes;
   const logsSettled = (): Promise<void> => upkeep.logsSettled();
   const uploader = makeUploader(setup, { state, transport, tailBytes, logsSettled });
@@ -154,6 +156,18 @@ async function run(setup: Setup): Promise<void> {
   keepStartReserve(metaDirectory);
   upkeep.start((obstacle) => submit({ type: "LAUNCH_OBSTACLE", obstacle }));
   counters.recoverySeconds = (Date.now() - view.startedMs) / 1_000;
+}
+
+/** The link and the DNS server share the machine's token. */
+async function connect(setup: Setup, state: AgentState): Promise<Transport> {
+  const { config, log } = setup;
+  const poster = orRefuse(makePoster(setup, state));
+  if (config.dns !== undefined) {
+    const { serveDns } = await import("./dns/dns.ts");
+    orRefuse(await serveDns(config.dns, poster, log));
+    log(`DNS for .mesos at ${config.dns.ip}:${config.dns.port}`);
+  }
+  return pollTransport(config.master, poster);
 }
 
 function orRefuse<T, E>(result: Result<T, E>, describe: (error: E) => string = String): T {

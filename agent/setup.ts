@@ -26,13 +26,11 @@ import { TerminalInputs } from "./shell/containers/input.ts";
 import { ExecutorTokens, readExecutorKey } from "./shell/executor-tokens.ts";
 import { FetchCache } from "./shell/fetcher/cache.ts";
 import { keyFile } from "./shell/link/machine-key.ts";
-import { pollTransport } from "./shell/link/poll.ts";
-import { createPoster } from "./shell/link/poster.ts";
+import { createPoster, type Poster } from "./shell/link/poster.ts";
 import { TokenPoster } from "./shell/link/token-poster.ts";
 import type { Log } from "./shell/log.ts";
 import { putSigned } from "./shell/output/put.ts";
 import { OutputUploader, type UploaderOptions } from "./shell/output/uploader.ts";
-import type { Transport } from "./shell/ports.ts";
 import { SecretFiles } from "./shell/secrets/secret-files.ts";
 import type { SteadyClock } from "./shell/steady-clock.ts";
 import { ImageCollector, SandboxCollector } from "./shell/upkeep/sandbox-collector.ts";
@@ -129,10 +127,10 @@ export async function openApi({ config, work }: Setup) {
   });
 }
 
-export function makeTransport(
+export function makePoster(
   { config, work, outward, log }: Setup,
   state: AgentState,
-): Result<Transport, string> {
+): Result<Poster, string> {
   const keys = keyFile(work.path);
   const stored = keys.read();
   if (!stored.ok) return stored;
@@ -144,7 +142,7 @@ export function makeTransport(
     monotonicMs: () => performance.now(),
     log,
   });
-  return ok(pollTransport(config.master, poster));
+  return ok(poster);
 }
 
 export function agentFacts({ config, gpus }: Setup, port: number, clock: SteadyClock): AgentFacts {

@@ -97,6 +97,11 @@ export const agentOptions = {
     parse: values.ipv4,
   },
   "insecure-local": { help: "that API needs no token: any local user may call it" },
+  dns: {
+    placeholder: "IPV4[:PORT]",
+    help: "answer DNS questions for services there, like web.marathon.mesos",
+    parse: values.dnsAddress,
+  },
   "executor-registration-timeout": {
     placeholder: "TIME",
     help: "how long a custom executor may take to send its first SUBSCRIBE",

@@ -3,6 +3,7 @@
 import { isAbsolute, resolve } from "node:path";
 import { parseDomainText } from "../../worker/protocol/domain-text.ts";
 import { HOST_NAME } from "../../worker/protocol/identifiers.ts";
+import type { Address } from "../../worker/protocol/services/endpoints.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { isObject } from "../../worker/protocol/wire/descriptor.ts";
 import {
@@ -57,6 +58,13 @@ export function port(text: string): Parsed<number> {
   const number = /^\d{1,5}$/.test(text) ? Number(text) : 0;
   if (number >= 1 && number <= 65_535) return ok(number);
   return err(`'${text}' is not a port; write a number from 1 to 65535`);
+}
+
+export function dnsAddress(text: string): Parsed<Address> {
+  const [ip = "", number = "53", extra] = text.split(":");
+  const parsed = port(number);
+  if (ipv4(ip).ok && parsed.ok && extra === undefined) return ok({ ip, port: parsed.value });
+  return err(`'${text}' is not an address; write one like 127.0.0.1:53`);
 }
 
 export function fileCount(text: string): Parsed<number> {

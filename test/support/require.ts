@@ -17,6 +17,8 @@ export type RequirementName =
   | "mesos-go"
   | "debian-packages"
   | "curl"
+  | "dig"
+  | "proxies"
   | "minio"
   | "chromium"
   | "python"
@@ -76,6 +78,11 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
       ? undefined
       : "mesos-go or Go missing; apt-get install golang-go golang-github-mesos-mesos-go-dev",
   curl: () => (onPath("curl") ? undefined : "curl missing; apt-get install curl"),
+  dig: () => (onPath("dig") ? undefined : "dig missing; apt-get install bind9-dnsutils"),
+  proxies: () => {
+    const absent = ["haproxy", "nginx", "caddy"].filter((name) => !onPath(name));
+    return absent.length === 0 ? undefined : `${absent.join(", ")} missing; apt-get install them`;
+  },
   chromium: () =>
     existsSync("/usr/bin/chromium") ? undefined : "Chromium missing; apt-get install chromium",
   minio: () => (onPath("minio") ? undefined : "minio missing; conda-forge has it as minio-server"),

@@ -30,6 +30,8 @@ export type PostError =
     };
 
 export interface PostOptions {
+  /** For the one read outside the link: the endpoints of services. */
+  readonly method?: "GET";
   /** Until the whole answer is there. */
   readonly timeoutMs: number;
   readonly signal?: AbortSignal;
@@ -62,7 +64,7 @@ export function createPoster(base: URL, outward: Outward, extra: ExtraHeaders = 
       };
       const sent = request(
         new URL(`${prefix}${path}`, base),
-        { method: "POST", agent, headers, signal: options.signal },
+        { method: options.method ?? "POST", agent, headers, signal: options.signal },
         (response) => void readAnswer(response, base).then(settle),
       );
       const timer = setTimeout(() => sent.destroy(new Error("ETIMEDOUT")), options.timeoutMs);

@@ -1,0 +1,34 @@
+/** `--dns`: serves the names of services, which it reads with the machine's own token. */
+
+import type { Address, EndpointPage } from "../../worker/protocol/services/endpoints.ts";
+import { err, ok } from "../../worker/std/result.ts";
+import type { PostError, Poster } from "../shell/link/poster.ts";
+import type { Log } from "../shell/log.ts";
+import { Directory, type Found } from "./directory.ts";
+import { listenForDns } from "./server.ts";
+
+/** Resolvers give up after 5 s. */
+const READ_TIMEOUT_MS = 4_000;
+
+export function serveDns(address: Address, poster: Poster, log: Log) {
+  const read = (label: string) => readEndpoints(poster, label);
+  const directory = new Directory({ read, monotonicMs: () => performance.now(), log });
+  return listenForDns(address, (label) => directory.find(label), log);
+}
+
+async function readEndpoints(poster: Poster, label: string): Promise<Found> {
+  const path = `/services/endpoints?name=${encodeURIComponent(label)}`;
+  const answer = await poster.post(path, "", { method: "GET", timeoutMs: READ_TIMEOUT_MS });
+  if (!answer.ok) return err(describe(answer.error));
+  try {
+    const page: EndpointPage = JSON.parse(answer.value);
+    return ok(page.services[0]);
+  } catch {
+    return err("the answer is not the control plane's");
+  }
+}
+
+function describe(error: PostError): string {
+  if (error.code === "STATUS") return `status ${error.status}`;
+  return error.code === "REFUSED" ? error.why : error.errno;
+}

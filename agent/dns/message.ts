@@ -1,0 +1,139 @@
+/** Answers one DNS message, as the authority for `mesos`. It forwards nothing. */
+
+import { randomInt } from "node:crypto";
+import * as dns from "dns-packet";
+import { prng } from "../../worker/std/prng.ts";
+import { type Find, lookUp, type Records, ZONE } from "./zone.ts";
+
+/** Short, because an instance drains for only a few seconds. */
+const TTL_SECONDS = 1;
+const HEADER_BYTES = 12;
+/** RFC 1035's limits, and for EDNS the size that no path fragments. */
+const BYTES_MAX = { UDP: 512, EDNS: 1_232, TCP: 65_535 };
+const OPCODE_BITS = 0x7800;
+const RESPONSE_BIT = 0x8000;
+const CODES = { FORMERR: 1, SERVFAIL: 2, NXDOMAIN: 3, NOTIMP: 4, REFUSED: 5 };
+
+const SOA: dns.Answer = {
+  type: "SOA",
+  name: ZONE,
+  ttl: TTL_SECONDS,
+  data: {
+    mname: ZONE,
+    rname: ZONE,
+    serial: 1,
+    refresh: 60,
+    retry: 60,
+    expire: 86_400,
+    minimum: TTL_SECONDS,
+  },
+};
+
+type Reply = Pick<dns.Packet, "answers" | "authorities" | "additionals"> & {
+  readonly flags: number;
+};
+
+/** Undefined if the bytes are not a query: answering an answer could start a loop. */
+export async function answerMessage(
+  bytes: Buffer,
+  transport: "UDP" | "TCP",
+  find: Find,
+): Promise<Buffer | undefined> {
+  if (bytes.length < HEADER_BYTES || bytes.readUInt16BE(2) & RESPONSE_BIT) return undefined;
+  const head = { type: "response", id: bytes.readUInt16BE(0) } as const;
+  const echoed = bytes.readUInt16BE(2) & (OPCODE_BITS | dns.RECURSION_DESIRED);
+  if (echoed & OPCODE_BITS) return dns.encode({ ...head, flags: echoed | CODES.NOTIMP });
+  const { questions = [], additionals = [] } = decoded(bytes);
+  const [question, second] = questions;
+  // The library cannot write back a name that was not UTF-8.
+  if (question === undefined || second !== undefined || question.name.includes("\ufffd"))
+    return dns.encode({ ...head, flags: echoed | CODES.FORMERR });
+  const edns = additionals.find((record) => record.type === "OPT");
+  const reply = edns?.ednsVersion ? { flags: 0 } : await replyTo(question, find);
+  const datagram = Math.max(BYTES_MAX.UDP, Math.min(edns?.udpPayloadSize ?? 0, BYTES_MAX.EDNS));
+  const own = edns ? [ownEdns(edns)] : [];
+  const frame = { ...head, questions, authorities: reply.authorities, additionals: own };
+  const room = {
+    bytes: (transport === "TCP" ? BYTES_MAX.TCP : datagram) - dns.encodingLength(frame),
+  };
+  const answers = takeFitting(reply.answers, room);
+  // Over TCP a client has nothing larger to try, and a random thousand serve it well.
+  const isCut = transport === "UDP" && room.bytes < 0;
+  return dns.encode({
+    ...frame,
+    flags: echoed | reply.flags | (isCut ? dns.TRUNCATED_RESPONSE : 0),
+    answers,
+    additionals: [...takeFitting(reply.additionals, room), ...own],
+  });
+}
+
+function decoded(bytes: Buffer): dns.Packet {
+  try {
+    return dns.decode(bytes);
+  } catch {
+    return {};
+  }
+}
+
+/** The extended code 1 is BADVERS (RFC 6891, 6.1.3). */
+function ownEdns(asked: dns.OptAnswer): dns.OptAnswer {
+  const extendedRcode = asked.ednsVersion === 0 ? 0 : 1;
+  return {
+    ...asked,
+    udpPayloadSize: BYTES_MAX.EDNS,
+    extendedRcode,
+    ednsVersion: 0,
+    flags: 0,
+    options: [],
+  };
+}
+
+/** Leaves `room` negative if a record did not fit. */
+function takeFitting(
+  records: readonly dns.Answer[] | undefined,
+  room: { bytes: number },
+): dns.Answer[] {
+  const taken: dns.Answer[] = [];
+  for (const record of records ?? []) {
+    room.bytes -= dns.encodingLength({ answers: [record] }) - HEADER_BYTES;
+    if (room.bytes < 0) break;
+    taken.push(record);
+  }
+  return taken;
+}
+
+async function replyTo(question: dns.Question, find: Find): Promise<Reply> {
+  const name = question.name.toLowerCase();
+  const isOurs = `.${name}`.endsWith(`.${ZONE}`) && question.class === "IN";
+  if (!isOurs || question.type.endsWith("XFR")) return { flags: CODES.REFUSED };
+  const flags = dns.AUTHORITATIVE_ANSWER;
+  if (name === ZONE && question.type === "SOA") return { flags, answers: [SOA] };
+  const found = await lookUp(name, find);
+  if (!found.ok) return { flags: CODES.SERVFAIL };
+  if (found.value === undefined) return { flags: flags | CODES.NXDOMAIN, authorities: [SOA] };
+  const answers = recordsOf(question.name, found.value).filter(({ type }) =>
+    ["ANY", type].includes(question.type),
+  );
+  if (answers.length === 0) return { flags, authorities: [SOA] };
+  const hosts = new Map(found.value.targets?.map((target) => [target.name, target.ip]));
+  return {
+    flags,
+    // Many clients use only the first record.
+    answers: prng(randomInt(2 ** 31)).shuffle(answers),
+    additionals: [...hosts].flatMap(([host, ip]) => recordsOf(host, { ips: [ip] })),
+  };
+}
+
+function recordsOf(name: string, { ips = [], targets = [] }: Records): dns.Answer[] {
+  const common = { name, ttl: TTL_SECONDS };
+  return [
+    ...ips.map((data): dns.Answer => ({ ...common, type: "A", data })),
+    ...targets.map(
+      ({ name: target, port }): dns.Answer => ({
+        ...common,
+        type: "SRV",
+        data: { weight: 1, port, target },
+      }),
+    ),
+  ];
+}

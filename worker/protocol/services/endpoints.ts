@@ -1,0 +1,69 @@
+/** Where services can be reached: the answers of `/services/endpoints` (service-discovery.md). */
+
+export interface EndpointFilter {
+  /** Services or groups. Absent or empty: all services. */
+  readonly id?: readonly string[] | undefined;
+}
+
+export interface EndpointPage {
+  /** Oldest first. */
+  readonly services: readonly ServiceEndpoints[];
+  /** The `cursor` of the next page. */
+  readonly next?: string | undefined;
+}
+
+export interface ServiceEndpoints {
+  readonly id: string;
+  /** Rises with each new service. Of two that claim one name or port, the older gets it. */
+  readonly number: number;
+  /** Only those that configure proxies. */
+  readonly labels: Readonly<Record<string, string>>;
+  readonly ports: readonly ServicePort[];
+  /** Those that are running, healthy, ready and not draining. */
+  readonly instances: readonly ServingInstance[];
+  /** A set's members that have an agent, healthy or not: they need each other to get there. */
+  readonly members: readonly InstanceHost[];
+}
+
+export interface ServicePort {
+  readonly name?: string | undefined;
+  readonly protocols: readonly string[];
+  readonly servicePort?: number | undefined;
+  /** Its name or a check shows that it speaks plain HTTP. */
+  readonly isHttp: boolean;
+}
+
+export interface InstanceHost {
+  readonly id: string;
+  readonly member?: number | undefined;
+  readonly hostname: string;
+  readonly agentIp: string;
+  /** The container's in a container network, else the agent's. */
+  readonly ip: string;
+}
+
+export interface ServingInstance extends InstanceHost {
+  /** One for each of the service's ports; null if the instance's version lacks that port. */
+  readonly addresses: readonly (Address | null)[];
+}
+
+export interface Address {
+  readonly ip: string;
+  readonly port: number;
+}
+
+export function addressText({ ip, port }: Address): string {
+  return ip.includes(":") ? `[${ip}]:${port}` : `${ip}:${port}`;
+}
+
+const DNS_LABEL_LENGTH = 63;
+
+/** `/shop/web` gives `web-shop`, as in Mesos-DNS. */
+export function dnsLabelOf(id: string): string {
+  const label = id.split("/").reverse().join("-").replaceAll(".", "-");
+  return label.slice(0, DNS_LABEL_LENGTH).replace(/-+$/, "");
+}
+
+export function dnsNameOf(id: string): string {
+  return `${dnsLabelOf(id)}.marathon.mesos`;
+}
