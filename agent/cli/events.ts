@@ -8,7 +8,8 @@ import type { EventParameters } from "../../worker/sdk/follow-events.ts";
 import type { PageParameters } from "../../worker/sdk/records.ts";
 import { type CommandContext, defineCommand, failUsage } from "./command.ts";
 import { concernFlags } from "./concern-flags.ts";
-import { type Colour, paint, printable, warn } from "./print.ts";
+import { untilInterrupted } from "./following.ts";
+import { type Colour, paint, printable } from "./print.ts";
 
 const LATEST = 20;
 const PAGE_SIZE = 1_000;
@@ -79,21 +80,10 @@ async function printPast(
 }
 
 async function printNew(context: CommandContext, parameters: EventParameters): Promise<void> {
-  const stop = new AbortController();
-  const forget = context.onInterrupt(() => stop.abort());
-  let isLost = false;
-  const report = (error?: Error): void => {
-    if (isLost === (error !== undefined)) return;
-    isLost = !isLost;
-    warn(context, error ? `${error.message}; reconnecting` : "connected again");
-  };
-  const options = { signal: stop.signal, onConnected: report, onDisconnected: report };
-  try {
+  await untilInterrupted(context, async (options) => {
     for await (const event of context.operator.records.events(parameters, options))
       printEvent(context, event);
-  } finally {
-    forget();
-  }
+  });
 }
 
 function printEvent({ terminal, json }: CommandContext, event: ClusterEvent): void {

@@ -3,7 +3,7 @@
 import { createParser } from "eventsource-parser";
 import type { EventFilter } from "../protocol/records/event-filter.ts";
 import type { ClusterEvent } from "../protocol/records/events.ts";
-import { backOffMs } from "../std/back-off.ts";
+import { type BackOffOptions, backOffMs } from "../std/back-off.ts";
 import { pause } from "./back-off.ts";
 import { SchedulerError } from "./error.ts";
 import { withParameters } from "./parameters.ts";
@@ -56,9 +56,13 @@ type OpenStream = (signal: AbortSignal) => Promise<Response>;
 /** Reads server-sent events across lost connections. `isPatient` also retries the first attempt. */
 export async function* followMessages(
   open: OpenStream,
-  options: FollowEventsOptions & { readonly isPatient?: boolean },
+  options: FollowEventsOptions & {
+    readonly isPatient?: boolean;
+    readonly backOff?: BackOffOptions;
+  },
 ): AsyncGenerator<Message, void> {
   const { signal = new AbortController().signal, onConnected, onDisconnected } = options;
+  const { backOff = BACK_OFF } = options;
   let failures = options.isPatient ? 0 : undefined;
   while (!signal.aborted) {
     try {
@@ -71,7 +75,7 @@ export async function* followMessages(
       if (signal.aborted) return;
       if (failures === undefined || !SchedulerError.is(error) || !error.retryable) throw error;
       onDisconnected?.(error);
-      await pause(error.retryAfterMs ?? backOffMs(BACK_OFF, failures++, Math.random()), signal);
+      await pause(error.retryAfterMs ?? backOffMs(backOff, failures++, Math.random()), signal);
     }
   }
 }

@@ -6,6 +6,7 @@ export type * as records from "../protocol/records/records.ts";
 export type * as runs from "../protocol/runs.ts";
 export type * as services from "../protocol/services/answers.ts";
 export type { App, AppFile } from "../protocol/services/app.ts";
+export type { ServiceEndpoints } from "../protocol/services/endpoints.ts";
 export type { GroupFile } from "../protocol/services/group.ts";
 export type { Pod, PodFile } from "../protocol/services/pod.ts";
 export type { RunSpec, ServiceFile } from "../protocol/services/run-spec.ts";

@@ -18,10 +18,16 @@ import type {
   ServiceVersion,
   Stray,
 } from "../protocol/services/answers.ts";
+import type {
+  EndpointFilter,
+  EndpointPage,
+  ServiceEndpoints,
+} from "../protocol/services/endpoints.ts";
 import type { RunSpec, ServiceFile } from "../protocol/services/run-spec.ts";
 import { type FollowEventsOptions, followMessages } from "./follow-events.ts";
 import type { CallOptions, MasterClient } from "./master-client.ts";
 import { withParameters } from "./parameters.ts";
+import { watchEndpoints } from "./watch-endpoints.ts";
 
 export type ChangeOptions = ChangeParameters & CallOptions;
 type PageOptions = PageRequest & CallOptions;
@@ -135,6 +141,33 @@ export class Services {
       yield deployment;
       if (deployment.ended !== undefined) return;
     }
+  }
+
+  /** The addresses of the instances that take requests. Ids that name nothing are skipped. */
+  async endpoints(options: EndpointFilter & CallOptions = {}): Promise<ServiceEndpoints[]> {
+    const all: ServiceEndpoints[] = [];
+    let cursor: string | undefined;
+    do {
+      const page: EndpointPage = await this.#get("/endpoints", { ...options, cursor });
+      all.push(...page.services);
+      cursor = page.next;
+    } while (cursor !== undefined);
+    return all;
+  }
+
+  /** Yields all those endpoints now and after each change. Reconnects by itself. */
+  watchEndpoints({
+    id,
+    ...options
+  }: EndpointFilter & FollowEventsOptions = {}): AsyncGenerator<readonly ServiceEndpoints[], void> {
+    const path = withParameters("/services/endpoints/events", { id });
+    return watchEndpoints(
+      {
+        open: (signal) => this.#client.stream(path, signal),
+        read: (changed, signal) => this.endpoints({ id: changed ?? id, signal }),
+      },
+      options,
+    );
   }
 
   async #get<Answer, P extends CallOptions>(

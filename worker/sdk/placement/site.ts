@@ -6,6 +6,8 @@ import type * as mesos from "../../protocol/v1/mesos.ts";
 export interface Site {
   readonly agentId: string;
   readonly hostname: string;
+  /** Only offers have it. */
+  readonly ip?: string;
   readonly region?: string;
   readonly zone?: string;
   /** As text: `2.5`, `[1-3,5-7]`, `{a,b}`. */
@@ -14,11 +16,13 @@ export interface Site {
 
 export function siteOf(agent: mesos.Offer | mesos.AgentInfo): Site {
   const domain = agent.domain?.fault_domain;
+  const ip = "url" in agent ? agent.url?.address.ip : undefined;
   // Of two attributes with one name, the first counts.
   const attributes = (agent.attributes ?? []).toReversed();
   return {
     agentId: ("agent_id" in agent ? agent.agent_id : agent.id)?.value ?? "",
     hostname: agent.hostname,
+    ...(ip && { ip }),
     ...(domain && { region: domain.region.name, zone: domain.zone.name }),
     attributes: Object.fromEntries(attributes.map((it) => [it.name, comparedText(it)])),
   };

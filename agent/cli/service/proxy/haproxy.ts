@@ -1,0 +1,67 @@
+/** The configuration of HAProxy 2.6 or newer. */
+
+import type { ProxyOptions, ProxyProgram, Route } from "./routes.ts";
+
+const GLOBAL = ["global", "  maxconn 4096", "  hard-stop-after 1h"];
+
+const DEFAULTS = [
+  "",
+  "defaults",
+  "  balance roundrobin",
+  "  retries 3",
+  "  option redispatch 1",
+  "  timeout connect 3s",
+  "  timeout client 60s",
+  "  timeout server 60s",
+  "  timeout tunnel 1h",
+];
+
+/** A reload would otherwise close an idle connection just as its client sends a request. */
+const HTTP_FRONTEND = ["  option forwardfor", "  option idle-close-on-response"];
+
+export const haproxy: ProxyProgram = {
+  passesTcp: true,
+  lines: (routes, options) => [
+    ...(options.isFragment ? [] : GLOBAL),
+    ...DEFAULTS,
+    // HAProxy refuses to run without a listener, and would keep serving the last service.
+    ...(routes.length === 0
+      ? ["", "frontend idle", `  bind abns@rimrock-${options.httpPort}`]
+      : []),
+    ...virtualHosts(routes, options),
+    ...routes.flatMap((route) => [...frontend(route, options), ...backend(route)]),
+  ],
+};
+
+function virtualHosts(routes: readonly Route[], { bind, httpPort }: ProxyOptions): string[] {
+  const rules = routes.flatMap(({ name, hosts }) =>
+    hosts.map((host) => `  use_backend ${name} if { req.hdr(host),field(1,:) -i ${host} }`),
+  );
+  if (rules.length === 0) return [];
+  return [
+    "",
+    "frontend virtual_hosts",
+    `  bind ${bind}:${httpPort}`,
+    "  mode http",
+    ...HTTP_FRONTEND,
+    ...rules,
+  ];
+}
+
+function frontend({ name, mode, port }: Route, { bind }: ProxyOptions): string[] {
+  if (port === undefined) return [];
+  return [
+    "",
+    `frontend ${name}_in`,
+    `  bind ${bind}:${port}`,
+    `  mode ${mode}`,
+    ...(mode === "http" ? HTTP_FRONTEND : []),
+    `  default_backend ${name}`,
+  ];
+}
+
+/** HAProxy's own check notices a dead machine long before the master does. */
+function backend({ name, mode, servers }: Route): string[] {
+  const lines = servers.map((server) => `  server ${server.replace(/\W/g, "_")} ${server} check`);
+  return ["", `backend ${name}`, `  mode ${mode}`, ...lines];
+}

@@ -1,0 +1,118 @@
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { join } from "node:path";
+import { afterEach, describe, expect, onTestFinished, test } from "vitest";
+import { caddy } from "../../../agent/cli/service/proxy/caddy.ts";
+import { haproxy } from "../../../agent/cli/service/proxy/haproxy.ts";
+import { nginx } from "../../../agent/cli/service/proxy/nginx.ts";
+import { proxyConfiguration } from "../../../agent/cli/service/proxy/routes.ts";
+import { SYSTEM_PATH } from "../../../agent/containerizer/host/programs.ts";
+import type { Address, ServiceEndpoints } from "../../../worker/protocol/services/endpoints.ts";
+import {
+  endEverything,
+  newFolder,
+  startProcess,
+  succeed,
+  textOf,
+  until,
+} from "../../e2e/harness.ts";
+import { requirement } from "../../support/require.ts";
+import { unusedPort } from "../../support/unused-port.ts";
+import { ask } from "./clients.ts";
+import { sample } from "./sample.ts";
+
+afterEach(endEverything);
+
+const NGINX = "nginx -p $PWD -c config -e stderr -g 'daemon off; pid pid;'";
+const programs = [
+  {
+    name: "HAProxy",
+    program: haproxy,
+    check: "haproxy -c -dW -f config",
+    run: "haproxy -f config",
+    around: (text: string) => text,
+  },
+  {
+    name: "nginx",
+    program: nginx,
+    check: `${NGINX} -t`,
+    run: NGINX,
+    around: (text: string) => `events {} http { access_log off;\n${text}}`,
+  },
+  {
+    name: "Caddy",
+    program: caddy,
+    check: "caddy validate --adapter caddyfile --config config",
+    run: "caddy run --adapter caddyfile --config config",
+    around: (text: string) => text,
+  },
+];
+
+/** Keeps Caddy off its fixed port, and nginx out of the system's folders. */
+function contained(text: string): string {
+  const folders = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
+    (name) => `${name}_temp_path ${name};`,
+  );
+  return text.replace("auto_https", "admin off\n$&").replace("http {", `$& ${folders.join(" ")}`);
+}
+
+async function instance(name: string): Promise<Address> {
+  const address = { ip: "127.0.0.1", port: await unusedPort() };
+  const server = createServer((_, response) => response.end(name));
+  await once(server.listen(address.port, address.ip), "listening");
+  onTestFinished(() => void server.close());
+  return address;
+}
+
+const needed = requirement("proxies");
+describe.skipIf(needed.missing)(needed.title("the configuration"), () => {
+  test.each(programs)(
+    "makes $name serve ports and virtual hosts",
+    async ({ program, check, run, around }) => {
+      const cwd = newFolder();
+      const env = { PATH: SYSTEM_PATH, XDG_DATA_HOME: cwd };
+      const [port, httpPort, plainPort] = [
+        await unusedPort(),
+        await unusedPort(),
+        await unusedPort(),
+      ];
+      const options = { bind: "127.0.0.1", httpPort, ports: { from: 1024, to: 65_535 } };
+      const start = (
+        command: string,
+        services: readonly ServiceEndpoints[],
+        isFragment = false,
+      ) => {
+        const { text } = proxyConfiguration(program, services, { ...options, isFragment });
+        writeFileSync(join(cwd, "config"), contained(isFragment ? around(text) : text));
+        return startProcess("sh", ["-c", command], { cwd, env });
+      };
+      const longHost = Array(4).fill("a".repeat(62)).join(".");
+      const services = [
+        sample("/shop/web.v2", [await instance("a"), await instance("b")], {
+          labels: { HAPROXY_0_PORT: String(port), HAPROXY_0_VHOST: "web.example" },
+        }),
+        sample(`/${"x".repeat(300)}`, [await instance("c")], {
+          labels: { HAPROXY_0_VHOST: longHost },
+        }),
+        sample("/idle", [], { labels: { HAPROXY_0_VHOST: "idle.example" } }),
+        sample("/1", [await instance("d")], {
+          ports: [{ protocols: ["tcp"], servicePort: plainPort, isHttp: false }],
+        }),
+      ];
+      await succeed(start(check, []));
+      await succeed(start(check, services, true));
+      const proxy = start(run, services);
+      const seen = new Set<string>();
+      await until(async () => seen.add(await ask(port)).has("200 a") && seen.has("200 b"), {
+        what: () => `both answer: ${[...seen]}\n${textOf(proxy)}`,
+      });
+      await expect.poll(() => ask(plainPort)).toBe("200 d");
+      const askHost = (host: string) => ask(httpPort, { headers: { host } });
+      await expect.poll(() => askHost(`WEB.example:${httpPort}`)).toMatch(/^200 [ab]$/);
+      expect(await askHost(longHost)).toBe("200 c");
+      expect(await askHost("idle.example")).toMatch(/^503/);
+      expect(await askHost("other.example")).toMatch(/^503/);
+    },
+  );
+});
