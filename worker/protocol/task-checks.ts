@@ -29,7 +29,9 @@ export function checkCommandsOf(
 /** Drops causes and responses, so that the rest has a bounded size. */
 export function verdictsOf({ health_checks, readiness_checks, ready }: CheckResults): CheckResults {
   return {
-    health_checks: health_checks?.slice(0, CHECKS_PER_TASK).map(({ healthy }) => ({ healthy })),
+    health_checks: health_checks
+      ?.slice(0, CHECKS_PER_TASK)
+      .map(({ last_failure_cause: _, ...rest }) => rest),
     readiness_checks: readiness_checks
       ?.slice(0, CHECKS_PER_TASK)
       .map((each) => ({ name: each.name.slice(0, CHECK_NAME_BYTES), ready: each.ready })),

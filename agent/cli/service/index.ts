@@ -2,10 +2,12 @@
 
 import { deploy, remove, restart, rollback, scale } from "./changes.ts";
 import { cancel, promote, wait } from "./deployments.ts";
+import { serviceEndpoints } from "./endpoints.ts";
 import { importServices } from "./import.ts";
 import { kill } from "./kill.ts";
 import { instances, list, strays } from "./list.ts";
 import { logs } from "./logs.ts";
+import { serviceProxy } from "./proxy.ts";
 import { show } from "./show.ts";
 
 export const serviceCommands = [
@@ -14,6 +16,8 @@ export const serviceCommands = [
   show,
   instances,
   logs,
+  serviceEndpoints,
+  serviceProxy,
   scale,
   restart,
   rollback,

@@ -10,7 +10,6 @@ import { type CancelTimer, type Runtime, stackOf, within } from "../../runtime.t
 
 /** One client of Marathon gives up after 15 s of silence. */
 const SIGN_OF_LIFE_MS = 10_000;
-/** Each agent that serves DNS may have one. */
 const STREAMS_MAX = 5_000;
 const STREAMS_PER_CREDENTIAL = 100;
 const ALL_QUEUED_BYTES = 16 * 1024 * 1024;

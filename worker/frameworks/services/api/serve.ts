@@ -5,6 +5,7 @@ import { requestErrors } from "../../../api/request-errors.ts";
 import { type Asking, Refused, refuse, type ServicesVisit } from "./asking.ts";
 import { deploy, remove, restart, rollback, scale } from "./changes.ts";
 import { cancel, deploymentEvents, history, oneDeployment, promote } from "./deployments.ts";
+import { endpointEvents, endpoints } from "./endpoints.ts";
 import { importMarathon } from "./import.ts";
 import { kill, seenStrays } from "./kill.ts";
 import { definition, instances, list, oneService, versions } from "./reads.ts";
@@ -19,6 +20,8 @@ const ROUTES: Readonly<Record<string, { readonly GET?: Route; readonly POST?: Ro
   "/versions": { GET: versions },
   "/definition": { GET: definition },
   "/strays": { GET: ({ env }) => ({ strays: seenStrays(env) }) },
+  "/endpoints": { GET: endpoints },
+  "/endpoints/events": { GET: endpointEvents },
   "/scale": { POST: scale },
   "/restart": { POST: restart },
   "/rollback": { POST: rollback },

@@ -1,6 +1,7 @@
 /** The tables of the services framework, and what is derived from them. */
 
 import { builtInPrincipal } from "../../../api/built-ins.ts";
+import { dnsLabelOf } from "../../../protocol/services/endpoints.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import type { TaskLedger } from "../../../sdk/task-ledger.ts";
 import { Recent } from "../../../std/recent.ts";
@@ -55,6 +56,7 @@ function emptyIndex() {
   return {
     servicesOfGroup: new SetIndex(),
     groupsOfGroup: new SetIndex(),
+    servicesOfName: new SetIndex(),
     servicesOfPort: new SetIndex<number>(),
     servicesOfRole: new SetIndex(),
     wantingOfRole: new SetIndex(),
@@ -78,6 +80,7 @@ function openTables(tables: Tables, index: Index, ledger: TaskLedger) {
   return {
     services: tables.open<rows.ServiceRow>("service", idOf, [
       index.servicesOfGroup.follower(({ id }) => [parentOf(id)]),
+      index.servicesOfName.follower(({ id }) => [dnsLabelOf(id)]),
       index.servicesOfPort.follower(({ spec }) => servicePortsOf(spec)),
       index.servicesOfRole.follower(({ spec }) => [spec.role]),
     ]),

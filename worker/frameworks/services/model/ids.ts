@@ -1,5 +1,7 @@
 /** The ids of services and groups, which are paths, and the ids of their instances and tasks. */
 
+import { dnsNameOf } from "../../../protocol/services/endpoints.ts";
+
 export const ROOT = "/";
 
 /** `web`, `/web/` and `//web` are all `/web`. A path without a leading slash hangs below `base`. */
@@ -64,5 +66,5 @@ export function parseTaskId(taskId: string): TaskIdParts | undefined {
 
 /** The name in DNS of a set's member. */
 export function memberName(specId: string, index: number): string {
-  return `${index}.${segmentsOf(specId).reverse().join("-").replaceAll(".", "-")}.marathon.mesos`;
+  return `${index}.${dnsNameOf(specId)}`;
 }
