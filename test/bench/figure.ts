@@ -12,6 +12,7 @@ export interface Figure {
     | "MB"
     | "calls"
     | "commands"
+    | "requests"
     | "rows"
     | "processes"
     | "us"

@@ -21,6 +21,9 @@ import { memory } from "./memory.ts";
 import { offers } from "./offers.ts";
 import { reads } from "./reads.ts";
 import { restart } from "./restart.ts";
+import { servicesAtRest } from "./services/at-rest.ts";
+import { servicesBehindProxy } from "./services/proxy.ts";
+import { servicesSpeed } from "./services/speed.ts";
 import { supervisor } from "./supervisor.ts";
 import { tasks } from "./tasks.ts";
 import { ui } from "./ui.ts";
@@ -42,6 +45,9 @@ const benchmarks: readonly Benchmark[] = [
   lists,
   ui,
   why,
+  servicesSpeed,
+  servicesBehindProxy,
+  servicesAtRest,
   cost,
   historyEvents,
   historyOutbox,

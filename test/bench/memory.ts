@@ -3,8 +3,6 @@
  * allocator, after a collection, array buffers included. In Node, whose pointers are twice as long
  * as those of workerd.
  */
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
 import { createState } from "../../worker/core/load.ts";
 import { type Outcome, step } from "../../worker/core/master.ts";
 import { addFilter } from "../../worker/core/offer/refuse.ts";
@@ -21,6 +19,7 @@ import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { decodeJson, encodeJson } from "../../worker/protocol/wire/json.ts";
 import { prng } from "../../worker/std/prng.ts";
 import type { Benchmark, Figure, Measured } from "./figure.ts";
+import { collector, megabytes } from "./heap.ts";
 
 const AGENTS = 50_000;
 const FRAMEWORKS = 200;
@@ -197,17 +196,4 @@ function registerRequest(n: number): link.RegisterRequest {
       { type: "RESERVATION_REFINEMENT" },
     ],
   };
-}
-
-function megabytes(gc: () => void): number {
-  gc();
-  gc();
-  const { heapUsed, arrayBuffers } = process.memoryUsage();
-  return (heapUsed + arrayBuffers) / 2 ** 20;
-}
-
-function collector(): () => void {
-  setFlagsFromString("--expose-gc");
-  // The function appears in contexts that are made after the flag was set.
-  return runInNewContext("gc") as () => void;
 }
