@@ -1,4 +1,4 @@
-/** Keeps a copy of services' endpoints: a stream names those that change, and we read them again. */
+/** Keeps a copy of endpoints: a stream names the services that change, and we read them again. */
 
 import type { ServiceEndpoints } from "../protocol/services/endpoints.ts";
 import { pause } from "./back-off.ts";
