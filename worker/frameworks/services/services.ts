@@ -3,11 +3,11 @@
 import type { BuiltIn } from "../built-in.ts";
 import { serveServices } from "./api/serve.ts";
 import { servicesCore } from "./core/core.ts";
-import type { ServicesKinds } from "./core/state.ts";
+import { FRAMEWORK_NAME, type ServicesKinds } from "./core/state.ts";
 import { serveMarathon } from "./marathon/serve.ts";
 
 export const services: BuiltIn<ServicesKinds> = {
-  frameworkName: "marathon",
+  frameworkName: FRAMEWORK_NAME,
   core: servicesCore,
   serve(request, visit) {
     if (new URL(request.url).pathname.startsWith("/marathon")) return serveMarathon(request, visit);

@@ -73,15 +73,6 @@ export function groupOf(state: State, id: string): rows.VersionedGroup | undefin
   return state.groups.get(id) ?? (id === ROOT ? EMPTY_ROOT : undefined);
 }
 
-/** A group's direct members. */
-export function membersOf(state: State, caller: Identity, groupId: string) {
-  const services = rowsOf(state.services, state.index.servicesOfGroup.get(groupId));
-  return {
-    services: services.filter((service) => maySee(caller, ownedOf(service))),
-    groups: rowsOf(state.groups, state.index.groupsOfGroup.get(groupId)),
-  };
-}
-
 /** Oldest first, whatever their goal. */
 export function instancesOfService(state: State, serviceId: string): readonly rows.InstanceRow[] {
   return rowsOf(state.instances, state.index.instancesOfService.get(serviceId));
