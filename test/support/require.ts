@@ -14,6 +14,7 @@ export type RequirementName =
   | "docker"
   | "qemu"
   | "postgres"
+  | "redis"
   | "mesos-go"
   | "debian-packages"
   | "curl"
@@ -67,6 +68,7 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
   },
   postgres: () =>
     postgresPrograms() ? undefined : "PostgreSQL missing; apt-get install postgresql",
+  redis: () => (onPath("redis-server") ? undefined : "Redis missing; apt-get install redis-server"),
   "debian-packages": () => {
     const absent = ["apt-get", "dpkg-deb"].filter((name) => !onPath(name));
     if (absent.length > 0) return `${absent.join(", ")} missing`;
