@@ -6,6 +6,7 @@ import type { RoleDocument, RolesDocument } from "../protocol/records/roles.ts";
 import type * as mesos from "../protocol/v1/mesos.ts";
 import type { Operator } from "../sdk/operator.ts";
 import { scalar } from "../sdk/resources.ts";
+import { formatAmount } from "../std/readable.ts";
 
 const FIELDS = [
   "id",
@@ -73,6 +74,17 @@ export function emptied(machine: Machine): mesos.AgentInfo {
 
 export function withRoom(machine: Machine, room: Amounts): mesos.AgentInfo {
   return agentInfo(machine, scalars(room));
+}
+
+/** A sentence, if `wanted` alone exceeds a limit of the role. */
+export function quotaProblem(role: string, wanted: Amounts, { roles }: Survey): string | undefined {
+  for (const { name, quota } of roles.filter((each) => `${role}/`.startsWith(`${each.name}/`))) {
+    const [kind, most] =
+      Object.entries(quota.limit).find(([it, limit]) => (wanted[it] ?? 0) > limit) ?? [];
+    if (kind !== undefined)
+      return `It needs ${formatAmount(kind, wanted[kind])} ${kind}, and the quota of the role '${name}' allows ${formatAmount(kind, most)}.`;
+  }
+  return undefined;
 }
 
 export function minus(from: Amounts, taken: Amounts): Amounts {

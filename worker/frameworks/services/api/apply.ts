@@ -3,13 +3,14 @@
 import { truth } from "../../../api/parameters.ts";
 import type { Changed, ChangeParameters } from "../../../protocol/services/answers.ts";
 import { defaultRoleOf } from "../../core/rights.ts";
+import { refuse } from "../../route.ts";
 import type { ChangeRequest } from "../core/commands.ts";
 import { type ChangePlan, planChange } from "../core/plan.ts";
 import { groupOf, lockOf, seesScopes, treeOf } from "../core/selectors.ts";
 import { checkFit, type Fit } from "../fit/fit.ts";
 import { ROOT } from "../model/ids.ts";
 import type { Reading } from "../model/tree.ts";
-import { accepted, refuse, type ServicesVisit } from "./asking.ts";
+import { accepted, type ServicesVisit } from "./asking.ts";
 import { currentDeployment } from "./deployments.ts";
 import { shownPlan, wishesOf } from "./plan.ts";
 

@@ -4,6 +4,7 @@ import { anyText, DEFAULT_PAGE_SIZE, pageSize, truth } from "../../../api/parame
 import type { Deployment, Page, ServiceAction } from "../../../protocol/services/answers.ts";
 import { instancesOf } from "../../../protocol/services/run-spec.ts";
 import { cutText } from "../../../std/cut-text.ts";
+import { parametersOf, refuse } from "../../route.ts";
 import { findDeployment, pastDeployments } from "../core/history.ts";
 import { isServing } from "../core/instance-facts.ts";
 import type { Notice } from "../core/notices.ts";
@@ -17,15 +18,7 @@ import {
 } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import { entryBefore } from "../core/versions.ts";
-import {
-  type Asking,
-  accepted,
-  idOf,
-  parametersOf,
-  refuse,
-  type ServicesVisit,
-  serviceNamed,
-} from "./asking.ts";
+import { type Asking, accepted, idOf, type ServicesVisit, serviceNamed } from "./asking.ts";
 import { Explainer, engineWhy } from "./explainer.ts";
 import { countsOf, timeOf } from "./shapes.ts";
 

@@ -3,12 +3,13 @@
 import { anyText, wholeNumber } from "../../../api/parameters.ts";
 import type { EndpointPage, ServiceEndpoints } from "../../../protocol/services/endpoints.ts";
 import { maySeeEndpoints } from "../../core/rights.ts";
+import { parametersOf, refuse } from "../../route.ts";
 import type { Notice } from "../core/notices.ts";
 import type { ServiceRow } from "../core/rows.ts";
 import { ownedOf, rowsOf, servicesBelow } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import { absoluteId, isBelow, ROOT } from "../model/ids.ts";
-import { type Asking, parametersOf, refuse, texts } from "./asking.ts";
+import { type Asking, texts } from "./asking.ts";
 import { endpointsOf } from "./endpoints-of.ts";
 
 /** A page ends with the service that brings it to this many services and instances. */

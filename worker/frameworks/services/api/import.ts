@@ -11,6 +11,7 @@ import type {
 import { dependenciesOf, isResident, withInstances } from "../../../protocol/services/run-spec.ts";
 import { cutText } from "../../../std/cut-text.ts";
 import type { Result } from "../../../std/result.ts";
+import { bodyOf, parametersOf, refuse } from "../../route.ts";
 import { type Refusal, refusalText } from "../../task/refusal.ts";
 import { errorText } from "../core/errors.ts";
 import { planChange } from "../core/plan.ts";
@@ -19,7 +20,7 @@ import { changeApps, changeGroup, changePod } from "../model/changes.ts";
 import { changeKind } from "../model/difference.ts";
 import type { Reading, TreeChange } from "../model/tree.ts";
 import { CHANGE_PARAMETERS, commit, fitOf, readingOf } from "./apply.ts";
-import { type Asking, bodyOf, parametersOf, refuse, type ServicesVisit } from "./asking.ts";
+import type { Asking, ServicesVisit } from "./asking.ts";
 import { GrowingTree } from "./growing-tree.ts";
 
 const PARAMETERS = { ...CHANGE_PARAMETERS, role: anyText, suspended: truth, replace: truth };

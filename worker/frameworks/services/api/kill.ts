@@ -10,6 +10,7 @@ import {
 import { instanceName, isNamed } from "../../../protocol/services/instance-name.ts";
 import { cutText } from "../../../std/cut-text.ts";
 import { maySee } from "../../core/rights.ts";
+import { parametersOf, refuse } from "../../route.ts";
 import { scaleDownRequest } from "../core/plan.ts";
 import type { InstanceRow } from "../core/rows.ts";
 import { instancesOfService } from "../core/selectors.ts";
@@ -17,8 +18,6 @@ import {
   type Asking,
   accepted,
   idOf,
-  parametersOf,
-  refuse,
   required,
   type ServicesVisit,
   serviceNamed,

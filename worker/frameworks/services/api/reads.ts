@@ -21,20 +21,14 @@ import {
 import type { RunSpec } from "../../../protocol/services/run-spec.ts";
 import { cutText } from "../../../std/cut-text.ts";
 import { maySee } from "../../core/rights.ts";
+import { parametersOf, refuse } from "../../route.ts";
 import type { Definition, ServiceRow } from "../core/rows.ts";
 import { instancesOfService, listServices, ownedOf } from "../core/selectors.ts";
 import { findVersion, versionsOf } from "../core/versions.ts";
 import { whyInstancesWait } from "../core/why.ts";
 import { differences } from "../model/difference.ts";
 import { absoluteId, isBelow } from "../model/ids.ts";
-import {
-  type Asking,
-  parametersOf,
-  refuse,
-  type ServicesVisit,
-  serviceNamed,
-  texts,
-} from "./asking.ts";
+import { type Asking, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
 import { listedDeployment, recentDeployments } from "./deployments.ts";
 import { Explainer, type Explanation } from "./explainer.ts";
 import { seenStrays } from "./kill.ts";

@@ -2,7 +2,8 @@
 
 import { Hono } from "hono";
 import { requestErrors } from "../../../api/request-errors.ts";
-import { type Asking, Refused, refuse, type ServicesVisit } from "./asking.ts";
+import { Refused, refuse } from "../../route.ts";
+import type { Asking, ServicesVisit } from "./asking.ts";
 import { deploy, remove, restart, rollback, scale } from "./changes.ts";
 import { cancel, deploymentEvents, history, oneDeployment, promote } from "./deployments.ts";
 import { endpointEvents, endpoints } from "./endpoints.ts";

@@ -15,13 +15,20 @@ import { mayUse } from "../../../resources/roles.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
 import { capacityFor } from "../../../sdk/placement/capacity.ts";
 import type { Needs } from "../../../sdk/placement/needs.ts";
-import { formatAmount } from "../../../std/readable.ts";
 import type { Visit } from "../../built-in.ts";
+import {
+  emptied,
+  type Machine,
+  minus,
+  quotaProblem,
+  type Survey,
+  surveyMachines,
+  withRoom,
+} from "../../machines.ts";
 import { rollingBounds } from "../core/rolling.ts";
 import { definitionOf, instancesOfService } from "../core/selectors.ts";
 import type { ServicesKinds, State } from "../core/state.ts";
 import { needsOf } from "../model/needs.ts";
-import { emptied, type Machine, minus, type Survey, surveyMachines, withRoom } from "./machines.ts";
 
 /** Most definitions fit on the emptiest few agents, so the others are rarely read. */
 const AGENTS_READ = [100, 10_000];
@@ -89,7 +96,9 @@ class Trial {
           unchecked: `The change is too large to check whether ${spec.id} and those after it fit.`,
         };
       steps += this.#empty.length + instancesOf(spec);
-      const never = quotaProblem(spec, this.#survey) ?? this.#capacityProblem(spec);
+      const never =
+        quotaProblem(spec.role, amountsOf(spec, instancesOf(spec)), this.#survey) ??
+        this.#capacityProblem(spec);
       const why = never ?? this.#roomProblem(wish);
       if (why !== undefined) misfits.set(spec.id, { impossible: never !== undefined, why });
     }
@@ -165,17 +174,4 @@ function startsBeforeStopping(spec: RunSpec, running: number): boolean {
   const count = instancesOf(spec);
   const { minHealthy, maxCapacity } = rollingBounds(spec, { count });
   return running > 0 && maxCapacity > count && minHealthy >= running;
-}
-
-function quotaProblem(spec: RunSpec, { roles }: Survey): string | undefined {
-  const wanted = amountsOf(spec, instancesOf(spec));
-  for (const { name, quota } of roles.filter((role) =>
-    `${spec.role}/`.startsWith(`${role.name}/`),
-  )) {
-    const [kind, most] =
-      Object.entries(quota.limit).find(([it, limit]) => (wanted[it] ?? 0) > limit) ?? [];
-    if (kind !== undefined)
-      return `It needs ${formatAmount(kind, wanted[kind])} ${kind}, and the quota of the role '${name}' allows ${formatAmount(kind, most)}.`;
-  }
-  return undefined;
 }
