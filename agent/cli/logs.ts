@@ -9,6 +9,7 @@ import { type LogView, lastLines, printLog, untilInterrupted } from "./log-view.
 import { printable, warn } from "./print.ts";
 import { isAlive, lookUpTask } from "./task-lookup.ts";
 import { idsOf, outputSink } from "./task-place.ts";
+import { failIfWaiting, untilLaunched } from "./waiting-run.ts";
 
 /** How often to ask the master whether a followed task still runs. */
 const STATE_POLL_MS = 2_000;
@@ -42,6 +43,7 @@ has kept. The exit code is 0 when all of it was shown, 1 when not, 130 after Ctr
       failUsage(`${problem}\n(more: rimrock logs --help)`);
     }
     const choice = logChoice(values);
+    await (values.follow ? untilLaunched : failIfWaiting)(context, word);
     const task = await lookUpTask(context, word);
     return await untilInterrupted(context, (signal) =>
       showLogs(context, { ...choice, task }, signal),

@@ -7,7 +7,7 @@ import { commandText, countsText } from "../../worker/protocol/run-text.ts";
 import type { ListedRun, Run, RunDefinition } from "../../worker/protocol/runs.ts";
 import { pause } from "../../worker/sdk/back-off.ts";
 import { SchedulerError } from "../../worker/sdk/error.ts";
-import { tasksOf } from "../../worker/sdk/run-task.ts";
+import { nameOf, tasksOf } from "../../worker/sdk/run-task.ts";
 import { formatAge } from "../../worker/std/readable.ts";
 import { confirmOrFail, printDone, yesFlag } from "./change.ts";
 import { type CommandContext, defineCommand, fail, oneOperand, someOperands } from "./command.ts";
@@ -56,7 +56,8 @@ async function onceStarted({ operator }: CommandContext, id: string): Promise<Ru
   return operator.runs.get(id);
 }
 
-function nextOf({ id, ended, tasks: [task] }: Run): readonly Next[] {
+function nextOf({ id, ended, tasks }: Run): readonly Next[] {
+  const task = tasks.find(({ state }) => state === "TASK_FAILED") ?? tasks[0];
   const logs: Next[] = task ? [[`logs ${ended ? "" : "-f "}--all ${task.id}`, "its output"]] : [];
   return ended
     ? logs
@@ -139,13 +140,15 @@ const show = defineCommand({
       await idOf(context, oneOperand(context, "name one run")),
     );
     const { state, why, message, role, owner, created, deadline, ended, definition } = run;
-    const command = definition && tasksOf(definition).map(commandText).join(" & ");
+    const commands = (definition ? tasksOf(definition) : []).map((task) => [
+      nameOf(task),
+      commandText(task),
+    ]);
     const facts = {
       state,
       why,
       message,
       instances: countsText(run),
-      command,
       role,
       owner,
       created,
@@ -159,7 +162,16 @@ const show = defineCommand({
       task.message ?? "",
     ]);
     return printPage(
-      { title: run.id, facts, tables: [{ title: "tasks", rows }], next: nextOf(run), json: run },
+      {
+        title: run.id,
+        facts,
+        tables: [
+          { title: "commands", rows: commands },
+          { title: "tasks", rows },
+        ],
+        next: nextOf(run),
+        json: run,
+      },
       context,
     );
   },

@@ -19,6 +19,7 @@ import {
 } from "./print.ts";
 import { taskList } from "./task-list.ts";
 import { allTasks, findTask, isSame, longName, pickTask, sandboxOf } from "./task-place.ts";
+import { failIfWaiting } from "./waiting-run.ts";
 
 const taskShow = defineCommand({
   name: "task show",
@@ -163,6 +164,8 @@ a task's id, its name, or an id prefix.`,
     const { terminal, operator } = context;
     const words = someOperands(context, "task");
     const all = await allTasks(operator);
+    for (const word of words)
+      if (!pickTask(all, word, "REFUSED").ok) await failIfWaiting(context, word);
     const picked = words.map((word) => orFail(pickTask(all, word, "REFUSED")));
     const named = picked.filter((task, at) => picked.findIndex((it) => isSame(it, task)) === at);
     const alive = named.filter(({ state }) => !isTerminal(state));

@@ -49,6 +49,8 @@ test("a waiting run is listed, explained and cancelled, but not by a name that t
   const { id } = await api.create({ command: "huge", cpus: 99 });
   expect((await rimrock("runs", "list")).out).toMatch(/huge-\w+ +WAITING/);
   expect((await rimrock("runs", "show", "huge")).out).toContain("less than 99 cpus");
+  for (const words of [["logs"], ["task", "kill"]])
+    expect((await rimrock(...words, id)).err).toContain(`rimrock runs kill ${id}`);
   expect((await rimrock("runs", "kill", "")).code).toBe(1);
   await api.create({ command: "huge", cpus: 99 });
   expect((await rimrock("runs", "kill", "huge")).code).toBe(1);

@@ -42,7 +42,8 @@ test("a run names the quota or the maintenance that holds it back", async () => 
     type: "UPDATE_QUOTA",
     update_quota: { quota_configs },
   });
-  const limited = await api.create({ command, role: "batch", cpus: 2 });
+  expect((await api.plan({ command, role: "batch", cpus: 2 })).starts).toBe("NEVER");
+  const limited = await api.create({ command, role: "batch", cpus: 0.6, instances: 2 });
   expect((await api.get(limited.id)).why).toMatch(/may have cpus:1 at most/);
   const unavailability = { start: { nanoseconds: BigInt(cluster.nowMs()) * 1_000_000n } };
   const schedule = (windows: readonly maintenance.Window[]) =>
@@ -56,7 +57,7 @@ test("a run names the quota or the maintenance that holds it back", async () => 
   expect((await api.get(id)).why).toMatch(/maintenance/);
   await schedule([]);
   await cluster.advance(60_000);
-  expect(started).toEqual([id]);
+  expect(started).toEqual([`${limited.id}.1`, id]);
 });
 
 test("the time limit cancels what waits and kills what runs, also after a restart", async () => {
@@ -171,13 +172,16 @@ test("a run belongs to its author", async () => {
   expect(await post("/runs/plan", { ...definition, cpus: 1 }, web)).toBe(200);
   expect(await post(`/runs/${id}/kill`, {}, web)).toBe(200);
   expect(await api.get(id)).toMatchObject({ state: "KILLED", message: "Killed by web" });
+  await post("/runs", { role: "web", user: "nobody", tasks: [{ command }] }, web);
+  await cluster.advance(1_000);
+  expect(cluster.tasks()).toHaveLength(1);
 });
 
 test("a bad definition is refused with its field, and creates nothing", async () => {
   const { cluster, api } = await startRuns({ agents: 0 });
   const file = (name: string, base64 = "") => ({ command, files: [{ name, base64 }] });
   for (const [body, status, words] of [
-    ["{", 400, "not JSON"],
+    ["{", 400, "JSON"],
     [[], 400, "must be an object"],
     [{}, 400, "command: is required"],
     [{ command: [] }, 422, "command: must not be empty"],

@@ -35,6 +35,7 @@ export const journeys: Journeys = {
 
     await press("Run again…");
     await page.getByLabel("CPUs").fill("0.01");
+    await page.getByLabel("Only on agents with").fill("hostname=node-2");
     await press("Add a task");
     await command.nth(1).fill("true");
     await page.getByText("It can start now").waitFor();

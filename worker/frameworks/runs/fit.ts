@@ -1,13 +1,20 @@
 /** Where a run would start, and why it waits. Asks the master, so it is current after any sleep. */
 
-import type { WhyAnswer } from "../../protocol/rimrock/operator.ts";
+import type { WhyAnswer, WhyGroup } from "../../protocol/rimrock/operator.ts";
 import type { RunFit } from "../../protocol/runs.ts";
 import { SchedulerError } from "../../sdk/error.ts";
 import { capacityFor } from "../../sdk/placement/capacity.ts";
 import { type Needs, totalScalars } from "../../sdk/placement/needs.ts";
 import { formatCount } from "../../std/readable.ts";
 import type { Visit } from "../built-in.ts";
-import { emptied, minus, type Survey, surveyMachines, withRoom } from "../machines.ts";
+import {
+  emptied,
+  minus,
+  quotaProblem,
+  type Survey,
+  surveyMachines,
+  withRoom,
+} from "../machines.ts";
 import type { RunsKinds } from "./core/kinds.ts";
 import type { RunRow } from "./core/rows.ts";
 
@@ -23,9 +30,23 @@ export async function fitOf(
   const wish = { needs, instances, homeRegion: visit.state().session.homeRegion };
   const read = (limit: number) => surveyMachines(visit.operator, { limit, wantsDetails: false });
   const survey = await read(AGENTS_READ.first);
+  const overQuota = (count: number) => {
+    const amounts = Array.from(totalScalars(needs), ([name, it]) => [
+      name,
+      Math.round(it * count * 1_000) / 1_000,
+    ]);
+    return quotaProblem(needs.role, Object.fromEntries(amounts), survey);
+  };
+  const never = overQuota(1);
+  if (never !== undefined) return { starts: "NEVER", sentence: never, agents: [] };
   let fit = fitOn(survey, wish);
   if (fit.starts !== "NOW" && !survey.isComplete) fit = fitOn(await read(AGENTS_READ.all), wish);
-  const sentence = fit.starts === "NOW" ? await withheld(visit, needs) : undefined;
+  if (fit.starts !== "NOW") return fit;
+  // Other frameworks' offers pass in a moment, so only quota counts here.
+  const quota = (await mastersReasons(visit, needs)).find(({ reason }) =>
+    reason.startsWith("QUOTA"),
+  );
+  const sentence = overQuota(instances) ?? quota?.text;
   return sentence === undefined ? fit : { starts: "LATER", sentence, agents: [] };
 }
 
@@ -38,7 +59,11 @@ export async function whyWaiting(
   try {
     const { starts, sentence } = await fitOf(visit, needs, 1);
     if (starts !== "NOW") return sentence;
-    return obstacle ?? "There is room, and it waits for the master's offer.";
+    return (
+      obstacle ??
+      (await mastersReasons(visit, needs))[0]?.text ??
+      "There is room, and it waits for the master's offer."
+    );
   } catch (error) {
     if (!SchedulerError.is(error)) throw error;
     return `It waits for an offer, and the master does not say why: ${error.message}`;
@@ -66,14 +91,15 @@ function fitOn({ machines }: Survey, wish: Parameters<typeof capacityFor>[1]): R
     : { starts: "LATER", sentence: `Too little is free now. ${sentence}`, agents };
 }
 
-/** The master's reason, if it would offer the role none of the room: a quota, say. */
-async function withheld({ operator }: Visit<RunsKinds>, needs: Needs): Promise<string | undefined> {
+/** Why the master would not offer the role the room now. None if it would. */
+async function mastersReasons(
+  { operator }: Visit<RunsKinds>,
+  needs: Needs,
+): Promise<readonly WhyGroup[]> {
   const resources = Array.from(totalScalars(needs), (pair) => pair.join(":")).join(";");
   const { groups = [] } = await operator.records.get<WhyAnswer>("/why", {
     role: needs.role,
     resources,
   });
-  if (groups.some(({ reason }) => reason === "AVAILABLE")) return undefined;
-  const text = (groups.find(({ reason }) => reason.startsWith("QUOTA")) ?? groups[0])?.text;
-  return text && `The master offers no room: ${text.replace(/\.?$/, ".")}`;
+  return groups.some(({ reason }) => reason === "AVAILABLE") ? [] : groups;
 }

@@ -41,8 +41,7 @@ export function createRun(
     const message = `A cluster's live runs are limited to ${limit}; wait for some to end, or kill them.`;
     return err({ status: 409, message });
   }
-  // The host revives a role that had nothing waiting.
-  if (state.roles.get(run.role)?.waiting.size) state.session.revive(run.role);
+  state.session.revive(run.role);
   state.definitions.put(run.id, definition);
   state.runs.put(run);
   for (let number = 1; number <= run.instances; number++) {

@@ -20,7 +20,10 @@ export function applyUpdate(turn: RunsTurn, status: mesos.TaskStatus): void {
     return;
   }
   const run = state.run(instance.runId);
-  if (!instance.launch.mayHaveRun && neverArrived(status) && instance.launches < LAUNCHES_MAX) {
+  // Under another framework id, the master does not know even the tasks that have run.
+  const isUnheardOf =
+    !instance.launch.mayHaveRun && instance.launch.frameworkId === state.session.frameworkId;
+  if (isUnheardOf && neverArrived(status) && instance.launches < LAUNCHES_MAX) {
     state.instances.put({ ...instance, state: run.stop ? "KILLED" : "WAITING", launch: undefined });
     if (!run.stop) state.session.revive(run.role);
   } else record(turn, instance, instance.launch, status);

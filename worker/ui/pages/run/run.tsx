@@ -1,13 +1,13 @@
 /** One run: why it waits, or its tasks and their log. */
-import { useEffect } from "hono/jsx/dom";
+import { useEffect, useState } from "hono/jsx/dom";
 import { commandText, countsText } from "../../../protocol/run-text.ts";
-import type { LaunchedTask, Run } from "../../../protocol/runs.ts";
+import type { LaunchedTask, Run, RunPage as RunList } from "../../../protocol/runs.ts";
 import { tasksOf } from "../../../sdk/run-task.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { get, search, send } from "../../client/api.ts";
 import { agentLink, NEW_RUN, pageLink, roleLink, runLink, taskLink } from "../../client/links.ts";
 import { navigate } from "../../client/location.ts";
-import { useRead } from "../../client/read.ts";
+import { type Read, useRead } from "../../client/read.ts";
 import { Id } from "../../parts/copy.tsx";
 import { Confirm, openDialog } from "../../parts/dialog.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
@@ -20,7 +20,7 @@ import { setDraft } from "./draft.ts";
 import { NewRun } from "./new-run.tsx";
 
 const TASKS_SHOWN = 20;
-const POLL_MS = { starting: 1_000, later: 10_000 };
+const POLL_MS = { first: 1_000, later: 10_000, waiting: 60_000 };
 const VERDICTS: Readonly<Record<Run["state"], string>> = {
   WAITING: "is waiting",
   RUNNING: "is running",
@@ -35,23 +35,31 @@ export function RunPage({ ids: [id = ""] }: { readonly ids: readonly string[] })
   return <div>{id === NEW_RUN ? <NewRun /> : <OneRun id={id} />}</div>;
 }
 
-function OneRun({ id }: { readonly id: string }) {
-  const read = useRead(() => get<Run>(`/runs/${encodeURIComponent(id)}`), {
+/** The master reports a task's state before the run knows it, so task events would not do. */
+function useRun(id: string): Read<Run> {
+  const [everyMs, setEveryMs] = useState<number | undefined>(undefined);
+  const listed = useRead(() => get<RunList>("/runs", { run: id }), {
     keys: [id],
     on: { types: ["run"] },
+    everyMs,
   });
-  const run = read.data;
-  // The master reports a task's state a moment before the run knows it, so events would not do.
-  const isChanging = run !== undefined && run.ended === undefined;
-  const isStarting = run?.tasks.some(
-    ({ state }) => state === "TASK_STAGING" || state === "TASK_STARTING",
-  );
+  const summary = listed.data?.runs[0];
+  // Showing a run that waits reads all agents, so the cheap list says when it has changed.
+  const read = useRead(() => get<Run>(`/runs/${encodeURIComponent(id)}`), {
+    keys: [id, summary],
+    everyMs: summary?.state === "WAITING" ? POLL_MS.waiting : everyMs,
+  });
   useEffect(() => {
-    if (!isChanging) return undefined;
-    const isNew = Date.now() - Date.parse(run.created) < POLL_MS.later;
-    const timer = setTimeout(read.refresh, isStarting || isNew ? POLL_MS.starting : POLL_MS.later);
-    return () => clearTimeout(timer);
-  }, [run]);
+    const isNew = Date.now() - Date.parse(summary?.created ?? "") < POLL_MS.later;
+    if (summary === undefined || summary.ended) setEveryMs(undefined);
+    else setEveryMs(isNew ? POLL_MS.first : POLL_MS.later);
+  }, [summary]);
+  return read;
+}
+
+function OneRun({ id }: { readonly id: string }) {
+  const read = useRun(id);
+  const run = read.data;
   return (
     <Page
       title={run?.name ?? id}

@@ -24,7 +24,12 @@ const columns: readonly Column<ListedRun>[] = [
   { head: "Role", kind: "extra", cell: ({ role }) => role },
   { head: "Owner", kind: "extra", cell: ({ owner }) => owner },
   { head: "Created", cell: ({ created }) => <Time at={created} /> },
-  { head: "Message", kind: "text", cell: ({ message }) => message },
+  {
+    head: "Message",
+    kind: "text",
+    cell: ({ id, state, message }) =>
+      message ?? (state === "WAITING" && <a href={runLink(id)}>Why it waits</a>),
+  },
 ];
 
 export function RunsPage() {
