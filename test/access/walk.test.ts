@@ -16,13 +16,15 @@ const lineOf = ({ step, status }: Outcome): string => `${step.name} ${status}`;
 
 /** The actions that a caller may take on what is not its own. */
 const ACTIONS: Readonly<Record<string, readonly string[]>> = {
+  "an agent": ["READ_ENDPOINTS"],
   "a join token": ["JOIN"],
-  "a framework of another principal": ["GET_ENDPOINT_WITH_PATH"],
-  "an operator whom the access lists deny everything": ["GET_ENDPOINT_WITH_PATH"],
+  "a framework of another principal": ["GET_ENDPOINT_WITH_PATH", "READ_ENDPOINTS"],
+  "an operator whom the access lists deny everything": ["GET_ENDPOINT_WITH_PATH", "READ_ENDPOINTS"],
   "a viewer": [
     "ACCESS_MESOS_LOG",
     "ACCESS_SANDBOX",
     "GET_ENDPOINT_WITH_PATH",
+    "READ_ENDPOINTS",
     "READ_REGISTRY",
     "VIEW_FLAGS",
   ],
@@ -67,6 +69,7 @@ test(
     for (const at of stepsOf(lab).keys()) {
       const step = defined(stepsOf(lab)[at], "every lab has the same steps");
       if (step.kind === "NOT_SERVED") continue;
+      if (step.isBuiltIn) await lab.addDefinitions();
       const outcome = await take(lab, step, rightful(lab, step));
       outcomes.push(outcome);
       if (outcome.hasChanged) lab = await Lab.start();

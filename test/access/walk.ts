@@ -2,6 +2,7 @@
  * Sends every call of every API, and a request to every endpoint, in the name of callers who have
  * no right to them. Each request names the true ids, session and stream of its target.
  */
+import { builtInNames } from "../../worker/api/built-ins.ts";
 import type { Sent } from "../control-plane/deployment.ts";
 import { presentEvents } from "../records/server-events.ts";
 import { Lab, MARK, OWNER, ROLE } from "./walk/lab.ts";
@@ -38,7 +39,10 @@ function isBlindRead(outcome: Outcome): boolean {
 
 export const callers = {
   nobody: { credential: async () => undefined },
-  "an agent": { credential: (lab) => lab.machine() },
+  "an agent": {
+    credential: (lab) => lab.machine(),
+    may: (outcome) => isRead(outcome) && outcome.step.name === "GET /services/endpoints",
+  },
   "a join token": {
     credential: async (lab) => lab.tokens.join,
     may: ({ step }) => step.name === "POST /agent-link/v1/join",
@@ -93,6 +97,7 @@ export async function walk(): Promise<Readonly<Record<string, Walked>>> {
 
 export async function walkAs(caller: Caller): Promise<Walked> {
   const lab = await Lab.start();
+  await lab.addDefinitions();
   const as = await caller.credential(lab);
   const outcomes: Outcome[] = [];
   for (const step of stepsOf(lab)) outcomes.push(await take(lab, inOwnName(step, as), as));
@@ -168,6 +173,7 @@ async function fingerprint({ site }: Lab): Promise<string> {
   } = site.plane().state.tables;
   return JSON.stringify([
     Object.values(tables).map((table) => table.rows()),
+    builtInNames.map((name) => site.plane().texts(name).rowsWritten),
     await site.directory.listing(),
   ]);
 }

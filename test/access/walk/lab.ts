@@ -138,6 +138,19 @@ export class Lab {
     await this.launch(TASK, { executor });
   }
 
+  /** A service and a run of the owner. Neither gets a task. */
+  async addDefinitions(): Promise<void> {
+    const as = this.tokens.framework;
+    await this.json("/services", {
+      as,
+      body: { id: `${MARK}-service`, cmd: "true", role: ROLE, instances: 0 },
+    });
+    await this.json("/runs", {
+      as,
+      body: { name: `${MARK}-run`, command: "true", role: ROLE, cpus: 100 },
+    });
+  }
+
   async token(kind: string, principal: string, roles?: string[]): Promise<string> {
     return (await this.site.token({ kind, principal, roles }, this.prefix)).token;
   }

@@ -22,6 +22,7 @@ export interface Step extends EndpointEntry {
   readonly name: string;
   readonly asked: Asked;
   readonly isPublic?: boolean;
+  readonly isBuiltIn?: boolean;
 }
 
 /** The agent's API comes last: the lab's agent must not poll before the link has been walked. */
@@ -85,7 +86,14 @@ function endpointSteps(lab: Lab): readonly Step[] {
       const { kind, permission } = "builtIn" in endpoint && asked.body ? BUILT_IN_CHANGE : row;
       const name = `${asked.method ?? (asked.body ? "POST" : "GET")} ${path}`;
       const isPublic = realmOf(key) === "PUBLIC";
-      return { name, kind, permission, isPublic, asked: { ...asked, path: path + asked.path } };
+      return {
+        name,
+        kind,
+        permission,
+        isPublic,
+        isBuiltIn: "builtIn" in endpoint,
+        asked: { ...asked, path: path + asked.path },
+      };
     });
   });
   assert(unwalked.size === 0, `an endpoint serves ${[...unwalked]}`);
