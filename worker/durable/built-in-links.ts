@@ -25,6 +25,7 @@ import type * as scheduler from "../protocol/v1/scheduler.ts";
 import { type CancelTimer, type Runtime, within } from "../runtime.ts";
 import { backOffMs } from "../std/back-off.ts";
 import type { Change } from "../std/table.ts";
+import { BuiltInFaults } from "./built-in-faults.ts";
 import type { Delivery, Outbox } from "./outbox.ts";
 
 const EXCHANGE_TIMEOUT_MS = 30_000;
@@ -50,8 +51,11 @@ export class BuiltInLinks {
   readonly #ports: BuiltInPorts;
   readonly #master: Master;
   readonly #links = new Map<BuiltInName, Link>();
+  readonly #faults: Map<BuiltInName, BuiltInFaults>;
 
-  constructor(ports: BuiltInPorts, master: Master) {
+  /** `earlier`: the links of the life that a failed turn has ended. */
+  constructor(ports: BuiltInPorts, master: Master, earlier: BuiltInLinks | undefined) {
+    this.#faults = earlier ? earlier.#faults : new Map();
     this.#ports = ports;
     this.#master = master;
   }
@@ -91,7 +95,9 @@ export class BuiltInLinks {
   }
 
   #link(name: BuiltInName): Link {
-    const link = this.#links.get(name) ?? new Link(name, this.#ports, this.#master);
+    const faults = this.#faults.get(name) ?? new BuiltInFaults();
+    this.#faults.set(name, faults);
+    const link = this.#links.get(name) ?? new Link(name, this.#ports, this.#master, faults);
     this.#links.set(name, link);
     return link;
   }
@@ -101,6 +107,7 @@ class Link {
   readonly #name: BuiltInName;
   readonly #ports: BuiltInPorts;
   readonly #master: Master;
+  readonly #faults: BuiltInFaults;
   /** It may subscribe to any role, but launches only with the rights of an author. */
   readonly #principal: Principal;
   #streamId: StreamId | undefined;
@@ -115,8 +122,9 @@ class Link {
   #failures = { count: 0, lastMs: 0 };
   #cancelRest: CancelTimer | undefined;
 
-  constructor(name: BuiltInName, ports: BuiltInPorts, master: Master) {
+  constructor(name: BuiltInName, ports: BuiltInPorts, master: Master, faults: BuiltInFaults) {
     this.#name = name;
+    this.#faults = faults;
     this.#ports = ports;
     this.#master = master;
     this.#principal = {
@@ -135,6 +143,7 @@ class Link {
     else if (delivery.type === "AWAIT_READER") this.#isAwaited = true;
     else
       this.#events.push({ type: "ERROR", error: { message: "The master ended the subscription" } });
+    if (this.#events.at(-1)?.type === "SUBSCRIBED") this.#events.push(...this.#faults.takeErrors());
     this.want();
   }
 
@@ -153,6 +162,8 @@ class Link {
     this.#cancelRest?.();
     // The caller may be in the middle of a turn's effects.
     await undefined;
+    const pauseMs = this.#faults.pausedUntilMs - this.#ports.runtime.nowMs();
+    if (pauseMs > 0) await this.#pause(pauseMs);
     while (this.#isWanted && !this.#isClosed) {
       const collected = await this.#exchange().catch((error: unknown) => {
         this.#ports.runtime.log(`the object of ${this.#name} did not answer: ${String(error)}`);
@@ -207,7 +218,9 @@ class Link {
       const list = announcements.map(([, announcement]) => announcement);
       this.#turn({ type: "BUILT_IN_ANNOUNCES", name: this.#name, announced, announcements: list });
     }
-    return calls.every((call) => this.#call(call));
+    if (!calls.every((call) => this.#call(call))) return false;
+    if (calls.some(({ call }) => call.accept?.operations?.length)) this.#faults.forget();
+    return true;
   }
 
   #call({ call, authors = [] }: AuthoredCall): boolean {
@@ -230,9 +243,11 @@ class Link {
     this.#failures = { count: count + 1, lastMs: nowMs };
     this.#unsubscribe();
     this.#isWanted = true;
-    return new Promise((resolve) =>
-      runtime.after(backOffMs(RETRY, count, runtime.seed() / 2 ** 32), resolve),
-    );
+    return this.#pause(backOffMs(RETRY, count, runtime.seed() / 2 ** 32));
+  }
+
+  #pause(delayMs: number): Promise<void> {
+    return new Promise((resolve) => this.#ports.runtime.after(delayMs, resolve));
   }
 
   #restLater(): void {
@@ -248,8 +263,15 @@ class Link {
 
   /** Whether the master took the input. */
   #turn(input: Input): boolean {
-    const reply = this.#isClosed ? "FAILED" : this.#master.turn(this.#principal, input);
-    if (reply === "FAILED") return false;
+    if (this.#isClosed) return false;
+    const reply = this.#master.turn(this.#principal, input);
+    if (reply === "FAILED") {
+      this.#faults.note(
+        this.#ports.runtime.nowMs(),
+        input.type === "SCHEDULER_CALL" ? input.call : undefined,
+      );
+      return false;
+    }
     if (reply?.type !== "REFUSED") return true;
     this.#ports.runtime.log(
       `a call of ${this.#name} was refused: ${refusedCall(reply.error).body}`,

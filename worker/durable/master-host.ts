@@ -352,11 +352,8 @@ export class MasterHost implements Served<MasterRpc> {
       logFault(this.#runtime, first.error);
       throw first.error.thrown;
     }
-    this.#builtIns = new BuiltInLinks(this.#ports, {
-      state: life.state,
-      outbox: this.#outbox,
-      turn: (principal, input) => this.#turn(principal, input),
-    });
+    const master = { state: life.state, outbox: this.#outbox, turn: this.#turn.bind(this) };
+    this.#builtIns = new BuiltInLinks(this.#ports, master, this.#builtIns);
     this.#perform(life, first.value);
     this.#builtIns.start();
     for (const relay of life.state.tables.relay.values()) this.#relays.announce(relay.id);

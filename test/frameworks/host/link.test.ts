@@ -157,3 +157,22 @@ test("TEARDOWN is refused with advice; if it hits a disconnected framework, that
   await c.advance(5_000);
   expect(c.taskIds()).toEqual(["a.1"]);
 });
+
+test("a launch on which the master fails is tried again after a pause, and then ends with an error", async () => {
+  const c = await startKeeper();
+  c.site.expectsErrors = true;
+  const { store } = c.plane;
+  const save = store.save.bind(store);
+  let faults = 0;
+  store.save = (changes, texts) => {
+    if (changes.some(({ key }) => key.includes("/fatal.")) && faults++ < 20) throw new Error("bug");
+    save(changes, texts);
+  };
+  await c.wish({ id: "fatal" });
+  await c.advance(999);
+  expect(faults).toBe(1);
+  await c.advance(20_000);
+  await c.wish({ id: "a" });
+  expect([faults, c.taskIds()]).toEqual([3, ["a.0"]]);
+  expect((await c.wishes())[0]?.error).toContain("The master failed on this launch");
+});
