@@ -10,7 +10,7 @@ import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { longLived } from "../../worker/sdk/long-lived.ts";
 import { Operator } from "../../worker/sdk/operator.ts";
 import { followFile, outputPath } from "../../worker/sdk/sandbox.ts";
-import { type Cluster, startCluster } from "../dev/cluster.ts";
+import type { Cluster } from "../dev/cluster.ts";
 import { type CommandContext, defineCommand, fail } from "./command.ts";
 import { EXIT_INTERRUPTED } from "./exit-code.ts";
 import { type Colour, paint, printJson, tableLines, warn } from "./print.ts";
@@ -85,6 +85,7 @@ async function withCluster(
   let cluster: Cluster | undefined;
   try {
     const options = { port: 0, agents: AGENTS, dataDir, containerizer: "process" };
+    const { startCluster } = await import("../dev/cluster.ts");
     cluster = await startCluster({ ...options, openRealms: realms, report: () => {} });
     return await use(cluster.url);
   } finally {

@@ -4,8 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isWhollyOpen, type Realm } from "../../worker/api/realms.ts";
 import { SchedulerError } from "../../worker/sdk/error.ts";
 import type { Operator } from "../../worker/sdk/operator.ts";
-import { mesosContainerizerKinds } from "../containerizer/index.ts";
-import { type Cluster, startCluster } from "../dev/cluster.ts";
+import type { Cluster } from "../dev/cluster.ts";
 import { adminTokenPath } from "../dev/root-secret.ts";
 import { type CommandContext, defineCommand } from "./command.ts";
 import { plainResources, scalarIn } from "./print.ts";
@@ -86,6 +85,9 @@ nothing is open unless you ask for that. A later start without these flags stays
   ],
   isLocal: true,
   run: async (values, context) => {
+    // Loaded here, so that the other commands start sooner.
+    const { mesosContainerizerKinds } = await import("../containerizer/index.ts");
+    const { startCluster } = await import("../dev/cluster.ts");
     const kinds: readonly string[] = mesosContainerizerKinds;
     if (!kinds.includes(values.containerizer)) {
       context.terminal.err(

@@ -1,10 +1,9 @@
 /**
  * Bundles the sources of a checkout: TypeScript does not run on Node 20, workerd wants one file.
  *
- * `bundleIntoCache` is what the launchers call. A bundle lies in a folder named after the content
- * of all its sources, so that a process that still runs from an older one keeps its files, and two
- * builds at the same time make the same thing. When nothing changed, only the sources are read (no
- * esbuild is loaded).
+ * `bundleIntoCache` is what the launchers call. A bundle lies in a folder named after the sizes and
+ * times of all its sources, so that a process that still runs from an older one keeps its files.
+ * When nothing changed, neither a source nor esbuild is loaded.
  *
  * Plain JavaScript, because it has to run before anything is bundled.
  */
@@ -30,8 +29,8 @@ const SOURCE_LIST = join(CACHE, "sources.json");
 const KEEP_MS = 7 * 24 * 3_600_000;
 
 /** Output name → entry. All lie side by side: each finds the others next to its own file. */
+const COMMAND_ENTRIES = { rimrock: "agent/cli/main.ts" };
 const NODE_ENTRIES = {
-  rimrock: "agent/cli/main.ts",
   "rimrock-agent": "agent/main.ts",
   "front-door": "agent/dev/front-door-main.ts",
 };
@@ -44,7 +43,7 @@ const EXTRA_SOURCES = [
   "agent/dev/bundle.mjs",
   "agent/dev/bundle-ui.mjs",
   "package.json",
-  // Stands for the installed packages, which would take longer to hash than our own sources.
+  // Stands for the installed packages, which would take longer to check than our own sources.
   "node_modules/.package-lock.json",
 ];
 
@@ -57,7 +56,7 @@ const REQUIRE_BANNER =
 export async function bundleIntoCache() {
   const known = readSourceList();
   if (known !== undefined) {
-    const folder = join(CACHE, contentHash(known));
+    const folder = join(CACHE, fingerprint(known));
     if (isFolder(folder)) return folder;
   }
   return await buildIntoCache();
@@ -80,6 +79,14 @@ export async function bundleInto(folder, { withSdk }) {
     loader: { ".sql": "text" },
     define: { RIMROCK_BUILD: JSON.stringify(buildFacts(ROOT)) },
   };
+  const forNode = {
+    ...common,
+    platform: "node",
+    target: "node20",
+    // Loaded only by the commands that need them.
+    external: ["esbuild", "miniflare", "yaml"],
+    banner: { js: REQUIRE_BANNER },
+  };
   const forWorkerd = {
     ...common,
     target: "es2024",
@@ -89,15 +96,9 @@ export async function bundleInto(folder, { withSdk }) {
   };
   const [uiSources, ...builds] = await Promise.all([
     bundleUi(build, { root: ROOT, folder: join(folder, "ui") }),
-    build({
-      ...common,
-      entryPoints: NODE_ENTRIES,
-      platform: "node",
-      target: "node20",
-      // Loaded only by the commands that need them.
-      external: ["esbuild", "miniflare", "yaml"],
-      banner: { js: REQUIRE_BANNER },
-    }),
+    // Node parses a whole file before it runs any of it. The agent must stay one file.
+    build({ ...forNode, entryPoints: COMMAND_ENTRIES, splitting: true }),
+    build({ ...forNode, entryPoints: NODE_ENTRIES }),
     build({ ...forWorkerd, entryPoints: WORKER_ENTRIES }),
     ...(withSdk
       ? [build({ ...common, entryPoints: SDK_ENTRIES, platform: "neutral", target: "es2022" })]
@@ -116,7 +117,7 @@ async function buildIntoCache() {
   try {
     const inputs = await bundleInto(fresh, { withSdk: false });
     const sources = [...EXTRA_SOURCES, ...inputs.filter((path) => !path.includes("node_modules/"))];
-    const folder = join(CACHE, contentHash(sources));
+    const folder = join(CACHE, fingerprint(sources));
     try {
       renameSync(fresh, folder);
     } catch (error) {
@@ -153,19 +154,14 @@ function readSourceList() {
   }
 }
 
-/** Differs whenever a source differs, is missing or is new to the list. */
-function contentHash(sources) {
-  const hash = createHash("sha256");
-  for (const source of sources) {
-    let content = "missing";
-    try {
-      content = readFileSync(join(ROOT, source));
-    } catch {
-      // A source that is gone changes the hash, and the build says who wanted it.
-    }
-    hash.update(`${source}\0${content.length}\0`).update(content);
-  }
-  return hash.digest("hex").slice(0, 20);
+/** Differs whenever a source was written, is missing or is new to the list. */
+function fingerprint(sources) {
+  const lines = sources.map((source) => {
+    // Unlike the time of modification, no program can set the time of change.
+    const stats = statSync(`${ROOT}${source}`, { throwIfNoEntry: false });
+    return `${source} ${stats?.size} ${stats?.ctimeMs}`;
+  });
+  return createHash("sha256").update(lines.join("\n")).digest("hex").slice(0, 20);
 }
 
 function isFolder(path) {
