@@ -74,7 +74,7 @@ function collect(answer: unknown): MarathonExport | undefined {
   for (const group of groups) groups.push(...listed(group.groups));
   return {
     services: groups
-      .flatMap(({ apps, pods }) => [...listed(apps), ...listed(pods)])
+      .flatMap(({ apps, pods }) => [...listed(apps), ...listed(pods).map(definitionOf)])
       .map((service) =>
         Object.fromEntries(Object.entries(service).filter(([field]) => !STATUS_FIELDS.test(field))),
       ),
@@ -82,6 +82,11 @@ function collect(answer: unknown): MarathonExport | undefined {
       .filter(({ id = "/" }) => id !== "/")
       .map(({ id, dependencies, enforceRole }) => ({ id, dependencies, enforceRole })),
   };
+}
+
+/** A group lists the status of each pod, which holds its definition. */
+function definitionOf(pod: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> {
+  return fieldsOf(pod.spec ?? pod);
 }
 
 function listed(value: unknown): readonly Readonly<Record<string, unknown>>[] {

@@ -64,6 +64,9 @@ test("a service that waits says why, and starts when an agent joins", async () =
   const why = async (id: string) => (await services.get(id)).why;
   await deploy(app("web", { role: "team" }), "--anyway");
   expect(await why("web")).toBe("The cluster has no agents.");
+  expect((await services.list()).states).toEqual({ deploying: 1 });
+  await cluster.advance(10_000);
+  expect((await services.list()).states).toEqual({ waiting: 1 });
   await cluster.addAgent();
   await cluster.request("POST", "/api/v1", limitOf("team", 1.5));
   expect((await services.get("web")).state).toBe("running");
@@ -288,7 +291,7 @@ test("import takes what it can, reports the rest, and keeps the cluster's token 
     requests.push(`${method} ${url} ${headers.get("Authorization")}`);
     return Response.json({
       id: "/",
-      pods: [{ id: "/pair", containers }],
+      pods: [{ id: "/pair", spec: { id: "/pair", containers }, status: "STABLE", instances: [] }],
       groups: [{ id: "/shop", apps }],
     });
   };

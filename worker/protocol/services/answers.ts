@@ -14,6 +14,7 @@ export const serviceStates = [
   "paused",
   /** It waits out its backoff after a failure. */
   "failing",
+  /** Unless an instance has found no place for ten seconds. */
   "deploying",
   /** An instance has no place. */
   "waiting",

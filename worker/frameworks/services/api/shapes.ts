@@ -25,6 +25,9 @@ import type * as rows from "../core/rows.ts";
 import { instancesOfService, isOutdated, lockOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 
+/** A deployment without a deadline may wait for ever, and must not look as if it were moving. */
+const STUCK_MS = 10_000;
+
 export function timeOf(ms: number): Time {
   return new Date(ms).toISOString();
 }
@@ -54,7 +57,9 @@ export function stateOf(state: State, id: string, nowMs: number): ServiceState {
   if (backoff?.isCrashLoop && waiting > 0) return "stopped";
   if (rollout?.isPaused) return "paused";
   if (backoff && waiting > 0 && nowMs < backoff.failedMs + backoff.delayMs) return "failing";
-  if (lockOf(state, id)) return "deploying";
+  const isStuck = (it: rows.InstanceRow) =>
+    isWaiting(it) && !it.site && nowMs - it.sinceMs >= STUCK_MS;
+  if (lockOf(state, id) && !instancesOfService(state, id).some(isStuck)) return "deploying";
   if (waiting > 0) return "waiting";
   if (ready < wanted) return "degraded";
   return wanted === 0 ? "suspended" : "running";
