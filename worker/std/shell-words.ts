@@ -1,8 +1,12 @@
 /** Quotes words for a POSIX shell. Users choose names, and operators paste these lines. */
 export function shellLine(words: readonly string[]): string {
-  const quoted = (word: string): string =>
-    `'${word.replace(/\p{Cc}/gu, "?").replaceAll("'", "'\\''")}'`;
+  const quoted = (word: string): string => shellQuoted(word.replace(/\p{Cc}/gu, "?"));
   return words
     .map((word) => (/^[\w@%+:,./-][\w@%+=:,./-]*$/.test(word) ? word : quoted(word)))
     .join(" ");
+}
+
+/** One word, which a shell reads back exactly. */
+export function shellQuoted(word: string): string {
+  return `'${word.replaceAll("'", "'\\''")}'`;
 }

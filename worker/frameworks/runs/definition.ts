@@ -34,6 +34,7 @@ import {
   oneOf,
   parse,
   text,
+  textThat,
   whole,
 } from "../task/schema.ts";
 import { idPart, withoutContents } from "./launch.ts";
@@ -45,10 +46,6 @@ const ATTRIBUTES_BYTES = 1_024;
 const USER_BYTES = 255;
 const GROUP_TASKS = 16;
 const FILES = 256;
-
-function textThat(holds: (given: string) => boolean, rule: string) {
-  return v.pipe(text, v.check(holds, rule));
-}
 
 const name = v.optional(textThat(isTaskName, `must consist of ${NAME_RULE}`));
 const secret = textThat(

@@ -21,3 +21,19 @@ export function bindPorts(ports: readonly Port[], hostPorts: readonly number[]):
     return { ...port, hostPort, listening: port.containerPort || hostPort || spare++ };
   });
 }
+
+export function portVariables(ports: readonly BoundPort[]): Record<string, string> {
+  const variables: Record<string, string> = {};
+  for (const [
+    index,
+    { name, hostPort, containerPort, servicePort, listening },
+  ] of ports.entries()) {
+    const number = String(hostPort ?? listening);
+    variables.PORT ??= number;
+    variables.PORTS = index === 0 ? number : `${variables.PORTS},${number}`;
+    variables[`PORT${index}`] = number;
+    variables[`PORT_${(containerPort ?? servicePort) || number}`] = number;
+    if (name !== undefined) variables[`PORT_${name.toUpperCase()}`] = number;
+  }
+  return variables;
+}

@@ -6,6 +6,7 @@
 import * as v from "valibot";
 import { QUOTED_LENGTH } from "../../protocol/limits.ts";
 import { isObject } from "../../protocol/wire/descriptor.ts";
+import { utf8Length } from "../../protocol/wire/utf8.ts";
 import { nearest } from "../../std/nearest.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import { invalid, type Problem, type Refusal } from "./refusal.ts";
@@ -79,6 +80,14 @@ const OTHER_NAMES: ReadonlyMap<string, string> = new Map([
   ["env", "environment"],
   ["image", "container"],
   ["volumes", "container"],
+  ["cron", "schedule"],
+  ["timezone", "zone"],
+  ["timeZone", "zone"],
+  ["timeout", "timeLimitSeconds"],
+  ["dependencies", "parents"],
+  ["concurrent", "overlap"],
+  ["epsilon", "startDeadlineSeconds"],
+  ["files", "fetch"],
 ]);
 
 function unknownField(key: string, known: readonly string[]): string {
@@ -118,6 +127,14 @@ export const text = v.pipe(
 );
 
 export const filledText = v.pipe(text, v.nonEmpty("must not be empty"));
+
+export function textThat(holds: (given: string) => boolean, rule: string) {
+  return v.pipe(text, v.check(holds, rule));
+}
+
+export function textUpTo(bytes: number) {
+  return textThat((given) => utf8Length(given) <= bytes, `must not exceed ${bytes} bytes`);
+}
 
 export function matching(pattern: RegExp) {
   return v.pipe(text, v.regex(pattern, `must fully match regular expression '${pattern.source}'`));

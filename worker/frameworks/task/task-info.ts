@@ -27,11 +27,12 @@ export function taskBody(task: TaskFields, { taskId, variables, ports }: Surroun
     container: containerInfo(task, taskId, ports),
     labels: labelsOf(task.labels),
     limits: limitsOf(task.resourceLimits),
-    kill_policy:
-      grace === undefined
-        ? undefined
-        : { grace_period: { nanoseconds: BigInt(Math.round(grace * 1e9)) } },
+    kill_policy: grace === undefined ? undefined : { grace_period: durationOf(grace) },
   });
+}
+
+export function durationOf(seconds: number): mesos.DurationInfo {
+  return { nanoseconds: BigInt(Math.round(seconds * 1e9)) };
 }
 
 export function labelsOf(labels: Labels): mesos.Labels | undefined {

@@ -69,13 +69,14 @@ export interface Alarms {
 
 /** What only jobs from Chronos' API have. */
 export interface ChronosFields {
+  readonly ownerName?: string | undefined;
   /** A task that exits with 0 leaves its run open until the job reports the result. */
   readonly async?: boolean | undefined;
   /** Allows reports of progress. */
   readonly dataProcessingJobType?: boolean | undefined;
   readonly executor?: { readonly command: string; readonly data: string } | undefined;
   /** Chronos' fields as they were sent, where the model would answer them differently. */
-  readonly sent: Readonly<Record<string, unknown>>;
+  readonly sent?: Readonly<Record<string, unknown>> | undefined;
 }
 
 /** With neither a schedule nor parents, a job runs only by hand. It never has both. */

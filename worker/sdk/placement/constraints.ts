@@ -65,8 +65,12 @@ export function meets(site: Site, constraint: Constraint, peers: Peers): boolean
 }
 
 /** The part of a constraint that does not depend on other instances. */
-export function admits({ operator, value = "" }: Constraint, text: string | undefined): boolean {
-  if (text === undefined) return operator === "UNLIKE";
+export function admits(
+  { operator, value = "", byMember }: Constraint,
+  text: string | undefined,
+): boolean {
+  if (text === undefined) return operator === "UNLIKE" && !byMember;
+  if (byMember && text.startsWith("[")) return false;
   switch (operator) {
     case "IS":
       return isValue(text, value);
@@ -77,7 +81,8 @@ export function admits({ operator, value = "" }: Constraint, text: string | unde
     case "LIKE":
     case "UNLIKE": {
       const compiled = expressionOf(value);
-      return compiled.ok && compiled.value(text) === (operator === "LIKE");
+      const members = byMember && text.startsWith("{") ? text.slice(1, -1).split(",") : [text];
+      return compiled.ok && members.some((each) => compiled.value(each)) === (operator === "LIKE");
     }
     case "UNIQUE":
     case "GROUP_BY":

@@ -51,6 +51,8 @@ export interface Constraint {
   /** HAS is like IS, but also matches a member of a set or of ranges. */
   readonly operator: (typeof CONSTRAINT_OPERATORS)[number] | "HAS";
   readonly value?: string | undefined;
+  /** As in Chronos: expressions test the members of a set; ranges and missing fields never fit. */
+  readonly byMember?: boolean | undefined;
 }
 
 /** "rack:GROUP_BY:3" */

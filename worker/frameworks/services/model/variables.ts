@@ -3,7 +3,7 @@
 import type { App } from "../../../protocol/services/app.ts";
 import type { PodContainer } from "../../../protocol/services/pod.ts";
 import type { Labels, Sizes } from "../../../protocol/services/task-fields.ts";
-import type { BoundPort } from "../../task/ports.ts";
+import { type BoundPort, portVariables } from "../../task/ports.ts";
 import { decimal } from "../../task/schema.ts";
 import { memberName, parentOf, ROOT } from "./ids.ts";
 import { hostPortsOf, type Launch } from "./launch-facts.ts";
@@ -28,18 +28,7 @@ export function appVariables(app: App, ports: readonly BoundPort[]): Variables {
   const variables = sizeVariables("MARATHON_APP_RESOURCE", app);
   const { type, docker } = app.container ?? {};
   if (type === "DOCKER" && docker) variables.MARATHON_APP_DOCKER_IMAGE = docker.image;
-  for (const [
-    index,
-    { name, hostPort, containerPort, servicePort, listening },
-  ] of ports.entries()) {
-    const number = String(hostPort ?? listening);
-    variables.PORT ??= number;
-    variables.PORTS = index === 0 ? number : `${variables.PORTS},${number}`;
-    variables[`PORT${index}`] = number;
-    variables[`PORT_${(containerPort ?? servicePort) || number}`] = number;
-    if (name !== undefined) variables[`PORT_${name.toUpperCase()}`] = number;
-  }
-  return variables;
+  return { ...variables, ...portVariables(ports) };
 }
 
 /** `ports` are those of the whole pod. */
