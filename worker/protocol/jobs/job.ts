@@ -71,7 +71,7 @@ export interface Alarms {
 export interface ChronosFields {
   readonly ownerName?: string | undefined;
   /** A task that exits with 0 leaves its run open until the job reports the result. */
-  readonly async?: boolean | undefined;
+  readonly reportsResult?: boolean | undefined;
   /** Allows reports of progress. */
   readonly dataProcessingJobType?: boolean | undefined;
   readonly executor?: { readonly command: string; readonly data: string } | undefined;

@@ -1,0 +1,125 @@
+/** From a job to its needs and its tasks. Ids and variables are those of Chronos. */
+
+import type { Job, RunInput } from "../../../protocol/jobs/job.ts";
+import { ID_BYTES } from "../../../protocol/limits.ts";
+import type { Port } from "../../../protocol/services/run-spec.ts";
+import type * as mesos from "../../../protocol/v1/mesos.ts";
+import type { Needs } from "../../../sdk/placement/needs.ts";
+import type { Placement } from "../../../sdk/placement/placer.ts";
+import { withoutUndefined } from "../../../std/plain-json.ts";
+import { placementConstraints } from "../../task/constraints.ts";
+import { bindPorts, portVariables } from "../../task/ports.ts";
+import { decimal } from "../../task/schema.ts";
+import { durationOf, taskBody } from "../../task/task-info.ts";
+import { withArguments } from "./arguments.ts";
+
+/** The names of the variables that a job cannot replace. */
+export const GIVEN_VARIABLE = /^(CHRONOS_(JOB|RESOURCE)_.*|HOST|MESOS_TASK_ID|mesos_task_id)$/;
+
+interface Attempt {
+  readonly dueMs: number;
+  /** From 0. */
+  readonly attempt: number;
+  readonly input?: RunInput | undefined;
+}
+
+type NamedAttempt = Attempt & { readonly name: string };
+
+export function needsOf(job: Job): Needs {
+  const { role, cpus, mem, disk, gpus } = job;
+  const ports = portsOf(job).flatMap(({ hostPort }) => hostPort ?? []);
+  const constraints = placementConstraints(job.constraints);
+  return {
+    role,
+    parts: [{ scalars: { cpus, mem, disk, gpus }, ports }],
+    constraints: job.chronos
+      ? constraints.map((each) => ({ ...each, byMember: true }))
+      : constraints,
+    abilities: secretsOf(job).length > 0 ? ["secrets"] : [],
+  };
+}
+
+/** The names of the stored secrets that it uses. */
+export function secretsOf({ secrets }: Job): readonly string[] {
+  return Object.values(secrets).flatMap(({ source }) => source.split(":", 1));
+}
+
+/** `retry` counts from 1. */
+export function retryDelayMs({ backoff }: Pick<Job, "backoff">, retry: number): number {
+  const { seconds, factor, maxSeconds } = backoff;
+  return seconds === 0
+    ? 0
+    : Math.round(Math.min(seconds * factor ** (retry - 1), maxSeconds) * 1_000);
+}
+
+/** `ct:DUE:ATTEMPT:NAME:ARGUMENTS`, with as much of the arguments as an id can hold. */
+export function taskIdOf({ name, dueMs, attempt, input }: NamedAttempt): string {
+  const words = (input?.arguments ?? []).join(" ").replace(/[^\w.=-]/g, "_");
+  return `ct:${dueMs}:${attempt}:${name}:${words}`.slice(0, ID_BYTES);
+}
+
+export function parseTaskId(id: string): NamedAttempt | undefined {
+  const [, due, attempt, name] = /^ct:(\d{1,15}):(\d{1,9}):([\w.-]+):/.exec(id) ?? [];
+  return name === undefined ? undefined : { name, dueMs: Number(due), attempt: Number(attempt) };
+}
+
+export function taskOf(
+  job: Job,
+  { site, parts: [part] }: Pick<Placement, "site" | "parts">,
+  launch: Attempt & { readonly frameworkId: string },
+): mesos.TaskInfo {
+  const taskId = taskIdOf({ ...launch, name: job.name });
+  const ports = bindPorts(portsOf(job), part?.ports ?? []);
+  const env = {
+    ...job.env,
+    ...parameterVariables(job, launch.input),
+    CHRONOS_JOB_NAME: job.name,
+    CHRONOS_JOB_OWNER: job.owner ?? "",
+    CHRONOS_JOB_RUN_TIME: String(launch.dueMs),
+    CHRONOS_JOB_RUN_ATTEMPT: String(launch.attempt),
+    CHRONOS_RESOURCE_CPU: decimal(job.cpus),
+    CHRONOS_RESOURCE_MEM: decimal(job.mem),
+    CHRONOS_RESOURCE_DISK: decimal(job.disk),
+    HOST: site.hostname,
+    MESOS_TASK_ID: taskId,
+    mesos_task_id: taskId,
+  };
+  const fields = { ...job, ...withArguments(job, launch.input?.arguments), env };
+  const task: mesos.TaskInfo = {
+    name: `ChronosTask:${job.name}`,
+    agent_id: { value: site.agentId },
+    resources: part?.resources,
+    ...taskBody(fields, { taskId, variables: portVariables(ports), ports }),
+    ...(job.timeLimitSeconds && { max_completion_time: durationOf(job.timeLimitSeconds) }),
+  };
+  const custom = job.chronos?.executor;
+  if (custom === undefined) return task;
+  const { command, container, ...rest } = task;
+  const executor = withoutUndefined({
+    executor_id: { value: taskId },
+    framework_id: { value: launch.frameworkId },
+    command: { ...command, shell: true, value: custom.command, arguments: [] },
+    container,
+  });
+  return { ...rest, executor, data: new TextEncoder().encode(custom.data) };
+}
+
+/** Only declared parameters become variables, whatever a stored run holds. */
+function parameterVariables(job: Job, input: RunInput | undefined): Record<string, string> {
+  const given = new Map(Object.entries(input?.parameters ?? {}));
+  return Object.fromEntries(
+    Object.entries(job.parameters).flatMap(([name, parameter]) => {
+      const value = given.get(name) ?? parameter.default;
+      return value === undefined ? [] : [[name, value]];
+    }),
+  );
+}
+
+function portsOf({ container, networks }: Job): readonly Port[] {
+  const isBridged = networks[0]?.mode === "container/bridge";
+  return (container?.portMappings ?? []).map(({ protocol, hostPort, ...rest }) => ({
+    ...rest,
+    hostPort: hostPort ?? (isBridged ? 0 : undefined),
+    protocols: protocol.split(","),
+  }));
+}
