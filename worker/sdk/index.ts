@@ -1,5 +1,7 @@
 /** The SDK's one entry, `rimrock/sdk`: what authors of frameworks import. */
 
+export type * as jobs from "../protocol/jobs/answers.ts";
+export type { Job, JobDefinition } from "../protocol/jobs/job.ts";
 export type { ClusterEvent } from "../protocol/records/events.ts";
 export type * as hooks from "../protocol/records/hooks.ts";
 export type * as records from "../protocol/records/records.ts";

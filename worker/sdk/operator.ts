@@ -9,6 +9,7 @@ import type * as master from "../protocol/v1/master.ts";
 import type { AccessOptions } from "./credentials.ts";
 import { SchedulerError } from "./error.ts";
 import { Hooks } from "./hooks.ts";
+import { Jobs } from "./jobs.ts";
 import {
   type CallOptions,
   type GetOptions,
@@ -39,6 +40,7 @@ export class Operator {
   readonly records: Records;
   readonly hooks: Hooks;
   readonly runs: Runs;
+  readonly jobs: Jobs;
   readonly services: Services;
   readonly #client: MasterClient;
 
@@ -51,6 +53,7 @@ export class Operator {
     this.records = new Records(this.#client);
     this.hooks = new Hooks(this.#client);
     this.runs = new Runs(this.#client);
+    this.jobs = new Jobs(this.#client);
     this.services = new Services(this.#client);
   }
 

@@ -27,6 +27,7 @@ import type { RunSpec, ServiceFile } from "../protocol/services/run-spec.ts";
 import { type FollowEventsOptions, followMessages } from "./follow-events.ts";
 import type { CallOptions, MasterClient } from "./master-client.ts";
 import { withParameters } from "./parameters.ts";
+import { Routes } from "./routes.ts";
 import { watchEndpoints } from "./watch-endpoints.ts";
 
 export type ChangeOptions = ChangeParameters & CallOptions;
@@ -35,40 +36,42 @@ type PageOptions = PageRequest & CallOptions;
 /** Every method rejects with a `SchedulerError` on failure. */
 export class Services {
   readonly #client: MasterClient;
+  readonly #routes: Routes;
 
   constructor(client: MasterClient) {
     this.#client = client;
+    this.#routes = new Routes(client, "/services");
   }
 
   list(options: ServiceFilter & CallOptions = {}): Promise<ServicePage> {
-    return this.#get("", options);
+    return this.#routes.get("", options);
   }
 
   get(id: string, options: CallOptions = {}): Promise<Service> {
-    return this.#get("/service", { ...options, id });
+    return this.#routes.get("/service", { ...options, id });
   }
 
   instances(id: string, options: PageOptions = {}): Promise<Page<"instances", ServiceInstance>> {
-    return this.#get("/instances", { ...options, id });
+    return this.#routes.get("/instances", { ...options, id });
   }
 
   /** `kill` takes their ids. */
   strays(options: CallOptions = {}): Promise<{ readonly strays: readonly Stray[] }> {
-    return this.#get("/strays", options);
+    return this.#routes.get("/strays", options);
   }
 
   /** Newest first. */
   versions(id: string, options: PageOptions = {}): Promise<Page<"versions", ServiceVersion>> {
-    return this.#get("/versions", { ...options, id });
+    return this.#routes.get("/versions", { ...options, id });
   }
 
   definition(id: string, options: { version?: string } & CallOptions = {}): Promise<RunSpec> {
-    return this.#get("/definition", { ...options, id });
+    return this.#routes.get("/definition", { ...options, id });
   }
 
   /** A service's deployments, newest first. */
   history(id: string, options: PageOptions = {}): Promise<Page<"deployments", Deployment>> {
-    return this.#get("/deployments", { ...options, id });
+    return this.#routes.get("/deployments", { ...options, id });
   }
 
   /** Creates or replaces apps, pods and groups, in one deployment. A string is their JSON. */
@@ -76,30 +79,30 @@ export class Services {
     file: ServiceFile | readonly ServiceFile[] | string,
     options: ChangeOptions = {},
   ): Promise<Changed> {
-    return this.#post("", options, typeof file === "string" ? file : JSON.stringify(file));
+    return this.#routes.post("", options, file);
   }
 
   /** Deploys what it can of a Marathon's definitions, and reports the rest. */
   import(found: MarathonExport, options: ImportParameters & CallOptions = {}): Promise<Imported> {
-    return this.#post("/import", options, JSON.stringify(found));
+    return this.#routes.post("/import", options, found);
   }
 
   scale(id: string, instances: number, options: ChangeOptions = {}): Promise<Changed> {
-    return this.#post("/scale", { ...options, id, instances });
+    return this.#routes.post("/scale", { ...options, id, instances });
   }
 
   restart(id: string, options: ChangeOptions = {}): Promise<Changed> {
-    return this.#post("/restart", { ...options, id });
+    return this.#routes.post("/restart", { ...options, id });
   }
 
   /** Deploys an older version: by default the last that differs in more than its count. */
   rollback(id: string, options: { version?: string } & ChangeOptions = {}): Promise<Changed> {
-    return this.#post("/rollback", { ...options, id });
+    return this.#routes.post("/rollback", { ...options, id });
   }
 
   /** Deletes a service or a whole group, with versions and persistent volumes. */
   delete(id: string, options: ChangeOptions = {}): Promise<Changed> {
-    return this.#post("/delete", { ...options, id });
+    return this.#routes.post("/delete", { ...options, id });
   }
 
   /** An instance is named by its id, a task's id, or its `instanceName`. */
@@ -108,16 +111,16 @@ export class Services {
     instances: readonly string[],
     options: { mode?: KillMode } & Omit<ChangeOptions, "anyway"> = {},
   ): Promise<Killed> {
-    return this.#post("/kill", { ...options, id, instance: instances });
+    return this.#routes.post("/kill", { ...options, id, instance: instances });
   }
 
   deployment(deploymentId: string, options: CallOptions = {}): Promise<Deployment> {
-    return this.#get(pathOf(deploymentId), options);
+    return this.#routes.get(pathOf(deploymentId), options);
   }
 
   /** Lets a deployment go on beyond its canaries. */
   promote(deploymentId: string, options: CallOptions = {}): Promise<Deployment> {
-    return this.#post(`${pathOf(deploymentId)}/promote`, options);
+    return this.#routes.post(`${pathOf(deploymentId)}/promote`, options);
   }
 
   /** Ends a deployment and takes it back or, with `keep`, leaves things as they are. */
@@ -125,7 +128,7 @@ export class Services {
     deploymentId: string,
     options: { keep?: boolean } & CallOptions = {},
   ): Promise<Deployment> {
-    return this.#post(`${pathOf(deploymentId)}/cancel`, options);
+    return this.#routes.post(`${pathOf(deploymentId)}/cancel`, options);
   }
 
   /** Yields the deployment now and after each change, until it ends. Reconnects by itself. */
@@ -148,7 +151,7 @@ export class Services {
     const all: ServiceEndpoints[] = [];
     let cursor: string | undefined;
     do {
-      const page: EndpointPage = await this.#get("/endpoints", { ...options, cursor });
+      const page: EndpointPage = await this.#routes.get("/endpoints", { ...options, cursor });
       all.push(...page.services);
       cursor = page.next;
     } while (cursor !== undefined);
@@ -168,23 +171,6 @@ export class Services {
       },
       options,
     );
-  }
-
-  async #get<Answer, P extends CallOptions>(
-    path: string,
-    { signal, ...query }: P,
-  ): Promise<Answer> {
-    const request = { path: withParameters(`/services${path}`, query) };
-    return JSON.parse(await this.#client.json(request, { signal }));
-  }
-
-  async #post<Answer, P extends CallOptions>(
-    path: string,
-    { signal, ...query }: P,
-    body = "{}",
-  ): Promise<Answer> {
-    const request = { path: withParameters(`/services${path}`, query), body };
-    return JSON.parse(await this.#client.json({ ...request, method: "POST" }, { signal }));
   }
 }
 
