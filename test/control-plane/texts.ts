@@ -3,9 +3,14 @@
 import type { KeyRange } from "../../worker/frameworks/core/contract.ts";
 import type { Texts } from "../../worker/frameworks/host/texts.ts";
 import type { Clock } from "../simulator/clock.ts";
-import type { StoreFaults } from "./store.ts";
 
-export type TextFaults = Omit<StoreFaults, "onDurable">;
+/** As in `StoreFaults`. */
+export interface TextFaults {
+  failsWrite(): boolean;
+  syncMs(): number;
+  survivors(pending: number): number;
+}
+
 type Undo = readonly [space: string, key: string, before: string | undefined];
 
 /** One instance's view. With faults, its transactions become durable late, in order, or never. */
