@@ -15,6 +15,7 @@ import { executorOf } from "../facts/task.ts";
 import { KEPT_STATUSES } from "../state/constants.ts";
 import type { TaskRow, UpdateRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
+import { storedTaskJson } from "../state/stored.ts";
 import type { RefusedTask } from "../state/turn.ts";
 import { everyStatus, type StatusFields } from "../task/timeline.ts";
 import { agentRef } from "./agent.ts";
@@ -135,7 +136,7 @@ function containerIdsIn(
 }
 
 export function labelsInBody(body: string | undefined): TaskRecord["labels"] {
-  return body?.includes('"labels"') ? labelsOf(JSON.parse(body)) : undefined;
+  return body?.includes('"labels"') ? labelsOf(storedTaskJson(body)) : undefined;
 }
 
 function statusMessages(row: TaskRow, updates: readonly UpdateRow[]): readonly StatusFields[] {

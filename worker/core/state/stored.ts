@@ -11,6 +11,12 @@ export function decodeStored<N extends MessageName>(name: N, text: string): Mess
   return decoded.value;
 }
 
+/** A task's text as plain JSON. An unbounded limit is a bare `Infinity` there, as in Mesos. */
+export function storedTaskJson<Task>(text: string): Task {
+  // Quotes inside a string are escaped, so this matches in none.
+  return JSON.parse(text.replaceAll('{"value":Infinity}', '{"value":1e999}'));
+}
+
 export function storedUuid(text: string): Uint8Array {
   const uuid = decodeBase64(text);
   assert(uuid.ok, "a stored uuid decodes");

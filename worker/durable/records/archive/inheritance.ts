@@ -3,6 +3,7 @@
  * reported. The archive takes them over as events of a life "before" the present one. It skips
  * those that it has already, so after a crash it can simply begin again.
  */
+import { storedTaskJson } from "../../../core/state/stored.ts";
 import { frameworkRef } from "../../../core/records/framework.ts";
 import { completedTaskRecord, type StoredTask } from "../../../core/records/task.ts";
 import type { ColdReader } from "../../../core/state/cold.ts";
@@ -68,7 +69,7 @@ export function* inheritedEvents(
   const linesOf = ({ of, index, endMs }: RingTask): readonly string[] => {
     const text = completedText(cold, of.ring, index);
     if (text === undefined) return [];
-    const task = completedTaskRecord(state, of.framework, JSON.parse(text));
+    const task = completedTaskRecord(state, of.framework, storedTaskJson(text));
     const copies = known.get(identityOf(task));
     if (copies) known.set(identityOf(task), copies - 1);
     const number = of.ring + (index % RING_SIZE);
@@ -90,7 +91,7 @@ function* latestOf(
   let found: RingTask[] = [];
   for (const of of rings) {
     for (let index = Math.max(of.count - RING_SIZE, 0); index < of.count; index++) {
-      const { statuses }: Partial<StoredTask> = JSON.parse(
+      const { statuses }: Partial<StoredTask> = storedTaskJson(
         completedText(cold, of.ring, index) ?? "{}",
       );
       // Executors write their own timestamps.
