@@ -77,6 +77,7 @@ test.each<[string, object]>([
   ["422 /healthChecks(0) Health check port", { healthChecks: [{ portIndex: 1 }] }],
   ["422 /healthChecks(0) must specify either", { healthChecks: [{ port: 1, portIndex: 0 }] }],
   ["422 /readinessChecks(0)/portName No port", { readinessChecks: [{}] }],
+  ["422 /executor must not have control", { executor: "a\nb" }],
   ["422 /check Only one of", { check: {} }],
   ["422 /instances must be 1", { instances: 2, rimrock: { everyAgent: true } }],
   ["422 /instances got 257", { instances: 257, rimrock: { set: true } }],
@@ -90,6 +91,7 @@ test.each<[string, object]>([
   ["422 /containers must not be empty", { containers: [] }],
   ["422 /containers container names", { containers: [BOX, BOX] }],
   ["422 /networks CNI networks", { networks: BRIDGE }],
+  ["422 /linuxInfo/ipcInfo/shmSize", { linuxInfo: { ipcInfo: { mode: "PRIVATE", shmSize: 1 } } }],
   ["422 /environment/1A must contain only", { environment: { "1A": "" } }],
   ["422 /volumes(0) volume must be referenced", { volumes: [{ name: "a" }] }],
   ["400 /containers(0)/resources error.path.missing", box({ resources: null })],
@@ -154,7 +156,7 @@ test("a definition of 1 MB is accepted if its tasks can be launched; limits coun
 
 test("a refusal stays short, however much is wrong", () => {
   const refusal = refusalOf(
-    changeFile({ ...WEB, env: many(100, 1, "x".repeat(2_000)) }, marathon()),
+    changeFile({ ...WEB, env: many(100, "", "x".repeat(2_000)) }, marathon()),
   );
   expect(refusal.length).toBeLessThan(12_000);
 });

@@ -55,7 +55,7 @@ test("a damaged sample is refused with a reason, or is as sound as the sample", 
     sound++;
     return true;
   });
-  fc.assert(property, { numRuns: searched(200) });
+  fc.assert(property, { numRuns: searched(300) });
   if (demandsCoverage) expect(sound).toBeGreaterThan(30);
 });
 

@@ -17,6 +17,8 @@ export type Dialect = "MARATHON" | "RIMROCK";
 const INT_MAX = 2 ** 31 - 1;
 const LIST_ITEMS = 1_000;
 const MAP_ENTRIES = 20_000;
+/** A report on each wrong entry would take far more memory than the request. */
+const FIRST_MISTAKE = { abortEarly: true };
 const UNKNOWN_FIELDS_NAMED = 5;
 
 /** Marathon's codes for wrong types, and our words for them. */
@@ -108,7 +110,7 @@ export function mapOf<Value>(schema: v.GenericSchema<unknown, Value>) {
     anyObject,
     v.maxEntries(MAP_ENTRIES, `must not have more than ${MAP_ENTRIES} entries`),
     v.transform((input) => new Map(Object.entries(input).filter(([, each]) => each !== null))),
-    v.map(text, schema),
+    v.config(v.map(text, schema), FIRST_MISTAKE),
     v.transform((entries) => Object.fromEntries(entries)),
   );
 }
@@ -117,7 +119,7 @@ export function listOf<Item>(item: v.GenericSchema<unknown, Item>, most: number 
   return v.pipe(
     v.custom<unknown[]>(Array.isArray, "error.expected.jsarray"),
     v.maxLength(most, `must not have more than ${most} items`),
-    v.array(item),
+    v.config(v.array(item), FIRST_MISTAKE),
   );
 }
 

@@ -3,13 +3,14 @@
  * reported. The archive takes them over as events of a life "before" the present one. It skips
  * those that it has already, so after a crash it can simply begin again.
  */
-import { storedTaskJson } from "../../../core/state/stored.ts";
+
 import { frameworkRef } from "../../../core/records/framework.ts";
 import { completedTaskRecord, type StoredTask } from "../../../core/records/task.ts";
 import type { ColdReader } from "../../../core/state/cold.ts";
 import { COMPLETED_TASKS_PER_FRAMEWORK_MAX as RING_SIZE } from "../../../core/state/constants.ts";
 import { increment } from "../../../core/state/counters.ts";
 import { clusterId, type MasterState } from "../../../core/state/state.ts";
+import { storedTaskJson } from "../../../core/state/stored.ts";
 import { completedText, ringOf, storedCount } from "../../../core/task/complete.ts";
 import { type FrameworkRef, type TaskRecord, timeOf } from "../../../protocol/records/records.ts";
 import { type Pack, shelves } from "./shelves.ts";

@@ -26,7 +26,10 @@ export function* appProblems(app: App): Problems {
   }
   if (hasDuplicates(readinessChecks.map(({ name }) => name)))
     yield ["/readinessChecks", "Names must be unique."];
-  if (executorSizesOf(app) && (healthChecks.length > 1 || readinessChecks.length > 0)) {
+  if (executorSizesOf(app) === undefined) return;
+  if (/\p{Cc}/u.test([app.executor, ...app.args].join()))
+    yield ["/executor", "must not have control characters in its path or its args"];
+  if (healthChecks.length > 1 || readinessChecks.length > 0) {
     yield [
       "/executor",
       "a custom executor runs the checks itself, and gets only one health check and no readiness check",

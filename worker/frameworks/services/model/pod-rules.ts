@@ -30,9 +30,10 @@ export function* podProblems(pod: Pod): Problems {
   yield* networkProblems(pod.networks, "MESOS");
   yield* environmentProblems(pod.environment, pod);
   yield* below("/scheduling/placement", placementProblems(constraintsOf(pod)));
-  yield* linuxProblems(pod.linuxInfo);
   if (pod.linuxInfo?.seccomp)
     yield ["/linuxInfo/seccomp", "is only supported in the pod's containers"];
+  if (pod.linuxInfo?.ipcInfo?.shmSize !== undefined)
+    yield ["/linuxInfo/ipcInfo/shmSize", "is only supported in the pod's containers"];
   yield* eachBelow("/containers", containers, (container) => containerProblems(container, pod));
   yield* eachBelow("/volumes", volumes, (volume) => volumeProblems(volume, pod, mounted));
   if (hasDuplicates(containers.map(({ name }) => name)))
