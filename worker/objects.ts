@@ -188,7 +188,10 @@ function frameworkPort(stubs: Stubs, name: BuiltInName): FrameworkPort {
       const body = new Uint8Array(head.length + rest.length);
       body.set(head);
       body.set(rest, head.length);
-      return reach(name, () => stub().fetch(OBJECT_URL, { method: "POST", body }));
+      // A redirect is meant for the client; the stub would follow it into the object.
+      return reach(name, () =>
+        stub().fetch(OBJECT_URL, { method: "POST", body, redirect: "manual" }),
+      );
     },
     stage: (line) => reach(name, () => stub().stage(line)),
     checkStaged: () => reach(name, () => stub().checkStaged()),

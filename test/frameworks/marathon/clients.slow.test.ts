@@ -25,6 +25,11 @@ beforeAll(async () => {
 
 afterAll(endEverything);
 
+test("Marathon's address leads a browser to the page of services", async () => {
+  const { status, headers } = await fetch(`${url}/marathon`, { redirect: "manual" });
+  expect([status, headers.get("Location")]).toEqual([302, `${url}/ui/services`]);
+});
+
 test.skipIf(python.missing)(
   python.title("python3-marathon manages apps and groups, and follows their events"),
   async () => {

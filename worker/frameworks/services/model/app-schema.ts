@@ -90,7 +90,8 @@ export const appSchema = fields(
     ...taskEntries,
     id: v.optional(text),
     instances: v.optional(shared.instances),
-    role: v.optional(shared.role),
+    // Marathon's web interface sends an empty role for "not given".
+    role: v.optional(v.lazy((given) => (given === "" ? v.literal("") : shared.role))),
     acceptedResourceRoles: v.optional(v.pipe(listOf(shared.role), v.nonEmpty("must not be empty"))),
     executor: v.optional(matching(/^(|\/\/cmd|(?!.{1025})\/?[^/]+(\/[^/]+)*)$/s)),
     executorResources: v.optional(shared.executorResources),

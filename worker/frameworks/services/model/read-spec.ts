@@ -71,7 +71,7 @@ export function readApp(
     withoutUndefined({
       ...app,
       ...networking.value,
-      role: app.role ?? defaults.role,
+      role: update.role || (base?.role ?? defaults.role),
       healthChecks: app.healthChecks.map((check) => normalHealthCheck(check, dialect)),
       check: app.check && withDelay(app.check, dialect),
       upgradeStrategy: { ...defaults.upgrade, ...app.upgradeStrategy },

@@ -66,7 +66,7 @@ function abdicate({ query }: Exchange): Response {
   if (query.has("backup") || query.has("restore"))
     return failure(
       422,
-      "The parameters 'backup' and 'restore' are not supported. Use `rimrock backup`.",
+      "The parameters 'backup' and 'restore' are not supported. Use `rimrock cluster export`.",
     );
   return json({ message: "Leadership abdicated" });
 }
