@@ -1,7 +1,9 @@
 /** The few small reads behind the web UI's overview and `rimrock status`. */
+
 import type { Counts, ListKind, ListPage } from "../../protocol/records/lists.ts";
 import type { RolesDocument } from "../../protocol/records/roles.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
+import { serviceOf } from "../../protocol/services/framework.ts";
 import { formatCount } from "../../std/readable.ts";
 import {
   agentConcerns,
@@ -11,8 +13,8 @@ import {
   roleConcerns,
   taskConcerns,
 } from "./concerns.ts";
-
-export type Get = <Answer extends object>(path: string, parameters?: object) => Promise<Answer>;
+import type { Get } from "./get.ts";
+import { surveyServices } from "./services.ts";
 
 export interface Survey {
   /** Worst first. */
@@ -28,10 +30,10 @@ const EXPLAINED = 2;
 
 export async function survey(get: Get): Promise<Survey> {
   const unchecked: string[] = [];
+  const note = (what: string) => (error: Error) =>
+    void unchecked.push(`Could not check ${what}: ${error.message}`);
   const optional = <A extends object>(what: string, path: string, parameters?: object) =>
-    get<A>(path, parameters).catch(
-      (error: Error) => void unchecked.push(`Could not check ${what}: ${error.message}`),
-    );
+    get<A>(path, parameters).catch(note(what));
   const fields = ["id", "run", "name", "state", "framework", "status"];
   const [tasks, agents, frameworks, roles, metrics] = await Promise.all([
     get<ListPage<"tasks">>("/tasks/search", {
@@ -50,6 +52,10 @@ export async function survey(get: Get): Promise<Survey> {
     optional<Record<string, number>>("history and webhooks", "/metrics/snapshot"),
   ]);
   const nowMs = Date.now();
+  const services = (await surveyServices(get, { frameworks, nowMs }).catch(note("services"))) ?? [];
+  const named = new Set<string | undefined>(
+    services.flatMap(({ about }) => ("id" in about ? about.id : [])),
+  );
   const isRunning = ({ state }: { state: string }): boolean => state === "TASK_RUNNING";
   const recent = tasks.tasks.filter(
     (task) => !isRunning(task) && nowMs - Date.parse(task.status?.time ?? "") < FAILING_MS,
@@ -68,7 +74,10 @@ export async function survey(get: Get): Promise<Survey> {
   };
   const concerns = [
     ...agentConcerns(agents.agents, agents.count),
-    ...taskConcerns([...recent, ...running.filter(isRunning)]),
+    ...services,
+    ...taskConcerns(
+      [...recent, ...running.filter(isRunning)].filter((task) => !named.has(serviceOf(task))),
+    ),
     ...outboxConcerns(metrics ?? {}),
     ...(await Promise.all(frameworkConcerns(frameworks.frameworks, nowMs).map(explained))),
     ...roleConcerns(roles.roles),

@@ -19,6 +19,11 @@ export function frameworkLink(id: string, parameters?: object): string {
   return pageLink(`frameworks/${encodeURIComponent(id)}`, parameters);
 }
 
+/** A service's id is a path, and begins with a slash. */
+export function serviceLink(id: string, parameters?: object): string {
+  return pageLink(`services${id.split("/").map(encodeURIComponent).join("/")}`, parameters);
+}
+
 export function roleLink(role: string): string {
   return pageLink("roles", { role });
 }
@@ -33,7 +38,11 @@ export function runLink(id: string): string {
 export type TaskTab = "log" | "files" | "terminal" | "definition";
 
 export function taskLink(
-  { id, run, framework }: Pick<TaskRecord, "id" | "run" | "framework">,
+  {
+    id,
+    run,
+    framework,
+  }: Pick<TaskRecord, "id" | "run"> & { readonly framework: { readonly id: string } },
   tab?: TaskTab,
 ): string {
   return pageLink(`tasks/${encodeURIComponent(framework.id)}/${encodeURIComponent(id)}`, {

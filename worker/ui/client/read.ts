@@ -20,7 +20,7 @@ export interface ReadOptions {
   /** What `load` depends on, as JSON values. */
   readonly keys?: readonly unknown[];
   /** The events that outdate the answer. */
-  readonly on?: EventFilter | undefined;
+  readonly on?: EventFilter | readonly EventFilter[] | undefined;
   /** For what the stream does not report: offers, measurements and the passing of time. */
   readonly everyMs?: number | undefined;
 }
@@ -61,10 +61,11 @@ export function useRead<T>(load: () => Promise<T>, options: ReadOptions = {}): R
   return { ...last, isCurrent: last.key === key, refresh: () => current.current?.outdate() };
 }
 
-function keepCurrent(refresher: Refresher, filter: EventFilter = { types: [] }): () => void {
-  const matches = matcherOf(filter);
+function keepCurrent(refresher: Refresher, filters: ReadOptions["on"] = []): () => void {
+  const matchers = [filters].flat().map(matcherOf);
+  const isOutdated = () => matchers.some((matches) => newEvents.get().some(matches));
   const stops = [
-    newEvents.subscribe(() => newEvents.get().some(matches) && refresher.outdate()),
+    newEvents.subscribe(() => isOutdated() && refresher.outdate()),
     link.subscribe(() => (link.get().state === "LIVE" ? refresher.outdate() : refresher.resume())),
   ];
   document.addEventListener("visibilitychange", refresher.resume);

@@ -3,7 +3,14 @@ import { concernsOf, type EventFilter } from "../../protocol/records/event-filte
 import { describeEvent } from "../../protocol/records/event-text.ts";
 import { type ClusterEvent, type EventPage, newsTypes } from "../../protocol/records/events.ts";
 import { get } from "../client/api.ts";
-import { agentLink, frameworkLink, pageLink, roleLink, taskLink } from "../client/links.ts";
+import {
+  agentLink,
+  frameworkLink,
+  pageLink,
+  roleLink,
+  serviceLink,
+  taskLink,
+} from "../client/links.ts";
 import { useRead } from "../client/read.ts";
 import { Loaded } from "./loaded.tsx";
 import { Empty } from "./page.tsx";
@@ -12,6 +19,8 @@ import { Time } from "./time.tsx";
 
 function linkOf(event: ClusterEvent): string {
   if ("task" in event) return taskLink(event.task);
+  if ("definition" in event && event.type.startsWith("service."))
+    return serviceLink(event.definition.id);
   if ("role" in event) return roleLink(event.role);
   if ("hook" in event) return pageLink("events", { tab: "hooks" });
   if ("machine" in event) return pageLink("maintenance");

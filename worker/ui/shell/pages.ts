@@ -22,6 +22,13 @@ export const pages: readonly PageEntry[] = [
     list: async () => (await import("../pages/overview/overview.tsx")).OverviewPage,
   },
   {
+    path: "services",
+    title: "Services",
+    key: "s",
+    list: async () => (await import("../pages/services/services.tsx")).ServicesPage,
+    one: async () => (await import("../pages/service/service.tsx")).ServicePage,
+  },
+  {
     path: "tasks",
     title: "Tasks",
     key: "t",

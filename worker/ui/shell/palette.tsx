@@ -1,8 +1,11 @@
-/** Every page, every action of this page, and any task, agent or framework, by typing. */
+/** Every page, every action of this page, and any service, task, agent or framework, by typing. */
+
 import { useLayoutEffect, useState } from "hono/jsx/dom";
+import type { ServicePage } from "../../protocol/services/answers.ts";
+import { hasServices } from "../../sdk/attention/services.ts";
 import type { Action } from "../client/actions.ts";
-import { search } from "../client/api.ts";
-import { agentLink, frameworkLink, taskLink } from "../client/links.ts";
+import { get, search } from "../client/api.ts";
+import { agentLink, frameworkLink, serviceLink, taskLink } from "../client/links.ts";
 import { navigate } from "../client/location.ts";
 import { useRead } from "../client/read.ts";
 import { useStore } from "../client/store.ts";
@@ -14,7 +17,8 @@ import { allActions, singleKeys } from "./keys.ts";
 async function findThings(text: string): Promise<readonly Action[]> {
   if (text.length < 2) return [];
   const asked = { text, limit: 5 };
-  const [{ agents }, { frameworks }, { tasks }] = await Promise.all([
+  const [found, { agents }, { frameworks }, { tasks }] = await Promise.all([
+    hasServices(get).then((has) => (has ? get<ServicePage>("/services", asked) : undefined)),
     search("agents", asked),
     search("frameworks", asked),
     search("tasks", asked),
@@ -24,6 +28,9 @@ async function findThings(text: string): Promise<readonly Action[]> {
     run: () => navigate(href),
   });
   return [
+    ...(found?.services ?? []).map(({ id, state }) =>
+      opening(`Service ${id}`, state, serviceLink(id)),
+    ),
     ...agents.map(({ id, hostname, state }) => opening(`Agent ${hostname}`, state, agentLink(id))),
     ...frameworks.map(({ id, name, state }) =>
       opening(`Framework ${name}`, state, frameworkLink(id)),

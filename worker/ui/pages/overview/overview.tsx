@@ -1,10 +1,18 @@
 /** What needs attention, how full the cluster is, and what has just happened. */
 import "./overview.css";
 import type { Concern } from "../../../sdk/attention/concerns.ts";
+import { troubledStates } from "../../../sdk/attention/services.ts";
 import { type Survey, survey, verdictOf } from "../../../sdk/attention/survey.ts";
 import { formatNumber } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
-import { agentLink, frameworkLink, pageLink, roleLink, taskLink } from "../../client/links.ts";
+import {
+  agentLink,
+  frameworkLink,
+  pageLink,
+  roleLink,
+  serviceLink,
+  taskLink,
+} from "../../client/links.ts";
 import { useRead } from "../../client/read.ts";
 import { EventList } from "../../parts/event-list.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
@@ -18,7 +26,7 @@ const CONCERNS_SHOWN = 20;
 
 export function OverviewPage() {
   const read = useRead(() => survey(get), {
-    on: { types: ["task", "agent", "framework", "quota", "hook"] },
+    on: { types: ["task", "agent", "framework", "quota", "hook", "service"] },
     everyMs: 120_000,
   });
   return (
@@ -84,7 +92,10 @@ function Findings({ concerns, counts, unchecked }: Survey) {
 function linkOf({ about }: Concern): string {
   if (about.kind === "task") return taskLink(about.task);
   if ("id" in about)
-    return { agent: agentLink, framework: frameworkLink, role: roleLink }[about.kind](about.id);
+    return { agent: agentLink, framework: frameworkLink, role: roleLink, service: serviceLink }[
+      about.kind
+    ](about.id);
+  if (about.kind === "services") return pageLink("services", { state: troubledStates.join() });
   if (about.kind === "history") return pageLink("tasks", { view: "history" });
   return about.kind === "agents"
     ? pageLink("agents", { state: "faulty,away" })

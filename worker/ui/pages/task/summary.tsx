@@ -4,16 +4,14 @@ import type { TaskSeries } from "../../../protocol/records/series.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import { stemOf } from "../../../sdk/attention/concerns.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
-import { findOutput } from "../../../sdk/task-output.ts";
 import { formatAmount, formatAmounts, formatSpan } from "../../../std/readable.ts";
 import { get, search } from "../../client/api.ts";
 import { pageLink, taskLink } from "../../client/links.ts";
-import { operator } from "../../client/operator.ts";
 import { useRead } from "../../client/read.ts";
 import { Chart } from "../../parts/chart.tsx";
 import { taskColumns } from "../../parts/list/task-list.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
-import { LogView } from "../../parts/log/log-view.tsx";
+import { TaskLog } from "../../parts/log/task-log.tsx";
 import { Empty, Facts, Section } from "../../parts/page.tsx";
 import { TaskState } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
@@ -22,16 +20,6 @@ import { type Step, stepsOf } from "../../text/task-verdict.ts";
 
 export interface OfTask {
   readonly task: TaskRecord;
-}
-
-export function TaskLog({ task, isBrief }: OfTask & { readonly isBrief?: boolean }) {
-  if (task.state === "TASK_ERROR")
-    return <p class="problem">It never started. {task.status?.message}</p>;
-  const files = (["stdout", "stderr"] as const).map((name) => ({
-    name,
-    find: () => findOutput(operator, task, name),
-  }));
-  return <LogView files={files} hasEnded={isTerminal(task.state)} isBrief={isBrief} />;
 }
 
 const stepColumns: readonly Column<Step>[] = [

@@ -2,6 +2,7 @@
 import "./task.css";
 import type { HistoryPage } from "../../../protocol/records/history.ts";
 import type { TaskRecord } from "../../../protocol/records/records.ts";
+import { serviceOf } from "../../../protocol/services/framework.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import { stemOf } from "../../../sdk/attention/concerns.ts";
 import { useActions } from "../../client/actions.ts";
@@ -11,6 +12,7 @@ import {
   frameworkLink,
   pageLink,
   roleLink,
+  serviceLink,
   type TaskTab,
   taskLink,
 } from "../../client/links.ts";
@@ -19,6 +21,7 @@ import { useRead } from "../../client/read.ts";
 import { Id } from "../../parts/copy.tsx";
 import { confirmKill, taskOperand } from "../../parts/kill.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
+import { TaskLog } from "../../parts/log/task-log.tsx";
 import { notify } from "../../parts/notice.tsx";
 import { Empty, Page } from "../../parts/page.tsx";
 import { TaskState } from "../../parts/state.tsx";
@@ -26,7 +29,7 @@ import { Tabs } from "../../parts/tabs.tsx";
 import { taskVerdict } from "../../text/task-verdict.ts";
 import { Definition } from "./definition.tsx";
 import { Files } from "./files.tsx";
-import { Summary, TaskLog } from "./summary.tsx";
+import { Summary } from "./summary.tsx";
 import { Terminal } from "./terminal.tsx";
 
 export function TaskPage({ ids: [framework = "", id = ""] }: { readonly ids: readonly string[] }) {
@@ -92,10 +95,17 @@ async function findTask({
 
 function Whereabouts({ task }: { readonly task: TaskRecord }) {
   const { id, framework, agent, role } = task;
+  const service = serviceOf(task);
   return (
     <span>
       <TaskState task={task} /> on <a href={agentLink(agent.id)}>{agent.hostname || agent.id}</a>{" "}
-      for <a href={frameworkLink(framework.id)}>{framework.name || framework.id}</a> in the role{" "}
+      for{" "}
+      {service && (
+        <span>
+          the service <a href={serviceLink(service)}>{service}</a> of{" "}
+        </span>
+      )}
+      <a href={frameworkLink(framework.id)}>{framework.name || framework.id}</a> in the role{" "}
       <a href={roleLink(role)}>{role}</a> <Id id={id} />
     </span>
   );

@@ -84,6 +84,7 @@ const HINTS: Readonly<Record<string, string>> = {
   framework: "name or id",
   agent: "host name or id",
   task: "name or id",
+  group: "/shop",
   label: "key or key=value",
   attribute: "rack=7",
   since: "2h, or 2026-03-01",

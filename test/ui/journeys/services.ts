@@ -1,0 +1,144 @@
+import type { Page } from "playwright-core";
+import { expect } from "vitest";
+import type { Journeys } from "../journey.ts";
+import { MARKUP } from "../scene.ts";
+
+/** Other journeys drain and stop their own agents. */
+const fileOf = (id: string, cmd: string, rimrock: object = {}) => ({
+  ...{ id, cmd, instances: 2, cpus: 0.01, mem: 32, backoffSeconds: 0 },
+  constraints: [["hostname", "LIKE", "node-[12]"] as const],
+  rimrock: { drainSeconds: 0, proofSeconds: 0, ...rimrock },
+});
+
+function handsOn(page: Page) {
+  const dialog = page.getByRole("dialog");
+  const button = (name: string) => page.getByRole("button", { name, exact: true }).first();
+  return {
+    dialog,
+    button,
+    heading: (name: string) => page.getByRole("heading", { name }).waitFor(),
+    follow: (name: string) => page.getByRole("link", { name, exact: true }).first().click(),
+    confirm: async (name: string) => {
+      await button(name).click();
+      await dialog.waitFor({ state: "detached" });
+    },
+  };
+}
+
+export const journeys: Journeys = {
+  "a service is planned, deployed, updated by a canary, rolled back, scaled and deleted": async ({
+    scene,
+    page,
+    visit,
+    inspect,
+  }) => {
+    const { dialog, button, heading, follow, confirm } = handsOn(page);
+    const version = (word: string) =>
+      JSON.stringify(
+        fileOf("/store/cart", `echo '${word} ${MARKUP}'; exec sleep 86400`, { canaries: 1 }),
+        null,
+        2,
+      );
+    const editor = page.getByLabel("JSON or YAML");
+    await visit("services");
+    await button("New service…").click();
+    await editor.fill("id: /store/cart\ncmd: x\ncpus: many");
+    await dialog.getByRole("alert").getByText("cpus").waitFor();
+    expect(await button("Deploy").isDisabled()).toBe(true);
+    await editor.fill(version("first"));
+    await page.reload();
+    await button("New service…").click();
+    await confirm("Deploy");
+    await heading("/store/cart has 2 of 2 instances ready");
+    await page.keyboard.press("l");
+    await page.getByText(`first ${MARKUP}`).waitFor();
+    await inspect("service-logs");
+    await follow("Open the task");
+    await page.locator(".summary").getByRole("link", { name: "/store/cart" }).click();
+    await follow("Endpoints");
+    await page.getByRole("table", { name: "Endpoints" }).waitFor();
+    await inspect("service-endpoints");
+    await page.keyboard.press("e");
+    await editor.fill(version("second"));
+    await dialog.locator("ins").getByText("second").waitFor();
+    await inspect("service-edit");
+    await confirm("Deploy");
+    await heading("waits for its canaries");
+    await inspect("service");
+    await button("Promote…").click();
+    await confirm("Promote");
+    await heading("has 2 of 2");
+    await follow("History");
+    await page.locator("del").getByText("first").waitFor();
+    await inspect("service-history");
+    await button("Roll back…").click();
+    await dialog.locator("ins").getByText("first").waitFor();
+    await confirm("Roll back");
+    await expect
+      .poll(() => scene.operator.services.get("/store/cart"), { timeout: 60_000 })
+      .toMatchObject({ state: "running", definition: { cmd: expect.stringContaining("first") } });
+    await button("Restart…").click();
+    await confirm("Restart");
+    await heading("waits for its canaries");
+    await button("Cancel…").click();
+    await confirm("Take it back");
+    await page.getByText("was rolled back").waitFor();
+    await heading("has 2 of 2");
+    await expect
+      .poll(() => page.getByRole("button", { name: "Kill…" }).count(), { timeout: 60_000 })
+      .toBe(2);
+    await button("Kill…").click();
+    await page.getByLabel("Scale the service down").check();
+    await inspect("service-kill");
+    await confirm("Kill 1 instance");
+    await heading("has 1 of 1");
+    await button("Scale…").click();
+    await dialog.getByLabel("Instances").fill("0");
+    await confirm("Scale to 0");
+    await heading("is suspended");
+    await button("Delete…").click();
+    await page.getByLabel("to confirm").fill("/store/cart");
+    await inspect("service-delete");
+    await confirm("Delete");
+    await visit("services/store/cart");
+    await page.getByText("no such service").waitFor();
+  },
+
+  "troubled services say why, and the overview and the palette lead to them": async ({
+    scene,
+    page,
+    visit,
+    inspect,
+  }) => {
+    const { heading, follow } = handsOn(page);
+    const { services } = scene.operator;
+    await services.deploy(
+      fileOf("/trouble/mailer", "exit 3", { crashLimit: 1, rollBack: false, proofSeconds: 600 }),
+    );
+    await services.deploy(
+      { ...fileOf("/trouble/indexer", "sleep 86400"), cpus: 640 },
+      { anyway: true },
+    );
+    await visit("");
+    await page
+      .getByRole("listitem")
+      .filter({ hasText: "/trouble/mailer is in a crash loop" })
+      .getByRole("link")
+      .click();
+    await heading("Last failure");
+    await inspect("service-crashed");
+    await page.keyboard.press(":");
+    await page.getByRole("combobox").fill("indexer");
+    await page.getByRole("option", { name: "Service /trouble/indexer" }).click();
+    await page.getByRole("table", { name: "Obstacles" }).getByText("cpus").first().waitFor();
+    await inspect("service-waiting");
+    await follow("Services");
+    await page.getByRole("row", { name: /mailer/ }).waitFor();
+    await inspect("services");
+    await page.keyboard.press("!");
+    await page.getByRole("searchbox").fill("mailer");
+    await page.getByRole("row", { name: /indexer/ }).waitFor({ state: "detached" });
+    await services.delete("/trouble", { force: true });
+    await page.getByText("No service matches").waitFor();
+  },
+};

@@ -1,0 +1,65 @@
+import { expect, test } from "vitest";
+import { principalOfBuiltIn } from "../../worker/api/built-ins.ts";
+import { instanceIdOf, taskIdOf } from "../../worker/frameworks/services/model/ids.ts";
+import { serviceOf } from "../../worker/protocol/services/framework.ts";
+import { survey } from "../../worker/sdk/attention/survey.ts";
+import { withParameters } from "../../worker/sdk/parameters.ts";
+import { differencesOf, listVerdict } from "../../worker/ui/text/services.ts";
+import { startCluster } from "../frameworks/support/cluster.ts";
+
+test("a difference names the innermost field, and shows a list whole when its length changes", () => {
+  const before = { env: { A: "1", B: "2" }, checks: [{ path: "/" }], args: ["a"] };
+  const after = { env: { constructor: "3", A: "1" }, checks: [{ path: "/up" }], args: ["b", "a"] };
+  expect(differencesOf(before, after)).toEqual([
+    { field: "env.B", before: '"2"' },
+    { field: "env.constructor", after: '"3"' },
+    { field: "checks.0.path", before: '"/"', after: '"/up"' },
+    { field: "args", before: '["a"]', after: '["b","a"]' },
+  ]);
+  expect(differencesOf({ a: 1, b: 2 }, { b: 2, a: 1 })).toEqual([]);
+});
+
+test("a deployment under way needs no attention, and one that is paused does", () => {
+  expect(listVerdict({ states: { running: 2, deploying: 1 } })).toBe("3 services");
+  expect(listVerdict({ states: { running: 2, paused: 1 } })).toBe(
+    "1 of 3 services needs attention",
+  );
+});
+
+test("a task leads to its service, unless another Marathon launched it", () => {
+  const id = taskIdOf(instanceIdOf("/shop/api.v2", crypto.randomUUID()), "_app", 3);
+  const of = (principal: string) =>
+    serviceOf({ id, framework: { id: "f", name: "marathon", user: "", principal } });
+  expect(of(principalOfBuiltIn("services"))).toBe("/shop/api.v2");
+  expect(of("marathon")).toBeUndefined();
+});
+
+test("the overview asks for services only in a cluster that has some, and names the troubled", async () => {
+  const cluster = await startCluster({ agents: 1 });
+  const paths: string[] = [];
+  const get = async (path: string, parameters = {}) => {
+    paths.push(path);
+    return (await cluster.request("GET", withParameters(path, parameters))).json;
+  };
+  await survey(get);
+  expect(paths).not.toContain("/services");
+  cluster.onLaunch = (task) => task.end("TASK_FAILED", "no database");
+  const apps = Array.from({ length: 12 }, (_, at) => ({
+    id: `/app${at}`,
+    cmd: "x",
+    cpus: 0.1,
+    mem: 32,
+    rimrock: { crashLimit: 1, rollBack: false },
+  }));
+  await cluster.request("POST", "/services", apps);
+  await cluster.request("POST", "/services?anyway=true", { id: "/huge", cmd: "x", cpus: 640 });
+  await cluster.settle();
+  const { concerns } = await survey(get);
+  expect(concerns[0]).toMatchObject({
+    what: "/app0 is in a crash loop",
+    why: expect.stringContaining("no database"),
+  });
+  expect(concerns[10]?.what).toBe("2 more services need attention");
+  // The cluster's virtual clock is years behind.
+  expect(concerns[11]?.what).toBe("/huge is still being deployed");
+});

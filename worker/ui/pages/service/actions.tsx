@@ -1,0 +1,135 @@
+/** What can be done to a service and to its deployment. Each asks first. */
+import { useState } from "hono/jsx/dom";
+import type { Deployment, Service } from "../../../protocol/services/answers.ts";
+import { instancesOf } from "../../../protocol/services/run-spec.ts";
+import { pageLink, serviceLink } from "../../client/links.ts";
+import { navigate } from "../../client/location.ts";
+import { changeServices } from "../../client/services.ts";
+import { Confirm, openDialog } from "../../parts/dialog.tsx";
+import { Field } from "../../parts/field.tsx";
+import type { PageAction } from "../../parts/page.tsx";
+import { openEditor } from "./editor.tsx";
+import { Planned } from "./planned.tsx";
+
+export function serviceActions(service: Service): readonly PageAction[] {
+  const { id } = service;
+  const action = (verb: string, key: string, run: () => void): PageAction => ({
+    label: `${verb}…`,
+    title: `${verb} ${id}`,
+    keys: [key],
+    run,
+  });
+  const planned = (label: string, verb: string, next: string) => () =>
+    openDialog(
+      `${label} ${id}?`,
+      <Planned
+        label={label}
+        path={`/${verb}`}
+        parameters={{ id }}
+        command={["service", verb, id]}
+        onDone={() => navigate(next)}
+      />,
+    );
+  return [
+    action("Edit", "e", () => openEditor(service)),
+    action("Scale", "s", () => openDialog(`Scale ${id}`, <Scale service={service} />)),
+    action("Restart", "r", planned("Restart", "restart", serviceLink(id))),
+    action("Roll back", "b", () => confirmRollBack(id)),
+    {
+      ...action("Delete", "X", planned("Delete", "delete", pageLink("services"))),
+      isDestructive: true,
+    },
+  ];
+}
+
+function Scale({ service: { id, definition } }: { readonly service: Service }) {
+  const [instances, setInstances] = useState(String(instancesOf(definition)));
+  return (
+    <Planned
+      label={`Scale to ${instances}`}
+      path="/scale"
+      parameters={{ id, instances }}
+      command={["service", "scale", id, instances]}
+    >
+      <Field
+        label={definition.rimrock.everyAgent ? "Instances on each agent: 1 or 0" : "Instances"}
+        initial={instances}
+        onText={(text) => setInstances(text.trim())}
+      />
+    </Planned>
+  );
+}
+
+export function confirmRollBack(id: string, version?: string): void {
+  openDialog(
+    `Roll back ${id}?`,
+    <Planned
+      label="Roll back"
+      path="/rollback"
+      parameters={{ id, version }}
+      command={["service", "rollback", id, ...(version ? ["--to", version] : [])]}
+      onDone={() => navigate(serviceLink(id))}
+    />,
+  );
+}
+
+interface OfDeployment {
+  readonly serviceId: string;
+  readonly deployment: Deployment;
+}
+
+export function deploymentActions(of: OfDeployment): readonly PageAction[] {
+  const promote = {
+    label: "Promote…",
+    title: "Promote the canaries",
+    keys: ["P"],
+    run: () => openDialog("Promote the canaries?", <Promote {...of} />),
+  };
+  const cancel = {
+    label: "Cancel…",
+    title: "Cancel the deployment",
+    keys: ["C"],
+    run: () => openDialog("Cancel the deployment?", <Cancel {...of} />),
+  };
+  return of.deployment.state === "paused" ? [promote, cancel] : [cancel];
+}
+
+function Promote({ serviceId, deployment: { id } }: OfDeployment) {
+  const act = () =>
+    changeServices(`/deployments/${id}/promote`, {}).then(() => "The update goes on");
+  return (
+    <Confirm label="Promote" command={["service", "promote", serviceId]} act={act}>
+      <p>The new version replaces the remaining instances.</p>
+    </Confirm>
+  );
+}
+
+function Cancel({ serviceId, deployment: { id, services } }: OfDeployment) {
+  const [keep, setKeep] = useState(false);
+  const act = () =>
+    changeServices(`/deployments/${id}/cancel`, { keep }).then(() => "The deployment is cancelled");
+  const created = services.filter(({ action }) => action === "create").map((service) => service.id);
+  return (
+    <Confirm
+      typed={keep ? "" : created[0]}
+      label={keep ? "Stop it here" : "Take it back"}
+      isDestructive
+      command={["service", "cancel", serviceId, ...(keep ? ["--keep"] : [])]}
+      act={act}
+    >
+      <p>
+        {keep
+          ? "The deployment ends, and the new definitions stay."
+          : "Every service that it changed returns to its earlier definition."}
+      </p>
+      <div>
+        {!keep && created.length > 0 && (
+          <p class="warning">{`This deletes the services that it created, with their volumes: ${created.join(", ")}`}</p>
+        )}
+      </div>
+      <label>
+        <input type="checkbox" onChange={() => setKeep(!keep)} /> Keep what it has changed
+      </label>
+    </Confirm>
+  );
+}

@@ -1,0 +1,29 @@
+/** Fields with their old and new values. */
+import type { Difference } from "../../text/services.ts";
+
+const SHOWN_CHARACTERS = 2_000;
+
+const cut = (text: string): string =>
+  text.length > SHOWN_CHARACTERS ? `${text.slice(0, SHOWN_CHARACTERS)}…` : text;
+
+export function Differences({
+  of,
+}: {
+  readonly of: readonly (Difference & { readonly restarts?: boolean })[];
+}) {
+  return (
+    <dl class="facts service-differences">
+      {of.map(({ field, before, after, restarts }) => (
+        <div key={field}>
+          <dt>
+            {field} {restarts && <small>(restarts)</small>}
+          </dt>
+          <dd>
+            {before && <del>{`− ${cut(before)}`}</del>}
+            {after && <ins>{`+ ${cut(after)}`}</ins>}
+          </dd>
+        </div>
+      ))}
+    </dl>
+  );
+}

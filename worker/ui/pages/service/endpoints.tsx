@@ -1,0 +1,80 @@
+/** Where a service can be reached now. */
+import type { Service } from "../../../protocol/services/answers.ts";
+import {
+  addressText,
+  dnsNameOf,
+  type EndpointPage,
+  type ServiceEndpoints,
+  type ServingInstance,
+} from "../../../protocol/services/endpoints.ts";
+import { instanceName } from "../../../protocol/services/instance-name.ts";
+import { useServices } from "../../client/services.ts";
+import { Command, Copyable } from "../../parts/copy.tsx";
+import { Loaded } from "../../parts/loaded.tsx";
+import { Empty, Facts, Section } from "../../parts/page.tsx";
+import { type Column, Table } from "../../parts/table.tsx";
+
+const SHOWN = 200;
+
+export function Endpoints({ service: { id } }: { readonly service: Service }) {
+  const read = useServices<EndpointPage>("/endpoints", { id }, 10_000);
+  return (
+    <Loaded
+      read={read}
+      what="the endpoints"
+      show={({ services: [found] }) => found && <Addresses {...found} />}
+    />
+  );
+}
+
+function Addresses({ id, ports, instances }: ServiceEndpoints) {
+  const columns: readonly Column<ServingInstance>[] = [
+    { head: "Instance", cell: instanceName },
+    { head: "Host", cell: ({ hostname }) => hostname },
+    {
+      head: "Addresses",
+      kind: "text",
+      cell: ({ addresses, ip }) => (
+        <span class="service-words">
+          {ports.length === 0 && <Copyable text={ip} />}
+          {addresses.map(
+            (address, at) =>
+              address && (
+                <span>
+                  {ports[at]?.name} <Copyable text={addressText(address)} />
+                </span>
+              ),
+          )}
+        </span>
+      ),
+    },
+  ];
+  return (
+    <div class="last-wide">
+      <Facts
+        facts={{
+          "Name in DNS": <Copyable text={dnsNameOf(id)} />,
+          "Service ports": ports.flatMap(({ servicePort }) => servicePort ?? []).join(", "),
+          "For a proxy": ports.length > 0 && (
+            <Command words={["service", "proxy", "--haproxy", id]} />
+          ),
+        }}
+      />
+      <Section
+        title="Ready for requests"
+        aside={instances.length > SHOWN && `The first ${SHOWN} of ${instances.length}`}
+      >
+        {instances.length === 0 ? (
+          <Empty>No instance is ready.</Empty>
+        ) : (
+          <Table
+            label="Endpoints"
+            columns={columns}
+            rows={instances.slice(0, SHOWN)}
+            keyOf={(instance) => instance.id}
+          />
+        )}
+      </Section>
+    </div>
+  );
+}

@@ -1,0 +1,155 @@
+/** A service's deployments and versions, and what each version changed. */
+import type {
+  Deployment,
+  Page,
+  Service,
+  ServiceVersion,
+} from "../../../protocol/services/answers.ts";
+import { formatSpan } from "../../../std/readable.ts";
+import { get } from "../../client/api.ts";
+import { linkWith, useParameters } from "../../client/location.ts";
+import { useRead } from "../../client/read.ts";
+import { useServices } from "../../client/services.ts";
+import { Loaded } from "../../parts/loaded.tsx";
+import { Empty, Section } from "../../parts/page.tsx";
+import { type Column, Table } from "../../parts/table.tsx";
+import { exactTime, Time } from "../../parts/time.tsx";
+import { deploymentMarks, differencesOf } from "../../text/services.ts";
+import { confirmRollBack } from "./actions.tsx";
+import { Differences } from "./differences.tsx";
+import { usePager } from "./pager.tsx";
+
+type VersionPage = Page<"versions", ServiceVersion>;
+const ROWS = 10;
+
+export function History({ service: { id, version: newest } }: { readonly service: Service }) {
+  const chosen = useParameters().get("version") ?? newest;
+  const rollBack = (
+    <button type="button" class="link" onClick={() => confirmRollBack(id, chosen)}>
+      Roll back to it…
+    </button>
+  );
+  return (
+    <div class="last-wide">
+      <div class="columns">
+        <Versions id={id} chosen={chosen} />
+        <Section title="What this version changed" aside={chosen !== newest && rollBack}>
+          <Changes key={chosen} id={id} version={chosen} />
+        </Section>
+      </div>
+      <Deployments id={id} />
+    </div>
+  );
+}
+
+function Versions({ id, chosen }: { readonly id: string; readonly chosen: string }) {
+  const pager = usePager();
+  const read = useServices<VersionPage>("/versions", { id, cursor: pager.cursor, limit: ROWS });
+  const columns: readonly Column<ServiceVersion>[] = [
+    {
+      head: "Saved",
+      cell: ({ version }) => (
+        <a href={linkWith({ version })} aria-current={version === chosen ? "true" : "false"}>
+          {exactTime(version)}
+        </a>
+      ),
+    },
+    { head: "By", cell: ({ author }) => author },
+    { head: "Changed", kind: "text", cell: ({ changed }) => changed.join(", ") },
+  ];
+  return (
+    <Section title="Versions">
+      <Loaded
+        read={read}
+        what="the versions"
+        show={({ versions }) => (
+          <Table
+            label="Versions"
+            columns={columns}
+            rows={versions}
+            keyOf={({ version }) => version}
+          />
+        )}
+      />
+      {pager.buttons(read)}
+    </Section>
+  );
+}
+
+function Changes({ id, version }: { readonly id: string; readonly version: string }) {
+  const definition = (at: string) => get("/services/definition", { id, version: at });
+  const read = useRead(async () => {
+    const [
+      after,
+      {
+        versions: [earlier],
+      },
+    ] = await Promise.all([
+      definition(version),
+      get<VersionPage>("/services/versions", { id, cursor: version, limit: 1 }),
+    ]);
+    return earlier ? differencesOf(await definition(earlier.version), after) : null;
+  });
+  return (
+    <Loaded
+      read={read}
+      what="the version"
+      show={(differences) =>
+        differences?.length ? (
+          <Differences of={differences} />
+        ) : (
+          <Empty>
+            {differences
+              ? "Its definition equals the one before."
+              : "It is the oldest version that is kept."}
+          </Empty>
+        )
+      }
+    />
+  );
+}
+
+function Deployments({ id }: { readonly id: string }) {
+  const pager = usePager();
+  const read = useServices<Page<"deployments", Deployment>>("/deployments", {
+    id,
+    cursor: pager.cursor,
+    limit: ROWS,
+  });
+  const columns: readonly Column<Deployment>[] = [
+    {
+      head: "State",
+      cell: ({ state }) => <span class={`mark ${deploymentMarks[state]}`}>{state}</span>,
+    },
+    {
+      head: "Change",
+      cell: ({ services, rolls_back }) =>
+        rolls_back ? "roll back" : services.find((service) => service.id === id)?.action,
+    },
+    { head: "Started", cell: ({ started }) => <Time at={started} /> },
+    {
+      head: "Took",
+      kind: "number",
+      cell: ({ started, ended }) => ended && formatSpan(Date.parse(ended) - Date.parse(started)),
+    },
+    { head: "By", cell: ({ author }) => author },
+    { head: "Why", kind: "text", cell: ({ why }) => why },
+  ];
+  return (
+    <Section title="Deployments">
+      <Loaded
+        read={read}
+        what="the deployments"
+        show={({ deployments }) => (
+          <Table
+            label="Deployments"
+            columns={columns}
+            rows={deployments}
+            keyOf={(deployment) => deployment.id}
+          />
+        )}
+      />
+      {pager.buttons(read)}
+    </Section>
+  );
+}

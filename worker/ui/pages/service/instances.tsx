@@ -1,0 +1,179 @@
+/** The instances of a service, and the dialog that kills one. */
+
+import { useState } from "hono/jsx/dom";
+import {
+  type KillMode,
+  killModes,
+  type Page,
+  type Service,
+  type ServiceInstance,
+} from "../../../protocol/services/answers.ts";
+import { instanceName } from "../../../protocol/services/instance-name.ts";
+import { useActions } from "../../client/actions.ts";
+import { agentLink, pageLink, taskLink } from "../../client/links.ts";
+import { changeServices, useServices } from "../../client/services.ts";
+import { Confirm, openDialog } from "../../parts/dialog.tsx";
+import { Loaded } from "../../parts/loaded.tsx";
+import { Empty, Section } from "../../parts/page.tsx";
+import { type Column, Table } from "../../parts/table.tsx";
+import { Time } from "../../parts/time.tsx";
+import { instanceMarks } from "../../text/services.ts";
+import { taskFilter } from "./logs.tsx";
+import { usePager } from "./pager.tsx";
+
+export function Instances({ service }: { readonly service: Service }) {
+  const { id } = service;
+  const pager = usePager();
+  const read = useServices<Page<"instances", ServiceInstance>>(
+    "/instances",
+    { id, cursor: pager.cursor, limit: 100 },
+    10_000,
+  );
+  const killRow = () =>
+    document.querySelector<HTMLElement>("[data-row]:focus-within .danger")?.click();
+  useActions([{ title: "Kill the row's instance", keys: ["x"], isMovement: true, run: killRow }]);
+  return (
+    <Section
+      title="Instances"
+      aside={<a href={pageLink("tasks", taskFilter(service))}>All its tasks</a>}
+    >
+      <Loaded
+        read={read}
+        what="the instances"
+        show={({ instances }) =>
+          instances.length === 0 ? (
+            <Empty>It has no instances.</Empty>
+          ) : (
+            <Table
+              label="Instances"
+              columns={columnsOf(service)}
+              rows={instances}
+              keyOf={(instance) => instance.id}
+            />
+          )
+        }
+      />
+      {pager.buttons(read)}
+    </Section>
+  );
+}
+
+function columnsOf(service: Service): readonly Column<ServiceInstance>[] {
+  const framework = { id: service.framework_id ?? "" };
+  return [
+    {
+      head: "State",
+      cell: ({ state }) => <span class={`mark ${instanceMarks[state]}`}>{state}</span>,
+    },
+    {
+      head: "Instance",
+      kind: "name",
+      cell: (instance) => (
+        <span class="service-words">
+          {instance.tasks.every(({ container }) => container) && instanceName(instance)}
+          {instance.tasks.map(({ id, container }) => (
+            <a key={id} href={taskLink({ id, framework })}>
+              {container ?? instanceName(instance)}
+            </a>
+          ))}
+        </span>
+      ),
+    },
+    {
+      head: "Host",
+      cell: ({ agent_id, hostname }) => agent_id && <a href={agentLink(agent_id)}>{hostname}</a>,
+    },
+    {
+      head: "Ports",
+      kind: "extra",
+      cell: ({ ports }) => ports.slice(0, 4).join(", ") + (ports.length > 4 ? ", …" : ""),
+    },
+    {
+      head: "Version",
+      cell: ({ version, outdated }) => <span title={version}>{outdated ? "old" : "current"}</span>,
+    },
+    { head: "Since", cell: ({ since }) => <Time at={since} /> },
+    { head: "Why", kind: "text", cell: ({ why }) => why !== service.why && why },
+    {
+      head: "Action",
+      cell: (instance) =>
+        modesOf(service, instance).length > 0 && (
+          <button
+            type="button"
+            class="link danger"
+            onClick={() =>
+              openDialog(
+                `Kill instance ${instanceName(instance)} of ${service.id}?`,
+                <Kill service={service} instance={instance} />,
+              )
+            }
+          >
+            Kill…
+          </button>
+        ),
+    },
+  ];
+}
+
+const CONSEQUENCES: Readonly<Record<KillMode, string>> = {
+  restart: "Start it again",
+  scale: "Scale the service down by one",
+  wipe: "Destroy its volumes, and start a new instance",
+  replace: "Give up its machine and any volumes there, and start a new instance",
+};
+
+function modesOf(
+  { definition: { rimrock } }: Service,
+  { tasks, volumes, member, state }: ServiceInstance,
+): readonly KillMode[] {
+  const applies = {
+    restart: tasks.length > 0,
+    scale: tasks.length > 0 && !rimrock.everyAgent && member === undefined,
+    wipe: volumes.length > 0,
+    replace:
+      state === "unreachable" ||
+      (state === "waiting" && (member !== undefined || volumes.length > 0)),
+  };
+  return killModes.filter((mode) => applies[mode]);
+}
+
+function Kill({
+  service,
+  instance,
+}: {
+  readonly service: Service;
+  readonly instance: ServiceInstance;
+}) {
+  const { id } = service;
+  const modes = modesOf(service, instance);
+  const [mode, setMode] = useState(modes[0]);
+  const name = instanceName(instance);
+  const losesData = instance.volumes.length > 0 && (mode === "wipe" || mode === "replace");
+  return (
+    <Confirm
+      label="Kill 1 instance"
+      isDestructive
+      typed={losesData ? id : ""}
+      command={["service", "kill", id, name, ...(mode === "restart" ? [] : [`--${mode}`])]}
+      act={() =>
+        changeServices("/kill", { id, instance: instance.id, mode }).then(
+          () => `Killing instance ${name}`,
+        )
+      }
+    >
+      {modes.map((each) => (
+        <p key={each}>
+          <label>
+            <input
+              type="radio"
+              name="mode"
+              checked={each === mode}
+              onChange={() => setMode(each)}
+            />{" "}
+            {CONSEQUENCES[each]}
+          </label>
+        </p>
+      ))}
+    </Confirm>
+  );
+}

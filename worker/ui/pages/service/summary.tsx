@@ -1,0 +1,181 @@
+/** Why a service waits, how far its deployment is, its instances, and its last failure. */
+import type {
+  DeployedService,
+  Deployment,
+  Failure,
+  Obstacle,
+  Service,
+} from "../../../protocol/services/answers.ts";
+import { formatCount, formatNumber } from "../../../std/readable.ts";
+import { useActions } from "../../client/actions.ts";
+import { pageLink, serviceLink, taskLink } from "../../client/links.ts";
+import { useServices } from "../../client/services.ts";
+import { Facts, Section } from "../../parts/page.tsx";
+import { State } from "../../parts/state.tsx";
+import { type Column, Table } from "../../parts/table.tsx";
+import { Time } from "../../parts/time.tsx";
+import { deploymentActions } from "./actions.tsx";
+import { Instances } from "./instances.tsx";
+
+export function Summary({ service }: { readonly service: Service }) {
+  const { id, why, obstacles, last_deployment: last, last_failure, framework_id = "" } = service;
+  return (
+    <div>
+      <div>{why && <p class="warning">{why}</p>}</div>
+      <div>
+        {(last?.rolls_back || (last?.state === "failed" && !why)) && (
+          <Setback serviceId={id} deploymentId={last.rolls_back ?? last.id} />
+        )}
+      </div>
+      <div>
+        {!service.deployment && service.counts.outdated > 0 && (
+          <p class="warning">{`${formatCount(service.counts.outdated, "instance runs", "instances run")} an older version. A restart brings the service up to date.`}</p>
+        )}
+      </div>
+      <div>{last && !last.ended && <Progress service={service} deployment={last} />}</div>
+      <div>
+        {obstacles.length > 0 && (
+          <Section title="Why it waits">
+            <Table
+              label="Obstacles"
+              columns={obstacleColumns}
+              rows={obstacles}
+              keyOf={({ reason }) => reason}
+            />
+          </Section>
+        )}
+      </div>
+      <Instances service={service} />
+      <div>{last_failure && <LastFailure {...last_failure} frameworkId={framework_id} />}</div>
+    </div>
+  );
+}
+
+/** After a roll-back the service looks well, although it does not run what was deployed. */
+function Setback({
+  serviceId,
+  deploymentId,
+}: {
+  readonly serviceId: string;
+  readonly deploymentId: string;
+}) {
+  const { data } = useServices<Deployment>(`/deployments/${deploymentId}`, {});
+  return (
+    <p class="problem">
+      <strong>{`The last change ${data?.rolled_back_by ? "was rolled back" : "did not succeed"}.`}</strong>
+      {` ${data?.why ?? ""} `}
+      <a href={serviceLink(serviceId, { tab: "history", version: data?.version })}>
+        See what it changed
+      </a>
+    </p>
+  );
+}
+
+const obstacleColumns: readonly Column<Obstacle>[] = [
+  { head: "Agents", kind: "number", cell: ({ agents }) => formatNumber(agents) },
+  { head: "Reason", kind: "text", cell: ({ reason }) => reason },
+  {
+    head: "Which",
+    kind: "text",
+    cell: ({ agents, hostnames }) => (
+      <span class="service-words">
+        {hostnames.map((text) => (
+          <a href={pageLink("agents", { text })}>{text}</a>
+        ))}
+        {hostnames.length > 0 &&
+          agents > hostnames.length &&
+          `and ${agents - hostnames.length} more`}
+      </span>
+    ),
+  },
+];
+
+const OTHERS_SHOWN = 20;
+
+const progressColumns: readonly Column<DeployedService>[] = [
+  { head: "Service", cell: ({ id }) => <a href={serviceLink(id)}>{id}</a> },
+  { head: "Change", cell: ({ action }) => action },
+  {
+    head: "Ready",
+    kind: "number",
+    cell: ({ counts }) => counts && `${counts.ready} of ${counts.wanted}`,
+  },
+  { head: "Old", kind: "number", cell: ({ counts }) => counts && String(counts.outdated) },
+  {
+    head: "Progress",
+    kind: "text",
+    cell: ({ counts }) =>
+      counts && (
+        <span class="bar">
+          <i
+            class="allocated"
+            style={{ width: `${Math.min(100, (100 * counts.ready) / (counts.wanted || 1))}%` }}
+          />
+        </span>
+      ),
+  },
+];
+
+function Progress({
+  service,
+  deployment,
+}: {
+  readonly service: Service;
+  readonly deployment: Deployment;
+}) {
+  const { started, author, deadline, why, services, rolls_back } = deployment;
+  const actions = deploymentActions({ serviceId: service.id, deployment });
+  useActions(actions);
+  const rows = services.filter(({ id }, at) => at < OTHERS_SHOWN || id === service.id);
+  const buttons = actions.map(({ label, run }) => (
+    <button key={label} type="button" onClick={() => run()}>
+      {label}
+    </button>
+  ));
+  return (
+    <Section
+      title={rolls_back ? "Roll-back under way" : "Deployment under way"}
+      aside={<span class="service-words">{buttons}</span>}
+    >
+      <div class="last-wide">
+        <Table label="Progress" columns={progressColumns} rows={rows} keyOf={({ id }) => id} />
+      </div>
+      <Facts
+        facts={{
+          "Further services":
+            services.length + (deployment.services_left_out ?? 0) - rows.length || undefined,
+          Now: services.length > 1 && why,
+          Started: (
+            <span>
+              <Time at={started} />
+              {author && ` by ${author}`}
+            </span>
+          ),
+          Deadline: deadline && <Time at={deadline} exact />,
+        }}
+      />
+    </Section>
+  );
+}
+
+function LastFailure({
+  at,
+  task_id,
+  state,
+  message,
+  hostname,
+  frameworkId,
+}: Failure & { readonly frameworkId: string }) {
+  return (
+    <Section
+      title="Last failure"
+      aside={<a href={taskLink({ id: task_id, framework: { id: frameworkId } })}>Read its log</a>}
+    >
+      <p>
+        <State state={state} /> <Time at={at} />
+        {hostname && ` on ${hostname}`}
+        {message && `: ${message}`}
+      </p>
+    </Section>
+  );
+}

@@ -1,0 +1,117 @@
+/** The services, a page at a time. */
+import {
+  type ListedService,
+  type ServicePage,
+  serviceStates,
+} from "../../../protocol/services/answers.ts";
+import { troubledStates } from "../../../sdk/attention/services.ts";
+import { formatAmount, formatCount, formatNumber } from "../../../std/readable.ts";
+import { useActions } from "../../client/actions.ts";
+import { serviceLink } from "../../client/links.ts";
+import { linkWith, setParameters, useParameters } from "../../client/location.ts";
+import { useServices } from "../../client/services.ts";
+import { Command } from "../../parts/copy.tsx";
+import { Chips, FilterBar } from "../../parts/list/filter-bar.tsx";
+import { Loaded } from "../../parts/loaded.tsx";
+import { Empty, Page } from "../../parts/page.tsx";
+import { type Column, Table } from "../../parts/table.tsx";
+import { Time } from "../../parts/time.tsx";
+import { filterFlags, filtersIn } from "../../text/filters.ts";
+import { listVerdict, serviceMarks } from "../../text/services.ts";
+import { openEditor } from "../service/editor.tsx";
+import { usePager } from "../service/pager.tsx";
+
+const FILTERS = ["text", "state", "group", "role", "label"];
+
+const columns: readonly Column<ListedService>[] = [
+  {
+    head: "State",
+    cell: ({ state }) => <span class={`mark ${serviceMarks[state]}`}>{state}</span>,
+  },
+  { head: "Name", kind: "name", cell: ({ id }) => <a href={serviceLink(id)}>{id}</a> },
+  {
+    head: "Ready",
+    kind: "number",
+    cell: ({ counts }) => `${formatNumber(counts.ready)} of ${formatNumber(counts.wanted)}`,
+  },
+  {
+    head: "Each takes",
+    kind: "extra",
+    cell: ({ resources: { cpus, mem } }) =>
+      `${formatAmount("cpus", cpus)} cpus, ${formatAmount("mem", mem)}`,
+  },
+  { head: "Role", kind: "extra", cell: ({ role }) => role },
+  { head: "Changed", kind: "extra", cell: ({ version }) => <Time at={version} /> },
+  { head: "Why", kind: "text", cell: ({ why }) => why },
+];
+
+export function ServicesPage() {
+  const filters = filtersIn(useParameters(), FILTERS);
+  const pager = usePager(filters);
+  const read = useServices<ServicePage>(
+    "",
+    { ...filters, cursor: pager.cursor, limit: 100 },
+    60_000,
+  );
+  const onlyFaults = (): void =>
+    setParameters({ state: filters.state ? "" : troubledStates.join() });
+  useActions([{ title: "Show only troubled services, or all", keys: ["!"], run: onlyFaults }]);
+  const empty =
+    Object.keys(filters).length > 0 ? (
+      <Empty>
+        No service matches <Chips names={FILTERS} />
+      </Empty>
+    ) : (
+      <Empty command={["service", "deploy", "service.json"]}>No services yet.</Empty>
+    );
+  return (
+    <Page
+      title="Services"
+      heading={read.data && listVerdict(read.data)}
+      command={["service", "list", ...filterFlags(filters)]}
+      actions={[
+        { label: "New service…", title: "Create a service", keys: ["n"], run: () => openEditor() },
+      ]}
+    >
+      <div class="service-list">
+        <FilterBar what="services" names={FILTERS}>
+          <States states={read.data?.states ?? {}} />
+        </FilterBar>
+        <Loaded
+          read={read}
+          what="the services"
+          show={({ services }) =>
+            services.length === 0 ? (
+              empty
+            ) : (
+              <Table label="Services" columns={columns} rows={services} keyOf={({ id }) => id} />
+            )
+          }
+        />
+        {pager.buttons(read)}
+        <div>
+          {read.data?.strays && (
+            <p class="warning">
+              {`No instance owns ${formatCount(read.data.strays, "task or volume", "tasks or volumes")}. `}
+              <Command words={["service", "strays"]} />
+            </p>
+          )}
+        </div>
+      </div>
+    </Page>
+  );
+}
+
+function States({ states }: Pick<ServicePage, "states">) {
+  return (
+    <span class="list-states">
+      {serviceStates
+        .filter((state) => states[state])
+        .map((state) => (
+          <a key={state} class={`mark ${serviceMarks[state]}`} href={linkWith({ state })}>
+            {`${formatNumber(states[state] ?? 0)} ${state}`}
+          </a>
+        ))}
+    </span>
+  );
+}
