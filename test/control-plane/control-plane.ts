@@ -53,7 +53,7 @@ export interface ControlPlaneOptions {
   readonly observeRelay?: (relayId: RelayId, instance: Instance) => RelayPorts["observe"];
   readonly onRpc?: ObjectOptions<unknown>["onRpc"];
   /** Whether the error that a host logs now stems from an injected fault. */
-  readonly expectsError?: () => boolean;
+  readonly expectsError?: (line: string) => boolean;
 }
 
 export class ControlPlane {
@@ -234,7 +234,7 @@ export class ControlPlane {
       log: (line: string) => void this.logged.push(line),
       logError: (line: string) => {
         this.logged.push(line);
-        if (expectsError?.() !== true) this.clock.fail(line);
+        if (expectsError?.(line) !== true) this.clock.fail(line);
       },
     };
     return new MemoryObject({ clock: this.clock, runtime, create, onRpc });

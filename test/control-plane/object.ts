@@ -105,7 +105,9 @@ export class MemoryObject<H extends Host> {
         resolve(result);
       };
       started.then(serve).catch((thrown: unknown) => {
-        if (instance.status !== "ENDED") this.#options.clock.fail(thrown);
+        // A master whose write has failed breaks off its long reads on purpose.
+        const isMeant = String(thrown).includes("the master starts afresh");
+        if (instance.status !== "ENDED" && !isMeant) this.#options.clock.fail(thrown);
         reject(thrown);
       });
     });

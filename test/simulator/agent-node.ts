@@ -10,6 +10,7 @@ import { failed } from "../../agent/shell/link/session.ts";
 import type { LinkAnswer, LinkRequest, Runtime, Transport, Verb } from "../../agent/shell/ports.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
+import type { Timer } from "./clock.ts";
 import { Machine } from "./machine.ts";
 import { type Answering, request } from "./network.ts";
 import { Violation, type World } from "./world.ts";
@@ -45,6 +46,8 @@ export class AgentNode {
   #sessions = 0;
   #cutUntilMs = 0;
   #diskFullUntilMs = 0;
+  #hasMachineRestarted = false;
+  #nextStart: Timer | undefined;
 
   constructor(world: World, options: AgentOptions) {
     this.name = options.name;
@@ -65,15 +68,35 @@ export class AgentNode {
     if (!this.#isCut() && world.fault("partitioned")) {
       const shortMs = world.between("partition", 1_000, 120_000);
       // Some networks are down for an hour, and some machines sleep.
-      const forMs = world.dice("longPartition").below(4) === 0 ? 30 * shortMs : shortMs;
+      const forMs =
+        world.dice("longPartition").below(4) === 0
+          ? world.options.longPartitionFactor * shortMs
+          : shortMs;
       this.#cutUntilMs = nowMs + forMs;
       world.trace(this.name, () => `is cut off for ${forMs} ms`);
     }
   }
 
+  /** With an infinite time the machine never comes back. */
+  losePower(downMs: number): void {
+    this.#hasMachineRestarted = true;
+    this.#restart(this.#process, "loses power", downMs);
+    this.machine.losePower();
+  }
+
   /** Undefined while the agent is down or has never registered. */
   get id(): string | undefined {
     return this.#process?.state.agent.get("agent")?.id;
+  }
+
+  /** Whether it is up, and the faults that struck it have worn off. */
+  get isBack(): boolean {
+    const state = this.#process?.state;
+    if (state === undefined || state.link.state === "UNREGISTERED" || this.#isCut()) return false;
+    return (
+      this.#world.clock.nowMs >= this.#diskFullUntilMs &&
+      this.#options.controlPlane.disagreement(state) === undefined
+    );
   }
 
   /** What is left to do, in a few words. */
@@ -102,7 +125,7 @@ export class AgentNode {
       version: "1.12.0",
       capabilities: agentCapabilities,
       executorTimes: defaultExecutorTimes,
-      hasMachineRestarted: false,
+      hasMachineRestarted: this.#hasMachineRestarted,
       sessionId: `${this.name}.${++this.#sessions}`,
     };
     const state = newState(facts, this.machine.rows());
@@ -184,6 +207,7 @@ export class AgentNode {
       return ok(undefined);
     }
     this.machine.commit(changes);
+    this.#hasMachineRestarted = false;
     if (crashes) {
       this.machine.checkDisk(process.state);
       clock.after(world.between("crash", 0, 40), () => this.#crash(process, "a moment later"));
@@ -203,13 +227,31 @@ export class AgentNode {
     this.#restart(process, `crashes ${when}`, this.#world.between("crash", 10, longestMs));
   }
 
-  #restart(process: Process, why: string, downMs: number): void {
+  #restart(process: Process | undefined, why: string, downMs: number): void {
     if (this.#process !== process) return;
     this.#process = undefined;
     this.machine.detach();
     this.#world.trace(this.name, () => `${why}, for ${downMs} ms`);
-    this.#world.clock.after(downMs, () => this.#start());
+    if (this.#nextStart !== undefined) this.#nextStart.cancelled = true;
+    this.#nextStart = this.#world.clock.after(downMs, () => this.#start());
   }
+}
+
+export function agentInfo(
+  hostname: string,
+  { ports, ...scalars }: Readonly<Record<"cpus" | "mem" | "disk" | "ports", number>>,
+): mesos.AgentInfo {
+  const range = [{ begin: 31_000n, end: BigInt(30_999 + ports) }];
+  return {
+    hostname,
+    port: 5051,
+    resources: [
+      ...Object.entries(scalars).map(
+        ([name, value]): mesos.Resource => ({ name, type: "SCALAR", scalar: { value } }),
+      ),
+      { name: "ports", type: "RANGES", ranges: { range } },
+    ],
+  };
 }
 
 function types(list: readonly { readonly type: string }[]): string {

@@ -6,7 +6,7 @@ import type { Input } from "../../worker/core/state/input.ts";
 import type { MasterState } from "../../worker/core/state/state.ts";
 import { shortId } from "../../worker/protocol/ids.ts";
 import { brokenRestart, brokenRule, unequalDisk } from "../control-plane/checks.ts";
-import { ControlPlane } from "../control-plane/control-plane.ts";
+import { ControlPlane, type ControlPlaneOptions } from "../control-plane/control-plane.ts";
 import type { StoreFaults } from "../control-plane/store.ts";
 import { auditAllocation } from "../support/audit-allocation.ts";
 import { effectText } from "../support/effects-text.ts";
@@ -23,17 +23,24 @@ export class FaultyPlane extends ControlPlane {
   #isStarting = false;
   #hasWriteFailed = false;
 
-  constructor(world: World) {
+  constructor(world: World, observeFramework?: ControlPlaneOptions["observeFramework"]) {
     const { clock, audit, options } = world;
     const { offerTimeoutMs, maxOffersPerFramework } = options;
     // Small enough that frameworks queue for nearly everything.
     const outflow = { all: 8_000, most: 2_000, least: 500 };
+    const isNarrow = !options.builtIns || options.seed % 5 === 0;
     super({
       clock,
       random: world.dice("turn"),
-      settings: { offerTimeoutMs, maxOffersPerFramework, outflow },
+      settings: { offerTimeoutMs, maxOffersPerFramework, ...(isNarrow && { outflow }) },
       storeFaults: storeFaults(world, () => this.#failsWrite()),
-      expectsError: () => this.#hasWriteFailed,
+      textFaults: {
+        failsWrite: () => world.fault("builtInWriteFailed"),
+        syncMs: () => syncMs(world),
+        survivors: (pending) => world.between("survivors", 0, pending),
+      },
+      observeFramework,
+      expectsError: (line) => this.#hasWriteFailed || line.includes("injected write failure"),
       network: (call) => rpc(world, call),
       observeMaster: (state, { input }) => this.#observe(state, input),
       observeRelay: (relayId, instance) => (input, effects) => {
@@ -64,7 +71,7 @@ export class FaultyPlane extends ControlPlane {
     world.trace("master", () => inputText(input));
     this.#hasWriteFailed = false;
     this.#isStarting = input.type === "RESTARTED" || input.type === "OPERATOR_SUBSCRIBE";
-    if (input.type === "RESTARTED") this.#subscribeOperator();
+    if (input.type === "RESTARTED" && !options.builtIns) this.#subscribeOperator();
     if (input.type === "OPERATOR_SUBSCRIBE") this.#operator = new OperatorReader(input.streamId);
     const excessBefore = checked ? overcommitted(state) : new Set<string>();
     return (outcome) => {
@@ -116,10 +123,14 @@ export class FaultyPlane extends ControlPlane {
   }
 }
 
+function syncMs(world: World): number {
+  return world.fault("slow") ? world.between("sync", 10, 1_000) : 1;
+}
+
 function storeFaults(world: World, failsWrite: () => boolean): StoreFaults {
   return {
     failsWrite,
-    syncMs: () => (world.fault("slow") ? world.between("sync", 10, 1_000) : 1),
+    syncMs: () => syncMs(world),
     survivors: (pending) => {
       const kept = world.dice("eviction").below(pending + 1);
       world.trace("master", () => `evicted; ${kept} of ${pending} turns are on its disk`);

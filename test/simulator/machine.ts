@@ -21,7 +21,8 @@ import type { LocalEffect } from "../../agent/shell/host.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { assert, defined, unreachable } from "../../worker/std/assert.ts";
 import type { Change } from "../../worker/std/table.ts";
-import { behaviourOf, ExecutorProgram, tasksOf } from "./executor-program.ts";
+import { ExecutorProgram, tasksOf } from "./executor-program.ts";
+import { scriptedProgram, type TaskProgram } from "./task-program.ts";
 import { runKey } from "./truth.ts";
 import type { World } from "./world.ts";
 
@@ -33,7 +34,7 @@ interface Agent {
 
 /** Holds either a task (`run`, as in `Truth`) or a custom executor. */
 interface Container {
-  readonly task?: { readonly run: string; readonly termMs: number };
+  readonly task?: TaskProgram & { readonly run: string };
   readonly program?: ExecutorProgram;
   termination?: ContainerTermination;
   /** The agent waits for the container's end only once it knows of its start. */
@@ -50,6 +51,7 @@ export class Machine {
   /** Every custom executor that ever ran here. */
   readonly programs: ExecutorProgram[] = [];
   onTaskStart: ((task: mesos.TaskInfo) => void) | undefined;
+  startProgram = scriptedProgram;
   readonly #world: World;
   readonly #name: string;
   readonly #containers = new Map<ContainerId, Container>();
@@ -86,6 +88,13 @@ export class Machine {
     this.#fetching.clear();
     this.#removals.length = 0;
     for (const { program } of this.#containers.values()) program?.connect(undefined);
+  }
+
+  /** Every container ends without an exit status. */
+  losePower(): void {
+    this.detach();
+    for (const id of this.#containers.keys())
+      this.#end(id, { kind: "LOST", message: "the machine restarted" });
   }
 
   /** Once a second while faults occur. */
@@ -134,6 +143,7 @@ export class Machine {
         return this.#launch(effect);
       case "TERMINATE": {
         const task = this.#containers.get(effect.containerId)?.task;
+        task?.signalled?.();
         return task && clock.after(task.termMs, () => this.#end(effect.containerId, TERMINATED));
       }
       case "DESTROY":
@@ -150,9 +160,10 @@ export class Machine {
         return this.#later(() => this.#reportRemovals());
       case "CHECK": {
         const { containerId, kind } = effect;
-        // A service passes its checks: the invariants count its healthy instances.
-        const code = effect.task.rimrock ? 0 : this.#world.dice("check").below(2);
-        const result = { kind: "EXIT_CODE", code } as const;
+        const result = this.#containers.get(containerId)?.task?.check?.() ?? {
+          kind: "EXIT_CODE",
+          code: this.#world.dice("check").below(2),
+        };
         return this.#later(({ submit }) =>
           submit({ type: "CHECK_DONE", containerId, kind, result }),
         );
@@ -250,13 +261,15 @@ export class Machine {
   #startTask(id: ContainerId, run: string, task: mesos.TaskInfo): Container {
     const world = this.#world;
     const command = task.command?.value ?? "";
-    const { runMs, code, termMs, intent } = behaviourOf(command);
+    const exit = (code: number) => this.#end(id, { kind: "EXITED", code, waitStatus: code << 8 });
+    const program = this.startProgram(task, exit);
+    const { runMs, code, intent } = program;
     world.truth.containerStarted(run, intent);
     world.checkTruth();
     world.trace(this.#name, () => `container of run ${run} starts: ${command}`);
     this.onTaskStart?.(task);
-    world.clock.after(runMs, () => this.#end(id, { kind: "EXITED", code, waitStatus: code << 8 }));
-    return { task: { run, termMs } };
+    if (runMs !== undefined) world.clock.after(runMs, () => exit(code));
+    return { task: { ...program, run } };
   }
 
   #startExecutor(id: ContainerId): Container {
@@ -305,6 +318,7 @@ export class Machine {
     if (container === undefined || container.termination !== undefined) return;
     container.termination = termination;
     container.program?.stop();
+    container.task?.ended?.();
     const run = container.task?.run;
     if (run !== undefined) {
       const exited = termination.kind === "EXITED";

@@ -8,6 +8,7 @@ import { traceText } from "./world.ts";
 const USAGE = `npm run sim -- [--seeds N] [--from S] [--long]       run N seeds from S on (default 1000 from 1)
 npm run sim -- --seed N [--trace] [--long]           run one seed; --trace prints every line of it
                [--without fault,fault] [--restarts]  leave faults out; the run with restarts only
+               [--built-ins]                         services and runs in place of scripted frameworks
 Faults: ${faultKinds.join(" ")}
 `;
 
@@ -15,6 +16,7 @@ interface Arguments {
   seeds: number;
   from: number;
   long: boolean;
+  builtIns: boolean;
   trace: boolean;
   restarts: boolean;
   without: FaultKind[];
@@ -36,6 +38,7 @@ function parse(words: readonly string[]): Arguments | undefined {
     seeds: 1_000,
     from: 1,
     long: false,
+    builtIns: false,
     trace: false,
     restarts: false,
     without: [],
@@ -43,6 +46,7 @@ function parse(words: readonly string[]): Arguments | undefined {
   for (let at = 0; at < words.length; at++) {
     const word = words[at];
     if (word === "--long") args.long = true;
+    else if (word === "--built-ins") args.builtIns = true;
     else if (word === "--trace") args.trace = true;
     else if (word === "--restarts") args.restarts = true;
     else if (word === "--without") {
@@ -61,8 +65,8 @@ function parse(words: readonly string[]): Arguments | undefined {
   return args;
 }
 
-async function traceOne({ from, long, without, restarts }: Arguments): Promise<number> {
-  const options = { ...optionsOf(from, { long }, without), restartAlways: restarts };
+async function traceOne({ from, long, builtIns, without, restarts }: Arguments): Promise<number> {
+  const options = { ...optionsOf(from, { long, builtIns }, without), restartAlways: restarts };
   const onTrace = (line: Parameters<typeof traceText>[0]): void => {
     process.stdout.write(`${traceText(line)}\n`);
   };
@@ -76,7 +80,7 @@ async function traceOne({ from, long, without, restarts }: Arguments): Promise<n
   return 1;
 }
 
-async function runAll({ seeds, from, long, without }: Arguments): Promise<number> {
+async function runAll({ seeds, from, long, builtIns, without }: Arguments): Promise<number> {
   const startMs = performance.now();
   let turns = 0;
   let runs = 0;
@@ -84,9 +88,9 @@ async function runAll({ seeds, from, long, without }: Arguments): Promise<number
   let slowestQuietMs = 0;
   let shownMs = startMs;
   for (let seed = from; seed < from + seeds; seed++) {
-    const simulated = await simulateSeed(optionsOf(seed, { long }, without));
+    const simulated = await simulateSeed(optionsOf(seed, { long, builtIns }, without));
     if (!simulated.ok) {
-      const smaller = await shrink(simulated.failure, { long, without });
+      const smaller = await shrink(simulated.failure, { long, builtIns, without });
       process.stdout.write(failureText(smaller.failure, { long, without: smaller.without }));
       process.stdout.write(`failed at seed ${seed}, after ${seed - from} seeds in order\n`);
       return 1;

@@ -46,9 +46,22 @@ export interface FaultRates {
   readonly executorDied: number;
   /** For each custom executor and second: its stream breaks. */
   readonly executorCutOff: number;
+  /** The rest need `builtIns`. After each step of a built-in framework: as `masterEvicted`. */
+  readonly builtInEvicted: number;
+  /** For each transaction of a built-in framework: it fails. */
+  readonly builtInWriteFailed: number;
+  /** For each agent and second: its machine loses power for up to 150 s. */
+  readonly machineRebooted: number;
+  /** For each agent and second: its machine is lost for good, and a new one joins. */
+  readonly machineDied: number;
+  /** For each task and second: its process exits. */
+  readonly taskCrashed: number;
+  /** For each task and second: its health checks fail from now on. */
+  readonly taskSickened: number;
 }
 export type FaultKind = keyof FaultRates;
 
+/** Add new kinds at the end, so that each seed keeps its other faults. */
 const FULL_RATES: FaultRates = {
   masterEvicted: 0.02,
   writeFailed: 0.02,
@@ -70,17 +83,27 @@ const FULL_RATES: FaultRates = {
   agentDiskFull: 0.005,
   executorDied: 0.02,
   executorCutOff: 0.05,
+  builtInEvicted: 0.03,
+  builtInWriteFailed: 0.02,
+  machineRebooted: 0.005,
+  machineDied: 0.003,
+  taskCrashed: 0.01,
+  taskSickened: 0.005,
 };
 export const faultKinds = Object.keys(FULL_RATES) as readonly FaultKind[];
 
 export interface Options {
   readonly seed: number;
+  /** Built-in frameworks run in place of scripted ones. */
+  readonly builtIns: boolean;
   readonly agents: number;
   readonly frameworks: number;
   /** Launches of each framework at most. */
   readonly tasks: number;
   /** How long faults occur and frameworks launch, ms. */
   readonly busyMs: number;
+  /** One partition in four lasts so many times as long. */
+  readonly longPartitionFactor: number;
   readonly offerTimeoutMs: number | undefined;
   readonly maxOffersPerFramework: number;
   readonly faults: FaultRates;
@@ -93,26 +116,40 @@ export interface Options {
 
 export interface Size {
   readonly long: boolean;
+  readonly builtIns?: boolean;
 }
+
+/** With a seed, all that a replay needs. */
+export interface Variant extends Size {
+  readonly without: readonly FaultKind[];
+}
+
+/** Deployments take longer than tasks, and at the full rates none would get far. */
+const BUILT_IN_RATE = 0.5;
 
 /** Everything that a seed decides. `without`: faults that are left out, everything else equal. */
 export function optionsOf(
   seed: number,
-  { long }: Size,
+  { long, builtIns = false }: Size,
   without: readonly FaultKind[] = [],
 ): Options {
   const random = prng(Math.imul(seed, 0x9e3779b1) ^ 0x51ed270b);
   const scale = long ? 4 : 1;
+  // In every other seed, users go on after an agent has become unreachable.
+  const leastBusyMs = builtIns ? 30_000 + (seed % 2) * 80_000 : 5_000;
   return {
     seed,
+    builtIns,
     agents: 1 + random.below(2 * scale),
     frameworks: long ? 2 + random.below(3) : random.below(3) === 0 ? 3 : 2,
     tasks: (1 + random.below(4)) * scale * scale,
-    busyMs: (5_000 + random.below(random.below(8) === 0 ? 80_000 : 12_000)) * scale,
+    busyMs: (leastBusyMs + random.below(random.below(8) === 0 ? 80_000 : 12_000)) * scale,
+    // Health checks make every virtual hour costly.
+    longPartitionFactor: builtIns ? 3 : 30,
     offerTimeoutMs: random.below(3) === 0 ? 10_000 : undefined,
     // Not drawn: what else a seed decides stays as it is.
     maxOffersPerFramework: seed % 4 === 0 ? 1 : 1_000,
-    faults: chooseFaults(random, without),
+    faults: chooseFaults(random, without, builtIns ? BUILT_IN_RATE : 1),
     restartAlways: false,
   };
 }
@@ -121,13 +158,13 @@ export function optionsOf(
  * Most seeds have some kinds of fault only: rare faults of one kind are drowned by frequent ones of
  * another.
  */
-function chooseFaults(random: Prng, without: readonly FaultKind[]): FaultRates {
+function chooseFaults(random: Prng, without: readonly FaultKind[], factor: number): FaultRates {
   const share = [0, 0.2, 0.5, 1][random.below(4)] ?? 1;
   const rates: Record<string, number> = {};
   for (const kind of faultKinds) {
     const chosen = random.next() < share;
     const strength = 0.3 + 1.4 * random.next();
-    rates[kind] = chosen && !without.includes(kind) ? FULL_RATES[kind] * strength : 0;
+    rates[kind] = chosen && !without.includes(kind) ? FULL_RATES[kind] * strength * factor : 0;
   }
   // Every key of FULL_RATES was set.
   return rates as unknown as FaultRates;

@@ -1,14 +1,15 @@
 /** A failure as a text: what, when, what led to it, and how to see it again. */
-import { type FaultKind, faultKinds } from "./options.ts";
+import { faultKinds, type Variant } from "./options.ts";
 import type { Failure } from "./simulate.ts";
 
 export function failureText(
   { options, message, atMs, trace }: Failure,
-  { long, without }: { readonly long: boolean; readonly without: readonly FaultKind[] },
+  { long, without }: Variant,
 ): string {
   const left = faultKinds.filter((kind) => options.faults[kind] > 0);
   const again = [
     `npm run sim -- --seed ${options.seed} --trace`,
+    ...(options.builtIns ? ["--built-ins"] : []),
     ...(long ? ["--long"] : []),
     ...(options.restartAlways ? ["--restarts"] : []),
     ...(without.length > 0 ? [`--without ${without.join(",")}`] : []),

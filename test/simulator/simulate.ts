@@ -7,27 +7,19 @@
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { leftOver } from "../control-plane/checks.ts";
 import { clusterLink } from "./agent-link.ts";
-import { AgentNode } from "./agent-node.ts";
+import { AgentNode, agentInfo } from "./agent-node.ts";
+import { BuiltInSimulation } from "./built-ins/simulation.ts";
 import { EventFollower } from "./event-follower.ts";
 import { FaultyPlane } from "./faulty-plane.ts";
 import { FrameworkScript } from "./framework-script.ts";
 import type { Options } from "./options.ts";
-import { type TraceLine, traceText, Violation, World } from "./world.ts";
+import { type Finished, type TraceLine, traceText, Violation, World } from "./world.ts";
 
 /** When faults have stopped, everything is done after this long: an hour's partition, and then. */
 const QUIET_WITHIN_MS = 5_100_000;
 /** And every role that wants offers has one after this long at most. */
 const OFFERED_WITHIN_MS = 60_000;
 const TRACE_LINES_SHOWN = 40;
-
-export interface Finished {
-  readonly digest: string;
-  readonly turns: number;
-  readonly runs: number;
-  /** How often an agent became unreachable. */
-  readonly unreachable: number;
-  readonly quietAfterMs: number;
-}
 
 export interface Failure {
   readonly options: Options;
@@ -48,7 +40,8 @@ export async function simulate(
 ): Promise<Simulated> {
   const world = new World(options, how);
   try {
-    return { ok: true, value: await new Simulation(world).run() };
+    const simulation = options.builtIns ? new BuiltInSimulation(world) : new Simulation(world);
+    return { ok: true, value: await simulation.run() };
   } catch (thrown) {
     const isRule = thrown instanceof Violation;
     const message = isRule || !(thrown instanceof Error) ? String(thrown) : String(thrown.stack);
@@ -89,7 +82,7 @@ class Simulation {
     this.#agents = Array.from({ length: options.agents }, (_, at) => {
       const name = `agent${at + 1}`;
       const controlPlane = clusterLink(plane);
-      return new AgentNode(world, { name, info: agentInfo(name, world), controlPlane });
+      return new AgentNode(world, { name, info: randomAgent(name, world), controlPlane });
     });
     this.#frameworks = Array.from({ length: options.frameworks }, (_, at) => {
       const name = `f${at + 1}`;
@@ -99,7 +92,7 @@ class Simulation {
   }
 
   async run(): Promise<Finished> {
-    const { clock, options, audit, truth } = this.#world;
+    const { clock, options, truth } = this.#world;
     this.#tickEverySecond();
     await clock.runUntil(this.#world.startMs + options.busyMs);
     this.#stopFaults();
@@ -107,13 +100,7 @@ class Simulation {
     const [problem] = truth.finalProblems((id) => this.#isGhost(id));
     if (problem !== undefined) throw new Violation(problem);
     await this.#waitForOffers();
-    return {
-      digest: audit.digest(),
-      turns: this.#plane.turns,
-      runs: truth.runs.size,
-      unreachable: truth.unreachable,
-      quietAfterMs,
-    };
+    return this.#world.finished({ turns: this.#plane.turns, quietAfterMs });
   }
 
   #tickEverySecond(): void {
@@ -185,24 +172,9 @@ class Simulation {
   }
 }
 
-function agentInfo(name: string, world: World): mesos.AgentInfo {
-  const dice = world.dice("agentInfo");
-  const scalar = (resource: string, value: number): mesos.Resource => ({
-    name: resource,
-    type: "SCALAR",
-    scalar: { value },
-  });
-  const range = [{ begin: 31_000n, end: 31_009n }];
-  return {
-    hostname: name,
-    port: 5051,
-    resources: [
-      scalar("cpus", 1 + dice.below(4)),
-      scalar("mem", 512 * (1 + dice.below(4))),
-      scalar("disk", 256),
-      { name: "ports", type: "RANGES", ranges: { range } },
-    ],
-  };
+function randomAgent(name: string, world: World): mesos.AgentInfo {
+  const size = () => world.between("agentInfo", 1, 4);
+  return agentInfo(name, { cpus: size(), mem: 512 * size(), disk: 256, ports: 10 });
 }
 
 function frameworkInfo(name: string, at: number): mesos.FrameworkInfo {

@@ -1,19 +1,25 @@
 /** Each seed is run twice and once more with restarts. */
 import { expect, test } from "vitest";
 import { seeds } from "../support/search.ts";
-import { optionsOf } from "./options.ts";
+import { optionsOf, type Size } from "./options.ts";
 import { failureText } from "./report.ts";
 import { shrink } from "./shrink.ts";
 import { simulate, simulateSeed } from "./simulate.ts";
 
-test("whatever fails, every task ends as its container did", async () => {
-  for (const seed of seeds(5)) {
-    const simulated = await simulateSeed(optionsOf(seed, { long: false }));
+async function expectInOrder(few: number, size: Size): Promise<void> {
+  for (const seed of seeds(few)) {
+    const simulated = await simulateSeed(optionsOf(seed, size));
     if (simulated.ok) continue;
-    const { failure, without } = await shrink(simulated.failure, { long: false, without: [] });
-    expect.fail(failureText(failure, { long: false, without }));
+    const { failure, without } = await shrink(simulated.failure, { ...size, without: [] });
+    expect.fail(failureText(failure, { ...size, without }));
   }
-});
+}
+
+test("whatever fails, every task ends as its container did", () =>
+  expectInOrder(5, { long: false }));
+
+test("whatever fails, services and runs keep their promises", () =>
+  expectInOrder(2, { long: false, builtIns: true }));
 
 test("another seed gives another audit", async () => {
   const digest = async (seed: number): Promise<string> => {

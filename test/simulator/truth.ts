@@ -62,7 +62,7 @@ export class Truth {
   /** Thrown as a Violation by the caller. */
   readonly problems: string[] = [];
   readonly #runOfUpdate = new Map<string, string>();
-  readonly #intents = new Set<number>();
+  readonly #intents = new Set<number | string>();
   readonly #alive = new Map<string, number>();
 
   /** A turn of the master is durable. */
@@ -111,7 +111,7 @@ export class Truth {
   /**
    * `intent`: number of the task in the ACCEPT that the framework made, however often that arrived.
    */
-  containerStarted(startedKey: string, intent: number): void {
+  containerStarted(startedKey: string, intent: number | string): void {
     const run = this.runs.get(startedKey);
     if (run === undefined) return;
     if (this.#intents.has(intent))

@@ -23,6 +23,15 @@ export interface TraceLine {
   readonly text: () => string;
 }
 
+export interface Finished {
+  readonly digest: string;
+  readonly turns: number;
+  readonly runs: number;
+  /** How often an agent became unreachable. */
+  readonly unreachable: number;
+  readonly quietAfterMs: number;
+}
+
 export class World {
   readonly options: Options;
   readonly clock = new Clock();
@@ -74,6 +83,10 @@ export class World {
     return from + this.dice(name).below(to - from + 1);
   }
 
+  pick<T>(name: string, choices: readonly T[]): T {
+    return choices[this.dice(name).below(choices.length)] as T;
+  }
+
   /** How long a message is on its way: some milliseconds, or seconds. */
   delayMs(name: string): number {
     return this.fault("slow") ? this.between(name, 20, 3_000) : this.between(name, 1, 4);
@@ -83,6 +96,11 @@ export class World {
   checkTruth(): void {
     const [problem] = this.truth.problems;
     if (problem !== undefined) throw new Violation(problem);
+  }
+
+  finished(counts: Pick<Finished, "turns" | "quietAfterMs">): Finished {
+    const { runs, unreachable } = this.truth;
+    return { ...counts, digest: this.audit.digest(), runs: runs.size, unreachable };
   }
 
   /** A number that is used once. */

@@ -1,0 +1,77 @@
+/** The machines and their processes. Machines join, reboot and die; processes crash and sicken. */
+import { clusterLink } from "../agent-link.ts";
+import { AgentNode, agentInfo } from "../agent-node.ts";
+import type { FaultyPlane } from "../faulty-plane.ts";
+import type { World } from "../world.ts";
+import { Process } from "./process.ts";
+
+export const FEWEST_AGENTS = 3;
+const CRASH_CODE = 139;
+
+interface Watcher {
+  started(process: Process): void;
+  signalled(process: Process): void;
+}
+
+export class Fleet {
+  /** Without the dead ones. */
+  readonly agents = new Set<AgentNode>();
+  readonly #world: World;
+  readonly #plane: FaultyPlane;
+  readonly #watcher: Watcher;
+  #processes: Process[] = [];
+  #joined = 0;
+
+  constructor(world: World, plane: FaultyPlane, watcher: Watcher) {
+    this.#world = world;
+    this.#plane = plane;
+    this.#watcher = watcher;
+    while (this.#joined < FEWEST_AGENTS + world.options.agents - 1) this.#join();
+  }
+
+  /** Those that have not ended. */
+  processes(): readonly Process[] {
+    this.#processes = this.#processes.filter(({ state }) => state !== "ENDED");
+    return this.#processes;
+  }
+
+  /** Meaningful while no agent is down. */
+  has(agentId: string): boolean {
+    return [...this.agents].some(({ id }) => id === agentId);
+  }
+
+  /** Once a second while faults occur. */
+  tick(): void {
+    const world = this.#world;
+    for (const agent of [...this.agents]) {
+      agent.tick();
+      if (world.fault("machineRebooted")) agent.losePower(world.between("reboot", 2_000, 150_000));
+      if (!world.fault("machineDied")) continue;
+      agent.losePower(Number.POSITIVE_INFINITY);
+      this.agents.delete(agent);
+      this.#join();
+    }
+    if (world.dice("join").below(200) === 0) this.#join();
+    for (const process of this.processes()) {
+      if (world.fault("taskCrashed")) process.exit(CRASH_CODE);
+      if (process.task.health_check && world.fault("taskSickened")) process.isSick = true;
+    }
+  }
+
+  #join(): void {
+    const name = `agent${++this.#joined}`;
+    const info = agentInfo(name, { cpus: 16, mem: 8_192, disk: 4_096, ports: 1_000 });
+    const agent = new AgentNode(this.#world, {
+      name,
+      info,
+      controlPlane: clusterLink(this.#plane),
+    });
+    agent.machine.startProgram = (task, exit) => {
+      const process = new Process(this.#world.clock, { task, agent, exit });
+      this.#watcher.started(process);
+      this.#processes.push(process);
+      return process.program(() => this.#watcher.signalled(process));
+    };
+    this.agents.add(agent);
+  }
+}

@@ -1,0 +1,216 @@
+/**
+ * What services promise at every moment. The framework's rows say what users asked for and when it
+ * decided something; what runs and what is healthy comes from the machines.
+ *
+ * 1. The framework stops no healthy instance if fewer than promised would remain.
+ * 2. A healthy process gets a signal only after such a decision, and after its drain time.
+ * 3. A deleted service launches nothing, and its deletion ends only after its reachable processes.
+ * 4. No two processes share a volume, nor a member's number unless that member was given up.
+ * 5. A volume keeps its data until it is given up.
+ */
+import type * as rows from "../../../../worker/frameworks/services/core/rows.ts";
+import type { ServicesKinds } from "../../../../worker/frameworks/services/core/state.ts";
+import {
+  instancesOf,
+  isResident,
+  type RunSpec,
+  schedulingOf,
+} from "../../../../worker/protocol/services/run-spec.ts";
+import { defined } from "../../../../worker/std/assert.ts";
+import type { Change } from "../../../../worker/std/table.ts";
+import { Violation } from "../../world.ts";
+import type { Process } from "../process.ts";
+import type { Step } from "../workload.ts";
+import { Launch } from "./launch.ts";
+
+export class Rules {
+  /** The newest definitions, by id. */
+  readonly specs = new Map<string, RunSpec>();
+  /** Services whose last update was ended halfway. They keep their old instances. */
+  readonly interrupted = new Set<string>();
+  /** By id and version. */
+  readonly #versions = new Map<string, RunSpec>();
+  /** What each service is moving towards. It lags behind while a deployment's earlier steps run. */
+  readonly #aims = new Map<string, rows.TargetRow & { readonly spec: RunSpec }>();
+  readonly #instances = new Map<string, rows.InstanceRow | undefined>();
+  /** By task id. */
+  readonly #launches = new Map<string, Launch>();
+  /** The instances that a user has wiped or deleted. */
+  readonly #givenUp = new Set<string>();
+
+  stepped({ input, changes, effects, nowMs }: Step<ServicesKinds>): void {
+    for (const effect of effects) if (effect.type === "NOTIFY") this.#notice(effect.notice);
+    for (const event of input.type === "EVENTS" ? input.events : []) {
+      if (event.type === "UPDATE")
+        this.#launches.get(event.status.task_id.value)?.hear(event.status, nowMs);
+    }
+    const command = input.type === "COMMAND" ? input.command : undefined;
+    if (command?.type === "KILL" && command.wipe)
+      for (const id of command.instanceIds) this.#givenUp.add(id);
+    const named =
+      command?.type === "KILL"
+        ? command.instanceIds
+        : command?.type === "CHANGE"
+          ? command.kill
+          : [];
+    for (const [id, row] of rowsOf<rows.ServiceRow>(changes, "service")) this.#define(id, row);
+    for (const [id, row] of rowsOf<rows.TargetRow>(changes, "target")) this.#aim(id, row);
+    for (const [id, row] of rowsOf<rows.InstanceRow>(changes, "instance"))
+      this.#instances.set(id, row);
+    const stopped = rowsOf<rows.InstanceRow>(changes, "instance").flatMap(
+      ([, row]) => (row && this.#follow(row, nowMs)) ?? [],
+    );
+    for (const launch of stopped)
+      if (!named?.includes(launch.instanceId)) this.#checkCapacity(launch, nowMs);
+  }
+
+  started(process: Process): void {
+    const { taskId, volumeIds } = process;
+    const launch = this.#launchOf(process);
+    for (const other of this.#launchesOf(launch.spec.id)) {
+      const alive = other.processes.find(({ state }) => state !== "ENDED");
+      if (other === launch || alive === undefined) continue;
+      if (alive.volumeIds.some((id) => volumeIds.includes(id)))
+        throw new Violation(`${taskId} starts on the volume of ${alive.taskId}`);
+      if (
+        launch.member !== undefined &&
+        launch.member === other.member &&
+        !this.#isGivenUp(other) &&
+        !this.#isGivenUp(launch)
+      )
+        throw new Violation(`${taskId} and ${alive.taskId} are both member ${launch.member}`);
+    }
+    const { volumes } = process.agent.machine;
+    for (const id of volumeIds) volumes.set(id, `${volumes.get(id) ?? ""}${taskId}\n`);
+    launch.processes.push(process);
+  }
+
+  signalled(process: Process, nowMs: number): void {
+    const { stop, isHealthy, wasAway, instanceId } = this.#launchOf(process);
+    if (!isHealthy || wasAway) return;
+    if (stop === undefined) throw new Violation(`${process.taskId} is killed without a reason`);
+    if (nowMs < stop.atMs + stop.drainMs && !this.#givenUp.has(instanceId))
+      throw new Violation(`${process.taskId} gets its signal before it has drained`);
+  }
+
+  checkVolumes(): void {
+    for (const launch of this.#launches.values()) {
+      for (const { agent, volumeIds, taskId } of this.#isGivenUp(launch) ? [] : launch.processes) {
+        const lost = volumeIds.find((id) => !agent.machine.volumes.get(id)?.includes(taskId));
+        if (lost !== undefined)
+          throw new Violation(`${lost} is destroyed, and nobody asked for it`);
+      }
+    }
+  }
+
+  hadTimeLimit(id: string): boolean {
+    return [...this.#versions.values()].some(
+      (spec) => spec.id === id && spec.rimrock.set?.replaceAfterSeconds !== undefined,
+    );
+  }
+
+  #notice(notice: ServicesKinds["notice"]): void {
+    if (notice.type !== "DEPLOYMENT_ENDED") return;
+    const { steps, outcome } = notice.deployment;
+    for (const { id } of steps.flat().filter(({ type }) => type === "RESTART")) {
+      if (outcome === "SUCCEEDED") this.interrupted.delete(id);
+      else this.interrupted.add(id);
+    }
+  }
+
+  #define(id: string, row: rows.ServiceRow | undefined): void {
+    if (row === undefined) {
+      this.specs.delete(id);
+      for (const { instanceId } of this.#launchesOf(id)) this.#givenUp.add(instanceId);
+    } else {
+      this.specs.set(id, row.spec);
+      this.#versions.set(`${id} ${row.version}`, row.spec);
+    }
+  }
+
+  #aim(id: string, row: rows.TargetRow | undefined): void {
+    const spec = this.#versions.get(`${id} ${row?.version}`);
+    if (row && spec) this.#aims.set(id, { ...row, spec });
+    if (row !== undefined) return;
+    const left = this.#launchesOf(id).find(({ wasAway, isHealthy }) => isHealthy && !wasAway);
+    if (left !== undefined) throw new Violation(`${id} is deleted, and ${left.instanceId} runs on`);
+  }
+
+  /** Returns the row's launch if this change stops it. */
+  #follow(row: rows.InstanceRow, nowMs: number): Launch | undefined {
+    const { serviceId, version } = row;
+    const taskIds = row.launch?.tasks.map(({ id }) => id) ?? [];
+    if (taskIds[0] === undefined) return undefined;
+    let launch = this.#launches.get(taskIds[0]);
+    if (launch === undefined) {
+      if (!this.specs.has(serviceId)) throw new Violation(`${serviceId} is deleted, and launches`);
+      launch = new Launch(
+        row,
+        defined(this.#versions.get(`${serviceId} ${version}`), `${version} was saved`),
+      );
+      for (const id of taskIds) this.#launches.set(id, launch);
+    }
+    if (row.launch?.stop === undefined) launch.stop = undefined;
+    if (row.launch?.stop === undefined || launch.stop !== undefined) return undefined;
+    const specs = [launch.spec, this.#aims.get(serviceId)?.spec ?? launch.spec];
+    const drainSeconds = launch.isKnownHealthy(nowMs)
+      ? Math.min(...specs.map(({ rimrock }) => rimrock.drainSeconds))
+      : 0;
+    launch.stop = { atMs: nowMs, drainMs: drainSeconds * 1_000 };
+    return launch;
+  }
+
+  #checkCapacity(stopped: Launch, nowMs: number): void {
+    const { id } = stopped.spec;
+    const aim = this.#aims.get(id);
+    if (aim === undefined || this.#isGivenUp(stopped) || !stopped.isKnownHealthy(nowMs)) return;
+    const count =
+      instancesOf(aim.spec) * (aim.spec.rimrock.everyAgent ? this.#coveredAgents(id) : 1);
+    // A set shrinks from its end, whatever the health of the others.
+    if (stopped.member !== undefined && stopped.member >= count) return;
+    const least = Math.max(promised(aim.spec, count), aim.rollout?.isRollBack ? count - 1 : 0);
+    const left = this.#launchesOf(id).filter((launch) => launch.counts(nowMs)).length;
+    if (left < least)
+      throw new Violation(
+        `stopping ${stopped.instanceId} leaves ${left} healthy of the ${least} promised`,
+      );
+  }
+
+  #isGivenUp({ instanceId, spec: { id } }: Launch): boolean {
+    return (
+      this.#givenUp.has(instanceId) ||
+      (this.hadTimeLimit(id) &&
+        this.#launchesOf(id).some((launch) => launch.instanceId === instanceId && launch.wasAway))
+    );
+  }
+
+  #coveredAgents(serviceId: string): number {
+    return [...this.#instances.values()].filter(
+      (it) =>
+        it?.serviceId === serviceId &&
+        it.goal === "RUNNING" &&
+        it.incarnation > 0 &&
+        !it.lostSinceMs,
+    ).length;
+  }
+
+  #launchOf({ taskId }: Process): Launch {
+    return defined(this.#launches.get(taskId), `${taskId} is on disk before it starts`);
+  }
+
+  #launchesOf(serviceId: string): Launch[] {
+    return [...new Set(this.#launches.values())].filter(({ spec }) => spec.id === serviceId);
+  }
+}
+
+/** An instance that is tied to its place has to stop before its successor starts. */
+function promised(spec: RunSpec, count: number): number {
+  const least = Math.ceil(count * schedulingOf(spec).upgrade.minimumHealthCapacity);
+  if (spec.rimrock.set) return count - 1;
+  return isResident(spec) || spec.rimrock.everyAgent ? Math.min(least, count - 1) : least;
+}
+
+/** A Change has forgotten the type of its row; hence the cast. */
+function rowsOf<R>(changes: readonly Change[], name: string): (readonly [string, R | undefined])[] {
+  return changes.filter(({ table }) => table === name).map(({ key, after }) => [key, after as R]);
+}
