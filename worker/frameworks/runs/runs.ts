@@ -3,8 +3,8 @@
 import { Hono } from "hono";
 import { anyText, oneOf, pageSize, single } from "../../api/parameters.ts";
 import { RUN_DEFAULTS, type RunDefinition, runStates } from "../../protocol/runs.ts";
-import { encodeBase64 } from "../../protocol/wire/base64.ts";
 import { SchedulerError } from "../../sdk/error.ts";
+import { textHash } from "../../std/text-hash.ts";
 import type { BuiltIn, Visit } from "../built-in.ts";
 import { bodyOf, parametersOf, Refused, refuse, valid } from "../route.ts";
 import { runRefusal } from "./core/commands.ts";
@@ -40,7 +40,7 @@ const app = new Hono<Environment>({ strict: false })
   .post("/runs", async (c) => {
     const { key } = parametersOf(c, { key: requestKey });
     const definition = valid(parseRun(await bodyOf(c)));
-    const request = key === undefined ? undefined : await requestOf(key, definition);
+    const request = key === undefined ? undefined : requestOf(key, definition);
     const run = granted(c.env.command({ type: "CREATE", definition, request }));
     return c.json(listedRun(c.env.state(), run), 201);
   })
@@ -71,12 +71,9 @@ const app = new Hono<Environment>({ strict: false })
     return c.text(`The agents cannot be read: ${error.message}`, error.status === 403 ? 403 : 503);
   });
 
-async function requestOf(key: string, definition: RunDefinition): Promise<RunRow["request"]> {
-  const digest = await crypto.subtle.digest(
-    "SHA-256",
-    new TextEncoder().encode(JSON.stringify(definition)),
-  );
-  return { key, digest: encodeBase64(new Uint8Array(digest)) };
+/** The digest only catches a key that is used again by mistake. */
+function requestOf(key: string, definition: RunDefinition): RunRow["request"] {
+  return { key, digest: String(textHash(JSON.stringify(definition))) };
 }
 
 function granted(reply: RunsKinds["reply"]): RunRow {
