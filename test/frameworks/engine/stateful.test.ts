@@ -158,3 +158,13 @@ test("a member whose agent is marked gone starts on another", async () => {
   await cluster.advance(2_000);
   expect(cluster.tasks().map((task) => task.agent === agent)).toEqual([false]);
 });
+
+test("an update stops no member while a wiped one is still on its way out", async () => {
+  const { cluster, ...engine } = await startEngine();
+  await engine.deploy(SET);
+  await cluster.advance(3_000);
+  cluster.onKill = () => {};
+  await engine.send({ type: "KILL", instanceIds: engine.instanceIds().slice(0, 1), wipe: true });
+  await engine.deploy({ ...SET, cmd: "v2" });
+  expect(engine.counts.at(-1)?.serving).toBe(2);
+});

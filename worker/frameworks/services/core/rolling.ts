@@ -74,7 +74,10 @@ export function updateInPlace(turn: Turn, fleet: Fleet): void {
     old.filter((it) => !it.isUpdating),
   );
   const count = begun.length + pending.length;
-  const width = count - rollingBounds(definition.spec, { count, isRollBack }).minHealthy;
+  // A wiped member has no successor until its task has ended.
+  const vacant = definition.spec.rimrock.set ? Math.max(0, target.count - count) : 0;
+  const width =
+    count - rollingBounds(definition.spec, { count: count + vacant, isRollBack }).minHealthy;
   const down = begun.filter((it) => !isDone(it));
   // A member that has yet to start may wait for a broken one, whose update costs nothing.
   const restarting = down.filter(({ incarnation }) => incarnation > 0);
