@@ -30,8 +30,16 @@ const RECONNECT_MS = 5_000;
 export const servicesCore: Core<ServicesKinds> = {
   load: loadState,
   step(state, stamped) {
-    const turn: Turn = { ...beginTurn(state, stamped), dirty: new Set() };
-    const reply = handleInput(turn, stamped.input);
+    const { input } = stamped;
+    const hasRescind =
+      input.type === "EVENTS" && input.events.some(({ type }) => type === "RESCIND");
+    const turn: Turn = {
+      ...beginTurn(state, stamped),
+      dirty: new Set(),
+      offeredKeys: new Set(),
+      hasRescind,
+    };
+    const reply = handleInput(turn, input);
     convergeDirty(turn);
     state.session.finish(turn);
     return { changes: state.tables.takeChanges(), effects: turn.effects, reply };

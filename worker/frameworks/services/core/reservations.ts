@@ -33,14 +33,16 @@ export function reviewHoldings(turn: Turn, pool: OfferPool<Author>): void {
     if (instance === undefined) reviewOrphan(turn, pool, holding);
     else if (instance.launch === undefined) confirm(turn, instance, holding);
   }
-  const offered = new Set(holdings.map(({ key }) => key));
+  for (const { key } of holdings) turn.offeredKeys.add(key);
   for (const role of pool.roles()) {
     const ids = pool
       .sites(role)
       .flatMap(({ agentId }) => [...state.index.releasesOfAgent.get(agentId)]);
     for (const release of rowsOf(state.releases, ids)) {
-      const isGone = release.isSent && release.role === role && !offered.has(release.id);
-      if (isGone) state.releases.delete(release.id);
+      const isGone = release.isSent && release.role === role && !turn.offeredKeys.has(release.id);
+      // The rescinded offer may be the one on which the release was sent.
+      if (isGone && turn.hasRescind) state.session.revive(role);
+      else if (isGone) state.releases.delete(release.id);
     }
   }
 }

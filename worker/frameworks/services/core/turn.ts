@@ -11,6 +11,9 @@ import type { ServicesKinds } from "./state.ts";
 export interface Turn extends CoreTurn<ServicesKinds> {
   /** The services to move towards their targets before the step ends. */
   readonly dirty: Set<string>;
+  /** The reservations in this step's offers so far. One agent's may be spread over several. */
+  readonly offeredKeys: Set<string>;
+  readonly hasRescind: boolean;
 }
 
 export function notify(turn: Turn, scopes: readonly Owned[], body: NoticeBody): void {
