@@ -80,7 +80,7 @@ test("the funnel counts each agent at its first obstacle", () => {
 
 test.each([
   [301, 1, 1_000],
-  [300, 0, 60],
+  [300, 0, 360],
   [-59, 0, 1],
   [-60, 1, 1_000],
 ])("a minute of maintenance in %i s places %i and refuses for %i s", (start, count, refused) => {

@@ -86,9 +86,10 @@ export function setSchedule(turn: Turn, schedule: readonly ScheduledMachine[]): 
   }
 }
 
-/** Offers include the unavailability, so they have to be made again. */
+/** Offers include the unavailability, so they have to be made again, even declined ones. */
 export function unavailabilityChanged(turn: Turn, agent: AgentRow): void {
   rescindOffersOfAgent(turn, agent.id);
+  turn.state.filters.removeAgent(turn.state.allocation.slotOf(agent.id));
   forgetInverseOffers(turn, agent.id);
 }
 

@@ -8,14 +8,11 @@ import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { defined } from "../../std/assert.ts";
 import { prng } from "../../std/prng.ts";
+import { closureOf } from "./maintenance.ts";
 import { type Circumstances, type Lot, type Placement, Placer, type Wish } from "./placer.ts";
 import { keyOf, releaseOperations } from "./reservations.ts";
 import { type Site, siteOf } from "./site.ts";
 
-/** Nothing is placed on an agent this long before its maintenance. */
-const MAINTENANCE_LEAD_MS = 300_000;
-/** Maintenance that is called off lifts no filter, so such an agent is looked at again. */
-const MAINTENANCE_REFUSAL_MS = 60_000;
 /** An instance takes up to three operations. */
 const INSTANCES_PER_CALL = Math.floor(OPERATIONS_PER_CALL / 3);
 
@@ -151,7 +148,7 @@ export class OfferPool<Author = void> {
 function longestRefusalMs({ room, unavailableUntilMs }: Lot, nowMs: number): number {
   if (room <= 0) return 0;
   if (unavailableUntilMs === undefined) return Infinity;
-  return Math.min(unavailableUntilMs - nowMs, MAINTENANCE_REFUSAL_MS);
+  return unavailableUntilMs - nowMs;
 }
 
 function addOperations<Author>(
@@ -165,8 +162,6 @@ function addOperations<Author>(
 
 function unavailableUntilMs({ unavailability }: mesos.Offer, nowMs: number): number | undefined {
   if (unavailability === undefined) return undefined;
-  const { start, duration } = unavailability;
-  const startMs = Number(start.nanoseconds / 1_000_000n);
-  const endMs = duration ? startMs + Number(duration.nanoseconds / 1_000_000n) : Infinity;
-  return startMs - MAINTENANCE_LEAD_MS <= nowMs && nowMs < endMs ? endMs : undefined;
+  const { fromMs, untilMs = Infinity } = closureOf(unavailability);
+  return fromMs <= nowMs && nowMs < untilMs ? untilMs : undefined;
 }

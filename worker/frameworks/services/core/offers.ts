@@ -2,6 +2,7 @@
 
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { ANY_ROLE } from "../../../resources/roles.ts";
+import { closureOf } from "../../../sdk/placement/maintenance.ts";
 import { textHash } from "../../../std/text-hash.ts";
 import { meetAgent } from "./agents.ts";
 import { placeService } from "./launch.ts";
@@ -35,9 +36,8 @@ function fingerprintsOf({ nowMs }: Turn, offers: readonly mesos.Offer[], role: s
   for (const { id: _, ...offer } of offers) {
     if ((offer.allocation_info?.role ?? ANY_ROLE) !== role) continue;
     const agentId = offer.agent_id.value;
-    const { start, duration } = offer.unavailability ?? {};
-    const isOver =
-      start && duration && Number(start.nanoseconds + duration.nanoseconds) / 1e6 <= nowMs;
+    const closure = offer.unavailability && closureOf(offer.unavailability);
+    const isOver = (closure?.untilMs ?? Infinity) <= nowMs;
     const facts = [fingerprints.get(agentId), offer, isOver];
     const text = JSON.stringify(facts, (_key, it) => (typeof it === "bigint" ? `${it}` : it));
     fingerprints.set(agentId, textHash(text));
