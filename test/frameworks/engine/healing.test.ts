@@ -172,3 +172,16 @@ test.each([
   await cluster.advance(2_000);
   expect([engine.hosts(), engine.state().deployments.size]).toEqual([left, 0]);
 });
+
+test("kills by a health check delay nothing, but end in a crash loop however slow", async () => {
+  const { cluster, ...engine } = await startEngine();
+  const rimrock = { crashLimit: 3 };
+  await engine.deploy({ ...CHECKED, cmd: "sick", maxLaunchDelaySeconds: 10, rimrock });
+  for (const left of [1, 1, 0]) {
+    await cluster.advance(70_000);
+    engine.task().report({ state: "TASK_KILLED", healthy: false, message: "Unhealthy" });
+    await cluster.settle();
+    expect(engine.commands()).toHaveLength(left);
+  }
+  expect(engine.why()).toMatch(/stopped after 3 failures in a row.*Unhealthy/);
+});

@@ -4,8 +4,9 @@ import { schedulingOf } from "../../../protocol/services/run-spec.ts";
 import { defined } from "../../../std/assert.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { startedMsOf } from "./instance-facts.ts";
-import type { Failure, InstanceRow, Launch, TargetRow, Task } from "./rows.ts";
-import { definitionAt, targetOf } from "./selectors.ts";
+import { delayedUntilMs } from "./queue.ts";
+import type { Definition, Failure, InstanceRow, Launch, TargetRow, Task } from "./rows.ts";
+import { definitionAt, instancesOfService, targetOf } from "./selectors.ts";
 import { announce, type Turn } from "./turn.ts";
 
 /** A failure after so long in service begins a new row of failures. */
@@ -37,24 +38,61 @@ export function backOff(turn: Turn, instance: InstanceRow, launch: Launch): numb
   const leastMs = launch.tasks.some((it) => it.state === "TASK_ERROR") ? REFUSED_DELAY_MS : 0;
   const bounded = (ms: number) =>
     Math.max(leastMs, Math.round(Math.min(ms, maxLaunchDelay * 1_000)));
-  const wasStable = launch.isProved && nowMs - startedMsOf(instance) >= STABLE_MS;
   if (instance.revision !== definition.revision) {
-    const growth = wasStable || backoff === 0 ? 1 : backoffFactor ** (instance.incarnation - 1);
+    const growth =
+      wasStable(instance, nowMs) || backoff === 0 ? 1 : backoffFactor ** (instance.incarnation - 1);
     return nowMs + bounded(backoff * 1_000 * growth);
   }
-  if (target.backoff?.isCrashLoop) return undefined;
-  const { failures: before = 0, failedMs = 0, delayMs: lastMs = 0 } = target.backoff ?? {};
-  const quietMs = nowMs - failedMs - lastMs;
-  const grows = before > 0 && quietMs < maxLaunchDelay * 1_000;
-  const delayMs = bounded(grows ? lastMs * backoffFactor : backoff * 1_000);
-  const isInRow = !wasStable && quietMs < Math.max(STABLE_MS, maxLaunchDelay * 1_000);
-  const failures = isInRow ? before + Number(launch.stagedMs >= failedMs) : 1;
+  const { failedMs = 0, delayMs: lastMs = 0 } = target.backoff ?? {};
+  const grows = nowMs - failedMs - lastMs < maxLaunchDelay * 1_000;
+  const delayMs = bounded(Math.max(grows ? lastMs * backoffFactor : 0, backoff * 1_000));
+  countFailure(turn, instance, { definition, delayMs });
+  return undefined;
+}
+
+/** A kill by a health check adds no delay, as in Marathon, but counts towards `crashLimit`. */
+export function countUnhealthy(turn: Turn, instance: InstanceRow): void {
+  const target = targetOf(turn.state, instance.serviceId);
+  const definition = definitionAt(turn.state, target.id, target.version);
+  if (instance.revision !== definition.revision || definition.spec.rimrock.crashLimit === 0) return;
+  const delayMs = Math.max(0, delayedUntilMs(target) - turn.nowMs);
+  countFailure(turn, instance, { definition, delayMs });
+}
+
+function countFailure(
+  turn: Turn,
+  instance: InstanceRow,
+  { definition, delayMs }: { readonly definition: Definition; readonly delayMs: number },
+): void {
+  const { state, nowMs } = turn;
+  const target = targetOf(state, instance.serviceId);
+  if (target.backoff?.isCrashLoop) return;
+  const { stagedMs } = defined(instance.launch, "a failure ends a launch");
+  const { failures: before = 0, failedMs = 0 } = target.backoff ?? {};
+  const { maxLaunchDelay } = schedulingOf(definition.spec).backoff;
+  // The time that a launch takes to fail is not a quiet time.
+  const quietMs = stagedMs - delayedUntilMs(target);
+  const isInRow =
+    quietMs < Math.max(STABLE_MS, maxLaunchDelay * 1_000) && !wasStable(instance, nowMs);
+  const counted = isInRow ? before + Number(stagedMs >= failedMs) : 1;
+  const failures = mayLackQuorum(turn, instance) ? 0 : counted;
   const { crashLimit } = definition.spec.rimrock;
   const isCrashLoop = crashLimit > 0 && failures >= crashLimit;
   const delayed = { ...target, backoff: { failures, failedMs: nowMs, delayMs, isCrashLoop } };
   state.targets.put(delayed);
   if (isCrashLoop) announce(turn, definition, "service.crash_loop", crashLoopText(delayed));
-  return undefined;
+}
+
+function wasStable(instance: InstanceRow, nowMs: number): boolean {
+  return instance.launch?.isProved === true && nowMs - startedMsOf(instance) >= STABLE_MS;
+}
+
+/** A stop would keep the set from forming again when its machines return. */
+function mayLackQuorum({ state }: Turn, { member, serviceId }: InstanceRow): boolean {
+  if (member === undefined) return false;
+  return instancesOfService(state, serviceId).some(
+    ({ goal, lostSinceMs }) => goal === "RUNNING" && lostSinceMs !== undefined,
+  );
 }
 
 export function crashLoopText({ backoff, lastFailure }: TargetRow): string {

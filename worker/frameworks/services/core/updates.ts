@@ -4,8 +4,8 @@ import { isTerminal } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
 import { parseTaskId } from "../model/ids.ts";
-import { backOff, recordFailure } from "./backoff.ts";
-import { isAway, shownState } from "./instance-facts.ts";
+import { backOff, countUnhealthy, recordFailure } from "./backoff.ts";
+import { isAway, shownState, taskHealth } from "./instance-facts.ts";
 import { putInstance, removeInstance, stagedLaunch, staysInPlace } from "./instances.ts";
 import type { InstanceRow, Launch, Task } from "./rows.ts";
 import { definitionOf } from "./selectors.ts";
@@ -86,6 +86,7 @@ function endLaunch(
 ): void {
   const failed = failedTask(instance.launch, status);
   if (failed !== undefined) recordFailure(turn, instance, failed);
+  else if (wasKilledUnhealthy(instance.launch, status)) countUnhealthy(turn, instance);
   const retryMs = failed && backOff(turn, instance, instance.launch);
   const stays = staysInPlace(definitionOf(turn.state, instance).spec);
   const { incarnation, reservation } = instance;
@@ -101,6 +102,11 @@ function endLaunch(
     const freed = stays ? {} : { site: undefined, lostSinceMs: undefined };
     putInstance(turn, { ...instance, ...freed, launch: undefined, sinceMs: turn.nowMs, retryMs });
   }
+}
+
+function wasKilledUnhealthy({ tasks, stop }: Launch, status: mesos.TaskStatus): boolean {
+  if (stop || takesAgentAway(status)) return false;
+  return tasks.some((task) => task.state === "TASK_KILLED" && taskHealth(task) === false);
 }
 
 /** The task that ended the launch by itself. Kills and lost launches do not count. */
