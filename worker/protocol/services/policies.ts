@@ -23,6 +23,8 @@ export interface RimrockOptions {
 export interface SetOptions {
   /** How long a dead machine holds its member. Without it, until an operator says so. */
   readonly replaceAfterSeconds?: number | undefined;
+  /** How long a new member waits for the one before it to become healthy. Without it, 10. */
+  readonly waitSeconds?: number | undefined;
 }
 
 /** Both are fractions of the number of instances. */

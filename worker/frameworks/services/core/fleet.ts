@@ -8,7 +8,10 @@ import type { Definition, InstanceRow, TargetRow } from "./rows.ts";
 import { definitionAt, instancesOfService, targetOf } from "./selectors.ts";
 import type { State } from "./state.ts";
 
+const MEMBER_WAIT_SECONDS = 10;
+
 export interface Fleet {
+  readonly nowMs: number;
   readonly target: TargetRow;
   /** The target's. */
   readonly definition: Definition;
@@ -32,6 +35,7 @@ export function fleetOf(state: State, serviceId: string, nowMs: number): Fleet {
     (it) => it.goal === "RUNNING" && nowMs < inactiveMsOf(definition.spec, it),
   );
   return {
+    nowMs,
     target,
     definition,
     all,
@@ -76,12 +80,18 @@ export function placeableOf(fleet: Fleet, nowMs: number): readonly InstanceRow[]
  * that return wait for nobody, as the others may need them to become healthy.
  */
 export function memberAhead(
-  { target, active }: Fleet,
+  { target, definition, active, nowMs }: Fleet,
   instance: InstanceRow,
 ): InstanceRow | undefined {
   const { member, incarnation } = instance;
   const isForming = target.rollout !== undefined || target.provedVersion === undefined;
   if (member === undefined || incarnation > 0 || !isForming) return undefined;
   const homeless = active.find((it) => it.site === undefined && it.id !== instance.id);
-  return homeless ?? active.find((it) => it.member === member - 1 && !isDone(it));
+  const isAwaited = (it: InstanceRow) => !isDone(it) && nowMs < patienceEndMs(definition.spec, it);
+  return homeless ?? active.find((it) => it.member === member - 1 && isAwaited(it));
+}
+
+/** When the others stop waiting for a member: its health may need a quorum of them. */
+export function patienceEndMs(spec: RunSpec, { firstRunMs = Infinity }: InstanceRow): number {
+  return firstRunMs + Math.ceil((spec.rimrock.set?.waitSeconds ?? MEMBER_WAIT_SECONDS) * 1_000);
 }

@@ -1,7 +1,7 @@
 /** Replaces old instances with new ones, within the bounds of the upgrade strategy. */
 
 import { isPod, type RunSpec, schedulingOf } from "../../../protocol/services/run-spec.ts";
-import { awaitedOf, type Fleet } from "./fleet.ts";
+import { awaitedOf, type Fleet, patienceEndMs } from "./fleet.ts";
 import { isDone, isServing } from "./instance-facts.ts";
 import { retire, staysInPlace, stopInstance } from "./instances.ts";
 import type { InstanceRow } from "./rows.ts";
@@ -80,12 +80,26 @@ export function updateInPlace(turn: Turn, fleet: Fleet): void {
     count - rollingBounds(definition.spec, { count: count + vacant, isRollBack }).minHealthy;
   const down = begun.filter((it) => !isDone(it));
   // A member that has yet to start may wait for a broken one, whose update costs nothing.
-  const restarting = down.filter(({ incarnation }) => incarnation > 0);
+  const restarting = awaitedRestarts(
+    fleet,
+    down.filter(({ incarnation }) => incarnation > 0),
+  );
   const next = pending
     .filter((it, at) => at < width - (isServing(it) ? down : restarting).length)
     .slice(0, Math.max(0, canaries - begun.length));
   const failed = failedAttempts(state, fleet).filter((it) => !it.isUpdating);
   for (const it of new Set([...next, ...failed])) stopInstance(turn, { ...it, isUpdating: true });
+}
+
+/** If no member of a set serves, an updated one may need more of its kind for a quorum. */
+function awaitedRestarts(
+  { definition: { spec }, active, nowMs }: Fleet,
+  restarting: readonly InstanceRow[],
+): readonly InstanceRow[] {
+  if (spec.rimrock.set === undefined || active.some(isServing)) return restarting;
+  return restarting.filter(
+    (it) => it.lostSinceMs === undefined && (it.isUpdating || nowMs < patienceEndMs(spec, it)),
+  );
 }
 
 /** What an earlier update left behind, and never got to work. It only takes up room. */

@@ -114,6 +114,8 @@ export interface InstanceRow extends Row {
   readonly sinceMs: number;
   /** Its number in a named set, from 0. */
   readonly member?: number | undefined;
+  /** When a member first ran with its revision. */
+  readonly firstRunMs?: number | undefined;
   /** Where it runs. Without a launch: the only place where it may run. */
   readonly site?: InstanceSite | undefined;
   readonly reservation?: Reservation | undefined;

@@ -2,7 +2,7 @@
 
 import { type RunSpec, schedulingOf, tasksOf } from "../../../protocol/services/run-spec.ts";
 import { formatSpan } from "../../../std/readable.ts";
-import { type Fleet, inactiveMsOf, launchMsOf } from "./fleet.ts";
+import { type Fleet, inactiveMsOf, launchMsOf, patienceEndMs } from "./fleet.ts";
 import { isServing, isWaiting, startedMsOf } from "./instance-facts.ts";
 import { hasVolumes, putInstance, removeInstance, staysInPlace } from "./instances.ts";
 import type { InstanceRow } from "./rows.ts";
@@ -27,7 +27,9 @@ export function tend(turn: Turn, fleet: Fleet, instance: InstanceRow): void {
 }
 
 /** Most instances are at rest: only a status or a decision changes them. */
-export function needsTending({ launch, lostSinceMs }: InstanceRow): boolean {
+export function needsTending(instance: InstanceRow): boolean {
+  const { launch, lostSinceMs, member } = instance;
+  if (member !== undefined && !isServing(instance)) return true;
   return !launch?.isProved || launch.stop !== undefined || lostSinceMs !== undefined;
 }
 
@@ -37,6 +39,7 @@ export function timesOf(state: State, fleet: Fleet, instance: InstanceRow): read
   return [
     inactiveMsOf(spec, instance),
     expungeMsOf(spec, instance),
+    patienceEndMs(spec, instance),
     killMsOf(state, instance),
     proofMsOf(state, instance),
     isWaiting(instance) ? launchMsOf(fleet, instance) : Infinity,
@@ -110,5 +113,6 @@ function followTarget(turn: Turn, fleet: Fleet, instance: InstanceRow): void {
     revision,
     isUpdating: undefined,
     retryMs: undefined,
+    firstRunMs: isOld ? undefined : instance.firstRunMs,
   });
 }

@@ -30,6 +30,7 @@ export function handleUpdate(turn: Turn, status: mesos.TaskStatus): void {
     ...before,
     launch,
     lostSinceMs: isLost ? (before.lostSinceMs ?? turn.nowMs) : undefined,
+    ...(before.member !== undefined && { firstRunMs: before.firstRunMs ?? task.startedMs }),
     ...(reservation &&
       task.startedMs !== undefined && { reservation: { ...reservation, isConfirmed: true } }),
   };

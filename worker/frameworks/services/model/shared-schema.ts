@@ -77,7 +77,7 @@ export const killSelection = oneOf("YOUNGEST_FIRST", "OLDEST_FIRST");
 const setOptions = v.pipe(
   v.unknown(),
   v.transform((given) => (given === true ? {} : given)),
-  fields({ replaceAfterSeconds: v.optional(amount(0)) }),
+  fields({ replaceAfterSeconds: v.optional(amount(0)), waitSeconds: v.optional(amount(0)) }),
 );
 
 export const rimrock = fields({
