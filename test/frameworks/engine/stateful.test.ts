@@ -168,3 +168,21 @@ test("an update stops no member while a wiped one is still on its way out", asyn
   await engine.deploy({ ...SET, cmd: "v2" });
   expect(engine.counts.at(-1)?.serving).toBe(2);
 });
+
+test("old records of wipes go, unless their volumes still await release", async () => {
+  const { cluster, ...engine } = await startEngine(2);
+  const wipe = async () => {
+    const instanceIds = engine.instanceIds();
+    await engine.send({ type: "KILL", instanceIds, wipe: true });
+    await cluster.advance(3_000);
+    return instanceIds;
+  };
+  await engine.deploy(WITH_VOLUME);
+  await wipe();
+  engine.task().agent.disconnect();
+  await cluster.advance(100_000);
+  const pending = await wipe();
+  engine.skipAhead(91 * 86_400_000);
+  const recent = await wipe();
+  expect(engine.state().cold.wiped.keys({ limit: 9 })).toEqual([...pending, ...recent].sort());
+});

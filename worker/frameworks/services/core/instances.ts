@@ -5,6 +5,7 @@ import { isTerminal } from "../../../protocol/task-state.ts";
 import { uuid } from "../../../std/uuid.ts";
 import type { Author } from "../../core/contract.ts";
 import { instanceIdOf, taskIdOf } from "../model/ids.ts";
+import { recordAbandoned, recordWiped } from "./given-up.ts";
 import type { Definition, InstanceRow, Launch, ReleaseRow, Stop } from "./rows.ts";
 import { definitionOf } from "./selectors.ts";
 import { notifyOfAllTasks, type Turn } from "./turn.ts";
@@ -100,7 +101,7 @@ export function retire(turn: Turn, instance: InstanceRow): void {
 
 /** It goes for good, and its volumes are destroyed in the name of `author`. */
 export function decommission(turn: Turn, instance: InstanceRow, author: Author): void {
-  if (hasVolumes(instance)) turn.state.cold.wiped.put(instance.id, author);
+  if (hasVolumes(instance)) recordWiped(turn, instance.id, author);
   const isOver = instance.launch === undefined || instance.lostSinceMs !== undefined;
   if (isOver) removeInstance(turn, instance);
   else stopInstance(turn, { ...instance, goal: "DECOMMISSIONED" });
@@ -112,7 +113,7 @@ export function removeInstance(turn: Turn, instance: InstanceRow): void {
   const { id, site, reservation, launch } = instance;
   const keepsData = hasVolumes(instance) && state.cold.wiped.get(id) === undefined;
   const mayRun = launch?.tasks.some((task) => !isTerminal(task.state));
-  if (mayRun || keepsData) state.cold.abandoned.put(id, turn.nowMs);
+  if (mayRun || keepsData) recordAbandoned(turn, id);
   if (site && reservation && !keepsData) {
     const { role, isConfirmed } = reservation;
     askForRelease(turn, { id, agentId: site.agentId, role, isSent: !isConfirmed });

@@ -137,6 +137,8 @@ function openCold(stored: Stored) {
     abandoned: stored.cold<number>("abandoned"),
     /** By instance id: who gave up its volumes. Nothing else permits destroying them. */
     wiped: stored.cold<Author>("wiped"),
+    /** By time and id: when the records in `abandoned` and `wiped` may go. */
+    expiries: stored.cold<{ readonly id: string; readonly untilMs: number }>("expiry"),
   };
 }
 

@@ -10,6 +10,7 @@ import { ANY_ROLE } from "../../../resources/roles.ts";
 import type { Author } from "../../core/contract.ts";
 import type { Owned } from "../../core/rights.ts";
 import { parseTaskId, ROOT } from "../model/ids.ts";
+import { recordAbandoned, recordWiped } from "./given-up.ts";
 import { isAway } from "./instance-facts.ts";
 import { askForRelease } from "./instances.ts";
 import type { InstanceRow, StrayRow } from "./rows.ts";
@@ -82,11 +83,11 @@ export function killStrayTasks(turn: Turn, serviceId: string): void {
 export function endStray(turn: Turn, { id, kind, agentId, role }: StrayRow, author: Author): void {
   const { state } = turn;
   if (kind === "TASK") {
-    state.cold.abandoned.put(id, turn.nowMs);
+    recordAbandoned(turn, id);
     state.session.ledger.kill(id);
     return;
   }
-  state.cold.wiped.put(id, author);
+  recordWiped(turn, id, author);
   state.strays.delete(id);
   askForRelease(turn, { id, agentId, role, isSent: false });
 }
