@@ -8,6 +8,7 @@ import { least } from "../../../std/least.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
 import { formatCount, formatSpan } from "../../../std/readable.ts";
 import { crashLoopText } from "./backoff.ts";
+import { hasPassed } from "./deadlines.ts";
 import { advanceDeployment } from "./deployments.ts";
 import { keepOnePerAgent } from "./every-agent.ts";
 import { awaitedOf, type Fleet, fleetOf } from "./fleet.ts";
@@ -76,7 +77,7 @@ function judgeRollout(turn: Turn, fleet: Fleet): void {
     notify(turn, deployment.scopes, { type: "DEPLOYMENT_PAUSED", deployment });
     const canaries = formatCount(fleet.fresh.filter(isDone).length, "canary", "canaries");
     announce(turn, definition, "service.paused", `The update waits with ${canaries}.`);
-  } else if ((rollout.deadlineMs ?? Infinity) <= nowMs) {
+  } else if (hasPassed(state, rollout.deadlineMs)) {
     const span = formatSpan(definition.spec.rimrock.deadlineSeconds * 1_000);
     const reason = `${id} missed its deadline of ${span}. ${whyUnfinished(state, id, nowMs)}`;
     failDeployment(turn, deployment, { culprit: definition, reason });
@@ -121,7 +122,7 @@ function rest(turn: Turn, fleet: Fleet): void {
   const queuedMs = isQueued ? (target.queuedMs ?? nowMs) : undefined;
   const gatheredMs = gatheringEndMs(definition.spec, queuedMs);
   const times = all.filter(needsTending).flatMap((instance) => timesOf(state, fleet, instance));
-  times.push(gatheredMs, target.rollout?.deadlineMs ?? Infinity);
+  times.push(gatheredMs);
   const isProved = old.length === 0 && lockOf(state, id) === undefined && isReached(fleet);
   const rested = {
     ...target,

@@ -11,6 +11,7 @@ import { beginTurn } from "../../core/turn.ts";
 import { loseAgent } from "./agents.ts";
 import type { Reply } from "./commands.ts";
 import { converge } from "./converge.ts";
+import { hearMaster, nextProbeMs, probeMaster } from "./deadlines.ts";
 import { execute } from "./execute.ts";
 import { newStop, putInstance } from "./instances.ts";
 import { handleOffers } from "./offers.ts";
@@ -41,10 +42,12 @@ export const servicesCore: Core<ServicesKinds> = {
     };
     const reply = handleInput(turn, input);
     convergeDirty(turn);
+    probeMaster(turn);
     state.session.finish(turn);
     return { changes: state.tables.takeChanges(), effects: turn.effects, reply };
   },
-  nextDueMs: ({ index, session }) => least([index.timers.nextDueMs(), session.ledger.nextDueMs()]),
+  nextDueMs: (state) =>
+    least([state.index.timers.nextDueMs(), state.session.ledger.nextDueMs(), nextProbeMs(state)]),
   demand({ index }) {
     const wanting = new Set([
       ...index.wantingOfRole.headings(),
@@ -60,9 +63,12 @@ function handleInput(turn: Turn, input: Input<ServicesKinds>): Reply | undefined
   switch (input.type) {
     case "COMMAND":
       return execute(turn, input.caller, input.command);
-    case "EVENTS":
+    case "EVENTS": {
+      const wasInformed = isInformed(turn.state);
       for (const event of input.events) handleEvent(turn, event);
+      hearMaster(turn, { wasInformed });
       return undefined;
+    }
     case "TIMER_DUE":
       takeTimers(turn);
       return undefined;

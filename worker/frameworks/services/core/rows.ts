@@ -78,6 +78,12 @@ export interface Rollout {
   readonly isPaused?: boolean | undefined;
 }
 
+/** When the master last answered. The one row exists while a deadline runs. */
+export interface ContactRow extends Row {
+  readonly heardMs: number;
+  readonly isAsking: boolean;
+}
+
 export interface Backoff {
   /** Failures in a row. Instances that were launched together and fail count once. */
   readonly failures: number;

@@ -19,6 +19,7 @@ import type * as rows from "./rows.ts";
 import { SetIndex } from "./set-index.ts";
 
 export const FRAMEWORK_NAME = "marathon";
+export const CONTACT_KEY = "master";
 
 export interface ServicesKinds {
   readonly state: State;
@@ -71,6 +72,7 @@ function emptyIndex() {
     lostOfHost: new SetIndex(),
     uninformed: new Set<string>(),
     timers: new TimerQueue<string>(),
+    deadlines: new TimerQueue<string>(),
     line: new OfferLine(),
   };
 }
@@ -94,7 +96,9 @@ function openTables(tables: Tables, index: Index, ledger: TaskLedger) {
       (id, _, after) =>
         after?.isUninformed ? index.uninformed.add(id) : index.uninformed.delete(id),
       dueTimes(index.timers, ({ dueMs }) => dueMs),
+      dueTimes(index.deadlines, ({ rollout }) => rollout?.deadlineMs),
     ]),
+    contact: tables.open<rows.ContactRow>("contact", () => CONTACT_KEY),
     instances: tables.open<rows.InstanceRow>("instance", idOf, [
       index.instancesOfService.follower(({ serviceId }) => [serviceId]),
       index.instancesOfAgent.follower(({ site }) => (site ? [site.agentId] : [])),
