@@ -14,6 +14,7 @@ import { keepOnePerAgent } from "./every-agent.ts";
 import { awaitedOf, type Fleet, fleetOf } from "./fleet.ts";
 import { isDone, isWaiting } from "./instance-facts.ts";
 import { retire, staysInPlace } from "./instances.ts";
+import { move } from "./moves.ts";
 import { adoptFromStrayTasks } from "./reservations.ts";
 import { failDeployment } from "./roll-back.ts";
 import { replace, updateInPlace } from "./rolling.ts";
@@ -44,6 +45,7 @@ function keepCount(turn: Turn, fleet: Fleet): void {
   const { spec } = fleet.definition;
   if (spec.rimrock.everyAgent) keepOnePerAgent(turn, fleet);
   else if (spec.rimrock.set !== undefined) keepMembers(turn, fleet);
+  else if (!fleet.isUpdating && fleet.displaced.size > 0) move(turn, fleet);
   else if (!fleet.isUpdating || staysInPlace(spec)) scale(turn, fleet);
 }
 
@@ -89,6 +91,8 @@ function isReached(fleet: Fleet): boolean {
   const { target, definition, old, leaving, isUpdating } = fleet;
   if (leaving.length > 0 || (isUpdating && old.length > 0)) return false;
   const counted = [...awaitedOf(fleet), ...old];
+  // The successors of displaced instances may never find room.
+  if (fleet.displaced.size > 0) return counted.filter(isDone).length === target.count;
   const isOpenEnded = definition.spec.rimrock.everyAgent && target.count > 0;
   return (
     (isOpenEnded ? counted.length > 0 : counted.length === target.count) && counted.every(isDone)

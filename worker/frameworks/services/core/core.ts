@@ -14,6 +14,12 @@ import { converge } from "./converge.ts";
 import { hearMaster, nextProbeMs, probeMaster } from "./deadlines.ts";
 import { execute } from "./execute.ts";
 import { newStop, putInstance } from "./instances.ts";
+import {
+  answerForVacated,
+  dropInverseOffer,
+  followSchedule,
+  holdInverseOffer,
+} from "./maintenance.ts";
 import { handleOffers } from "./offers.ts";
 import { isInformed } from "./scale.ts";
 import { rowsOf } from "./selectors.ts";
@@ -41,13 +47,20 @@ export const servicesCore: Core<ServicesKinds> = {
       hasRescind,
     };
     const reply = handleInput(turn, input);
+    followSchedule(turn);
+    answerForVacated(turn);
     convergeDirty(turn);
     probeMaster(turn);
     state.session.finish(turn);
     return { changes: state.tables.takeChanges(), effects: turn.effects, reply };
   },
   nextDueMs: (state) =>
-    least([state.index.timers.nextDueMs(), state.session.ledger.nextDueMs(), nextProbeMs(state)]),
+    least([
+      state.index.timers.nextDueMs(),
+      state.index.maintenanceTimers.nextDueMs(),
+      state.session.ledger.nextDueMs(),
+      nextProbeMs(state),
+    ]),
   demand({ index }) {
     const wanting = new Set([
       ...index.wantingOfRole.headings(),
@@ -90,6 +103,8 @@ function handleEvent(turn: Turn, event: MasterEvent): void {
       const frameworkId = event.framework_id.value;
       notify(turn, [], { type: "SUBSCRIBED", frameworkId, isResumed: event.resumed });
       prolongDrains(turn, "AGAIN");
+      // They ended with the last subscription, and the master makes new ones.
+      for (const { id } of turn.state.maintenance.rows()) dropInverseOffer(turn, id);
       break;
     }
     case "OFFERS":
@@ -113,11 +128,15 @@ function handleEvent(turn: Turn, event: MasterEvent): void {
       });
       break;
     }
-    // We hold no offers, ask for no feedback, and leave an agent only when it is drained.
+    case "INVERSE_OFFERS":
+      for (const offer of event.inverse_offers) holdInverseOffer(turn, offer);
+      break;
+    case "RESCIND_INVERSE_OFFER":
+      dropInverseOffer(turn, event.inverse_offer_id.value);
+      break;
+    // We hold no offers, and ask for no feedback.
     case "RESCIND":
     case "UPDATE_OPERATION_STATUS":
-    case "INVERSE_OFFERS":
-    case "RESCIND_INVERSE_OFFER":
       break;
     default:
       unreachable(event);

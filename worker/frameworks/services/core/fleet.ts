@@ -23,6 +23,8 @@ export interface Fleet {
   readonly old: readonly InstanceRow[];
   /** They are on their way out, on agents within reach. */
   readonly leaving: readonly InstanceRow[];
+  /** The active ones that should leave an agent before its maintenance. */
+  readonly displaced: ReadonlySet<InstanceRow>;
   /** Only an update replaces old instances. */
   readonly isUpdating: boolean;
 }
@@ -34,6 +36,8 @@ export function fleetOf(state: State, serviceId: string, nowMs: number): Fleet {
   const active = all.filter(
     (it) => it.goal === "RUNNING" && nowMs < inactiveMsOf(definition.spec, it),
   );
+  const isClosedIn = ({ site }: InstanceRow) =>
+    site && state.index.closuresOfAgent.has(site.agentId);
   return {
     nowMs,
     target,
@@ -43,6 +47,7 @@ export function fleetOf(state: State, serviceId: string, nowMs: number): Fleet {
     fresh: active.filter(({ revision }) => revision === definition.revision),
     old: active.filter(({ revision }) => revision !== definition.revision),
     leaving: all.filter((it) => it.goal !== "RUNNING" && it.launch && it.lostSinceMs === undefined),
+    displaced: new Set(staysInPlace(definition.spec) ? [] : active.filter(isClosedIn)),
     isUpdating: target.rollout?.action === "RESTART",
   };
 }

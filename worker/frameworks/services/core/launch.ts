@@ -99,9 +99,9 @@ function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[
 
 /** During an update, constraints hold among the instances of each revision. */
 function peersOf({ state, nowMs }: Turn, { fleet, definition }: Placing) {
-  const { target, active, leaving } = fleet;
+  const { target, active, leaving, displaced } = fleet;
   const isReplacing = fleet.isUpdating && !staysInPlace(definition.spec);
-  const peers = [...active, ...leaving].filter(
+  const peers = [...active.filter((it) => !displaced.has(it)), ...leaving].filter(
     ({ revision }) => !isReplacing || revision === definition.revision,
   );
   const isGathering = nowMs < gatheringEndMs(definition.spec, target.queuedMs);

@@ -4,6 +4,7 @@ import type { ReadinessResult } from "../../../protocol/rimrock/checks.ts";
 import type { Group } from "../../../protocol/services/group.ts";
 import type { RunSpec } from "../../../protocol/services/run-spec.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
+import type { Closure } from "../../../sdk/placement/maintenance.ts";
 import type { Site } from "../../../sdk/placement/site.ts";
 import type { Row } from "../../../std/table.ts";
 import type { Author } from "../../core/contract.ts";
@@ -238,6 +239,14 @@ export interface PastDeployment extends Deployment, Ending {
 export interface AgentRow extends Site, Row {
   /** The master has reported its loss. The row stays while an instance names it. */
   readonly isLost?: boolean | undefined;
+}
+
+/** An inverse offer that awaits our answer. */
+export interface MaintenanceRow extends Closure, Row {
+  readonly id: string;
+  readonly agentId: string;
+  /** `fromMs` has passed, so instances leave the agent. */
+  readonly isClosed: boolean;
 }
 
 /** The reservation of a wiped or deleted instance, until an offer shows that it is gone. */

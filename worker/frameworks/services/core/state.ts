@@ -73,6 +73,8 @@ function emptyIndex() {
     uninformed: new Set<string>(),
     timers: new TimerQueue<string>(),
     deadlines: new TimerQueue<string>(),
+    maintenanceTimers: new TimerQueue<string>(),
+    closuresOfAgent: new SetIndex(),
     line: new OfferLine(),
   };
 }
@@ -112,6 +114,10 @@ function openTables(tables: Tables, index: Index, ledger: TaskLedger) {
       index.deploymentsOfService.follower(({ steps }) => steps.flat().map(idOf)),
     ]),
     agents: tables.open<rows.AgentRow>("agent", ({ agentId }) => agentId),
+    maintenance: tables.open<rows.MaintenanceRow>("maintenance", idOf, [
+      index.closuresOfAgent.follower(({ agentId, isClosed }) => (isClosed ? [agentId] : [])),
+      dueTimes(index.maintenanceTimers, (it) => (it.isClosed ? it.untilMs : it.fromMs)),
+    ]),
     releases: tables.open<rows.ReleaseRow>("release", idOf, [
       index.releasesOfAgent.follower(({ agentId }) => [agentId]),
       index.releasesOfRole.follower(({ role }) => [role]),

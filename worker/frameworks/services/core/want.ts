@@ -31,7 +31,7 @@ export function wantOf(
     site?.agentId,
   ]);
   // An instance that goes may free a value of a constraint.
-  const counts = [all.length, active.length, target.count];
+  const counts = [all.length, active.length, fleet.displaced.size, target.count];
   const digest = textHash([target.version, isGathering, counts, waiting].join());
   return { roles: [...roles], digest };
 }

@@ -1,0 +1,90 @@
+/**
+ * Answers inverse offers. Each is held until the instances have left its agent: the master reports
+ * a change of the schedule only by rescinding an open one.
+ */
+
+import type * as mesos from "../../../protocol/v1/mesos.ts";
+import type * as scheduler from "../../../protocol/v1/scheduler.ts";
+import { closureOf } from "../../../sdk/placement/maintenance.ts";
+import { canMove } from "./moves.ts";
+import type { InstanceRow, MaintenanceRow } from "./rows.ts";
+import { definitionAt, definitionOf, rowsOf, targetOf } from "./selectors.ts";
+import type { State } from "./state.ts";
+import type { Turn } from "./turn.ts";
+
+const REFUSE_SECONDS = 86_400;
+
+export function holdInverseOffer(turn: Turn, offer: mesos.InverseOffer): void {
+  const { state } = turn;
+  if (offer.agent_id === undefined) return;
+  const row = state.maintenance.put({
+    ...closureOf(offer.unavailability),
+    seq: state.tables.newSeq(),
+    id: offer.id.value,
+    agentId: offer.agent_id.value,
+    isClosed: false,
+  });
+  if (launchedOn(state, row).length === 0) answer(turn, row);
+}
+
+export function dropInverseOffer(turn: Turn, id: string): void {
+  const row = turn.state.maintenance.get(id);
+  if (row === undefined) return;
+  turn.state.maintenance.delete(id);
+  if (row.isClosed) markServices(turn, row);
+}
+
+/** Closes the agents whose maintenance is near, and opens those whose window has passed. */
+export function followSchedule(turn: Turn): void {
+  const { maintenance, index } = turn.state;
+  for (;;) {
+    const row = maintenance.get(index.maintenanceTimers.takeDue(turn.nowMs) ?? "");
+    if (row === undefined) return;
+    if (row.isClosed) answer(turn, row);
+    else markServices(turn, maintenance.put({ ...row, isClosed: true }));
+  }
+}
+
+/** Answers for the closed agents that nothing more will leave. */
+export function answerForVacated(turn: Turn): void {
+  const { state } = turn;
+  const { closuresOfAgent } = state.index;
+  const ids = [...closuresOfAgent.headings()].flatMap((id) => [...closuresOfAgent.get(id)]);
+  for (const row of rowsOf(state.maintenance, ids)) {
+    if (!isBeingLeft(state, row)) answer(turn, row);
+  }
+}
+
+function isBeingLeft(state: State, { agentId }: MaintenanceRow): boolean {
+  for (const id of state.index.instancesOfAgent.get(agentId)) {
+    const instance = state.instances.get(id);
+    if (instance?.launch === undefined) continue;
+    const { version, count } = targetOf(state, instance.serviceId);
+    const { spec } = definitionAt(state, instance.serviceId, version);
+    if (instance.launch.stop || canMove(spec, count)) return true;
+  }
+  return false;
+}
+
+function answer(turn: Turn, row: MaintenanceRow): void {
+  const { state, nowMs } = turn;
+  // Until the agent closes, new instances may be placed on it.
+  const refuse_seconds = nowMs < row.fromMs ? (row.fromMs - nowMs) / 1_000 : REFUSE_SECONDS;
+  const body = { inverse_offer_ids: [{ value: row.id }], filters: { refuse_seconds } };
+  const isFree = launchedOn(state, row).every(
+    (it) => definitionOf(state, it).spec.rimrock.everyAgent,
+  );
+  const call: scheduler.Call = isFree
+    ? { type: "ACCEPT_INVERSE_OFFERS", accept_inverse_offers: body }
+    : { type: "DECLINE_INVERSE_OFFERS", decline_inverse_offers: body };
+  turn.effects.push({ type: "CALL", call });
+  dropInverseOffer(turn, row.id);
+}
+
+function markServices({ state, dirty }: Turn, row: MaintenanceRow): void {
+  for (const { serviceId } of launchedOn(state, row)) dirty.add(serviceId);
+}
+
+function launchedOn({ instances, index }: State, row: MaintenanceRow): readonly InstanceRow[] {
+  return rowsOf(instances, index.instancesOfAgent.get(row.agentId)).filter(({ launch }) => launch);
+}

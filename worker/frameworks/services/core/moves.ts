@@ -1,0 +1,39 @@
+/** Moves instances off agents that are near maintenance, within the bounds of an update. */
+
+import type { RunSpec } from "../../../protocol/services/run-spec.ts";
+import type { Fleet } from "./fleet.ts";
+import { isDone } from "./instance-facts.ts";
+import { staysInPlace, stopInstance } from "./instances.ts";
+import { rollingBounds } from "./rolling.ts";
+import { addInstances, isInformed, retireSurplus, scale } from "./scale.ts";
+import type { Turn } from "./turn.ts";
+
+/** A move never stops a service's only instance before its successor runs. */
+export function canMove(spec: RunSpec, count: number): boolean {
+  return !staysInPlace(spec) && rollingBounds(spec, { count }).maxCapacity > 1;
+}
+
+/** Takes the place of `scale` while some instances are displaced. */
+export function move(turn: Turn, fleet: Fleet): void {
+  const { target, definition, active, leaving, displaced } = fleet;
+  const { count } = target;
+  const { maxCapacity } = rollingBounds(definition.spec, { count });
+  if (maxCapacity <= count) {
+    moveWithoutSpare(turn, fleet);
+    return;
+  }
+  const staying = active.filter((it) => !displaced.has(it));
+  const room = Math.max(count, maxCapacity - leaving.length) - active.length;
+  addInstances(turn, fleet, Math.min(count - staying.length, room));
+  retireSurplus(turn, fleet, staying, count);
+  retireSurplus(turn, fleet, [...displaced], Math.max(0, count - staying.filter(isDone).length));
+}
+
+/** One at a time stops, and then starts elsewhere. */
+function moveWithoutSpare(turn: Turn, fleet: Fleet): void {
+  const { target, definition, active, displaced } = fleet;
+  scale(turn, fleet);
+  if (active.length !== target.count || !canMove(definition.spec, target.count)) return;
+  const [first] = displaced;
+  if (first && isInformed(turn.state) && active.every(isDone)) stopInstance(turn, first);
+}
