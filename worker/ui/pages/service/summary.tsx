@@ -29,7 +29,10 @@ export function Summary({ service }: { readonly service: Service }) {
       </div>
       <div>
         {!service.deployment && service.counts.outdated > 0 && (
-          <p class="warning">{`${formatCount(service.counts.outdated, "instance runs", "instances run")} an older version. A restart brings the service up to date.`}</p>
+          <p class="warning">
+            {formatCount(service.counts.outdated, "instance runs", "instances run")} an older
+            version. A restart brings the service up to date.
+          </p>
         )}
       </div>
       <div>{last && !last.ended && <Progress service={service} deployment={last} />}</div>
