@@ -20,10 +20,10 @@ const sharedModules = {
   setupFiles: ["test/support/restore-environment.ts"],
 };
 
-/** Node parses extra certificates at every start, and these tests start it hundreds of times. */
-const loopbackOnly = {
-  NODE_EXTRA_CA_CERTS: "",
-  REGISTRY_CA_CERTS: process.env.NODE_EXTRA_CA_CERTS ?? "",
+const realPrograms = {
+  globalSetup: ["test/support/bundle-first.ts"],
+  // Node parses extra certificates at every start, and these tests start it hundreds of times.
+  env: { NODE_EXTRA_CA_CERTS: "", REGISTRY_CA_CERTS: process.env.NODE_EXTRA_CA_CERTS ?? "" },
 };
 
 const slow = ["test/**/*.slow.test.ts"];
@@ -84,7 +84,7 @@ export default defineConfig({
           name: "agent",
           include: ["test/agent/**/*.test.ts"],
           exclude: slow,
-          env: loopbackOnly,
+          ...realPrograms,
           testTimeout: 60_000 * patience,
           hookTimeout: 60_000,
         },
@@ -96,7 +96,7 @@ export default defineConfig({
           name: "e2e",
           include: ["test/{e2e,compat}/**/*.test.ts"],
           exclude: slow,
-          env: loopbackOnly,
+          ...realPrograms,
           testTimeout: 120_000,
           hookTimeout: 120_000,
         },
@@ -106,7 +106,7 @@ export default defineConfig({
         test: {
           ...sharedModules,
           name: "slow",
-          env: loopbackOnly,
+          ...realPrograms,
           include: slow,
           exclude: [...emulated, "test/worker/**"],
           testTimeout: 300_000 * patience,

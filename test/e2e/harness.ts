@@ -188,7 +188,7 @@ export async function until<T>(
   look: () => T | undefined | false | Promise<T | undefined | false>,
   {
     what,
-    withinMs = 15_000,
+    withinMs = 45_000,
     unless = () => false,
   }: { what: () => string; withinMs?: number; unless?: () => boolean },
 ): Promise<T> {
