@@ -30,5 +30,6 @@ test("only probes, help, whoami, the UI's files and the agent's installer need n
     "/help/*",
     "/ping",
     "/marathon/ping",
+    "/chronos/ping",
   ]);
 });

@@ -1,12 +1,13 @@
 /** The built-in frameworks, as master, edge and agents know them. */
 
 /** These name objects and appear in backups: never change one. */
-export const builtInNames = ["services", "runs"] as const;
+export const builtInNames = ["services", "runs", "jobs"] as const;
 export type BuiltInName = (typeof builtInNames)[number];
 
 const frameworkNames: Readonly<Record<BuiltInName, string>> = {
   services: "marathon",
   runs: "runs",
+  jobs: "chronos",
 };
 
 export function builtInPrincipal(frameworkName: string): string {

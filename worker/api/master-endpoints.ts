@@ -70,6 +70,7 @@ const definitions = (builtIn: BuiltInName) => ({
   builtIn,
 });
 const marathon = { ...definitions("services"), foreignRoot: "/marathon" };
+const chronos = { ...definitions("jobs"), foreignRoot: "/chronos" };
 
 export const masterEndpoints = {
   "/api/v1/scheduler/*": { api: "SCHEDULER" },
@@ -180,10 +181,15 @@ export const masterEndpoints = {
   "/services/endpoints/*": { ...definitions("services"), permission: may("READ_ENDPOINTS") },
   "/services/*": definitions("services"),
   "/runs/*": definitions("runs"),
+  "/jobs/*": definitions("jobs"),
   "/ping": open,
   "/marathon/ping": open,
   "/marathon/*": marathon,
   "/v2/*": marathon,
+  "/chronos/ping": open,
+  "/chronos/*": chronos,
+  "/v1/scheduler/*": chronos,
+  "/scheduler/*": chronos,
   "/acls/check/*": { calls: ["CHECK_ACCESS"] },
   "/acls/*": { calls: ["GET_ACLS", "SET_ACLS"] },
   "/secrets/*": {

@@ -16,6 +16,7 @@ const exceptions: { readonly [P in MasterPath]?: EndpointRealm } = {
   "/health/*": "PUBLIC",
   "/ping": "PUBLIC",
   "/marathon/ping": "PUBLIC",
+  "/chronos/ping": "PUBLIC",
   "/agent/install": "PUBLIC",
   "/agent/rimrock-agent.mjs": "PUBLIC",
   "/front-door/v1/hang-up": "OWN_PROOF",

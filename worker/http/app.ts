@@ -132,6 +132,7 @@ function routesOf({ hookNetwork = NO_NETWORK, frontDoorKey, assets }: AppOptions
     "/help/*": helpRoute,
     "/ping": pingRoute,
     "/marathon/ping": pingRoute,
+    "/chronos/ping": pingRoute,
     "/hooks/*": hookRoute(hookNetwork),
     ...aclRoutes,
     ...backupRoutes,

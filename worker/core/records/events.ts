@@ -5,7 +5,13 @@
  * 2. Each launch ends with exactly one `task.completed`, even if it was refused.
  */
 
-import type { EventBody, Quota, TypeOf } from "../../protocol/records/events.ts";
+import {
+  type Announcer,
+  type EventBody,
+  eventBody,
+  type Quota,
+  type TypeOf,
+} from "../../protocol/records/events.ts";
 import { timeOf } from "../../protocol/records/records.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { defined } from "../../std/assert.ts";
@@ -27,7 +33,8 @@ export function eventsOf(state: MasterState, stepped: Stepped): EventBody[] {
   const { input } = stepped.stamped;
   const events: EventBody[] = input.type === "RESTARTED" ? [{ type: "master.started" }] : [];
   if (input.type === "BUILT_IN_ANNOUNCES")
-    for (const { type, ...definition } of input.announcements) events.push({ type, definition });
+    for (const { type, ...definition } of input.announcements)
+      events.push(eventBody<Announcer>(type, { definition }));
   const offers = offerEvents(view);
   for (const event of offers) if (event.type !== "offer.made") events.push(event);
   for (const change of view.changes) events.push(...eventsOfChange(change, view));

@@ -71,7 +71,12 @@ export interface StampedInput<K extends Kinds> {
 
 export type Input<K extends Kinds> =
   /** The first input after `load`. `frameworkId` is set if the subscription still stands. */
-  | { readonly type: "RESTARTED"; readonly frameworkId?: string | undefined }
+  | {
+      readonly type: "RESTARTED";
+      readonly frameworkId?: string | undefined;
+      /** A backup has just replaced the rows, so they may be older than the cluster. */
+      readonly isImported?: boolean | undefined;
+    }
   | { readonly type: "EVENTS"; readonly events: readonly MasterEvent[] }
   | { readonly type: "DISCONNECTED" }
   | { readonly type: "TIMER_DUE" }

@@ -135,7 +135,7 @@ export class FrameworkHost<K extends Kinds = Kinds> implements Served<Omit<Frame
 
   #loadImported(): void {
     const { texts, runtime } = this.#ports;
-    new Life(this.#builtIn, new Store(texts), { runtime }).unsubscribe();
+    new Life(this.#builtIn, new Store(texts), { runtime }, { isImported: true }).unsubscribe();
   }
 
   async #serve(visited: Visited, bytes: Uint8Array): Promise<Response> {

@@ -33,7 +33,12 @@ export class Life<K extends Kinds> {
   #nowMs = 0;
   #hasSubscribed: boolean;
 
-  constructor({ core, frameworkName }: BuiltIn<K>, store: Store, ports: LifePorts<K>) {
+  constructor(
+    { core, frameworkName }: BuiltIn<K>,
+    store: Store,
+    ports: LifePorts<K>,
+    origin?: { readonly isImported: true },
+  ) {
     this.#core = core;
     this.#ports = ports;
     this.#store = store;
@@ -43,7 +48,11 @@ export class Life<K extends Kinds> {
     const { isStanding, frameworkId } = this.#subscription;
     this.#hasSubscribed = frameworkId !== undefined;
     this.#transact(() => {
-      this.#step({ type: "RESTARTED", frameworkId: isStanding ? frameworkId : undefined });
+      this.#step({
+        type: "RESTARTED",
+        frameworkId: isStanding ? frameworkId : undefined,
+        ...origin,
+      });
       if (this.#hasSubscribed && !isStanding) this.#step({ type: "DISCONNECTED" });
     });
   }

@@ -77,6 +77,18 @@ const verbs = {
     "stray_found",
   ],
   run: ["created", "finished", "failed", "killed"],
+  job: [
+    "saved",
+    "deleted",
+    "paused",
+    "resumed",
+    "late",
+    "long",
+    "failing",
+    "missed",
+    "silent",
+    "recovered",
+  ],
   audit: ["recorded"],
   usage: ["recorded"],
   master: ["started"],
@@ -104,10 +116,12 @@ interface Changed<T> {
   readonly after: T;
 }
 
+export type Announcer = "service" | "run" | "job";
+
 /** News of a built-in framework about one of its definitions. */
 export interface Announcement {
-  readonly type: TypeOf<"service"> | TypeOf<"run">;
-  /** The id of the service or run. */
+  readonly type: { [S in Announcer]: TypeOf<S> }[Announcer];
+  /** The id of the service or run, or the name of the job. */
   readonly id: string;
   readonly message: string;
   readonly role: string;
@@ -167,6 +181,7 @@ interface Bodies {
   };
   service: Announced;
   run: Announced;
+  job: Announced;
   audit: { readonly audit: AuditRecord };
   usage: { readonly usage: UsageBatch };
   master: object;
@@ -176,6 +191,11 @@ interface Bodies {
 export type EventBody<S extends Subject = Subject> = {
   [T in S]: { readonly type: TypeOf<T> } & Bodies[T];
 }[S];
+
+/** For a `type` that is one of more than 25, which the compiler no longer tries one by one. */
+export function eventBody<S extends Subject>(type: TypeOf<S>, body: Bodies[S]): EventBody<S> {
+  return { type, ...body };
+}
 
 /** A place in the log: after the event `number`. Import and restore begin a new `life`. */
 export interface EventCursor {

@@ -1,21 +1,16 @@
 /** Launches waiting instances, oldest run first. A run that does not fit holds up no other. */
 
-import { REQUEST_BYTES } from "../../../protocol/limits.ts";
 import type { RunDefinition } from "../../../protocol/runs.ts";
 import type { OfferPool } from "../../../sdk/placement/offer-pool.ts";
 import type { Verdict } from "../../../sdk/placement/reasons.ts";
 import { Spread } from "../../../sdk/placement/spread.ts";
 import { defined } from "../../../std/assert.ts";
 import type { Author } from "../../core/contract.ts";
+import { obstacleOf, STEP_BYTES, TASK_BYTES } from "../../core/launches.ts";
 import { launchOf } from "../launch.ts";
 import type { RunsTurn } from "./kinds.ts";
 import type { RunRow } from "./rows.ts";
 import type { State } from "./state.ts";
-
-/** What one step launches: each instance carries its own copy of the run's files. */
-const STEP_BYTES = REQUEST_BYTES / 2;
-/** A task's ids and resources, roughly. This also keeps a step below TASKS_PER_CALL. */
-const TASK_BYTES = 1_000;
 
 export function launchWaiting({ state }: RunsTurn, pool: OfferPool<Author>): void {
   const budget = { bytes: STEP_BYTES };
@@ -48,8 +43,8 @@ function launchInstances(
   const running = instances.filter((instance) => instance.state === "RUNNING");
   const spread = new Spread(running.flatMap(({ launch }) => launch?.site ?? []));
   let obstacle: string | undefined;
-  const record = ({ misfit }: Verdict) => {
-    if (misfit?.isOnlyInOffers) obstacle = `It has declined an agent ${misfit.phrase}.`;
+  const record = (verdict: Verdict) => {
+    obstacle = obstacleOf(verdict) ?? obstacle;
   };
   const placer = pool.placer({
     needs: run.needs,

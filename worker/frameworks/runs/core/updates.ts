@@ -3,6 +3,7 @@
 import type { InstanceState } from "../../../protocol/runs.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { cutText } from "../../../std/cut-text.ts";
+import { neverArrived } from "../../core/launches.ts";
 import { endIfDone } from "./endings.ts";
 import type { RunsTurn } from "./kinds.ts";
 import { hasFailed, type InstanceRow, isOver, type Launch, type TaskEntry } from "./rows.ts";
@@ -38,17 +39,6 @@ export function askAboutUnreachable({ state, nowMs }: RunsTurn): void {
     for (const task of launch.tasks) if (!isOver(task)) state.session.ledger.ask(task.id);
     state.instances.put({ ...instance, launch: { ...launch, askAtMs: nowMs + ASK_EVERY_MS } });
   }
-}
-
-/**
- * The master keeps a task until its end is acknowledged, and we store an update before that. So a
- * task without updates that it does not know on a connected agent was never launched.
- */
-function neverArrived({ state, reason }: mesos.TaskStatus): boolean {
-  return (
-    (state === "TASK_DROPPED" && reason === "REASON_INVALID_OFFERS") ||
-    (state === "TASK_GONE" && reason === "REASON_RECONCILIATION")
-  );
 }
 
 function record(

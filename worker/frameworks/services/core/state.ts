@@ -8,6 +8,7 @@ import { Recent } from "../../../std/recent.ts";
 import { TimerQueue } from "../../../std/timer-queue.ts";
 import type { Author, Stored } from "../../core/contract.ts";
 import { Session } from "../../core/session.ts";
+import { SetIndex } from "../../core/set-index.ts";
 import { dueTimes, type Follower, Tables } from "../../core/tables.ts";
 import { parentOf, ROOT } from "../model/ids.ts";
 import { servicePortsOf } from "../model/service-ports.ts";
@@ -16,7 +17,6 @@ import type { Notice } from "./notices.ts";
 import { OfferLine } from "./offer-line.ts";
 import type { OfferRecord } from "./offer-record.ts";
 import type * as rows from "./rows.ts";
-import { SetIndex } from "./set-index.ts";
 
 export const FRAMEWORK_NAME = "marathon";
 export const CONTACT_KEY = "master";

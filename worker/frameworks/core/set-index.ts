@@ -1,4 +1,4 @@
-import type { Follower } from "../../core/tables.ts";
+import type { Follower } from "./tables.ts";
 
 const NONE: ReadonlySet<string> = new Set();
 

@@ -1,0 +1,68 @@
+/** Passes news on to children. It only marks their lines; `parents.ts` decides about them. */
+
+import { followersOf, mayHaveFollowed } from "./graph.ts";
+import type { JobsTurn } from "./kinds.ts";
+import { inventDueMs, newRun, putWaiting, reopen } from "./lines.ts";
+import type { EndedRun, JobRow, LiveFacts, Run, RunName } from "./rows.ts";
+
+export function passes({ rules }: JobRow, { state }: Run): boolean {
+  return state === "SUCCEEDED" || (state === "FAILED" && rules.softError);
+}
+
+export function informChildren(turn: JobsTurn, ended: EndedRun): void {
+  const { state } = turn;
+  const { dueMs } = ended;
+  const parent = state.job(ended.name);
+  const passed = passes(parent, ended) ? [parent.name] : [];
+  for (const child of followersOf(state, parent)) {
+    const line = state.line({ name: child.name, dueMs });
+    if (line?.state === "WAITING" && line.wait.for === "PARENTS")
+      mark(turn, line, [...line.wait.passed, ...passed]);
+    else if (child.rules.when === "each") countSuccess(turn, child, passed);
+    else if (!line && mayHaveFollowed(child, dueMs)) recheckFrom(turn, [child.name]);
+    else if (!line) open(turn, child, dueMs, passed);
+  }
+}
+
+/** The descendants that were skipped because of this line wait for their parents again. */
+export function reopenDescendants(turn: JobsTurn, { name: first, dueMs }: RunName): void {
+  const { state } = turn;
+  const reopened = [state.job(first)];
+  for (const parent of reopened) {
+    for (const child of followersOf(state, parent)) {
+      const line = state.line({ name: child.name, dueMs });
+      if (line?.state !== "SKIPPED" || !line.reason.startsWith("PARENT_")) continue;
+      mark(turn, reopen(turn, line), []);
+      reopened.push(child);
+    }
+  }
+}
+
+/** A line that these jobs or their descendants wait for may no longer come. */
+export function recheckFrom(turn: JobsTurn, names: readonly string[]): void {
+  const { state } = turn;
+  if (state.runs.size === 0) return;
+  const found = new Set(names);
+  for (const name of found) {
+    for (const child of state.childrenOf(name)) found.add(child);
+    for (const run of state.liveRunsOf(name)) {
+      if (run.state === "WAITING" && run.wait.for === "PARENTS") mark(turn, run, run.wait.passed);
+    }
+  }
+}
+
+function countSuccess(turn: JobsTurn, child: JobRow, news: readonly string[]): void {
+  if (news.length === 0) return;
+  const passed = [...new Set([...(child.passed ?? []), ...news])];
+  const isComplete = child.rules.parents?.every((name) => passed.includes(name));
+  turn.state.changeJob(child.name, { passed: isComplete ? undefined : passed });
+  if (isComplete) open(turn, child, inventDueMs(turn, child), passed);
+}
+
+function open(turn: JobsTurn, { name }: JobRow, dueMs: number, passed: readonly string[]): void {
+  mark(turn, newRun(turn.state, { name, dueMs, trigger: "PARENTS", readyMs: turn.nowMs }), passed);
+}
+
+function mark(turn: JobsTurn, run: LiveFacts, passed: readonly string[]): void {
+  putWaiting(turn, run, { for: "PARENTS", passed, isChecked: false });
+}

@@ -1,0 +1,183 @@
+/** What callers do to jobs and runs, and who may. */
+
+import type { Identity } from "../../../api/identity.ts";
+import { unreachable } from "../../../std/assert.ts";
+import { isSameJson } from "../../../std/plain-json.ts";
+import { err, ok, type Result } from "../../../std/result.ts";
+import { mayChange } from "../../core/rights.ts";
+import { parseTaskId } from "../model/launch.ts";
+import { concludeAttempt, withAttempt } from "./attempts.ts";
+import { reopenDescendants } from "./children.ts";
+import { catchUp } from "./due-times.ts";
+import { endRun, stopRun } from "./endings.ts";
+import type { JobCommand, JobRefusal, JobsKinds, JobsTurn, TaskCommand } from "./kinds.ts";
+import { inventDueMs, newRun, putRun, reopen } from "./lines.ts";
+import { enqueue, whyFull } from "./queue.ts";
+import { isLive, type JobRow, lastAttemptOf, type Run, type WaitingRun } from "./rows.ts";
+import { deleteJob, nameOf, saveJobs, setPaused } from "./save.ts";
+import { changeRefusal, claimsRefusal } from "./save-rules.ts";
+import { findJob, findRun } from "./selectors.ts";
+import { liveTaskOf } from "./state.ts";
+
+type Touched = Result<readonly Run[], JobRefusal>;
+
+const NO_TASK = { status: 404, message: "No run is at a task with that id." } as const;
+
+/** The reply's rows may change further in this step. */
+export function obey(
+  turn: JobsTurn,
+  caller: Identity,
+  command: JobsKinds["command"],
+): JobsKinds["reply"] {
+  if (command.type === "SAVE") return saveJobs(turn, caller, [command]);
+  if (command.type === "SAVE_ALL") return saveJobs(turn, caller, command.saves);
+  const name = "taskId" in command ? parseTaskId(command.taskId)?.name : command.name;
+  const found = name === undefined ? err(NO_TASK) : findJob(turn.state, caller, name);
+  if (!found.ok) return found;
+  const job = found.value;
+  if (!mayChange(caller, job)) return err({ status: 403, message: changeRefusal(job.name) });
+  catchUp(turn, job.name);
+  const touched = change(turn, caller, turn.state.job(job.name), command);
+  return touched.ok ? ok({ job, runs: touched.value }) : touched;
+}
+
+function change(
+  turn: JobsTurn,
+  caller: Identity,
+  job: JobRow,
+  command: JobCommand | TaskCommand,
+): Touched {
+  switch (command.type) {
+    case "DELETE":
+      deleteJob(turn, caller, job);
+      return ok([]);
+    case "PAUSE":
+      setPaused(turn, caller, job.name, command);
+      return ok([]);
+    case "RUN":
+      return runNow(turn, caller, job, command);
+    case "KILL":
+      return kill(turn, caller, job, command.dueMs);
+    case "RESTART":
+      return restart(turn, caller, job, command.dueMs);
+    case "MARK_SUCCESS":
+      return markSuccess(turn, caller, job, command.dueMs);
+    case "PROGRESS":
+    case "REPORT":
+      return hearTask(turn, job, command);
+    default:
+      return unreachable(command);
+  }
+}
+
+function runNow(
+  turn: JobsTurn,
+  caller: Identity,
+  job: JobRow,
+  { name, input, key }: Extract<JobCommand, { readonly type: "RUN" }>,
+): Touched {
+  const { state, nowMs } = turn;
+  // Arguments can make a program do anything, with the author's user and secrets.
+  const forbidden = input?.arguments?.length && claimsRefusal(caller, state.definitionOf(name));
+  if (forbidden) return err({ status: 403, message: forbidden });
+  const request = key === undefined ? undefined : JSON.stringify([name, caller.value, key]);
+  const earlierMs = request === undefined ? undefined : state.requests.get(request);
+  const earlier = earlierMs === undefined ? undefined : state.line({ name, dueMs: earlierMs });
+  if (earlier) {
+    if (isSameJson(earlier.input ?? {}, input ?? {})) return ok([earlier]);
+    return conflict("This key has started a run with other input; use a new key");
+  }
+  const full = whyFull(state, { name, trigger: "HAND" });
+  if (full !== undefined) return conflict(full);
+  const dueMs = inventDueMs(turn, job);
+  const run = newRun(state, {
+    name,
+    dueMs,
+    trigger: "HAND",
+    by: caller.value,
+    input,
+    request,
+    readyMs: nowMs,
+  });
+  if (request !== undefined) state.requests.put(request, dueMs);
+  enqueue(turn, run);
+  return ok([run]);
+}
+
+function kill(turn: JobsTurn, caller: Identity, job: JobRow, dueMs: number | undefined): Touched {
+  const { state } = turn;
+  const one = dueMs === undefined ? undefined : findRun(state, job, dueMs);
+  if (one && !one.ok) return one;
+  const runs: readonly Run[] = one ? [one.value] : state.liveRunsOf(job.name);
+  for (const run of runs.filter(isLive))
+    stopRun(turn, run, { cause: "PERSON", message: `Killed by ${nameOf(caller)}` });
+  if (!one) state.killStraysOf(job.name);
+  return ok(runs);
+}
+
+function restart(turn: JobsTurn, caller: Identity, job: JobRow, dueMs: number): Touched {
+  const full = whyFull(turn.state, { name: job.name, trigger: "RESTART" });
+  const run = full === undefined ? reopenFailed(turn, job, dueMs) : conflict(full);
+  if (!run.ok) return run;
+  enqueue(turn, { ...run.value, trigger: "RESTART", by: caller.value });
+  return ok([run.value]);
+}
+
+function markSuccess(
+  turn: JobsTurn,
+  caller: Identity,
+  job: JobRow,
+  dueMs: number | undefined,
+): Touched {
+  const facts = { name: job.name, trigger: "MARK", by: caller.value, readyMs: turn.nowMs } as const;
+  const run =
+    dueMs === undefined
+      ? ok(newRun(turn.state, { ...facts, dueMs: inventDueMs(turn, job) }))
+      : reopenFailed(turn, job, dueMs);
+  if (!run.ok) return run;
+  endRun(
+    turn,
+    { ...run.value, ...facts },
+    { state: "SUCCEEDED", message: `Marked as a success by ${nameOf(caller)}` },
+  );
+  return ok([run.value]);
+}
+
+function reopenFailed(turn: JobsTurn, job: JobRow, dueMs: number): Result<WaitingRun, JobRefusal> {
+  const found = findRun(turn.state, job, dueMs);
+  if (!found.ok) return found;
+  const line = found.value;
+  if (isLive(line)) return conflict("That run has not ended");
+  if (line.state === "SUCCEEDED") return conflict("That run has succeeded; start a new one");
+  if (line.stretch) return conflict("That line stands for many due times; start a new run");
+  reopenDescendants(turn, line);
+  return ok(reopen(turn, line));
+}
+
+function hearTask(turn: JobsTurn, { name }: JobRow, command: TaskCommand): Touched {
+  const { state } = turn;
+  const before = state
+    .liveRunsOf(name)
+    .find(({ attempts }) => attempts.at(-1)?.taskId === command.taskId);
+  if (before?.state !== "RUNNING") return err(NO_TASK);
+  const { elements = 0 } = lastAttemptOf(before);
+  if (command.type === "PROGRESS") {
+    if (!state.definitionOf(name).chronos?.dataProcessingJobType)
+      return err({
+        status: 400,
+        message: `The job '${name}' does not have dataProcessingJobType.`,
+      });
+    putRun(turn, withAttempt(before, { elements: elements + command.count }));
+    return ok([before]);
+  }
+  if (!before.reportsResult)
+    return err({ status: 400, message: `The job '${name}' does not report its result.` });
+  const run = withAttempt(before, { statusCode: command.statusCode });
+  if (liveTaskOf(run)) putRun(turn, run);
+  else concludeAttempt(turn, run);
+  return ok([run]);
+}
+
+function conflict(sentence: string): Result<never, JobRefusal> {
+  return err({ status: 409, message: `${sentence}.` });
+}

@@ -1,0 +1,64 @@
+/** How runs stop and end, and what an end means for the job and its children. */
+
+import { formatCount } from "../../../std/readable.ts";
+import { pause, raise, recover, runText } from "./alarms.ts";
+import { informChildren } from "./children.ts";
+import type { JobsTurn } from "./kinds.ts";
+import { factsOf, putEnded, putRun } from "./lines.ts";
+import type { EndedRun, Ending, LiveRun, RunFacts, SkipReason, Stop } from "./rows.ts";
+import { liveTaskOf } from "./state.ts";
+
+const ALARMING: readonly SkipReason[] = ["MISSED", "OVERLAP", "DEADLINE", "PARENT_FAILED"];
+
+export function skip(turn: JobsTurn, run: RunFacts, reason: SkipReason, message: string): void {
+  endRun(turn, run, { state: "SKIPPED", reason, message });
+}
+
+/** A run with a task ends when the task does. Only a person can give up a forgotten task. */
+export function stopRun(turn: JobsTurn, run: LiveRun, stop: Stop): void {
+  const task = liveTaskOf(run);
+  const isGivenUp = task?.state === "TASK_UNKNOWN" && stop.cause === "PERSON";
+  if (run.state === "WAITING" || !task || isGivenUp)
+    endRun(turn, run, { state: "KILLED", message: stop.message });
+  else if (run.stop?.cause !== "PERSON") putRun(turn, { ...run, stop });
+}
+
+export function endRun(turn: JobsTurn, run: RunFacts, ending: Ending): void {
+  const { state, nowMs } = turn;
+  const line: EndedRun = { ...factsOf(run), ...ending, endedMs: nowMs };
+  putEnded(state, line);
+  const { name, rules } = state.job(run.name);
+  if (line.state === "SUCCEEDED") countSuccess(turn, line);
+  if (line.state === "FAILED") countFailure(turn, line);
+  if (line.state === "SKIPPED" && ALARMING.includes(line.reason) && rules.alarms.lateSeconds > 0)
+    raise(turn, name, "missed", `${runText(line)} was skipped: ${line.message}`);
+  state.untended.add(name);
+  informChildren(turn, line);
+}
+
+function countSuccess(turn: JobsTurn, line: EndedRun): void {
+  const { name, counters } = turn.state.job(line.name);
+  const successCount = counters.successCount + 1;
+  turn.state.changeJob(name, {
+    counters: { ...counters, successCount, errorsSinceLastSuccess: 0, lastSuccessMs: line.endedMs },
+  });
+  recover(turn, line);
+}
+
+function countFailure(turn: JobsTurn, line: EndedRun): void {
+  const { name, counters, rules, paused } = turn.state.job(line.name);
+  const errorCount = counters.errorCount + 1;
+  const inRow = counters.errorsSinceLastSuccess + 1;
+  turn.state.changeJob(name, {
+    counters: { ...counters, errorCount, errorsSinceLastSuccess: inRow, lastErrorMs: line.endedMs },
+  });
+  if (inRow >= (rules.alarms.failures || Infinity)) {
+    const count = inRow > 1 ? ` (${inRow} in a row)` : "";
+    raise(turn, name, "failing", `${runText(line)} failed${count}: ${line.message}`);
+  }
+  if (paused || inRow < (rules.pauseAfterFailures ?? Infinity)) return;
+  pause(turn, name, {
+    message: `Paused after ${formatCount(inRow, "failed run")}`,
+    isAfterFailures: true,
+  });
+}

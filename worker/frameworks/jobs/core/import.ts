@@ -1,0 +1,26 @@
+/** A backup does not know what ran after it was made, so nothing from that time runs by itself. */
+
+import { endRun, skip } from "./endings.ts";
+import type { JobsTurn } from "./kinds.ts";
+import { IMPORT_ASK_MS } from "./limits.ts";
+import { hasBegun } from "./rows.ts";
+
+export const BEFORE_IMPORT = "It may have run between the export and the import of a backup";
+
+export function distrustImported(turn: JobsTurn): void {
+  const { state, nowMs } = turn;
+  state.imports.put({ seq: 0, atMs: nowMs, askAtMs: nowMs + IMPORT_ASK_MS });
+  for (const run of state.runs.rows()) {
+    if (run.state === "RUNNING") state.runs.put({ ...run, isImported: true, mayHaveRun: true });
+    else if (hasBegun(run)) endRun(turn, run, { state: "FAILED", message: BEFORE_IMPORT });
+    else skip(turn, run, "MISSED", BEFORE_IMPORT);
+  }
+}
+
+/** Without a subscription the call is dropped, but the next subscription asks the same. */
+export function askAfterImport({ state, nowMs, effects }: JobsTurn): void {
+  const { imported } = state;
+  if (imported?.askAtMs === undefined || imported.askAtMs > nowMs) return;
+  state.imports.put({ ...imported, askAtMs: undefined });
+  effects.push({ type: "CALL", call: { type: "RECONCILE", reconcile: {} } });
+}

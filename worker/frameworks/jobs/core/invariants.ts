@@ -1,0 +1,79 @@
+/** What holds between any two steps. Tests and the simulator check it; it reads every job. */
+
+import { isTerminal } from "../../../protocol/task-state.ts";
+import { assert } from "../../../std/assert.ts";
+import { isSameJson } from "../../../std/plain-json.ts";
+import { cycleAbove, isExpected, parentOf } from "./graph.ts";
+import { wakeMsOf } from "./job-table.ts";
+import { hasTurn } from "./queue.ts";
+import { isTroubled, type JobRow, type LiveRun, runKey } from "./rows.ts";
+import { liveTaskOf, type State } from "./state.ts";
+
+const ALL = { limit: Infinity };
+
+export function checkInvariants(state: State): void {
+  const jobs = state.jobs.page(ALL);
+  const names = jobs.map(({ name }) => name);
+  const edges = jobs.flatMap(
+    ({ name, rules }) => rules.parents?.map((it) => `${it} ${name}`) ?? [],
+  );
+  const wakes = jobs.flatMap((job) => {
+    const atMs = wakeMsOf(job);
+    return atMs === undefined ? [] : { atMs, name: job.name };
+  });
+  const troubled = jobs.filter(isTroubled).map(({ name }) => name);
+  assert(jobs.length === state.jobCount, "the roles count all jobs");
+  assert(isSameJson(names, state.definitions.keys(ALL)), "each job has one definition");
+  assert(isSameJson(edges.sort(), state.edges.keys(ALL)), "the edges are the jobs' parents");
+  assert(
+    isSameJson(
+      wakes.sort((a, b) => a.atMs - b.atMs),
+      state.jobs.agenda(Infinity),
+    ),
+    "the agenda has each job's next time",
+  );
+  assert(isSameJson(troubled, state.jobs.troubled(ALL)), "the troubled jobs are listed");
+  assert(cycleAbove(state, names) === undefined, "no job is its own ancestor");
+  for (const job of jobs) checkJob(state, job);
+  for (const run of state.runs.values()) checkRun(state, run);
+}
+
+function checkJob(
+  state: State,
+  { name, rules, lines, lastDueMs = -1, nextDueMs = Infinity }: JobRow,
+): void {
+  assert(lastDueMs < nextDueMs, `the schedule of ${name} moves forward`);
+  assert(
+    state.history.keys({ ...ALL, prefix: `${name} ` }).length === lines,
+    `${name} counts its lines`,
+  );
+  const runs = state.liveRunsOf(name);
+  const waits = runs.map((run) => run.state === "WAITING" && run.wait.for);
+  const turns = runs.filter(hasTurn).length;
+  const isExclusive = rules.overlap !== "allow";
+  if (isExclusive && waits.includes("OFFER"))
+    assert(turns === 1, `${name} starts one run at a time`);
+  if (waits.includes("EARLIER_RUN"))
+    assert(
+      isExclusive && turns + state.straysOf(name).length > 0,
+      `${name} has an earlier run to wait for`,
+    );
+}
+
+function checkRun(state: State, run: LiveRun): void {
+  const [key, job, task] = [runKey(run), state.job(run.name), liveTaskOf(run)];
+  assert(state.history.get(key) === undefined, `${key} has one line`);
+  assert(
+    run.attempts.every(
+      (each) => each === task || isTerminal(each.state) || each.state === "TASK_UNKNOWN",
+    ),
+    `${key} has one task at a time`,
+  );
+  if (task) assert(state.session.ledger.has(task.taskId), `the ledger has the task of ${key}`);
+  if (run.state !== "WAITING" || run.wait.for !== "PARENTS" || !run.wait.isChecked) return;
+  const parents = state.parentsOf(run.name).flatMap((name) => parentOf(state, job, name) ?? []);
+  assert(
+    parents.some((parent) => isExpected(state, parent, run.dueMs)),
+    `${key} has a parent to wait for`,
+  );
+}

@@ -1,0 +1,28 @@
+/** What keeps the object's memory, its disk and each of its steps bounded. */
+
+export const JOBS_MAX = 200_000;
+export const ROLES_MAX = 100;
+/** Jobs that are connected as parents and children. */
+export const GRAPH_MAX = 1_000;
+/** Ended lines of one job. */
+export const HISTORY_MAX = 1_000;
+/** Attempts that one line shows. */
+export const ATTEMPTS_MAX = 20;
+/** Runs of one job that wait or run. */
+export const JOB_LIVE_MAX = 1_000;
+/** Runs of all jobs. At this number due times wait, for `CROWDED_WAIT_MS` at most. */
+export const LIVE_MAX = 10_000;
+export const CROWDED_WAIT_MS = 15 * 60_000;
+/** The due times of an outage or a pause that get lines of their own. `missed: all` has more. */
+export const CATCH_UP_MAX = 100;
+/** With `missed: none`, how late a run may start. */
+export const MISSED_AFTER_MS = 60_000;
+/** Attempts of one run that may be lost with their machines before they count as failures. */
+export const LOSSES_MAX = 10;
+/** After an import, agents have 75 s to report their tasks. Nothing starts until that is known. */
+export const IMPORT_ASK_MS = 80_000;
+export const IMPORT_WAIT_MS = 90_000;
+/** An alarm that stands is repeated at most this often. */
+export const ALARM_PAUSE_MS = 3_600_000;
+/** A step leaves the rest to the next one once it has handled this many lines. */
+export const STEP_LINES = 500;

@@ -1,0 +1,135 @@
+/** Writes the lines of a history. A line is in `runs` while it is live, and then in `history`. */
+
+import { least } from "../../../std/least.ts";
+import { after } from "./alarms.ts";
+import { isExpected } from "./graph.ts";
+import type { JobsTurn } from "./kinds.ts";
+import { HISTORY_MAX, MISSED_AFTER_MS } from "./limits.ts";
+import {
+  awaitsParents,
+  type EndedRun,
+  isSkippable,
+  type JobRow,
+  type LiveFacts,
+  type LiveRun,
+  lastAttemptOf,
+  type Rules,
+  type RunFacts,
+  runKey,
+  type Wait,
+  type WaitingRun,
+} from "./rows.ts";
+import { liveTaskOf, type State } from "./state.ts";
+
+/** The agent enforces a time limit. This covers custom executors and tasks that never start. */
+const TIME_LIMIT_GRACE_MS = 60_000;
+/** The master reports no more about a task that it never had, or has forgotten. */
+const ASK_EVERY_MS = { unstarted: 60_000, started: 30 * 60_000 };
+
+type Seed = Pick<RunFacts, "name" | "dueMs" | "trigger" | "readyMs"> & Partial<RunFacts>;
+
+/** Not stored yet. */
+export function newRun(state: State, seed: Seed): WaitingRun {
+  return {
+    ...factsOf({ launches: 0, attempts: [], ...seed }),
+    seq: state.tables.newSeq(),
+    role: state.job(seed.name).role,
+    failures: 0,
+    losses: 0,
+    expectedMs: seed.readyMs,
+    state: "WAITING",
+    wait: { for: "EARLIER_RUN" },
+  };
+}
+
+/** Takes the line out of the history. The caller stores the result. */
+export function reopen({ state, nowMs }: JobsTurn, line: EndedRun): WaitingRun {
+  state.history.delete(runKey(line));
+  state.changeJob(line.name, { lines: state.job(line.name).lines - 1 });
+  return { ...newRun(state, { ...line, readyMs: nowMs, isLate: undefined }), isQueued: true };
+}
+
+/** A name for a run that no schedule gave: about now, and not that of any other run. */
+export function inventDueMs({ state, nowMs }: JobsTurn, job: JobRow): number {
+  let dueMs = Math.max(nowMs, (state.times.get("invented") ?? 0) + 1);
+  // Whole seconds are left to the schedules of its relatives.
+  while (
+    dueMs % 1_000 === 0 ||
+    state.line({ name: job.name, dueMs }) ||
+    isExpected(state, job, dueMs)
+  )
+    dueMs++;
+  state.times.put("invented", dueMs);
+  return dueMs;
+}
+
+export function putWaiting(turn: JobsTurn, run: LiveFacts, wait: Wait): void {
+  const { role } = turn.state.job(run.name);
+  putRun(turn, { ...liveFactsOf(run), role, state: "WAITING", wait });
+}
+
+export function putRun({ state, nowMs }: JobsTurn, run: LiveRun): void {
+  const times = Object.values(timesOf(state.job(run.name).rules, run));
+  const isStarted = run.attempts.at(-1)?.startedMs !== undefined;
+  if (isAway(run)) times.push(nowMs + ASK_EVERY_MS[isStarted ? "started" : "unstarted"]);
+  state.runs.put({ ...run, tendAtMs: least(times) });
+}
+
+export function isAway(run: LiveRun): boolean {
+  const state = liveTaskOf(run)?.state;
+  return state === "TASK_UNREACHABLE" || state === "TASK_UNKNOWN";
+}
+
+type Moment = "late" | "long" | "limit" | "deadline" | "missed" | "resume";
+
+/** When each thing happens to the run unless something else happens first. */
+export function timesOf(rules: Rules, run: LiveRun): Partial<Record<Moment, number | undefined>> {
+  if (awaitsParents(run)) return {};
+  const task = run.state === "RUNNING" ? lastAttemptOf(run) : undefined;
+  const hasStarted =
+    run.failures + run.losses > 0 || (task?.startedMs ?? task?.endedMs) !== undefined;
+  const late =
+    run.isLate || hasStarted ? undefined : after(run.expectedMs, rules.alarms.lateSeconds);
+  if (run.state === "RUNNING") {
+    const { launchedMs, startedMs = launchedMs } = lastAttemptOf(run);
+    const graceMs = liveTaskOf(run) ? TIME_LIMIT_GRACE_MS : 0;
+    return {
+      late,
+      long: run.isLong ? undefined : after(startedMs, rules.alarms.longSeconds),
+      limit: run.stop || !run.timeLimitMs ? undefined : startedMs + run.timeLimitMs + graceMs,
+    };
+  }
+  const resume = "untilMs" in run.wait ? run.wait.untilMs : undefined;
+  if (!isSkippable(run)) return { late, resume };
+  const missed =
+    rules.missed === "none" && !run.isQueued ? run.readyMs + MISSED_AFTER_MS : undefined;
+  return { late, resume, missed, deadline: after(run.readyMs, rules.startDeadlineSeconds) };
+}
+
+export function putEnded(state: State, line: EndedRun): void {
+  const { name, lines, forgottenMs = 0 } = state.job(line.name);
+  if (lines < HISTORY_MAX) state.changeJob(name, { lines: lines + 1 });
+  else
+    state.changeJob(name, { forgottenMs: Math.max(forgottenMs, ...forgetOldest(state, name, 1)) });
+  state.runs.delete(runKey(line));
+  state.history.put(runKey(line), line);
+}
+
+/** Returns their due times. */
+export function forgetOldest(state: State, name: string, limit: number): readonly number[] {
+  return state.history.entries({ prefix: `${name} `, limit }).map(([key, { dueMs, request }]) => {
+    state.history.delete(key);
+    if (request !== undefined) state.requests.delete(request);
+    return dueMs;
+  });
+}
+
+export function factsOf(run: RunFacts): RunFacts {
+  const { name, dueMs, trigger, by, input, request, readyMs, isLate, launches, attempts } = run;
+  return { name, dueMs, trigger, by, input, request, readyMs, isLate, launches, attempts };
+}
+
+export function liveFactsOf(run: LiveFacts): LiveFacts {
+  const { seq, role, failures, losses, expectedMs, isQueued } = run;
+  return { ...factsOf(run), seq, role, failures, losses, expectedMs, isQueued };
+}

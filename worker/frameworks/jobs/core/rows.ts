@@ -1,0 +1,252 @@
+/** What the core of jobs stores. A run is a line of its job's history, named by its due time. */
+
+import type { Job, RunInput } from "../../../protocol/jobs/job.ts";
+import type * as mesos from "../../../protocol/v1/mesos.ts";
+import type { Needs } from "../../../sdk/placement/needs.ts";
+import type { Site } from "../../../sdk/placement/site.ts";
+import { defined } from "../../../std/assert.ts";
+import type { Row } from "../../../std/table.ts";
+import type { Author } from "../../core/contract.ts";
+import type { Owned } from "../../core/rights.ts";
+
+/** The part of a definition that decides when it runs. The rest is read only for a launch. */
+export type Rules = Pick<
+  Job,
+  | "schedule"
+  | "parents"
+  | "when"
+  | "missed"
+  | "overlap"
+  | "queueLimit"
+  | "startDeadlineSeconds"
+  | "allowedHours"
+  | "alarms"
+  | "pauseAfterFailures"
+  | "highPriority"
+  | "softError"
+>;
+
+/** They count runs, not attempts. */
+export interface Counters {
+  readonly successCount: number;
+  readonly errorCount: number;
+  readonly errorsSinceLastSuccess: number;
+  readonly lastSuccessMs?: number | undefined;
+  readonly lastErrorMs?: number | undefined;
+}
+
+export type Alarm = "late" | "long" | "failing" | "missed" | "silent";
+
+export interface Pause {
+  readonly sinceMs: number;
+  readonly message: string;
+  readonly isAfterFailures?: boolean | undefined;
+}
+
+export interface JobRow extends Owned {
+  readonly name: string;
+  readonly author: Author;
+  readonly rules: Rules;
+  readonly needs: Needs;
+  /** Of the definition, which each launch carries. */
+  readonly bytes: number;
+  readonly createdMs: number;
+  readonly savedMs: number;
+  readonly paused?: Pause | undefined;
+  /** The first due time without a line. Absent without a schedule, and after its end. */
+  readonly nextDueMs?: number | undefined;
+  /** The latest due time of a schedule with a line. A new schedule begins after it. */
+  readonly lastDueMs?: number | undefined;
+  /** When the alarm for silence goes off. */
+  readonly silentAtMs?: number | undefined;
+  readonly counters: Counters;
+  /** Ended lines in the history. */
+  readonly lines: number;
+  /** The latest due time whose line the history has dropped. */
+  readonly forgottenMs?: number | undefined;
+  /** For `when: each`, the parents that have succeeded since the last start. */
+  readonly passed?: readonly string[] | undefined;
+  /** Announced, and not yet ended by a run without trouble. */
+  readonly alarms: readonly Alarm[];
+  readonly announcedMs: Readonly<Partial<Record<Alarm, number>>>;
+  /** When a run was last late, long or missed. */
+  readonly troubledMs?: number | undefined;
+}
+
+export type SkipReason =
+  | "PAUSED"
+  | "MISSED"
+  | "OVERLAP"
+  | "DEADLINE"
+  | "OUTSIDE_HOURS"
+  | "PARENT_FAILED"
+  | "PARENT_SKIPPED"
+  | "PARENT_NOT_DUE";
+
+/** One task of a run. */
+export interface Attempt {
+  /** As in the task's id, from 0. A launch that reached no agent leaves a gap. */
+  readonly number: number;
+  readonly taskId: string;
+  readonly frameworkId: string;
+  readonly site: Site;
+  readonly state: mesos.TaskState;
+  /** All by the cluster's clock, not the agent's. */
+  readonly launchedMs: number;
+  readonly startedMs?: number | undefined;
+  readonly endedMs?: number | undefined;
+  readonly exitCode?: number | undefined;
+  readonly message?: string | undefined;
+  /** The sum of its reports of progress. */
+  readonly elements?: number | undefined;
+  /** The result that an async job has reported. */
+  readonly statusCode?: number | undefined;
+}
+
+export interface RunName {
+  readonly name: string;
+  readonly dueMs: number;
+}
+
+export interface RunFacts extends RunName {
+  /** MARK: marked as a success without running. */
+  readonly trigger: "SCHEDULE" | "PARENTS" | "HAND" | "RESTART" | "MARK";
+  /** The principal that started, restarted or marked it. */
+  readonly by?: string | undefined;
+  readonly input?: RunInput | undefined;
+  /** Its key in `State.requests`. */
+  readonly request?: string | undefined;
+  /** When it should have started: its due time, its parents' end, or its restart. */
+  readonly readyMs: number;
+  /** It had not started within `alarms.lateSeconds`. */
+  readonly isLate?: boolean | undefined;
+  readonly launches: number;
+  /** The latest ones, oldest first. */
+  readonly attempts: readonly Attempt[];
+}
+
+export type Ending =
+  | { readonly state: "SUCCEEDED" | "FAILED" | "KILLED"; readonly message?: string | undefined }
+  | { readonly state: "SKIPPED"; readonly reason: SkipReason; readonly message: string };
+
+export type EndedRun = RunFacts &
+  Ending & {
+    readonly endedMs: number;
+    /** After a long outage, one line stands for `count` due times from `dueMs` to `lastDueMs`. */
+    readonly stretch?: { readonly count: number; readonly lastDueMs: number } | undefined;
+  };
+
+export type Wait =
+  | { readonly for: "PARENTS"; readonly passed: readonly string[]; readonly isChecked: boolean }
+  | { readonly for: "EARLIER_RUN" }
+  | { readonly for: "HOURS" | "RETRY" | "IMPORT"; readonly untilMs: number }
+  | { readonly for: "OFFER"; readonly needs: Needs; readonly highPriority: boolean };
+
+export interface LiveFacts extends RunFacts, Row {
+  readonly role: string;
+  /** Attempts since the start or restart that count against `retries`, and those that do not. */
+  readonly failures: number;
+  readonly losses: number;
+  /** Lateness counts from here: `readyMs`, or the start of the allowed hours. */
+  readonly expectedMs: number;
+  /** It has a place in the job's queue, and so is never missed. */
+  readonly isQueued?: boolean | undefined;
+  /** When time alone next changes something about it. */
+  readonly tendAtMs?: number | undefined;
+}
+
+export interface WaitingRun extends LiveFacts {
+  readonly state: "WAITING";
+  readonly wait: Wait;
+  /** Why an agent was last declined, if the master's list of agents does not show the reason. */
+  readonly obstacle?: string | undefined;
+}
+
+/** Its last attempt's task may exist, or has finished and owes a report. */
+export interface RunningRun extends LiveFacts {
+  readonly state: "RUNNING";
+  /** Set by the first update. */
+  readonly mayHaveRun: boolean;
+  readonly reportsResult?: boolean | undefined;
+  readonly timeLimitMs?: number | undefined;
+  readonly isLong?: boolean | undefined;
+  /** It comes from a backup, so its task may have ended unseen. */
+  readonly isImported?: boolean | undefined;
+  /** Set while it is being killed. */
+  readonly stop?: Stop | undefined;
+}
+
+export interface Stop {
+  readonly cause: "PERSON" | "REPLACED" | "TIME_LIMIT";
+  readonly message: string;
+}
+
+export type LiveRun = WaitingRun | RunningRun;
+export type Run = LiveRun | EndedRun;
+
+/** A task without a run: its job was deleted, or a backup is older. It counts as an earlier run. */
+export interface StrayRow extends Row, RunName {
+  readonly taskId: string;
+  readonly agentId: string | undefined;
+  readonly isKilled: boolean;
+}
+
+export interface RoleRow extends Row {
+  readonly role: string;
+  readonly jobs: number;
+}
+
+/** When a backup last replaced the rows. */
+export interface ImportRow extends Row {
+  readonly atMs: number;
+  /** When to ask the master for the tasks that the backup does not know. */
+  readonly askAtMs?: number | undefined;
+}
+
+/** Sorts as text in the order of time. */
+export function timeKey(ms: number): string {
+  return String(ms).padStart(16, "0");
+}
+
+export function runKey({ name, dueMs }: RunName): string {
+  return `${name} ${timeKey(dueMs)}`;
+}
+
+export function isLive(run: Run): run is LiveRun {
+  return run.state === "WAITING" || run.state === "RUNNING";
+}
+
+export function isAutomatic({ trigger }: RunFacts): boolean {
+  return trigger === "SCHEDULE" || trigger === "PARENTS";
+}
+
+/** Since its start or restart. */
+export function hasBegun(run: LiveRun): boolean {
+  return run.state === "RUNNING" || run.failures + run.losses > 0;
+}
+
+export function awaitsParents(run: Run | undefined): boolean {
+  return run?.state === "WAITING" && run.wait.for === "PARENTS";
+}
+
+/** It is ready, but a policy may still skip it. */
+export function isSkippable(run: LiveRun): boolean {
+  return isAutomatic(run) && !hasBegun(run) && !awaitsParents(run);
+}
+
+export function isTroubled({ paused, counters, alarms }: JobRow): boolean {
+  if (paused && !paused.isAfterFailures) return false;
+  return counters.errorsSinceLastSuccess > 0 || alarms.length > 0;
+}
+
+export function lastAttemptOf({ attempts }: RunningRun): Attempt {
+  return defined(attempts.at(-1), "a running run has an attempt");
+}
+
+/** Of the last attempt, once it has ended. */
+export function durationMsOf({ attempts }: RunFacts): number | undefined {
+  const last = attempts.at(-1);
+  return last?.endedMs === undefined
+    ? undefined
+    : last.endedMs - (last.startedMs ?? last.launchedMs);
+}

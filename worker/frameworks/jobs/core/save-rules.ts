@@ -1,0 +1,97 @@
+/** Who may save which jobs, and what a set of jobs must not become. */
+
+import type { Identity } from "../../../api/identity.ts";
+import type { Job } from "../../../protocol/jobs/job.ts";
+import { isSameJson } from "../../../std/plain-json.ts";
+import { formatCount } from "../../../std/readable.ts";
+import { mayChange, maySee, saveRefusal } from "../../core/rights.ts";
+import { secretsOf } from "../model/launch.ts";
+import { cycleAbove, type Edges, relativesOf } from "./graph.ts";
+import type { JobRefusal } from "./kinds.ts";
+import { GRAPH_MAX, JOBS_MAX, ROLES_MAX } from "./limits.ts";
+import type { State } from "./state.ts";
+
+/** Why these jobs cannot be saved together. */
+export function saveProblem(
+  state: State,
+  caller: Identity,
+  jobs: readonly Job[],
+): JobRefusal | undefined {
+  if (jobs.length === 0) return { status: 400, message: "There is no job to save." };
+  const names = new Set<string>();
+  let count = state.jobCount;
+  for (const job of jobs) {
+    if (names.has(job.name))
+      return { status: 400, message: `The job '${job.name}' is given twice.` };
+    names.add(job.name);
+    if (!state.jobs.get(job.name)) count++;
+    const message = claimsRefusal(caller, job) ?? namesRefusal(state, caller, job);
+    if (message !== undefined) return { status: 403, message };
+  }
+  if (count > JOBS_MAX)
+    return { status: 409, message: `A cluster has at most ${formatCount(JOBS_MAX, "job")}.` };
+  if (new Set([...state.roles.rows(), ...jobs].map(({ role }) => role)).size > ROLES_MAX)
+    return { status: 409, message: `A cluster's jobs use at most ${ROLES_MAX} roles.` };
+  return graphProblem(state, caller, jobs);
+}
+
+export function claimsRefusal(caller: Identity, job: Job): string | undefined {
+  return saveRefusal(caller, { role: job.role, users: [job.user], secrets: secretsOf(job) });
+}
+
+export function changeRefusal(name: string): string {
+  return `Not authorized to change the job '${name}'.`;
+}
+
+function namesRefusal(state: State, caller: Identity, { name, parents }: Job): string | undefined {
+  const before = state.jobs.get(name);
+  if (before && !mayChange(caller, before)) return changeRefusal(name);
+  const hidden = parents?.find((parent) => isHidden(state, caller, parent));
+  return hidden && `Not authorized to follow the job '${hidden}'.`;
+}
+
+function isHidden(state: State, caller: Identity, name: string): boolean {
+  const job = state.jobs.get(name);
+  return job !== undefined && !maySee(caller, job);
+}
+
+function graphProblem(
+  state: State,
+  caller: Identity,
+  jobs: readonly Job[],
+): JobRefusal | undefined {
+  const edges = edgesAfter(state, jobs);
+  const rewired = jobs
+    .filter(({ name, parents }) => parents && !isSameJson(parents, state.parentsOf(name)))
+    .map(({ name }) => name);
+  const counted = new Set<string>();
+  for (const name of rewired) {
+    const relatives = counted.has(name) ? [] : relativesOf(edges, [name]);
+    if (relatives.length > GRAPH_MAX)
+      return {
+        status: 409,
+        message: `The graph of '${name}' would have more than ${formatCount(GRAPH_MAX, "job")}.`,
+      };
+    for (const relative of relatives) counted.add(relative);
+  }
+  const cycle = cycleAbove(edges, rewired)?.map((name) =>
+    isHidden(state, caller, name) ? "…" : name,
+  );
+  return cycle && { status: 400, message: `The parents form a cycle: ${cycle.join(" → ")}.` };
+}
+
+function edgesAfter(state: State, jobs: readonly Job[]): Edges {
+  const parents = new Map(jobs.map((job) => [job.name, job.parents ?? []]));
+  const children = new Map<string, Set<string>>();
+  for (const [child, names] of parents) {
+    for (const name of names)
+      children.set(name, (children.get(name) ?? new Set<string>()).add(child));
+  }
+  return {
+    parentsOf: (name) => parents.get(name) ?? state.parentsOf(name),
+    childrenOf: (name) => [
+      ...state.childrenOf(name).filter((child) => !parents.has(child)),
+      ...(children.get(name) ?? []),
+    ],
+  };
+}

@@ -1,0 +1,151 @@
+/** The tables of jobs. Only what waits or runs is in memory. */
+
+import { principalOfBuiltIn } from "../../../api/built-ins.ts";
+import type { Job } from "../../../protocol/jobs/job.ts";
+import { isTerminal } from "../../../protocol/task-state.ts";
+import { defined } from "../../../std/assert.ts";
+import type { Table } from "../../../std/table.ts";
+import { TimerQueue } from "../../../std/timer-queue.ts";
+import type { ColdTable, Stored } from "../../core/contract.ts";
+import { Session } from "../../core/session.ts";
+import { SetIndex } from "../../core/set-index.ts";
+import { dueTimes, Tables } from "../../core/tables.ts";
+import { JobTable } from "./job-table.ts";
+import {
+  type Attempt,
+  type EndedRun,
+  type ImportRow,
+  type JobRow,
+  type LiveRun,
+  type RoleRow,
+  type Run,
+  type RunName,
+  runKey,
+  type StrayRow,
+} from "./rows.ts";
+
+export class State {
+  readonly tables: Tables;
+  readonly session: Session;
+  readonly jobs: JobTable;
+  readonly definitions: ColdTable<Job>;
+  readonly history: ColdTable<EndedRun>;
+  /** Keys are "parent child". The parent need not exist. */
+  readonly edges: ColdTable<0>;
+  /** The due times of the runs that were started with a key. */
+  readonly requests: ColdTable<number>;
+  /** Under "invented": the latest due time that no schedule gave. */
+  readonly times: ColdTable<number>;
+  readonly imports: Table<ImportRow>;
+  readonly runs: Table<LiveRun>;
+  readonly strays: Table<StrayRow>;
+  readonly roles: Table<RoleRow>;
+  /** Keys of runs: by `tendAtMs`, and by due time those whose parents have news. */
+  readonly timers = new TimerQueue<string>();
+  readonly unchecked = new TimerQueue<string>();
+  /** By role, the keys of the runs that wait for an offer. */
+  readonly queues = new SetIndex();
+  /** The jobs that this step still has to tend. */
+  readonly untended = new Set<string>();
+  readonly #runsOfJob = new SetIndex();
+  readonly #straysOfJob = new SetIndex();
+
+  constructor(stored: Stored) {
+    this.tables = new Tables(stored);
+    this.session = new Session(this.tables, principalOfBuiltIn("jobs"));
+    this.jobs = new JobTable(stored);
+    this.definitions = stored.cold("definition");
+    this.history = stored.cold("history");
+    this.edges = stored.cold("edge");
+    this.times = stored.cold("time");
+    this.requests = stored.cold("request");
+    this.imports = this.tables.open<ImportRow>("import", () => "last");
+    this.roles = this.tables.open<RoleRow>("role", ({ role }) => role);
+    this.runs = this.tables.open<LiveRun>("run", runKey, [
+      dueTimes(this.timers, ({ tendAtMs }) => tendAtMs),
+      dueTimes(this.unchecked, (run) =>
+        run.state === "WAITING" && run.wait.for === "PARENTS" && !run.wait.isChecked
+          ? run.dueMs
+          : undefined,
+      ),
+      this.queues.follower((run) =>
+        run.state === "WAITING" && run.wait.for === "OFFER" ? [run.role] : [],
+      ),
+      this.#runsOfJob.follower(({ name }) => [name]),
+      (_, before, after) => this.#followTask(before, after),
+    ]);
+    this.strays = this.tables.open<StrayRow>("stray", ({ taskId }) => taskId, [
+      this.#straysOfJob.follower(({ name }) => [name]),
+      (taskId, _, stray) => {
+        const { ledger } = this.session;
+        if (stray) ledger.add(taskId, stray.agentId);
+        else ledger.forget(taskId);
+        if (stray?.isKilled) ledger.kill(taskId);
+      },
+    ]);
+  }
+
+  get jobCount(): number {
+    return this.roles.rows().reduce((sum, { jobs }) => sum + jobs, 0);
+  }
+
+  get imported(): ImportRow | undefined {
+    return this.imports.get("last");
+  }
+
+  job(name: string): JobRow {
+    return defined(this.jobs.get(name), `job ${name} exists`);
+  }
+
+  changeJob(name: string, fields: Partial<JobRow>): void {
+    this.jobs.set(name, { ...this.job(name), ...fields });
+  }
+
+  definitionOf(name: string): Job {
+    return defined(this.definitions.get(name), `job ${name} has a definition`);
+  }
+
+  line(named: RunName): Run | undefined {
+    return this.runs.get(runKey(named)) ?? this.history.get(runKey(named));
+  }
+
+  /** Oldest first. */
+  liveRunsOf(name: string): readonly LiveRun[] {
+    return [...this.#runsOfJob.get(name)].sort().flatMap((key) => this.runs.get(key) ?? []);
+  }
+
+  liveCountOf(name: string): number {
+    return this.#runsOfJob.get(name).size;
+  }
+
+  straysOf(name: string): readonly StrayRow[] {
+    return [...this.#straysOfJob.get(name)].flatMap((id) => this.strays.get(id) ?? []);
+  }
+
+  killStraysOf(name: string): void {
+    for (const stray of this.straysOf(name)) this.strays.put({ ...stray, isKilled: true });
+  }
+
+  childrenOf(name: string): readonly string[] {
+    const prefix = `${name} `;
+    return this.edges.keys({ prefix, limit: Infinity }).map((key) => key.slice(prefix.length));
+  }
+
+  parentsOf(name: string): readonly string[] {
+    return this.jobs.get(name)?.rules.parents ?? [];
+  }
+
+  #followTask(before: LiveRun | undefined, after: LiveRun | undefined): void {
+    const { ledger } = this.session;
+    const [old, task] = [liveTaskOf(before), liveTaskOf(after)];
+    if (old && old.taskId !== task?.taskId) ledger.forget(old.taskId);
+    if (task === undefined) return;
+    ledger.add(task.taskId, task.site.agentId);
+    if (after?.state === "RUNNING" && after.stop) ledger.kill(task.taskId);
+  }
+}
+
+export function liveTaskOf(run: Run | undefined): Attempt | undefined {
+  const last = run?.state === "RUNNING" ? run.attempts.at(-1) : undefined;
+  return last && !isTerminal(last.state) ? last : undefined;
+}

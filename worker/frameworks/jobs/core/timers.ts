@@ -1,0 +1,57 @@
+/** What time alone does to live runs. */
+
+import { formatSpan } from "../../../std/readable.ts";
+import { raise, runText } from "./alarms.ts";
+import { failAttempt, timeLimitText } from "./attempts.ts";
+import type { JobsTurn } from "./kinds.ts";
+import { STEP_LINES } from "./limits.ts";
+import { isAway, putRun, timesOf } from "./lines.ts";
+import { enqueue, skipIfOverdue } from "./queue.ts";
+import { type LiveRun, lastAttemptOf, type RunningRun, type WaitingRun } from "./rows.ts";
+import { whyWaiting } from "./selectors.ts";
+import { liveTaskOf } from "./state.ts";
+
+export function tendRuns(turn: JobsTurn): void {
+  const { runs, timers } = turn.state;
+  for (let left = STEP_LINES; left > 0; left--) {
+    const run = runs.get(timers.takeDue(turn.nowMs) ?? "");
+    if (run === undefined) return;
+    if (run.state === "RUNNING") tendRunning(turn, notedIfLate(turn, run));
+    else if (!skipIfOverdue(turn, run)) tendWaiting(turn, notedIfLate(turn, run));
+  }
+}
+
+export function notedIfLate<R extends LiveRun>(turn: JobsTurn, run: R): R {
+  const { state, nowMs } = turn;
+  const { late = Infinity } = timesOf(state.job(run.name).rules, run);
+  if (late > nowMs) return run;
+  const why = run.state === "WAITING" ? whyWaiting(state, run) : "Its task has not started yet.";
+  raise(
+    turn,
+    run.name,
+    "late",
+    `${runText(run)} is ${formatSpan(nowMs - run.expectedMs)} late. ${why}`,
+  );
+  return { ...run, isLate: true };
+}
+
+function tendWaiting(turn: JobsTurn, run: WaitingRun): void {
+  if ("untilMs" in run.wait && run.wait.untilMs <= turn.nowMs) enqueue(turn, run);
+  else putRun(turn, run);
+}
+
+function tendRunning(turn: JobsTurn, before: RunningRun): void {
+  const { state, nowMs } = turn;
+  const { long = Infinity, limit = Infinity } = timesOf(state.job(before.name).rules, before);
+  const { taskId, site, launchedMs, startedMs = launchedMs } = lastAttemptOf(before);
+  const run = long <= nowMs ? { ...before, isLong: true } : before;
+  if (long <= nowMs) {
+    const span = formatSpan(nowMs - startedMs);
+    raise(turn, run.name, "long", `${runText(run)} has been on ${site.hostname} for ${span}`);
+  }
+  if (isAway(run)) state.session.ledger.ask(taskId);
+  const message = timeLimitText(run);
+  if (limit > nowMs) putRun(turn, run);
+  else if (liveTaskOf(run)) putRun(turn, { ...run, stop: { cause: "TIME_LIMIT", message } });
+  else failAttempt(turn, run, message);
+}

@@ -1,0 +1,108 @@
+/** Follows tasks. An update may arrive twice, or after a reconciliation's answer. */
+
+import { commandExitCode } from "../../../protocol/exit-code.ts";
+import { isTerminal } from "../../../protocol/task-state.ts";
+import type * as mesos from "../../../protocol/v1/mesos.ts";
+import { cutText } from "../../../std/cut-text.ts";
+import { neverArrived } from "../../core/launches.ts";
+import { parseTaskId } from "../model/launch.ts";
+import { concludeAttempt, withAttempt } from "./attempts.ts";
+import { stopRun } from "./endings.ts";
+import type { JobsTurn } from "./kinds.ts";
+import { putRun } from "./lines.ts";
+import { enqueue } from "./queue.ts";
+import {
+  type Attempt,
+  isLive,
+  lastAttemptOf,
+  type Run,
+  type RunningRun,
+  runKey,
+  type StrayRow,
+} from "./rows.ts";
+import { liveTaskOf, type State } from "./state.ts";
+
+const MESSAGE_LENGTH = 400;
+/** Only an agent that has seen the end reports these. */
+const CERTAIN_ENDS: readonly mesos.TaskState[] = ["TASK_FINISHED", "TASK_FAILED", "TASK_KILLED"];
+
+export function applyUpdate(turn: JobsTurn, status: mesos.TaskStatus): void {
+  const { state } = turn;
+  const taskId = status.task_id.value;
+  const named = parseTaskId(taskId);
+  const line = named && state.line(named);
+  if (line?.state === "RUNNING" && liveTaskOf(line)?.taskId === taskId) {
+    follow(turn, line, status);
+    return;
+  }
+  const attempt = line?.attempts.find((each) => each.taskId === taskId);
+  if (line && attempt) amend(state, line, attempt, status);
+  const isOver =
+    isTerminal(status.state) ||
+    status.state === "TASK_UNKNOWN" ||
+    CERTAIN_ENDS.some((end) => end === attempt?.state);
+  if (named === undefined || isOver) {
+    state.session.ledger.forget(taskId);
+    state.strays.delete(taskId);
+    if (named) state.untended.add(named.name);
+    return;
+  }
+  // An attempt that was given up must not run beside its successor. Others are somebody's work.
+  const isKilled = named.attempt < (line?.launches ?? 0);
+  addStray(state, {
+    name: named.name,
+    dueMs: named.dueMs,
+    taskId,
+    agentId: status.agent_id?.value,
+    isKilled,
+  });
+}
+
+export function addStray({ strays, tables }: State, stray: Omit<StrayRow, "seq">): void {
+  if (!strays.has(stray.taskId)) strays.put({ ...stray, seq: tables.newSeq() });
+}
+
+function follow(turn: JobsTurn, before: RunningRun, status: mesos.TaskStatus): void {
+  const { nowMs } = turn;
+  const { state, reason } = status;
+  const last = lastAttemptOf(before);
+  // Under another framework id, the master does not know even the tasks that have run.
+  const isUnheardOf = !before.mayHaveRun && last.frameworkId === turn.state.session.frameworkId;
+  if (
+    isUnheardOf &&
+    neverArrived(status) &&
+    (before.stop?.cause ?? "TIME_LIMIT") === "TIME_LIMIT"
+  ) {
+    enqueue(turn, { ...before, attempts: before.attempts.slice(0, -1) });
+    return;
+  }
+  const isRunning = state === "TASK_RUNNING";
+  const run = withAttempt(
+    { ...before, mayHaveRun: true, isImported: isRunning ? undefined : before.isImported },
+    { state, startedMs: last.startedMs ?? (isRunning ? nowMs : undefined) },
+  );
+  if (isTerminal(state))
+    concludeAttempt(turn, withAttempt(run, { ...resultOf(status), endedMs: nowMs }), reason);
+  else if (state === "TASK_UNKNOWN" && run.stop?.cause === "PERSON") stopRun(turn, run, run.stop);
+  else putRun(turn, run);
+}
+
+/** Only the agent's own update has the exit code, and a reconciliation's answer may overtake it. */
+function amend(state: State, line: Run, attempt: Attempt, status: mesos.TaskStatus): void {
+  if (status.state !== attempt.state || status.reason === "REASON_RECONCILIATION") return;
+  const result = resultOf(status);
+  const attempts = line.attempts.map((each) => (each === attempt ? { ...each, ...result } : each));
+  if (isLive(line)) {
+    state.runs.put({ ...line, attempts });
+    return;
+  }
+  const message = line.message === attempt.message ? result.message : undefined;
+  state.history.put(runKey(line), { ...line, attempts, ...(message && { message }) });
+}
+
+function resultOf({ state, message }: mesos.TaskStatus): Pick<Attempt, "exitCode" | "message"> {
+  return {
+    exitCode: state === "TASK_FINISHED" ? 0 : commandExitCode(message ?? ""),
+    message: message ? cutText(message, MESSAGE_LENGTH) : undefined,
+  };
+}
