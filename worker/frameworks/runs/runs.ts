@@ -6,20 +6,16 @@ import { RUN_DEFAULTS, type RunDefinition, runStates } from "../../protocol/runs
 import { SchedulerError } from "../../sdk/error.ts";
 import { textHash } from "../../std/text-hash.ts";
 import type { BuiltIn, Visit } from "../built-in.ts";
-import { bodyOf, parametersOf, Refused, refuse, valid } from "../route.ts";
+import { fitOf, whyWaiting } from "../fit.ts";
+import { bodyOf, granted, parametersOf, Refused, refuse, requestKey, valid } from "../route.ts";
 import { runRefusal } from "./core/commands.ts";
 import { runsCore } from "./core/core.ts";
 import type { RunsKinds } from "./core/kinds.ts";
 import type { RunRow } from "./core/rows.ts";
 import { findRun, listedRun, listRuns, shownRun } from "./core/selectors.ts";
 import { parseRun } from "./definition.ts";
-import { fitOf, whyWaiting } from "./fit.ts";
 import { needsOf } from "./launch.ts";
 
-const requestKey = single(
-  "up to 128 visible ASCII characters",
-  (text) => /^[!-~]{1,128}$/.exec(text)?.[0],
-);
 const filters = {
   state: oneOf([...runStates, "live"]),
   run: anyText,
@@ -74,8 +70,4 @@ const app = new Hono<Environment>({ strict: false })
 /** The digest only catches a key that is used again by mistake. */
 function requestOf(key: string, definition: RunDefinition): RunRow["request"] {
   return { key, digest: String(textHash(JSON.stringify(definition))) };
-}
-
-function granted(reply: RunsKinds["reply"]): RunRow {
-  return reply.ok ? reply.value : refuse(reply.error.status, reply.error.message);
 }

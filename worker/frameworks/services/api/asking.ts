@@ -6,7 +6,7 @@ import { cutText } from "../../../std/cut-text.ts";
 import { nearest } from "../../../std/nearest.ts";
 import type { Result } from "../../../std/result.ts";
 import type { Visit } from "../../built-in.ts";
-import { refuse } from "../../route.ts";
+import { refuse, required } from "../../route.ts";
 import { type CommandError, ERROR_STATUS, errorText } from "../core/errors.ts";
 import type { ServiceRow } from "../core/rows.ts";
 import { findService, listServices } from "../core/selectors.ts";
@@ -24,10 +24,6 @@ export function accepted<T>(result: Result<T, CommandError>): T {
 
 /** For a parameter that may be repeated, and whose values may contain commas. */
 export const texts: Parameter<readonly string[]> = { wanted: "texts", parse: (given) => given };
-
-export function required<T>(value: T | undefined, name: string): T {
-  return value ?? refuse(400, `The parameter '${name}' is missing.`);
-}
 
 export function idOf(parameter: string | undefined): string {
   return absoluteId(required(parameter, "id"));

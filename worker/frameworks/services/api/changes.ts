@@ -3,7 +3,7 @@
 import { anyText, wholeNumber } from "../../../api/parameters.ts";
 import type { Changed } from "../../../protocol/services/answers.ts";
 import { instancesOf, type RunSpec, withInstances } from "../../../protocol/services/run-spec.ts";
-import { bodyOf, parametersOf, refuse, valid } from "../../route.ts";
+import { bodyOf, parametersOf, refuse, required, valid } from "../../route.ts";
 import { pastDeployments } from "../core/history.ts";
 import type { ServiceRow } from "../core/rows.ts";
 import { groupOf, treeOf } from "../core/selectors.ts";
@@ -13,7 +13,7 @@ import { changeKind } from "../model/difference.ts";
 import { ROOT } from "../model/ids.ts";
 import { NO_CHANGE, removeGroup, type TreeChange } from "../model/tree.ts";
 import { apply, CHANGE_PARAMETERS, readingOf } from "./apply.ts";
-import { type Asking, idOf, required, type ServicesVisit, serviceNamed } from "./asking.ts";
+import { type Asking, idOf, type ServicesVisit, serviceNamed } from "./asking.ts";
 import { seenVersion, versionNamed } from "./reads.ts";
 
 const OF_ONE = { ...CHANGE_PARAMETERS, id: anyText };

@@ -10,19 +10,11 @@ import {
 import { instanceName, isNamed } from "../../../protocol/services/instance-name.ts";
 import { cutText } from "../../../std/cut-text.ts";
 import { maySee } from "../../core/rights.ts";
-import { parametersOf, refuse } from "../../route.ts";
+import { parametersOf, refuse, required } from "../../route.ts";
 import { scaleDownRequest } from "../core/plan.ts";
 import type { InstanceRow } from "../core/rows.ts";
 import { instancesOfService } from "../core/selectors.ts";
-import {
-  type Asking,
-  accepted,
-  idOf,
-  required,
-  type ServicesVisit,
-  serviceNamed,
-  texts,
-} from "./asking.ts";
+import { type Asking, accepted, idOf, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
 import { currentDeployment } from "./deployments.ts";
 import { shownInstance, shownStray } from "./shapes.ts";
 

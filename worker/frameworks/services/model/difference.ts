@@ -1,14 +1,9 @@
 /** What differs between two definitions, and whether running tasks have to restart for it. */
 
 import type { RunSpec } from "../../../protocol/services/run-spec.ts";
-import { isObject } from "../../../protocol/wire/descriptor.ts";
-import { isSameJson } from "../../../std/plain-json.ts";
+import { type Change, changesBetween } from "../../task/changes.ts";
 
-export interface Difference {
-  /** Like `cpus`, `env.MODE` or `healthChecks[0].path`. */
-  readonly field: string;
-  readonly before: unknown;
-  readonly after: unknown;
+export interface Difference extends Change {
   readonly restarts: boolean;
 }
 
@@ -18,7 +13,7 @@ export type ChangeKind = "NONE" | "SCALE" | "IN_PLACE" | "RESTART";
 const COUNTS = ["instances", "scaling.instances"];
 
 /** Labels, counts, and what only the scheduler or a load balancer reads. `[]` is any item. */
-const IN_PLACE: ReadonlySet<string> = new Set([
+const IN_PLACE = [
   ...COUNTS,
   "labels",
   "portDefinitions[].labels",
@@ -41,10 +36,16 @@ const IN_PLACE: ReadonlySet<string> = new Set([
   "scheduling",
   "unreachableStrategy",
   "upgradeStrategy",
-]);
+];
 
 export function differences(before: RunSpec, after: RunSpec): Difference[] {
-  return [...split({ field: "", before, after, restarts: true })];
+  return Array.from(changesBetween(before, after), (change) => {
+    const path = change.field.replace(/\[\d+\]/g, "[]");
+    const isInPlace = IN_PLACE.some(
+      (field) => `${path}.`.startsWith(`${field}.`) || path.startsWith(`${field}[`),
+    );
+    return { ...change, restarts: !isInPlace };
+  });
 }
 
 export function changeKind(before: RunSpec, after: RunSpec): ChangeKind {
@@ -52,30 +53,4 @@ export function changeKind(before: RunSpec, after: RunSpec): ChangeKind {
   if (all.length === 0) return "NONE";
   if (all.some(({ restarts }) => restarts)) return "RESTART";
   return all.every(({ field }) => COUNTS.includes(field)) ? "SCALE" : "IN_PLACE";
-}
-
-function* split({ field, before, after, ...outer }: Difference): Iterable<Difference> {
-  if (isSameJson(before, after)) return;
-  const restarts = outer.restarts && !IN_PLACE.has(field.replace(/\[\d+\]/g, "[]"));
-  if (isObject(before) && isObject(after)) {
-    const [from, to] = [new Map(Object.entries(before)), new Map(Object.entries(after))];
-    for (const key of new Set([...from.keys(), ...to.keys()])) {
-      yield* split({
-        field: field ? `${field}.${key}` : key,
-        before: from.get(key),
-        after: to.get(key),
-        restarts,
-      });
-    }
-  } else if (isObjects(before) && isObjects(after) && before.length === after.length) {
-    for (const [index, item] of before.entries()) {
-      yield* split({ field: `${field}[${index}]`, before: item, after: after[index], restarts });
-    }
-  } else {
-    yield { field, before, after, restarts };
-  }
-}
-
-function isObjects(value: unknown): value is readonly object[] {
-  return Array.isArray(value) && value.every(isObject);
 }
