@@ -1,11 +1,12 @@
 /** The jobs framework: one core, behind Rimrock's API and Chronos'. */
 
 import type { BuiltIn } from "../built-in.ts";
+import { serveJobs } from "./api/serve.ts";
 import { jobsCore } from "./core/core.ts";
 import type { JobsKinds } from "./core/kinds.ts";
 
 export const jobs: BuiltIn<JobsKinds> = {
   frameworkName: "chronos",
   core: jobsCore,
-  serve: () => new Response("Not found", { status: 404 }),
+  serve: serveJobs,
 };

@@ -24,6 +24,9 @@ export const jobStates = [
 ] as const;
 export type JobState = (typeof jobStates)[number];
 
+/** A troubled job is failing or has an alarm, and no person has paused it. */
+export const jobStateFilters = [...jobStates, "troubled"] as const;
+
 export const jobRunStates = [
   /** For its first attempt or a retry. */
   "waiting",
@@ -39,7 +42,7 @@ export type JobRunState = (typeof jobRunStates)[number];
 export interface JobRun {
   readonly job: string;
   readonly due: Time;
-  /** Due times in a row that were skipped for one reason share a line. */
+  /** The due times of a long outage or pause share a line. */
   readonly span?: { readonly first: Time; readonly last: Time; readonly count: number } | undefined;
   readonly state: JobRunState;
   readonly cause: "schedule" | "parents" | "hand";
@@ -115,7 +118,7 @@ export interface ShownJob extends ListedJob {
 }
 
 export interface JobFilter extends PageRequest {
-  /** Any of these. */
+  /** Any of these `jobStateFilters`. */
   readonly state?: readonly string[] | undefined;
   /** Every word must occur in the name. */
   readonly text?: string | undefined;
@@ -124,7 +127,7 @@ export interface JobFilter extends PageRequest {
 
 /** Ordered by name. `count` is the matches on all pages; `states` ignores the filter `state`. */
 export type JobPage = Page<"jobs", ListedJob> & {
-  /** Both are absent if there are too many jobs to count. A page may then be short, or empty. */
+  /** Absent if there are too many jobs to count; `states` also for `troubled` alone. */
   readonly count?: number | undefined;
   readonly states?: Counts<JobState> | undefined;
 };
@@ -161,7 +164,7 @@ export interface GraphNode {
 export interface SaveParameters {
   /** Answers with what would happen, and changes nothing. */
   readonly plan?: boolean | undefined;
-  /** Accepts what the present agents can never hold, instead of answering 422. */
+  /** Accepts a job that has a `misfit`, instead of answering 422. */
   readonly anyway?: boolean | undefined;
   /** New jobs begin paused. */
   readonly paused?: boolean | undefined;
@@ -174,7 +177,7 @@ export interface SavedJob {
   readonly paused: boolean;
   readonly words: string;
   readonly preview?: SchedulePreview | undefined;
-  /** Why the agents could not hold it even when empty. */
+  /** Why it cannot run: a parent is missing, or the agents could not hold it even when empty. */
   readonly misfit?: string | undefined;
 }
 

@@ -19,6 +19,11 @@ export interface IntervalSchedule {
   readonly zone?: string | undefined;
 }
 
+/** Tells the two kinds apart, and checks neither. */
+export function scheduleOf(text: string): Schedule {
+  return /^\s*([RP]|\d{4}-)/i.test(text) ? { interval: text } : { cron: text };
+}
+
 /**
  * When a child runs. `all`, `any`: once per due time, when these parents have succeeded for it.
  * `each`: Chronos' rule, when each parent has succeeded since the child last started.

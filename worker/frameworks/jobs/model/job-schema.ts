@@ -7,6 +7,7 @@ import {
   overlapPolicies,
   parentRules,
   type Schedule,
+  scheduleOf,
 } from "../../../protocol/jobs/job.ts";
 import { QUOTED_LENGTH } from "../../../protocol/limits.ts";
 import { isObject } from "../../../protocol/wire/descriptor.ts";
@@ -73,12 +74,7 @@ function zoneAdvice(given: string): string {
 const expression = v.pipe(textUpTo(512), v.trim());
 const cron = fields({ cron: expression, zone });
 const interval = fields({ interval: expression, zone });
-const bareExpression = v.pipe(
-  expression,
-  v.transform(
-    (given): Schedule => (/^[RP]|^\d{4}-/i.test(given) ? { interval: given } : { cron: given }),
-  ),
-);
+const bareExpression = v.pipe(expression, v.transform(scheduleOf));
 
 export const scheduleSchema = v.lazy((given): v.GenericSchema<unknown, Schedule> => {
   if (!isObject(given)) return bareExpression;

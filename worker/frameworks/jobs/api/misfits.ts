@@ -1,0 +1,54 @@
+/** Why jobs that are about to be saved could never run. Only what a save changes is checked. */
+
+import type { Job } from "../../../protocol/jobs/job.ts";
+import { SchedulerError } from "../../../sdk/error.ts";
+import { isSameJson } from "../../../std/plain-json.ts";
+import { fitChecker } from "../../fit.ts";
+import { findJob } from "../core/selectors.ts";
+import { needsOf } from "../model/launch.ts";
+import type { JobsVisit } from "./asking.ts";
+
+/** Each may be compared with every agent. */
+const KINDS_CHECKED = 50;
+
+interface Misfits {
+  /** A sentence, by job. */
+  readonly misfits: ReadonlyMap<string, string>;
+  readonly unchecked?: string | undefined;
+}
+
+export async function misfitsOf(visit: JobsVisit, jobs: readonly Job[]): Promise<Misfits> {
+  const state = visit.state();
+  const misfits = new Map<string, string>();
+  const names = new Set(jobs.map(({ name }) => name));
+  for (const { name, parents = [] } of jobs) {
+    const before = state.parentsOf(name);
+    const missing = parents.find(
+      (it) => !names.has(it) && !before.includes(it) && !findJob(state, visit.caller, it).ok,
+    );
+    if (missing) misfits.set(name, `Its parent '${missing}' does not exist.`);
+  }
+  const resized = jobs.filter((job) => !isSameJson(needsOf(job), state.jobs.get(job.name)?.needs));
+  if (resized.length === 0) return { misfits };
+  try {
+    const whyNever = await fitChecker(visit);
+    if (!whyNever) return { misfits, unchecked: "The cluster has no agents; runs will wait." };
+    const verdicts = new Map<string, string | undefined>();
+    for (const job of resized) {
+      const needs = needsOf(job);
+      const key = JSON.stringify(needs);
+      if (!verdicts.has(key) && verdicts.size === KINDS_CHECKED)
+        return {
+          misfits,
+          unchecked: `The fit was checked only for the jobs before '${job.name}'.`,
+        };
+      const verdict = verdicts.has(key) ? verdicts.get(key) : await whyNever(needs);
+      verdicts.set(key, verdict);
+      if (verdict) misfits.set(job.name, verdict);
+    }
+    return { misfits };
+  } catch (error) {
+    if (!SchedulerError.is(error)) throw error;
+    return { misfits, unchecked: `The fit was not checked: ${error.message}` };
+  }
+}

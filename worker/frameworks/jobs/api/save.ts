@@ -1,0 +1,86 @@
+/** Saves jobs, all of a request or none, and shows beforehand when they would run. */
+
+import { truth } from "../../../api/parameters.ts";
+import type { SavedJob, SavedJobs } from "../../../protocol/jobs/answers.ts";
+import type { Job, SchedulePreview } from "../../../protocol/jobs/job.ts";
+import { ID_BYTES } from "../../../protocol/limits.ts";
+import { isObject } from "../../../protocol/wire/descriptor.ts";
+import { cutText } from "../../../std/cut-text.ts";
+import { defaultRoleOf } from "../../core/rights.ts";
+import { bodyOf, granted, parametersOf, refuse, valid } from "../../route.ts";
+import { changesBetween } from "../../task/changes.ts";
+import { saveProblem } from "../core/save-rules.ts";
+import { findJob } from "../core/selectors.ts";
+import { parseJob, parseSchedule } from "../model/definition.ts";
+import { previewOf } from "../model/preview.ts";
+import type { Asking, JobsVisit } from "./asking.ts";
+import { misfitsOf } from "./misfits.ts";
+import { whenInWords } from "./shapes.ts";
+
+const SAVED_MAX = 1_000;
+
+export async function preview(asking: Asking): Promise<SchedulePreview> {
+  parametersOf(asking, {});
+  const document = await bodyOf(asking);
+  const nowMs = asking.env.nowMs();
+  return previewOf(valid(parseSchedule(document, nowMs), "The schedule"), nowMs);
+}
+
+export async function save(asking: Asking): Promise<SavedJobs> {
+  const { env: visit } = asking;
+  const how = parametersOf(asking, { plan: truth, anyway: truth, paused: truth });
+  const documents = [await bodyOf(asking)].flat();
+  if (documents.length === 0 || documents.length > SAVED_MAX)
+    refuse(422, `Send one job, or a list of 1 to ${SAVED_MAX}.`);
+  const { misfits, unchecked } = await misfitsOf(visit, readJobs(visit, documents));
+  // The stored jobs and the time have moved on while the master answered.
+  const jobs = readJobs(visit, documents);
+  const shown = jobs.map((job) => ({
+    ...savedJob(visit, job, how),
+    misfit: misfits.get(job.name),
+  }));
+  if (how.plan) return { jobs: shown, unchecked };
+  const unfit = shown.find(({ misfit }) => misfit);
+  if (unfit && !how.anyway)
+    refuse(
+      422,
+      `The job '${unfit.name}' cannot run. ${unfit.misfit} To save it and let it wait, set 'anyway'.`,
+    );
+  // An unchanged job is saved too: its runs use the rights of its latest author.
+  const saves = jobs.map((job, at) => ({
+    job,
+    paused: shown[at]?.action === "create" ? how.paused : undefined,
+  }));
+  granted(visit.command({ type: "SAVE_ALL", saves }));
+  return { jobs: shown, unchecked };
+}
+
+function readJobs(visit: JobsVisit, documents: readonly unknown[]): readonly Job[] {
+  const role = defaultRoleOf(visit.caller);
+  const jobs = documents.map((document, at) => {
+    if (!isObject(document)) refuse(422, `Definition ${at + 1} is not an object.`);
+    const name = typeof document.name === "string" ? cutText(document.name, ID_BYTES) : "";
+    const job = parseJob({ role, ...document }, visit.nowMs(), storedJob(visit, name));
+    return valid(job, name ? `The job '${name}'` : `Definition ${at + 1}`);
+  });
+  const problem = saveProblem(visit.state(), visit.caller, jobs);
+  return problem ? refuse(problem.status, problem.message) : jobs;
+}
+
+function storedJob(visit: JobsVisit, name: string): Job | undefined {
+  const state = visit.state();
+  return findJob(state, visit.caller, name).ok ? state.definitionOf(name) : undefined;
+}
+
+function savedJob(visit: JobsVisit, job: Job, { paused = false }): SavedJob {
+  const { name, schedule } = job;
+  const timing = {
+    words: whenInWords(job),
+    preview: schedule && previewOf(schedule, visit.nowMs()),
+  };
+  const before = storedJob(visit, name);
+  if (before === undefined) return { name, action: "create", fields: [], paused, ...timing };
+  const fields = [...changesBetween(before, job)];
+  const action = fields.length > 0 ? "update" : "none";
+  return { name, action, fields, paused: visit.state().job(name).paused !== undefined, ...timing };
+}

@@ -1,0 +1,163 @@
+/** The core's rows as answers. */
+
+import type {
+  JobAttempt,
+  JobRun,
+  JobRunState,
+  JobState,
+  ListedJob,
+} from "../../../protocol/jobs/answers.ts";
+import { formatCount } from "../../../std/readable.ts";
+import {
+  type Alarm,
+  type Attempt,
+  isLive,
+  type JobRow,
+  type Rules,
+  type Run,
+} from "../core/rows.ts";
+import { historyOf, whyAsleep, whyWaiting } from "../core/selectors.ts";
+import type { State } from "../core/state.ts";
+import { wordsOf } from "../model/preview.ts";
+
+export const RUN_STATES: Readonly<Record<Run["state"], JobRunState>> = {
+  WAITING: "waiting",
+  RUNNING: "running",
+  SUCCEEDED: "succeeded",
+  FAILED: "failed",
+  KILLED: "killed",
+  SKIPPED: "skipped",
+};
+const CAUSES: Readonly<Record<Run["trigger"], JobRun["cause"]>> = {
+  SCHEDULE: "schedule",
+  PARENTS: "parents",
+  HAND: "hand",
+  RESTART: "hand",
+  MARK: "hand",
+};
+const ALARMS: Readonly<Record<Exclude<Alarm, "failing">, string>> = {
+  late: "A run has not started in time.",
+  long: "A run has taken too long.",
+  missed: "A due time was skipped.",
+  silent: "No run has succeeded for too long.",
+};
+
+export function timeOf(ms: number): string;
+export function timeOf(ms: number | undefined): string | undefined;
+export function timeOf(ms: number | undefined): string | undefined {
+  return ms === undefined ? undefined : new Date(ms).toISOString();
+}
+
+export function stateOf(state: State, job: JobRow): JobState {
+  const live = state.liveRunsOf(job.name);
+  if (live.length > 0) return live.some((run) => run.state === "RUNNING") ? "running" : "waiting";
+  if (job.paused) return "paused";
+  if (job.counters.errorsSinceLastSuccess > 0) return "failing";
+  if (job.nextDueMs !== undefined) return "scheduled";
+  return job.rules.schedule ? "finished" : "idle";
+}
+
+export function whenInWords({ schedule, parents = [], when }: Rules): string {
+  if (schedule) return wordsOf(schedule);
+  return parents.length === 0
+    ? "By hand"
+    : `After ${parents.join(when === "any" ? " or " : " and ")}`;
+}
+
+export function listedJob(state: State, job: JobRow): ListedJob {
+  const { name, role, rules, counters, paused } = job;
+  const { description, labels } = state.definitionOf(name);
+  const live = state.liveRunsOf(name);
+  const waiting = live.filter((run) => run.state === "WAITING");
+  const [last] = historyOf(state, job, { limit: 1 });
+  return {
+    name,
+    state: stateOf(state, job),
+    paused: paused !== undefined,
+    role,
+    description,
+    labels,
+    schedule: rules.schedule,
+    parents: rules.parents,
+    words: whenInWords(rules),
+    next_due: paused ? undefined : timeOf(job.nextDueMs),
+    last_run: last && shownRun(state, last),
+    counts: {
+      running: live.length - waiting.length,
+      waiting: waiting.length,
+      succeeded: counters.successCount,
+      failed: counters.errorCount,
+      failed_in_a_row: counters.errorsSinceLastSuccess,
+    },
+    why:
+      (live[0] && whyOf(state, live[0])) ??
+      paused?.message ??
+      whyAsleep(state, job) ??
+      troubleOf(job, last),
+  };
+}
+
+function troubleOf(
+  { alarms, counters: { errorsSinceLastSuccess: count } }: JobRow,
+  last: Run | undefined,
+): string | undefined {
+  const sentences = alarms.flatMap((alarm) => (alarm === "failing" ? [] : ALARMS[alarm]));
+  const ending = last?.state === "FAILED" ? `: ${last.message}` : ".";
+  if (count > 0)
+    sentences.push(
+      `${count > 1 ? `${formatCount(count, "run")} in a row` : "The last run"} failed${ending}`,
+    );
+  return sentences.join(" ") || undefined;
+}
+
+export function shownRun(state: State, run: Run): JobRun {
+  const ended = isLive(run) ? undefined : run;
+  const stretch = ended?.stretch;
+  const due = timeOf(run.dueMs);
+  // A restart keeps the earlier attempts, but they do not count towards its duration.
+  const own = run.attempts.filter(
+    ({ launchedMs }) => run.trigger !== "RESTART" || launchedMs >= run.readyMs,
+  );
+  return {
+    job: run.name,
+    due,
+    span: stretch && { first: due, last: timeOf(stretch.lastDueMs), count: stretch.count },
+    state: RUN_STATES[run.state],
+    cause: CAUSES[run.trigger],
+    by: run.by,
+    late: run.isLate ?? false,
+    started: own[0] && shownAttempt(own[0]).started,
+    ended: timeOf(ended?.endedMs),
+    exit_code: own.at(-1)?.exitCode,
+    why: whyOf(state, run),
+    input: run.input,
+    attempts: run.attempts.map(shownAttempt),
+  };
+}
+
+function whyOf(state: State, run: Run): string | undefined {
+  const last = run.attempts.at(-1);
+  if (run.state === "WAITING") return whyWaiting(state, run);
+  if (run.state !== "RUNNING") return run.message;
+  if (last?.state === "TASK_UNREACHABLE")
+    return `${last.site.hostname} is unreachable. The run stays open until that agent returns or is marked gone.`;
+  if (last?.state === "TASK_UNKNOWN")
+    return "The master has forgotten its agent. Kill the run to go on.";
+  if (last?.state === "TASK_FINISHED") return "It waits for its task's report of the result.";
+  return run.stop?.message;
+}
+
+function shownAttempt(attempt: Attempt): JobAttempt {
+  return {
+    number: attempt.number,
+    task_id: attempt.taskId,
+    framework_id: attempt.frameworkId,
+    state: attempt.state,
+    agent_id: attempt.site.agentId,
+    hostname: attempt.site.hostname,
+    started: timeOf(attempt.startedMs ?? attempt.launchedMs),
+    ended: timeOf(attempt.endedMs),
+    exit_code: attempt.exitCode,
+    message: attempt.message,
+  };
+}
