@@ -68,7 +68,7 @@ export type Operands =
 /** The words after the flags, and whether `--` preceded them. */
 export interface OperandValues {
   readonly words: readonly string[];
-  /** The words after `--`, for commands that also take a target. */
+  /** The words after `--`, for commands that take others too. Plain `words` include them. */
   readonly argv?: readonly string[];
   readonly afterDashes: boolean;
 }

@@ -117,6 +117,8 @@ async function namesOf(
   { commands, environment, openTransport }: CommandContext,
 ): Promise<readonly string[]> {
   if (noun === "shell") return [...scripts.keys()];
+  if (noun === "zone" && line.includes("job"))
+    return ["UTC", ...Intl.supportedValuesOf("timeZone")];
   const isGlobal = (word = ""): boolean =>
     /^--(?:master|context|cluster|token-file|header|ca)(?:=|$)/.test(word);
   const globals = line.filter(
@@ -124,7 +126,7 @@ async function namesOf(
   );
   const parsed = parseCommandLine([...globals, "version"], commands, environment);
   if (!parsed.ok || parsed.value.kind !== "RUN") return [];
-  const { records, services } = connect(
+  const { records, services, jobs } = connect(
     chooseTarget({ ...parsed.value, environment }).target,
     openTransport,
   ).operator;
@@ -138,6 +140,8 @@ async function namesOf(
     const found = await services.list({ ...asked, ...options });
     return found.services.map(({ id }) => (typed.startsWith("/") ? id : id.slice(1)));
   }
+  if (noun === "job" || noun === "after")
+    return (await jobs.list({ ...asked, ...options })).jobs.map(({ name }) => name);
   if (noun === "agent")
     return (await records.search("agents", asked, options)).agents.map(({ hostname }) => hostname);
   if (noun !== "framework" && noun !== "role") return [];

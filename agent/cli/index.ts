@@ -17,6 +17,7 @@ import { help } from "./help.ts";
 import { historyCommands } from "./history.ts";
 import { hookCommands } from "./hook.ts";
 import { issuerCommands } from "./issuer.ts";
+import { jobCommands } from "./job/index.ts";
 import { loginCommands } from "./login.ts";
 import { logs } from "./logs.ts";
 import { maintenanceCommands } from "./maintenance.ts";
@@ -45,6 +46,7 @@ export const commands: readonly Command[] = [
   top,
   ui,
   ...serviceCommands,
+  ...jobCommands,
   ...agentCommands,
   ...taskCommands,
   logs,

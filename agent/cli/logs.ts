@@ -66,6 +66,8 @@ interface Wanted extends LogChoice {
   readonly task: mesos.Task;
   /** Begins each line. */
   readonly prefix?: string;
+  /** For a caller that watches the task itself. */
+  readonly ended?: Promise<void>;
 }
 
 /** Returns the exit code. */
@@ -74,7 +76,9 @@ export async function showLogs(
   wanted: Wanted,
   signal: AbortSignal,
 ): Promise<number> {
-  const ended = wanted.follow ? endOf(context, wanted.task, signal) : Promise.resolve();
+  const ended = wanted.follow
+    ? (wanted.ended ?? endOf(context, wanted.task, signal))
+    : Promise.resolve();
   const shown = wanted.streams.map((stream) =>
     showStream(context, wanted, stream, { ended, signal }),
   );

@@ -203,7 +203,7 @@ function operandsOf(
         ? ok({ words: [] })
         : err(`"rimrock ${name}" takes nothing after --`);
     case "words":
-      return ok({ words: [...words, ...(argv ?? [])] });
+      return ok({ words: [...words, ...(argv ?? [])], ...(argv && { argv }) });
     case "targetArgv":
       return targetOf(command, words, argv);
     case "argv":

@@ -1,4 +1,4 @@
-/** Reads the flags of `rimrock run` that describe its task: name, image, volumes and files. */
+/** Reads the flags that describe the task of a run or a job: name, image, volumes and files. */
 
 import { readFileSync, statSync } from "node:fs";
 import { basename } from "node:path";
@@ -6,7 +6,37 @@ import { RUN_FILES_BYTES, type RunFile, type RunVolume } from "../../worker/prot
 import { isInSandbox, isOutputFile, isTaskName, NAME_RULE } from "../../worker/sdk/run-task.ts";
 import { formatBytes } from "../../worker/std/bytes.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
+import type { Flags } from "./command.ts";
 import { parseEach } from "./parse.ts";
+import { secretFlags } from "./run-secrets.ts";
+
+export const taskFlags = {
+  env: {
+    kind: "texts",
+    short: "e",
+    placeholder: "K=V",
+    help: "environment variable of the task",
+  },
+  file: {
+    kind: "texts",
+    placeholder: "LOCAL[:NAME]",
+    help: "file of this machine that the task finds as NAME",
+  },
+  image: { kind: "text", placeholder: "IMAGE", help: "container image to run in, like alpine:3" },
+  volume: {
+    kind: "texts",
+    short: "v",
+    placeholder: "HOST:CONTAINER[:ro]",
+    help: "folder of the agent's machine that the task sees",
+  },
+  ...secretFlags,
+  user: {
+    kind: "text",
+    short: "u",
+    placeholder: "USER",
+    help: "user to run as (default: the agent's own)",
+  },
+} as const satisfies Flags;
 
 export function imageOf(
   image: string | undefined,

@@ -11,9 +11,9 @@ import { formatBytes } from "../../worker/std/bytes.ts";
 import { type CommandContext, defineCommand, failUsage, orFail } from "./command.ts";
 import { EXIT_INTERRUPTED, EXIT_NO_STATUS, EXIT_TIMEOUT, exitCodeOf } from "./exit-code.ts";
 import { parseEach } from "./parse.ts";
-import { imageOf, pairs, readFiles, taskName, volumeOf } from "./run-command.ts";
+import { imageOf, pairs, readFiles, taskFlags, taskName, volumeOf } from "./run-command.ts";
 import { type RunPrinter, runPrinter } from "./run-printer.ts";
-import { runSecrets, secretFlags } from "./run-secrets.ts";
+import { runSecrets } from "./run-secrets.ts";
 import { FAILOVER_SECONDS, type InstanceEnd, RunFramework } from "./run-tasks.ts";
 import { submitRun } from "./runs.ts";
 
@@ -65,31 +65,7 @@ rimrock runs for following it, and for groups of tasks.`,
     disk: { kind: "size", placeholder: "SIZE", help: "disk of each task", minimum: 0, fallback: 0 },
     name: { kind: "text", placeholder: "NAME", help: "name of the task (default: the command's)" },
     role: { kind: "text", placeholder: "ROLE", help: "role whose share is used", fallback: "*" },
-    env: {
-      kind: "texts",
-      short: "e",
-      placeholder: "K=V",
-      help: "environment variable of the task",
-    },
-    file: {
-      kind: "texts",
-      placeholder: "LOCAL[:NAME]",
-      help: "file of this machine that the task finds as NAME",
-    },
-    image: { kind: "text", placeholder: "IMAGE", help: "container image to run in, like alpine:3" },
-    volume: {
-      kind: "texts",
-      short: "v",
-      placeholder: "HOST:CONTAINER[:ro]",
-      help: "folder of the agent's machine that the task sees",
-    },
-    ...secretFlags,
-    user: {
-      kind: "text",
-      short: "u",
-      placeholder: "USER",
-      help: "user to run as (default: the agent's own)",
-    },
+    ...taskFlags,
     workdir: { kind: "text", short: "w", placeholder: "DIR", help: "folder to start in" },
     instances: {
       kind: "integer",

@@ -43,7 +43,10 @@ function linesOf<T>(
   const cells = shown.map(([head, cell]) => {
     const texts = items.map((item) => printable(cell(item)));
     if (head === "STATE") return texts.map((state) => paint(terminal, stateColour(state), state));
-    return keyboard.size() && environment.TERM !== "dumb" && !isWide && head !== "NAME"
+    return keyboard.size() &&
+      environment.TERM !== "dumb" &&
+      !isWide &&
+      !["NAME", "DUE"].includes(head)
       ? forPeople(texts)
       : texts;
   });
@@ -73,5 +76,7 @@ export function stateColour(state: string): Colour {
   if (/FAIL|ERROR|LOST|DROPPED|UNREACHABLE|UNHEALTHY|OBSTRUCTED|DISCONNECTED/i.test(state))
     return "red";
   if (/RUNNING|^ACTIVE|^CONNECTED/i.test(state)) return "cyan";
-  return /FINISHED|KILLED|COMPLETED|REMOVED|GONE/i.test(state) ? "dim" : "yellow";
+  return /FINISHED|SUCCEEDED|SCHEDULED|IDLE|KILLED|COMPLETED|REMOVED|GONE/i.test(state)
+    ? "dim"
+    : "yellow";
 }

@@ -11,11 +11,11 @@ import {
   failUsage,
   someOperands,
 } from "../command.ts";
+import { readDefinitions } from "../definition-file.ts";
 import { lastOf } from "../names.ts";
 import { printJson } from "../print.ts";
 import { serviceIn, serviceOperand } from "./operands.ts";
 import { printPlan } from "./plan-text.ts";
-import { readDefinitions } from "./service-file.ts";
 import { conclude, WAIT_HELP, waitFlags } from "./wait.ts";
 
 export const changeFlags = {

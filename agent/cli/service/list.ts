@@ -7,9 +7,9 @@ import { instanceName } from "../../../worker/protocol/services/instance-name.ts
 import { type CommandContext, failUsage } from "../command.ts";
 import { defineList } from "../list/list-command.ts";
 import { type Columns, printListing } from "../list/listing.ts";
+import { allPages } from "../list/pages.ts";
 import { warn } from "../print.ts";
 import { serviceIn, serviceOperand } from "./operands.ts";
-import { allPages } from "./pages.ts";
 
 const filters = {
   state: { kind: "texts", placeholder: "STATE", help: "only in this state" },

@@ -4,8 +4,8 @@ import type { MarathonExport } from "../../../worker/protocol/services/answers.t
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
 import { type CommandContext, fail, failUsage } from "../command.ts";
+import { readText } from "../definition-file.ts";
 import { fieldsOf } from "../list/output.ts";
-import { readText } from "./service-file.ts";
 
 const FILE_BYTES = 256 * 1024 * 1024;
 /** These describe what runs, and can be far larger than the definition. */

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { readDefinitions } from "../../../agent/cli/service/service-file.ts";
+import { readDefinitions } from "../../../agent/cli/definition-file.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "service file "));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -38,7 +38,7 @@ test.each([
   ["twice.yaml", "id: a\nid: b\n", "unique at line 2"],
   ["tag.yaml", "id: !Ref name\n", "!Ref"],
   ["loop.yaml", "&a { id: *a }\n", "contains itself"],
-  ["prose.txt", "hello", "an object with an id"],
+  ["prose.txt", "hello", "an object"],
   ["unset.ts", "export default { instances: Number(undefined) };", "instances is NaN"],
   ["named.ts", "export const web = {};", "no default export"],
   ["broken.ts", "\nexport default {", "broken.ts:2:"],

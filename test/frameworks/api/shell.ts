@@ -1,4 +1,4 @@
-/** The command `rimrock service` on a cluster in this process. */
+/** The command `rimrock` on a cluster in this process. */
 
 import { runCli } from "../../../agent/cli/cli.ts";
 import { commands } from "../../../agent/cli/index.ts";

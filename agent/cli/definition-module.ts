@@ -4,8 +4,8 @@ import { readFile } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { Plugin } from "esbuild";
-import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { decodeText } from "../../options/sources.ts";
+import { err, ok, type Result } from "../../worker/std/result.ts";
+import { decodeText } from "../options/sources.ts";
 
 /** esbuild itself reads only UTF-8. */
 const anyEncoding: Plugin = {

@@ -2,14 +2,14 @@
 
 import { createReadStream } from "node:fs";
 import { extname } from "node:path";
-import { REQUEST_BYTES, REQUEST_JSON } from "../../../worker/protocol/limits.ts";
-import { parseJson } from "../../../worker/protocol/wire/json-text.ts";
-import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { decodeText, jsonMistake } from "../../options/sources.ts";
-import { errnoOf } from "../../shell/errno.ts";
-import { fail, type Keyboard } from "../command.ts";
-import { readAll } from "../hidden-input.ts";
-import { runModule } from "./service-module.ts";
+import { REQUEST_BYTES, REQUEST_JSON } from "../../worker/protocol/limits.ts";
+import { parseJson } from "../../worker/protocol/wire/json-text.ts";
+import { err, ok, type Result } from "../../worker/std/result.ts";
+import { decodeText, jsonMistake } from "../options/sources.ts";
+import { errnoOf } from "../shell/errno.ts";
+import { fail, type Keyboard } from "./command.ts";
+import { runModule } from "./definition-module.ts";
+import { readAll } from "./hidden-input.ts";
 
 interface Input {
   readonly keyboard: Pick<Keyboard, "bytes">;
@@ -73,7 +73,7 @@ async function parseYaml(text: string): Promise<Result<unknown, string>> {
 /** Refuses the values that JSON would silently turn into "not given". */
 function jsonOf(definition: unknown, name: string): string {
   if (typeof definition !== "object" || definition === null)
-    fail(`${name}: a definition is an object with an id, not ${String(definition).slice(0, 40)}`);
+    fail(`${name}: a definition is an object, not ${String(definition).slice(0, 40)}`);
   try {
     return JSON.stringify(definition, (field, value: unknown) => {
       if (typeof value === "bigint") return Number(value);

@@ -1,0 +1,78 @@
+import { execFileSync } from "node:child_process";
+import { userInfo } from "node:os";
+import { expect, test } from "vitest";
+import { orFail } from "../../../agent/cli/command.ts";
+import { type CrontabOptions, parseCrontab } from "../../../agent/cli/job/crontab.ts";
+
+function read(text: string, form?: CrontabOptions["form"]) {
+  return orFail(parseCrontab(text, { form, prefix: "p", zone: "UTC", users: new Set(["root"]) }));
+}
+
+test.each(["\n", "\r\n", "\r"])(
+  "variables apply to the lines below them, with %j between",
+  (end) => {
+    const lines = [
+      "# note",
+      "@daily one",
+      "",
+      ' A = " b "',
+      "B=$A # c",
+      "CRON_TZ=Asia/Tokyo",
+      "MAILTO=ops",
+      "09,39 *\t* * mon  X=1 two",
+      "CRON_TZ=",
+      "-* * * * * one",
+    ];
+    const entries = read(lines.join(end));
+    expect(entries).toMatchObject([
+      { line: 2, job: { name: "p-one", schedule: { cron: "@daily", zone: "UTC" } } },
+      {
+        line: 8,
+        job: {
+          name: "p-two",
+          schedule: { cron: "09,39 * * * mon", zone: "Asia/Tokyo" },
+          env: { A: " b ", B: "$A # c" },
+          owner: "ops",
+        },
+      },
+      { line: 10, job: { name: "p-one.2", schedule: { zone: "UTC" } } },
+    ]);
+    expect(entries[0]?.job.env).toEqual({});
+  },
+);
+
+test.each([
+  ["@daily echo 100\\% 'a\\.b' # note", "100% a\\.b\n"],
+  ["@daily true; cat%it's $A%%5\\%", "it's $A\n\n5%\n"],
+  ["@daily cat%a%", "a\n"],
+  ["@daily echo $LOGNAME $HOME", `${userInfo().username} ${userInfo().homedir}\n`],
+  ["SHELL=/bin/echo\n@daily it's", "-c it's\n"],
+  ["@daily test . -ef ~ -o ! -d ~ && echo home", "home\n"],
+])("a shell runs %j as cron would", (text, output) => {
+  const options = { env: { PATH: process.env.PATH }, encoding: "utf8" } as const;
+  expect(execFileSync("sh", ["-c", read(text)[0]?.job.cmd ?? ""], options)).toBe(output);
+});
+
+test("the system form names users, and @reboot leaves a job to run by hand", () => {
+  expect(
+    read("@reboot www-data\tif [ -x /a ]; then nice -n5 /opt/warm.sh; fi", "system"),
+  ).toMatchObject([
+    {
+      job: { name: "p-warm", user: "www-data", schedule: undefined },
+      notes: [expect.stringContaining("only by hand")],
+    },
+  ]);
+});
+
+test.each<[string, string, CrontabOptions["form"]?]>([
+  ["* * * * backup", "five fields"],
+  ["export A=1", "NAME=VALUE"],
+  ["0 0 2 * * * backup", "more than the five"],
+  ["0 0 2 * * MON-FRI backup", "more than the five"],
+  ["@daily root backup", "--form system"],
+  ["@daily /opt/backup now", "needs a user", "system"],
+  ["@daily -n backup", "an option"],
+  ["@daily %text", "no command"],
+])("%j is refused with its line", (text, problem, form = undefined) => {
+  expect(() => read(`\n${text}`, form)).toThrow(new RegExp(`^line 2 .*${problem}`));
+});
