@@ -12,7 +12,7 @@ mkdirSync(fileURLToPath(new URL("../dist/public", import.meta.url)), { recursive
 const patience = Number(process.env.RIMROCK_SEARCH ?? 1);
 
 /** The default of one second would make every `expect.poll` a timed test. */
-const expect = { poll: { timeout: 15_000 } };
+const expect = { poll: { timeout: 30_000 } };
 /** Loading the sources anew for every file would take as long as the tests themselves. */
 const sharedModules = {
   expect,

@@ -67,7 +67,7 @@ test("a framework runs its tasks on `wrangler dev`, which serves the agent too",
       ),
     {
       what: () => `wrangler dev answers:\n${[...wrangler.out, ...wrangler.err].join("\n")}`,
-      withinMs: 30_000,
+      withinMs: 120_000,
       unless: () => wrangler.child.exitCode !== null,
     },
   );

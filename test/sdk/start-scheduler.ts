@@ -1,13 +1,8 @@
 /** A scheduler on a fake master, whose events are collected until the test's end. */
-import { afterEach } from "vitest";
+import { onTestFinished } from "vitest";
 import type { SchedulerEvent } from "../../worker/sdk/event.ts";
 import { Scheduler, type SchedulerOptions } from "../../worker/sdk/scheduler.ts";
 import { type FakeMaster, MASTER_URL } from "./fake-master.ts";
-
-const abort: AbortController[] = [];
-afterEach(() => {
-  for (const controller of abort.splice(0)) controller.abort();
-});
 
 export const TASK = { name: "t", task_id: { value: "t1" }, command: { value: "true" } };
 
@@ -22,7 +17,7 @@ export function start(master: FakeMaster, options: Partial<SchedulerOptions> = {
     ...options,
   });
   const controller = new AbortController();
-  abort.push(controller);
+  onTestFinished(() => controller.abort());
   const events: SchedulerEvent[] = [];
   const run = { onEvent: async (_event: SchedulerEvent): Promise<void> => {} };
   const done = (async () => {

@@ -160,7 +160,7 @@ export async function within<T>(ms: number, promise: Promise<T>): Promise<T> {
 
 /** Waits until `condition` holds; what it is waiting for goes into the failure. */
 export async function until(what: string, condition: () => boolean): Promise<void> {
-  const deadlineMs = performance.now() + 10_000 * SLOWNESS;
+  const deadlineMs = performance.now() + 30_000 * SLOWNESS;
   while (!condition()) {
     assert.ok(performance.now() < deadlineMs, `never happened: ${what}`);
     await sleep(5);

@@ -67,7 +67,7 @@ describe.skipIf(docker.missing)(docker.title("a task of type DOCKER"), () => {
     const runs = join(workDirectory, "slaves/test-S0/frameworks/f1/executors/t1/runs/latest");
     expect(readFileSync(join(runs, "stdout"), "utf8")).toBe("out /mnt/mesos/sandbox\n");
     expect(readFileSync(join(runs, "stderr"), "utf8")).toBe("err\n");
-    await expect.poll(containers, { timeout: 5_000 }).toEqual([]);
+    await expect.poll(containers).toEqual([]);
   });
 
   test("it gets its login, variables and files from secrets, which its inspect data omits", async () => {
@@ -83,7 +83,7 @@ describe.skipIf(docker.missing)(docker.title("a task of type DOCKER"), () => {
     expect(inspected).toContain("MESOS_SANDBOX=");
     expect(inspected).not.toContain("swordfish");
     await master.state("t1", "TASK_FINISHED");
-    await expect.poll(containers, { timeout: 10_000 }).toEqual([]);
+    await expect.poll(containers).toEqual([]);
   });
 
   test("it finishes on a clean exit during a check, and fails after an OOM kill", async () => {

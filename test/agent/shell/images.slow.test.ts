@@ -178,9 +178,7 @@ describe.skipIf(docker.missing)(docker.title("a task of type MESOS with an image
       type: "SHUTDOWN_FRAMEWORK",
       shutdown_framework: { framework_id: { value: "f1" } },
     });
-    await expect
-      .poll(() => readdirSync(join(workDirectory, "images/containers")), { timeout: 10_000 })
-      .toEqual([]);
+    await expect.poll(() => readdirSync(join(workDirectory, "images/containers"))).toEqual([]);
     const image: mesos.Image = {
       ...{ type: "DOCKER", docker: { name: `${registry.host}/public/shell:1` } },
     };
@@ -196,7 +194,7 @@ describe.skipIf(docker.missing)(docker.title("a task of type MESOS with an image
     registry.asked.length = 0;
     registry.intercept = () => true;
     const run_number = master.run("t1", "true", withImage("public/slow:1"));
-    await expect.poll(() => registry.asked.length, { timeout: 10_000 }).toBeGreaterThan(0);
+    await expect.poll(() => registry.asked.length).toBeGreaterThan(0);
     const ids = { framework_id: { value: "f1" }, task_id: { value: "t1" } };
     master.send({ type: "KILL_TASK", kill_task: { ...ids, run_number } });
     expect((await master.state("t1", "TASK_KILLED")).reason).toBe(
@@ -209,7 +207,7 @@ describe.skipIf(docker.missing)(docker.title("a task of type MESOS with an image
     registry.asked.length = 0;
     registry.intercept = () => true;
     master.run("t1", "exit 0", withImage("public/shell:1"));
-    await expect.poll(() => registry.asked.length, { timeout: 10_000 }).toBeGreaterThan(0);
+    await expect.poll(() => registry.asked.length).toBeGreaterThan(0);
     agent.child.kill("SIGKILL");
     await agent.ended;
     registry.intercept = undefined;

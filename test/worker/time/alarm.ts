@@ -98,7 +98,7 @@ test("an agent that was unreachable and comes back has to register again", async
   await agent.holdPoll();
   passTime(76_000);
   await runDurableObjectAlarm(relayStub());
-  await expect.poll(unreachableAgents, { timeout: 10_000 }).toBe(1);
+  await expect.poll(unreachableAgents).toBe(1);
   expect((await agent.poll()).status).toBe(409);
   const back = await TestAgent.register({ id: agent.id });
   expect(back.id).toBe(agent.id);

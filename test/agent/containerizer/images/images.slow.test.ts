@@ -14,6 +14,7 @@ import {
   MEGABYTE,
   newContainerId,
   output,
+  processesWith,
   run,
   specOf,
   start,
@@ -308,8 +309,9 @@ describe.skipIf(docker.missing)(docker.title("a container with an image"), () =>
 describe.skipIf(docker.missing)(docker.title("inside a container with an image"), () => {
   test("a command has the same files, and its user, and no way out", async () => {
     await inImageLab(async (lab) => {
-      const outer = await start(lab, `touch /made; exec sleep ${uniqueSleep()}`, shell());
-      await until("the outer command runs", () => existsSync(join(upperOf(lab, outer), "made")));
+      const mark = uniqueSleep();
+      const outer = await start(lab, `touch /made; exec sleep ${mark}`, shell());
+      await until("the outer command sleeps", () => processesWith(mark).length > 0);
       const inside = { inside: outer.containerId, sandboxDirectory: outer.sandboxDirectory };
       const ran = await run(
         lab,
