@@ -9,17 +9,16 @@
  */
 
 import { expect } from "vitest";
-import { isObject } from "../../../worker/protocol/wire/descriptor.ts";
 import { defined } from "../../../worker/std/assert.ts";
 import type { TestCluster } from "../support/cluster.ts";
 import type { TestTask } from "../support/task.ts";
+import { REQUEST, select } from "../support/transcripts.ts";
 import { Aliases } from "./aliases.ts";
 import { refusedFields } from "./allowed-fields.ts";
 import { listen } from "./listen.ts";
 
 export const RESOURCES = "cpus:64;mem:65536;disk:10000;ports:[31000-31999]";
 
-const REQUEST = /^([A-Z]+) (\S+)(?: (?![|>])(.*?))?(?: \| (.*?))?(?: > (\w+))?$/;
 const SHOWN_HEADERS = ["Location", "Marathon-Deployment-Id", "Allow", "Warning"];
 const ENDS = ["TASK_FAILED", "TASK_FINISHED", "TASK_KILLED"] as const;
 
@@ -151,13 +150,6 @@ export class Player {
     const agent = this.#cluster.agents.find(({ hostname }) => hostname === name);
     return defined(agent, `${name} is an agent`);
   }
-}
-
-function select(value: unknown, fields: string): unknown {
-  if (Array.isArray(value)) return value.map((item) => select(item, fields));
-  if (!isObject(value)) return undefined;
-  if (!fields.includes(",")) return value[fields];
-  return Object.fromEntries(fields.split(",").map((field) => [field, value[field]]));
 }
 
 /** Plans and definitions show as their ids. */
