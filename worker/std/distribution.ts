@@ -45,13 +45,13 @@ export class Distribution {
     metrics[`${name}/count`] = values.length;
     metrics[`${name}/min`] = values[0] ?? 0;
     metrics[`${name}/max`] = values.at(-1) ?? 0;
-    for (const [label, share] of PERCENTILES) metrics[`${name}/${label}`] = at(values, share);
+    for (const [label, share] of PERCENTILES) metrics[`${name}/${label}`] = quantile(values, share);
     return metrics;
   }
 }
 
 /** The quantile `share` of the sorted `values`, linearly interpolated. */
-function at(values: readonly number[], share: number): number {
+export function quantile(values: readonly number[], share: number): number {
   const place = share * (values.length - 1);
   const below = Math.floor(place);
   const low = values[below] ?? 0;

@@ -2,11 +2,15 @@
 
 import type { BuiltIn } from "../built-in.ts";
 import { serveJobs } from "./api/serve.ts";
+import { serveChronos } from "./chronos/serve.ts";
 import { jobsCore } from "./core/core.ts";
 import type { JobsKinds } from "./core/kinds.ts";
 
 export const jobs: BuiltIn<JobsKinds> = {
   frameworkName: "chronos",
   core: jobsCore,
-  serve: serveJobs,
+  serve(request, visit) {
+    if (new URL(request.url).pathname.startsWith("/chronos")) return serveChronos(request, visit);
+    return serveJobs(request, visit);
+  },
 };

@@ -13,7 +13,11 @@ import { withoutUndefined } from "../../std/plain-json.ts";
 import { DRIVER_OPTION } from "./container-rules.ts";
 import type { BoundPort } from "./ports.ts";
 
-const DOCKER_NETWORKS = { host: "HOST", "container/bridge": "BRIDGE", container: "USER" } as const;
+export const DOCKER_NETWORKS = {
+  host: "HOST",
+  "container/bridge": "BRIDGE",
+  container: "USER",
+} as const;
 
 export function containerInfo(
   task: TaskFields,

@@ -32,6 +32,10 @@ const WRONG_TYPES: ReadonlyMap<string, string> = new Map([
   ["error.expected.jsboolean", "must be true or false"],
 ]);
 
+export function inWords(message: string): string {
+  return WRONG_TYPES.get(message) ?? message;
+}
+
 export function parse<Output>(
   schema: v.GenericSchema<unknown, Output>,
   document: unknown,
@@ -41,7 +45,7 @@ export function parse<Output>(
   if (parsed.success) return ok(parsed.output);
   const problemOf = ({ path, message }: v.GenericIssue): Problem => [
     (path ?? []).map(({ key }) => (typeof key === "number" ? `(${key})` : `/${key}`)).join(""),
-    dialect === "RIMROCK" ? (WRONG_TYPES.get(message) ?? message) : message,
+    dialect === "RIMROCK" ? inWords(message) : message,
   ];
   const mistyped = parsed.issues.filter(({ message }) => WRONG_TYPES.has(message));
   if (mistyped.length === 0) return err(invalid(parsed.issues.map(problemOf)));

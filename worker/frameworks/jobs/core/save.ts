@@ -4,7 +4,7 @@ import type { Identity } from "../../../api/identity.ts";
 import type { Job } from "../../../protocol/jobs/job.ts";
 import { utf8Length } from "../../../protocol/wire/utf8.ts";
 import { defined } from "../../../std/assert.ts";
-import { isSameJson, withoutUndefined } from "../../../std/plain-json.ts";
+import { isSameJson } from "../../../std/plain-json.ts";
 import { err, ok } from "../../../std/result.ts";
 import { authorOf } from "../../core/rights.ts";
 import { needsOf } from "../model/launch.ts";
@@ -44,7 +44,7 @@ export function saveJobs(
     // Past due times belong to the old schedule.
     if (state.jobs.get(job.name)) catchUp(turn, job.name);
     const row = putJob(turn, caller, job);
-    state.changeJob(job.name, { counters: { ...row.counters, ...withoutUndefined(counters) } });
+    state.changeJob(job.name, { counters: { ...row.counters, ...counters } });
     if (paused !== undefined) setPaused(turn, caller, job.name, { paused });
   }
   const names = saves.map(({ job }) => job.name);

@@ -16,9 +16,7 @@ const PARAMETERS_MAX = 100;
 
 export function* jobProblems(job: Job, nowMs: number, before: Job | undefined): Problems {
   const { role, allowedHours, backoff } = job;
-  if (utf8Length(JSON.stringify(job)) > DEFINITION_BYTES) {
-    yield ["", `A job must not exceed ${formatBytes(DEFINITION_BYTES)}; fetch large files by URL`];
-  }
+  yield* sizeProblems(job);
   yield* jobTaskProblems(job);
   const roleProblem = checkRole(role);
   if (roleProblem !== undefined) yield ["/role", roleProblem];
@@ -30,6 +28,12 @@ export function* jobProblems(job: Job, nowMs: number, before: Job | undefined): 
   }
   if (backoff.maxSeconds < backoff.seconds) {
     yield ["/backoff/maxSeconds", `must be at least 'seconds' (${backoff.seconds})`];
+  }
+}
+
+export function* sizeProblems(job: Job): Problems {
+  if (utf8Length(JSON.stringify(job)) > DEFINITION_BYTES) {
+    yield ["", `A job must not exceed ${formatBytes(DEFINITION_BYTES)}; fetch large files by URL`];
   }
 }
 

@@ -2,6 +2,7 @@
 
 import { decodePath } from "../../../api/request.ts";
 import type { Visit } from "../../built-in.ts";
+import { leaderOf } from "../../foreign-server.ts";
 import { findService } from "../core/selectors.ts";
 import type { ServicesKinds } from "../core/state.ts";
 import { ROOT, segmentsOf } from "../model/ids.ts";
@@ -13,7 +14,7 @@ import { groupRoutes } from "./routes/groups.ts";
 import { loggingRoutes } from "./routes/logging.ts";
 import { metricRoutes } from "./routes/metrics.ts";
 import { podRoutes } from "./routes/pods.ts";
-import { leaderOf, serverRoutes } from "./routes/server.ts";
+import { serverRoutes } from "./routes/server.ts";
 import { taskRoutes } from "./routes/tasks.ts";
 
 /** Ids hold slashes and are followed by suffixes, which routers by segments cannot express. */

@@ -2,12 +2,11 @@
 
 import * as v from "valibot";
 import { SchedulerError } from "../../../../sdk/error.ts";
+import { LEVELS, loggersOf } from "../../../foreign-server.ts";
 import { fields, oneOf, text, whole } from "../../../task/schema.ts";
 import { failure, json } from "../answers.ts";
 import { type Exchange, type Routes, withBody } from "../exchange.ts";
 
-/** By the master's verbosity, from 0. */
-const LEVELS = ["info", "debug", "trace"] as const;
 const DEFAULT_SECONDS = 3_600;
 
 const change = fields({
@@ -24,8 +23,7 @@ export const loggingRoutes: Routes = {
 };
 
 async function show({ visit }: Exchange): Promise<Response> {
-  const answer = await visit.operator.ask({ type: "GET_LOGGING_LEVEL" });
-  return json({ ROOT: (LEVELS[answer.get_logging_level?.level ?? 0] ?? "trace").toUpperCase() });
+  return json(await loggersOf(visit.operator));
 }
 
 async function set({ visit }: Exchange, body: v.InferOutput<typeof change>): Promise<Response> {

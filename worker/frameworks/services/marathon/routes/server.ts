@@ -1,6 +1,7 @@
 /** What a Marathon server says about itself, and the parts of its API that do not exist here. */
 
 import { ANY_ROLE } from "../../../../resources/roles.ts";
+import { leaderOf } from "../../../foreign-server.ts";
 import { VERSIONS_KEPT } from "../../core/versions.ts";
 import { FIRST_SERVICE_PORT, LAST_SERVICE_PORT } from "../../model/service-ports.ts";
 import { empty, failure, json } from "../answers.ts";
@@ -26,13 +27,6 @@ export const serverRoutes: Routes = {
   "/v2/artifacts/{group}": { ANY: () => failure(404, NO_ARTIFACTS) },
   "/v2/eventSubscriptions": { ANY: () => failure(404, NO_CALLBACKS) },
 };
-
-/** The only server is the one that the caller has reached. */
-export function leaderOf({ clusterUrl }: { readonly clusterUrl: string }) {
-  const { protocol, hostname, port: given } = new URL(clusterUrl);
-  const port = Number(given) || (protocol === "https:" ? 443 : 80);
-  return { protocol, hostname, port, address: `${hostname}:${port}` };
-}
 
 function info({ visit }: Exchange): Response {
   const { protocol, hostname, port, address } = leaderOf(visit);
