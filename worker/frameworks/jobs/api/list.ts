@@ -10,7 +10,7 @@ import {
 import { maySee } from "../../core/rights.ts";
 import { parametersOf } from "../../route.ts";
 import { isTroubled, type JobRow } from "../core/rows.ts";
-import type { Asking, JobsVisit } from "./asking.ts";
+import { type Asking, giveWay, type JobsVisit } from "./asking.ts";
 import { Explainer } from "./explainer.ts";
 import { stateOf } from "./shapes.ts";
 
@@ -31,11 +31,14 @@ export async function list(asking: Asking): Promise<JobPage> {
   const { env: visit } = asking;
   const filter = parametersOf(asking, PARAMETERS);
   const { cursor = "", role } = filter;
-  const isCounted = namesOf(visit, { state: filter.state }).length < BATCH;
+  const total = wantsTroubled(filter)
+    ? namesOf(visit, { state: filter.state }).length
+    : visit.state().jobCount;
+  const isCounted = total < BATCH;
   let batch = readBatch(visit, { ...filter, cursor: isCounted ? undefined : filter.cursor });
   // A cursor is a name, so a page can end only at a job that the caller sees.
   while (batch.jobs.length === 0 && batch.next !== undefined) {
-    await new Promise((resolve) => setTimeout(resolve, 0));
+    await giveWay();
     batch = readBatch(visit, { ...filter, cursor: batch.next });
   }
   const states: { [S in JobState]?: number } = {};

@@ -13,11 +13,12 @@ import { saveProblem } from "../core/save-rules.ts";
 import { findJob } from "../core/selectors.ts";
 import { parseJob, parseSchedule } from "../model/definition.ts";
 import { previewOf } from "../model/preview.ts";
-import type { Asking, JobsVisit } from "./asking.ts";
+import { type Asking, giveWay, type JobsVisit } from "./asking.ts";
 import { misfitsOf } from "./misfits.ts";
 import { whenInWords } from "./shapes.ts";
 
 const SAVED_MAX = 1_000;
+const PREVIEWS_AT_ONCE = 50;
 
 export async function preview(asking: Asking): Promise<SchedulePreview> {
   parametersOf(asking, {});
@@ -39,7 +40,7 @@ export async function save(asking: Asking): Promise<SavedJobs> {
     ...savedJob(visit, job, how),
     misfit: misfits.get(job.name),
   }));
-  if (how.plan) return { jobs: shown, unchecked };
+  if (how.plan) return { jobs: await withPreviews(visit, shown, jobs), unchecked };
   const unfit = shown.find(({ misfit }) => misfit);
   if (unfit && !how.anyway)
     refuse(
@@ -52,7 +53,7 @@ export async function save(asking: Asking): Promise<SavedJobs> {
     paused: shown[at]?.action === "create" ? how.paused : undefined,
   }));
   granted(visit.command({ type: "SAVE_ALL", saves }));
-  return { jobs: shown, unchecked };
+  return { jobs: await withPreviews(visit, shown, jobs), unchecked };
 }
 
 function readJobs(visit: JobsVisit, documents: readonly unknown[]): readonly Job[] {
@@ -73,14 +74,25 @@ function storedJob(visit: JobsVisit, name: string): Job | undefined {
 }
 
 function savedJob(visit: JobsVisit, job: Job, { paused = false }): SavedJob {
-  const { name, schedule } = job;
-  const timing = {
-    words: whenInWords(job),
-    preview: schedule && previewOf(schedule, visit.nowMs()),
-  };
+  const { name } = job;
+  const words = whenInWords(job);
   const before = storedJob(visit, name);
-  if (before === undefined) return { name, action: "create", fields: [], paused, ...timing };
+  if (before === undefined) return { name, action: "create", fields: [], paused, words };
   const fields = [...changesBetween(before, job)];
   const action = fields.length > 0 ? "update" : "none";
-  return { name, action, fields, paused: visit.state().job(name).paused !== undefined, ...timing };
+  return { name, action, fields, paused: visit.state().job(name).paused !== undefined, words };
+}
+
+async function withPreviews(
+  visit: JobsVisit,
+  shown: readonly SavedJob[],
+  jobs: readonly Job[],
+): Promise<readonly SavedJob[]> {
+  const nowMs = visit.nowMs();
+  const previews: (SchedulePreview | undefined)[] = [];
+  for (const { schedule } of jobs) {
+    previews.push(schedule && previewOf(schedule, nowMs));
+    if (previews.length % PREVIEWS_AT_ONCE === 0) await giveWay();
+  }
+  return shown.map((job, at) => ({ ...job, preview: previews[at] }));
 }
