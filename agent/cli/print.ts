@@ -7,6 +7,10 @@ import type { CommandContext, Terminal } from "./command.ts";
 /** A suggested command (without `rimrock`) and its purpose. */
 export type Next = readonly [command: string, purpose: string];
 
+export function applicable(steps: readonly (readonly [applies: unknown, ...Next])[]): Next[] {
+  return steps.flatMap(([applies, ...next]) => (applies ? [next] : []));
+}
+
 const PLAIN = /^[ -~]*$/;
 
 type Rows = readonly (readonly string[])[];

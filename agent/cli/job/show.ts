@@ -3,7 +3,7 @@ import { formatAmounts, formatSpan } from "../../../worker/std/readable.ts";
 import { shellLine } from "../../../worker/std/shell-words.ts";
 import { defineCommand } from "../command.ts";
 import { lastOf } from "../names.ts";
-import { type Next, printJson, printPage } from "../print.ts";
+import { applicable, type Next, printJson, printPage } from "../print.ts";
 import { runColumns } from "./list.ts";
 import { jobIn, jobOperand } from "./operands.ts";
 import { previewLines } from "./save.ts";
@@ -73,12 +73,11 @@ function factsOf({
 }
 
 function nextSteps({ name, paused, last_run, runs, parents, children }: ShownJob): readonly Next[] {
-  const steps: readonly (readonly [applies: unknown, ...Next])[] = [
+  return applicable([
     [paused, `job resume ${name}`, "let it run again"],
     [runs.some(({ started }) => started), `job logs ${name}`, "the output of the last run"],
     [last_run?.state === "failed", `job retry ${name}`, "run that due time again"],
     [parents ?? children[0], `job graph ${name}`, "its parents and children"],
     [true, `job run ${name} -f`, "run it now, and follow the output"],
-  ];
-  return steps.flatMap(([applies, ...next]) => (applies ? [next] : []));
+  ]);
 }

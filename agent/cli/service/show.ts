@@ -2,7 +2,7 @@ import type { Deployment, Service } from "../../../worker/protocol/services/answ
 import { isPod, type RunSpec } from "../../../worker/protocol/services/run-spec.ts";
 import { formatAmounts } from "../../../worker/std/readable.ts";
 import { defineCommand } from "../command.ts";
-import { counted, firstRows, type Next, printJson, printPage } from "../print.ts";
+import { applicable, counted, firstRows, type Next, printJson, printPage } from "../print.ts";
 import { instanceColumns } from "./list.ts";
 import { serviceIn, serviceOperand } from "./operands.ts";
 
@@ -88,13 +88,12 @@ function deploymentRow(deployment: Deployment, serviceId: string): readonly stri
 }
 
 function nextSteps({ id, state, deployment, last_failure, instances }: Service): readonly Next[] {
-  const steps: readonly (readonly [applies: unknown, ...Next])[] = [
+  return applicable([
     [state === "paused", `service promote ${id}`, "go on beyond the canaries"],
     [deployment, `service cancel ${id}`, "take the deployment back"],
     [state === "stopped", `service restart ${id}`, "try again"],
     [last_failure, `service logs ${id} --failed`, "the output of the last failure"],
     [instances.length > 0, `service logs ${id} -f`, "follow the output"],
     [instances.length > 0, `service instances ${id} -w`, "watch all instances"],
-  ];
-  return steps.flatMap(([applies, ...next]) => (applies ? [next] : []));
+  ]);
 }
