@@ -31,8 +31,8 @@ const SETTING = /^(["']?)([A-Za-z_][\w.-]*)\1[ \t]*=[ \t]*(.*)$/s;
 const ENTRY = /^-?(@\w+|[\d*~]\S*(?:\s+\S+){4})\s+(.+)$/s;
 const WITH_USER = /^([A-Za-z_][\w.@-]*\$?)\s+(.+)$/s;
 const SIXTH_FIELD = /^(?:[\d*?][\d*,/-]*|(?:(?:sun|mon|tue|wed|thu|fri|sat)[,-]?)+)(?:\s|$)/i;
-/** Cron sets both variables, and agents set neither. */
-const FIND_HOME = "LOGNAME=$(id -un); eval HOME=~$LOGNAME; export LOGNAME HOME; ";
+/** Cron sets both variables, and agents set neither. The crontab's PATH may lack `id`. */
+const FIND_HOME = "LOGNAME=$(command -p id -un); eval HOME=~$LOGNAME; export LOGNAME HOME; ";
 const NAME_PART_LENGTH = 60;
 
 /** The error is a sentence that names the line. */

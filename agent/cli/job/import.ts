@@ -69,6 +69,11 @@ running, has a memory limit, and runs on any agent: see --overlap, --mem and --a
     printNotes(context, entries);
     if (jobs.some(({ user }) => !user))
       warn(context, "without --user, the jobs run as the agent's own user");
+    if (settings.constraints?.length === 0 && settings.mem === undefined)
+      warn(
+        context,
+        "unlike in cron, the jobs run on any agent and with little memory: see --agent and --mem",
+      );
     if (values.print) return printJson(context, jobs);
     await reportLeftovers(context, entries);
     const review = (updated: readonly string[]) =>

@@ -45,12 +45,16 @@ test.each([
   ["@daily echo 100\\% 'a\\.b' # note", "100% a\\.b\n"],
   ["@daily true; cat%it's $A%%5\\%", "it's $A\n\n5%\n"],
   ["@daily cat%a%", "a\n"],
-  ["@daily echo $LOGNAME $HOME", `${userInfo().username} ${userInfo().homedir}\n`],
+  ["PATH=/nowhere\n@daily echo $LOGNAME $HOME", `${userInfo().username} ${userInfo().homedir}\n`],
   ["SHELL=/bin/echo\n@daily it's", "-c it's\n"],
   ["@daily test . -ef ~ -o ! -d ~ && echo home", "home\n"],
 ])("a shell runs %j as cron would", (text, output) => {
-  const options = { env: { PATH: process.env.PATH }, encoding: "utf8" } as const;
-  expect(execFileSync("sh", ["-c", read(text)[0]?.job.cmd ?? ""], options)).toBe(output);
+  const { cmd = "", env } = read(text)[0]?.job ?? {};
+  const options = {
+    env: { PATH: String(env?.PATH ?? process.env.PATH) },
+    encoding: "utf8",
+  } as const;
+  expect(execFileSync("/bin/sh", ["-c", cmd], options)).toBe(output);
 });
 
 test("the system form names users, and @reboot leaves a job to run by hand", () => {

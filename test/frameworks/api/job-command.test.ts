@@ -17,19 +17,18 @@ async function open() {
     if (failing.has(name)) task.end("TASK_FAILED", "Command exited with status 3");
     else if (name !== "slow") task.end("TASK_FINISHED");
   };
-  const job: (...given: Parameters<typeof start>) => ReturnType<ReturnType<typeof start>["end"]> =
-    async (line, how) => {
-      let isOver = false;
-      const ended = start(`job ${line}`, how)
-        .end()
-        .finally(() => {
-          isOver = true;
-        });
-      while (line.includes("--wait") && !isOver) await cluster.until(cluster.advance(100));
-      return await ended;
-    };
+  const job = async (...[line, how]: Parameters<typeof start>) => {
+    let isOver = false;
+    const ended = start(`job ${line}`, how)
+      .end()
+      .finally(() => {
+        isOver = true;
+      });
+    while (line.includes("--wait") && !isOver) await cluster.until(cluster.advance(100));
+    return await ended;
+  };
   const names = async () => (await operator.jobs.list()).jobs.map(({ name }) => name);
-  return { cluster, jobs: operator.jobs, start, job, names, failing, launched };
+  return { cluster, start, job, names, failing, launched };
 }
 
 test("add shows five due times and the clock change, and --plan saves nothing", async () => {
