@@ -5,20 +5,8 @@ import { exportStore } from "../../../worker/frameworks/host/export.ts";
 import { importStaged, stageLine } from "../../../worker/frameworks/host/import.ts";
 import { Store } from "../../../worker/frameworks/host/store.ts";
 import { MemoryTexts } from "../../control-plane/texts.ts";
-import type { TestCluster } from "../support/cluster.ts";
+import { exported, importInto } from "../support/backup.ts";
 import { startKeeper } from "./keeper.ts";
-
-const exported = async (c: TestCluster) => (await c.request("POST", "/export", {})).text;
-
-/** Sends each line but the last twice, as after lost answers. */
-async function importInto(c: TestCluster, file: string): Promise<void> {
-  const lines = file.trim().split("\n");
-  for (const [at, line] of lines.entries()) {
-    const body = { line, previous: JSON.parse(lines[at - 1] ?? "{}").sha256 };
-    if (at < lines.length - 1) await c.site.json("/import", { body });
-    await c.site.json("/import", { body });
-  }
-}
 
 test("a new cluster gets the definitions of a backup, and subscribes with the same id", async () => {
   const [old, next] = [await startKeeper(), await startKeeper({ agents: 0 })];

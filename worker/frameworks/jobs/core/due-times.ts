@@ -7,7 +7,14 @@ import { recheckFrom } from "./children.ts";
 import { skip } from "./endings.ts";
 import { BEFORE_IMPORT } from "./import.ts";
 import type { JobsTurn } from "./kinds.ts";
-import { CATCH_UP_MAX, CROWDED_WAIT_MS, JOB_LIVE_MAX, LIVE_MAX, STEP_LINES } from "./limits.ts";
+import {
+  CATCH_UP_MAX,
+  CHILD_LINES_MAX,
+  CROWDED_WAIT_MS,
+  JOB_LIVE_MAX,
+  LIVE_MAX,
+  STEP_LINES,
+} from "./limits.ts";
 import { factsOf, newRun, putEnded } from "./lines.ts";
 import { admit, NOTHING_COULD_RUN } from "./queue.ts";
 import { type JobRow, runKey } from "./rows.ts";
@@ -39,7 +46,7 @@ export function catchUp(turn: JobsTurn, name: string): number {
   const { nextDueMs: firstMs = Infinity, paused } = job;
   const { schedule, missed } = job.rules;
   if (schedule === undefined || firstMs > nowMs) return 0;
-  const limit = missed === "all" && !paused ? JOB_LIVE_MAX : CATCH_UP_MAX;
+  const limit = catchUpLimit(state, job);
   const times = latestDueTimes(schedule, { firstMs, nowMs, limit });
   const [oldestMs = firstMs] = times;
   if (oldestMs > firstMs) skipStretch(turn, job, schedule, { firstMs, untilMs: oldestMs - 1 });
@@ -58,6 +65,11 @@ export function catchUp(turn: JobsTurn, name: string): number {
   }
   state.changeJob(name, { lastDueMs: times.at(-1), nextDueMs: nextDueMs(schedule, nowMs) });
   return times.length;
+}
+
+function catchUpLimit(state: State, { name, rules, paused }: JobRow): number {
+  if (rules.missed === "all" && !paused) return JOB_LIVE_MAX;
+  return Math.min(CATCH_UP_MAX, CHILD_LINES_MAX / state.childrenOf(name).length);
 }
 
 /** Oldest first. `firstMs` counts even if new rules of its time zone have moved it. */

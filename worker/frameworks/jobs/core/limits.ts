@@ -13,8 +13,12 @@ export const JOB_LIVE_MAX = 1_000;
 /** Runs of all jobs. At this number due times wait, for `CROWDED_WAIT_MS` at most. */
 export const LIVE_MAX = 10_000;
 export const CROWDED_WAIT_MS = 15 * 60_000;
+/** A job with this many live runs adds more only up to half of `LIVE_MAX`. */
+export const BACKLOG_RUNS = 10;
 /** The due times of an outage or a pause that get lines of their own. `missed: all` has more. */
 export const CATCH_UP_MAX = 100;
+/** Each of those lines makes one for every child, in the same step. */
+export const CHILD_LINES_MAX = 2_000;
 /** With `missed: none`, how late a run may start. */
 export const MISSED_AFTER_MS = 60_000;
 /** Attempts of one run that may be lost with their machines before they count as failures. */

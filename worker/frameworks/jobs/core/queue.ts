@@ -5,7 +5,7 @@ import { nextAllowedMs } from "../model/allowed-hours.ts";
 import { runText } from "./alarms.ts";
 import { skip, stopRun } from "./endings.ts";
 import type { JobsTurn } from "./kinds.ts";
-import { IMPORT_WAIT_MS, JOB_LIVE_MAX, LIVE_MAX, MISSED_AFTER_MS } from "./limits.ts";
+import { BACKLOG_RUNS, IMPORT_WAIT_MS, JOB_LIVE_MAX, LIVE_MAX, MISSED_AFTER_MS } from "./limits.ts";
 import { putWaiting, timesOf } from "./lines.ts";
 import {
   awaitsParents,
@@ -46,8 +46,9 @@ export function whyFull(
   state: State,
   { name, trigger }: Pick<RunFacts, "name" | "trigger">,
 ): string | undefined {
-  if (state.liveCountOf(name) >= JOB_LIVE_MAX)
-    return `The job already has ${formatCount(JOB_LIVE_MAX, "live run")}`;
+  const own = state.liveCountOf(name);
+  if (own >= (state.runs.size < LIVE_MAX / 2 ? JOB_LIVE_MAX : BACKLOG_RUNS))
+    return `The job already has ${formatCount(own, "live run")}`;
   // Schedules leave room for the children of their runs, and for people.
   const limit = trigger === "SCHEDULE" ? LIVE_MAX : 2 * LIVE_MAX;
   return state.runs.size < limit

@@ -1,0 +1,106 @@
+import { expect, test } from "vitest";
+import { exported, importInto } from "../../support/backup.ts";
+import { at, EVERY_10_S, startScene } from "./scene.ts";
+
+const once = "10 0 * * * *";
+
+test.each(["call", "answer", "object", "master"])(
+  "a run starts once, at whichever exchange the %s is lost",
+  async (lost) => {
+    for (let nth = 1; nth <= 6; nth++) {
+      const s = await startScene([{ schedule: once }]);
+      const { cluster } = s;
+      const { onLaunch } = cluster;
+      cluster.onLaunch = (task) => {
+        onLaunch(task);
+        task.end("TASK_FAILED", "Command exited with status 3");
+      };
+      let count = 0;
+      cluster.network = async (call) => {
+        if (++count !== nth) return call();
+        if (lost !== "call") await call();
+        if (lost === "object") cluster.restartFramework("jobs");
+        if (lost === "master") cluster.plane.master.evict();
+        throw new Error("the call was lost");
+      };
+      await s.to(60);
+      expect([count >= nth, s.started.length]).toEqual([true, 1]);
+      expect(s.history()).toMatchObject([
+        { state: "FAILED", message: "Command exited with status 3", attempts: [{ exitCode: 3 }] },
+      ]);
+      expect(s.state().job("a").counters.errorCount).toBe(1);
+    }
+  },
+);
+
+test.each([
+  ["returns", "a 120"],
+  ["is marked gone", "a 60 #1"],
+])("a run on an unreachable agent holds up its job until that %s", async (way, next) => {
+  const s = await startScene([{ schedule: "* * * * *", overlap: "queue" }], { agents: 2 });
+  await s.to(61);
+  const { agent } = s.task();
+  agent.disconnect();
+  await s.end();
+  await s.to(200);
+  expect(s.started).toEqual(["a 60"]);
+  const gone = { type: "MARK_AGENT_GONE", mark_agent_gone: { agent_id: { value: agent.id } } };
+  if (way === "returns") agent.reconnect();
+  else await s.cluster.request("POST", "/api/v1", gone);
+  await s.to(205);
+  expect(s.started).toEqual(["a 60", next]);
+});
+
+test("a run that keeps losing its machine fails in the end", async () => {
+  const s = await startScene([{ schedule: once }]);
+  s.cluster.onLaunch = (task) => task.end("TASK_GONE");
+  await s.to(40);
+  expect(s.history()).toMatchObject([{ state: "FAILED", launches: 11 }]);
+});
+
+test("a job that is deleted and saved again waits for its old task, whose kill is repeated", async () => {
+  const s = await startScene([{ schedule: EVERY_10_S }]);
+  const { onKill } = s.cluster;
+  await s.to(11);
+  s.cluster.onKill = () => {};
+  await s.command({ type: "DELETE", name: "a" });
+  await s.save([{ schedule: "20 0 * * * *" }]);
+  await s.to(21);
+  expect(s.lines()).toBe("20 waits:EARLIER_RUN");
+  s.cluster.onKill = onKill;
+  s.cluster.restartFramework("jobs");
+  await s.to(45);
+  expect([s.lines(), s.cluster.tasks().length]).toEqual(["20 RUNNING", 1]);
+});
+
+test("an import repeats nothing that may have run since the export", async () => {
+  const s = await startScene([
+    { schedule: "* * * * *", overlap: "queue", missed: "all", retries: 1 },
+  ]);
+  await s.to(121);
+  const file = await exported(s.cluster);
+  await s.end();
+  await s.end();
+  await s.to(181);
+  s.cluster.onKill = () => {};
+  await s.command({ type: "DELETE", name: "a" });
+  await importInto(s.cluster, file);
+  await s.to(290);
+  expect(s.lines()).toBe("60 FAILED, 120 MISSED, 180 MISSED, 240 waits:EARLIER_RUN");
+  await s.end();
+  expect(s.started).toEqual(["a 60", "a 120", "a 180", "a 240"]);
+});
+
+test("a restore of the master leaves jobs as they are now", async () => {
+  const s = await startScene([{ schedule: "* * * * *" }]);
+  await s.to(61);
+  const then = new Date(Date.now() - 1_000);
+  s.cluster.plane.recovery.mark(then.toISOString());
+  await s.end();
+  await s.to(121);
+  await s.cluster.site.json("/restore", { body: { to: then.getTime() / 1_000 } });
+  await s.to(230);
+  await s.end();
+  expect(s.lines()).toBe("60 SUCCEEDED, 120 SUCCEEDED, 180 OVERLAP");
+  expect([s.started, s.state().job("a").nextDueMs]).toEqual([["a 60", "a 120"], at(240)]);
+});

@@ -1,0 +1,107 @@
+import { expect, test } from "vitest";
+import { at, startScene } from "./scene.ts";
+
+const schedule = "10 0 * * * *";
+const diamond = [
+  { name: "d", parents: ["b", "c"] },
+  { name: "b", parents: ["a"] },
+  { name: "c", parents: ["a"] },
+  { name: "a", schedule },
+  { name: "e", parents: ["d"] },
+];
+
+test.each(["RESTART", "MARK_SUCCESS"] as const)(
+  "%s of a failed node runs only what it held up",
+  async (type) => {
+    const s = await startScene(diamond);
+    await s.to(11);
+    for (const name of ["a", "b"]) await s.end(name);
+    await s.end("c", "TASK_FAILED");
+    expect(["d", "e"].map(s.lines)).toEqual(["10 PARENT_FAILED", "10 PARENT_SKIPPED"]);
+    expect(await s.command({ type, name: "b", dueMs: at(10) })).toMatch(/^409/);
+    await s.command({ type, name: "c", dueMs: at(10) });
+    s.cluster.restartFramework("jobs");
+    if (type === "RESTART") await s.end("c");
+    await s.end("d");
+    expect(s.started.filter((it) => it !== "c 10 #1")).toEqual([
+      "a 10",
+      "b 10",
+      "c 10",
+      "d 10",
+      "e 10",
+    ]);
+  },
+);
+
+test.each([
+  ["all", "TASK_FINISHED", "10 waits:PARENTS", "10 RUNNING"],
+  ["all", "TASK_FAILED", "10 PARENT_FAILED", "10 PARENT_FAILED"],
+  ["any", "TASK_FINISHED", "10 RUNNING", "10 RUNNING"],
+  ["any", "TASK_FAILED", "10 waits:PARENTS", "10 RUNNING"],
+] as const)("when: %s, after %s and a success", async (when, end, first, second) => {
+  const s = await startScene([
+    { schedule },
+    { name: "b", schedule },
+    { name: "c", parents: ["a", "b"], when },
+  ]);
+  await s.to(11);
+  await s.end("a", end);
+  expect(s.lines("c")).toBe(first);
+  await s.end("b");
+  expect(s.lines("c")).toBe(second);
+});
+
+test("a child waits for a parent whose own parent still runs, but not for one that is not due", async () => {
+  const s = await startScene([
+    { schedule, softError: true },
+    { name: "root", schedule },
+    { name: "far", parents: ["root"] },
+    { name: "other", schedule: "@daily" },
+    { name: "x", parents: ["a", "far"] },
+    { name: "y", parents: ["a", "other"] },
+  ]);
+  await s.to(11);
+  await s.end("a", "TASK_FAILED");
+  expect(["x", "y"].map(s.lines)).toEqual(["10 waits:PARENTS", "10 PARENT_NOT_DUE"]);
+  await s.command({ type: "DELETE", name: "root" });
+  expect(s.lines("x")).toBe("10 PARENT_NOT_DUE");
+});
+
+test("when: each counts successes across restarts, so A, A, B, B starts the child once", async () => {
+  const s = await startScene([{ name: "c", parents: ["a", "b"], when: "each" }]);
+  await s.save([{}, { name: "b" }]);
+  for (const name of ["a", "a", "b", "b"]) {
+    await s.command({ type: "MARK_SUCCESS", name });
+    s.cluster.restartFramework("jobs");
+  }
+  expect([s.lines("c"), s.state().job("c").passed]).toEqual(["0 RUNNING", ["b"]]);
+});
+
+test("a cycle is refused by name, with all that was sent beside it", async () => {
+  const s = await startScene(diamond);
+  expect(await s.save([{ name: "new" }, { parents: ["d"] }])).toBe(
+    "400 The parents form a cycle: a → b → d → a.",
+  );
+  expect(s.state().jobCount).toBe(5);
+  expect(await s.save([{ name: "d", parents: ["e"] }, { name: "e" }])).toBeUndefined();
+});
+
+test("a graph has at most 1,000 jobs, saved or named", async () => {
+  const s = await startScene([]);
+  const jobs = Array.from({ length: 10 }, (_, n) => ({
+    name: `child-${n}`,
+    parents: ["a", ...Array.from({ length: n === 0 ? 98 : 99 }, (_, m) => `p-${n}-${m}`)],
+  }));
+  expect(await s.save(jobs)).toBeUndefined();
+  expect(await s.save([{ name: "more", parents: ["a"] }])).toMatch(/^409 The graph of 'more'/);
+});
+
+test("children inherit the parents of a deleted job, also for the run that waits", async () => {
+  const s = await startScene(diamond);
+  await s.to(11);
+  for (const name of ["a", "b"]) await s.end(name);
+  await s.command({ type: "DELETE", name: "c" });
+  await s.to(15);
+  expect(s.state().definitionOf("d").parents).toEqual(["b", "a"]);
+  expect(s.cluster.tasks()).toEqual([s.task("d")]);
+});
