@@ -15,6 +15,8 @@ import { type Benchmark, budgetText, keepsBudget, type Measured, median } from "
 import { historyEvents } from "./history/events.ts";
 import { historyOutbox } from "./history/outbox.ts";
 import { historyReads } from "./history/reads.ts";
+import { jobsAtRest } from "./jobs/at-rest.ts";
+import { jobsSpeed } from "./jobs/speed.ts";
 import { lists } from "./lists.ts";
 import { manyAgents } from "./many-agents.ts";
 import { memory } from "./memory.ts";
@@ -48,6 +50,8 @@ const benchmarks: readonly Benchmark[] = [
   servicesSpeed,
   servicesBehindProxy,
   servicesAtRest,
+  jobsSpeed,
+  jobsAtRest,
   cost,
   historyEvents,
   historyOutbox,

@@ -43,6 +43,10 @@ export class PaperFleet {
     }
   }
 
+  get started(): number {
+    return this.#counts.started;
+  }
+
   status(): string {
     const { started, ended } = this.#counts;
     const { failures, lastFailure } = this.#client;
