@@ -138,12 +138,16 @@ export class Lab {
     await this.launch(TASK, { executor });
   }
 
-  /** A service and a run of the owner. Neither gets a task. */
+  /** A service, a job and a run of the owner. None gets a task. */
   async addDefinitions(): Promise<void> {
     const as = this.tokens.framework;
     await this.json("/services", {
       as,
       body: { id: `${MARK}-service`, cmd: "true", role: ROLE, instances: 0 },
+    });
+    await this.json("/jobs?anyway=true", {
+      as,
+      body: { name: `${MARK}-job`, cmd: "true", role: ROLE },
     });
     await this.json("/runs", {
       as,

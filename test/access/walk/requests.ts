@@ -120,6 +120,7 @@ const PLAIN = `/agent/install /agent/rimrock-agent.mjs /agent-link /health /redi
 type Requests = Readonly<Record<string, readonly Asked[]>>;
 
 const app = { id: "/new", cmd: "true", role };
+const child = { name: "new", command: "true", parents: ["absent"] };
 
 const builtInRequests: Requests = {
   "/ping": [get()],
@@ -127,6 +128,11 @@ const builtInRequests: Requests = {
   "/services/endpoints": [get()],
   "/services": [get(), post(app)],
   "/runs": [get(), post({ command: "true", role })],
+  "/jobs": [get(), post({ name: "new", cmd: "true", role }, "?anyway=true")],
+  "/chronos/ping": [get()],
+  "/chronos": [get("/v1/scheduler/jobs"), post(child, "/v1/scheduler/dependency")],
+  "/v1/scheduler": [get("/graph/csv"), post(child, "/dependency")],
+  "/scheduler": [get("/jobs/summary"), put(child, "/dependency")],
   "/marathon": [get("/v2/apps"), post(app, "/v2/apps")],
   "/v2": [get("/groups"), put(app, "/apps/new")],
 };
