@@ -1,6 +1,9 @@
 /** What many jobs cost: the production code on virtual time, in Node. */
+import { jobs } from "../../../worker/frameworks/jobs/jobs.ts";
+import { parseJob } from "../../../worker/frameworks/jobs/model/definition.ts";
+import { valid } from "../../../worker/frameworks/route.ts";
 import { assert } from "../../../worker/std/assert.ts";
-import { startCluster, type TestCluster } from "../../frameworks/support/cluster.ts";
+import { startCluster } from "../../frameworks/support/cluster.ts";
 import type { Benchmark, Figure } from "../figure.ts";
 import { collector, megabytes } from "../heap.ts";
 
@@ -27,6 +30,7 @@ export const jobsAtRest: Benchmark = {
     let steps = 0;
     const cluster = await startCluster({
       agents: 0,
+      builtIns: { jobs: { ...jobs, serve } },
       nowMs: Date.UTC(2026, 0, 1),
       observeFramework: () => (state) => () => {
         states.add(state);
@@ -44,7 +48,7 @@ export const jobsAtRest: Benchmark = {
       assert(disk.keys("cold/job", { limit: Infinity }).length === JOBS, "the disk has all jobs");
       return Math.max(freed, 0);
     };
-    await fill(cluster);
+    for (let left = JOBS; left > 0; left -= JOBS_AT_ONCE) await cluster.request("POST", "/jobs");
     await cluster.advance(60_000);
     const { billed } = cluster.plane.framework("jobs");
     const before = billed.requests + steps;
@@ -60,14 +64,16 @@ export const jobsAtRest: Benchmark = {
   },
 };
 
-async function fill(cluster: TestCluster): Promise<void> {
-  for (let from = 0; from < JOBS; from += JOBS_AT_ONCE) {
-    const jobs = Array.from({ length: JOBS_AT_ONCE }, (_, n) => ({
-      name: `report-${JOBS + from + n}`,
-      cmd: `./report --customer ${from + n}`,
-      schedule: "0 2 * * *",
-    }));
-    const { status, text } = await cluster.request("POST", "/jobs?anyway=true", jobs);
-    assert(status < 300, text);
-  }
-}
+/** A POST saves the next jobs. The real API would spend a minute on their previews. */
+const serve: typeof jobs.serve = (request, visit) => {
+  if (request.method !== "POST") return jobs.serve(request, visit);
+  const job = valid(
+    parseJob({ name: "report", cmd: "./report", schedule: "0 2 * * *" }, visit.nowMs()),
+  );
+  const from = visit.state().jobCount;
+  const saves = Array.from({ length: JOBS_AT_ONCE }, (_, n) => ({
+    job: { ...job, name: `report-${JOBS + from + n}` },
+  }));
+  visit.command({ type: "SAVE_ALL", saves });
+  return new Response();
+};

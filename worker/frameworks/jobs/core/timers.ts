@@ -25,6 +25,9 @@ export function notedIfLate<R extends LiveRun>(turn: JobsTurn, run: R): R {
   const { state, nowMs } = turn;
   const { late = Infinity } = timesOf(state.job(run.name).rules, run);
   if (late > nowMs) return run;
+  // One look at the reason serves a whole backlog.
+  const { alarms, troubledMs } = state.job(run.name);
+  if (alarms.includes("late") && troubledMs === nowMs) return { ...run, isLate: true };
   const why = run.state === "WAITING" ? whyWaiting(state, run) : "Its task has not started yet.";
   raise(
     turn,
