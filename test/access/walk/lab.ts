@@ -138,7 +138,7 @@ export class Lab {
     await this.launch(TASK, { executor });
   }
 
-  /** A service, a job and a run of the owner. None gets a task. */
+  /** A service, two jobs and a run of the owner. None gets a task. */
   async addDefinitions(): Promise<void> {
     const as = this.tokens.framework;
     await this.json("/services", {
@@ -147,7 +147,7 @@ export class Lab {
     });
     await this.json("/jobs?anyway=true", {
       as,
-      body: { name: `${MARK}-job`, cmd: "true", role: ROLE },
+      body: [`${MARK}-job`, "taken"].map((name) => ({ name, cmd: "true", role: ROLE })),
     });
     await this.json("/runs", {
       as,

@@ -120,7 +120,8 @@ const PLAIN = `/agent/install /agent/rimrock-agent.mjs /agent-link /health /redi
 type Requests = Readonly<Record<string, readonly Asked[]>>;
 
 const app = { id: "/new", cmd: "true", role };
-const child = { name: "new", command: "true", parents: ["absent"] };
+/** Chronos' jobs name no role, so any framework may add one. This replaces the owner's. */
+const job = { name: "taken", command: "true", schedule: "R/2090-01-01T00:00:00Z/P1D" };
 
 const builtInRequests: Requests = {
   "/ping": [get()],
@@ -130,9 +131,9 @@ const builtInRequests: Requests = {
   "/runs": [get(), post({ command: "true", role })],
   "/jobs": [get(), post({ name: "new", cmd: "true", role }, "?anyway=true")],
   "/chronos/ping": [get()],
-  "/chronos": [get("/v1/scheduler/jobs"), post(child, "/v1/scheduler/dependency")],
-  "/v1/scheduler": [get("/graph/csv"), post(child, "/dependency")],
-  "/scheduler": [get("/jobs/summary"), put(child, "/dependency")],
+  "/chronos": [get("/v1/scheduler/jobs"), post(job, "/v1/scheduler/iso8601")],
+  "/v1/scheduler": [get("/graph/csv"), post(job, "/iso8601")],
+  "/scheduler": [get("/jobs/summary"), put(job, "/iso8601")],
   "/marathon": [get("/v2/apps"), post(app, "/v2/apps")],
   "/v2": [get("/groups"), put(app, "/apps/new")],
 };
