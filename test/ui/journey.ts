@@ -14,3 +14,18 @@ export interface Traveller {
 
 /** By the rule that each shows. */
 export type Journeys = Readonly<Record<string, (traveller: Traveller) => Promise<void>>>;
+
+export function handsOn(page: Page) {
+  const dialog = page.getByRole("dialog");
+  const button = (name: string) => page.getByRole("button", { name, exact: true }).first();
+  return {
+    dialog,
+    button,
+    heading: (name: string) => page.getByRole("heading", { name }).waitFor(),
+    follow: (name: string) => page.getByRole("link", { name, exact: true }).first().click(),
+    confirm: async (name: string) => {
+      await button(name).click();
+      await dialog.waitFor({ state: "detached" });
+    },
+  };
+}

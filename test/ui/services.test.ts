@@ -4,7 +4,8 @@ import { instanceIdOf, taskIdOf } from "../../worker/frameworks/services/model/i
 import { serviceOf } from "../../worker/protocol/services/framework.ts";
 import { survey } from "../../worker/sdk/attention/survey.ts";
 import { withParameters } from "../../worker/sdk/parameters.ts";
-import { differencesOf, listVerdict } from "../../worker/ui/text/services.ts";
+import { differencesOf } from "../../worker/ui/text/differences.ts";
+import { listVerdict } from "../../worker/ui/text/services.ts";
 import { startCluster } from "../frameworks/support/cluster.ts";
 
 test("a difference names the innermost field, and shows a list whole when its length changes", () => {

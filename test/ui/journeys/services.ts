@@ -1,6 +1,5 @@
-import type { Page } from "playwright-core";
 import { expect } from "vitest";
-import type { Journeys } from "../journey.ts";
+import { handsOn, type Journeys } from "../journey.ts";
 import { MARKUP } from "../scene.ts";
 
 /** Other journeys drain and stop their own agents. */
@@ -9,21 +8,6 @@ const fileOf = (id: string, cmd: string, rimrock: object = {}) => ({
   constraints: [["hostname", "LIKE", "node-[12]"] as const],
   rimrock: { drainSeconds: 0, proofSeconds: 0, ...rimrock },
 });
-
-function handsOn(page: Page) {
-  const dialog = page.getByRole("dialog");
-  const button = (name: string) => page.getByRole("button", { name, exact: true }).first();
-  return {
-    dialog,
-    button,
-    heading: (name: string) => page.getByRole("heading", { name }).waitFor(),
-    follow: (name: string) => page.getByRole("link", { name, exact: true }).first().click(),
-    confirm: async (name: string) => {
-      await button(name).click();
-      await dialog.waitFor({ state: "detached" });
-    },
-  };
-}
 
 export const journeys: Journeys = {
   "a service is planned, deployed, updated by a canary, rolled back, scaled and deleted": async ({
@@ -113,7 +97,11 @@ export const journeys: Journeys = {
     const { heading, follow } = handsOn(page);
     const { services } = scene.operator;
     await services.deploy(
-      fileOf("/trouble/mailer", "exit 3", { crashLimit: 1, rollBack: false, proofSeconds: 600 }),
+      fileOf("/trouble/mailer", "echo no relay >&2; exit 3", {
+        crashLimit: 1,
+        rollBack: false,
+        proofSeconds: 600,
+      }),
     );
     await services.deploy(
       { ...fileOf("/trouble/indexer", "sleep 86400"), cpus: 640 },
@@ -126,6 +114,7 @@ export const journeys: Journeys = {
       .getByRole("link")
       .click();
     await heading("Last failure");
+    await page.getByRole("log").getByText("no relay").waitFor();
     await inspect("service-crashed");
     await page.keyboard.press(":");
     await page.getByRole("combobox").fill("indexer");

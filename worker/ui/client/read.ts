@@ -21,6 +21,8 @@ export interface ReadOptions {
   readonly keys?: readonly unknown[];
   /** The events that outdate the answer. */
   readonly on?: EventFilter | readonly EventFilter[] | undefined;
+  /** A framework may learn of an event after the page does, so each is followed by a second read. */
+  readonly isOfFramework?: boolean;
   /** For what the stream does not report: offers, measurements and the passing of time. */
   readonly everyMs?: number | undefined;
 }
@@ -56,16 +58,24 @@ export function useRead<T>(load: () => Promise<T>, options: ReadOptions = {}): R
       },
     });
     current.current = refresher;
-    return keepCurrent(refresher, options.on);
+    return keepCurrent(refresher, options);
   }, [key]);
   return { ...last, isCurrent: last.key === key, refresh: () => current.current?.outdate() };
 }
 
-function keepCurrent(refresher: Refresher, filters: ReadOptions["on"] = []): () => void {
-  const matchers = [filters].flat().map(matcherOf);
+const SECOND_READ_MS = 1_000;
+
+function keepCurrent(refresher: Refresher, { on = [], isOfFramework }: ReadOptions): () => void {
+  const matchers = [on].flat().map(matcherOf);
   const isOutdated = () => matchers.some((matches) => newEvents.get().some(matches));
+  let timer: number | undefined;
+  const outdate = (): void => {
+    refresher.outdate();
+    clearTimeout(timer);
+    if (isOfFramework) timer = setTimeout(refresher.outdate, SECOND_READ_MS);
+  };
   const stops = [
-    newEvents.subscribe(() => isOutdated() && refresher.outdate()),
+    newEvents.subscribe(() => isOutdated() && outdate()),
     link.subscribe(() => (link.get().state === "LIVE" ? refresher.outdate() : refresher.resume())),
   ];
   document.addEventListener("visibilitychange", refresher.resume);

@@ -12,6 +12,7 @@ export function useServices<Answer>(
   return useRead(() => get<Answer>(`/services${path}`, parameters), {
     keys: [path, parameters],
     on: [{ types: ["service", "agent"] }, { types: ["task"], framework: SERVICES_FRAMEWORK }],
+    isOfFramework: true,
     everyMs,
   });
 }

@@ -1,15 +1,17 @@
 /** A state as a mark and a word. */
 import type { TaskRecord } from "../../protocol/records/records.ts";
-import { stateMark, stateWord } from "../text/states.ts";
+import { type Mark, stateMark, stateWord } from "../text/states.ts";
 
 export function State({
   state,
   word = stateWord(state),
+  mark = stateMark(state),
 }: {
   readonly state: string;
   readonly word?: string | undefined;
+  readonly mark?: Mark | undefined;
 }) {
-  return <span class={`mark ${stateMark(state)}`}>{word}</span>;
+  return <span class={`mark ${mark}`}>{word}</span>;
 }
 
 export function TaskState({

@@ -15,15 +15,19 @@ interface TableProps<Row> {
   keyOf(row: Row): string;
 }
 
+const NOTHING = new Set<Child>([undefined, false, ""]);
+
 /** The keys j and k move among the elements that have `data-row`. */
 export function Table<Row>({ label, columns, rows, keyOf }: TableProps<Row>) {
+  const isEmpty = ({ cell }: Column<Row>): boolean =>
+    rows.length > 0 && rows.every((row) => NOTHING.has(cell(row)));
   return (
     <table class="table" aria-label={label}>
       <thead>
         <tr>
-          {columns.map(({ head, kind }) => (
-            <th key={head} scope="col" class={kind}>
-              {head}
+          {columns.map((column) => (
+            <th key={column.head} scope="col" class={column.kind}>
+              <span class={isEmpty(column) ? "unseen" : ""}>{column.head}</span>
             </th>
           ))}
         </tr>

@@ -1,4 +1,6 @@
 /** The pages, whether what is shown is current, and who is looking. */
+
+import { useState } from "hono/jsx/dom";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { useActions } from "../client/actions.ts";
 import { pageLink } from "../client/links.ts";
@@ -34,13 +36,7 @@ export function Header({
         Skip to the page
       </button>
       <strong>{cluster === "default" ? "Rimrock" : `Rimrock / ${cluster}`}</strong>
-      <nav class="tabs" aria-label="Pages">
-        {pages.map(({ path, title }) => (
-          <a key={path} href={pageLink(path)} aria-current={path === page ? "page" : "false"}>
-            {title}
-          </a>
-        ))}
-      </nav>
+      <Menu page={page} />
       <div class="top-tools">
         <Liveness />
         <button type="button" title="Ctrl-K" onClick={openPalette}>
@@ -66,6 +62,34 @@ export function Header({
         )}
       </div>
     </header>
+  );
+}
+
+/** On a phone the links fold behind a button. */
+function Menu({ page }: { readonly page: string }) {
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <div class="top-menu">
+      <button
+        type="button"
+        aria-expanded={isOpen ? "true" : "false"}
+        onClick={() => setOpen(!isOpen)}
+      >
+        Pages
+      </button>
+      <nav class="tabs" aria-label="Pages">
+        {pages.map(({ path, title }) => (
+          <a
+            key={path}
+            href={pageLink(path)}
+            aria-current={path === page ? "page" : "false"}
+            onClick={() => setOpen(false)}
+          >
+            {title}
+          </a>
+        ))}
+      </nav>
+    </div>
   );
 }
 

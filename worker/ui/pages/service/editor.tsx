@@ -1,13 +1,12 @@
-/** Edits a service file beside its plan. The draft outlasts the dialog and a reload. */
-
-import { useLayoutEffect, useRef } from "hono/jsx/dom";
+/** Edits a service file beside its plan. */
 import type { Plan, Service } from "../../../protocol/services/answers.ts";
 import { pageLink, serviceLink } from "../../client/links.ts";
 import { navigate } from "../../client/location.ts";
 import { draftOf } from "../../client/preferences.ts";
-import { type Store, useStore } from "../../client/store.ts";
-import { fieldValue, openDialog } from "../../parts/dialog.tsx";
-import { isJson, Planned } from "./planned.tsx";
+import { useStore } from "../../client/store.ts";
+import { openDialog } from "../../parts/dialog.tsx";
+import { type Draft, FileEditor, formatOf } from "../../parts/file-editor.tsx";
+import { Planned } from "./planned.tsx";
 
 const EXAMPLE = `id: /hello
 cmd: python3 -m http.server $PORT0
@@ -29,43 +28,16 @@ export function openEditor(service?: Service): void {
   );
 }
 
-function Editor({ original, draft }: { readonly original: string; readonly draft: Store<string> }) {
+function Editor({ original, draft }: Draft) {
   const file = useStore(draft);
-  const area = useRef<HTMLTextAreaElement>(null);
-  const fill = (text: string): void =>
-    area.current?.setRangeText(text, 0, area.current.value.length, "start");
-  useLayoutEffect(() => fill(file), []);
-  const discard = (): void => {
-    fill(original);
-    draft.set(original);
-  };
   const onDone = ({ services: [first, second] }: Plan): void => {
-    discard();
+    draft.set(original);
     navigate(first && !second ? serviceLink(first.id) : pageLink("services"));
   };
-  const name = isJson(file) ? "service.json" : "service.yaml";
+  const command = ["service", "deploy", `service.${formatOf(file)}`];
   return (
-    <div class="service-editor">
-      <Planned
-        label="Deploy"
-        path=""
-        file={file}
-        command={["service", "deploy", name]}
-        onDone={onDone}
-      >
-        <label>
-          An app, a pod or a group, as JSON or YAML
-          <textarea
-            ref={area}
-            spellcheck={false}
-            autocapitalize="off"
-            onInput={(event) => draft.set(fieldValue(event))}
-          />
-        </label>
-        <button type="button" class="link" disabled={file === original} onClick={discard}>
-          Discard the draft
-        </button>
-      </Planned>
-    </div>
+    <Planned label="Deploy" path="" file={file} command={command} onDone={onDone}>
+      <FileEditor what="An app, a pod or a group" original={original} draft={draft} />
+    </Planned>
   );
 }

@@ -35,7 +35,7 @@ function Addresses({ id, ports, instances }: ServiceEndpoints) {
       head: "Addresses",
       kind: "text",
       cell: ({ addresses, ip }) => (
-        <span class="service-words">
+        <span class="words">
           {ports.length === 0 && <Copyable text={ip} />}
           {addresses.map(
             (address, at) =>

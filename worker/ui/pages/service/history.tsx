@@ -10,14 +10,15 @@ import { get } from "../../client/api.ts";
 import { linkWith, useParameters } from "../../client/location.ts";
 import { useRead } from "../../client/read.ts";
 import { useServices } from "../../client/services.ts";
+import { Differences } from "../../parts/differences.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
 import { Empty, Section } from "../../parts/page.tsx";
+import { usePager } from "../../parts/pager.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { exactTime, Time } from "../../parts/time.tsx";
-import { deploymentMarks, differencesOf } from "../../text/services.ts";
+import { differencesOf } from "../../text/differences.ts";
+import { deploymentMarks } from "../../text/services.ts";
 import { confirmRollBack } from "./actions.tsx";
-import { Differences } from "./differences.tsx";
-import { usePager } from "./pager.tsx";
 
 type VersionPage = Page<"versions", ServiceVersion>;
 const ROWS = 10;

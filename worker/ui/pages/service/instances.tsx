@@ -15,11 +15,11 @@ import { changeServices, useServices } from "../../client/services.ts";
 import { Confirm, openDialog } from "../../parts/dialog.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
 import { Empty, Section } from "../../parts/page.tsx";
+import { usePager } from "../../parts/pager.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
 import { instanceMarks } from "../../text/services.ts";
 import { taskFilter } from "./logs.tsx";
-import { usePager } from "./pager.tsx";
 
 export function Instances({ service }: { readonly service: Service }) {
   const { id } = service;
@@ -69,7 +69,7 @@ function columnsOf(service: Service): readonly Column<ServiceInstance>[] {
       head: "Instance",
       kind: "name",
       cell: (instance) => (
-        <span class="service-words">
+        <span class="words">
           {instance.tasks.every(({ container }) => container) && instanceName(instance)}
           {instance.tasks.map(({ id, container }) => (
             <a key={id} href={taskLink({ id, framework })}>

@@ -1,15 +1,13 @@
 /** A change to services that can be confirmed only once its plan is shown. */
-import "./service.css";
-import { type Child, useState } from "hono/jsx/dom";
+import type { Child } from "hono/jsx/dom";
 import type { Changed, Plan, PlannedService } from "../../../protocol/services/answers.ts";
 import { useRead } from "../../client/read.ts";
 import { changeServices } from "../../client/services.ts";
 import { Confirm } from "../../parts/dialog.tsx";
-import { Problem } from "../../parts/loaded.tsx";
-import { differencesOf } from "../../text/services.ts";
-import { Differences } from "./differences.tsx";
-
-const SERVICES_SHOWN = 50;
+import { Differences } from "../../parts/differences.tsx";
+import { parseFile } from "../../parts/file-editor.tsx";
+import { ANYWAY, PlanView, useBoxes } from "../../parts/plan.tsx";
+import { differencesOf } from "../../text/differences.ts";
 
 interface PlannedProps {
   readonly label: string;
@@ -32,12 +30,12 @@ export function Planned({
   onDone,
   children,
 }: PlannedProps) {
-  const [consent, setConsent] = useState({ force: false, anyway: false });
+  const { isTicked, box } = useBoxes(CONSENTS);
   const request = async (options: object): Promise<Changed> =>
     changeServices(
       path,
       { ...parameters, ...options },
-      file === undefined ? {} : await parse(file),
+      file === undefined ? {} : await parseFile(file),
     );
   const read = useRead(() => request({ plan: true }), {
     keys: [parameters, file],
@@ -60,51 +58,23 @@ export function Planned({
     <Confirm
       label={label}
       isDestructive={lost !== undefined}
-      isReady={read.isCurrent && changed.length > 0 && flags.every((flag) => consent[flag])}
+      isReady={read.isCurrent && changed.length > 0 && flags.every(isTicked)}
       typed={lost?.id}
       command={[...command, ...flags.map((flag) => `--${flag}`)]}
       act={act}
     >
       <div>{children}</div>
-      <div class="service-plan" aria-live="polite">
-        <h3>Plan</h3>
-        <div>{read.error && <Problem error={read.error} />}</div>
-        <div class={read.data || read.error ? "" : "loading"}>
-          {changed.slice(0, SERVICES_SHOWN).map((service) => (
-            <Step key={service.id} {...service} />
-          ))}
-        </div>
-        <p class="muted">
-          {changed.length > SERVICES_SHOWN && `And ${changed.length - SERVICES_SHOWN} more.`}
-          {read.data && !read.error && changed.length === 0 && "Nothing would change."}
-        </p>
-        {flags.map((flag) => (
-          <label key={flag}>
-            <input
-              type="checkbox"
-              checked={consent[flag]}
-              onChange={() => setConsent({ ...consent, [flag]: !consent[flag] })}
-            />{" "}
-            {CONSENTS[flag]}
-          </label>
-        ))}
-      </div>
+      <PlanView read={read} steps={changed} show={(step) => <Step key={step.id} {...step} />}>
+        {flags.map(box)}
+      </PlanView>
     </Confirm>
   );
 }
 
 const CONSENTS = {
   force: "Replace the deployment that is under way",
-  anyway: "Save it anyway, and wait for agents that fit",
+  anyway: ANYWAY,
 };
-
-export function isJson(file: string): boolean {
-  return /^\s*[{[]/.test(file);
-}
-
-async function parse(file: string): Promise<unknown> {
-  return isJson(file) ? JSON.parse(file) : (await import("yaml")).parse(file);
-}
 
 function Step({ id, summary, fields, misfit, destroys_data }: PlannedService) {
   const differences = fields.flatMap(({ field, before, after, restarts }) =>
@@ -113,7 +83,7 @@ function Step({ id, summary, fields, misfit, destroys_data }: PlannedService) {
   return (
     <div>
       <p>
-        <strong>{id}</strong> {summary}
+        <strong>{id}</strong> {summary.charAt(0).toLowerCase() + summary.slice(1)}
       </p>
       <Differences of={differences} />
       {destroys_data && <p class="problem">The data on its persistent volumes is destroyed.</p>}

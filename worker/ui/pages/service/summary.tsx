@@ -10,6 +10,7 @@ import { formatCount, formatNumber } from "../../../std/readable.ts";
 import { useActions } from "../../client/actions.ts";
 import { pageLink, serviceLink, taskLink } from "../../client/links.ts";
 import { useServices } from "../../client/services.ts";
+import { NamedTaskLog } from "../../parts/log/task-log.tsx";
 import { Facts, Section } from "../../parts/page.tsx";
 import { State } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
@@ -19,9 +20,18 @@ import { Instances } from "./instances.tsx";
 
 export function Summary({ service }: { readonly service: Service }) {
   const { id, why, obstacles, last_deployment: last, last_failure, framework_id = "" } = service;
+  const isFailing = service.state === "stopped" || service.state === "failing";
+  const failure = last_failure && <LastFailure {...last_failure} frameworkId={framework_id} />;
   return (
     <div>
-      <div>{why && <p class="warning">{why}</p>}</div>
+      <div>
+        {why && (
+          <p class={isFailing ? "problem" : "warning"}>
+            {why}
+            {service.state === "stopped" && " Edit or restart the service to try again."}
+          </p>
+        )}
+      </div>
       <div>
         {(last?.rolls_back || (last?.state === "failed" && !why)) && (
           <Setback serviceId={id} deploymentId={last.rolls_back ?? last.id} />
@@ -35,6 +45,7 @@ export function Summary({ service }: { readonly service: Service }) {
           </p>
         )}
       </div>
+      <div>{isFailing && failure}</div>
       <div>{last && !last.ended && <Progress service={service} deployment={last} />}</div>
       <div>
         {obstacles.length > 0 && (
@@ -49,7 +60,7 @@ export function Summary({ service }: { readonly service: Service }) {
         )}
       </div>
       <Instances service={service} />
-      <div>{last_failure && <LastFailure {...last_failure} frameworkId={framework_id} />}</div>
+      <div>{!isFailing && failure}</div>
     </div>
   );
 }
@@ -81,7 +92,7 @@ const obstacleColumns: readonly Column<Obstacle>[] = [
     head: "Which",
     kind: "text",
     cell: ({ agents, hostnames }) => (
-      <span class="service-words">
+      <span class="words">
         {hostnames.map((text) => (
           <a href={pageLink("agents", { text })}>{text}</a>
         ))}
@@ -138,7 +149,7 @@ function Progress({
   return (
     <Section
       title={rolls_back ? "Roll-back under way" : "Deployment under way"}
-      aside={<span class="service-words">{buttons}</span>}
+      aside={<span class="words">{buttons}</span>}
     >
       <div class="last-wide">
         <Table label="Progress" columns={progressColumns} rows={rows} keyOf={({ id }) => id} />
@@ -172,13 +183,14 @@ function LastFailure({
   return (
     <Section
       title="Last failure"
-      aside={<a href={taskLink({ id: task_id, framework: { id: frameworkId } })}>Read its log</a>}
+      aside={<a href={taskLink({ id: task_id, framework: { id: frameworkId } })}>Open the task</a>}
     >
       <p>
         <State state={state} /> <Time at={at} />
         {hostname && ` on ${hostname}`}
         {message && `: ${message}`}
       </p>
+      <NamedTaskLog framework={frameworkId} id={task_id} isBrief />
     </Section>
   );
 }

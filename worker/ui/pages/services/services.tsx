@@ -1,25 +1,21 @@
 /** The services, a page at a time. */
-import {
-  type ListedService,
-  type ServicePage,
-  serviceStates,
-} from "../../../protocol/services/answers.ts";
+import type { ListedService, ServicePage } from "../../../protocol/services/answers.ts";
 import { troubledStates } from "../../../sdk/attention/services.ts";
 import { formatAmount, formatCount, formatNumber } from "../../../std/readable.ts";
 import { useActions } from "../../client/actions.ts";
 import { serviceLink } from "../../client/links.ts";
-import { linkWith, setParameters, useParameters } from "../../client/location.ts";
+import { setParameters, useParameters } from "../../client/location.ts";
 import { useServices } from "../../client/services.ts";
 import { Command } from "../../parts/copy.tsx";
 import { Chips, FilterBar } from "../../parts/list/filter-bar.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
 import { Empty, Page } from "../../parts/page.tsx";
+import { usePager } from "../../parts/pager.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
 import { filterFlags, filtersIn } from "../../text/filters.ts";
 import { listVerdict, serviceMarks } from "../../text/services.ts";
 import { openEditor } from "../service/editor.tsx";
-import { usePager } from "../service/pager.tsx";
 
 const FILTERS = ["text", "state", "group", "role", "label"];
 
@@ -73,10 +69,13 @@ export function ServicesPage() {
         { label: "New service…", title: "Create a service", keys: ["n"], run: () => openEditor() },
       ]}
     >
-      <div class="service-list">
-        <FilterBar what="services" names={FILTERS}>
-          <States states={read.data?.states ?? {}} />
-        </FilterBar>
+      <div class="with-reasons">
+        <FilterBar
+          what="services"
+          names={FILTERS}
+          states={read.data?.states}
+          marks={serviceMarks}
+        />
         <Loaded
           read={read}
           what="the services"
@@ -99,19 +98,5 @@ export function ServicesPage() {
         </div>
       </div>
     </Page>
-  );
-}
-
-function States({ states }: Pick<ServicePage, "states">) {
-  return (
-    <span class="list-states">
-      {serviceStates
-        .filter((state) => states[state])
-        .map((state) => (
-          <a key={state} class={`mark ${serviceMarks[state]}`} href={linkWith({ state })}>
-            {`${formatNumber(states[state] ?? 0)} ${state}`}
-          </a>
-        ))}
-    </span>
   );
 }

@@ -1,12 +1,11 @@
 /** One launch of a task. */
 import "./task.css";
-import type { HistoryPage } from "../../../protocol/records/history.ts";
 import type { TaskRecord } from "../../../protocol/records/records.ts";
 import { serviceOf } from "../../../protocol/services/framework.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import { stemOf } from "../../../sdk/attention/concerns.ts";
 import { useActions } from "../../client/actions.ts";
-import { get, search } from "../../client/api.ts";
+import { search } from "../../client/api.ts";
 import {
   agentLink,
   frameworkLink,
@@ -17,7 +16,7 @@ import {
   taskLink,
 } from "../../client/links.ts";
 import { navigate, useParameters } from "../../client/location.ts";
-import { useRead } from "../../client/read.ts";
+import { useTask } from "../../client/task.ts";
 import { Id } from "../../parts/copy.tsx";
 import { confirmKill, taskOperand } from "../../parts/kill.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
@@ -36,10 +35,7 @@ export function TaskPage({ ids: [framework = "", id = ""] }: { readonly ids: rea
   const parameters = useParameters();
   const run = Number(parameters.get("run")) || undefined;
   const tab = parameters.get("tab") ?? "";
-  const read = useRead(() => findTask({ framework, id, run }), {
-    keys: [run],
-    on: { types: ["task"], framework, task: id },
-  });
+  const read = useTask({ framework, id, run });
   const task = read.data?.task;
   const operand = task ? taskOperand(task) : id;
   const commands = new Map([
@@ -76,21 +72,6 @@ export function TaskPage({ ids: [framework = "", id = ""] }: { readonly ids: rea
       />
     </Page>
   );
-}
-
-async function findTask({
-  framework,
-  id,
-  run,
-}: {
-  framework: string;
-  id: string;
-  run: number | undefined;
-}): Promise<{ task: TaskRecord | undefined }> {
-  const [task] = (await search("tasks", { framework, id, run, limit: 1 })).tasks;
-  if (task) return { task };
-  const { tasks } = await get<HistoryPage<"tasks">>("/history/tasks", { framework, task: id });
-  return { task: tasks.find((old) => old.id === id && (run === undefined || old.run === run)) };
 }
 
 function Whereabouts({ task }: { readonly task: TaskRecord }) {

@@ -5,7 +5,7 @@ import type { Counts } from "../../../protocol/records/lists.ts";
 import { formatNumber } from "../../../std/readable.ts";
 import { linkWith, setParameters, useParameters } from "../../client/location.ts";
 import { filtersIn } from "../../text/filters.ts";
-import { stateWord } from "../../text/states.ts";
+import { type Mark, stateWord } from "../../text/states.ts";
 import { closeDialog, fieldValue, openDialog } from "../dialog.tsx";
 import { State } from "../state.tsx";
 
@@ -14,17 +14,19 @@ interface FilterBarProps {
   readonly what: string;
   readonly names: readonly string[];
   readonly states?: Counts | undefined;
+  /** For states that are not those of tasks, agents or frameworks. */
+  readonly marks?: Readonly<Record<string, Mark>>;
   readonly children?: Child;
 }
 
-export function FilterBar({ what, names, states = {}, children }: FilterBarProps) {
+export function FilterBar({ what, names, states = {}, marks, children }: FilterBarProps) {
   const parameters = useParameters();
   return (
     <div class="controls">
       {names.includes("text") && <SearchField what={what} text={parameters.get("text") ?? ""} />}
       <button
         type="button"
-        onClick={() => openDialog(`Filter ${what}`, <FilterForm names={names} />)}
+        onClick={() => openDialog(`Filter ${what}`, <FilterForm names={names} marks={marks} />)}
       >
         Filter…
       </button>
@@ -33,7 +35,11 @@ export function FilterBar({ what, names, states = {}, children }: FilterBarProps
       <span class="list-states">
         {Object.entries(states).map(([state, count = 0]) => (
           <a key={state} href={linkWith({ state: stateWord(state).replaceAll(" ", "_") })}>
-            <State state={state} word={`${formatNumber(count)} ${stateWord(state)}`} />
+            <State
+              state={state}
+              mark={marks?.[state]}
+              word={`${formatNumber(count)} ${stateWord(state)}`}
+            />
           </a>
         ))}
       </span>
@@ -91,7 +97,8 @@ const HINTS: Readonly<Record<string, string>> = {
   until: "2h, or 2026-03-01",
 };
 
-function FilterForm({ names }: { readonly names: readonly string[] }) {
+function FilterForm({ names, marks }: Pick<FilterBarProps, "names" | "marks">) {
+  const hints: typeof HINTS = marks ? { ...HINTS, state: Object.keys(marks).join() } : HINTS;
   const parameters = useParameters();
   const changes: Record<string, string> = {};
   const submit = (event: Event): void => {
@@ -108,7 +115,7 @@ function FilterForm({ names }: { readonly names: readonly string[] }) {
               {name}
               <input
                 value={parameters.get(name) ?? ""}
-                placeholder={HINTS[name]}
+                placeholder={hints[name]}
                 onInput={(event) => Object.assign(changes, { [name]: fieldValue(event).trim() })}
               />
             </label>

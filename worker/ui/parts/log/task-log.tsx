@@ -3,6 +3,9 @@ import type { TaskRecord } from "../../../protocol/records/records.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import { findOutput } from "../../../sdk/task-output.ts";
 import { operator } from "../../client/operator.ts";
+import { type TaskName, useTask } from "../../client/task.ts";
+import { Loaded } from "../loaded.tsx";
+import { Empty } from "../page.tsx";
 import { LogView } from "./log-view.tsx";
 
 export function TaskLog({
@@ -19,4 +22,21 @@ export function TaskLog({
     find: () => findOutput(operator, task, name),
   }));
   return <LogView files={files} hasEnded={isTerminal(task.state)} isBrief={isBrief} />;
+}
+
+/** Looks the task up first. */
+export function NamedTaskLog({ isBrief, ...name }: TaskName & { readonly isBrief?: boolean }) {
+  return (
+    <Loaded
+      read={useTask(name)}
+      what="the task"
+      show={({ task }) =>
+        task ? (
+          <TaskLog key={`${task.id} ${task.container_id}`} task={task} isBrief={isBrief} />
+        ) : (
+          <Empty>The cluster has no record of this task.</Empty>
+        )
+      }
+    />
+  );
 }

@@ -1,5 +1,6 @@
 /** Fields with their old and new values. */
-import type { Difference } from "../../text/services.ts";
+import "./plan.css";
+import type { Difference } from "../text/differences.ts";
 
 const SHOWN_CHARACTERS = 2_000;
 
@@ -12,7 +13,7 @@ export function Differences({
   readonly of: readonly (Difference & { readonly restarts?: boolean })[];
 }) {
   return (
-    <dl class="facts service-differences">
+    <dl class="facts differences">
       {of.map(({ field, before, after, restarts }) => (
         <div key={field}>
           <dt>

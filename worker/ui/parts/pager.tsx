@@ -1,6 +1,6 @@
 /** Moves through a list by its cursors. */
 import { useState } from "hono/jsx/dom";
-import type { Read } from "../../client/read.ts";
+import type { Read } from "../client/read.ts";
 
 /** It returns to the first page when `filters` change. */
 export function usePager(filters: object = {}) {

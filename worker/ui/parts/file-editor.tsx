@@ -1,0 +1,46 @@
+/** The text of a file, as JSON or YAML. Its draft outlasts the dialog and a reload. */
+import "./plan.css";
+import { useLayoutEffect, useRef } from "hono/jsx/dom";
+import { type Store, useStore } from "../client/store.ts";
+import { fieldValue } from "./dialog.tsx";
+
+export interface Draft {
+  readonly original: string;
+  readonly draft: Store<string>;
+}
+
+export function FileEditor({ what, original, draft }: Draft & { readonly what: string }) {
+  const file = useStore(draft);
+  const area = useRef<HTMLTextAreaElement>(null);
+  const fill = (text: string): void =>
+    area.current?.setRangeText(text, 0, area.current.value.length, "start");
+  useLayoutEffect(() => fill(file), []);
+  const discard = (): void => {
+    fill(original);
+    draft.set(original);
+  };
+  return (
+    <div class="file-editor">
+      <label>
+        {`${what}, as JSON or YAML`}
+        <textarea
+          ref={area}
+          spellcheck={false}
+          autocapitalize="off"
+          onInput={(event) => draft.set(fieldValue(event))}
+        />
+      </label>
+      <button type="button" class="link" disabled={file === original} onClick={discard}>
+        Discard the draft
+      </button>
+    </div>
+  );
+}
+
+export function formatOf(file: string): "json" | "yaml" {
+  return /^\s*[{[]/.test(file) ? "json" : "yaml";
+}
+
+export async function parseFile(file: string): Promise<unknown> {
+  return formatOf(file) === "json" ? JSON.parse(file) : (await import("yaml")).parse(file);
+}
