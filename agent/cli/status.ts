@@ -16,7 +16,7 @@ export const status = defineCommand({
   examples: ["rimrock status", "rimrock status --watch"],
   run: ({ watch }, context) =>
     watch
-      ? watchOutput(context, ["task", "agent", "framework", "quota"], printStatus)
+      ? watchOutput(context, ["task", "agent", "framework", "quota", "service", "job"], printStatus)
       : printStatus(context),
 });
 

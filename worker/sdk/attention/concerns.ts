@@ -16,8 +16,8 @@ export interface Concern {
   readonly command: readonly string[];
   readonly about:
     | { readonly kind: "task"; readonly task: FaultyTask }
-    | { readonly kind: "agent" | "framework" | "role" | "service"; readonly id: string }
-    | { readonly kind: "agents" | "services" | "history" | "hooks" };
+    | { readonly kind: "agent" | "framework" | "role" | "service" | "job"; readonly id: string }
+    | { readonly kind: "agents" | "services" | "jobs" | "history" | "hooks" };
 }
 
 /** `tasks` are the recent faulty ones, newest first. Names that differ in a number count as one. */

@@ -2,8 +2,9 @@
 
 import type { ListPage } from "../../protocol/records/lists.ts";
 import type { ListedService, ServicePage, ServiceState } from "../../protocol/services/answers.ts";
-import { isServicesFramework, SERVICES_FRAMEWORK } from "../../protocol/services/framework.ts";
+import { SERVICES_FRAMEWORK } from "../../protocol/services/framework.ts";
 import { formatCount, formatNumber } from "../../std/readable.ts";
+import { hasBuiltIn } from "./built-in.ts";
 import type { Concern } from "./concerns.ts";
 import type { Get } from "./get.ts";
 
@@ -14,21 +15,6 @@ export const troubledStates: readonly ServiceState[] = [
   "waiting",
   "paused",
 ];
-
-/**
- * Asks the master, so that a cluster without services starts no object for them. `live` is a first
- * page of the live frameworks, which saves the request if it is complete.
- */
-export async function hasServices(get: Get, live?: ListPage<"frameworks">): Promise<boolean> {
-  const { frameworks } =
-    live && !live.next
-      ? live
-      : await get<ListPage<"frameworks">>("/frameworks/search", {
-          name: SERVICES_FRAMEWORK,
-          state: "live",
-        });
-  return frameworks.some(isServicesFramework);
-}
 
 export function serviceVerdict({ id, state, counts }: ListedService): string {
   const ready = `${formatNumber(counts.ready)} of ${formatCount(counts.wanted, "instance")} ready`;
@@ -53,7 +39,7 @@ export async function surveyServices(
   get: Get,
   { frameworks, nowMs }: { readonly frameworks: ListPage<"frameworks">; readonly nowMs: number },
 ): Promise<Concern[]> {
-  if (!(await hasServices(get, frameworks))) return [];
+  if (!(await hasBuiltIn(get, SERVICES_FRAMEWORK, frameworks))) return [];
   const [troubled, deploying] = await Promise.all([
     get<ServicePage>("/services", { state: troubledStates, limit: NAMED }),
     get<ServicePage>("/services", { state: "deploying", limit: NAMED }),

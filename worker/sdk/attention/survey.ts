@@ -1,5 +1,6 @@
 /** The few small reads behind the web UI's overview and `rimrock status`. */
 
+import { jobOf } from "../../protocol/jobs/framework.ts";
 import type { Counts, ListKind, ListPage } from "../../protocol/records/lists.ts";
 import type { RolesDocument } from "../../protocol/records/roles.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
@@ -14,6 +15,7 @@ import {
   taskConcerns,
 } from "./concerns.ts";
 import type { Get } from "./get.ts";
+import { surveyJobs } from "./jobs.ts";
 import { surveyServices } from "./services.ts";
 
 export interface Survey {
@@ -52,7 +54,10 @@ export async function survey(get: Get): Promise<Survey> {
     optional<Record<string, number>>("history and webhooks", "/metrics/snapshot"),
   ]);
   const nowMs = Date.now();
-  const services = (await surveyServices(get, { frameworks, nowMs }).catch(note("services"))) ?? [];
+  const [services = [], jobs = []] = await Promise.all([
+    surveyServices(get, { frameworks, nowMs }).catch(note("services")),
+    surveyJobs(get, frameworks).catch(note("jobs")),
+  ]);
   const named = new Set<string | undefined>(
     services.flatMap(({ about }) => ("id" in about ? about.id : [])),
   );
@@ -75,8 +80,11 @@ export async function survey(get: Get): Promise<Survey> {
   const concerns = [
     ...agentConcerns(agents.agents, agents.count),
     ...services,
+    ...jobs,
     ...taskConcerns(
-      [...recent, ...running.filter(isRunning)].filter((task) => !named.has(serviceOf(task))),
+      [...recent, ...running.filter(isRunning)].filter(
+        (task) => !named.has(serviceOf(task)) && !jobOf(task),
+      ),
     ),
     ...outboxConcerns(metrics ?? {}),
     ...(await Promise.all(frameworkConcerns(frameworks.frameworks, nowMs).map(explained))),

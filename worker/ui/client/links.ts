@@ -24,6 +24,10 @@ export function serviceLink(id: string, parameters?: object): string {
   return pageLink(`services${id.split("/").map(encodeURIComponent).join("/")}`, parameters);
 }
 
+export function jobLink(name: string, parameters?: object): string {
+  return pageLink(`jobs/${encodeURIComponent(name)}`, parameters);
+}
+
 export function roleLink(role: string): string {
   return pageLink("roles", { role });
 }

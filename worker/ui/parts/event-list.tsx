@@ -6,6 +6,7 @@ import { get } from "../client/api.ts";
 import {
   agentLink,
   frameworkLink,
+  jobLink,
   pageLink,
   roleLink,
   serviceLink,
@@ -21,6 +22,7 @@ function linkOf(event: ClusterEvent): string {
   if ("task" in event) return taskLink(event.task);
   if ("definition" in event && event.type.startsWith("service."))
     return serviceLink(event.definition.id);
+  if ("definition" in event && event.type.startsWith("job.")) return jobLink(event.definition.id);
   if ("role" in event) return roleLink(event.role);
   if ("hook" in event) return pageLink("events", { tab: "hooks" });
   if ("machine" in event) return pageLink("maintenance");

@@ -28,8 +28,6 @@ export function PlanView<Step>({ read: { data, error }, steps, show, children }:
   );
 }
 
-export const ANYWAY = "Save it anyway, and wait for agents that fit";
-
 export function useBoxes<Name extends string>(labels: Readonly<Record<Name, string>>) {
   const [ticked, setTicked] = useState<Partial<Record<Name, boolean>>>({});
   const isTicked = (name: Name): boolean => ticked[name] === true;

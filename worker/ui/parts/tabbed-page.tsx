@@ -16,7 +16,7 @@ export interface TabView<Thing> {
   readonly tab: string;
   readonly title: string;
   readonly key: string;
-  /** The words of its command between the noun and the name. */
+  /** The words of its command without the noun and the name. */
   readonly words: readonly string[];
   show(thing: Thing): Child;
 }
@@ -68,7 +68,7 @@ export function TabbedPage<Thing extends Defined>({
     <Page
       title={name}
       heading={thing && props.verdictOf(thing)}
-      command={[noun, ...view.words, name]}
+      command={[noun, ...view.words.toSpliced(1, 0, name)]}
       actions={thing ? props.actionsOf(thing) : []}
     >
       <div class="tabbed-page">

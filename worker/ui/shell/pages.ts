@@ -29,6 +29,13 @@ export const pages: readonly PageEntry[] = [
     one: async () => (await import("../pages/service/service.tsx")).ServicePage,
   },
   {
+    path: "jobs",
+    title: "Jobs",
+    key: "j",
+    list: async () => (await import("../pages/jobs/jobs.tsx")).JobsPage,
+    one: async () => (await import("../pages/job/job.tsx")).JobPage,
+  },
+  {
     path: "tasks",
     title: "Tasks",
     key: "t",

@@ -1,11 +1,14 @@
-/** Every page, every action of this page, and any service, task, agent or framework, by typing. */
+/** Every page, every action of this page, and any service, job, task, agent or framework. */
 
 import { useLayoutEffect, useState } from "hono/jsx/dom";
+import type { JobPage } from "../../protocol/jobs/answers.ts";
+import { JOBS_FRAMEWORK } from "../../protocol/jobs/framework.ts";
 import type { ServicePage } from "../../protocol/services/answers.ts";
-import { hasServices } from "../../sdk/attention/services.ts";
+import { SERVICES_FRAMEWORK } from "../../protocol/services/framework.ts";
+import { hasBuiltIn } from "../../sdk/attention/built-in.ts";
 import type { Action } from "../client/actions.ts";
 import { get, search } from "../client/api.ts";
-import { agentLink, frameworkLink, serviceLink, taskLink } from "../client/links.ts";
+import { agentLink, frameworkLink, jobLink, serviceLink, taskLink } from "../client/links.ts";
 import { navigate } from "../client/location.ts";
 import { useRead } from "../client/read.ts";
 import { useStore } from "../client/store.ts";
@@ -17,20 +20,23 @@ import { allActions, singleKeys } from "./keys.ts";
 async function findThings(text: string): Promise<readonly Action[]> {
   if (text.length < 2) return [];
   const asked = { text, limit: 5 };
-  const [found, { agents }, { frameworks }, { tasks }] = await Promise.all([
-    hasServices(get).then((has) => (has ? get<ServicePage>("/services", asked) : undefined)),
-    search("agents", asked),
-    search("frameworks", asked),
-    search("tasks", asked),
-  ]);
+  const listOf = async <Page,>(framework: string, path: string): Promise<Partial<Page>> =>
+    (await hasBuiltIn(get, framework)) ? get<Page>(path, asked) : {};
+  const [{ services = [] }, { jobs = [] }, { agents }, { frameworks }, { tasks }] =
+    await Promise.all([
+      listOf<ServicePage>(SERVICES_FRAMEWORK, "/services"),
+      listOf<JobPage>(JOBS_FRAMEWORK, "/jobs"),
+      search("agents", asked),
+      search("frameworks", asked),
+      search("tasks", asked),
+    ]);
   const opening = (title: string, state: string, href: string): Action => ({
     title: `${title}, ${stateWord(state)}`,
     run: () => navigate(href),
   });
   return [
-    ...(found?.services ?? []).map(({ id, state }) =>
-      opening(`Service ${id}`, state, serviceLink(id)),
-    ),
+    ...services.map(({ id, state }) => opening(`Service ${id}`, state, serviceLink(id))),
+    ...jobs.map(({ name, state }) => opening(`Job ${name}`, state, jobLink(name))),
     ...agents.map(({ id, hostname, state }) => opening(`Agent ${hostname}`, state, agentLink(id))),
     ...frameworks.map(({ id, name, state }) =>
       opening(`Framework ${name}`, state, frameworkLink(id)),

@@ -1,6 +1,15 @@
 /** Each state has a word and a mark. Marks differ in shape, so colour is never the only sign. */
 
-export type Mark = "waiting" | "running" | "unhealthy" | "done" | "killed" | "failed" | "away";
+export type Mark =
+  | "waiting"
+  | "running"
+  | "unhealthy"
+  | "done"
+  | "killed"
+  | "failed"
+  | "away"
+  | "idle"
+  | "skipped";
 
 const MARKS: Readonly<Record<string, Mark>> = {
   waiting: "waiting",

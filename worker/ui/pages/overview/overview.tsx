@@ -8,6 +8,7 @@ import { get } from "../../client/api.ts";
 import {
   agentLink,
   frameworkLink,
+  jobLink,
   pageLink,
   roleLink,
   serviceLink,
@@ -26,7 +27,7 @@ const CONCERNS_SHOWN = 20;
 
 export function OverviewPage() {
   const read = useRead(() => survey(get), {
-    on: { types: ["task", "agent", "framework", "quota", "hook", "service"] },
+    on: { types: ["task", "agent", "framework", "quota", "hook", "service", "job"] },
     everyMs: 120_000,
   });
   return (
@@ -89,12 +90,18 @@ function Findings({ concerns, counts, unchecked }: Survey) {
   );
 }
 
+const LINKS = {
+  agent: agentLink,
+  framework: frameworkLink,
+  role: roleLink,
+  service: serviceLink,
+  job: jobLink,
+};
+
 function linkOf({ about }: Concern): string {
   if (about.kind === "task") return taskLink(about.task);
-  if ("id" in about)
-    return { agent: agentLink, framework: frameworkLink, role: roleLink, service: serviceLink }[
-      about.kind
-    ](about.id);
+  if ("id" in about) return LINKS[about.kind](about.id);
+  if (about.kind === "jobs") return pageLink("jobs", { state: "troubled" });
   if (about.kind === "services") return pageLink("services", { state: troubledStates.join() });
   if (about.kind === "history") return pageLink("tasks", { view: "history" });
   return about.kind === "agents"

@@ -1,11 +1,12 @@
 /** Run something: a form beside its JSON, and where it would start. */
 import "./run.css";
-import { useEffect, useMemo, useRef, useState } from "hono/jsx/dom";
+import { useEffect, useRef, useState } from "hono/jsx/dom";
 import type { ListedRun, RunFit } from "../../../protocol/runs.ts";
 import { send } from "../../client/api.ts";
 import { agentLink, runLink } from "../../client/links.ts";
 import { navigate } from "../../client/location.ts";
 import { errorOf, isRetried, type Read, useRead } from "../../client/read.ts";
+import { useRequestKey } from "../../client/request-key.ts";
 import { useStore } from "../../client/store.ts";
 import { Command } from "../../parts/copy.tsx";
 import { Problem } from "../../parts/loaded.tsx";
@@ -57,8 +58,7 @@ function Start({
   const isComplete = mistake === undefined && draftTasks(draft).every(({ command }) => command);
   const plan = usePlan(isComplete ? json : "");
   const [outcome, setOutcome] = useState<Error | "BUSY" | undefined>(undefined);
-  // A second click after a lost answer finds the first run.
-  const key = useMemo(() => crypto.getRandomValues(new Uint32Array(4)).join("-"), [json]);
+  const key = useRequestKey(json);
   const start = () => {
     setOutcome("BUSY");
     send<ListedRun>("POST", `/runs?key=${key}`, draft).then(

@@ -6,7 +6,7 @@ import { changeServices } from "../../client/services.ts";
 import { Confirm } from "../../parts/dialog.tsx";
 import { Differences } from "../../parts/differences.tsx";
 import { parseFile } from "../../parts/file-editor.tsx";
-import { ANYWAY, PlanView, useBoxes } from "../../parts/plan.tsx";
+import { PlanView, useBoxes } from "../../parts/plan.tsx";
 import { differencesOf } from "../../text/differences.ts";
 
 interface PlannedProps {
@@ -73,7 +73,7 @@ export function Planned({
 
 const CONSENTS = {
   force: "Replace the deployment that is under way",
-  anyway: ANYWAY,
+  anyway: "Save it anyway, and wait for agents that fit",
 };
 
 function Step({ id, summary, fields, misfit, destroys_data }: PlannedService) {

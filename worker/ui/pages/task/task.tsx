@@ -1,5 +1,6 @@
 /** One launch of a task. */
 import "./task.css";
+import { jobOf } from "../../../protocol/jobs/framework.ts";
 import type { TaskRecord } from "../../../protocol/records/records.ts";
 import { serviceOf } from "../../../protocol/services/framework.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
@@ -9,6 +10,7 @@ import { search } from "../../client/api.ts";
 import {
   agentLink,
   frameworkLink,
+  jobLink,
   pageLink,
   roleLink,
   serviceLink,
@@ -77,6 +79,7 @@ export function TaskPage({ ids: [framework = "", id = ""] }: { readonly ids: rea
 function Whereabouts({ task }: { readonly task: TaskRecord }) {
   const { id, framework, agent, role } = task;
   const service = serviceOf(task);
+  const job = jobOf(task);
   return (
     <span>
       <TaskState task={task} /> on <a href={agentLink(agent.id)}>{agent.hostname || agent.id}</a>{" "}
@@ -84,6 +87,12 @@ function Whereabouts({ task }: { readonly task: TaskRecord }) {
       {service && (
         <span>
           the service <a href={serviceLink(service)}>{service}</a> of{" "}
+        </span>
+      )}
+      {job && (
+        <span>
+          the job{" "}
+          <a href={jobLink(job.name, { due: new Date(job.dueMs).toISOString() })}>{job.name}</a> of{" "}
         </span>
       )}
       <a href={frameworkLink(framework.id)}>{framework.name || framework.id}</a> in the role{" "}

@@ -1,0 +1,27 @@
+/** How the jobs framework and its tasks appear in the master's records. */
+import type { TaskRecord } from "../records/records.ts";
+
+export const JOBS_FRAMEWORK = "chronos";
+
+export function taskNameOf(job: string): string {
+  return `ChronosTask:${job}`;
+}
+
+interface AttemptName {
+  readonly name: string;
+  readonly dueMs: number;
+  readonly attempt: number;
+}
+
+export function parseTaskId(id: string): AttemptName | undefined {
+  const [, due, attempt, name] = /^ct:(\d{1,15}):(\d{1,9}):([\w.-]+):/.exec(id) ?? [];
+  return name === undefined ? undefined : { name, dueMs: Number(due), attempt: Number(attempt) };
+}
+
+/** A real Chronos has the same name and ids, but cannot have this principal. */
+export function jobOf({
+  id,
+  framework,
+}: Pick<TaskRecord, "id" | "framework">): AttemptName | undefined {
+  return framework.principal === `rimrock:${JOBS_FRAMEWORK}` ? parseTaskId(id) : undefined;
+}

@@ -1,0 +1,50 @@
+/** The jobs that need an operator's attention. */
+
+import type { JobPage, ListedJob } from "../../protocol/jobs/answers.ts";
+import { JOBS_FRAMEWORK } from "../../protocol/jobs/framework.ts";
+import type { ListPage } from "../../protocol/records/lists.ts";
+import { formatCount, formatNumber } from "../../std/readable.ts";
+import { hasBuiltIn } from "./built-in.ts";
+import type { Concern } from "./concerns.ts";
+import type { Get } from "./get.ts";
+
+const NAMED = 10;
+
+export async function surveyJobs(get: Get, frameworks: ListPage<"frameworks">): Promise<Concern[]> {
+  if (!(await hasBuiltIn(get, JOBS_FRAMEWORK, frameworks))) return [];
+  const { jobs, count, next } = await get<JobPage>("/jobs", { state: "troubled", limit: NAMED });
+  const named = jobs
+    .toSorted((a, b) => b.counts.failed_in_a_row - a.counts.failed_in_a_row)
+    .map(concernOf);
+  if (next === undefined) return named;
+  const more = count
+    ? formatCount(count - jobs.length, "more job needs", "more jobs need")
+    : "More jobs need";
+  const rest: Concern = {
+    severity: "waiting",
+    what: `${more} attention`,
+    why: `Only the first ${jobs.length} are named here`,
+    next: "List them",
+    command: ["job", "list", "--state", "troubled"],
+    about: { kind: "jobs" },
+  };
+  return [...named, rest];
+}
+
+export function failuresOf({ counts: { failed_in_a_row: failures } }: ListedJob): string {
+  return failures > 1 ? `has failed ${formatNumber(failures)} times in a row` : "has failed";
+}
+
+function concernOf(job: ListedJob): Concern {
+  const { name, counts, last_run: last } = job;
+  const hasFailed = counts.failed_in_a_row > 0;
+  return {
+    severity: hasFailed ? "failed" : "waiting",
+    what: `The job ${name} ${hasFailed ? failuresOf(job) : "is overdue"}`,
+    why: job.why ?? "",
+    since: last?.state === "failed" ? last.ended : undefined,
+    next: "See the job",
+    command: ["job", "show", name],
+    about: { kind: "job", id: name },
+  };
+}

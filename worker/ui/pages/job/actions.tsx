@@ -1,0 +1,111 @@
+/** What can be done to a job and to one of its runs. Each asks first. */
+import type { AffectedRuns, JobRun, ShownJob } from "../../../protocol/jobs/answers.ts";
+import { formatCount } from "../../../std/readable.ts";
+import { changeJobs } from "../../client/jobs.ts";
+import { pageLink } from "../../client/links.ts";
+import { navigate, setParameters } from "../../client/location.ts";
+import { Confirm, openDialog } from "../../parts/dialog.tsx";
+import type { PageAction } from "../../parts/page.tsx";
+import { exactTime } from "../../parts/time.tsx";
+import { openEditor } from "./editor.tsx";
+import { RunNow } from "./run-now.tsx";
+
+export function jobActions(job: ShownJob): readonly PageAction[] {
+  const { name } = job;
+  const { label } = switchOf(job);
+  return [
+    {
+      label: "Run now…",
+      title: `Run ${name} now`,
+      keys: ["r"],
+      run: () => openDialog(`Run ${name} now?`, <RunNow job={job} />),
+    },
+    { label: `${label}…`, title: `${label} ${name}`, keys: ["p"], run: () => confirmSwitch(job) },
+    { label: "Edit…", title: `Edit ${name}`, keys: ["e"], run: () => openEditor(job) },
+    {
+      label: "Delete…",
+      title: `Delete ${name}`,
+      keys: ["X"],
+      isDestructive: true,
+      run: () => confirmDelete(job),
+    },
+  ];
+}
+
+function switchOf({ paused }: ShownJob) {
+  return paused
+    ? {
+        label: "Resume",
+        effect: "It runs again from its next due time. Skipped due times stay skipped.",
+      }
+    : {
+        label: "Pause",
+        effect:
+          "Its due times are skipped until you resume it. Running tasks go on, and you can still run it by hand.",
+      };
+}
+
+function confirmSwitch(job: ShownJob): void {
+  const { name } = job;
+  const { label, effect } = switchOf(job);
+  const verb = label.toLowerCase();
+  const act = () => changeJobs(`/${verb}`, { name }).then(() => `${label}d ${name}`);
+  openDialog(
+    `${label} ${name}?`,
+    <Confirm label={label} command={["job", verb, name]} act={act}>
+      <p>{effect}</p>
+    </Confirm>,
+  );
+}
+
+function confirmDelete({ name, counts, children }: ShownJob): void {
+  const live = counts.running + counts.waiting;
+  const act = async (): Promise<string> => {
+    await changeJobs("/delete", { name });
+    navigate(pageLink("jobs"));
+    return `Deleted ${name}`;
+  };
+  openDialog(
+    `Delete ${name}?`,
+    <Confirm label="Delete" isDestructive typed={name} command={["job", "delete", name]} act={act}>
+      <p>{`This deletes the job with its history${live > 0 ? `, and kills ${formatCount(live, "run")}` : ""}.`}</p>
+      {children.length > 0 && (
+        <p class="warning">{`These jobs lose it as a parent: ${children.join(", ")}`}</p>
+      )}
+    </Confirm>,
+  );
+}
+
+export function runActions(run: JobRun): readonly PageAction[] {
+  if (!run.ended)
+    return [{ label: "Kill…", title: "Kill the run", keys: ["x"], run: () => confirmKill(run) }];
+  if (run.state === "succeeded" || run.span) return [];
+  return [
+    { label: "Restart…", title: "Restart the run", keys: ["R"], run: () => confirmRestart(run) },
+  ];
+}
+
+function confirmKill({ job: name, due }: JobRun): void {
+  const act = () => changeJobs("/kill", { name, due }).then(() => "Killing the run");
+  openDialog(
+    `Kill this run of ${name}?`,
+    <Confirm label="Kill 1 run" isDestructive command={["job", "kill", name, due]} act={act}>
+      <p>{`The run that was due ${exactTime(due)} ends without a retry.`}</p>
+    </Confirm>,
+  );
+}
+
+export function confirmRestart({ job: name, due, state, cause }: JobRun): void {
+  const act = async (): Promise<string> => {
+    const { runs } = await changeJobs<AffectedRuns>("/retry", { name, due });
+    setParameters({ due, attempt: "" });
+    return `Restarted ${formatCount(runs.length, "run")}`;
+  };
+  const origin = state === "skipped" && cause === "parents" ? "where it stopped" : name;
+  openDialog(
+    `Restart from ${origin}?`,
+    <Confirm label="Restart" command={["job", "retry", name, due]} act={act}>
+      <p>{`The due time ${exactTime(due)} runs again from ${origin}, and the jobs that were held up follow. Runs that succeeded are not repeated.`}</p>
+    </Confirm>,
+  );
+}

@@ -1,0 +1,107 @@
+/** Edits a file of jobs beside what it changes and when they would run. */
+import type { SavedJob, SavedJobs, ShownJob } from "../../../protocol/jobs/answers.ts";
+import { formatCount } from "../../../std/readable.ts";
+import { send } from "../../client/api.ts";
+import { changeJobs } from "../../client/jobs.ts";
+import { jobLink, pageLink } from "../../client/links.ts";
+import { navigate } from "../../client/location.ts";
+import { draftOf } from "../../client/preferences.ts";
+import { useRead } from "../../client/read.ts";
+import { useStore } from "../../client/store.ts";
+import { Confirm, openDialog } from "../../parts/dialog.tsx";
+import { Differences } from "../../parts/differences.tsx";
+import { type Draft, FileEditor, formatOf, parseFile } from "../../parts/file-editor.tsx";
+import { PlanView, useBoxes } from "../../parts/plan.tsx";
+import { differencesOf } from "../../text/differences.ts";
+import { DueTimes } from "./due-times.tsx";
+
+const example = (): string => `name: hello
+cmd: date
+cpus: 0.1
+mem: 64
+schedule:
+  cron: "30 2 * * MON-FRI"
+  zone: ${new Intl.DateTimeFormat().resolvedOptions().timeZone}
+# Or, instead of a schedule:
+# parents: [another-job]
+retries: 2
+`;
+
+const BOXES = {
+  yes: "Run it more than 60 times an hour",
+  anyway: "Save it, although it cannot run yet",
+  paused: "Create it paused",
+};
+
+export function openEditor(job?: ShownJob): void {
+  const original = job ? JSON.stringify(job.definition, null, 2) : example();
+  const draft = draftOf(`job ${job?.name ?? ""}`, original);
+  openDialog(job ? `Edit ${job.name}` : "New job", <Editor original={original} draft={draft} />);
+}
+
+function Editor({ original, draft }: Draft) {
+  const file = useStore(draft);
+  const { isTicked, box } = useBoxes(BOXES);
+  const read = useRead(
+    async () => send<SavedJobs>("POST", "/jobs?plan=true", await parseFile(file)),
+    { keys: [file], on: { types: ["job.saved", "job.deleted"] } },
+  );
+  const { jobs = [], unchecked } = (!read.error && read.data) || {};
+  const changed = jobs.filter(({ action }) => action !== "none");
+  const applies = {
+    yes: changed.some(({ preview }) => preview?.frequent),
+    anyway: changed.some(({ misfit }) => misfit),
+    paused: changed.some(({ action }) => action === "create"),
+  };
+  const flags = (["yes", "anyway", "paused"] as const).filter((flag) => applies[flag]);
+  const act = async (): Promise<string> => {
+    await changeJobs(
+      "",
+      { anyway: applies.anyway, paused: isTicked("paused") },
+      await parseFile(file),
+    );
+    draft.set(original);
+    const [first, second] = changed;
+    navigate(first && !second ? jobLink(first.name) : pageLink("jobs"));
+    return `Saved ${formatCount(changed.length, "job")}`;
+  };
+  return (
+    <Confirm
+      label="Save"
+      isReady={
+        read.isCurrent &&
+        changed.length > 0 &&
+        flags.every((flag) => flag === "paused" || isTicked(flag))
+      }
+      command={[
+        "job",
+        "add",
+        `job.${formatOf(file)}`,
+        ...flags.filter(isTicked).map((flag) => `--${flag}`),
+      ]}
+      act={act}
+    >
+      <FileEditor what="A job or a list of jobs" original={original} draft={draft} />
+      <PlanView read={read} steps={changed} show={(job) => <Step key={job.name} {...job} />}>
+        <p class="muted">{unchecked}</p>
+        <div>{flags.map(box)}</div>
+      </PlanView>
+    </Confirm>
+  );
+}
+
+function Step({ name, action, words, fields, preview, misfit }: SavedJob) {
+  return (
+    <div>
+      <p>
+        <strong>{name}</strong>
+        {` ${action === "create" ? "is new" : "replaces the saved job"}. ${words}.`}
+      </p>
+      <Differences
+        of={fields.flatMap(({ field, before, after }) => differencesOf(before, after, field))}
+      />
+      <div>{preview && <DueTimes {...preview} />}</div>
+      <div>{misfit && <p class="problem">{misfit}</p>}</div>
+    </div>
+  );
+}

@@ -1,0 +1,72 @@
+/** Every due time of a job, newest first. */
+import type { HistoryPage, JobRun } from "../../../protocol/jobs/answers.ts";
+import { useJobs } from "../../client/jobs.ts";
+import { agentLink, jobLink } from "../../client/links.ts";
+import { useParameters } from "../../client/location.ts";
+import { useStore } from "../../client/store.ts";
+import { Loaded } from "../../parts/loaded.tsx";
+import { Older } from "../../parts/older.tsx";
+import { Empty } from "../../parts/page.tsx";
+import { type Column, Table } from "../../parts/table.tsx";
+import { Tabs } from "../../parts/tabs.tsx";
+import { exactTime, useNowMs, zone } from "../../parts/time.tsx";
+import { filtersIn } from "../../text/filters.ts";
+import { durationOf, starterOf } from "../../text/jobs.ts";
+import { RunState } from "./run.tsx";
+
+const STATES = {
+  "": "All",
+  succeeded: "Succeeded",
+  failed: "Failed",
+  killed: "Killed",
+  skipped: "Skipped",
+};
+
+export function History({ name }: { readonly name: string }) {
+  const filters = filtersIn(useParameters(), ["state", "cursor"]);
+  const read = useJobs<HistoryPage>("/history", { name, ...filters, limit: 50 }, name);
+  const nowMs = useNowMs();
+  const inZone = useStore(zone);
+  const columns: readonly Column<JobRun>[] = [
+    { head: "State", cell: (run) => <RunState run={run} /> },
+    {
+      head: "Due",
+      cell: ({ due }) => <a href={jobLink(name, { due })}>{exactTime(due, inZone)}</a>,
+    },
+    { head: "Took", kind: "number", cell: (run) => durationOf(run, nowMs) },
+    { head: "Host", cell: hostOf },
+    { head: "Started by", kind: "extra", cell: (run) => run.state !== "skipped" && starterOf(run) },
+    {
+      head: "Output",
+      cell: ({ due, attempts: { length } }) =>
+        length > 0 && (
+          <a href={jobLink(name, { tab: "logs", due })}>{length > 1 ? `${length} logs` : "log"}</a>
+        ),
+    },
+    { head: "Why", kind: "text", cell: ({ why }) => why },
+  ];
+  return (
+    <div class="last-wide">
+      <div class="controls">
+        <Tabs label="States of runs" parameter="state" tabs={STATES} />
+      </div>
+      <Loaded
+        read={read}
+        what="the history"
+        show={({ runs }) =>
+          runs.length === 0 ? (
+            <Empty>Its history has no such runs.</Empty>
+          ) : (
+            <Table label="History" columns={columns} rows={runs} keyOf={({ due }) => due} />
+          )
+        }
+      />
+      <Older next={read.data?.next} />
+    </div>
+  );
+}
+
+function hostOf({ attempts }: JobRun) {
+  const last = attempts.at(-1);
+  return last && <a href={agentLink(last.agent_id)}>{last.hostname}</a>;
+}

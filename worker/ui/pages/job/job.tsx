@@ -1,0 +1,62 @@
+/** One job. The parameter `due` chooses one of its runs. */
+import type { ShownJob } from "../../../protocol/jobs/answers.ts";
+import { formatAmounts } from "../../../std/readable.ts";
+import { useJobs } from "../../client/jobs.ts";
+import { roleLink } from "../../client/links.ts";
+import { useParameters } from "../../client/location.ts";
+import { State } from "../../parts/state.tsx";
+import { TabbedPage, type TabView } from "../../parts/tabbed-page.tsx";
+import { Time, useNowMs } from "../../parts/time.tsx";
+import { filterFlags, filtersIn } from "../../text/filters.ts";
+import { jobMarks, jobVerdict } from "../../text/jobs.ts";
+import { jobActions } from "./actions.tsx";
+import { History } from "./history.tsx";
+import { Logs } from "./logs.tsx";
+import { Summary } from "./summary.tsx";
+
+export function JobPage({ ids: [name = ""] }: { readonly ids: readonly string[] }) {
+  const read = useJobs<ShownJob>("/job", { name }, name);
+  const nowMs = useNowMs();
+  const parameters = useParameters();
+  const flags = (...names: string[]) => filterFlags(filtersIn(parameters, names));
+  const views: readonly TabView<ShownJob>[] = [
+    { tab: "", title: "Summary", key: "i", words: ["show"], show: (job) => <Summary job={job} /> },
+    {
+      tab: "logs",
+      title: "Logs",
+      key: "l",
+      words: ["logs", ...parameters.getAll("due"), ...flags("attempt")],
+      show: (job) => <Logs job={job} />,
+    },
+    {
+      tab: "history",
+      title: "History",
+      key: "h",
+      words: ["history", ...flags("state")],
+      show: () => <History name={name} />,
+    },
+  ];
+  return (
+    <TabbedPage<ShownJob>
+      noun="job"
+      name={name}
+      read={read}
+      views={views}
+      verdictOf={(job) => jobVerdict(job, nowMs)}
+      outlineOf={outlineOf}
+      actionsOf={jobActions}
+    />
+  );
+}
+
+function outlineOf({ state, role, definition: { cpus, mem }, saved, author }: ShownJob) {
+  return (
+    <span>
+      <State state={state} mark={jobMarks[state]} /> job in the role{" "}
+      <a href={roleLink(role)}>{role}</a>
+      {`, ${formatAmounts({ cpus, mem })}, saved `}
+      <Time at={saved} />
+      {author && ` by ${author}`}
+    </span>
+  );
+}

@@ -1,0 +1,75 @@
+/** Why a job waits or fails, its latest runs, one of them with its graph, and its rules. */
+import type { ShownJob } from "../../../protocol/jobs/answers.ts";
+import { formatNumber } from "../../../std/readable.ts";
+import { shellLine } from "../../../std/shell-words.ts";
+import { useParameters } from "../../client/location.ts";
+import { Empty, Facts, Section } from "../../parts/page.tsx";
+import { Time } from "../../parts/time.tsx";
+import { mainRun, rulesOf } from "../../text/jobs.ts";
+import { DueTimes } from "./due-times.tsx";
+import { Graph } from "./graph.tsx";
+import { RunSummary, WithRun } from "./run.tsx";
+import { Strip } from "./strip.tsx";
+
+export function Summary({ job }: { readonly job: ShownJob }) {
+  const { name, why, runs, counts, parents = [], children } = job;
+  const due = useParameters().get("due") ?? mainRun(runs)?.due;
+  const totals = (
+    <span class="muted">{`${formatNumber(counts.succeeded)} succeeded and ${formatNumber(counts.failed)} failed in all`}</span>
+  );
+  return (
+    <div>
+      <div>{why && <p class={job.state === "failing" ? "problem" : "warning"}>{why}</p>}</div>
+      <Section title="Latest runs" aside={runs.length > 0 && totals}>
+        {runs.length === 0 ? (
+          <Empty command={["job", "run", name]}>It has not run yet.</Empty>
+        ) : (
+          <Strip runs={runs} due={due} />
+        )}
+      </Section>
+      <div>{parents.length + children.length > 0 && <Graph name={name} due={due} />}</div>
+      <div>
+        {due && (
+          <WithRun
+            job={job}
+            due={due}
+            show={(run) => <RunSummary key={run.due} run={run} said={why} />}
+          />
+        )}
+      </div>
+      <Rules job={job} />
+    </div>
+  );
+}
+
+function Rules({
+  job: { words, schedule, preview, paused, definition, last_success },
+}: {
+  readonly job: ShownJob;
+}) {
+  const { description, owner, cmd, args, container } = definition;
+  const command = cmd ?? shellLine(args);
+  return (
+    <div class="columns">
+      <Section
+        title={paused ? "When it runs, once resumed" : "When it runs"}
+        aside={schedule && <code>{"cron" in schedule ? schedule.cron : schedule.interval}</code>}
+      >
+        <p>{words}</p>
+        <div>{preview && <DueTimes {...preview} />}</div>
+      </Section>
+      <Section title="What it does">
+        <Facts
+          facts={{
+            Description: description,
+            Owner: owner,
+            Command: command && <code>{command}</code>,
+            Image: container?.docker?.image,
+            ...rulesOf(definition),
+            "Last success": last_success && <Time at={last_success} exact />,
+          }}
+        />
+      </Section>
+    </div>
+  );
+}
