@@ -1,11 +1,10 @@
 import { expect, test } from "vitest";
 import { principalOfBuiltIn } from "../../worker/api/built-ins.ts";
 import { jobOf } from "../../worker/protocol/jobs/framework.ts";
-import { survey } from "../../worker/sdk/attention/survey.ts";
-import { withParameters } from "../../worker/sdk/parameters.ts";
 import { layOutGraph } from "../../worker/ui/text/graph-layout.ts";
 import { mainRun } from "../../worker/ui/text/jobs.ts";
 import { startCluster } from "../frameworks/support/cluster.ts";
+import { surveyOf } from "./surveyor.ts";
 
 test("in every graph of five jobs, no job lies on another job or on a line", () => {
   for (let links = 0; links < 2 ** 10; links++) {
@@ -43,18 +42,12 @@ test("a task leads to its job, unless another Chronos launched it", () => {
 
 test("the overview names a failed job until it succeeds or a person pauses it", async () => {
   const cluster = await startCluster({ agents: 1 });
-  const paths: string[] = [];
-  const get = async (path: string, parameters = {}) => {
-    paths.push(path);
-    return (await cluster.request("GET", withParameters(path, parameters))).json;
-  };
   const concernsAfter = async (verb: string, names: readonly string[]) => {
     for (const name of names) await cluster.request("POST", `/jobs/${verb}?name=${name}`, {});
     await cluster.settle();
-    return (await survey(get)).concerns;
+    return (await surveyOf(cluster)).concerns;
   };
-  await survey(get);
-  expect(paths).not.toContain("/jobs");
+  expect((await surveyOf(cluster)).paths).not.toContain("/jobs");
   const names = [..."abcdefghijkl"];
   await cluster.request(
     "POST",

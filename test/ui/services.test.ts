@@ -1,12 +1,11 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { principalOfBuiltIn } from "../../worker/api/built-ins.ts";
 import { instanceIdOf, taskIdOf } from "../../worker/frameworks/services/model/ids.ts";
 import { serviceOf } from "../../worker/protocol/services/framework.ts";
-import { survey } from "../../worker/sdk/attention/survey.ts";
-import { withParameters } from "../../worker/sdk/parameters.ts";
 import { differencesOf } from "../../worker/ui/text/differences.ts";
 import { listVerdict } from "../../worker/ui/text/services.ts";
 import { startCluster } from "../frameworks/support/cluster.ts";
+import { surveyOf } from "./surveyor.ts";
 
 test("a difference names the innermost field, and shows a list whole when its length changes", () => {
   const before = { env: { A: "1", B: "2" }, checks: [{ path: "/" }], args: ["a"] };
@@ -37,30 +36,26 @@ test("a task leads to its service, unless another Marathon launched it", () => {
 
 test("the overview asks for services only in a cluster that has some, and names the troubled", async () => {
   const cluster = await startCluster({ agents: 1 });
-  const paths: string[] = [];
-  const get = async (path: string, parameters = {}) => {
-    paths.push(path);
-    return (await cluster.request("GET", withParameters(path, parameters))).json;
-  };
-  await survey(get);
-  expect(paths).not.toContain("/services");
+  expect((await surveyOf(cluster)).paths).not.toContain("/services");
   cluster.onLaunch = (task) => task.end("TASK_FAILED", "no database");
   const apps = Array.from({ length: 12 }, (_, at) => ({
     id: `/app${at}`,
-    cmd: "x",
+    cmd: "serve",
     cpus: 0.1,
     mem: 32,
     rimrock: { crashLimit: 1, rollBack: false },
   }));
-  await cluster.request("POST", "/services", apps);
-  await cluster.request("POST", "/services?anyway=true", { id: "/huge", cmd: "x", cpus: 640 });
+  const deployed = await cluster.request("POST", "/services", apps);
+  expect(deployed.json?.deployment, deployed.text).toBeDefined();
+  await cluster.request("POST", "/services?anyway=true", { id: "/huge", cmd: "serve", cpus: 640 });
   await cluster.settle();
-  const { concerns } = await survey(get);
+  const later = vi.spyOn(Date, "now").mockReturnValue(cluster.nowMs() + 6 * 60_000);
+  onTestFinished(() => later.mockRestore());
+  const { concerns } = await surveyOf(cluster);
   expect(concerns[0]).toMatchObject({
     what: "/app0 is in a crash loop",
     why: expect.stringContaining("no database"),
   });
   expect(concerns[10]?.what).toBe("2 more services need attention");
-  // The cluster's virtual clock is years behind.
   expect(concerns[11]?.what).toBe("/huge is still being deployed");
 });
