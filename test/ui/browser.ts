@@ -8,7 +8,7 @@ export function launchBrowser(): Promise<Browser> {
 }
 
 export const DESKTOP = { width: 1280, height: 800 };
-const PHONE = { width: 400, height: 800 };
+export const PHONE = { width: 400, height: 800 };
 
 /** Collects exceptions, breaches of the content policy, and alerts. */
 export function watchFaults(page: Page, faults: string[]): void {

@@ -1,5 +1,7 @@
 /** The built-in frameworks, as master, edge and agents know them. */
 
+import { builtInPrincipal } from "../protocol/built-in-principal.ts";
+
 /** These name objects and appear in backups: never change one. */
 export const builtInNames = ["services", "runs", "jobs"] as const;
 export type BuiltInName = (typeof builtInNames)[number];
@@ -9,10 +11,6 @@ const frameworkNames: Readonly<Record<BuiltInName, string>> = {
   runs: "runs",
   jobs: "chronos",
 };
-
-export function builtInPrincipal(frameworkName: string): string {
-  return `rimrock:${frameworkName}`;
-}
 
 export function principalOfBuiltIn(name: BuiltInName): string {
   return builtInPrincipal(frameworkNames[name]);

@@ -1,4 +1,5 @@
 import { expect } from "vitest";
+import { DESKTOP, PHONE } from "../browser.ts";
 import { handsOn, type Journeys } from "../journey.ts";
 import { MARKUP } from "../scene.ts";
 
@@ -49,7 +50,10 @@ export const journeys: Journeys = {
       await button("Restart from load").waitFor();
       await inspect("job");
 
+      await page.setViewportSize(PHONE);
+      await button("Pages").click();
       await follow("Overview");
+      await page.setViewportSize(DESKTOP);
       await page
         .getByRole("listitem")
         .filter({ hasText: "The job load has failed" })

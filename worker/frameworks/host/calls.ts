@@ -1,9 +1,9 @@
 /** The scheduler calls that the host makes itself, and the edge's checks for those of a core. */
 
-import { builtInPrincipal } from "../../api/built-ins.ts";
 import { decoded } from "../../api/request.ts";
 import { validateSchedulerCall } from "../../api/validate.ts";
 import type { AuthoredCall } from "../../built-in-ports.ts";
+import { builtInPrincipal } from "../../protocol/built-in-principal.ts";
 import { OPERATIONS_PER_CALL, ROLES_PER_FRAMEWORK } from "../../protocol/limits.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";

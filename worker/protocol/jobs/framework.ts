@@ -1,4 +1,5 @@
 /** How the jobs framework and its tasks appear in the master's records. */
+import { builtInPrincipal } from "../built-in-principal.ts";
 import type { TaskRecord } from "../records/records.ts";
 
 export const JOBS_FRAMEWORK = "chronos";
@@ -18,10 +19,10 @@ export function parseTaskId(id: string): AttemptName | undefined {
   return name === undefined ? undefined : { name, dueMs: Number(due), attempt: Number(attempt) };
 }
 
-/** A real Chronos has the same name and ids, but cannot have this principal. */
+/** The job, due time and attempt that launched a task. */
 export function jobOf({
   id,
   framework,
 }: Pick<TaskRecord, "id" | "framework">): AttemptName | undefined {
-  return framework.principal === `rimrock:${JOBS_FRAMEWORK}` ? parseTaskId(id) : undefined;
+  return framework.principal === builtInPrincipal(JOBS_FRAMEWORK) ? parseTaskId(id) : undefined;
 }

@@ -1,4 +1,5 @@
 /** Finds out whether a built-in framework is in use, without starting its object. */
+import { builtInPrincipal } from "../../protocol/built-in-principal.ts";
 import type { ListPage } from "../../protocol/records/lists.ts";
 import type { Get } from "./get.ts";
 
@@ -12,5 +13,5 @@ export async function hasBuiltIn(
     live && !live.next
       ? live
       : await get<ListPage<"frameworks">>("/frameworks/search", { name, state: "live" });
-  return frameworks.some(({ principal }) => principal === `rimrock:${name}`);
+  return frameworks.some(({ principal }) => principal === builtInPrincipal(name));
 }

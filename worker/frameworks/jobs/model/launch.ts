@@ -1,5 +1,6 @@
 /** From a job to its needs and its tasks. Ids and variables are those of Chronos. */
 
+import { parseTaskId, taskNameOf } from "../../../protocol/jobs/framework.ts";
 import type { Job, RunInput } from "../../../protocol/jobs/job.ts";
 import { ID_BYTES } from "../../../protocol/limits.ts";
 import type { Port } from "../../../protocol/services/run-spec.ts";
@@ -58,10 +59,7 @@ export function taskIdOf({ name, dueMs, attempt, input }: NamedAttempt): string 
   return `ct:${dueMs}:${attempt}:${name}:${words}`.slice(0, ID_BYTES);
 }
 
-export function parseTaskId(id: string): NamedAttempt | undefined {
-  const [, due, attempt, name] = /^ct:(\d{1,15}):(\d{1,9}):([\w.-]+):/.exec(id) ?? [];
-  return name === undefined ? undefined : { name, dueMs: Number(due), attempt: Number(attempt) };
-}
+export { parseTaskId };
 
 export function taskOf(
   job: Job,
@@ -86,7 +84,7 @@ export function taskOf(
   };
   const fields = { ...job, ...withArguments(job, launch.input?.arguments), env };
   const task: mesos.TaskInfo = {
-    name: `ChronosTask:${job.name}`,
+    name: taskNameOf(job.name),
     agent_id: { value: site.agentId },
     resources: part?.resources,
     ...taskBody(fields, { taskId, variables: portVariables(ports), ports }),

@@ -1,6 +1,6 @@
 /** The tables of the services framework, and what is derived from them. */
 
-import { builtInPrincipal } from "../../../api/built-ins.ts";
+import { builtInPrincipal } from "../../../protocol/built-in-principal.ts";
 import { dnsLabelOf } from "../../../protocol/services/endpoints.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import type { TaskLedger } from "../../../sdk/task-ledger.ts";

@@ -95,7 +95,9 @@ function Step({ name, action, words, fields, preview, misfit }: SavedJob) {
     <div>
       <p>
         <strong>{name}</strong>
-        {` ${action === "create" ? "is new" : "replaces the saved job"}. ${words}.`}
+        {` ${action === "create" ? "is new" : "replaces the saved job"}.`}
+        <br />
+        <span class="muted">{words}</span>
       </p>
       <Differences
         of={fields.flatMap(({ field, before, after }) => differencesOf(before, after, field))}

@@ -20,14 +20,13 @@ export function Summary({ job }: { readonly job: ShownJob }) {
   return (
     <div>
       <div>{why && <p class={job.state === "failing" ? "problem" : "warning"}>{why}</p>}</div>
-      <Section title="Latest runs" aside={runs.length > 0 && totals}>
+      <Section title="Latest runs" aside={counts.succeeded + counts.failed > 0 && totals}>
         {runs.length === 0 ? (
           <Empty command={["job", "run", name]}>It has not run yet.</Empty>
         ) : (
           <Strip runs={runs} due={due} />
         )}
       </Section>
-      <div>{parents.length + children.length > 0 && <Graph name={name} due={due} />}</div>
       <div>
         {due && (
           <WithRun
@@ -37,6 +36,7 @@ export function Summary({ job }: { readonly job: ShownJob }) {
           />
         )}
       </div>
+      <div>{parents.length + children.length > 0 && <Graph name={name} due={due} />}</div>
       <Rules job={job} />
     </div>
   );

@@ -36,11 +36,12 @@ const columns: readonly Column<ListedJob>[] = [
     cell: ({ name, last_run: run }) =>
       run && (
         <a class={`job-last mark ${runMarks[run.state]}`} href={jobLink(name, { due: run.due })}>
-          {run.state} <Time at={run.ended ?? run.started ?? run.due} />
+          {run.ended ? run.state : run.started ? "started" : "due"}{" "}
+          <Time at={run.ended ?? run.started ?? run.due} />
         </a>
       ),
   },
-  { head: "Why", kind: "text", cell: ({ why }) => why },
+  { head: "Why", kind: "text", cell: ({ why, last_run }) => why ?? last_run?.why },
 ];
 
 export function JobsPage() {

@@ -33,15 +33,17 @@ export function FilterBar({ what, names, states = {}, marks, children }: FilterB
       <Chips names={names.filter((name) => name !== "text")} />
       {children}
       <span class="list-states">
-        {Object.entries(states).map(([state, count = 0]) => (
-          <a key={state} href={linkWith({ state: stateWord(state).replaceAll(" ", "_") })}>
-            <State
-              state={state}
-              mark={marks?.[state]}
-              word={`${formatNumber(count)} ${stateWord(state)}`}
-            />
-          </a>
-        ))}
+        {Object.keys(marks ?? states)
+          .filter((state) => state in states)
+          .map((state) => (
+            <a key={state} href={linkWith({ state: stateWord(state).replaceAll(" ", "_") })}>
+              <State
+                state={state}
+                mark={marks?.[state]}
+                word={`${formatNumber(states[state] ?? 0)} ${stateWord(state)}`}
+              />
+            </a>
+          ))}
       </span>
     </div>
   );

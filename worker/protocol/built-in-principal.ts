@@ -1,0 +1,4 @@
+/** Tells a built-in framework from a real Marathon or Chronos, which has the same name. */
+export function builtInPrincipal(frameworkName: string): string {
+  return `rimrock:${frameworkName}`;
+}
