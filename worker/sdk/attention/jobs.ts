@@ -38,11 +38,13 @@ export function failuresOf({ counts: { failed_in_a_row: failures } }: ListedJob)
 function concernOf(job: ListedJob): Concern {
   const { name, counts, last_run: last } = job;
   const hasFailed = counts.failed_in_a_row > 0;
+  const skipped = !hasFailed && last?.state === "skipped" ? last : undefined;
+  const delay = skipped ? "was skipped" : "has fallen behind";
   return {
     severity: hasFailed ? "failed" : "waiting",
-    what: `The job ${name} ${hasFailed ? failuresOf(job) : "is overdue"}`,
-    why: job.why ?? "",
-    since: last?.state === "failed" ? last.ended : undefined,
+    what: `The job ${name} ${hasFailed ? failuresOf(job) : delay}`,
+    why: skipped?.why ?? job.why ?? "",
+    since: last?.state === "failed" ? last.ended : skipped?.ended,
     next: "See the job",
     command: ["job", "show", name],
     about: { kind: "job", id: name },

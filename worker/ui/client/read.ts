@@ -21,7 +21,7 @@ export interface ReadOptions {
   readonly keys?: readonly unknown[];
   /** The events that outdate the answer. */
   readonly on?: EventFilter | readonly EventFilter[] | undefined;
-  /** A framework may learn of an event after the page does, so each is followed by a second read. */
+  /** A framework may learn of an event after the page does, so a second read follows. */
   readonly isOfFramework?: boolean;
   /** For what the stream does not report: offers, measurements and the passing of time. */
   readonly everyMs?: number | undefined;
