@@ -1,4 +1,5 @@
 /** `npm run sim`: many seeds, or one of them in detail. */
+import { type BuiltInName, builtInNames } from "../../worker/api/built-ins.ts";
 import { type FaultKind, faultKinds, optionsOf } from "./options.ts";
 import { failureText } from "./report.ts";
 import { shrink } from "./shrink.ts";
@@ -8,7 +9,7 @@ import { traceText } from "./world.ts";
 const USAGE = `npm run sim -- [--seeds N] [--from S] [--long]       run N seeds from S on (default 1000 from 1)
 npm run sim -- --seed N [--trace] [--long]           run one seed; --trace prints every line of it
                [--without fault,fault] [--restarts]  leave faults out; the run with restarts only
-               [--built-ins]                         services and runs in place of scripted frameworks
+               [--built-ins services,runs,jobs]      any of these in place of scripted frameworks
 Faults: ${faultKinds.join(" ")}
 `;
 
@@ -16,7 +17,7 @@ interface Arguments {
   seeds: number;
   from: number;
   long: boolean;
-  builtIns: boolean;
+  builtIns?: BuiltInName[];
   trace: boolean;
   restarts: boolean;
   without: FaultKind[];
@@ -38,7 +39,6 @@ function parse(words: readonly string[]): Arguments | undefined {
     seeds: 1_000,
     from: 1,
     long: false,
-    builtIns: false,
     trace: false,
     restarts: false,
     without: [],
@@ -46,10 +46,13 @@ function parse(words: readonly string[]): Arguments | undefined {
   for (let at = 0; at < words.length; at++) {
     const word = words[at];
     if (word === "--long") args.long = true;
-    else if (word === "--built-ins") args.builtIns = true;
     else if (word === "--trace") args.trace = true;
     else if (word === "--restarts") args.restarts = true;
-    else if (word === "--without") {
+    else if (word === "--built-ins") {
+      const named = (words[++at] ?? "").split(",");
+      args.builtIns = builtInNames.filter((name) => named.includes(name));
+      if (args.builtIns.length !== named.length) return undefined;
+    } else if (word === "--without") {
       const named = (words[++at] ?? "").split(",");
       args.without = faultKinds.filter((kind) => named.includes(kind));
       if (args.without.length !== named.length) return undefined;

@@ -1,4 +1,5 @@
 /** What a simulation is made of: how big, how long, and which faults how often. */
+import type { BuiltInName } from "../../worker/api/built-ins.ts";
 import { type Prng, prng } from "../../worker/std/prng.ts";
 
 /** Faults by name. A chance is in [0, 1]. */
@@ -94,8 +95,8 @@ export const faultKinds = Object.keys(FULL_RATES) as readonly FaultKind[];
 
 export interface Options {
   readonly seed: number;
-  /** Built-in frameworks run in place of scripted ones. */
-  readonly builtIns: boolean;
+  /** The built-in frameworks that run in place of scripted ones. */
+  readonly builtIns: readonly BuiltInName[] | undefined;
   readonly agents: number;
   readonly frameworks: number;
   /** Launches of each framework at most. */
@@ -116,7 +117,7 @@ export interface Options {
 
 export interface Size {
   readonly long: boolean;
-  readonly builtIns?: boolean;
+  readonly builtIns?: Options["builtIns"];
 }
 
 /** With a seed, all that a replay needs. */
@@ -130,7 +131,7 @@ const BUILT_IN_RATE = 0.5;
 /** Everything that a seed decides. `without`: faults that are left out, everything else equal. */
 export function optionsOf(
   seed: number,
-  { long, builtIns = false }: Size,
+  { long, builtIns }: Size,
   without: readonly FaultKind[] = [],
 ): Options {
   const random = prng(Math.imul(seed, 0x9e3779b1) ^ 0x51ed270b);

@@ -9,7 +9,7 @@ export function failureText(
   const left = faultKinds.filter((kind) => options.faults[kind] > 0);
   const again = [
     `npm run sim -- --seed ${options.seed} --trace`,
-    ...(options.builtIns ? ["--built-ins"] : []),
+    ...(options.builtIns ? [`--built-ins ${options.builtIns}`] : []),
     ...(long ? ["--long"] : []),
     ...(options.restartAlways ? ["--restarts"] : []),
     ...(without.length > 0 ? [`--without ${without.join(",")}`] : []),

@@ -40,7 +40,8 @@ export async function simulate(
 ): Promise<Simulated> {
   const world = new World(options, how);
   try {
-    const simulation = options.builtIns ? new BuiltInSimulation(world) : new Simulation(world);
+    const { builtIns } = options;
+    const simulation = builtIns ? new BuiltInSimulation(world, builtIns) : new Simulation(world);
     return { ok: true, value: await simulation.run() };
   } catch (thrown) {
     const isRule = thrown instanceof Violation;

@@ -19,7 +19,7 @@ test("whatever fails, every task ends as its container did", () =>
   expectInOrder(5, { long: false }));
 
 test("whatever fails, services and runs keep their promises", () =>
-  expectInOrder(2, { long: false, builtIns: true }));
+  expectInOrder(2, { long: false, builtIns: ["services", "runs"] }));
 
 test("another seed gives another audit", async () => {
   const digest = async (seed: number): Promise<string> => {

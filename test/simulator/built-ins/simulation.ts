@@ -3,7 +3,7 @@
  * sleep, and deleting everything must leave no task, reservation or volume.
  */
 
-import { type BuiltInName, builtInNames } from "../../../worker/api/built-ins.ts";
+import type { BuiltInName } from "../../../worker/api/built-ins.ts";
 import { reservedRole } from "../../../worker/resources/algebra.ts";
 import { formatResources } from "../../../worker/resources/text.ts";
 import { defined } from "../../../worker/std/assert.ts";
@@ -32,21 +32,23 @@ type Problem = string | undefined;
 
 export class BuiltInSimulation {
   readonly #world: World;
+  readonly #names: readonly BuiltInName[];
   readonly #plane: FaultyPlane;
   readonly #fleet: Fleet;
   readonly #workloads = new Map<string, Workload>();
 
-  constructor(world: World) {
+  constructor(world: World, names: readonly BuiltInName[]) {
     const observers = new Map<BuiltInName, Observer>();
     const plane = new FaultyPlane(world, (name, instance) => observers.get(name)?.port(instance));
     const workloadOf = (name: string) => defined(this.#workloads.get(name), `${name} is built in`);
     this.#world = world;
+    this.#names = names;
     this.#plane = plane;
     this.#fleet = new Fleet(world, plane, {
       started: (process) => workloadOf(process.behaviour.of).started(process),
       signalled: (process) => workloadOf(process.behaviour.of).signalled?.(process),
     });
-    for (const name of builtInNames) {
+    for (const name of this.#names) {
       const client = new Client(world, plane.cluster, name);
       const workload = new workloads[name]({ world, client, fleet: this.#fleet });
       this.#workloads.set(name, workload);
@@ -78,7 +80,7 @@ export class BuiltInSimulation {
 
   /** The platform takes an idle object out of memory. That is not a fault, so it never stops. */
   #letSleep(): void {
-    for (const name of builtInNames) {
+    for (const name of this.#names) {
       if (this.#world.dice("sleep").below(10) === 0) this.#plane.framework(name).evict();
     }
   }
@@ -126,7 +128,7 @@ export class BuiltInSimulation {
     const { clock } = this.#world;
     let last = { calls: "", atMs: 0 };
     await this.#until(SETTLED_WITHIN_MS, async () => {
-      const calls = builtInNames
+      const calls = this.#names
         .map((name) => `${name} ${this.#plane.framework(name).billed.requests}`)
         .join();
       if (calls !== last.calls) last = { calls, atMs: clock.nowMs };
