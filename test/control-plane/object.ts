@@ -64,6 +64,8 @@ type Running<H> = Created<H> & { readonly instance: Instance; readonly started: 
 export class MemoryObject<H extends Host> {
   /** What the platform bills. An alarm that runs is a request. */
   readonly billed = { requests: 0, alarmsSet: 0 };
+  /** Until then, calls and alarms fail. */
+  downUntilMs = 0;
   readonly #options: ObjectOptions<H>;
   #running: Running<H> | undefined;
   #alarm: { readonly atMs: number; readonly timer: Timer } | undefined;
@@ -94,6 +96,8 @@ export class MemoryObject<H extends Host> {
 
   /** Rejects if the instance ends first. An exception of the host is a bug, and fails the run. */
   call<T>(use: (host: H, instance: Instance) => T | Promise<T>): Promise<T> {
+    if (this.#options.clock.nowMs < this.downUntilMs)
+      return Promise.reject(new Error("the object is down"));
     this.billed.requests++;
     const { host, instance, started, sync } = this.#wake();
     return new Promise((resolve, reject) => {

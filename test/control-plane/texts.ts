@@ -95,6 +95,7 @@ export class MemoryTexts implements Texts {
     const next = new MemoryTexts(this.#faults);
     next.rowsWritten = this.rowsWritten;
     for (const [space, texts] of this.#spaces) next.#spaces.set(space, new Map(texts));
+    for (const [space, keys] of this.#sorted) next.#sorted.set(space, [...keys]);
     const lost = this.#pending.slice(this.#faults?.survivors(this.#pending.length));
     for (const undo of lost.flat().reverse()) next.#put(undo);
     return next;

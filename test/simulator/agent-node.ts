@@ -40,6 +40,7 @@ export class AgentNode {
   readonly name: string;
   readonly machine: Machine;
   crashes = 0;
+  lostPowerMs = 0;
   readonly #world: World;
   readonly #options: AgentOptions;
   #process: Process | undefined;
@@ -72,13 +73,18 @@ export class AgentNode {
         world.dice("longPartition").below(4) === 0
           ? world.options.longPartitionFactor * shortMs
           : shortMs;
-      this.#cutUntilMs = nowMs + forMs;
-      world.trace(this.name, () => `is cut off for ${forMs} ms`);
+      this.cutOff(forMs);
     }
+  }
+
+  cutOff(forMs: number): void {
+    this.#cutUntilMs = this.#world.clock.nowMs + forMs;
+    this.#world.trace(this.name, () => `is cut off for ${forMs} ms`);
   }
 
   /** With an infinite time the machine never comes back. */
   losePower(downMs: number): void {
+    this.lostPowerMs = this.#world.clock.nowMs;
     this.#hasMachineRestarted = true;
     this.#restart(this.#process, "loses power", downMs);
     this.machine.losePower();

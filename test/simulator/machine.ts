@@ -318,7 +318,7 @@ export class Machine {
     if (container === undefined || container.termination !== undefined) return;
     container.termination = termination;
     container.program?.stop();
-    container.task?.ended?.();
+    container.task?.ended?.(termination.kind === "EXITED" ? termination.code : undefined);
     const run = container.task?.run;
     if (run !== undefined) {
       const exited = termination.kind === "EXITED";

@@ -59,6 +59,10 @@ export interface FaultRates {
   readonly taskCrashed: number;
   /** For each task and second: its health checks fail from now on. */
   readonly taskSickened: number;
+  /** For each second, with jobs: a machine is cut off for good, and marked gone while it runs. */
+  readonly machineAbandoned: number;
+  /** For each second: the object of jobs is down for up to 110 s. */
+  readonly jobsDown: number;
 }
 export type FaultKind = keyof FaultRates;
 
@@ -90,6 +94,8 @@ const FULL_RATES: FaultRates = {
   machineDied: 0.003,
   taskCrashed: 0.01,
   taskSickened: 0.005,
+  machineAbandoned: 0.02,
+  jobsDown: 0.02,
 };
 export const faultKinds = Object.keys(FULL_RATES) as readonly FaultKind[];
 
@@ -101,6 +107,10 @@ export interface Options {
   readonly frameworks: number;
   /** Launches of each framework at most. */
   readonly tasks: number;
+  /** Further jobs, which are due every second. */
+  readonly denseJobs: number;
+  /** Where virtual time starts, if that matters. */
+  readonly startMs: number | undefined;
   /** How long faults occur and frameworks launch, ms. */
   readonly busyMs: number;
   /** One partition in four lasts so many times as long. */
@@ -128,6 +138,9 @@ export interface Variant extends Size {
 /** Deployments take longer than tasks, and at the full rates none would get far. */
 const BUILT_IN_RATE = 0.5;
 
+/** In Paris. */
+const BEFORE_CLOCK_CHANGES = ["2002-03-31T00:59:40Z", "2002-10-27T00:59:40Z"].map(Date.parse);
+
 /** Everything that a seed decides. `without`: faults that are left out, everything else equal. */
 export function optionsOf(
   seed: number,
@@ -144,6 +157,8 @@ export function optionsOf(
     agents: 1 + random.below(2 * scale),
     frameworks: long ? 2 + random.below(3) : random.below(3) === 0 ? 3 : 2,
     tasks: (1 + random.below(4)) * scale * scale,
+    denseJobs: long ? 2 : 0,
+    startMs: builtIns?.includes("jobs") ? BEFORE_CLOCK_CHANGES[seed % 3] : undefined,
     busyMs: (leastBusyMs + random.below(random.below(8) === 0 ? 80_000 : 12_000)) * scale,
     // Health checks make every virtual hour costly.
     longPartitionFactor: builtIns ? 3 : 30,
@@ -153,6 +168,11 @@ export function optionsOf(
     faults: chooseFaults(random, without, builtIns ? BUILT_IN_RATE : 1),
     restartAlways: false,
   };
+}
+
+/** Jobs must start on time if no fault and no other framework can delay them. */
+export function isTimed({ builtIns, faults, restartAlways }: Options): boolean {
+  return builtIns?.join() === "jobs" && !restartAlways && !Object.values(faults).some(Boolean);
 }
 
 /**

@@ -6,9 +6,9 @@ import { failureText } from "./report.ts";
 import { shrink } from "./shrink.ts";
 import { simulate, simulateSeed } from "./simulate.ts";
 
-async function expectInOrder(few: number, size: Size): Promise<void> {
+async function expectInOrder(few: number, size: Size, run = simulateSeed): Promise<void> {
   for (const seed of seeds(few)) {
-    const simulated = await simulateSeed(optionsOf(seed, size));
+    const simulated = await run(optionsOf(seed, size));
     if (simulated.ok) continue;
     const { failure, without } = await shrink(simulated.failure, { ...size, without: [] });
     expect.fail(failureText(failure, { ...size, without }));
@@ -20,6 +20,12 @@ test("whatever fails, every task ends as its container did", () =>
 
 test("whatever fails, services and runs keep their promises", () =>
   expectInOrder(2, { long: false, builtIns: ["services", "runs"] }));
+
+// These seeds run once, and most without the costly checks of each step.
+test("whatever fails, each due time of a job has one true line", () =>
+  expectInOrder(3, { long: false, builtIns: ["jobs"] }, (options) =>
+    simulate(options, { checked: options.seed % 4 === 2 }),
+  ));
 
 test("another seed gives another audit", async () => {
   const digest = async (seed: number): Promise<string> => {

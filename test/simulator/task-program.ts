@@ -14,7 +14,7 @@ export interface TaskProgram {
   /** Absent: checks pass or fail at random. */
   check?(): CheckResult;
   signalled?(): void;
-  ended?(): void;
+  ended?(exitCode: number | undefined): void;
 }
 
 export type StartProgram = (task: mesos.TaskInfo, exit: (code: number) => void) => TaskProgram;

@@ -27,6 +27,7 @@ export interface Finished {
   readonly digest: string;
   readonly turns: number;
   readonly runs: number;
+  readonly dueTimes: number;
   /** How often an agent became unreachable. */
   readonly unreachable: number;
   readonly quietAfterMs: number;
@@ -35,13 +36,15 @@ export interface Finished {
 export class World {
   readonly options: Options;
   readonly clock = new Clock();
-  readonly startMs = this.clock.nowMs;
+  readonly startMs: number;
   readonly audit = new Audit();
   readonly truth = new Truth();
   /** Whether the audit is kept and every step checked: one of the runs of a seed does without. */
   readonly checked: boolean;
   readonly onTrace: ((line: TraceLine) => void) | undefined;
   faultsOn = true;
+  /** Those that the checker of jobs has judged. */
+  dueTimes = 0;
   readonly #dice = new Map<string, Prng>();
   readonly #lines: TraceLine[] = [];
   #line = 0;
@@ -55,6 +58,8 @@ export class World {
     }: { readonly checked: boolean; readonly onTrace?: ((line: TraceLine) => void) | undefined },
   ) {
     this.options = options;
+    this.startMs = options.startMs ?? this.clock.nowMs;
+    this.clock.nowMs = this.startMs;
     this.checked = checked;
     this.onTrace = onTrace;
   }
@@ -100,7 +105,13 @@ export class World {
 
   finished(counts: Pick<Finished, "turns" | "quietAfterMs">): Finished {
     const { runs, unreachable } = this.truth;
-    return { ...counts, digest: this.audit.digest(), runs: runs.size, unreachable };
+    return {
+      ...counts,
+      digest: this.audit.digest(),
+      runs: runs.size,
+      dueTimes: this.dueTimes,
+      unreachable,
+    };
   }
 
   /** A number that is used once. */

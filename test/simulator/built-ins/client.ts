@@ -1,4 +1,4 @@
-/** A user of one built-in framework. Its requests take the way that the edge gives them. */
+/** A user of one built-in framework. */
 import type { BuiltInName } from "../../../worker/api/built-ins.ts";
 import { BUILT_IN_CHANGE } from "../../../worker/api/master-endpoints.ts";
 import type { Cluster } from "../../../worker/ports.ts";
@@ -6,18 +6,19 @@ import { withParameters } from "../../../worker/sdk/parameters.ts";
 import { Violation, type World } from "../world.ts";
 
 /** Users race with each other and with faults. A 500 that no fault explains fails by its log. */
-const EXPECTED = [404, 409, 500, 503];
+const EXPECTED = [404, 409, 500, 502, 503];
+
+/** With a body it is a POST. */
+export type Send = (path: string, body: string | undefined) => Promise<Response>;
 
 /** An answer is undefined if the request was refused, or its outcome is unknown. */
 export class Client {
-  readonly #world: World;
-  readonly #cluster: Cluster;
-  readonly #name: BuiltInName;
+  readonly #send: Send;
+  readonly #world: World | undefined;
 
-  constructor(world: World, cluster: Cluster, name: BuiltInName) {
+  constructor(send: Send, world?: World) {
+    this.#send = send;
     this.#world = world;
-    this.#cluster = cluster;
-    this.#name = name;
   }
 
   get<Answer>(path: string, parameters: object = {}): Promise<Answer | undefined> {
@@ -33,22 +34,27 @@ export class Client {
   }
 
   async #ask<Answer>(path: string, body?: string): Promise<Answer | undefined> {
-    if (body !== undefined) this.#world.trace("user", () => `POST ${path} ${body}`);
-    const { status, text } = await this.#send(path, body).catch((evicted) => ({
-      status: 503,
-      text: String(evicted),
-    }));
+    if (body !== undefined) this.#world?.trace("user", () => `POST ${path} ${body}`);
+    const { status, text } = await this.#send(path, body)
+      .then(async (answer) => ({ status: answer.status, text: await answer.text() }))
+      .catch((evicted) => ({
+        status: 503,
+        text: String(evicted),
+      }));
     if (status < 300) return JSON.parse(text);
     const refusal = `${path} gets ${status}: ${text}`;
     if (!EXPECTED.includes(status)) throw new Violation(refusal);
-    this.#world.trace("user", () => refusal);
+    this.#world?.trace("user", () => refusal);
     return undefined;
   }
+}
 
-  async #send(path: string, body: string | undefined) {
-    const caller = await this.#cluster.master.admit({}, "VISIT", BUILT_IN_CHANGE.permission);
-    if (!caller.ok) return { status: 503, text: JSON.stringify(caller.error) };
-    const response = await this.#cluster.framework(this.#name).request(
+/** Requests take the way that the edge gives them. */
+export function visits(cluster: Cluster, name: BuiltInName): Send {
+  return async (path, body) => {
+    const caller = await cluster.master.admit({}, "VISIT", BUILT_IN_CHANGE.permission);
+    if (!caller.ok) return Response.json(caller.error, { status: 503 });
+    return await cluster.framework(name).request(
       {
         type: "VISIT",
         caller: caller.value,
@@ -59,6 +65,5 @@ export class Client {
       },
       new TextEncoder().encode(body),
     );
-    return { status: response.status, text: await response.text() };
-  }
+  };
 }

@@ -16,6 +16,8 @@ interface Watcher {
 export class Fleet {
   /** Without the dead ones. */
   readonly agents = new Set<AgentNode>();
+  /** By agent id, when an operator first asked to mark it gone. */
+  readonly goneMs = new Map<string, number>();
   readonly #world: World;
   readonly #plane: FaultyPlane;
   readonly #watcher: Watcher;
@@ -56,6 +58,29 @@ export class Fleet {
       if (world.fault("taskCrashed")) process.exit(CRASH_CODE);
       if (process.task.health_check && world.fault("taskSickened")) process.isSick = true;
     }
+  }
+
+  /** Cuts a machine off for good. Its processes go on, even after it is marked gone. */
+  abandon(): void {
+    const world = this.#world;
+    const agent = world.pick("abandon", [...this.agents]);
+    const { id } = agent;
+    if (id === undefined) return;
+    agent.cutOff(Number.POSITIVE_INFINITY);
+    this.agents.delete(agent);
+    this.#join();
+    world.clock.after(world.pick("abandon", [5_000, 15_000, 90_000]), () => this.markGone(id));
+    world.clock.after(120_000, () => agent.losePower(Number.POSITIVE_INFINITY));
+  }
+
+  async markGone(agentId: string): Promise<void> {
+    if (!this.goneMs.has(agentId)) this.goneMs.set(agentId, this.#world.clock.nowMs);
+    const call = {
+      type: "MARK_AGENT_GONE",
+      mark_agent_gone: { agent_id: { value: agentId } },
+    } as const;
+    // If this fails, it is repeated after the faults.
+    await this.#plane.cluster.master.apply({}, { type: "OPERATOR_CALL", call }).catch(() => {});
   }
 
   #join(): void {

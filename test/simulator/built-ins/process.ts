@@ -29,6 +29,8 @@ export class Process {
   readonly startedMs: number;
   readonly exit: (code: number) => void;
   state: "RUNNING" | "SIGNALLED" | "ENDED" = "RUNNING";
+  endedMs: number | undefined;
+  exitCode: number | undefined;
   /** A fault makes its checks fail from now on. */
   isSick = false;
   hasPassedCheck = false;
@@ -71,7 +73,9 @@ export class Process {
         beforeSignal();
         this.state = "SIGNALLED";
       },
-      ended: () => {
+      ended: (exitCode) => {
+        this.endedMs = this.#clock.nowMs;
+        this.exitCode = exitCode;
         this.state = "ENDED";
       },
     };

@@ -8,11 +8,12 @@ import { reservedRole } from "../../../worker/resources/algebra.ts";
 import { formatResources } from "../../../worker/resources/text.ts";
 import { defined } from "../../../worker/std/assert.ts";
 import { leftOver } from "../../control-plane/checks.ts";
-import { openApp } from "../../control-plane/deployment.ts";
 import { FaultyPlane } from "../faulty-plane.ts";
+import { isTimed } from "../options.ts";
 import { type Finished, Violation, type World } from "../world.ts";
-import { Client } from "./client.ts";
+import { Client, visits } from "./client.ts";
 import { Fleet } from "./fleet.ts";
+import { JobsWorkload } from "./jobs.ts";
 import { Observer } from "./observer.ts";
 import { RunsWorkload } from "./runs.ts";
 import { ServicesWorkload } from "./services/workload.ts";
@@ -21,6 +22,7 @@ import type { Stage, Workload } from "./workload.ts";
 const workloads: Readonly<Record<BuiltInName, new (stage: Stage) => Workload>> = {
   services: ServicesWorkload,
   runs: RunsWorkload,
+  jobs: JobsWorkload,
 };
 
 const SETTLED_WITHIN_MS = 600_000;
@@ -49,8 +51,8 @@ export class BuiltInSimulation {
       signalled: (process) => workloadOf(process.behaviour.of).signalled?.(process),
     });
     for (const name of this.#names) {
-      const client = new Client(world, plane.cluster, name);
-      const workload = new workloads[name]({ world, client, fleet: this.#fleet });
+      const client = new Client(visits(plane.cluster, name), world);
+      const workload = new workloads[name]({ world, client, plane, fleet: this.#fleet });
       this.#workloads.set(name, workload);
       observers.set(name, new Observer({ name, world, plane, workload }));
     }
@@ -80,6 +82,8 @@ export class BuiltInSimulation {
 
   /** The platform takes an idle object out of memory. That is not a fault, so it never stops. */
   #letSleep(): void {
+    // Here it also strikes busy objects, which costs them seconds.
+    if (isTimed(this.#world.options)) return;
     for (const name of this.#names) {
       if (this.#world.dice("sleep").below(10) === 0) this.#plane.framework(name).evict();
     }
@@ -92,14 +96,7 @@ export class BuiltInSimulation {
     if (away !== undefined) return `${away.name} is away`;
     const dead = this.#plane.state.tables.agent.rows().find(({ id }) => !this.#fleet.has(id));
     if (dead === undefined) return undefined;
-    await openApp(this.#plane.cluster).request("/api/v1", {
-      method: "POST",
-      headers: { "Content-Type": "application/json" },
-      body: JSON.stringify({
-        type: "MARK_AGENT_GONE",
-        mark_agent_gone: { agent_id: { value: dead.id } },
-      }),
-    });
+    await this.#fleet.markGone(dead.id);
     return `${dead.id} is not gone`;
   }
 

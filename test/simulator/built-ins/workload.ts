@@ -1,5 +1,6 @@
 /** The users of one built-in framework, and the rules that they rely on. */
 import type { Kinds, Outcome, StampedInput } from "../../../worker/frameworks/core/contract.ts";
+import type { FaultyPlane } from "../faulty-plane.ts";
 import type { World } from "../world.ts";
 import type { Client } from "./client.ts";
 import type { Fleet } from "./fleet.ts";
@@ -9,6 +10,7 @@ export interface Stage {
   readonly world: World;
   readonly client: Client;
   readonly fleet: Fleet;
+  readonly plane: FaultyPlane;
 }
 
 export type Step<K extends Kinds> = StampedInput<K> & Outcome<K>;
