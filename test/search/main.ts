@@ -5,10 +5,12 @@
 import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
+import { searchRealJobs } from "./real-jobs.ts";
 
-const USAGE = `npm run search -- [--minutes N] [--seed S] [TEXT ...]
-  --minutes N  how long to search (default 5)
+const USAGE = `npm run search -- [--minutes N] [--seed S] [--real-jobs | TEXT ...]
+  --minutes N  how long to search (default 5; 20 with --real-jobs)
   --seed S     the first seed (default: the time)
+  --real-jobs  instead, check jobs on a real cluster while its processes are killed
   TEXT         only test files whose path contains it
 `;
 /** Of one round, in seconds: long enough that starting the tests costs little beside it. */
@@ -20,15 +22,24 @@ const FLAGS = ["--maxWorkers=100%", "--reporter=dot", "--testTimeout=600000"];
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
-    minutes: { type: "string", default: "5" },
+    minutes: { type: "string" },
+    "real-jobs": { type: "boolean", default: false },
     seed: { type: "string", default: String(Date.now() % 1_000_000_000) },
     help: { type: "boolean", default: false },
   },
 });
-const [minutes, firstSeed] = [Number(values.minutes), Number(values.seed)];
-if (values.help || !(minutes > 0) || !Number.isInteger(firstSeed)) {
+const isReal = values["real-jobs"];
+const [minutes, firstSeed] = [Number(values.minutes ?? (isReal ? 20 : 5)), Number(values.seed)];
+if (
+  values.help ||
+  !(minutes > 0) ||
+  !Number.isInteger(firstSeed) ||
+  (isReal && positionals.length > 0)
+) {
   process.stderr.write(USAGE);
   process.exitCode = values.help ? 0 : 2;
+} else if (isReal) {
+  process.exitCode = await searchRealJobs(minutes * 60_000, firstSeed);
 } else {
   process.exitCode = search(minutes * 60, firstSeed);
 }
