@@ -16,6 +16,7 @@ import { historyEvents } from "./history/events.ts";
 import { historyOutbox } from "./history/outbox.ts";
 import { historyReads } from "./history/reads.ts";
 import { jobsAtRest } from "./jobs/at-rest.ts";
+import { jobsDueTimes } from "./jobs/due-times.ts";
 import { jobsSpeed } from "./jobs/speed.ts";
 import { lists } from "./lists.ts";
 import { manyAgents } from "./many-agents.ts";
@@ -52,6 +53,7 @@ const benchmarks: readonly Benchmark[] = [
   servicesAtRest,
   jobsSpeed,
   jobsAtRest,
+  jobsDueTimes,
   cost,
   historyEvents,
   historyOutbox,

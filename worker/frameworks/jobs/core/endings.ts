@@ -25,7 +25,7 @@ export function stopRun(turn: JobsTurn, run: LiveRun, stop: Stop): void {
 
 export function endRun(turn: JobsTurn, run: RunFacts, ending: Ending): void {
   const { state, nowMs } = turn;
-  const line: EndedRun = { ...factsOf(run), ...ending, endedMs: nowMs };
+  const line: EndedRun = { endedMs: nowMs, ...factsOf(run), ...ending };
   putEnded(state, line);
   const { name, rules } = state.job(run.name);
   if (line.state === "SUCCEEDED") countSuccess(turn, line);
