@@ -104,3 +104,44 @@ test("a restore of the master leaves jobs as they are now", async () => {
   expect(s.lines()).toBe("60 SUCCEEDED, 120 SUCCEEDED, 180 OVERLAP");
   expect([s.started, s.state().job("a").nextDueMs]).toEqual([["a 60", "a 120"], at(240)]);
 });
+
+test.each([
+  ["returns", "10 RUNNING", 2],
+  ["stays away", "10 KILLED", 1],
+])("a reconciliation reports a drain's kill first, and the agent %s", async (way, line, tasks) => {
+  const s = await startScene([{ schedule: once }]);
+  await s.to(11);
+  const task = s.task();
+  s.cluster.loseCalls(Infinity);
+  task.report({ state: "TASK_KILLED", reason: "REASON_AGENT_DRAINING" });
+  await s.to(12);
+  task.agent.disconnect();
+  await s.cluster.restartMaster();
+  s.cluster.loseCalls(0);
+  await s.to(40);
+  expect(s.history()).toMatchObject([{ attempts: [{ state: "TASK_KILLED" }] }]);
+  if (way === "returns") task.agent.reconnect();
+  await s.to(120);
+  expect([s.lines(), s.started.length]).toEqual([line, tasks]);
+});
+
+test.each([
+  ["its agent returns", "RUNNING", 1],
+  ["a person kills it", "KILLED", 0],
+])("a run that the master has forgotten stays open until %s", async (_, state, tasks) => {
+  const s = await startScene([{ schedule: "10 0 0 5 1 *" }]);
+  await s.to(11);
+  const { agent } = s.task();
+  agent.disconnect();
+  await s.downTo(15 * 86_400);
+  await s.cluster.addAgent();
+  await s.cluster.advance(5_000);
+  expect(s.history()).toMatchObject([{ state: "RUNNING", attempts: [{ state: "TASK_UNKNOWN" }] }]);
+  if (state === "KILLED") await s.command({ type: "KILL", name: "a" });
+  expect(s.lines()).toBe(`10 ${state}`);
+  agent.reconnect();
+  await s.cluster.advance(5_000);
+  expect([s.started, s.cluster.tasks().length]).toEqual([["a 10"], tasks]);
+  if (state === "RUNNING") await s.end();
+  expect(s.lines()).toBe(state === "RUNNING" ? "10 SUCCEEDED" : "10 KILLED");
+});

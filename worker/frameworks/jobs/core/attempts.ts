@@ -8,7 +8,7 @@ import type { JobsTurn } from "./kinds.ts";
 import { LOSSES_MAX } from "./limits.ts";
 import { putRun, putWaiting } from "./lines.ts";
 import { enqueue } from "./queue.ts";
-import { type Attempt, lastAttemptOf, type RunningRun } from "./rows.ts";
+import { type Attempt, awaitsReason, lastAttemptOf, type RunningRun } from "./rows.ts";
 
 const LOSSES: readonly mesos.TaskState[] = ["TASK_GONE", "TASK_GONE_BY_OPERATOR", "TASK_DROPPED"];
 
@@ -31,6 +31,7 @@ export function concludeAttempt(
   if (state === "TASK_FINISHED" && statusCode === 0) endRun(turn, run, { state: "SUCCEEDED" });
   else if (run.stop && run.stop.cause !== "TIME_LIMIT")
     endRun(turn, run, { state: "KILLED", message: run.stop.message });
+  else if (reason === "REASON_RECONCILIATION" && awaitsReason(run)) putRun(turn, run);
   else if (run.isImported && isLost)
     endRun(turn, run, {
       state: "FAILED",

@@ -7,6 +7,7 @@ import type { JobsTurn } from "./kinds.ts";
 import { HISTORY_MAX, MISSED_AFTER_MS } from "./limits.ts";
 import {
   awaitsParents,
+  awaitsReason,
   type EndedRun,
   isSkippable,
   type JobRow,
@@ -25,13 +26,14 @@ import { liveTaskOf, type State } from "./state.ts";
 const TIME_LIMIT_GRACE_MS = 60_000;
 /** The master reports no more about a task that it never had, or has forgotten. */
 const ASK_EVERY_MS = { unstarted: 60_000, started: 30 * 60_000 };
+/** The agent sends its own update again within seconds, unless it is away. */
+const REASON_WAIT_MS = 60_000;
 
 type Seed = Pick<RunFacts, "name" | "dueMs" | "trigger" | "readyMs"> & Partial<RunFacts>;
 
 /** Not stored yet. */
 export function newRun(state: State, seed: Seed): WaitingRun {
   return {
-    ...factsOf({ launches: 0, attempts: [], ...seed }),
     seq: state.tables.newSeq(),
     role: state.job(seed.name).role,
     failures: 0,
@@ -39,6 +41,7 @@ export function newRun(state: State, seed: Seed): WaitingRun {
     expectedMs: seed.readyMs,
     state: "WAITING",
     wait: { for: "EARLIER_RUN" },
+    ...factsOf({ launches: 0, attempts: [], ...seed }),
   };
 }
 
@@ -91,7 +94,8 @@ export function timesOf(rules: Rules, run: LiveRun): Partial<Record<Moment, numb
   const late =
     run.isLate || hasStarted ? undefined : after(run.expectedMs, rules.alarms.lateSeconds);
   if (run.state === "RUNNING") {
-    const { launchedMs, startedMs = launchedMs } = lastAttemptOf(run);
+    const { launchedMs, startedMs = launchedMs, endedMs = 0 } = lastAttemptOf(run);
+    if (awaitsReason(run)) return { resume: endedMs + REASON_WAIT_MS };
     const graceMs = liveTaskOf(run) ? TIME_LIMIT_GRACE_MS : 0;
     return {
       late,

@@ -162,7 +162,7 @@ export interface WaitingRun extends LiveFacts {
   readonly obstacle?: string | undefined;
 }
 
-/** Its last attempt's task may exist, or has finished and owes a report. */
+/** Its last attempt's task may exist, or has ended and owes a report or a reason. */
 export interface RunningRun extends LiveFacts {
   readonly state: "RUNNING";
   /** Set by the first update. */
@@ -237,6 +237,11 @@ export function isSkippable(run: LiveRun): boolean {
 export function isTroubled({ paused, counters, alarms }: JobRow): boolean {
   if (paused && !paused.isAfterFailures) return false;
   return counters.errorsSinceLastSuccess > 0 || alarms.length > 0;
+}
+
+/** A reconciliation's answer does not say whether a drain killed the task, or a person. */
+export function awaitsReason(run: RunningRun): boolean {
+  return lastAttemptOf(run).state === "TASK_KILLED" && !run.stop;
 }
 
 export function lastAttemptOf({ attempts }: RunningRun): Attempt {

@@ -2,12 +2,18 @@
 
 import { formatSpan } from "../../../std/readable.ts";
 import { raise, runText } from "./alarms.ts";
-import { failAttempt, timeLimitText } from "./attempts.ts";
+import { concludeAttempt, failAttempt, timeLimitText } from "./attempts.ts";
 import type { JobsTurn } from "./kinds.ts";
 import { STEP_LINES } from "./limits.ts";
 import { isAway, putRun, timesOf } from "./lines.ts";
 import { enqueue, skipIfOverdue } from "./queue.ts";
-import { type LiveRun, lastAttemptOf, type RunningRun, type WaitingRun } from "./rows.ts";
+import {
+  awaitsReason,
+  type LiveRun,
+  lastAttemptOf,
+  type RunningRun,
+  type WaitingRun,
+} from "./rows.ts";
 import { whyWaiting } from "./selectors.ts";
 import { liveTaskOf } from "./state.ts";
 
@@ -16,7 +22,8 @@ export function tendRuns(turn: JobsTurn): void {
   for (let left = STEP_LINES; left > 0; left--) {
     const run = runs.get(timers.takeDue(turn.nowMs) ?? "");
     if (run === undefined) return;
-    if (run.state === "RUNNING") tendRunning(turn, notedIfLate(turn, run));
+    if (run.state === "RUNNING" && awaitsReason(run)) concludeAttempt(turn, run);
+    else if (run.state === "RUNNING") tendRunning(turn, notedIfLate(turn, run));
     else if (!skipIfOverdue(turn, run)) tendWaiting(turn, notedIfLate(turn, run));
   }
 }

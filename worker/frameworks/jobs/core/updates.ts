@@ -13,6 +13,7 @@ import { putRun } from "./lines.ts";
 import { enqueue } from "./queue.ts";
 import {
   type Attempt,
+  awaitsReason,
   isLive,
   lastAttemptOf,
   type Run,
@@ -31,7 +32,7 @@ export function applyUpdate(turn: JobsTurn, status: mesos.TaskStatus): void {
   const taskId = status.task_id.value;
   const named = parseTaskId(taskId);
   const line = named && state.line(named);
-  if (line?.state === "RUNNING" && liveTaskOf(line)?.taskId === taskId) {
+  if (line?.state === "RUNNING" && isAwaited(line, status)) {
     follow(turn, line, status);
     return;
   }
@@ -60,6 +61,12 @@ export function applyUpdate(turn: JobsTurn, status: mesos.TaskStatus): void {
 
 export function addStray({ strays, tables }: State, stray: Omit<StrayRow, "seq">): void {
   if (!strays.has(stray.taskId)) strays.put({ ...stray, seq: tables.newSeq() });
+}
+
+function isAwaited(run: RunningRun, { task_id, state, reason }: mesos.TaskStatus): boolean {
+  if (lastAttemptOf(run).taskId !== task_id.value) return false;
+  if (awaitsReason(run)) return state === "TASK_KILLED" && reason !== "REASON_RECONCILIATION";
+  return liveTaskOf(run) !== undefined;
 }
 
 function follow(turn: JobsTurn, before: RunningRun, status: mesos.TaskStatus): void {
