@@ -162,7 +162,8 @@ export class MemoryObject<H extends Host> {
       this.#alarm = undefined;
       // The platform retries an alarm whose handler was interrupted.
       this.call((host) => host.alarm()).catch(() => {
-        if (this.#alarm === undefined) this.#setAlarm(clock.nowMs + 2_000);
+        const retryMs = Math.max(clock.nowMs + 2_000, this.downUntilMs);
+        if (this.#alarm === undefined) this.#setAlarm(retryMs);
       });
     });
     this.#alarm = { atMs, timer };

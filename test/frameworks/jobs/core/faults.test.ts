@@ -133,7 +133,13 @@ test.each([
   await s.to(11);
   const { agent } = s.task();
   agent.disconnect();
-  await s.downTo(15 * 86_400);
+  await s.to(100);
+  // The master forgets an agent after two weeks, which pass quickly while the objects are down.
+  for (const object of [s.cluster.plane.master, s.cluster.plane.framework("jobs")]) {
+    object.downUntilMs = at(15 * 86_400);
+    object.evict();
+  }
+  await s.to(15 * 86_400);
   await s.cluster.addAgent();
   await s.cluster.advance(5_000);
   expect(s.history()).toMatchObject([{ state: "RUNNING", attempts: [{ state: "TASK_UNKNOWN" }] }]);
