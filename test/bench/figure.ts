@@ -10,6 +10,7 @@ export interface Figure {
     | "calls/s"
     | "kB"
     | "MB"
+    | "agents"
     | "calls"
     | "commands"
     | "requests"
@@ -35,13 +36,25 @@ export interface Measured {
   };
   /** What else was seen, by name. */
   readonly facts?: Readonly<Record<string, number>>;
+  /** The same figure of the commit that `--beside` names. */
+  readonly beside?: Measured | undefined;
 }
 
 /** Measures one or more figures; starts and ends what it needs. */
 export interface Benchmark {
   readonly name: string;
-  /** `folder` keeps test data that is expensive to make from one run to the next. */
-  measure(options: { readonly folder?: string | undefined }): Promise<readonly Measured[]>;
+  /** It measures the checkout at `root`, so `--beside` runs it a second time. */
+  readonly comparable?: boolean;
+  measure(options: MeasureOptions): Promise<readonly Measured[]>;
+}
+
+export interface MeasureOptions {
+  /** Keeps test data that is expensive to make from one run to the next. */
+  readonly folder?: string | undefined;
+  /** The sources of another commit. Absent: this checkout. */
+  readonly root?: string | undefined;
+  /** Sizes of the cluster, in place of the benchmark's own. */
+  readonly agents?: readonly number[] | undefined;
 }
 
 export function median(samples: readonly number[]): number {

@@ -4,6 +4,7 @@
  */
 import { cpus, totalmem } from "node:os";
 import { parseArgs } from "node:util";
+import { endEverything } from "../e2e/harness.ts";
 import { agent } from "./agent.ts";
 import { allocator } from "./allocator.ts";
 import { allocatorInWorkerd } from "./allocator-workerd.ts";
@@ -11,6 +12,7 @@ import { auth } from "./auth.ts";
 import { codec } from "./codec.ts";
 import { cost } from "./cost.ts";
 import { declines } from "./decline.ts";
+import { unpackCommit } from "./earlier-commit.ts";
 import { type Benchmark, budgetText, keepsBudget, type Measured, median } from "./figure.ts";
 import { historyEvents } from "./history/events.ts";
 import { historyOutbox } from "./history/outbox.ts";
@@ -24,6 +26,7 @@ import { memory } from "./memory.ts";
 import { offers } from "./offers.ts";
 import { reads } from "./reads.ts";
 import { restart } from "./restart.ts";
+import { scaleParts } from "./scale/parts.ts";
 import { servicesAtRest } from "./services/at-rest.ts";
 import { servicesBehindProxy } from "./services/proxy.ts";
 import { servicesSpeed } from "./services/speed.ts";
@@ -59,11 +62,14 @@ const benchmarks: readonly Benchmark[] = [
   historyOutbox,
   historyReads,
   manyAgents,
+  ...scaleParts,
 ];
 
 const { values, positionals } = parseArgs({
   options: {
     folder: { type: "string" },
+    beside: { type: "string" },
+    agents: { type: "string" },
     json: { type: "boolean", default: false },
     help: { type: "boolean", default: false },
   },
@@ -76,14 +82,35 @@ if (values.help || unknown !== undefined) {
   const names = benchmarks.map(({ name }) => name).join(" | ");
   if (unknown !== undefined) console.error(`no benchmark is called '${unknown}'`);
   console.log(`npm run bench -- [${names}] [--json] [--folder PATH]`);
+  console.log("For scale: [--beside COMMIT] [--agents N[,N…]]");
   process.exit(values.help ? 0 : 2);
 }
+
+if (!/^[1-9]\d*(,[1-9]\d*)*$/.test(values.agents ?? "1")) {
+  console.error("--agents needs numbers from 1, such as 4000,8000");
+  process.exit(2);
+}
+const options = { folder: values.folder, agents: values.agents?.split(",").map(Number) };
+const root = values.beside && unpackCommit(values.beside);
+
+process.once("uncaughtException", (error) => {
+  console.error(error);
+  // Ending the cluster fails the calls that are still in flight.
+  process.on("uncaughtException", () => {});
+  void endEverything().finally(() => process.exit(1));
+});
 
 const measured: Measured[] = [];
 for (const benchmark of benchmarks) {
   if (positionals.length > 0 && !positionals.some((name) => isNamed(benchmark, name))) continue;
   if (!values.json) console.error(`measuring ${benchmark.name} …`);
-  measured.push(...(await benchmark.measure(values)));
+  const own = await benchmark.measure(options);
+  const others = root && benchmark.comparable ? await benchmark.measure({ ...options, root }) : [];
+  for (const each of own)
+    measured.push({
+      ...each,
+      beside: others.find(({ figure }) => figure.name === each.figure.name),
+    });
 }
 if (values.json) printJson(measured);
 else print(measured);
@@ -110,6 +137,8 @@ function summary(each: Measured): Record<string, unknown> {
     max,
     runs: samples.length,
     kept: keepsBudget(each),
+    facts: each.facts,
+    beside: each.beside && summary(each.beside),
   };
 }
 
@@ -120,17 +149,19 @@ function print(all: readonly Measured[]): void {
   );
   console.log("median [min … max], runs; budget; Mesos 1.12");
   for (const each of all) {
-    const { figure, samples } = each;
-    const range = `[${text(Math.min(...samples))} … ${text(Math.max(...samples))}], ${samples.length}`;
-    const mark = keepsBudget(each) ? "ok  " : "OVER";
+    const { figure, beside } = each;
     const scale = figure.mesos === undefined ? "" : `; Mesos ${figure.mesos}`;
-    console.log(`${mark} ${figure.name}`);
-    console.log(
-      `       ${text(median(samples))} ${figure.unit} ${range}; ${budgetText(figure)}${scale}`,
-    );
-    const facts = Object.entries(each.facts ?? {}).map(([name, fact]) => `${name} ${text(fact)}`);
-    if (facts.length > 0) console.log(`       ${facts.join(", ")}`);
+    console.log(`${keepsBudget(each) ? "ok  " : "OVER"} ${figure.name}`);
+    printSamples(each, `${budgetText(figure)}${scale}`);
+    if (beside !== undefined) printSamples(beside, `at ${values.beside}`);
   }
+}
+
+function printSamples({ figure, samples, facts = {} }: Measured, remark: string): void {
+  const range = `[${text(Math.min(...samples))} … ${text(Math.max(...samples))}], ${samples.length}`;
+  console.log(`       ${text(median(samples))} ${figure.unit} ${range}; ${remark}`);
+  const named = Object.entries(facts).map(([name, fact]) => `${name} ${text(fact)}`);
+  if (named.length > 0) console.log(`       ${named.join(", ")}`);
 }
 
 function text(value: number): string {

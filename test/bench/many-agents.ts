@@ -1,7 +1,8 @@
 /** Thousands of paper agents register, poll and run short tasks against a local control plane. */
-import { endEverything, startCluster, startProcess, until } from "../e2e/harness.ts";
+
 import { BenchFramework } from "./bench-framework.ts";
-import type { Benchmark, Figure, Measured } from "./figure.ts";
+import type { Benchmark, Figure } from "./figure.ts";
+import { withScaleCluster } from "./scale/cluster.ts";
 
 const AGENTS = 2_000;
 const TASKS_PER_LAUNCH = 2;
@@ -21,28 +22,14 @@ const throughput: Figure = {
 
 export const manyAgents: Benchmark = {
   name: "many-agents",
-  async measure(): Promise<readonly Measured[]> {
-    try {
-      const { url } = await startCluster({ agents: 0 });
-      const args = ["bench/paper-agents", `--master=${url}`, `--agents=${AGENTS}`];
-      const agents = startProcess(process.execPath, ["test/support/run.mjs", ...args]);
-      agents.child.stdout?.pipe(process.stderr);
-      const tookMs = await until(() => /registered in (\d+)/.exec(agents.out.join())?.[1], {
-        what: () => `the agents have registered: ${agents.err}`,
-        unless: () => agents.child.exitCode !== null,
-        withinMs: 300_000,
-      });
-      const rate = await tasksPerSecond(new BenchFramework(url));
-      agents.child.kill("SIGINT");
-      await agents.ended;
+  measure: ({ root }) =>
+    withScaleCluster(root, async (cluster) => {
+      const { registrationMs } = await cluster.addAgents(AGENTS);
       return [
-        { figure: registration, samples: [Number(tookMs)] },
-        { figure: throughput, samples: [rate] },
+        { figure: registration, samples: [registrationMs] },
+        { figure: throughput, samples: [await tasksPerSecond(new BenchFramework(cluster.url))] },
       ];
-    } finally {
-      await endEverything();
-    }
-  },
+    }),
 };
 
 async function tasksPerSecond(framework: BenchFramework): Promise<number> {

@@ -15,6 +15,7 @@ export class RawFramework {
   readonly #path: URL;
   readonly #agent: Agent;
   readonly #stream = new Agent();
+  readonly #onEvent: (event: scheduler.Event) => void;
   #streamId = "";
   #frameworkId = "";
   #heard: (() => void) | undefined;
@@ -23,8 +24,12 @@ export class RawFramework {
   readonly #agents = new Map<string, string>();
   readonly #updates: { readonly status: mesos.TaskStatus; readonly atMs: number }[] = [];
 
-  /** `connections`: at most so many calls are on their way at once. */
-  constructor(master: string, connections: number) {
+  /**
+   * `connections`: at most so many calls are on their way at once. `onEvent` takes the offers and
+   * updates, which otherwise wait to be taken out.
+   */
+  constructor(master: string, connections: number, onEvent?: (event: scheduler.Event) => void) {
+    this.#onEvent = onEvent ?? ((event) => this.#keep(event));
     this.#path = new URL("/api/v1/scheduler", master);
     this.#agent = new Agent({ keepAlive: true, maxSockets: connections });
   }
@@ -84,6 +89,10 @@ export class RawFramework {
     // Its own master's events: what is read here is there.
     const event = JSON.parse(new TextDecoder().decode(record)) as scheduler.Event;
     if (event.subscribed !== undefined) this.#frameworkId = event.subscribed.framework_id.value;
+    this.#onEvent(event);
+  }
+
+  #keep(event: scheduler.Event): void {
     if (event.update !== undefined) {
       this.#updates.push({ status: event.update.status, atMs: performance.now() });
     }

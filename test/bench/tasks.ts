@@ -40,8 +40,9 @@ const burst: Figure = {
 
 export const tasks: Benchmark = {
   name: "tasks",
-  async measure(): Promise<readonly Measured[]> {
-    const cluster = await startCluster({ agents: 1 });
+  comparable: true,
+  async measure({ root }): Promise<readonly Measured[]> {
+    const cluster = await startCluster({ agents: 1, root });
     try {
       const framework = new BenchFramework(cluster.url);
       const sequence = await oneAfterTheOther(framework);

@@ -71,9 +71,10 @@ export async function succeed(started: TestProcess): Promise<TestProcess> {
 
 export function rimrock(
   args: readonly string[],
-  options: { cwd?: string; env?: Readonly<Record<string, string>> } = {},
+  options: { cwd?: string; env?: Readonly<Record<string, string>>; root?: string } = {},
 ): TestProcess {
-  return startProcess(process.execPath, [join(ROOT, "agent/bin/rimrock.mjs"), ...args], options);
+  const launcher = join(options.root ?? ROOT, "agent/bin/rimrock.mjs");
+  return startProcess(process.execPath, [launcher, ...args], options);
 }
 
 export interface TestCluster extends TestProcess {
@@ -88,6 +89,8 @@ export interface TestCluster extends TestProcess {
 }
 
 export interface ClusterSettings {
+  /** Another checkout to run. */
+  readonly root?: string;
   readonly agents?: number;
   readonly dataDir?: string;
   readonly port?: number;
@@ -97,10 +100,10 @@ export interface ClusterSettings {
 
 /** `rimrock start`; resolves when its agents have joined. */
 export async function startCluster(settings: ClusterSettings = {}): Promise<TestCluster> {
-  const { agents = 1, dataDir = newFolder(), port = 0, args = [], env } = settings;
+  const { agents = 1, dataDir = newFolder(), port = 0, args = [], env, root } = settings;
   const started = rimrock(
     ["start", ...["--data", dataDir, "--port", String(port), "--agents", String(agents)], ...args],
-    { env },
+    { env, root },
   );
   const text = (): string => [...started.out, ...started.err].join("\n");
   const url = await until(() => /runs at (http:\S+),/.exec(text())?.[1], {

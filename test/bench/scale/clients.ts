@@ -1,0 +1,81 @@
+/** Two kinds of framework behind one interface: a plain v1 client, and one on the SDK. */
+import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
+import type * as scheduler from "../../../worker/protocol/v1/scheduler.ts";
+import { Scheduler } from "../../../worker/sdk/index.ts";
+import { RawFramework } from "../raw-framework.ts";
+
+/** A plain client has so many calls in flight at most, each on a connection of its own. */
+const CONNECTIONS = 64;
+
+export interface Client {
+  /** One ACCEPT with one task, which takes the whole offer. */
+  launch(offer: mesos.Offer, command: string): Promise<void>;
+  send(call: scheduler.Call): Promise<void>;
+  close(): void;
+}
+
+export interface Listener {
+  offered(offer: mesos.Offer, client: Client): void;
+  /** The master has answered the acknowledgement of this update. */
+  acknowledged(status: mesos.TaskStatus): void;
+}
+
+export type Connect = (master: string, listener: Listener) => Client;
+
+export const plainClient: Connect = (master, listener) => {
+  const framework = new RawFramework(master, CONNECTIONS, ({ offers, update }) => {
+    for (const offer of offers?.offers ?? []) listener.offered(offer, client);
+    if (update === undefined) return;
+    const { agent_id, task_id, uuid } = update.status;
+    if (agent_id === undefined || uuid === undefined) throw new Error(JSON.stringify(update));
+    void client
+      .send({ type: "ACKNOWLEDGE", acknowledge: { agent_id, task_id, uuid } })
+      .then(() => listener.acknowledged(update.status));
+  });
+  let isClosed = false;
+  const unlessClosed = (error: unknown): void => {
+    if (!isClosed) throw error;
+  };
+  const client: Client = {
+    launch: (offer, command) => client.send({ type: "ACCEPT", accept: acceptOf(offer, command) }),
+    send: (call) => framework.call(call).catch(unlessClosed),
+    close: () => {
+      isClosed = true;
+      framework.close();
+    },
+  };
+  framework.subscribe(["*"]).catch(unlessClosed);
+  return client;
+};
+
+export const sdkClient: Connect = (master, listener) => {
+  const framework = { user: "root", name: "bench" };
+  // Only an explicit acknowledgement shows when it is answered.
+  const options = { acknowledge: "EXPLICIT", callTimeoutMs: 120_000 } as const;
+  const sdk = new Scheduler({ master, framework, ...options });
+  const abort = new AbortController();
+  const client: Client = {
+    launch: (offer, command) => sdk.accept(acceptOf(offer, command)),
+    send: (call) => sdk.send(call),
+    close: () => abort.abort(),
+  };
+  void sdk.run(
+    {
+      OFFERS: ({ offers }) => {
+        for (const offer of offers) listener.offered(offer, client);
+      },
+      UPDATE: ({ status }) =>
+        void sdk.acknowledge(status).then(() => listener.acknowledged(status)),
+    },
+    abort,
+  );
+  return client;
+};
+
+let tasks = 0;
+
+function acceptOf({ id, agent_id, resources }: mesos.Offer, value: string): scheduler.CallAccept {
+  const name = `task-${++tasks}`;
+  const task_infos = [{ name, task_id: { value: name }, agent_id, resources, command: { value } }];
+  return { offer_ids: [id], operations: [{ type: "LAUNCH", launch: { task_infos } }] };
+}

@@ -1,0 +1,107 @@
+/**
+ * After the scalability experiment of the Mesos paper (NSDI 2011): 200 frameworks keep one task of
+ * about 30 s on every agent. A probe is a new framework that runs one task of 10 s; its overhead is
+ * all further time from its SUBSCRIBE to the task's end.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { prng } from "../../../worker/std/prng.ts";
+import { until } from "../../e2e/harness.ts";
+import { type Benchmark, type Measured, median } from "../figure.ts";
+import { type Client, plainClient } from "./clients.ts";
+import { withScaleCluster } from "./cluster.ts";
+
+const FRAMEWORKS = 200;
+const TASK_MS = 30_000;
+const PROBE_MS = 10_000;
+const PROBES = 100;
+const PROBE_EVERY_MS = 100;
+const OVERHEAD_MS = 1_000;
+/** A probe that takes longer counts as this late. */
+const GIVE_UP_MS = 10_000;
+
+const kinds = [{ name: "own-links", title: "a link each", goal: 8_000, flags: [] }];
+
+/** Tries each number of `--agents` in turn, until one is too many. */
+export const paperExperiment: readonly Benchmark[] = kinds.map(({ name, title, goal, flags }) => ({
+  name: `scale/paper/${name}`,
+  comparable: true,
+  async measure({ root, agents: sizes = [goal] }): Promise<Measured[]> {
+    const facts: Record<string, number> = {};
+    let most = 0;
+    for (const agents of sizes) {
+      const overheads = await withScaleCluster(root, async (cluster) => {
+        await cluster.addAgents(agents, flags);
+        return await overheadsMs(cluster.url, agents);
+      });
+      const p99 = overheads.toSorted((a, b) => a - b)[Math.ceil(PROBES * 0.99) - 1] ?? GIVE_UP_MS;
+      facts[`p50_ms_at_${agents}`] = median(overheads);
+      facts[`p99_ms_at_${agents}`] = p99;
+      if (p99 >= OVERHEAD_MS) break;
+      most = agents;
+    }
+    const figure = {
+      name: `the paper's experiment, ${title}: most agents tried with a p99 overhead under 1 s`,
+      unit: "agents",
+      budget: { atLeast: goal },
+      mesos: "50,000, on 99 machines",
+    } as const;
+    return [{ figure, samples: [most], facts }];
+  },
+}));
+
+async function overheadsMs(master: string, agents: number): Promise<number[]> {
+  const random = prng(1);
+  const used = new Set<string>();
+  let [launched, running] = [0, 0];
+  const clients: Client[] = Array.from({ length: FRAMEWORKS }, () =>
+    plainClient(master, {
+      offered: (offer, client) => {
+        // The first tasks end evenly spread, as in a cluster that has long been running.
+        const ms = used.has(offer.agent_id.value) ? TASK_MS : random.below(TASK_MS);
+        used.add(offer.agent_id.value);
+        launched++;
+        void client.launch(offer, `sleep ${ms / 1_000}`);
+      },
+      acknowledged: ({ state }) => {
+        if (state === "TASK_RUNNING") running++;
+      },
+    }),
+  );
+  // The probes begin when the initial rush is over, or should have been.
+  const latestMs = performance.now() + 2 * TASK_MS;
+  const isSteady = (): boolean => used.size === agents && launched - running < agents / 100;
+  await until(() => isSteady() || performance.now() > latestMs, {
+    what: () => "the cluster is full",
+    withinMs: Number.POSITIVE_INFINITY,
+  });
+  const overheads = await Promise.all(
+    Array.from({ length: PROBES }, async (_, at) => {
+      await sleep(at * PROBE_EVERY_MS);
+      return await probe(master, clients);
+    }),
+  );
+  for (const client of clients) client.close();
+  return overheads;
+}
+
+function probe(master: string, clients: Client[]): Promise<number> {
+  return new Promise((resolve) => {
+    const beganMs = performance.now();
+    setTimeout(resolve, PROBE_MS + GIVE_UP_MS, GIVE_UP_MS);
+    let hasLaunched = false;
+    const client = plainClient(master, {
+      offered: (offer) => {
+        if (hasLaunched) void client.send({ type: "DECLINE", decline: { offer_ids: [offer.id] } });
+        else {
+          hasLaunched = true;
+          void client.send({ type: "SUPPRESS" });
+          void client.launch(offer, `sleep ${PROBE_MS / 1_000}`);
+        }
+      },
+      acknowledged: ({ state }) => {
+        if (state === "TASK_FINISHED") resolve(performance.now() - beganMs - PROBE_MS);
+      },
+    });
+    clients.push(client);
+  });
+}

@@ -1,0 +1,10 @@
+/** The parts of `npm run bench -- scale`. */
+import type { Benchmark } from "../figure.ts";
+import { launches } from "./launches.ts";
+import { paperExperiment } from "./paper-experiment.ts";
+
+export const scaleParts: readonly Benchmark[] = [
+  // Each part starts a cluster of its own.
+  ...launches,
+  ...paperExperiment,
+];
