@@ -101,6 +101,8 @@ function readConfig(given: GivenOptions, sources: OptionSources) {
       hadoopHome: given.value("hadoop-home"),
     },
     dieWithParent: given.has("die-with-parent"),
+    isSupervised: given.has("supervised"),
+    forbidsUpgrades: given.has("no-upgrades"),
     jsonLog: given.has("json"),
     /** The original texts, for GET_FLAGS. */
     texts: { resources: given.text("resources"), attributes: given.text("attributes") },

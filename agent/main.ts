@@ -8,6 +8,7 @@ import { unreachable } from "../worker/std/assert.ts";
 import type { Result } from "../worker/std/result.ts";
 import { answerLinkedCall } from "./api/call-request.ts";
 import { Counters } from "./api/counters.ts";
+import type { AgentAnswer } from "./api/exchange.ts";
 import { Verbosity } from "./api/verbosity.ts";
 import type { AgentView } from "./api/view.ts";
 import { buildFacts } from "./build.ts";
@@ -40,8 +41,10 @@ import { ExecutorStreams } from "./shell/executor-streams.ts";
 import { History } from "./shell/history.ts";
 import { closeInheritedDescriptors } from "./shell/inherited-descriptors.ts";
 import { pollTransport } from "./shell/link/poll.ts";
+import { createPoster } from "./shell/link/poster.ts";
 import { stderrLog } from "./shell/log.ts";
 import { LogFile } from "./shell/log-file.ts";
+import { reportToGuard } from "./shell/on-trial.ts";
 import type { Transport } from "./shell/ports.ts";
 import { reconfigure } from "./shell/reconfiguration.ts";
 import { keepStartReserve } from "./shell/reserve-space.ts";
@@ -49,6 +52,9 @@ import { exit, handleSignals, shutDownRunning } from "./shell/shutdown.ts";
 import { SteadyClock } from "./shell/steady-clock.ts";
 import { describeWorkDirectoryError, takeWorkDirectory } from "./shell/work-directory.ts";
 import { CHECK_ARGUMENT, makeOneCheck } from "./task-checks/network.ts";
+import { upgradeContext } from "./upgrade/context.ts";
+import { resumeUpgrade, type UpgradeContext } from "./upgrade/trial.ts";
+import { Upgrader } from "./upgrade/upgrader.ts";
 
 // An agent shares its machine with tasks. By default V8 grows the young generation to 48 MB as soon
 // as a client polls the API. The initial size is enough, at the cost of more frequent collections.
@@ -65,6 +71,7 @@ async function main(): Promise<void> {
     env: process.env,
     readFile: readTextFile,
   });
+  const env = { ...process.env };
   // No program that the agent starts may inherit these.
   for (const name of [HEADERS_VARIABLE, variableOf("join")]) delete process.env[name];
   if (!read.ok) return refuse(read.error);
@@ -80,8 +87,13 @@ async function main(): Promise<void> {
       return process.exit(await runChecks(read.value));
     case "SHUT_DOWN":
       return orRefuse(await shutDownRunning(read.value.workDirectory, print));
-    case "RUN":
-      return await run(await prepare(read.value.config));
+    case "RUN": {
+      const { config } = read.value;
+      const upgrade = upgradeContext(config, env);
+      const exitCode = await resumeUpgrade(upgrade);
+      if (exitCode !== undefined) return process.exit(exitCode);
+      return await run(await prepare(config), upgrade);
+    }
     default:
       unreachable(read.value);
   }
@@ -98,7 +110,7 @@ async function prepare(config: Config): Promise<Setup> {
   return { config, work, gpus, outward, counters: new Counters(), log };
 }
 
-async function run(setup: Setup): Promise<void> {
+async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
   const { config, work, counters, log } = setup;
   const { metaDirectory } = work;
   const containerizer = orRefuse(await makeContainerizer(setup));
@@ -134,7 +146,10 @@ async function run(setup: Setup): Promise<void> {
     usageFile: join(metaDirectory, "usage.json"),
     executorStreams: streams,
     executorApi: { endpoint, tokens },
-    answerCall: (request) => answerLinkedCall(view, request, log),
+    answerCall: async (request): Promise<AgentAnswer> =>
+      request.call.upgrade
+        ? upgrader.answer(request.call.upgrade)
+        : await answerLinkedCall(view, request, log),
     prepare: (changes) => uploader.note(changes),
     observe: (changes) => {
       counters.count(changes);
@@ -143,19 +158,41 @@ async function run(setup: Setup): Promise<void> {
     },
     exit: (reason) => void uploader.leave(reason, () => exit(reason, log)),
   });
+  const upgrader = serveUpgrades(setup, upgrade, state, runner.host);
   handleSignals(runner.host, config, log);
   const submit = runner.host.submit.bind(runner.host);
   const { isTokenOptional } = config.executors;
   const executors = { state, tokens, streams, isTokenOptional, submit };
   listener.serve(view, { access, log, executors });
-  await runner.start().catch((cause) => {
-    // Without knowing what still runs, the agent may neither report tasks lost nor start others.
-    log(`the agent cannot start: ${cause instanceof Error ? cause.message : String(cause)}`);
-    process.exit(1);
-  });
+  await runner.start().catch((cause) => failRecovery(cause, log));
   keepStartReserve(metaDirectory);
   upkeep.start((obstacle) => submit({ type: "LAUNCH_OBSTACLE", obstacle }));
   counters.recoverySeconds = (Date.now() - view.startedMs) / 1_000;
+}
+
+/** Without knowing what still runs, the agent may neither report tasks lost nor start others. */
+function failRecovery(cause: unknown, log: Setup["log"]): never {
+  log(`the agent cannot start: ${cause instanceof Error ? cause.message : String(cause)}`);
+  return process.exit(1);
+}
+
+function serveUpgrades(
+  { config, outward, log }: Setup,
+  upgrade: UpgradeContext,
+  state: AgentState,
+  host: AgentRunner["host"],
+): Upgrader {
+  reportToGuard({
+    isRegistered: () => state.link.state !== "UNREGISTERED",
+    leave: () => host.leave({ type: "SIGNAL" }),
+  });
+  const restart = (): boolean => {
+    if (state.exitWhenEmpty !== undefined) return false;
+    host.leave({ type: "UPGRADE" });
+    return true;
+  };
+  const poster = createPoster(config.master, outward, config.headers);
+  return new Upgrader({ ...upgrade, poster, restart, log });
 }
 
 /** The link and the DNS server share the machine's token. */

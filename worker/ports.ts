@@ -2,6 +2,7 @@
  * The edge's interface to the objects. It has no platform types, so tests can replace either side.
  */
 
+import type { RelayedCallType } from "./api/agent-calls.ts";
 import type { BuiltInName } from "./api/built-ins.ts";
 import type { PasswordHash, Proof } from "./api/identity.ts";
 import type { CallError } from "./api/master-errors.ts";
@@ -134,10 +135,10 @@ export interface MasterPort extends KeeperPort {
   relayOf(
     agentId: AgentId,
     principal: Principal,
-    type: agent.CallType,
+    type: RelayedCallType,
   ): Promise<RelayId | RestrictedRelay | RefusedRead | undefined>;
   /** Records in the audit log that an agent has refused the caller. */
-  agentRefused(principal: Principal, type: agent.CallType): Promise<void>;
+  agentRefused(principal: Principal, type: RelayedCallType): Promise<void>;
   /** For what the edge answers itself. `call` names it in the audit log. Undefined: allowed. */
   authorize(
     principal: Principal,
@@ -204,6 +205,8 @@ export interface RelayedCall extends Pick<link.CommandCall, "request_id" | "trac
   readonly principal?: string;
   /** The real call, if `call` is only its cover: see `http/routes/agent-api.ts`. */
   readonly restricted?: link.RestrictedCall;
+  /** Likewise under a cover. */
+  readonly upgrade?: link.UpgradeCall;
 }
 
 export type CallInputAnswer =

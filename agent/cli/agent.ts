@@ -3,6 +3,7 @@ import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { agentLogs } from "./agent-logs.ts";
 import { listAgents } from "./agent-search.ts";
+import { agentUpgrade } from "./agent-upgrade.ts";
 import { changeEach, yesFlag } from "./change.ts";
 import { defineCommand, oneOperand } from "./command.ts";
 import { agentIdOf, findAgent, type KnownAgent } from "./known-agents.ts";
@@ -244,4 +245,5 @@ export const agentCommands = [
   agentDrain,
   agentReactivate,
   agentGone,
+  agentUpgrade,
 ];

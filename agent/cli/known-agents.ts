@@ -124,7 +124,11 @@ const agentNoun: Noun<KnownAgent> = {
 
 /** Ends the command unless exactly one agent matches. */
 export async function findAgent(operator: Operator, word: string): Promise<KnownAgent> {
-  const found = orFail(matching(word, await knownAgents(operator), agentNoun));
+  return agentAmong(await knownAgents(operator), word);
+}
+
+export function agentAmong(known: readonly KnownAgent[], word: string): KnownAgent {
+  const found = orFail(matching(word, known, agentNoun));
   return orFail(onlyOne(word, found, agentNoun));
 }
 

@@ -303,6 +303,10 @@ export const agentOptions = {
     parse: values.certificates,
   },
   shutdown: { help: "end the agent that runs on --work-dir, and its tasks" },
+  supervised: {
+    help: "a service manager restarts the agent after exit code 75 and spares its tasks, as `rimrock agent upgrade` requires",
+  },
+  "no-upgrades": { help: "refuse `rimrock agent upgrade`" },
   "die-with-parent": { help: "end at once, tasks included, when stdin is closed" },
   json: { help: "log lines (and the answer of `check`) as JSON" },
   version: { help: "print the version" },

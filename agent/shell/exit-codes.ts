@@ -6,3 +6,6 @@
  * `RestartPreventExitStatus=20`). Node, the shell and signals do not use this code.
  */
 export const REMOVED_BY_MASTER = 20;
+
+/** An upgrade continues at the next start. EX_TEMPFAIL of sysexits(3). */
+export const RESTART_WANTED = 75;

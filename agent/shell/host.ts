@@ -46,7 +46,10 @@ export interface CommitError {
   readonly isDiskFull: boolean;
 }
 
-export type LeaveReason = ExitReason | { readonly type: "CHECKPOINT_FAILED" };
+export type LeaveReason =
+  | ExitReason
+  | { readonly type: "CHECKPOINT_FAILED" }
+  | { readonly type: "UPGRADE" };
 
 const OUTGOING = ["REGISTER", "POLL", "REPORT", "STANDING", "CALL", "SET_TIMER", "EXIT"] as const;
 type OutgoingEffect = Extract<Effect, { readonly type: (typeof OUTGOING)[number] }>;

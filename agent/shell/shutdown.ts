@@ -8,9 +8,10 @@ import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { Config } from "../config.ts";
 import { TICKS_PER_SECOND } from "../containerizer/supervisor/process-table.ts";
 import { errnoOf } from "./errno.ts";
-import { REMOVED_BY_MASTER } from "./exit-codes.ts";
+import { REMOVED_BY_MASTER, RESTART_WANTED } from "./exit-codes.ts";
 import type { AgentHost, LeaveReason } from "./host.ts";
 import type { Log } from "./log.ts";
+import { DISMISSED, sendToGuard } from "./on-trial.ts";
 import { describeWorkDirectoryError, takeWorkDirectory } from "./work-directory.ts";
 
 /** The kernel reports its boot time in whole seconds. */
@@ -39,6 +40,7 @@ export function handleSignals(host: AgentHost, { dieWithParent }: Config, log: L
     process.once(signal, dieWithParent ? endWithParent : leave);
   }
   process.once("SIGUSR1", () => {
+    sendToGuard(DISMISSED);
     log("the agent ends its tasks, and itself when the master has heard of all of them");
     host.submit({ type: "SHUTDOWN", reason: "ASKED" });
     setTimeout(() => {
@@ -70,8 +72,12 @@ export function exit(reason: LeaveReason, log: Log): never {
     case "MASTER_SHUTDOWN": {
       const why = reason.message === "" ? "" : ` (${reason.message})`;
       log(`the master removed this agent${why}; its tasks were killed`);
+      sendToGuard(DISMISSED);
       return process.exit(REMOVED_BY_MASTER);
     }
+    case "UPGRADE":
+      log("the agent restarts for its upgrade; its tasks keep running");
+      return process.exit(RESTART_WANTED);
     case "CHECKPOINT_FAILED":
       return process.exit(1);
     default:

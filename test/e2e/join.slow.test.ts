@@ -1,78 +1,10 @@
-/** A real installer and agent join a closed cluster in workerd, behind an access policy. */
-import { once } from "node:events";
-import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
-import { createServer, request } from "node:http";
-import type { AddressInfo } from "node:net";
+import { existsSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Miniflare, Response } from "miniflare";
-import { afterEach, expect, onTestFinished, test } from "vitest";
-import { bundleIntoCache } from "../../agent/dev/bundle.mjs";
-import { workerSettings } from "../../agent/dev/control-plane.ts";
-import { Keys, newRootSecret } from "../../worker/auth/keys.ts";
-import { signAdminToken } from "../../worker/auth/tokens.ts";
-import {
-  endEverything,
-  newFolder,
-  rimrock,
-  startProcess,
-  succeed,
-  type TestProcess,
-  textOf,
-  until,
-} from "./harness.ts";
+import { afterEach, expect, test } from "vitest";
+import { PASS, says, startDeployment, startPolicy } from "./closed-deployment.ts";
+import { endEverything, newFolder, rimrock, startProcess, succeed, textOf } from "./harness.ts";
 
 afterEach(endEverything);
-
-const PASS = "service-token-value";
-
-async function startDeployment() {
-  const bundles = await bundleIntoCache();
-  const bundle = (name: string): string => readFileSync(join(bundles, name), "utf8");
-  const secret = newRootSecret();
-  const miniflare = new Miniflare({
-    ...workerSettings,
-    cf: false,
-    modules: [{ type: "ESModule", path: "worker.mjs", contents: bundle("worker.mjs") }],
-    bindings: { RIMROCK_SECRET: secret.reveal() },
-    serviceBindings: { ASSETS: () => new Response(bundle("rimrock-agent.mjs")) },
-    unsafeDirectSockets: [{ host: "127.0.0.1", port: 0 }],
-  });
-  onTestFinished(() => miniflare.dispose());
-  const { origin } = await miniflare.unsafeGetDirectURL();
-  const admin = (await signAdminToken(new Keys([secret]))).reveal();
-  const call = async (method: string, path: string, body?: object) => {
-    const headers = { Authorization: `Bearer ${admin}`, "Content-Type": "application/json" };
-    const answer = await fetch(origin + path, { method, headers, body: JSON.stringify(body) });
-    const text = await answer.text();
-    expect(answer.status, text).toBe(200);
-    return JSON.parse(text || "{}");
-  };
-  return { origin, admin, call };
-}
-
-/** Redirects requests without its header to a login page. Returns its address. */
-async function startPolicy(origin: string): Promise<string> {
-  const server = createServer((asked, answer) => {
-    const { url, method, headers } = asked;
-    if (url === "/login") return answer.end("<html>");
-    if (headers["x-pass"] !== PASS) return answer.writeHead(302, { Location: "/login" }).end();
-    const sent = request(origin + url, { method, headers, agent: false }, (got) =>
-      got
-        .on("error", () => answer.destroy())
-        .pipe(answer.writeHead(got.statusCode ?? 502, got.headers)),
-    );
-    return asked.pipe(sent.on("error", () => answer.destroy()));
-  }).listen(0, "127.0.0.1");
-  onTestFinished(() => server.close().closeAllConnections());
-  await once(server, "listening");
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-}
-
-const says = (started: TestProcess, pattern: RegExp) =>
-  until(() => pattern.exec(textOf(started))?.[0], {
-    what: () => `${pattern}:\n${textOf(started)}`,
-    withinMs: 45_000,
-  });
 
 test("a machine is installed, joins, is revoked, and returns with its task", async () => {
   const { origin, admin, call } = await startDeployment();

@@ -30,6 +30,7 @@ export const rooms = [
   "agent/shell",
   "agent/api",
   "agent/check",
+  "agent/upgrade",
   "agent/options",
   "agent/database",
   "agent/cli",
@@ -159,6 +160,14 @@ export const mayImport: { readonly [R in Room]: readonly Room[] } = {
     "agent/shell",
     "agent/", // config
   ],
+  "agent/upgrade": [
+    "worker/std",
+    "worker/protocol",
+    "worker/api",
+    "agent/containerizer",
+    "agent/shell",
+    "agent/", // config
+  ],
   "agent/options": [
     "worker/std",
     "worker/protocol",
@@ -215,6 +224,7 @@ export const mayImport: { readonly [R in Room]: readonly Room[] } = {
     "agent/shell",
     "agent/api",
     "agent/check",
+    "agent/upgrade",
     "agent/options",
     "agent/containerizer",
     "agent/discovery",

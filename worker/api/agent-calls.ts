@@ -75,6 +75,15 @@ export const agentCalls = {
   MARK_RESOURCE_PROVIDER_GONE: NOT_SERVED,
 } as const satisfies CallTable<agent.Call>;
 
+/** All that the edge relays: Mesos' calls, and those of `/agent/ID/upgrade`. */
+export const relayedCalls = {
+  ...agentCalls,
+  GET_UPGRADE: read(may("UPGRADE_AGENT")),
+  UPGRADE_AGENT: { kind: "CHANGE", permission: may("UPGRADE_AGENT") },
+} as const;
+
+export type RelayedCallType = keyof typeof relayedCalls;
+
 export type ServedAgentCall = {
   [T in agent.CallType]: (typeof agentCalls)[T] extends typeof NOT_SERVED ? never : T;
 }[agent.CallType];

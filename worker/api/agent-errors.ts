@@ -171,3 +171,16 @@ export const executorErrors = {
       `Task '${taskId}' has ${limit} updates that wait for its framework. Try again.`,
   }),
 };
+
+export const upgradeErrors = {
+  ...withStatus(400, { UPGRADE_INVALID: (problem: string) => `Invalid upgrade: ${problem}.` }),
+  ...withStatus(409, {
+    UPGRADE_REFUSED: (why: string) => `This agent does not upgrade itself: ${why}.`,
+    UPGRADE_RUNNING: (sha256: string) =>
+      `This agent is already upgrading to ${sha256}. Wait until that has ended.`,
+  }),
+  ...withStatus(501, {
+    UPGRADE_UNKNOWN: () =>
+      "This agent is too old to upgrade itself. Run the installer on its machine once more.",
+  }),
+};

@@ -4,6 +4,8 @@
  */
 
 import { credentialErrors, directoryErrors, machineErrors } from "./access-errors.ts";
+import { relayedCalls } from "./agent-calls.ts";
+import { upgradeErrors } from "./agent-errors.ts";
 import type { ErrorTable } from "./answer.ts";
 import { backupErrors } from "./backup-errors.ts";
 import type { BuiltInName } from "./built-ins.ts";
@@ -80,6 +82,7 @@ export const masterEndpoints = {
   "/agent/install": open,
   "/agent/rimrock-agent.mjs": open,
   "/agent/:agent/api/v1/*": { api: "AGENT", errors: [relayErrors] },
+  "/agent/:agent/upgrade": { ...relayedCalls.UPGRADE_AGENT, errors: [relayErrors, upgradeErrors] },
   "/agent-link/v1/register": {
     kind: "CHANGE",
     permission: mayWith("REGISTER_AGENT"),

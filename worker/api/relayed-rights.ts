@@ -4,8 +4,7 @@
  */
 
 import type * as link from "../protocol/link/messages.ts";
-import type * as agent from "../protocol/v1/agent.ts";
-import { agentCalls } from "./agent-calls.ts";
+import { agentCalls, type RelayedCallType, relayedCalls } from "./agent-calls.ts";
 import { limitedBy } from "./authorizer.ts";
 import type { Identity } from "./identity.ts";
 import { ifNested, type Permission } from "./permission.ts";
@@ -16,10 +15,10 @@ import { rights } from "./rights/table.ts";
 /** Undefined if the master's decision is complete, so that any agent may get the call. */
 export function rightsToRelay(
   caller: Identity,
-  type: agent.CallType,
+  type: RelayedCallType,
 ): link.CallerRights | undefined {
   // An edge of an older release does not name the call.
-  const calls = type === "UNKNOWN" ? Object.values(agentCalls) : [agentCalls[type]];
+  const calls = type === "UNKNOWN" ? Object.values(agentCalls) : [relayedCalls[type]];
   const lists = calls.flatMap(({ permission }) => listsOf(permission));
   const limited = lists.length > 0 && limitedBy(caller, lists);
   if (!limited) return undefined;

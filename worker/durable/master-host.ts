@@ -8,7 +8,7 @@
  *    from the store. Nothing that was acknowledged is lost.
  */
 
-import { agentCalls } from "../api/agent-calls.ts";
+import { type RelayedCallType, relayedCalls } from "../api/agent-calls.ts";
 import type { BuiltInName } from "../api/built-ins.ts";
 import type { PasswordHash } from "../api/identity.ts";
 import { masterCalls, rimrockCalls } from "../api/master-calls.ts";
@@ -48,7 +48,6 @@ import { ANSWER_JSON } from "../protocol/limits.ts";
 import type * as link from "../protocol/link/messages.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import { traceFields } from "../protocol/trace.ts";
-import type * as agent from "../protocol/v1/agent.ts";
 import type * as master from "../protocol/v1/master.ts";
 import { decodeJsonWithin } from "../protocol/wire/json.ts";
 import { type ObjectPorts, type Runtime, stackOf } from "../runtime.ts";
@@ -210,20 +209,20 @@ export class MasterHost implements Served<MasterRpc> {
   relayOf(
     agentId: AgentId,
     principal: Principal = self,
-    type: agent.CallType = "UNKNOWN",
+    type: RelayedCallType = "UNKNOWN",
   ): RelayId | RestrictedRelay | RefusedRead | undefined {
-    const { permission } = agentCalls[type];
+    const { kind, permission } = relayedCalls[type];
     const caller = this.#gate.enter(principal, { call: type, permission });
     if (!caller.ok) return { refused: caller.error };
     const relayId = this.#current().state.tables.agent.get(agentId)?.relayId;
-    if (relayId && principal.proof && agentCalls[type].kind === "CHANGE") {
+    if (relayId && kind === "CHANGE" && (principal.proof || type === "UPGRADE_AGENT")) {
       this.#turn(caller.value, { type: "AGENT_CALLED", callName: type, agentId });
     }
     const rights = rightsToRelay(caller.value, type);
     return relayId && rights ? { relayId, rights } : relayId;
   }
 
-  agentRefused(principal: Principal, type: agent.CallType): void {
+  agentRefused(principal: Principal, type: RelayedCallType): void {
     this.#gate.refused(principal, type, { code: "NOT_AUTHORIZED", action: type });
   }
 

@@ -35,7 +35,7 @@ import {
 import { Entrance, type EntranceOptions } from "./entrance.ts";
 import { beginTrace, logIfUnavailable, logRequest } from "./request-log.ts";
 import { aclRoutes } from "./routes/acls.ts";
-import { agentApiRoute } from "./routes/agent-api.ts";
+import { agentApiRoute, agentUpgradeRoute } from "./routes/agent-api.ts";
 import { type Assets, agentFileRoute, installRoute } from "./routes/agent-install.ts";
 import { linkError, linkRoutes } from "./routes/agent-link.ts";
 import { backupRoutes } from "./routes/backup.ts";
@@ -128,6 +128,7 @@ function routesOf({ hookNetwork = NO_NETWORK, frontDoorKey, assets }: AppOptions
     "/agent/install": installRoute(assets),
     "/agent/rimrock-agent.mjs": agentFileRoute(assets),
     "/agent/:agent/api/v1/*": agentApiRoute,
+    "/agent/:agent/upgrade": agentUpgradeRoute,
     "/ui/*": uiRoute(assets),
     "/help/*": helpRoute,
     "/ping": pingRoute,

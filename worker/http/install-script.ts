@@ -6,7 +6,8 @@
  * 2. The script changes nothing until the agent's bundle has arrived, matches the digest, starts,
  *    and passes its own check.
  * 3. A second run upgrades. Tasks keep running, because systemd stops only the agent, and the
- *    configuration stays unless options are given. `--join` and `--header` only add to it.
+ *    configuration stays unless options are given. `--join`, `--header` and `--no-upgrades` only
+ *    add to it.
  * 4. `apply` lists the steps once, and either prints or runs them.
  * 5. The values of headers appear in no command line, and follow no redirect.
  */
@@ -52,6 +53,7 @@ Installs the Rimrock agent for the control plane $control_plane.
   --containerizer NAME   cgroups, or process, which isolates nothing (default: cgroups)
   --work-dir DIR         checkpoints and sandboxes (default: /var/lib/rimrock-agent)
   --ca FILE              PEM certificates to trust besides the public ones
+  --no-upgrades          refuse 'rimrock agent upgrade', until you remove it from the configuration
   --root DIR             install below DIR and start nothing, as packagers do
   --no-start             install, but do not start it
   --force                install although the agent's check finds something FAILED
@@ -166,16 +168,17 @@ configuration() {
   ' "$@"
 }
 
-# add_access FILE PATH: adds the join token, and PATH as the file of headers, to a configuration.
+# add_access FILE PATH: adds the join token, --no-upgrades, and PATH as the file of headers, to a configuration.
 add_access() {
   header=
   [ ! -s "$headers" ] || header=@$2
-  [ -n "$join$header" ] || return 0
+  [ -n "$join$header$pinned" ] || return 0
   plain_text <"$1" | "$node" -e '
-    const [join, header] = process.argv.slice(1);
+    const [join, header, pinned] = process.argv.slice(1);
     const options = JSON.parse(require("node:fs").readFileSync(0, "utf8"));
+    if (pinned) options["no-upgrades"] = true;
     console.log(JSON.stringify({ ...options, ...(join && { join }), ...(header && { header }) }, null, 2));
-  ' -- "$join" "$header" >"$1.new" 2>/dev/null || fail "$root/etc/rimrock/agent.json is not JSON"
+  ' -- "$join" "$header" "$pinned" >"$1.new" 2>/dev/null || fail "$root/etc/rimrock/agent.json is not JSON"
   mv "$1.new" "$1"
 }
 
@@ -198,13 +201,16 @@ After=network-online.target docker.service
 
 [Service]
 Type=exec
-ExecStart=/usr/local/bin/rimrock-agent --config /etc/rimrock/agent.json
+ExecStart=/usr/local/bin/rimrock-agent --config /etc/rimrock/agent.json --supervised
 EnvironmentFile=-/etc/rimrock/agent.env
 # It ends well only when it is told to: systemctl stop, rimrock-agent --shutdown.
 Restart=on-failure
 RestartSec=2
 # The cluster removed this agent for good.
 RestartPreventExitStatus=20
+# An upgrade continues at the next start.
+SuccessExitStatus=75
+RestartForceExitStatus=75
 # Tasks outlive the agent: a restart or an upgrade leaves them running.
 KillMode=process
 Delegate=yes
@@ -275,6 +281,7 @@ uninstall() {
     etc/rimrock/agent.json etc/rimrock/agent.env etc/rimrock/ca.pem etc/rimrock/headers; do
     [ ! -e "$root/$file" ] || do_it "remove $root/$file" rm -f "$root/$file"
   done
+  [ "$dry_run" = yes ] || rm -f "$root"/opt/rimrock/candidate-*
   for folder in opt/rimrock etc/rimrock; do
     [ "$dry_run" = yes ] || rmdir "$root/$folder" 2>/dev/null || true
   done
@@ -286,7 +293,7 @@ uninstall() {
 need_value() { [ "$2" -ge 2 ] || fail "$1 needs a value; see --help"; }
 
 main() {
-  dry_run=no start=yes force=no root= ca= remove=no options_given=no adds=no join= containerizer=cgroups
+  dry_run=no start=yes force=no root= ca= remove=no options_given=no adds=no join= pinned= containerizer=cgroups
   work=$(mktemp -d)
   trap 'rm -rf "$work"' EXIT
   agent=$work/rimrock-agent.mjs
@@ -323,6 +330,7 @@ main() {
       --join=* | --header=*) fail "put a space, not '=', after --join and --header" ;;
       --ca) need_value "$1" $#; ca=$2; options_given=yes; shift ;;
       --root) need_value "$1" $#; root=$(printf '%s' "$2" | sed 's:/*$::'); shift ;;
+      --no-upgrades) pinned=yes adds=yes ;;
       --no-start) start=no ;;
       --force) force=yes ;;
       --dry-run) dry_run=yes ;;
@@ -356,6 +364,8 @@ main() {
   else
     configuration "$ca" master "$control_plane" "$@" >"$work/check.json"
   fi
+  # New options replace the configuration, but must not allow upgrades again.
+  if grep -Eqs '"no[-_]upgrades" *: *"?true' "$root/etc/rimrock/agent.json"; then pinned=yes; fi
   add_access "$work/agent.json" /etc/rimrock/headers
   add_access "$work/check.json" "$headers"
   say "what the agent finds on this machine:"

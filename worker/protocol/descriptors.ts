@@ -416,7 +416,10 @@ export const messageRows: Readonly<Record<string, readonly FieldRow[]>> = {
   "rimrock.link.Command.ShutdownExecutor": [["framework_id",1,"message:mesos.v1.FrameworkID","required","",false], ["executor_id",2,"message:mesos.v1.ExecutorID","required","",false]],
   "rimrock.link.Command.FrameworkMessage": [["framework_id",1,"message:mesos.v1.FrameworkID","required","",false], ["executor_id",2,"message:mesos.v1.ExecutorID","required","",false], ["data",3,"bytes","required","",false]],
   "rimrock.link.Command.ResumeUpdates": [["framework_id",1,"message:mesos.v1.FrameworkID","required","",false]],
-  "rimrock.link.Command.Call": [["call_id",1,"string","required","",false], ["call",2,"message:mesos.v1.agent.Call","required","",false], ["accept",3,"string","optional","",false], ["message_accept",4,"string","optional","",false], ["records",5,"string","optional","",false], ["principal",6,"string","optional","",false], ["restricted",30,"message:rimrock.link.RestrictedCall","optional","",false], ["traceparent",100,"string","optional","",false], ["request_id",101,"string","optional","",false]],
+  "rimrock.link.Command.Call": [["call_id",1,"string","required","",false], ["call",2,"message:mesos.v1.agent.Call","required","",false], ["accept",3,"string","optional","",false], ["message_accept",4,"string","optional","",false], ["records",5,"string","optional","",false], ["principal",6,"string","optional","",false], ["restricted",30,"message:rimrock.link.RestrictedCall","optional","",false], ["traceparent",100,"string","optional","",false], ["request_id",101,"string","optional","",false], ["upgrade",102,"message:rimrock.link.UpgradeCall","optional","",false]],
+  "rimrock.link.UpgradeCall": [["start",1,"message:rimrock.link.Upgrade","optional","",false]],
+  "rimrock.link.Upgrade": [["sha256",1,"string","required","",false], ["timeout_ms",2,"uint32","optional","",false], ["trial_ms",3,"uint32","optional","",false]],
+  "rimrock.link.UpgradeStatus": [["sha256",1,"string","required","",false], ["upgrading_to",2,"string","optional","",false], ["obstacle",3,"string","optional","",false], ["failure",4,"string","optional","",false]],
   "rimrock.link.RestrictedCall": [["call",1,"message:rimrock.link.Command.Call","required","",false], ["rights",2,"message:rimrock.link.CallerRights","required","",false]],
   "rimrock.link.CallerRights": [["is_framework",1,"bool","required","",false], ["roles",2,"string","repeated","",false], ["acls",3,"string","required","",false]],
   "rimrock.link.ReportRequest": [["agent_id",1,"message:mesos.v1.AgentID","required","",false], ["session_id",2,"string","required","",false], ["report_number",3,"uint32","required","",false], ["updates",4,"message:rimrock.link.StatusUpdate","repeated","",false], ["executor_messages",5,"message:rimrock.link.ExecutorMessage","repeated","",false], ["executor_exits",6,"message:rimrock.link.ExecutorExit","repeated","",false], ["standing",7,"message:rimrock.link.Standing","optional","",false], ["usage",80,"message:rimrock.link.UsageReport","optional","",false]],
@@ -963,6 +966,9 @@ export interface Messages {
   "rimrock.link.Command.FrameworkMessage": messages.CommandFrameworkMessage;
   "rimrock.link.Command.ResumeUpdates": messages.CommandResumeUpdates;
   "rimrock.link.Command.Call": messages.CommandCall;
+  "rimrock.link.UpgradeCall": messages.UpgradeCall;
+  "rimrock.link.Upgrade": messages.Upgrade;
+  "rimrock.link.UpgradeStatus": messages.UpgradeStatus;
   "rimrock.link.RestrictedCall": messages.RestrictedCall;
   "rimrock.link.CallerRights": messages.CallerRights;
   "rimrock.link.ReportRequest": messages.ReportRequest;

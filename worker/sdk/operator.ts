@@ -4,6 +4,7 @@
  */
 
 import type { MessageName, Messages } from "../protocol/descriptors.ts";
+import type * as link from "../protocol/link/messages.ts";
 import type * as agent from "../protocol/v1/agent.ts";
 import type * as master from "../protocol/v1/master.ts";
 import type { AccessOptions } from "./credentials.ts";
@@ -112,6 +113,21 @@ export class Operator {
     return this.#client.ask(agentCall(agentId, call), options);
   }
 
+  /** Which file an agent runs, and how its upgrade stands. */
+  upgradeStatus(agentId: string, options: CallOptions = {}): Promise<link.UpgradeStatus> {
+    return this.#client.get(upgradeEndpoint(agentId), options);
+  }
+
+  /** Resolves when the agent has begun. It finishes, or goes back, by itself. */
+  upgradeAgent(
+    agentId: string,
+    message: link.Upgrade,
+    options: CallOptions = {},
+  ): Promise<link.UpgradeStatus> {
+    const name = "rimrock.link.Upgrade";
+    return this.#client.ask({ ...upgradeEndpoint(agentId), name, message }, options);
+  }
+
   /** The agent's answer with its body unread; the caller bounds the wait. */
   openAgentAnswer(
     agentId: string,
@@ -171,6 +187,11 @@ export class Operator {
 
 function agentPath(agentId: string): string {
   return `/agent/${encodeURIComponent(agentId)}/api/v1`;
+}
+
+function upgradeEndpoint(agentId: string) {
+  const path = `/agent/${encodeURIComponent(agentId)}/upgrade`;
+  return { path, answer: "rimrock.link.UpgradeStatus" } as const;
 }
 
 export function operatorCall(message: master.Call) {

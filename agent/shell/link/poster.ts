@@ -30,7 +30,7 @@ export type PostError =
     };
 
 export interface PostOptions {
-  /** For the one read outside the link: the endpoints of services. */
+  /** For the reads outside the link: the endpoints of services, and the agent's file. */
   readonly method?: "GET";
   /** Until the whole answer is there. */
   readonly timeoutMs: number;

@@ -147,6 +147,7 @@ export function endpointRequests(lab: Lab): Requests {
     ...Object.fromEntries(PLAIN.map((path) => [path, [get()]])),
     ...linkRequests(lab),
     ...accessRequests(lab),
+    "/agent/:agent/upgrade": [get(), post({ sha256: "0".repeat(64) })],
     "/session": [post({})],
     "/session/code": [post({})],
     "/session/begin": [get()],

@@ -37,10 +37,13 @@ export function stepsOf(lab: Lab): readonly Step[] {
     body: { type, [type.toLowerCase()]: part },
     ...(type === "ATTACH_CONTAINER_INPUT" && { headers: RECORDS }),
   });
+  const endpoints = endpointSteps(lab);
+  const isRelayed = ({ name }: Step): boolean => name.includes(":agent");
   return [
-    ...endpointSteps(lab),
+    ...endpoints.filter((step) => !isRelayed(step)),
     ...apiSteps("operator", masterCalls, masterParts(lab), callTo("/api/v1")),
     ...scheduler,
+    ...endpoints.filter(isRelayed).map((step) => ({ ...step, name: `agent ${step.name}` })),
     ...apiSteps(
       "agent",
       agentCalls,
@@ -92,7 +95,7 @@ function endpointSteps(lab: Lab): readonly Step[] {
         permission,
         isPublic,
         isBuiltIn: "builtIn" in endpoint,
-        asked: { ...asked, path: path + asked.path },
+        asked: { ...asked, path: path.replace(":agent", lab.session.agent_id.value) + asked.path },
       };
     });
   });

@@ -66,6 +66,7 @@ export const UNNAMED_OBJECTS = {
   manage_access: "access",
   manage_secrets: "secrets",
   manage_hooks: "hooks",
+  upgrade_agents: "agents",
 } as const;
 
 export const objectFields = { ...NAMED_OBJECTS, ...UNNAMED_OBJECTS };

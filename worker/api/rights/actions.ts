@@ -54,6 +54,8 @@ export type PlainAction =
         | "MANAGE_SECRETS"
         /** Ours: webhooks. */
         | "MANAGE_HOOKS"
+        /** Ours: makes a machine run the agent that the control plane serves. */
+        | "UPGRADE_AGENT"
         /** Ours: exchanges a join token for a machine's identity. */
         | "JOIN"
         /** Ours: the reads that Mesos grants to every authenticated caller. */

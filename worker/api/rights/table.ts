@@ -64,6 +64,7 @@ export const rights: { readonly [T in Question["type"]]: Right } = {
   DEACTIVATE_AGENT: of(OPERATORS, "deactivate_agents"),
   REACTIVATE_AGENT: of(OPERATORS, "reactivate_agents"),
   MARK_AGENT_GONE: of(OPERATORS, "mark_agents_gone"),
+  UPGRADE_AGENT: of(OPERATORS, "upgrade_agents"),
   SET_LOG_LEVEL: of(OPERATORS, "set_log_level"),
   PRUNE_IMAGES: of(OPERATORS, "prune_images"),
 

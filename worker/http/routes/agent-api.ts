@@ -4,16 +4,18 @@
  * ATTACH_CONTAINER_INPUT are streamed to the agent, which decodes them.
  */
 
-import { agentCalls } from "../../api/agent-calls.ts";
+import { agentCalls, type RelayedCallType } from "../../api/agent-calls.ts";
+import { upgradeErrors } from "../../api/agent-errors.ts";
 import { checkNeeds } from "../../api/call.ts";
 import { relayErrors } from "../../api/edge-errors.ts";
 import { refusedCall } from "../../api/master-errors.ts";
 import { JSON_ONLY, readPost } from "../../api/request.ts";
 import { fieldMissing, invalidCall } from "../../api/request-errors.ts";
 import type { RelayedCall } from "../../ports.ts";
+import { upgradeProblem } from "../../protocol/agent-upgrade.ts";
 import type { AgentId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
-import { type EdgeAnswer, type EdgeContext, requestOf } from "../context.ts";
+import { byMethod, type EdgeAnswer, type EdgeContext, readJson, requestOf } from "../context.ts";
 import { notServed } from "./master-api.ts";
 
 export async function agentApiRoute(context: EdgeContext): Promise<EdgeAnswer> {
@@ -33,6 +35,34 @@ export async function agentApiRoute(context: EdgeContext): Promise<EdgeAnswer> {
   return missing ? invalidCall("agent", missing) : await relayed(context, { call });
 }
 
+/** `/agent/<agent_id>/upgrade`. Both methods answer with the agent's status. */
+export const agentUpgradeRoute = byMethod({
+  GET: (context) => relayedUpgrade(context, {}),
+  POST: async (context) => {
+    const start = await readJson(context, "rimrock.link.Upgrade");
+    if (!start.ok) return start.error;
+    const problem = upgradeProblem(start.value);
+    if (problem !== undefined) return upgradeErrors.UPGRADE_INVALID(problem);
+    return await relayedUpgrade(context, { start: start.value });
+  },
+});
+
+/** An older agent sees only the UNKNOWN call, and answers 501. */
+async function relayedUpgrade(
+  context: EdgeContext,
+  upgrade: link.UpgradeCall,
+): Promise<EdgeAnswer> {
+  const answer = await relayed(context, { call: { type: "UNKNOWN" }, upgrade });
+  if (!(answer instanceof Response) || answer.status !== 501) return answer;
+  await answer.body?.cancel();
+  return upgradeErrors.UPGRADE_UNKNOWN();
+}
+
+function typeOf({ call, upgrade }: RelayedCall): RelayedCallType {
+  if (upgrade === undefined) return call.type ?? "UNKNOWN";
+  return upgrade.start === undefined ? "GET_UPGRADE" : "UPGRADE_AGENT";
+}
+
 async function relayed(
   context: EdgeContext,
   call: RelayedCall,
@@ -41,7 +71,7 @@ async function relayed(
   // Any text will do: the master looks it up.
   const agentId = (context.req.param("agent") ?? "") as AgentId;
   const { cluster, principal } = context.var;
-  const { type = "UNKNOWN" } = call.call;
+  const type = typeOf(call);
   const found = await cluster.master.relayOf(agentId, principal, type);
   if (found === undefined) return relayErrors.AGENT_NOT_FOUND(agentId);
   if (typeof found !== "string" && "refused" in found) return refusedCall(found.refused);

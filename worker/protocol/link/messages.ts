@@ -202,6 +202,27 @@ export interface CommandCall {
   readonly restricted?: RestrictedCall;
   readonly traceparent?: string;
   readonly request_id?: string;
+  readonly upgrade?: UpgradeCall;
+}
+
+/** `rimrock.link.UpgradeCall` */
+export interface UpgradeCall {
+  readonly start?: Upgrade;
+}
+
+/** `rimrock.link.Upgrade` */
+export interface Upgrade {
+  readonly sha256: string;
+  readonly timeout_ms?: number;
+  readonly trial_ms?: number;
+}
+
+/** `rimrock.link.UpgradeStatus` */
+export interface UpgradeStatus {
+  readonly sha256: string;
+  readonly upgrading_to?: string;
+  readonly obstacle?: string;
+  readonly failure?: string;
 }
 
 /** `rimrock.link.RestrictedCall` */

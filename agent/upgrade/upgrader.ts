@@ -1,0 +1,119 @@
+/**
+ * The first half of an upgrade, while the agent keeps working: download, compare the digest, run
+ * the new file's `check`. The agent then exits, and its next start continues in `trial.ts`.
+ */
+import { upgradeErrors } from "../../worker/api/agent-errors.ts";
+import { type Answer, messageAnswer } from "../../worker/api/answer.ts";
+import {
+  AGENT_FILE_PATH,
+  shortDigest,
+  UPGRADE_STEP_MS,
+  UPGRADE_TIMEOUT_MS,
+  UPGRADE_TRIAL_MS,
+} from "../../worker/protocol/agent-upgrade.ts";
+import type * as link from "../../worker/protocol/link/messages.ts";
+import { cutText } from "../../worker/std/cut-text.ts";
+import { err, ok, type Result } from "../../worker/std/result.ts";
+import { errnoOf } from "../containerizer/host/files.ts";
+import { captureProgram } from "../containerizer/host/programs.ts";
+import type { PostError, Poster } from "../shell/link/poster.ts";
+import { isOnTrial } from "../shell/on-trial.ts";
+import { digestOf } from "./installation.ts";
+import type { UpgradeContext } from "./trial.ts";
+
+interface UpgraderOptions extends UpgradeContext {
+  readonly poster: Pick<Poster, "post">;
+  /** Ends the agent and leaves its tasks running. False if it is already shutting down. */
+  restart(): boolean;
+}
+
+const QUOTED_LENGTH_MAX = 500;
+
+export class Upgrader {
+  readonly #options: UpgraderOptions;
+  /** The digest that an upgrade in progress leads to. */
+  #target: string | undefined;
+  #failure: string | undefined;
+
+  constructor(options: UpgraderOptions) {
+    this.#options = options;
+    const record = options.installation.read();
+    if (isOnTrial()) this.#target = options.installation.sha256;
+    else if (record?.state === "FAILED") this.#failed(record.why);
+    else options.installation.clear();
+  }
+
+  /** The control plane has authorized and validated the call. Repeating it is harmless. */
+  answer({ start }: link.UpgradeCall): Answer {
+    const { installation, obstacle } = this.#options;
+    const { sha256 } = installation;
+    if (start !== undefined && start.sha256 !== (this.#target ?? sha256)) {
+      if (obstacle !== undefined) return upgradeErrors.UPGRADE_REFUSED(obstacle);
+      if (this.#target !== undefined) return upgradeErrors.UPGRADE_RUNNING(this.#target);
+      void this.#start(start);
+    }
+    const status = { sha256, obstacle, upgrading_to: this.#target, failure: this.#failure };
+    return messageAnswer("rimrock.link.UpgradeStatus", status, "application/json");
+  }
+
+  async #start(upgrade: link.Upgrade): Promise<void> {
+    const { installation, log, restart } = this.#options;
+    this.#target = upgrade.sha256;
+    this.#failure = undefined;
+    installation.clear();
+    log(`an upgrade to the agent ${shortDigest(upgrade.sha256)} begins`);
+    const staged = await this.#stage(upgrade).catch((cause) =>
+      err(`the new agent cannot be stored as ${installation.candidateFile}: ${errnoOf(cause)}`),
+    );
+    if (staged.ok && restart()) return;
+    const why = staged.ok ? "the agent is shutting down" : staged.error;
+    installation.giveUp(why);
+    this.#failed(why);
+  }
+
+  #failed(why: string): void {
+    this.#target = undefined;
+    this.#failure = why;
+    this.#options.log(`the last upgrade failed, and this agent stays: ${why}`);
+  }
+
+  async #stage({ sha256, timeout_ms, trial_ms }: link.Upgrade): Promise<Result<void, string>> {
+    const { installation, poster } = this.#options;
+    const get = { method: "GET", timeoutMs: UPGRADE_STEP_MS } as const;
+    const file = await poster.post(AGENT_FILE_PATH, "", get);
+    if (!file.ok) return err(`the download failed: ${causeOf(file.error)}`);
+    const found = digestOf(file.value);
+    if (found !== sha256) {
+      const digests = `${shortDigest(found)}, not ${shortDigest(sha256)}`;
+      return err(`the download has the digest ${digests}; a deploy or a proxy has changed it`);
+    }
+    installation.stage(file.value);
+    const checked = await checkCandidate(this.#options);
+    if (!checked.ok) return checked;
+    installation.write({
+      state: "STAGED",
+      sha256,
+      timeoutMs: timeout_ms ?? UPGRADE_TIMEOUT_MS.fallback,
+      trialMs: trial_ms ?? UPGRADE_TRIAL_MS.fallback,
+    });
+    return ok(undefined);
+  }
+}
+
+function causeOf(error: PostError): string {
+  if (error.code === "STATUS") return `status ${error.status}`;
+  return error.code === "REFUSED" ? error.why : error.errno;
+}
+
+async function checkCandidate(context: UpgradeContext): Promise<Result<void, string>> {
+  const { nodeArgs, args, env } = context.invocation;
+  const argv = [...nodeArgs, context.installation.candidateFile, "check", ...args];
+  const options = { env, timeout: UPGRADE_STEP_MS, killSignal: "SIGKILL" } as const;
+  const exit = await captureProgram(process.execPath, argv, options);
+  if (exit.code === 0) return ok(undefined);
+  const [finding] =
+    /^.*FAILED.*|^\w*Error\b.*|^rimrock-agent: .*/m.exec(exit.stdout + exit.stderr) ?? [];
+  const how = exit.error?.message ?? `it ended with ${exit.signal ?? `status ${exit.code}`}`;
+  const why = cutText(finding?.replace(/\s+/g, " ") ?? how, QUOTED_LENGTH_MAX);
+  return err(`the new agent failed its check: ${why}`);
+}
