@@ -2,6 +2,7 @@
  * Counts what the platform bills, with the production master, relay and agents on virtual time.
  * docs/deploying.md explains the result.
  */
+import { STORE_BOUNDS } from "../../worker/durable/store/bounds.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type * as scheduler from "../../worker/protocol/v1/scheduler.ts";
 import { assert } from "../../worker/std/assert.ts";
@@ -69,6 +70,7 @@ class CountedCluster {
   readonly #world = new World(optionsOf(1, { long: false }, faultKinds), { checked: false });
   readonly #plane = new ControlPlane({
     clock: this.#world.clock,
+    storeBounds: STORE_BOUNDS,
     observeMaster: () => (outcome) => this.#world.truth.masterDid(outcome),
     network: (call) => {
       this.#rpcsBetweenObjects++;

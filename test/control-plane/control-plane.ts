@@ -13,6 +13,7 @@ import type { MasterState } from "../../worker/core/state/state.ts";
 import type { LivesPorts } from "../../worker/durable/backup/lives.ts";
 import type { LifePorts } from "../../worker/durable/life.ts";
 import { MasterHost, type MasterPorts } from "../../worker/durable/master-host.ts";
+import { STORE_BOUNDS, type StoreBounds } from "../../worker/durable/store/bounds.ts";
 import { FrameworkHost, type FrameworkPorts } from "../../worker/frameworks/host/framework-host.ts";
 import { builtIns } from "../../worker/frameworks/index.ts";
 import { clusterOf, type Stubs } from "../../worker/objects.ts";
@@ -27,7 +28,7 @@ import { Clock } from "../simulator/clock.ts";
 import { Disk } from "../support/disk.ts";
 import { FakeRecovery, keptHost } from "./kept-host.ts";
 import { type Instance, MemoryObject, type ObjectOptions } from "./object.ts";
-import { FaultyStore, MemoryStore, type StoreFaults } from "./store.ts";
+import { CheckedStore, FaultyStore, MemoryStore, type StoreFaults } from "./store.ts";
 import { MemoryTexts, type TextFaults } from "./texts.ts";
 
 export interface ControlPlaneOptions {
@@ -40,6 +41,8 @@ export interface ControlPlaneOptions {
   readonly settings?: Partial<MasterSettings>;
   /** Absent: every write succeeds and is durable at once. */
   readonly storeFaults?: StoreFaults;
+  /** With these or with faults, the production store runs beside its model. */
+  readonly storeBounds?: StoreBounds | undefined;
   /** Carries a call between master and relay. Absent: it arrives at once. */
   readonly network?: <T>(call: () => Promise<T>) => Promise<T>;
   /** Carries a call between master and built-in framework. Absent: `network` does. */
@@ -166,15 +169,22 @@ export class ControlPlane {
   }
 
   #openStore(instance: Instance): MemoryStore {
-    const { storeFaults } = this.#options;
+    const { storeFaults, storeBounds } = this.#options;
     if (storeFaults === undefined) {
       // Promises of an ended instance still run: keep their writes from its successor.
       instance.onEnd.add(() => {
         this.#durable = this.#durable.copy();
       });
-      return new MemoryStore(this.#durable);
+      return storeBounds
+        ? new CheckedStore(this.#durable, storeBounds)
+        : new MemoryStore(this.#durable);
     }
-    const store = new FaultyStore(this.#durable, this.clock, storeFaults);
+    const store = new FaultyStore(
+      this.#durable,
+      storeBounds ?? STORE_BOUNDS,
+      this.clock,
+      storeFaults,
+    );
     instance.onEnd.add(() => store.lose());
     return store;
   }

@@ -1,10 +1,16 @@
 /** The master's store in memory. */
 
+import { deepStrictEqual } from "node:assert";
+import type { ColdReader } from "../../worker/core/state/cold.ts";
 import type { ColdTableName } from "../../worker/core/state/cold-tables.ts";
 import type { Rows, TableName } from "../../worker/core/state/rows.ts";
 import type { WholeStore } from "../../worker/durable/backup/records.ts";
+import type { StoreBounds } from "../../worker/durable/store/bounds.ts";
+import { LogStore } from "../../worker/durable/store/log-store.ts";
+import type { Row } from "../../worker/std/table.ts";
 import type { Clock } from "../simulator/clock.ts";
 import { Disk, type Writes } from "../support/disk.ts";
+import type { CellWrite } from "./cells.ts";
 import { memoryValues } from "./values.ts";
 
 /** Every write is durable at once. */
@@ -40,6 +46,10 @@ export class MemoryStore implements WholeStore {
     this.wrote = this.disk.write({ changes, coldChanges });
   }
 
+  together<T>(run: () => T): T {
+    return run();
+  }
+
   async sync(): Promise<void> {}
 
   get values() {
@@ -69,8 +79,79 @@ export class MemoryStore implements WholeStore {
   }
 }
 
+/** The production store with the plain one as its model: a read throws unless both agree. */
+export class CheckedStore extends MemoryStore {
+  readonly #bounds: StoreBounds;
+  readonly #stores = new WeakMap<Disk["cells"], LogStore>();
+
+  constructor(disk: Disk, bounds: StoreBounds) {
+    super(disk);
+    this.#bounds = bounds;
+  }
+
+  override get cold(): ColdReader {
+    const model = this.disk.cold;
+    return {
+      get: (...asked) => agreed(this.#real.cold.get(...asked), model.get(...asked)),
+      range: (...asked) => agreed([...this.#real.cold.range(...asked)], [...model.range(...asked)]),
+    };
+  }
+
+  override get rowsWritten(): number {
+    return this.disk.cells.rowsWritten;
+  }
+
+  override load() {
+    const model = Object.entries(super.load()).map(([table, rows]) => [table, bySeq(rows)]);
+    return agreed(this.#real.load(), Object.fromEntries(model));
+  }
+
+  override span(table: ColdTableName) {
+    return agreed(this.#real.span(table), super.span(table));
+  }
+
+  override scan<T extends TableName>(table: T): Iterable<Rows[T]> {
+    return agreed([...this.#real.scan(table)], bySeq(super.scan(table)));
+  }
+
+  override save(changes: Writes["changes"], coldChanges: Writes["coldChanges"]): void {
+    this.#real.save(changes, coldChanges);
+    super.save(changes, coldChanges);
+  }
+
+  override together<T>(run: () => T): T {
+    return this.#real.together(run);
+  }
+
+  override transaction(run: () => void): void {
+    super.transaction(() => this.#real.transaction(run));
+  }
+
+  override clear(table: TableName | ColdTableName): void {
+    this.#real.clear(table);
+    super.clear(table);
+  }
+
+  /** `Disk.become` replaces the cells, which must then be opened anew. */
+  get #real(): LogStore {
+    const { cells } = this.disk;
+    const store = this.#stores.get(cells) ?? new LogStore(cells, this.#bounds);
+    this.#stores.set(cells, store);
+    return store;
+  }
+}
+
+function agreed<T>(real: T, model: unknown): T {
+  deepStrictEqual(real, model);
+  return real;
+}
+
+function bySeq(rows: Iterable<Row>): Row[] {
+  return [...rows].sort((one, other) => one.seq - other.seq);
+}
+
 export interface StoreFaults {
-  /** Asked for each transaction. */
+  /** Asked for each save, and for the commit of several. */
   failsWrite(): boolean;
   /** How long a transaction takes to become durable. */
   syncMs(): number;
@@ -79,35 +160,50 @@ export interface StoreFaults {
   onDurable(writes: Writes): void;
 }
 
-/** One instance's view of the durable disk: its writes arrive there late, in order, or never. */
-export class FaultyStore extends MemoryStore {
+interface Commit {
+  readonly saves: Writes[];
+  cells: readonly CellWrite[];
+}
+
+/** One instance's view of the durable disk: its commits arrive there late, in order, or never. */
+export class FaultyStore extends CheckedStore {
   readonly #durable: Disk;
   readonly #clock: Clock;
   readonly #faults: StoreFaults;
-  readonly #pending: Writes[] = [];
+  readonly #pending: Commit[] = [];
+  #open: Commit | undefined;
   #synced = Promise.resolve();
   #syncedMs = 0;
   #isLost = false;
 
-  constructor(durable: Disk, clock: Clock, faults: StoreFaults) {
-    super(durable.copy());
+  constructor(durable: Disk, bounds: StoreBounds, clock: Clock, faults: StoreFaults) {
+    super(durable.copy(), bounds);
     this.#durable = durable;
     this.#clock = clock;
     this.#faults = faults;
   }
 
   override save(changes: Writes["changes"], coldChanges: Writes["coldChanges"]): void {
-    if (!this.#isLost && this.#faults.failsWrite()) throw new Error("injected write failure");
-    super.save(changes, coldChanges);
-    this.#pending.push({ changes, coldChanges });
-    this.#syncedMs = Math.max(this.#syncedMs, this.#clock.nowMs + this.#faults.syncMs());
-    this.#synced = new Promise((resolve) => {
-      this.#clock.at(this.#syncedMs, () => {
-        if (this.#isLost) return;
-        this.#commit(1);
-        resolve();
-      });
+    if (this.#fails()) throw new Error("injected write failure");
+    this.together(() => {
+      super.save(changes, coldChanges);
+      this.#open?.saves.push({ changes, coldChanges });
     });
+  }
+
+  override together<T>(run: () => T): T {
+    if (this.#open !== undefined) return run();
+    const commit: Commit = { saves: [], cells: [] };
+    this.#open = commit;
+    this.disk.cells.onCommit = (cells) => {
+      commit.cells = cells;
+    };
+    try {
+      return super.together(run);
+    } finally {
+      this.#open = undefined;
+      if (commit.saves.length > 0) this.#submit(commit);
+    }
   }
 
   override sync(): Promise<void> {
@@ -117,13 +213,39 @@ export class FaultyStore extends MemoryStore {
   /** The instance has ended. */
   lose(): void {
     this.#isLost = true;
-    this.#commit(this.#faults.survivors(this.#pending.length));
+    this.#makeDurable(this.#faults.survivors(this.#pending.length));
   }
 
-  #commit(count: number): void {
-    for (const writes of this.#pending.splice(0, count)) {
-      this.#durable.write(writes);
-      this.#faults.onDurable(writes);
+  #fails(): boolean {
+    return !this.#isLost && this.#faults.failsWrite();
+  }
+
+  #submit(commit: Commit): void {
+    if (commit.saves.length > 1 && this.#fails()) {
+      this.disk.become(this.#durable);
+      for (const earlier of this.#pending) applyTo(this.disk, earlier);
+      throw new Error("injected write failure");
+    }
+    this.#pending.push(commit);
+    this.#syncedMs = Math.max(this.#syncedMs, this.#clock.nowMs + this.#faults.syncMs());
+    this.#synced = new Promise((resolve) => {
+      this.#clock.at(this.#syncedMs, () => {
+        if (this.#isLost) return;
+        this.#makeDurable(1);
+        resolve();
+      });
+    });
+  }
+
+  #makeDurable(count: number): void {
+    for (const commit of this.#pending.splice(0, count)) {
+      applyTo(this.#durable, commit);
+      for (const writes of commit.saves) this.#faults.onDurable(writes);
     }
   }
+}
+
+function applyTo(disk: Disk, { saves, cells }: Commit): void {
+  for (const writes of saves) disk.write(writes);
+  disk.cells.apply(cells);
 }

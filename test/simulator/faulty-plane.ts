@@ -5,6 +5,7 @@ import type { Outcome } from "../../worker/core/master.ts";
 import type { Input } from "../../worker/core/state/input.ts";
 import type { MasterState } from "../../worker/core/state/state.ts";
 import { shortId } from "../../worker/protocol/ids.ts";
+import { smallBounds } from "../control-plane/cells.ts";
 import { brokenRestart, brokenRule, unequalDisk } from "../control-plane/checks.ts";
 import { ControlPlane, type ControlPlaneOptions } from "../control-plane/control-plane.ts";
 import type { StoreFaults } from "../control-plane/store.ts";
@@ -33,6 +34,7 @@ export class FaultyPlane extends ControlPlane {
       clock,
       random: world.dice("turn"),
       settings: { offerTimeoutMs, maxOffersPerFramework, ...(isNarrow && { outflow }) },
+      storeBounds: smallBounds(2_000),
       storeFaults: storeFaults(world, () => this.#failsWrite()),
       textFaults: {
         failsWrite: () => world.fault("builtInWriteFailed"),

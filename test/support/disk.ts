@@ -7,6 +7,7 @@ import { durable, type TableName } from "../../worker/core/state/rows.ts";
 import type { StoredRows } from "../../worker/core/state/state.ts";
 import { tableNames } from "../../worker/core/state/tables.ts";
 import type { Row } from "../../worker/std/table.ts";
+import { MemoryCells } from "../control-plane/cells.ts";
 
 /** A row as it comes back from a store. Rows never change, so one copy of each will do. */
 const copies = new WeakMap<Row, Row>();
@@ -17,6 +18,8 @@ export class Disk {
   readonly #rows = new Map<string, Row>();
   readonly #cold = new Map<string, string>();
   readonly values = new Map<string, unknown>();
+  /** The same rows and texts as the log store keeps them, if a `CheckedStore` writes. */
+  cells = new MemoryCells();
   rowsWritten = 0;
 
   readonly cold: ColdReader = {
@@ -65,6 +68,7 @@ export class Disk {
 
   become(other: Disk): void {
     for (const map of [this.#rows, this.#cold, this.values]) map.clear();
+    this.cells = other.cells.copy();
     for (const [name, row] of other.#rows) this.#rows.set(name, row);
     for (const [name, text] of other.#cold) this.#cold.set(name, text);
     for (const [name, value] of other.values) this.values.set(name, value);

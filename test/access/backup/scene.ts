@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { expect } from "vitest";
 import { checkInvariants } from "../../../worker/core/invariants.ts";
 import { RecordDecoder } from "../../../worker/protocol/wire/record-io.ts";
+import { smallBounds } from "../../control-plane/cells.ts";
 import { TestDeployment } from "../../control-plane/deployment.ts";
 import { SITE, User } from "../user.ts";
 
@@ -22,6 +23,7 @@ export class Scene extends User {
 
   static async start(): Promise<Scene> {
     const scene = new Scene(await TestDeployment.start({ openRealms: ["agents", "frameworks"] }));
+    scene.site.planeOptions = { storeBounds: smallBounds(300) };
     await scene.json(`login ${SITE}`, { input: scene.site.admin });
     return scene;
   }

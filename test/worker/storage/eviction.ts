@@ -6,6 +6,7 @@ import { abortAllDurableObjects, reset, runInDurableObject } from "cloudflare:te
 import { env } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
 import migrations from "../../../migrations/master/migrations.js";
+import { Store } from "../../../worker/durable/store/store.ts";
 import {
   masterStub,
   relayStub,
@@ -143,8 +144,8 @@ test("the rows of a cluster are where the migrations put them", async () => {
       return {
         names: names.map(({ name }) => name),
         migrations: count("__drizzle_migrations"),
-        frameworks: count("framework"),
-        agents: count("agent"),
+        frameworks: new Store(state.storage).count("framework"),
+        agents: new Store(state.storage).count("agent"),
       };
     },
   );

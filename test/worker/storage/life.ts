@@ -40,7 +40,7 @@ function rows(): Promise<number> {
   return runInDurableObject(masterStub(), (master) => master[store].rowsWritten);
 }
 
-test("a task's life costs at most 10 rows, and a row of the log for each of its events", async () => {
+test("a lone task costs a row for each call or report that changes it", async () => {
   const framework = await TestFramework.subscribe();
   const agent = await TestAgent.register({ cpus: 64 });
   const before = await rows();
@@ -59,10 +59,9 @@ test("a task's life costs at most 10 rows, and a row of the log for each of its 
     }
     await framework.call("REVIVE");
   }
-  const events = ["staging", "running", "finished", "completed"];
-  const perTask = ((await rows()) - before) / 20 - events.length;
-  expect(perTask).toBeGreaterThan(5);
-  expect(perTask).toBeLessThanOrEqual(10);
+  const perTask = ((await rows()) - before) / 20;
+  expect(perTask).toBeGreaterThanOrEqual(4);
+  expect(perTask).toBeLessThanOrEqual(6);
 });
 
 test("a task travels as text to a poll that accepts it, and decoded to any other", async () => {

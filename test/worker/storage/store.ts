@@ -7,20 +7,24 @@ import { afterEach, expect, test } from "vitest";
 import migrations from "../../../migrations/master/migrations.js";
 import { agentInfo, infoTexts } from "../../../worker/core/facts/agent.ts";
 import type { RoleRow } from "../../../worker/core/state/rows.ts";
+import { STORE_BOUNDS } from "../../../worker/durable/store/bounds.ts";
 import { LongTexts } from "../../../worker/durable/store/long-texts.ts";
 import { Store } from "../../../worker/durable/store/store.ts";
 import type { Change } from "../../../worker/std/table.ts";
-import { masterStub } from "../cluster.ts";
+import { smallBounds } from "../../control-plane/cells.ts";
 
 afterEach(reset);
 
 /** A store on a disk of its own: the object's class is the relay's, which uses no SQL. */
-function inStore<T>(run: (store: Store, reopen: () => Store) => T): Promise<T> {
+function inStore<T>(
+  run: (store: Store, reopen: () => Store) => T,
+  bounds = STORE_BOUNDS,
+): Promise<T> {
   const stub = env.RELAY.get(env.RELAY.idFromName("default/a disk"));
   return runInDurableObject(stub, async (_, state) => {
-    const store = new Store(state.storage);
+    const store = new Store(state.storage, bounds);
     await store.migrate();
-    return run(store, () => new Store(state.storage));
+    return run(store, () => new Store(state.storage, bounds));
   });
 }
 
@@ -65,7 +69,7 @@ test("a row that changes ten times in a turn is written once; one that comes and
   expect(written).toEqual([1, [role(1, 9)]]);
 });
 
-test("replacing a row and deleting one cost one row each", async () => {
+test("a commit costs one row, whatever it adds, replaces or deletes", async () => {
   const costs = await inStore((store) => {
     store.save([change(undefined, role(1, 1)), change(undefined, role(2, 1))], []);
     const first = store.rowsWritten;
@@ -74,7 +78,7 @@ test("replacing a row and deleting one cost one row each", async () => {
     store.save([change(role(2, 1), undefined)], []);
     return [first, second - first, store.rowsWritten - second];
   });
-  expect(costs).toEqual([2, 1, 1]);
+  expect(costs).toEqual([1, 1, 1]);
 });
 
 test("a key that is deleted and made again in one turn leaves one row, the new one", async () => {
@@ -87,7 +91,11 @@ test("a key that is deleted and made again in one turn leaves one row, the new o
 });
 
 /** Loads a database that `fill` wrote when only the first `count` migrations existed. */
-function migrated(count: number, fill: (sql: SqlStorage) => void) {
+function migrated(
+  count: number,
+  fill: (sql: SqlStorage) => void,
+  check?: (store: Store, sql: SqlStorage) => unknown,
+) {
   return runInDurableObject(
     env.RELAY.get(env.RELAY.idFromName("default/old")),
     async (_, { storage }) => {
@@ -99,6 +107,7 @@ function migrated(count: number, fill: (sql: SqlStorage) => void) {
       const leftovers = `SELECT name FROM sqlite_master WHERE name = 'filter'
       UNION SELECT owner FROM long_text WHERE owner = 'filter'`;
       expect(storage.sql.exec(leftovers).toArray()).toEqual([]);
+      await check?.(store, storage.sql);
       return store.load();
     },
   );
@@ -114,7 +123,7 @@ test.each([
     sql.exec("INSERT INTO role VALUES (6, ?)", JSON.stringify(role(6, 2)));
     sql.exec(`INSERT INTO filter VALUES (7, '{"seq":7,"agents":"#"}')`);
   });
-  expect(Object.values(loaded).flat()).toEqual([agent, role(6, 2)]);
+  expect(Object.values(loaded).flat()).toEqual([role(6, 2), agent]);
 });
 
 test("the migration drops the parts of long filters, and keeps a long agent whole", async () => {
@@ -248,16 +257,62 @@ test("cold texts are scanned in the order of their numbers, and deleted ones are
 });
 
 test("tasks completed before each framework had a ring are forgotten, frameworks are not", async () => {
-  await masterStub().census();
-  const rows = await runInDurableObject(masterStub(), (_, { storage: { sql } }) => {
-    sql.exec("INSERT INTO completed_task (number, text) VALUES (3, '{}')");
-    sql.exec(`INSERT INTO completed_framework (seq, row) VALUES (7, '{"seq":7,"id":"f"}')`);
-    for (const statement of (migrations.migrations.m0002 ?? "").split("--> statement-breakpoint")) {
-      sql.exec(statement);
+  const { completedFramework } = await migrated(
+    2,
+    (sql) => {
+      sql.exec("INSERT INTO completed_task (number, text) VALUES (3, '{}')");
+      sql.exec(`INSERT INTO completed_framework (seq, row) VALUES (7, '{"seq":7,"id":"f"}')`);
+    },
+    (store) => expect(store.span("completedTask")).toBeUndefined(),
+  );
+  expect(completedFramework).toEqual([{ seq: 7, id: "f", frameworkSeq: 7 }]);
+});
+
+test("no character of a text disturbs its neighbours, in the log or in a page", async () => {
+  const texts = ["\ufeffa", "\u0000b\u0000", "", "#[]\n", "\ud83d", "\ude00", "😀\r\n", "last"];
+  const wanted = texts.map((text, at) => [at, text.replace(/\p{Surrogate}/u, "\ufffd")]);
+  await inStore((store, reopen) => {
+    store.save(
+      [],
+      texts.map((after, number) => ({ table: "taskBody", number, after })),
+    );
+    for (let epoch = 0; epoch < 4; epoch++) {
+      expect([...reopen().cold.range("taskBody", 0, 9)]).toEqual(wanted);
+      store.save([], [{ table: "event", number: 0, after: "x".repeat(6_000) }]);
     }
-    const frameworks = sql.exec<{ row: string }>("SELECT row FROM completed_framework").toArray();
-    const tasks = sql.exec("SELECT number FROM completed_task").toArray();
-    return { frameworks: frameworks.map(({ row }) => JSON.parse(row)), tasks };
+  }, smallBounds(100));
+});
+
+test("checkpoints pack, replace and delete the rows of format 6, long ones too", async () => {
+  const long = (seq: number) => role(seq, 1, "x".repeat(2_100_000));
+  const fill = (sql: SqlStorage): void => {
+    const texts = new LongTexts(sql, (statement, ...values) => sql.exec(statement, ...values));
+    for (const row of [role(1, 1), role(2, 1), role(3, 1), long(4), role(5, 1)]) {
+      const text = texts.put("role", row.seq, JSON.stringify(row));
+      sql.exec("INSERT INTO role VALUES (?, ?)", row.seq, text);
+    }
+  };
+  const loaded = await migrated(9, fill, (store, sql) => {
+    const changes = [1, 2, 3].map((seq) => change(role(seq, 1), role(seq, 2)));
+    store.save([...changes, change(long(4), undefined)], []);
+    store.save([], [{ table: "event", number: 0, after: "x".repeat(STORE_BOUNDS.overlay) }]);
+    expect([...sql.exec("SELECT seq FROM role").raw()]).toEqual([[1], [5]]);
+    expect(sql.exec("SELECT part FROM long_text WHERE owner = 'role'").toArray()).toEqual([]);
   });
-  expect(rows).toEqual({ frameworks: [{ seq: 7, id: "f", frameworkSeq: 7 }], tasks: [] });
+  expect(loaded.role).toEqual([role(1, 2), role(2, 2), role(3, 2), role(5, 1)]);
+});
+
+test("a release refuses a store of a later format", async () => {
+  await migrated(
+    9,
+    () => {},
+    async (store, sql) => {
+      const earlierLoad = (table: string) => () =>
+        sql.exec(`SELECT seq AS number, row AS text FROM ${table} ORDER BY seq`).toArray();
+      expect(earlierLoad("cluster")).toThrow("a newer release of Rimrock");
+      expect(earlierLoad("credential")).toThrow("no such column");
+      sql.exec("INSERT INTO __drizzle_migrations (hash, created_at) VALUES ('', 9e12)");
+      await expect(store.migrate()).rejects.toThrow("a newer release of Rimrock");
+    },
+  );
 });

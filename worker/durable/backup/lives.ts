@@ -92,6 +92,8 @@ export async function leaveLife(
     await directory.setLife(clusterId, { ...life, undo: old?.undo });
     return ok(undefined);
   }
+  // This may be the first call after an upgrade. A store that cannot migrate must still go back.
+  await store.migrate().catch((error) => runtime.logError(`migration failed: ${stackOf(error)}`));
   const carried = isCurrent
     ? await sendCarried(store, (part, text) => directory.carry(clusterId, part, text))
     : (old.carried ?? { tables: [], parts: 0 });

@@ -30,7 +30,7 @@ export class LongTexts {
 
   /** Stores the overflow, and returns the part for the text's own table. */
   put(table: string, number: number, text: string): string {
-    this.delete(table, [number]);
+    this.delete(table, number);
     if (fits(text)) return text;
     this.#names().add(nameOf(table, number));
     const [first = "", ...rest] = splitText(text, ALWAYS_FITTING_LENGTH);
@@ -51,13 +51,9 @@ export class LongTexts {
   }
 
   /** Call this before replacing or deleting a text. */
-  delete(table: string, numbers: readonly number[]): void {
-    const names = this.#names();
-    if (names.size === 0) return;
-    for (const number of numbers) {
-      if (!names.delete(nameOf(table, number))) continue;
-      this.#run("DELETE FROM long_text WHERE owner = ? AND number = ?", table, number);
-    }
+  delete(table: string, number: number): void {
+    if (!this.#names().delete(nameOf(table, number))) return;
+    this.#run("DELETE FROM long_text WHERE owner = ? AND number = ?", table, number);
   }
 
   clear(table: string): void {

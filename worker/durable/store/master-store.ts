@@ -17,6 +17,11 @@ export interface MasterStore {
   span(table: ColdTableName): { readonly first: number; readonly last: number } | undefined;
   /** Writes one turn in one transaction. If it throws, nothing was written. */
   save(changes: Outcome["changes"], coldChanges: Outcome["coldChanges"]): void;
+  /**
+   * The saves in `run` are one commit, which is written when `run` returns or throws. Reads see
+   * each save at once. If the commit fails, this throws and none of them has happened.
+   */
+  together<T>(run: () => T): T;
   /** Resolves when everything saved so far is durable. */
   sync(): Promise<void>;
 }

@@ -1,11 +1,11 @@
 /**
- * The SQLite tables of a master object: one per durable table of the core, and one per table of
- * cold texts.
+ * The SQLite tables of a master object: the log of commits, and the pages of each durable table of
+ * the core and each table of cold texts.
  *
- * The key is the row's number (an SQLite rowid, so there is no second index whose writes would be
- * billed) and the row itself is one JSON text: the core alone knows what is in it, and adding a
- * field needs no migration. A text that is too long for one value goes on in `longText`. Migrations
- * are generated from this file into `migrations/master` and are append only.
+ * The key is an SQLite rowid, so there is no second index whose writes would be billed. The core
+ * alone knows what is in a row, and adding a field needs no migration. SQL cannot change rows: they
+ * are packed, and the latest are in the log. A text that is too long for one value goes on in
+ * `longText`. Migrations are generated from this file into `migrations/master` and are append only.
  *
  * After a change: copy this file into an empty folder and `migrations/master` to `./master` there,
  * `npm i drizzle-kit@0.31.11 drizzle-orm@0.45.4` (drizzle-kit finds drizzle-orm only beside
@@ -16,12 +16,15 @@
 import { integer, primaryKey, sqliteTable, text } from "drizzle-orm/sqlite-core";
 
 const rows = <Name extends string>(name: Name) =>
-  sqliteTable(name, { seq: integer("seq").primaryKey(), row: text("row").notNull() });
+  sqliteTable(name, { seq: integer("seq").primaryKey(), text: text("text").notNull() });
 
 const texts = <Name extends string>(name: Name) =>
   sqliteTable(name, { number: integer("number").primaryKey(), text: text("text").notNull() });
 
-export const cluster = rows("cluster");
+export const log = texts("log");
+
+/** The name `cluster` belongs to the view that stops releases before format 7. */
+export const cluster = rows("cluster_page");
 export const counter = rows("counter");
 export const framework = rows("framework");
 export const completedFramework = rows("completed_framework");

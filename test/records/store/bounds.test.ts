@@ -1,0 +1,70 @@
+/** What the log store writes, keeps and reads at a start. */
+import { expect, test } from "vitest";
+import type { ColdChange } from "../../../worker/core/state/cold.ts";
+import { STORE_BOUNDS } from "../../../worker/durable/store/bounds.ts";
+import { LogStore } from "../../../worker/durable/store/log-store.ts";
+import { MemoryCells, smallBounds } from "../../control-plane/cells.ts";
+
+const small = smallBounds(100);
+const body = (number: number, after?: string): ColdChange => ({ table: "taskBody", number, after });
+
+test("entries that come and go between checkpoints cost their commits and nothing more", () => {
+  const cells = new MemoryCells();
+  const store = new LogStore(cells, STORE_BOUNDS);
+  for (let at = 1; at <= 2_000; at++) store.save([], [body(at - 1), body(at, "x".repeat(500))]);
+  expect(cells.all("log").length).toBeLessThan(1_000);
+  expect(cells.rowsWritten).toBeLessThanOrEqual(2_005);
+});
+
+test("changes that are spread over many pages wait until they share a row", () => {
+  const cells = new MemoryCells();
+  const store = new LogStore(cells, STORE_BOUNDS);
+  const [text, filler] = ["x".repeat(1_500), body(-1, "x".repeat(500_000))];
+  const rings = Array.from({ length: 200 }, (_, ring) => ring * 1_000);
+  cells.apply(rings.map((ring) => ["taskBody", ring, text]));
+  // Each ring gets about one entry in an epoch.
+  for (let slot = 1; slot <= 16; slot++) {
+    store.save(
+      [],
+      rings.map((ring) => body(ring + slot, text)),
+    );
+    for (let count = 0; count < 7; count++) store.save([], [filler]);
+  }
+  expect(cells.rowsWritten / (200 * 16)).toBeLessThan(0.15);
+});
+
+test.each([1, 50])("tail and portions stay small with a restart every %i commits", (every) => {
+  const cells = new MemoryCells();
+  let store = new LogStore(cells, small);
+  const most = { read: 0, written: 0 };
+  cells.onCommit = (writes) => {
+    most.written = Math.max(most.written, writes.filter(([table]) => table !== "log").length);
+  };
+  for (let at = 0; at < 400; at++) {
+    if (at % every === 0) {
+      store = new LogStore(cells, small);
+      cells.lengthRead = 0;
+      store.load();
+      most.read = Math.max(most.read, cells.lengthRead);
+    }
+    store.save([], [body((at * 7_919) % 1_000, "x".repeat(36))]);
+  }
+  expect(most.read).toBeLessThan(5 * small.epoch);
+  expect(most.written).toBeLessThan(12);
+  expect(cells.all("log").length).toBeLessThan(120);
+});
+
+test("a deleted text leaves pages and log, even if nothing else changes near it", () => {
+  const cells = new MemoryCells();
+  const store = new LogStore(cells, small);
+  const passEpochs = (): void => {
+    for (let count = 0; count < 10 * (small.fullEvery + 2); count++)
+      store.save([], [{ table: "event", number: 0, after: "x".repeat(small.epoch / 10) }]);
+  };
+  for (let count = 0; count < 30; count++) store.save([], [body(1, "confidential")]);
+  passEpochs();
+  expect(cells.all("taskBody")).toHaveLength(1);
+  store.save([], [body(1)]);
+  passEpochs();
+  expect([cells.all("taskBody"), cells.all("log")].join()).not.toContain("confidential");
+});

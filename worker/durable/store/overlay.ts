@@ -1,0 +1,69 @@
+/** The latest write to each of some entries, in memory. */
+
+import type { StoreTable } from "./cells.ts";
+import { weightOf } from "./pack.ts";
+
+export interface Write {
+  readonly table: StoreTable;
+  readonly number: number;
+  /** Undefined = deleted. */
+  readonly after: string | undefined;
+}
+
+export class Overlay {
+  readonly #tables = new Map<StoreTable, Map<number, Write>>();
+  /** Made on demand. It may list numbers that have been dropped since. */
+  readonly #sorted = new Map<StoreTable, Float64Array>();
+  weight = 0;
+
+  get(table: StoreTable, number: number): Write | undefined {
+    return this.#tables.get(table)?.get(number);
+  }
+
+  set(write: Write): void {
+    const { table, number, after } = write;
+    const writes = this.#tables.get(table) ?? new Map<number, Write>();
+    const old = writes.get(number);
+    if (old === undefined) this.#sorted.delete(table);
+    this.weight += weightOf(after) - (old ? weightOf(old.after) : 0);
+    this.#tables.set(table, writes.set(number, write));
+  }
+
+  /** Forgets a write that it holds. */
+  drop({ table, number, after }: Write): void {
+    this.#tables.get(table)?.delete(number);
+    this.weight -= weightOf(after);
+  }
+
+  dropTable(table: StoreTable): void {
+    for (const write of this.of(table)) this.drop(write);
+  }
+
+  /** In alphabetical order, which a release with more tables keeps. */
+  tables(): StoreTable[] {
+    return [...this.#tables.keys()].sort();
+  }
+
+  of(table: StoreTable): Iterable<Write> {
+    return this.#tables.get(table)?.values() ?? [];
+  }
+
+  /** From `first` to `last` inclusive, in order. */
+  *range(table: StoreTable, first: number, last: number): Generator<Write> {
+    const writes = this.#tables.get(table);
+    if (writes === undefined) return;
+    const numbers = this.#sorted.get(table) ?? new Float64Array(writes.keys()).sort();
+    this.#sorted.set(table, numbers);
+    let [low, high] = [0, numbers.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if ((numbers[middle] ?? first) < first) low = middle + 1;
+      else high = middle;
+    }
+    for (const number of numbers.subarray(low)) {
+      if (number > last) return;
+      const write = writes.get(number);
+      if (write !== undefined) yield write;
+    }
+  }
+}

@@ -1,0 +1,91 @@
+/** Cells in a Durable Object's SQLite. It counts written rows as the platform bills them. */
+
+import { getTableName, type Table } from "drizzle-orm";
+import { defined } from "../../std/assert.ts";
+import type { Cells, CellTable, Entry, Neighbours } from "./cells.ts";
+import { LongTexts } from "./long-texts.ts";
+import * as schema from "./schema.ts";
+
+/** Tables of which `durable` marks no row have no place on disk, and read as empty. */
+const tables: { readonly [T in CellTable]: Table | undefined } = {
+  ...schema,
+  stream: undefined,
+  offer: undefined,
+  update: undefined,
+  inverseOffer: undefined,
+  subscriber: undefined,
+  relayWatch: undefined,
+};
+
+export class SqlCells implements Cells {
+  readonly #storage: DurableObjectStorage;
+  readonly #longTexts: LongTexts;
+  rowsWritten = 0;
+
+  constructor(storage: DurableObjectStorage) {
+    this.#storage = storage;
+    this.#longTexts = new LongTexts(storage.sql, (...written) => this.#run(...written));
+  }
+
+  get(table: CellTable, number: number): string | undefined {
+    const name = sqlName(table);
+    const query = `SELECT text FROM ${name} WHERE rowid = ?`;
+    const [found] = this.#storage.sql.exec<{ text: string }>(query, number).toArray();
+    return found && this.#longTexts.join(name, number, found.text);
+  }
+
+  around(table: CellTable, number: number): Neighbours {
+    if (tables[table] === undefined) return { at: undefined, next: undefined };
+    const name = sqlName(table);
+    const query = `SELECT (SELECT max(rowid) FROM ${name} WHERE rowid <= ?1) AS at,
+      (SELECT min(rowid) FROM ${name} WHERE rowid > ?1) AS next`;
+    const { at, next } = this.#storage.sql
+      .exec<{ at: number | null; next: number | null }>(query, number)
+      .one();
+    return { at: at ?? undefined, next: next ?? undefined };
+  }
+
+  *all(table: CellTable): Generator<Entry> {
+    if (tables[table] === undefined) return;
+    const name = sqlName(table);
+    const found = this.#storage.sql.exec(`SELECT rowid, text FROM ${name} ORDER BY rowid`);
+    for (const [number, text] of found.raw<[number, string]>())
+      yield [number, this.#longTexts.join(name, number, text)];
+  }
+
+  put(table: CellTable, number: number, text: string): void {
+    const name = sqlName(table);
+    const put = `INSERT INTO ${name} VALUES (?, ?) ON CONFLICT DO UPDATE SET text = excluded.text`;
+    this.#run(put, number, this.#longTexts.put(name, number, text));
+  }
+
+  delete(table: CellTable, number: number): void {
+    this.#longTexts.delete(sqlName(table), number);
+    this.#run(`DELETE FROM ${sqlName(table)} WHERE rowid = ?`, number);
+  }
+
+  clear(table: CellTable): void {
+    if (tables[table] === undefined) return;
+    this.#run(`DELETE FROM ${sqlName(table)}`);
+    this.#longTexts.clear(sqlName(table));
+  }
+
+  transaction(run: () => void): void {
+    try {
+      this.#storage.transactionSync(run);
+    } catch (error) {
+      this.#longTexts.forget();
+      throw error;
+    }
+  }
+
+  #run(statement: string, ...parameters: (string | number)[]): void {
+    const cursor = this.#storage.sql.exec(statement, ...parameters);
+    cursor.toArray();
+    this.rowsWritten += cursor.rowsWritten;
+  }
+}
+
+function sqlName(table: CellTable): string {
+  return getTableName(defined(tables[table], `${table} is a table on disk`));
+}
