@@ -1,0 +1,118 @@
+/** Clusters that earlier releases stored. `releases/README.md` describes the files. */
+import { execFileSync } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { brotliDecompressSync } from "node:zlib";
+import { afterEach, expect, test } from "vitest";
+import { bundleIntoCache } from "../../agent/dev/bundle.mjs";
+import { type ControlPlane, startControlPlane } from "../../agent/dev/control-plane.ts";
+import { defined } from "../../worker/std/assert.ts";
+import { endEverything, newFolder } from "../e2e/harness.ts";
+
+/** What a restart changes in any release. */
+const VOLATILE = /^(offered_resources.*|active|cursor)$/;
+const GROUPS = 7;
+const ROLES_PER_GROUP = 100;
+
+let plane: ControlPlane | undefined;
+let url = "";
+let starts = 0;
+
+afterEach(async () => {
+  await plane?.stop();
+  plane = undefined;
+  await endEverything();
+});
+
+const stored = (name: string): Buffer =>
+  brotliDecompressSync(readFileSync(new URL(`releases/${name}.br`, import.meta.url)));
+
+function unpacked(format: number): string {
+  const folder = newFolder();
+  execFileSync("tar", ["-x", "-C", folder], { input: stored(`format-${format}.tar`) });
+  return folder;
+}
+
+async function start(folder: string, script?: string): Promise<void> {
+  await plane?.stop();
+  const bundles = await bundleIntoCache();
+  plane = await startControlPlane({
+    script: script ?? join(bundles, "worker.mjs"),
+    agentScript: join(bundles, "rimrock-agent.mjs"),
+    folder: join(folder, "control-plane"),
+    variables: { RIMROCK_OPEN: "yes" },
+    logFile: join(folder, "log"),
+    report: () => {},
+    onStart: (port) => {
+      url = `http://127.0.0.1:${port}`;
+      starts++;
+    },
+  });
+}
+
+async function read(path: string) {
+  return JSON.parse(await (await fetch(`${url}${path}`)).text());
+}
+
+async function expectOldAnswers(folder: string, except: readonly string[] = []): Promise<void> {
+  const answers: Record<string, object> = JSON.parse(
+    readFileSync(join(folder, "answers.json"), "utf8"),
+    (key, value) => (VOLATILE.test(key) ? undefined : value),
+  );
+  for (const [path, answer] of Object.entries(answers))
+    if (!except.includes(path)) expect(await read(path), path).toMatchObject(answer);
+}
+
+test.each([2, 3, 4, 5])("a cluster of format %i answers as its own release did", async (format) => {
+  const folder = unpacked(format);
+  await start(folder);
+  await expectOldAnswers(folder);
+});
+
+/** One commit of about 200,000 characters, so twenty make a checkpoint. */
+async function weigh(weight: number): Promise<number> {
+  const weights = Array.from({ length: ROLES_PER_GROUP }, (_, at) => ({
+    role: `g${weight % GROUPS}-${at}-`.padEnd(200, "x"),
+    weight,
+  }));
+  const answer = await fetch(`${url}/weights`, { method: "PUT", body: JSON.stringify(weights) });
+  await answer.text();
+  return answer.status;
+}
+
+/** Each group has one weight, and these are the latest up to `answered` or the call after it. */
+async function expectWeights(answered: number): Promise<void> {
+  const all: { role: string; weight: number }[] = await read("/weights");
+  const weights = all.filter(({ role }) => role !== "web").map(({ weight }) => weight);
+  const last = weights.includes(answered + 1) ? answered + 1 : answered;
+  const length = GROUPS * ROLES_PER_GROUP;
+  expect(weights.sort((one, other) => other - one)).toEqual(
+    Array.from({ length }, (_, at) => last - Math.floor(at / ROLES_PER_GROUP)),
+  );
+}
+
+test("a cluster of format 6 stays whole through checkpoints, kill -9 and an earlier release", async () => {
+  const folder = unpacked(6);
+  await start(folder);
+  await expectOldAnswers(folder);
+  let answered = 1;
+  for (let round = 0; round < 2; round++) {
+    for (let call = 0; call < 40; call++) expect(await weigh(++answered)).toBe(200);
+    const [before, last] = [starts, weigh(answered + 1).catch(() => {})];
+    await (await fetch(`${url}/health`)).text();
+    process.kill(defined(plane?.identity(), "workerd runs").pid, "SIGKILL");
+    if ((await last) === 200) answered++;
+    await expect.poll(() => starts, { timeout: 60_000 }).toBeGreaterThan(before);
+    await expectWeights(answered);
+  }
+
+  const earlier = join(folder, "earlier.mjs");
+  writeFileSync(earlier, stored("570e928-worker.mjs"));
+  await start(folder, earlier);
+  expect(await weigh(1_000)).toBeGreaterThanOrEqual(500);
+  await expect.poll(() => readFileSync(join(folder, "log"), "utf8")).toContain("a newer release");
+
+  await start(folder);
+  await expectWeights(answered);
+  await expectOldAnswers(folder, ["/weights", "/audit"]);
+});
