@@ -16,7 +16,7 @@ import { World } from "../simulator/world.ts";
 import type { Benchmark, Measured } from "./figure.ts";
 
 const DOLLARS_PER_MILLION = { workerRequests: 0.3, objectRequests: 0.15, rowsWritten: 1 };
-type Counts = typeof DOLLARS_PER_MILLION;
+export type Counts = typeof DOLLARS_PER_MILLION;
 
 const HOUR_MS = 3_600_000;
 const HOURS_PER_MONTH = 720;
@@ -52,7 +52,7 @@ export const cost: Benchmark = {
   },
 };
 
-function counts(of: (kind: keyof Counts) => number): Counts {
+export function counts(of: (kind: keyof Counts) => number): Counts {
   return {
     workerRequests: of("workerRequests"),
     objectRequests: of("objectRequests"),
@@ -60,7 +60,7 @@ function counts(of: (kind: keyof Counts) => number): Counts {
   };
 }
 
-function priced(name: string, facts: Counts, times: number): Measured {
+export function priced(name: string, facts: Counts, times: number): Measured {
   const dollars = counts((kind) => (facts[kind] * times * DOLLARS_PER_MILLION[kind]) / 1e6);
   const samples = [Object.values(dollars).reduce((sum, part) => sum + part)];
   return { figure: { name, unit: "$", budget: undefined }, samples, facts };

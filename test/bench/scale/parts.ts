@@ -1,10 +1,12 @@
 /** The parts of `npm run bench -- scale`. */
 import type { Benchmark } from "../figure.ts";
+import { bill } from "./bill.ts";
 import { launches } from "./launches.ts";
 import { paperExperiment } from "./paper-experiment.ts";
 
 export const scaleParts: readonly Benchmark[] = [
   // Each part starts a cluster of its own.
+  ...bill,
   ...launches,
   ...paperExperiment,
 ];
