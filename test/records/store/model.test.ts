@@ -91,7 +91,7 @@ function oldContent(random: Prng, cells: MemoryCells): Model {
   return model;
 }
 
-/** Repeats the action with a failure at its first write, its second and so on, until it succeeds. */
+/** Repeats the action with a failure at its first write, then at its second, and so on. */
 function failEachWrite(cells: MemoryCells, store: LogStore, model: Model, action: Action): void {
   const failure = new Error("the disk fails");
   for (let allowed = 0; ; allowed++) {

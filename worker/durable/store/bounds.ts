@@ -1,4 +1,4 @@
-/** The sizes that trade billed rows against memory and time. All weights are those of `weightOf`. */
+/** The sizes that trade billed rows against memory and time. Weights are those of `weightOf`. */
 
 import { ALWAYS_FITTING_LENGTH } from "../../protocol/limits.ts";
 import type { StoreTable } from "./cells.ts";

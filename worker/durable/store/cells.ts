@@ -1,4 +1,4 @@
-/** The disk below the store: tables of numbered texts. Each cell that is written is a billed row. */
+/** The disk below the store: tables of numbered texts. Each written cell is a billed row. */
 
 import type { ColdTableName } from "../../core/state/cold-tables.ts";
 import type { TableName } from "../../core/state/rows.ts";
