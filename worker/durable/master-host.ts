@@ -176,6 +176,7 @@ export class MasterHost implements Served<MasterRpc> {
   }
 
   passwordOf(claimed: Principal, guess: string): PasswordHash | RefusedRead | undefined {
+    this.#timers.linger();
     const refused = this.#gate.guess(claimed, guess);
     return refused ? { refused } : passwordHashOf(this.#current().state, claimed.value ?? "");
   }
@@ -284,6 +285,7 @@ export class MasterHost implements Served<MasterRpc> {
     const refused = this.authorize(principal, "SET_LOGGING_LEVEL", permission);
     if (refused !== undefined) return refused;
     this.#logging = { level: setting.level, untilMs: this.#runtime.nowMs() + setting.durationMs };
+    this.#timers.linger(setting.durationMs);
     return undefined;
   }
 
@@ -452,6 +454,7 @@ export class MasterHost implements Served<MasterRpc> {
   }
 
   #reading(principal: Principal): QueryContext {
+    this.#timers.linger();
     const life = this.#current();
     const nowMs = Math.max(life.nowMs, this.#runtime.nowMs());
     const parts = { life, store: this.#ports.store, outbox: this.#outbox, slices: this.#slices };

@@ -16,14 +16,21 @@ const ALARM_GRAIN_MS = 60_000;
 /** An alarm this late has probably fired in an instance that replaced this one. */
 const ALARM_OVERDUE_MS = 60_000;
 
-/** The longest delay that setTimeout takes: 2^31 - 1 ms. */
-const TIMEOUT_MAX_MS = 2_147_483_647;
+/**
+ * A timeout keeps the object awake, so later times are left to the alarm. Usage is settled hourly:
+ * a cluster with tasks stays awake, and keeps the samples that it holds in memory.
+ */
+const TIMEOUT_MAX_MS = 2 * 3_600_000;
+
+/** Longer than the usual time between two scrapes. */
+const LINGER_MS = 150_000;
 
 export class Timers {
   readonly #ports: ObjectPorts;
   readonly #onDue: () => void;
   #timeout: { readonly cancel: CancelTimer; readonly atMs: number } | undefined;
   #alarmMs: number | undefined;
+  #lingering: { readonly cancel: CancelTimer; readonly untilMs: number } | undefined;
 
   constructor(ports: ObjectPorts, onDue: () => void) {
     this.#ports = ports;
@@ -53,6 +60,16 @@ export class Timers {
     });
   }
 
+  /** Keeps the object awake, for what it has only in memory: counters, limits, a logging level. */
+  linger(forMs = LINGER_MS): void {
+    const { runtime } = this.#ports;
+    const delayMs = Math.min(forMs, TIMEOUT_MAX_MS);
+    const untilMs = runtime.nowMs() + delayMs;
+    if (untilMs <= (this.#lingering?.untilMs ?? 0)) return;
+    this.#lingering?.cancel();
+    this.#lingering = { cancel: runtime.after(delayMs, () => {}), untilMs };
+  }
+
   /** The alarm has gone off: none is pending any more. */
   alarmFired(): void {
     this.#alarmMs = undefined;
@@ -63,7 +80,8 @@ export class Timers {
     this.#timeout?.cancel();
     this.#timeout = undefined;
     if (dueMs === undefined) return;
-    const delayMs = Math.min(Math.max(dueMs - this.#ports.runtime.nowMs(), 0), TIMEOUT_MAX_MS);
+    const delayMs = Math.max(dueMs - this.#ports.runtime.nowMs(), 0);
+    if (delayMs > TIMEOUT_MAX_MS) return;
     const cancel = this.#ports.runtime.after(delayMs, () => {
       this.#timeout = undefined;
       this.#onDue();
