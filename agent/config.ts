@@ -59,6 +59,7 @@ function readConfig(given: GivenOptions, sources: OptionSources) {
   return {
     master,
     joinToken: given.value("join"),
+    link: given.value("link"),
     headers: readExtraHeaders(given, sources),
     ...readContainerOptions(given, { isRoot }),
     workDirectory: workDirectoryOf(given, sources.env),

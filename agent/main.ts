@@ -40,8 +40,10 @@ import { ContainerInputs } from "./shell/containers/container-input.ts";
 import { ExecutorStreams } from "./shell/executor-streams.ts";
 import { History } from "./shell/history.ts";
 import { closeInheritedDescriptors } from "./shell/inherited-descriptors.ts";
+import { createDialer, socketRuntime } from "./shell/link/dialer.ts";
 import { pollTransport } from "./shell/link/poll.ts";
 import { createPoster } from "./shell/link/poster.ts";
+import { SocketTransport } from "./shell/link/socket-transport.ts";
 import { stderrLog } from "./shell/log.ts";
 import { LogFile } from "./shell/log-file.ts";
 import { reportToGuard } from "./shell/on-trial.ts";
@@ -204,7 +206,12 @@ async function connect(setup: Setup, state: AgentState): Promise<Transport> {
     orRefuse(await serveDns(config.dns, poster, log));
     log(`DNS for .mesos at ${config.dns.ip}:${config.dns.port}`);
   }
-  return pollTransport(config.master, poster);
+  return new SocketTransport({
+    mode: config.link,
+    http: pollTransport(config.master, poster),
+    dialer: createDialer({ ...config, outward: setup.outward }, poster),
+    runtime: socketRuntime(log),
+  });
 }
 
 function orRefuse<T, E>(result: Result<T, E>, describe: (error: E) => string = String): T {

@@ -26,7 +26,7 @@ import { TerminalInputs } from "./shell/containers/input.ts";
 import { ExecutorTokens, readExecutorKey } from "./shell/executor-tokens.ts";
 import { FetchCache } from "./shell/fetcher/cache.ts";
 import { keyFile } from "./shell/link/machine-key.ts";
-import { createPoster, type Poster } from "./shell/link/poster.ts";
+import { createPoster } from "./shell/link/poster.ts";
 import { TokenPoster } from "./shell/link/token-poster.ts";
 import type { Log } from "./shell/log.ts";
 import { putSigned } from "./shell/output/put.ts";
@@ -130,7 +130,7 @@ export async function openApi({ config, work }: Setup) {
 export function makePoster(
   { config, work, outward, log }: Setup,
   state: AgentState,
-): Result<Poster, string> {
+): Result<TokenPoster, string> {
   const keys = keyFile(work.path);
   const stored = keys.read();
   if (!stored.ok) return stored;

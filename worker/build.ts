@@ -8,6 +8,7 @@ import type { BuildFacts } from "./protocol/build-facts.ts";
 
 /** The platform's binding `version_metadata`, as it comes. */
 export interface VersionMetadata {
+  readonly id?: string;
   /** What the deployment named this version: `wrangler deploy --tag`. */
   readonly tag?: string;
   /** When it was uploaded, ISO 8601; of a Worker that runs locally, when that was started. */

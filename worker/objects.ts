@@ -21,6 +21,7 @@ import {
   ObjectUnreached,
   type RefusedRead,
   type RelayPort,
+  type SocketGrant,
   type StreamRequest,
   type WholeDocument,
 } from "./ports.ts";
@@ -52,7 +53,7 @@ export interface MasterRpc
   relayBatch(batch: RelayBatch): Promise<RelayBatchAnswer | undefined>;
 }
 
-export interface RelayRpc extends Omit<RelayPort, "call" | "wipe"> {
+export interface RelayRpc extends Omit<RelayPort, "call" | "openSocket" | "wipe"> {
   fromMaster(call: MasterCall): Promise<void>;
 }
 
@@ -161,6 +162,14 @@ function relayPort(stubs: Stubs, relayId: RelayId): RelayPort {
   const reached = <T>(use: (relay: RelayStub) => Promise<T>): Promise<T> =>
     reach(relayId, () => use(stubs.relay(relayId)));
   return {
+    openSocket: (id, grant) => {
+      const asked: SocketRequest = { relayId: id, grant };
+      const headers = {
+        Upgrade: "websocket",
+        [SOCKET_HEADER]: encodeURIComponent(JSON.stringify(asked)),
+      };
+      return reached((relay) => relay.fetch(OBJECT_URL, { headers }));
+    },
     poll: (...asked) => reached((relay) => relay.poll(...asked)),
     report: (...asked) => reached((relay) => relay.report(...asked)),
     callReply: (...asked) => reached((relay) => relay.callReply(...asked)),
@@ -277,6 +286,14 @@ export const WHOLE_HEADER = "Rimrock-Whole";
 
 /** Carries the `RelayObjectCall` when the request's body is the operator's stream. */
 export const CALL_HEADER = "Rimrock-Call";
+
+/** Carries the `SocketRequest` of an upgrade. */
+export const SOCKET_HEADER = "Rimrock-Socket";
+
+export interface SocketRequest {
+  readonly relayId: RelayId;
+  readonly grant: SocketGrant;
+}
 
 /** A `fetch` request to a relay's object. */
 export interface RelayObjectCall {

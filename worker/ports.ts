@@ -220,7 +220,17 @@ export const POLL_HOLD_MS = 25_000;
 
 export type AgentAnswers = readonly (readonly [agentId: AgentId, json: string])[];
 
+/** What the edge knows at an upgrade. It sees none of the socket's messages. */
+export interface SocketGrant {
+  /** The machine's verified key, and the end of its token. Absent in an open realm. */
+  readonly keyId?: string | undefined;
+  readonly expiresMs?: number | undefined;
+  readonly outputTailBytes?: number | undefined;
+}
+
 export interface RelayPort {
+  /** The answer to an agent's upgrade request. */
+  openSocket(relayId: RelayId, grant: SocketGrant): Promise<Response>;
   /** Held until there are commands, at most `POLL_HOLD_MS`. */
   poll(relayId: RelayId, request: link.PollRequest): Promise<PollAnswer>;
   /** `bytes`: length of the report as it came. */

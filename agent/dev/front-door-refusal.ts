@@ -87,6 +87,11 @@ export function refuse(response: ServerResponse, refusal: Refusal, lingerMs: num
 /** After these the end of the body will never be seen. */
 const FRAMING_LOST: ReadonlySet<Refusal> = new Set(["BODY_MALFORMED", "BODY_TOO_SLOW"]);
 
+export function refuseUpgrade(socket: Duplex, refusal: Refusal): void {
+  const { status, sentence } = REFUSALS[refusal];
+  socket.end(closingAnswer(status, `${sentence}\n`), () => socket.destroy());
+}
+
 /** CONNECT asks for a tunnel, and Node hands over the bare connection for that. */
 export function refuseTunnel(socket: Duplex): void {
   const sentence = "This is not a proxy: CONNECT is not served.\n";

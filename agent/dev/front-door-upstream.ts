@@ -19,6 +19,7 @@ export interface UpstreamRequest {
 }
 
 export interface Upstream {
+  readonly port: number | undefined;
   /** Starts a request without its body. Undefined until workerd's port is known. */
   open(head: UpstreamRequest): ClientRequest | undefined;
   /** Reports that a stream's client has left. Best effort: workerd notices later anyway. */
@@ -52,6 +53,9 @@ export function createUpstream(port?: number): Upstream {
   let current = port;
   let currentKey: string | undefined;
   return {
+    get port() {
+      return current;
+    },
     open: ({ method, path, rawHeaders }) => {
       if (current === undefined) return undefined;
       // Node takes the raw list as well, which keeps spelling, order and duplicates.

@@ -27,6 +27,7 @@ import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { Exchange, type FrontDoorOptions, isEndless } from "./front-door-exchange.ts";
 import { endConnection, refuse, refuseTunnel, TOO_SLOW } from "./front-door-refusal.ts";
+import { DoorRequest, openTunnel } from "./front-door-tunnel.ts";
 
 /** How often to check for requests that have timed out. */
 const TIMEOUT_GRAIN_MS = 5_000;
@@ -41,6 +42,7 @@ const TCP_KEEP_ALIVE_MS = 30_000;
 export function createFrontDoor(options: FrontDoorOptions): Server {
   const { headTimeoutMs, requestTimeoutMs } = options;
   const server = createServer({
+    IncomingMessage: DoorRequest,
     noDelay: true,
     keepAlive: true,
     keepAliveInitialDelay: TCP_KEEP_ALIVE_MS,
@@ -70,6 +72,7 @@ export function createFrontDoor(options: FrontDoorOptions): Server {
   server.on("checkExpectation", (_request, response) =>
     refuse(response, "EXPECTATION_UNKNOWN", options.lingerMs),
   );
+  server.on("upgrade", (request, socket) => openTunnel(request, socket, options.upstream.port));
   server.on("connect", (_request, socket) => refuseTunnel(socket));
   server.on("clientError", (error: NodeJS.ErrnoException, socket) => {
     // Node applies the header timeout once to a connection that has sent nothing, but some clients

@@ -44,6 +44,12 @@ export const agentOptions = {
     isPath: true,
     isRepeated: true,
   },
+  link: {
+    placeholder: "KIND",
+    help: "how commands arrive: socket (a WebSocket), poll (long polls), or auto (polls only where no socket opens)",
+    fallback: "auto",
+    parse: values.linkMode,
+  },
   "work-dir": {
     placeholder: "DIR",
     help: "checkpoints and sandboxes; one agent per folder",

@@ -17,6 +17,7 @@ import { err, ok, type Result } from "../../worker/std/result.ts";
 import { Secret } from "../../worker/std/secret.ts";
 import type { ContainerizerName } from "../containerizer/composing.ts";
 import type { ImageSource } from "../containerizer/images/options.ts";
+import { type LinkMode, linkModes } from "../shell/link/socket-transport.ts";
 import { type ReconfigurationPolicy, reconfigurationPolicies } from "../shell/reconfiguration.ts";
 import type { ImageGcConfig } from "../shell/upkeep/sandbox-collector.ts";
 
@@ -111,6 +112,11 @@ export function reconfigurationPolicy(text: string): Parsed<ReconfigurationPolic
   const policy = reconfigurationPolicies.find((name) => name === text);
   if (policy !== undefined) return ok(policy);
   return err(`'${text}' is unknown; choose ${reconfigurationPolicies.join(", ")}`);
+}
+
+export function linkMode(text: string): Parsed<LinkMode> {
+  const mode = linkModes.find((name) => name === text);
+  return mode ? ok(mode) : err(`'${text}' is unknown; choose ${linkModes.join(", ")}`);
 }
 
 export function path(text: string): Parsed<string> {

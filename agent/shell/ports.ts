@@ -68,7 +68,7 @@ export interface Transport {
   readonly address: string;
   /** The longest pause between two attempts. */
   readonly backoffCapMs: number;
-  /** Calls `done` exactly once, after returning and within the request's timeout. */
+  /** Calls `done` once, after returning. Only a poll on a socket may outlast its timeout. */
   send<V extends Verb>(request: LinkRequest<V>, done: (answer: LinkAnswer<V>) => void): void;
   /** The requests in flight are no longer needed and may fail early. */
   abort(): void;

@@ -1,15 +1,22 @@
 /** A machine in memory: the agent's production login and transport, without its core. */
 import type { KeyStore, MachineKey } from "../../agent/shell/link/machine-key.ts";
 import { pollTransport } from "../../agent/shell/link/poll.ts";
-import type { Poster } from "../../agent/shell/link/poster.ts";
+import type { Posted, Poster } from "../../agent/shell/link/poster.ts";
+import { noAnswer, type SocketRuntime, type Wire } from "../../agent/shell/link/socket.ts";
+import {
+  type Dialer,
+  type LinkMode,
+  SocketTransport,
+} from "../../agent/shell/link/socket-transport.ts";
 import { TokenPoster } from "../../agent/shell/link/token-poster.ts";
-import type { LinkAnswer, LinkRequest, Verb } from "../../agent/shell/ports.ts";
+import type { LinkAnswer, LinkRequest, Transport, Verb } from "../../agent/shell/ports.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
 import type { CreateToken } from "../../worker/protocol/rimrock/operator.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { err, ok } from "../../worker/std/result.ts";
 import { Secret } from "../../worker/std/secret.ts";
 import type { TestDeployment } from "../control-plane/deployment.ts";
+import { wireIn } from "../control-plane/sockets.ts";
 
 export class Machine {
   hostname = "rack1-07";
@@ -23,22 +30,31 @@ export class Machine {
   readonly sent: { path: string; body: string }[] = [];
   /** Runs while a request is under way. True loses the answer. */
   fault: (path: string) => boolean | Promise<boolean> = () => false;
+  link: LinkMode = "poll";
+  /** What lies between the machine and the edge. */
+  network: "OPEN" | "DOWN" | "DROPS_UPGRADES" | "DROPS_FRAMES" = "OPEN";
+  readonly logged: string[] = [];
   readonly #deployment: TestDeployment;
-  #poster: Poster;
+  #transport: Transport;
   #starts = 0;
   #polls = 0;
 
   constructor(deployment: TestDeployment, joinToken?: string, facts: Partial<Machine> = {}) {
     Object.assign(this, facts);
     this.#deployment = deployment;
-    this.#poster = this.restart(joinToken);
+    this.#transport = this.restart(joinToken);
   }
 
   /** A machine that has joined with a new token, and registered. */
-  static async joined(deployment: TestDeployment, terms: Partial<CreateToken> = {}) {
+  static async joined(
+    deployment: TestDeployment,
+    terms: Partial<CreateToken> = {},
+    facts: Partial<Machine> = {},
+  ) {
     const machine = new Machine(
       deployment,
       (await deployment.token({ kind: "join", ...terms })).token,
+      facts,
     );
     const outcome = await machine.register();
     if (outcome !== "ok") throw new Error(outcome);
@@ -58,13 +74,13 @@ export class Machine {
     return this.#deployment.plane().state.index.keysOfAgent(this.agentId ?? "-")[0]?.id;
   }
 
-  restart(joinToken?: string): Poster {
+  restart(joinToken?: string): Transport {
     const keys: KeyStore = {
       read: () => ok(this.key),
       write: (key) => ok(void Object.assign(this, { key })),
     };
     this.#starts++;
-    this.#poster = new TokenPoster({
+    const poster = new TokenPoster({
       poster: { post: (...request) => this.#post(...request), close: () => {} },
       keys,
       joinToken: joinToken === undefined ? undefined : new Secret(joinToken),
@@ -74,7 +90,16 @@ export class Machine {
       monotonicMs: () => this.monotonicMs,
       log: () => {},
     });
-    return this.#poster;
+    this.#transport = new SocketTransport({
+      mode: this.link,
+      http: pollTransport(new URL("http://master.example"), poster),
+      dialer: {
+        dial: (path) => poster.withFreshToken(600_000, ({ token }) => this.#dial(path, token)),
+        probe: (path) => poster.post(path, "", { timeoutMs: 600_000 }),
+      },
+      runtime: this.#runtime(),
+    });
+    return this.#transport;
   }
 
   /** Returns "ok", or what the agent would log or do. */
@@ -99,34 +124,61 @@ export class Machine {
     return outcomeOf(await this.send("report", { ...this.sender, report_number: 1, ...more }));
   }
 
-  poll(): Promise<LinkAnswer<"poll">> {
+  poll(acknowledged_command = 0n): Promise<LinkAnswer<"poll">> {
     return this.send("poll", {
       ...this.sender,
       poll_number: ++this.#polls,
-      acknowledged_command: 0n,
+      acknowledged_command,
     });
   }
 
   send<V extends Verb>(verb: V, message: LinkRequest<V>["message"]): Promise<LinkAnswer<V>> {
-    const transport = pollTransport(new URL("http://master.example"), this.#poster);
     const relayId = verb === "register" ? undefined : "relay-1";
     return new Promise((done) =>
-      transport.send({ verb, relayId, message, timeoutMs: 600_000 }, done),
+      this.#transport.send({ verb, relayId, message, timeoutMs: 600_000 }, done),
     );
   }
 
   async #post(...[path, body, { token }]: Parameters<Poster["post"]>): ReturnType<Poster["post"]> {
+    if (this.network === "DOWN") return noAnswer("ENETUNREACH");
     this.sent.push({ path, body });
     this.token = token?.reveal() ?? this.token;
     const asked = this.#deployment.request(this.prefix + path, { as: token?.reveal(), body });
     const [answer, isLost] = await Promise.all([asked, this.fault(path)]);
     if (isLost) return err({ code: "UNREACHABLE", errno: "ECONNRESET" });
-    const text = await answer.text();
-    const retryAfter = answer.headers.get("Retry-After") ?? undefined;
-    return answer.ok
-      ? ok(text)
-      : err({ code: "STATUS", status: answer.status, body: text, retryAfter });
+    return await postedIn(answer);
   }
+
+  async #dial(path: string, token: Secret | undefined): ReturnType<Dialer["dial"]> {
+    if (this.network === "DOWN") return noAnswer("ENETUNREACH");
+    this.sent.push({ path, body: "" });
+    const headers = this.network === "DROPS_UPGRADES" ? undefined : { Upgrade: "websocket" };
+    const answer = await this.#deployment.request(this.prefix + path, {
+      as: token?.reveal(),
+      headers,
+    });
+    const wire = wireIn(answer);
+    const send: Wire["send"] = (frame) => this.network === "OPEN" && wire?.send(frame);
+    if (wire) return ok({ ...wire, send, close: () => this.network === "OPEN" && wire.close() });
+    const posted = await postedIn(answer);
+    return posted.ok ? noAnswer("no upgrade") : posted;
+  }
+
+  #runtime(): SocketRuntime {
+    const after: SocketRuntime["after"] = (delayMs, action) => {
+      const timer = this.#deployment.clock.after(delayMs, action);
+      return () => Object.assign(timer, { cancelled: true });
+    };
+    return { after, soon: queueMicrotask, random: () => 0, log: (line) => this.logged.push(line) };
+  }
+}
+
+async function postedIn(answer: Response): Promise<Posted> {
+  const text = await answer.text();
+  const retryAfter = answer.headers.get("Retry-After") ?? undefined;
+  return answer.ok
+    ? ok(text)
+    : err({ code: "STATUS", status: answer.status, body: text, retryAfter });
 }
 
 function outcomeOf(answer: LinkAnswer<Verb>): string {

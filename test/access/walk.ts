@@ -41,7 +41,10 @@ export const callers = {
   nobody: { credential: async () => undefined },
   "an agent": {
     credential: (lab) => lab.machine(),
-    may: (outcome) => isRead(outcome) && outcome.step.name === "GET /services/endpoints",
+    // A socket names no session; `relay/transports.test.ts` covers what passes through it.
+    may: (outcome) =>
+      (isRead(outcome) && outcome.step.name === "GET /services/endpoints") ||
+      (!outcome.hasChanged && outcome.step.name === "GET /agent-link/v1/relay/relay-1/socket"),
   },
   "a join token": {
     credential: async (lab) => lab.tokens.join,

@@ -28,6 +28,7 @@ import { Clock } from "../simulator/clock.ts";
 import { Disk } from "../support/disk.ts";
 import { FakeRecovery, keptHost } from "./kept-host.ts";
 import { type Instance, MemoryObject, type ObjectOptions } from "./object.ts";
+import { MemorySockets } from "./sockets.ts";
 import { CheckedStore, FaultyStore, MemoryStore, type StoreFaults } from "./store.ts";
 import { MemoryTexts, type TextFaults } from "./texts.ts";
 
@@ -76,6 +77,7 @@ export class ControlPlane {
   relayRowsWritten = 0;
   readonly #options: ControlPlaneOptions;
   readonly #relays = new Map<RelayId, MemoryObject<RelayHost>>();
+  readonly #sockets = new Map<RelayId, MemorySockets>();
   readonly #frameworks = new Map<BuiltInName, MemoryObject<FrameworkHost>>();
   readonly #texts = new Map<BuiltInName, MemoryTexts>();
   readonly #stubs: Stubs = {
@@ -109,6 +111,13 @@ export class ControlPlane {
     const relay = this.#relays.get(relayId) ?? this.#newRelay(relayId);
     this.#relays.set(relayId, relay);
     return relay;
+  }
+
+  sockets(relayId: RelayId): MemorySockets {
+    const sockets =
+      this.#sockets.get(relayId) ?? new MemorySockets(this.clock, () => this.relay(relayId));
+    this.#sockets.set(relayId, sockets);
+    return sockets;
   }
 
   framework(name: BuiltInName): MemoryObject<FrameworkHost> {
@@ -201,6 +210,7 @@ export class ControlPlane {
             return instance.write(() => stored.set(key, value));
           },
         },
+        sockets: this.sockets(relayId).portsOf(instance),
         callMaster: (batch) => this.#send(instance, () => this.#stubs.master().relayBatch(batch)),
         observe: this.#options.observeRelay?.(relayId, instance),
       };

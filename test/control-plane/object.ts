@@ -5,6 +5,7 @@
  * 2. A result leaves only when the instance's earlier writes are durable (the output gate).
  * 3. When an instance ends, its timers stop and its open calls and streams break.
  * 4. A replaced instance gets no new calls, and runs on until it writes.
+ * 5. An instance may sleep while it has no timer and no open call, in or out. Else it is billed.
  */
 import type { ObjectPorts, Runtime } from "../../worker/runtime.ts";
 import type { Clock, Timer } from "../simulator/clock.ts";
@@ -18,8 +19,26 @@ interface Host {
 export class Instance {
   status: "CURRENT" | "REPLACED" | "ENDED" = "CURRENT";
   readonly onEnd = new Set<(error: Error) => void>();
+  /** Runs when it loses its place other than by sleep. */
+  onReset: (() => void) | undefined;
+  /** Its timers and open calls. */
+  readonly holds = new Set<object>();
+  /** Runs before the holds change. */
+  onHold = (): void => {};
+
+  /** Keeps the instance awake until the result is called. */
+  hold(): () => void {
+    const release = (): void => {
+      this.onHold();
+      this.holds.delete(release);
+    };
+    this.onHold();
+    this.holds.add(release);
+    return release;
+  }
 
   end(reason: string): void {
+    if (this.status === "CURRENT") this.onReset?.();
     this.status = "ENDED";
     const error = new Error(reason);
     for (const listener of this.onEnd) listener(error);
@@ -37,7 +56,9 @@ export class Instance {
     return new Promise((resolve, reject) => {
       if (this.status === "ENDED") return;
       const result = call();
+      const release = this.hold();
       const settle = (): void => {
+        release();
         if (this.status !== "ENDED") result.then(resolve, reject);
       };
       result.then(settle, settle);
@@ -64,8 +85,9 @@ type Running<H> = Created<H> & { readonly instance: Instance; readonly started: 
 export class MemoryObject<H extends Host> {
   /** What the platform bills. An alarm that runs is a request. */
   readonly billed = { requests: 0, alarmsSet: 0 };
-  /** Until then, calls and alarms fail. */
-  downUntilMs = 0;
+  starts = 0;
+  #awakeMs = 0;
+  #lastHoldMs = 0;
   readonly #options: ObjectOptions<H>;
   #running: Running<H> | undefined;
   #alarm: { readonly atMs: number; readonly timer: Timer } | undefined;
@@ -102,10 +124,12 @@ export class MemoryObject<H extends Host> {
     const { host, instance, started, sync } = this.#wake();
     return new Promise((resolve, reject) => {
       instance.onEnd.add(reject);
+      const release = instance.hold();
       const serve = async (): Promise<void> => {
         const result = await use(host, instance);
         await sync?.();
         instance.onEnd.delete(reject);
+        release();
         resolve(result);
       };
       started.then(serve).catch((thrown: unknown) => {
@@ -122,12 +146,38 @@ export class MemoryObject<H extends Host> {
   }
 
   replace(): void {
-    if (this.#running?.instance.status === "CURRENT") this.#running.instance.status = "REPLACED";
+    const instance = this.#running?.instance;
+    if (instance?.status !== "CURRENT") return;
+    instance.status = "REPLACED";
+    instance.onReset?.();
+  }
+
+  /** Hibernates if it has been free to for `idleMs`. Returns whether it is out of memory now. */
+  sleep(idleMs = 0): boolean {
+    const instance = this.#running?.instance;
+    if (instance?.status !== "CURRENT") return true;
+    if (instance.holds.size > 0 || this.#options.clock.nowMs < this.#lastHoldMs + idleMs)
+      return false;
+    instance.onReset = undefined;
+    instance.end("the object sleeps");
+    return true;
+  }
+
+  /** How long it could not sleep, which the platform bills. */
+  get awakeMs(): number {
+    const instance = this.#running?.instance;
+    const isHeld = instance?.status === "CURRENT" && instance.holds.size > 0;
+    return this.#awakeMs + (isHeld ? this.#options.clock.nowMs - this.#lastHoldMs : 0);
   }
 
   #wake(): Running<H> {
     if (this.#running?.instance.status === "CURRENT") return this.#running;
     const instance = new Instance();
+    this.starts++;
+    instance.onHold = () => {
+      this.#awakeMs = this.awakeMs;
+      this.#lastHoldMs = this.#options.clock.nowMs;
+    };
     const created = this.#options.create(this.#portsOf(instance), instance);
     this.#running = { ...created, instance, started: created.host.start() };
     return this.#running;
@@ -136,10 +186,13 @@ export class MemoryObject<H extends Host> {
   #portsOf(instance: Instance): ObjectPorts {
     const { clock, runtime } = this.#options;
     const after: Runtime["after"] = (delayMs, run) => {
+      const release = instance.hold();
       const timer = clock.after(delayMs, () => {
+        release();
         if (instance.status !== "ENDED") run();
       });
       return () => {
+        release();
         timer.cancelled = true;
       };
     };

@@ -42,7 +42,8 @@ export class TestRelay {
   }
 
   step(input: RelayInput): void {
-    for (const effect of stepRelay(this.#state, { nowMs: this.nowMs, input })) this.#note(effect);
+    for (const effect of stepRelay(this.#state, { nowMs: this.nowMs, heardMs: () => 0, input }))
+      this.#note(effect);
   }
 
   poll(agentId: string, { session = "s1", number, acknowledged = 0 }: PollOptions = {}): number {
@@ -227,6 +228,8 @@ function describe(effect: Exclude<RelayEffect, { type: "SET_TIMER" }>): string {
     }
     case "FAIL_CALL":
       return `${effect.callId}: ${effect.reason}`;
+    case "STORE_NOTE":
+      return `notes ${effect.note.agents} agents`;
     case "RETIRE":
       return "retires";
     default:

@@ -7,8 +7,10 @@ import type * as ports from "../../worker/ports.ts";
 import type { RelayId } from "../../worker/protocol/ids.ts";
 import { equals } from "../../worker/resources/algebra.ts";
 import { parseResources } from "../../worker/resources/parse.ts";
+import { defined } from "../../worker/std/assert.ts";
 import { err, ok } from "../../worker/std/result.ts";
 import type { ControlPlane as MemoryPlane } from "../control-plane/control-plane.ts";
+import { wireIn } from "../control-plane/sockets.ts";
 import type { ControlPlane } from "./agent-node.ts";
 
 export function clusterLink(plane: MemoryPlane): ControlPlane {
@@ -28,6 +30,10 @@ export function clusterLink(plane: MemoryPlane): ControlPlane {
         const bytes = 500 * (message.updates?.length ?? 0);
         relay(id).report(id, message, bytes).then(receipt).then(respond, broken);
       },
+    },
+    async acceptSocket(path) {
+      const id = path.split("/").at(-2) as RelayId;
+      return defined(wireIn(await relay(id).openSocket(id, {})), "a relay accepts sockets");
     },
     disagreement(state) {
       const row = plane.state.tables.agent.get(state.agent.get("agent")?.id ?? "");

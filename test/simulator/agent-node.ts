@@ -7,12 +7,15 @@ import { agentCapabilities } from "../../agent/core/registration.ts";
 import { type AgentState, newState } from "../../agent/core/state.ts";
 import { AgentHost, type Batch, type CommitError } from "../../agent/shell/host.ts";
 import { failed } from "../../agent/shell/link/session.ts";
+import type { Wire } from "../../agent/shell/link/socket.ts";
+import { type LinkMode, SocketTransport } from "../../agent/shell/link/socket-transport.ts";
 import type { LinkAnswer, LinkRequest, Runtime, Transport, Verb } from "../../agent/shell/ports.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { Timer } from "./clock.ts";
 import { Machine } from "./machine.ts";
 import { type Answering, request } from "./network.ts";
+import { faultyDialer } from "./sockets.ts";
 import { Violation, type World } from "./world.ts";
 
 /** The other end of the link: the real master and relays, or a script. */
@@ -20,6 +23,7 @@ export interface ControlPlane {
   readonly serve: {
     readonly [V in Verb]?: (request: LinkRequest<V>, answering: Answering<LinkAnswer<V>>) => void;
   };
+  readonly acceptSocket?: (path: string) => Promise<Wire>;
   /** How its view of an idle agent still differs from the agent's own, if it does. */
   disagreement(state: AgentState): string | undefined;
 }
@@ -28,6 +32,8 @@ interface AgentOptions {
   readonly name: string;
   readonly info: mesos.AgentInfo;
   readonly controlPlane: ControlPlane;
+  /** Absent: poll. */
+  readonly link?: LinkMode | undefined;
 }
 
 interface Process {
@@ -178,17 +184,37 @@ export class AgentNode {
   }
 
   #transport(process: Process): Transport {
+    const { link: mode = "poll", controlPlane } = this.#options;
+    const { acceptSocket: accept } = controlPlane;
+    const http = this.#http();
+    const isAlive = () => this.#process === process;
+    const dialer =
+      accept && faultyDialer(this.#world, { accept, isAlive, isCut: () => this.#isCut() });
+    const transport = dialer
+      ? new SocketTransport({ mode, http, dialer, runtime: this.#runtime(process) })
+      : http;
+    return {
+      ...http,
+      send: (sent, done) => {
+        if (this.#survivesEffect(process))
+          transport.send(sent, (answer) => isAlive() && done(answer));
+      },
+      abort: () => transport.abort(),
+      close: () => transport.close(),
+    };
+  }
+
+  #http(): Transport {
     const { serve } = this.#options.controlPlane;
     return {
       address: "the simulator",
       backoffCapMs: 60_000,
       send: <V extends Verb>(sent: LinkRequest<V>, done: (answer: LinkAnswer<V>) => void) => {
-        if (!this.#survivesEffect(process)) return;
         request<LinkAnswer<V>>(this.#world, {
           timeoutMs: sent.timeoutMs,
           isCut: () => this.#isCut(),
           serve: (answering) => serve[sent.verb]?.(sent, answering),
-          done: (answer) => this.#process === process && done(answer ?? failed("no answer")),
+          done: (answer) => done(answer ?? failed("no answer")),
         });
       },
       // Abandoned requests stay on their way, which is the worse case.

@@ -48,6 +48,8 @@ export class FaultyPlane extends ControlPlane {
       observeRelay: (relayId, instance) => (input, effects) => {
         world.trace(relayId, () => relayInputText(input));
         if (!options.restartAlways) audit.add([clock.nowMs, input, effects]);
+        // Sleep is not a fault, and comes much sooner here than on the platform.
+        if (world.dice("sleep").below(2) === 0) clock.after(1, () => this.relay(relayId).sleep());
         if (input.type === "STARTED" || instance.status !== "CURRENT") return;
         if (world.fault("relayEvicted")) {
           world.trace(relayId, () => "evicted");

@@ -4,6 +4,7 @@
  * restart of the master after every turn.
  */
 
+import { linkModes } from "../../agent/shell/link/socket-transport.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { leftOver } from "../control-plane/checks.ts";
 import { clusterLink } from "./agent-link.ts";
@@ -83,7 +84,8 @@ class Simulation {
     this.#agents = Array.from({ length: options.agents }, (_, at) => {
       const name = `agent${at + 1}`;
       const controlPlane = clusterLink(plane);
-      return new AgentNode(world, { name, info: randomAgent(name, world), controlPlane });
+      const link = linkModes[world.dice("link").below(linkModes.length)];
+      return new AgentNode(world, { name, info: randomAgent(name, world), controlPlane, link });
     });
     this.#frameworks = Array.from({ length: options.frameworks }, (_, at) => {
       const name = `f${at + 1}`;

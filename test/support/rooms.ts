@@ -286,6 +286,7 @@ export const pureFiles = [
   "calls",
   "master-queue",
   "revocation",
+  "rest",
 ].map((name) => `worker/relay/${name}.ts`);
 
 export const pureFolders =

@@ -20,7 +20,7 @@ await build({
   platform: "node",
   format: "esm",
   target: "node20",
-  external: ["vitest", "esbuild", "pg", "playwright-core", "axe-core"],
+  external: ["vitest", "esbuild", "pg", "playwright-core", "axe-core", "ws", "http-proxy-agent"],
   sourcemap: "inline",
   logLevel: "error",
 });

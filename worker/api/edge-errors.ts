@@ -114,6 +114,10 @@ export const linkErrors = {
   ...withStatus(410, {
     CALL_UNKNOWN: () => "Nobody waits for the answer to this call any more. Drop it.",
   }),
+  ...withStatus(426, {
+    UPGRADE_REQUIRED: () =>
+      "This path takes only WebSockets. A proxy may have dropped the Upgrade header.",
+  }),
   ...withStatus(500, {
     MASTER_FAILED: () => "The master failed on this registration. See its log.",
     EDGE_FAILED: () => "The request met a bug. See the master's log.",

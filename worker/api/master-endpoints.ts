@@ -99,6 +99,7 @@ export const masterEndpoints = {
     permission: SECRET,
     errors: [linkErrors, machineErrors, credentialErrors, registrationErrors],
   },
+  "/agent-link/v1/relay/:relay/socket": bySession,
   "/agent-link/v1/relay/:relay/poll": bySession,
   "/agent-link/v1/relay/:relay/report": bySession,
   "/agent-link/v1/relay/:relay/call-reply": bySession,

@@ -13,6 +13,7 @@ import { masterEndpoints, type RoutedPath } from "../api/master-endpoints.ts";
 import { realmOf } from "../api/realms.ts";
 import type { HistoryDatabase } from "../history/database.ts";
 import { type HookNetwork, NO_NETWORK } from "../hooks/send.ts";
+import { linkError } from "../link-api.ts";
 import {
   ClusterDeleted,
   type Deployment,
@@ -37,7 +38,7 @@ import { beginTrace, logIfUnavailable, logRequest } from "./request-log.ts";
 import { aclRoutes } from "./routes/acls.ts";
 import { agentApiRoute, agentUpgradeRoute } from "./routes/agent-api.ts";
 import { type Assets, agentFileRoute, installRoute } from "./routes/agent-install.ts";
-import { linkError, linkRoutes } from "./routes/agent-link.ts";
+import { linkRoutes } from "./routes/agent-link.ts";
 import { backupRoutes } from "./routes/backup.ts";
 import { builtInRoute } from "./routes/built-in.ts";
 import { callRoute } from "./routes/call-endpoints.ts";

@@ -13,6 +13,7 @@ import type { Checked } from "../api/request.ts";
 import { Keys } from "../auth/keys.ts";
 import { DirectoryCache } from "../directory/cache.ts";
 import { type ClusterEntry, clusterNamed, defaultEntry } from "../directory/listing.ts";
+import { linkError } from "../link-api.ts";
 import type { Cluster, Deployment } from "../ports.ts";
 import { DEFAULT_CLUSTER } from "../protocol/deployment.ts";
 import { Recent } from "../std/recent.ts";
@@ -21,7 +22,6 @@ import type { Secret } from "../std/secret.ts";
 import { Authenticator, type Verified } from "./authenticator.ts";
 import type { EdgeAnswer, EdgeContext, Route } from "./context.ts";
 import { Cookies, hasOurCookie } from "./cookies.ts";
-import { linkError } from "./routes/agent-link.ts";
 import { isCrossSite, isOwnToken, type Shown, shownBy, shownIn } from "./shown.ts";
 import { targetOf } from "./target.ts";
 

@@ -7,6 +7,11 @@ import { keyOfSession } from "../protocol/link/keys.ts";
 import { TokenBuckets } from "../std/token-buckets.ts";
 import type { RelayState, Session } from "./state.ts";
 
+interface Cost {
+  readonly bytes: number;
+  readonly nowMs: number;
+}
+
 export class AgentGate {
   readonly #state: RelayState;
   readonly #rates: Readonly<Record<"calls" | "bytes", TokenBuckets>>;
@@ -19,14 +24,16 @@ export class AgentGate {
   }
 
   /** Polls count no bytes, so an agent that has sent too much still gets its commands. */
-  refusal(
-    { agentId, sessionId }: Session,
-    { bytes, nowMs }: { readonly bytes: number; readonly nowMs: number },
-  ): LinkRefusal | undefined {
+  refusal({ agentId, sessionId }: Session, cost: Cost): LinkRefusal | undefined {
     const keyId = keyOfSession(sessionId);
     const live = this.#state.agents.get(agentId);
     if (live !== undefined && keyOfSession(live.sessionId) !== keyId)
       return { type: "REFUSED", code: "WRONG_KEY" };
+    return this.spend(keyId, cost);
+  }
+
+  /** Counts one request. */
+  spend(keyId: string | undefined, { bytes, nowMs }: Cost): LinkRefusal | undefined {
     if (keyId === undefined) return undefined;
     const amounts = { calls: 1, bytes };
     for (const what of ["calls", "bytes"] as const) {

@@ -67,10 +67,15 @@ export function closeChannel(turn: RelayTurn, agent: RelayedAgent, code?: Refusa
 
 /** Restarts the agent's silence timer and returns the agent, if this is its live session. */
 export function noteSignOfLife(turn: RelayTurn, session: Session): RelayedAgent | undefined {
-  const { timers, settings } = turn.state;
   const agent = liveAgent(turn, session);
-  if (agent !== undefined) timers.set(`life|${agent.agentId}`, turn.nowMs + settings.silenceMs);
+  if (agent !== undefined) noteHeard(turn, agent, turn.nowMs);
   return agent;
+}
+
+export function noteHeard({ state }: RelayTurn, agent: RelayedAgent, heardMs: number): void {
+  agent.heardMs = Math.max(agent.heardMs, heardMs);
+  if (state.standing.has(agent)) return;
+  state.timers.set(`life|${agent.agentId}`, agent.heardMs + state.settings.silenceMs);
 }
 
 function insertNumbered(numbered: link.Command[], command: link.Command, number: bigint): void {

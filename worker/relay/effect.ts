@@ -43,8 +43,18 @@ export type RelayEffect =
   | { readonly type: "FAIL_CALL"; readonly callId: string; readonly reason: CallRefusal }
   /** Another instance has replaced this relay: abort, and break the held requests. */
   | { readonly type: "RETIRE" }
+  /** Lost: the relay asks for its roster when it wakes. */
+  | { readonly type: "STORE_NOTE"; readonly note: RestNote }
   /** Replaces the timer set before; undefined: nothing is due any more. */
   | { readonly type: "SET_TIMER"; readonly atMs: number | undefined };
+
+/** What a relay stores before it sleeps. */
+export interface RestNote {
+  /** The master's life that the roster is from. */
+  readonly life: string | undefined;
+  /** With fewer standing polls than this, the sockets no longer hold the whole roster. */
+  readonly agents: number;
+}
 
 export type RefusalCode =
   /** Not the agent's live session: it has to register again. */

@@ -6,11 +6,25 @@ import type { RelayBatchAnswer, TurnMessage } from "../core/relay/exchange.ts";
 import type { RelayedCall } from "../ports.ts";
 import type { AgentId } from "../protocol/ids.ts";
 import type * as link from "../protocol/link/messages.ts";
+import type { RestNote } from "./effect.ts";
+import type { Session } from "./state.ts";
+
+export interface PollInput {
+  readonly type: "POLL";
+  readonly requestId: number;
+  readonly request: link.PollRequest;
+  /** It came over a socket, and is held without a time limit. */
+  readonly isStanding?: boolean;
+}
 
 export type RelayInput =
   /** The first input of a life: the relay's memory is empty. */
   | { readonly type: "STARTED" }
-  | { readonly type: "POLL"; readonly requestId: number; readonly request: link.PollRequest }
+  /** Instead of STARTED, after sleep: there is one standing poll for each agent. */
+  | { readonly type: "RESUMED"; readonly note: RestNote; readonly polls: readonly PollInput[] }
+  | PollInput
+  /** A standing poll ends: the agent has asked for that, or its socket is closed. */
+  | { readonly type: "POLL_RELEASED"; readonly requestId: number; readonly session: Session }
   | {
       readonly type: "REPORT";
       readonly requestId: number;

@@ -1,21 +1,25 @@
 /**
- * The long-poll transport. The relay holds a poll until there are commands, a newer poll arrives or
- * the time is up. A held poll is not a sign of life: workerd never reports a closed connection.
+ * The relay holds a poll until there are commands or a newer poll arrives. Over HTTP it also ends
+ * when its time is up; a standing poll lasts as long as its socket. A held poll is not a sign of
+ * life: workerd never reports a closed connection.
  */
 import type * as link from "../protocol/link/messages.ts";
-import { acknowledge, closeChannel, takeCommands } from "./delivery.ts";
+import { acknowledge, closeChannel, noteHeard, takeCommands } from "./delivery.ts";
 import type { RefusalCode } from "./effect.ts";
+import type { PollInput } from "./input.ts";
 import { type Channel, type RelayedAgent, type RelayTurn, refuse } from "./state.ts";
 
 export class Poll implements Channel {
-  readonly #requestId: number;
+  readonly requestId: number;
   readonly #request: link.PollRequest;
-  /** Set once the poll is attached. */
-  #timer: string | undefined;
+  readonly #isStanding: boolean;
+  /** Set while the poll is attached. */
+  #agent: RelayedAgent | undefined;
 
-  constructor(requestId: number, request: link.PollRequest) {
-    this.#requestId = requestId;
+  constructor({ requestId, request, isStanding = false }: PollInput) {
+    this.requestId = requestId;
     this.#request = request;
+    this.#isStanding = isStanding;
   }
 
   attach(turn: RelayTurn, agent: RelayedAgent): void {
@@ -28,8 +32,12 @@ export class Poll implements Channel {
     }
     closeChannel(turn, agent);
     agent.channel = this;
-    this.#timer = `channel|${agent.agentId}`;
-    turn.state.timers.set(this.#timer, turn.nowMs + turn.state.settings.pollHoldMs);
+    this.#agent = agent;
+    const { standing, timers, settings } = turn.state;
+    if (this.#isStanding) {
+      standing.add(agent);
+      timers.delete(`life|${agent.agentId}`);
+    } else timers.set(`channel|${agent.agentId}`, turn.nowMs + settings.pollHoldMs);
     this.flush(turn, agent);
   }
 
@@ -37,17 +45,23 @@ export class Poll implements Channel {
     const commands = takeCommands(agent, this.#request);
     if (commands.length === 0) return;
     agent.channel = undefined;
-    this.#stopTimer(turn);
-    turn.effects.push({ type: "ANSWER_POLL", requestId: this.#requestId, commands });
+    this.#detach(turn);
+    turn.effects.push({ type: "ANSWER_POLL", requestId: this.requestId, commands });
   }
 
   close(turn: RelayTurn, code?: RefusalCode): void {
-    this.#stopTimer(turn);
-    if (code !== undefined) refuse(turn, this.#requestId, code);
-    else turn.effects.push({ type: "ANSWER_POLL", requestId: this.#requestId, commands: [] });
+    this.#detach(turn);
+    if (code !== undefined) refuse(turn, this.requestId, code);
+    else turn.effects.push({ type: "ANSWER_POLL", requestId: this.requestId, commands: [] });
   }
 
-  #stopTimer({ state }: RelayTurn): void {
-    if (this.#timer !== undefined) state.timers.delete(this.#timer);
+  #detach(turn: RelayTurn): void {
+    const agent = this.#agent;
+    if (agent === undefined) return;
+    this.#agent = undefined;
+    if (this.#isStanding) {
+      turn.state.standing.delete(agent);
+      noteHeard(turn, agent, turn.heardMs(this.requestId));
+    } else turn.state.timers.delete(`channel|${agent.agentId}`);
   }
 }

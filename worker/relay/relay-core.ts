@@ -2,10 +2,10 @@
  * The relay holds the agents' connections and tracks their liveness on the master's behalf. It is
  * pure: one `stepRelay` per input, effects out, time from the stamp.
  *
- * 1. It answers or refuses a poll within `pollHoldMs`.
+ * 1. It answers or refuses a poll within `pollHoldMs`, except a standing poll of a live session.
  * 2. It repeats a numbered command until the agent acknowledges it.
  * 3. It confirms a report only after the master has made it durable.
- * 4. It reports an agent as SILENT once, after `silenceMs` without a message.
+ * 4. It reports an agent as SILENT once, after `silenceMs` without a message or ping.
  */
 
 import type { AgentId } from "../protocol/ids.ts";
@@ -24,6 +24,7 @@ import type { RefusalCode, RelayEffect } from "./effect.ts";
 import type { RelayInput } from "./input.ts";
 import { batchFailed, enqueue, retryBatch, sendBatch, takeAnswered } from "./master-queue.ts";
 import { Poll } from "./poll.ts";
+import { planRest, rest, resume } from "./rest.ts";
 import { askAboutCaller, endCallsWith, watchCaller } from "./revocation.ts";
 import {
   agentLeaves,
@@ -36,9 +37,17 @@ import {
   handleFromMaster,
   noteLife,
   openChannel,
+  releaseChannel,
   takeStranger,
 } from "./roster.ts";
-import { type RelayState, type RelayTurn, refuse, sessionKey, sessionOf } from "./state.ts";
+import {
+  type RelayStamp,
+  type RelayState,
+  type RelayTurn,
+  refuse,
+  sessionKey,
+  sessionOf,
+} from "./state.ts";
 
 /** How long a report waits for the master before the agent has to try again. */
 const REPORT_HOLD_MS = 25_000;
@@ -46,13 +55,14 @@ const REPORT_HOLD_MS = 25_000;
 /** One turn of the relay. `nowMs` never runs backwards. Throws only on a bug. */
 export function stepRelay(
   state: RelayState,
-  stamped: { readonly nowMs: number; readonly input: RelayInput },
+  stamped: RelayStamp & { readonly input: RelayInput },
 ): readonly RelayEffect[] {
-  const turn: RelayTurn = { state, nowMs: stamped.nowMs, effects: [] };
+  const turn: RelayTurn = { state, nowMs: stamped.nowMs, heardMs: stamped.heardMs, effects: [] };
   handle(turn, stamped.input);
   runDue(turn);
   sendBatch(turn);
   forgetEarly(turn);
+  planRest(turn);
   const nextMs = state.timers.nextDueMs();
   if (nextMs !== state.timerSetMs) {
     state.timerSetMs = nextMs;
@@ -66,8 +76,14 @@ function handle(turn: RelayTurn, input: RelayInput): void {
     case "STARTED":
       askRoster(turn);
       return;
+    case "RESUMED":
+      resume(turn, input);
+      return;
     case "POLL":
-      openChannel(turn, sessionOf(input.request), new Poll(input.requestId, input.request));
+      openChannel(turn, sessionOf(input.request), new Poll(input));
+      return;
+    case "POLL_RELEASED":
+      releaseChannel(turn, input.session, input.requestId);
       return;
     case "REPORT":
       handleReport(turn, input);
@@ -123,6 +139,7 @@ function handleAnswer(
 ): void {
   const answered = takeAnswered(turn, batch);
   if (answered === undefined) return;
+  turn.state.isWatched = !answered.some(({ message }) => message.type === "ALIVE" && message.rests);
   const { life, turn: asOfTurn, replies } = answer;
   noteLife(turn, { life, bringsRoster: replies.some(({ type }) => type === "ROSTER") });
   const ended = new Set<string>();
@@ -178,6 +195,7 @@ function runDue(turn: RelayTurn): void {
 function runTimer(turn: RelayTurn, name: string): void {
   const { state } = turn;
   if (name === "retry") retryBatch(turn);
+  else if (name === "rest") rest(turn);
   else if (name === "lazy") state.queue.urgent = true;
   else if (name === "alive" && state.agents.size > 0) enqueue(turn, "alive", { type: "ALIVE" });
 }

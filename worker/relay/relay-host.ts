@@ -2,18 +2,22 @@
  * The host of a relay's core, independent of any platform: it holds requests, calls the master and
  * runs the timers.
  *
- * It stores only its id, which it needs when the alarm wakes it, and the number of its lives. While
- * it has agents the alarm fires every minute, so an evicted relay notices even if all fall silent.
+ * It stores only its id, which it needs when the alarm wakes it, the number of its lives, and a
+ * `RestNote`. While it has agents the alarm fires about once a minute, so a relay that sleeps or
+ * was evicted notices even if all fall silent.
  */
 
 import type { MasterCall } from "../core/relay/exchange.ts";
 import type { MasterSettings } from "../core/state/settings.ts";
+import type { RelayAnswer } from "../link-api.ts";
 import {
   CALL_HEADER,
   CALL_REFUSAL_HEADER,
   type MasterRpc,
   type RelayObjectCall,
   type RelayRpc,
+  SOCKET_HEADER,
+  type SocketRequest,
 } from "../objects.ts";
 import {
   type AgentAnswers,
@@ -29,19 +33,21 @@ import { ANSWER_JSON } from "../protocol/limits.ts";
 import type * as link from "../protocol/link/messages.ts";
 import { decodeJsonWithin } from "../protocol/wire/json.ts";
 import { type CancelTimer, type ObjectPorts, stackOf } from "../runtime.ts";
-import { assert, unreachable } from "../std/assert.ts";
+import { assert, defined, unreachable } from "../std/assert.ts";
 import { AgentGate } from "./agent-gate.ts";
 import { AgentMetrics } from "./agent-metrics.ts";
+import type { PlatformSocket } from "./agent-socket.ts";
 import { CallBody } from "./call-body.ts";
 import { type CallAnswer, Callers } from "./callers.ts";
-import type { RelayEffect } from "./effect.ts";
+import type { RelayEffect, RestNote } from "./effect.ts";
 import type { BatchFailure, RelayInput } from "./input.ts";
 import { stepRelay } from "./relay-core.ts";
+import { type SocketPorts, Sockets } from "./sockets.ts";
 import { createRelay, type RelayState, relaySettings, type Sender, sessionOf } from "./state.ts";
 
 const ALARM_INTERVAL_MS = 60_000;
-
-type Answer = PollAnswer | LinkAnswer | CallInputAnswer;
+/** Agents that fall silent within this time share an alarm. */
+const ALARM_GRAIN_MS = 1_000;
 
 export interface RelayPorts extends ObjectPorts {
   readonly store: {
@@ -49,6 +55,7 @@ export interface RelayPorts extends ObjectPorts {
     /** Later calls and responses wait until this is durable. It aborts a replaced instance. */
     put(key: string, value: unknown): Promise<void>;
   };
+  readonly sockets: SocketPorts;
   readonly callMaster: MasterRpc["relayBatch"];
   /** For traces: called after each step. */
   readonly observe?: (input: RelayInput, effects: readonly RelayEffect[]) => void;
@@ -59,10 +66,11 @@ export class RelayHost implements Served<RelayRpc> {
   readonly #state: RelayState;
   readonly #gate: AgentGate;
   readonly #metrics: AgentMetrics;
+  readonly #sockets: Sockets;
   readonly #callers = new Callers({
     onAbandoned: (callId) => this.#step({ type: "CALL_ABANDONED", callId }),
   });
-  readonly #held = new Map<number, (answer: Answer) => void>();
+  readonly #held = new Map<number, (answer: RelayAnswer) => void>();
   #nextRequestId = 1;
   #relayId: RelayId | undefined;
   #isNameStored = false;
@@ -83,6 +91,21 @@ export class RelayHost implements Served<RelayRpc> {
       this.#step({ type: "CALL", callId, agentId, call });
       return parked;
     });
+    const nowMs = (): number => ports.runtime.nowMs();
+    this.#sockets = new Sockets(ports.sockets, {
+      settings: this.#state.settings,
+      nowMs,
+      step: (input) => this.#step(input),
+      hold: (onAnswer) => {
+        this.#held.set(this.#nextRequestId, onAnswer);
+        return this.#nextRequestId++;
+      },
+      spend: (keyId, bytes) => this.#gate.spend(keyId, { bytes, nowMs: nowMs() }),
+      refusal: (poll) => this.#refusal(poll, 0),
+      report: (report, bytes) => this.report(this.#name(), report, bytes),
+      callReply: (reply) => this.callReply(this.#name(), reply),
+      callInput: (request) => this.callInput(this.#name(), request),
+    });
   }
 
   /** Must finish before any other method is called. */
@@ -92,7 +115,19 @@ export class RelayHost implements Served<RelayRpc> {
     this.#isNameStored = relayId !== undefined;
     this.#relayLife = ((await store.get<number>("life")) ?? 0) + 1;
     this.#isAlarmSet = (await alarm.getAlarm()) !== null;
-    if (relayId !== undefined) this.#identify(relayId);
+    if (relayId === undefined) return;
+    const note = await store.get<RestNote>("note");
+    const polls = this.#sockets.restore();
+    if (note?.agents === polls.length) {
+      // Sockets survive only sleep, so no earlier instance runs on, and its life continues.
+      this.#relayLife--;
+      this.#isLifeStored = true;
+      this.#relayId = relayId;
+      this.#step({ type: "RESUMED", note, polls });
+    } else {
+      this.#identify(relayId);
+      for (const poll of polls) this.#step(poll);
+    }
   }
 
   async poll(relayId: RelayId, request: link.PollRequest): Promise<PollAnswer> {
@@ -132,8 +167,27 @@ export class RelayHost implements Served<RelayRpc> {
     this.#step({ type: "FROM_MASTER", life, messages });
   }
 
-  /** Relays an operator's call to an agent and streams the response. */
+  /** Accepts an agent's socket, or serves an operator's call. */
   async fetch(request: Request): Promise<Response> {
+    const header = request.headers.get(SOCKET_HEADER);
+    if (header === null) return await this.#relayCall(request);
+    const { relayId, grant }: SocketRequest = JSON.parse(decodeURIComponent(header));
+    this.#identify(relayId);
+    const response = this.#sockets.accept(grant);
+    this.#keepAlarm();
+    return response;
+  }
+
+  socketMessage(socket: PlatformSocket, frame: string | ArrayBuffer): void {
+    this.#sockets.receive(socket, frame);
+  }
+
+  socketClosed(socket: PlatformSocket): void {
+    this.#sockets.close(socket, "the agent has closed the socket");
+  }
+
+  /** Relays an operator's call to an agent and streams the response. */
+  async #relayCall(request: Request): Promise<Response> {
     const header = request.headers.get(CALL_HEADER);
     const streamed = header === null ? undefined : (request.body ?? undefined);
     const text = header === null ? await request.text() : decodeURIComponent(header);
@@ -168,7 +222,10 @@ export class RelayHost implements Served<RelayRpc> {
   }
 
   alarm(): void {
+    this.#isAlarmSet = true;
+    const dueMs = this.#sockets.sweep();
     this.#isAlarmSet = false;
+    this.#keepAlarm(dueMs);
     // Never throws: the platform would run it again and again, and give up after six times.
     if (this.#relayId !== undefined) this.#step({ type: "TIMER" });
   }
@@ -180,11 +237,18 @@ export class RelayHost implements Served<RelayRpc> {
     this.#step({ type: "STARTED" });
   }
 
+  #name(): RelayId {
+    return defined(this.#relayId, "a relay knows its name before it speaks");
+  }
+
   #refusal(sender: Sender, bytes: number): LinkRefusal | undefined {
     return this.#gate.refusal(sessionOf(sender), { bytes, nowMs: this.#ports.runtime.nowMs() });
   }
 
-  #hold(relayId: RelayId, input: RelayInput & { readonly requestId: number }): Promise<Answer> {
+  #hold(
+    relayId: RelayId,
+    input: RelayInput & { readonly requestId: number },
+  ): Promise<RelayAnswer> {
     this.#identify(relayId);
     return new Promise((resolve) => {
       this.#held.set(input.requestId, resolve);
@@ -196,14 +260,16 @@ export class RelayHost implements Served<RelayRpc> {
     this.#nowMs = Math.max(this.#nowMs, this.#ports.runtime.nowMs());
     const effects = this.#stepSafely(input);
     for (const effect of effects) this.#perform(effect);
-    this.#keepAwake();
+    // Whatever has woken the relay runs next, and may be the alarm, which sets its own successor.
+    if (input.type !== "RESUMED") this.#keepAlarm();
     this.#ports.observe?.(input, effects);
   }
 
   /** A relay can rebuild its whole state, so it recovers from a bug by restarting. */
   #stepSafely(input: RelayInput): readonly RelayEffect[] {
     try {
-      return stepRelay(this.#state, { nowMs: this.#nowMs, input });
+      const heardMs = (requestId: number): number => this.#sockets.heardMs(requestId);
+      return stepRelay(this.#state, { nowMs: this.#nowMs, heardMs, input });
     } catch (thrown) {
       const reason = `a relay's step failed on ${input.type}, the relay starts afresh`;
       this.#ports.runtime.logError(`${reason}: ${stackOf(thrown)}`);
@@ -248,6 +314,9 @@ export class RelayHost implements Served<RelayRpc> {
       case "SET_TIMER":
         this.#setTimer(effect.atMs);
         return;
+      case "STORE_NOTE":
+        void this.#ports.store.put("note", effect.note);
+        return;
       case "RETIRE":
         this.#ports.abort("another object has taken this relay's place");
         return;
@@ -256,14 +325,13 @@ export class RelayHost implements Served<RelayRpc> {
     }
   }
 
-  #answer(requestId: number, answer: Answer): void {
+  #answer(requestId: number, answer: RelayAnswer): void {
     this.#held.get(requestId)?.(answer);
     this.#held.delete(requestId);
   }
 
   #callMaster({ batch, messages }: RelayEffect & { readonly type: "SEND_TO_MASTER" }): void {
-    const relayId = this.#relayId;
-    assert(relayId !== undefined, "a relay knows its name before it speaks");
+    const relayId = this.#name();
     // An object that was replaced cannot write, and what it sends waits for its writes ("output
     // gate", https://developers.cloudflare.com/durable-objects/reference/in-memory-state/).
     if (messages.some(({ type }) => type === "SILENT")) {
@@ -286,9 +354,9 @@ export class RelayHost implements Served<RelayRpc> {
     this.#cancelTimer = this.#ports.runtime.after(delayMs, () => this.#step({ type: "TIMER" }));
   }
 
-  /** While the relay has agents, keeps an alarm set and its id stored. Otherwise it may sleep. */
-  #keepAwake(): void {
-    if (this.#state.agents.size === 0) return;
+  /** While the relay has agents or sockets, keeps its id stored and an alarm set, by `dueMs`. */
+  #keepAlarm(dueMs = Number.POSITIVE_INFINITY): void {
+    if (this.#state.agents.size === 0 && this.#sockets.size === 0) return;
     if (!this.#isNameStored) {
       this.#isNameStored = true;
       void this.#ports.store.put("relayId", this.#relayId);
@@ -299,11 +367,13 @@ export class RelayHost implements Served<RelayRpc> {
     }
     if (this.#isAlarmSet) return;
     this.#isAlarmSet = true;
-    void this.#ports.alarm.setAlarm(this.#ports.runtime.nowMs() + ALARM_INTERVAL_MS);
+    const nowMs = this.#ports.runtime.nowMs();
+    const delayMs = Math.min(ALARM_INTERVAL_MS, this.#state.settings.silenceMs, dueMs - nowMs);
+    void this.#ports.alarm.setAlarm(nowMs + Math.max(delayMs, ALARM_GRAIN_MS));
   }
 }
 
-function linkAnswer(answer: Answer): LinkAnswer {
+function linkAnswer(answer: RelayAnswer): LinkAnswer {
   assert(answer.type === "DONE" || answer.type === "REFUSED", "only polls bring something");
   return answer;
 }

@@ -6,8 +6,10 @@ import { settingsOf } from "../config.ts";
 import { clusterOfObject, type Env, enlistRelay, stubsOf, wipeObject } from "../env.ts";
 import type { RelayRpc } from "../objects.ts";
 import type { Served } from "../ports.ts";
+import { PING, PONG } from "../protocol/link/frames.ts";
 import { objectRuntime } from "../runtime.ts";
 import { RelayHost, type RelayPorts } from "./relay-host.ts";
+import type { SocketPorts } from "./sockets.ts";
 
 export class RelayObject extends DurableObject<Env> implements Served<RelayRpc> {
   readonly #host: RelayHost;
@@ -20,6 +22,7 @@ export class RelayObject extends DurableObject<Env> implements Served<RelayRpc> 
       runtime: objectRuntime("relay", clusterId),
       store: ctx.storage,
       alarm: ctx.storage,
+      sockets: socketsOf(ctx, env),
       abort: (reason) => ctx.abort(reason),
       callMaster: (batch) => stubs.master().relayBatch(batch),
     };
@@ -67,7 +70,33 @@ export class RelayObject extends DurableObject<Env> implements Served<RelayRpc> 
     return this.#host.fetch(request);
   }
 
+  override webSocketMessage(socket: WebSocket, frame: string | ArrayBuffer): void {
+    this.#host.socketMessage(socket, frame);
+  }
+
+  override webSocketClose(socket: WebSocket): void {
+    this.#host.socketClosed(socket);
+  }
+
+  override webSocketError(socket: WebSocket): void {
+    this.#host.socketClosed(socket);
+  }
+
   override alarm(): void {
     this.#host.alarm();
   }
+}
+
+function socketsOf(ctx: DurableObjectState, env: Env): SocketPorts {
+  ctx.setWebSocketAutoResponse(new WebSocketRequestResponsePair(PING, PONG));
+  return {
+    version: env.RIMROCK_VERSION?.id ?? "",
+    accept: () => {
+      const { 0: webSocket, 1: socket } = new WebSocketPair();
+      ctx.acceptWebSocket(socket);
+      return { socket, response: new Response(null, { status: 101, webSocket }) };
+    },
+    all: () => ctx.getWebSockets(),
+    pingedMs: (socket: WebSocket) => ctx.getWebSocketAutoResponseTimestamp(socket)?.getTime(),
+  };
 }

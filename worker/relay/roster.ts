@@ -163,6 +163,15 @@ export function openChannel(turn: RelayTurn, session: Session, channel: Channel)
   if (older === undefined && !rosterAsked) askWhoIs(turn, session);
 }
 
+/** Closes the channel of this request, if it is still open. */
+export function releaseChannel(turn: RelayTurn, session: Session, requestId: number): void {
+  const agent = liveAgent(turn, session);
+  const key = sessionKey(session);
+  if (agent?.channel?.requestId === requestId) closeChannel(turn, agent);
+  else if (turn.state.strangers.get(key)?.channel.requestId === requestId)
+    takeStranger(turn, key)?.close(turn);
+}
+
 export function takeStranger({ state }: RelayTurn, key: string): Channel | undefined {
   const stranger = state.strangers.get(key);
   state.strangers.delete(key);
@@ -174,7 +183,7 @@ function askWhoIs(turn: RelayTurn, session: Session): void {
   enqueue(turn, `who|${sessionKey(session)}`, { type: "WHO_IS", ...session });
 }
 
-function addAgent(turn: RelayTurn, entry: RosterEntry, masterTurn: number): RelayedAgent {
+export function addAgent(turn: RelayTurn, entry: RosterEntry, masterTurn: number): RelayedAgent {
   const { state, nowMs } = turn;
   const { agentId, sessionId } = entry;
   let agent = liveAgent(turn, entry);
@@ -188,6 +197,7 @@ function addAgent(turn: RelayTurn, entry: RosterEntry, masterTurn: number): Rela
       numbered: [],
       volatile: [],
       channel: undefined,
+      heardMs: nowMs,
       hasLeft: false,
     };
     state.agents.set(agentId, agent);
@@ -206,8 +216,8 @@ function removeAgent(turn: RelayTurn, agentId: AgentId): void {
   const agent = state.agents.get(agentId);
   if (agent === undefined) return;
   state.agents.delete(agentId);
-  state.timers.delete(`life|${agentId}`);
   closeChannel(turn, agent, "REGISTER_AGAIN");
+  state.timers.delete(`life|${agentId}`);
   failCallsOf(turn, agentId);
 }
 

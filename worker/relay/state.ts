@@ -7,10 +7,11 @@ import { POLL_HOLD_MS, type RelayedCall } from "../ports.ts";
 import type { AgentId, SessionId } from "../protocol/ids.ts";
 import type * as link from "../protocol/link/messages.ts";
 import { TimerQueue } from "../std/timer-queue.ts";
-import type { RefusalCode, RelayEffect } from "./effect.ts";
+import type { RefusalCode, RelayEffect, RestNote } from "./effect.ts";
 
-/** An open path for commands to an agent. Each transport implements it. */
+/** An open path for commands to an agent. */
 export interface Channel {
+  readonly requestId: number;
   /** The session is live: the channel may now become `agent.channel`. */
   attach(turn: RelayTurn, agent: RelayedAgent): void;
   /** Sends the queued commands, if there are any. */
@@ -35,6 +36,8 @@ export interface RelayedAgent extends Session {
   /** Sent once. */
   volatile: link.Command[];
   channel: Channel | undefined;
+  /** The time of its last message. */
+  heardMs: number;
   /** The agent has announced its shutdown. Its next process starts a new session. */
   hasLeft: boolean;
 }
@@ -77,7 +80,7 @@ export interface MasterQueue {
 export interface RelaySettings {
   /** An agent that sends nothing for this long is reported silent. */
   readonly silenceMs: number;
-  /** How long a poll is held: an agent has to poll often enough not to seem silent. */
+  /** How long a poll is held, and the time between pings: an agent must not seem silent. */
   readonly pollHoldMs: number;
 }
 
@@ -89,6 +92,8 @@ export function relaySettings(settings: Pick<MasterSettings, "agentPing">): Rela
 export interface RelayState {
   readonly settings: RelaySettings;
   readonly agents: Map<AgentId, RelayedAgent>;
+  /** The agents with a standing poll. They have no silence timer: the host watches their pings. */
+  readonly standing: Set<RelayedAgent>;
   /** Channels of sessions that the master has yet to identify, by `sessionKey`. */
   readonly strangers: Map<string, { readonly session: Session; readonly channel: Channel }>;
   readonly calls: Map<string, ParkedCall>;
@@ -103,11 +108,19 @@ export interface RelayState {
   /** Messages that arrived while a question to the master was open. Its answer may be older. */
   early: TurnMessage[];
   timerSetMs: number | undefined;
+  /** The master expects to hear from this relay, and stays awake for that. */
+  isWatched: boolean;
+  note: RestNote | undefined;
 }
 
-export interface RelayTurn {
-  readonly state: RelayState;
+export interface RelayStamp {
   readonly nowMs: number;
+  /** The last sign of life on the socket of a standing poll. */
+  readonly heardMs: (requestId: number) => number;
+}
+
+export interface RelayTurn extends RelayStamp {
+  readonly state: RelayState;
   readonly effects: RelayEffect[];
 }
 
@@ -115,6 +128,7 @@ export function createRelay(settings = relaySettings(defaultSettings)): RelaySta
   return {
     settings,
     agents: new Map(),
+    standing: new Set(),
     strangers: new Map(),
     calls: new Map(),
     reports: new Set(),
@@ -124,6 +138,8 @@ export function createRelay(settings = relaySettings(defaultSettings)): RelaySta
     rosterAsked: false,
     early: [],
     timerSetMs: undefined,
+    isWatched: true,
+    note: undefined,
   };
 }
 

@@ -3,8 +3,8 @@
 import { ANSWER_JSON } from "../../../worker/protocol/limits.ts";
 import { decodeJsonWithin, encodeJson } from "../../../worker/protocol/wire/json.ts";
 import { err } from "../../../worker/std/result.ts";
-import { exchanges, type LinkError, type Transport } from "../ports.ts";
-import { type PostError, type Poster, refusalOf } from "./poster.ts";
+import { exchanges, type LinkAnswer, type LinkError, type Transport, type Verb } from "../ports.ts";
+import { type PostError, type Posted, type Poster, refusalOf } from "./poster.ts";
 import { malformed } from "./session.ts";
 
 const BACKOFF_CAP_MS = 60_000;
@@ -18,14 +18,9 @@ export function pollTransport(master: URL, poster: Poster): Transport {
     address: master.href,
     backoffCapMs: isLoopback ? LOOPBACK_BACKOFF_CAP_MS : BACKOFF_CAP_MS,
     async send({ verb, relayId, message, timeoutMs }, done) {
-      const names = exchanges[verb];
-      const relay = relayId === undefined ? "" : `/relay/${encodeURIComponent(relayId)}`;
-      const body = encodeJson(names[0], message);
+      const body = encodeJson(exchanges[verb][0], message);
       const options = { timeoutMs, signal: inFlight.signal };
-      const posted = await poster.post(`/agent-link/v1${relay}/${verb}`, body, options);
-      if (!posted.ok) return done(err(linkError(posted.error)));
-      const decoded = decodeJsonWithin<(typeof names)[1]>(names[1], posted.value, ANSWER_JSON);
-      done(decoded.ok ? decoded : malformed(decoded.error));
+      done(answerIn(verb, await poster.post(pathOf(verb, relayId), body, options)));
     },
     abort() {
       inFlight.abort();
@@ -33,6 +28,18 @@ export function pollTransport(master: URL, poster: Poster): Transport {
     },
     close: () => poster.close(),
   };
+}
+
+export function pathOf(verb: Verb | "socket", relayId: string | undefined): string {
+  const relay = relayId === undefined ? "" : `/relay/${encodeURIComponent(relayId)}`;
+  return `/agent-link/v1${relay}/${verb}`;
+}
+
+export function answerIn<V extends Verb>(verb: V, posted: Posted): LinkAnswer<V> {
+  if (!posted.ok) return err(linkError(posted.error));
+  const names = exchanges[verb];
+  const decoded = decodeJsonWithin<(typeof names)[1]>(names[1], posted.value, ANSWER_JSON);
+  return decoded.ok ? decoded : malformed(decoded.error);
 }
 
 export function linkError(error: PostError): LinkError {

@@ -30,7 +30,6 @@ export type PostError =
     };
 
 export interface PostOptions {
-  /** For the reads outside the link: the endpoints of services, and the agent's file. */
   readonly method?: "GET";
   /** Until the whole answer is there. */
   readonly timeoutMs: number;
@@ -45,14 +44,13 @@ export interface Poster {
 }
 
 /** An answer beyond this is not one of the link's. */
-const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
+export const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
 
 /** `base`: http or https, a path of its own is kept as a prefix. */
 export function createPoster(base: URL, outward: Outward, extra: ExtraHeaders = new Map()): Poster {
   const common = { ...revealHeaders(extra), "content-type": "application/json" };
   const agent = outward.agentFor(base);
   const request = base.protocol === "https:" ? httpsRequest : httpRequest;
-  const prefix = base.pathname.replace(/\/+$/, "");
 
   const once = (path: string, body: string, options: PostOptions): Promise<Attempt> =>
     new Promise((resolve) => {
@@ -63,7 +61,7 @@ export function createPoster(base: URL, outward: Outward, extra: ExtraHeaders = 
         ...(options.token && { authorization: `Bearer ${options.token.reveal()}` }),
       };
       const sent = request(
-        new URL(`${prefix}${path}`, base),
+        urlBelow(base, path),
         { method: options.method ?? "POST", agent, headers, signal: options.signal },
         (response) => void readAnswer(response, base).then(settle),
       );
@@ -92,13 +90,17 @@ export function createPoster(base: URL, outward: Outward, extra: ExtraHeaders = 
   };
 }
 
+export function urlBelow(base: URL, path: string): URL {
+  return new URL(`${base.pathname.replace(/\/+$/, "")}${path}`, base);
+}
+
 interface Attempt {
   readonly result: Posted;
   /** The connection was kept from an earlier request and turned out to be closed. */
   readonly stale: boolean;
 }
 
-function readAnswer(response: IncomingMessage, base: URL): Promise<Posted> {
+export function readAnswer(response: IncomingMessage, base: URL): Promise<Posted> {
   return new Promise((resolve) => {
     const chunks: Buffer[] = [];
     let length = 0;
@@ -128,7 +130,7 @@ export function refusalOf(posted: Result<unknown, PostError>): link.ErrorRespons
 }
 
 /** Whether the control plane itself, and not a proxy, has answered 401. */
-export function isUnauthenticated(posted: Posted): boolean {
+export function isUnauthenticated(posted: Result<unknown, PostError>): boolean {
   if (posted.ok || posted.error.code !== "STATUS") return false;
   return posted.error.status === 401 && refusalOf(posted) !== undefined;
 }

@@ -21,6 +21,8 @@ interface Options extends LoginOptions {
   monotonicMs(): number;
 }
 
+type Request<T> = (options: PostOptions) => Promise<Result<T, PostError>>;
+
 export class TokenPoster implements Poster {
   readonly #options: Options;
   #login: Login | undefined;
@@ -34,13 +36,31 @@ export class TokenPoster implements Poster {
     this.#options = options;
   }
 
-  async post(path: string, body: string, options: PostOptions): Promise<Posted> {
-    const { poster, monotonicMs, joinToken, log } = this.#options;
+  post(path: string, body: string, options: PostOptions): Promise<Posted> {
+    const { poster } = this.#options;
+    return this.#withToken(
+      { timeoutMs: options.timeoutMs, mayBeParting: path.endsWith("/output") },
+      (signed) => poster.post(path, body, { ...options, ...signed }),
+    );
+  }
+
+  /** For a socket, which ends with its token: waits for a renewal that is due. */
+  async withFreshToken<T>(timeoutMs: number, request: Request<T>): Promise<Result<T, PostError>> {
+    const isDue = this.#login !== undefined && this.#options.monotonicMs() >= this.#renewAtMs;
+    if (isDue) await within(timeoutMs, this.#renew());
+    return await this.#withToken({ timeoutMs, mayBeParting: false }, request);
+  }
+
+  async #withToken<T>(
+    options: { readonly timeoutMs: number; readonly mayBeParting: boolean },
+    request: Request<T>,
+  ): Promise<Result<T, PostError>> {
+    const { monotonicMs, joinToken, log } = this.#options;
     const deadlineMs = monotonicMs() + options.timeoutMs;
     const leftMs = (): number => Math.max(1, deadlineMs - monotonicMs());
-    const send = async (login: Login): Promise<Posted> => {
+    const send = async (login: Login): Promise<Result<T, PostError>> => {
       const token = login.type === "TOKEN" ? login.token : undefined;
-      const posted = await poster.post(path, body, { ...options, token, timeoutMs: leftMs() });
+      const posted = await request({ token, timeoutMs: leftMs() });
       if (isRejected(login, posted) && this.#login === login) this.#login = undefined;
       return posted;
     };
@@ -52,7 +72,7 @@ export class TokenPoster implements Poster {
     }
     const renewed = this.#login ? ok(this.#login) : await within(leftMs(), this.#renew());
     if (!renewed.ok) {
-      const isParting = path.endsWith("/output") && refusalOf(renewed)?.code === "AGENT_GONE";
+      const isParting = options.mayBeParting && refusalOf(renewed)?.code === "AGENT_GONE";
       return isParting && this.#lastLogin ? await send(this.#lastLogin) : renewed;
     }
     const login = renewed.value;
@@ -86,7 +106,7 @@ function renewalDelayMs(outcome: Result<Login, PostError>): number {
   return outcome.value.type === "TOKEN" ? outcome.value.lifetimeMs / 2 : WITHOUT_TOKEN_MS;
 }
 
-function isRejected(login: Login, posted: Posted): boolean {
+function isRejected(login: Login, posted: Result<unknown, PostError>): boolean {
   return (
     isUnauthenticated(posted) ||
     (login.type === "NONE" && refusalOf(posted)?.code === "AGENT_ID_TAKEN")

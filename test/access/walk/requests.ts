@@ -203,6 +203,7 @@ function linkRequests({ session, framework }: Lab): Requests {
     "/agent-link/v1/secrets": [
       post({ ...session, framework_id: { value: framework.frameworkId }, names: ["s"] }),
     ],
+    [`${relay}/socket`]: [{ ...get(""), headers: { Upgrade: "websocket" } }],
     [`${relay}/poll`]: [post({ ...session, poll_number: 1, acknowledged_command: 0 })],
     [`${relay}/report`]: [post({ ...session, report_number: 9 })],
     [`${relay}/call-reply`]: [post(piece)],

@@ -195,6 +195,10 @@ export class FakeMaster {
         );
         return answer(response, "rimrock.link.SecretsResponse", { secrets });
       }
+      case "socket":
+        // Like a control plane of an older release.
+        response.writeHead(404).end('{"code":"NOT_FOUND","message":""}');
+        return;
       case "call-input":
         // Hold the request, like an idle relay: the caller is connected but sends nothing more.
         return;

@@ -1,18 +1,19 @@
 /** An agent on paper: it speaks the link protocol, and runs nothing. */
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
+import { backoffMs } from "../../../agent/shell/link/session.ts";
+import type { LinkAnswer, LinkRequest, Transport, Verb } from "../../../agent/shell/ports.ts";
 import type * as link from "../../../worker/protocol/link/messages.ts";
+import { withoutTaskText } from "../../../worker/protocol/link/task-text.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { defined } from "../../../worker/std/assert.ts";
-import { type LinkClient, Refused } from "./link-client.ts";
+import type { LinkClient, LinkOptions } from "./link-client.ts";
 import { PaperTasks, type TaskCounts } from "./tasks.ts";
 
-/** An unacknowledged update is repeated with the first poll that ends this long after it. */
+/** Unacknowledged updates are repeated this long after the last report. */
 const RESEND_MS = 10_000;
-const RETRY_FIRST_MS = 50;
-const RETRY_LAST_MS = 5_000;
 
-interface Options {
+interface Options extends LinkOptions {
   readonly client: LinkClient;
   readonly info: mesos.AgentInfo;
   readonly taskMs: number;
@@ -24,6 +25,9 @@ export class PaperAgent {
   readonly #info: mesos.AgentInfo;
   readonly #tasks: PaperTasks;
   readonly #sessionId = randomUUID();
+  readonly #linkOptions: LinkOptions;
+  #transport: Transport;
+  #resendTimer: NodeJS.Timeout | undefined;
   #registration: link.RegisterResponse | undefined;
   /** The total after the latest offer operation. */
   #resources: readonly mesos.Resource[] | undefined;
@@ -33,19 +37,19 @@ export class PaperAgent {
   #isReporting = false;
   isStopped = false;
 
-  constructor({ client, info, taskMs, counts }: Options) {
+  constructor({ client, info, taskMs, counts, ...linkOptions }: Options) {
+    this.#linkOptions = linkOptions;
+    this.#transport = client.http;
     this.#client = client;
     this.#info = info;
     this.#tasks = new PaperTasks({ taskMs, counts, onFinished: () => void this.#report() });
   }
 
-  /** One attempt; throws if it fails. */
-  async register(): Promise<void> {
-    this.#registration = await this.#client.post(
-      "register",
-      "RegisterRequest",
-      "RegisterResponse",
-      {
+  /** One attempt. */
+  async register(): Promise<LinkAnswer<"register">> {
+    const answer = await this.#client.send(this.#client.http, {
+      verb: "register",
+      message: {
         protocol_version: 1,
         session_id: this.#sessionId,
         agent_info: { ...this.#info, id: this.#registration?.agent_id },
@@ -57,24 +61,28 @@ export class PaperAgent {
         resources: this.#resources,
         ...this.#tasks.inventory(),
       },
-    );
-    this.#tasks.resend(0);
+    });
+    if (!answer.ok) return answer;
+    const relayId = answer.value.relay_id;
+    if (relayId !== this.#registration?.relay_id)
+      this.#transport = this.#client.linkTo(relayId, this.#linkOptions);
+    this.#registration = answer.value;
+    this.#tasks.resend();
+    return answer;
   }
 
   /** Polls until the agent is stopped, shut down or marked gone. */
   async run(): Promise<void> {
     while (!this.isStopped) {
-      const answer = await this.#retried(() =>
-        this.#client.post(this.#path("poll"), "PollRequest", "PollResponse", {
-          ...this.#sender(),
-          poll_number: ++this.#polls,
-          acknowledged_command: this.#acknowledged,
-        }),
-      );
-      if (answer === undefined) await this.#retried(() => this.register());
-      for (const command of answer?.commands ?? []) this.#obey(command);
-      this.#tasks.resend(RESEND_MS);
-      await this.#report();
+      const answer = await this.#send("poll", {
+        ...this.#sender(),
+        poll_number: ++this.#polls,
+        acknowledged_command: this.#acknowledged,
+        accepts_task_text: true,
+      });
+      if (answer === undefined) await this.#retried<"register">(() => this.register());
+      for (const command of answer?.commands ?? []) this.#obey(withoutTaskText(command));
+      void this.#report();
     }
   }
 
@@ -91,7 +99,7 @@ export class PaperAgent {
     }
     if (command.kill_task) tasks.kill(command.kill_task);
     if (command.acknowledge) tasks.acknowledge(command.acknowledge);
-    if (command.resume_updates) tasks.resend(0);
+    if (command.resume_updates) tasks.resend();
     for (const key of command.reconcile_tasks?.tasks ?? []) tasks.reconcile(key);
     if (command.shutdown_executor) tasks.killAll(command.shutdown_executor);
     if (command.shutdown_framework) tasks.removeFramework(command.shutdown_framework.framework_id);
@@ -115,9 +123,8 @@ export class PaperAgent {
       const news = this.#tasks.takeReport(sender.agent_id);
       if (news === undefined) break;
       const report = { ...sender, report_number: ++this.#reports, ...news };
-      await this.#retried(() =>
-        this.#client.post(this.#path("report"), "ReportRequest", "ReportResponse", report),
-      );
+      await this.#send("report", report);
+      this.#resendLater();
     }
     this.#isReporting = false;
   }
@@ -126,28 +133,33 @@ export class PaperAgent {
     const data = Buffer.from("A paper agent does not serve the agent API.");
     const head = { status: 501, content_type: "text/plain" };
     const reply = { ...this.#sender(), ...head, call_id, sequence: 0, data, last: true };
-    await this.#retried(() =>
-      this.#client.post(this.#path("call-reply"), "CallReply", "ReportResponse", reply),
-    );
+    await this.#send("call-reply", reply);
+  }
+
+  #resendLater(): void {
+    clearTimeout(this.#resendTimer);
+    this.#resendTimer = setTimeout(() => {
+      this.#tasks.resend();
+      if (!this.isStopped) void this.#report();
+    }, RESEND_MS).unref();
+  }
+
+  #send<V extends Verb>(verb: V, message: LinkRequest<V>["message"]) {
+    const request = { verb, message, relayId: this.#registration?.relay_id };
+    return this.#retried<V>(() => this.#client.send(this.#transport, request));
   }
 
   /** Undefined: the agent has stopped, or the session or call that the request names is over. */
-  async #retried<T>(attempt: () => Promise<T>): Promise<T | undefined> {
-    for (let failures = 0; !this.isStopped; failures++) {
-      try {
-        return await attempt();
-      } catch (error) {
-        const code = error instanceof Refused ? error.code : undefined;
-        if (code === "REGISTER_AGAIN" || code === "CALL_UNKNOWN") break;
-        if (code === "AGENT_GONE") this.#shutDown();
-      }
-      await sleep(Math.min(RETRY_FIRST_MS * 2 ** failures, RETRY_LAST_MS) * (0.5 + Math.random()));
+  async #retried<V extends Verb>(attempt: () => Promise<LinkAnswer<V>>) {
+    for (let failures = 1; !this.isStopped; failures++) {
+      const answer = await attempt();
+      if (answer.ok) return answer.value;
+      const { code } = answer.error;
+      if (code === "GONE") this.#shutDown();
+      await sleep(backoffMs(failures, this.#transport.backoffCapMs, Math.random()));
+      if (code !== "FAILED") break;
     }
     return undefined;
-  }
-
-  #path(verb: string): string {
-    return `relay/${this.#registration?.relay_id}/${verb}`;
   }
 
   #sender(): { agent_id: mesos.AgentID; session_id: string } {

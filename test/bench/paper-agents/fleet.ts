@@ -1,12 +1,13 @@
 /** Any number of identical paper agents in one process. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { renderResources } from "../../../worker/resources/render.ts";
 import { describeTextError, parseResourcesText } from "../../../worker/resources/text.ts";
 import { PaperAgent } from "./agent.ts";
-import { LinkClient } from "./link-client.ts";
+import { LinkClient, type LinkOptions } from "./link-client.ts";
 
 const REGISTRATIONS_AT_ONCE = 50;
 
-export interface FleetOptions {
+export interface FleetOptions extends LinkOptions {
   readonly agents: number;
   /** Of each agent, in Mesos' notation: `cpus:4;mem(web):1024`. */
   readonly resources: string;
@@ -25,7 +26,7 @@ export class PaperFleet {
     this.#client = new LinkClient(master);
   }
 
-  /** Resolves when all have registered. Throws at the first registration that fails. */
+  /** Resolves when all have registered and opened their sockets. Throws if a registration fails. */
   async add(options: FleetOptions): Promise<void> {
     const { agents, taskMs = Number.POSITIVE_INFINITY, polls = true } = options;
     const parsed = parseResourcesText(options.resources);
@@ -33,14 +34,26 @@ export class PaperFleet {
     const resources = renderResources(parsed.value, { refinedReservations: false });
     const addOne = async (): Promise<void> => {
       const info = { hostname: `paper-${this.#agents.length + 1}`, resources };
-      const agent = new PaperAgent({ client: this.#client, info, taskMs, counts: this.#counts });
+      const agent = new PaperAgent({
+        ...options,
+        client: this.#client,
+        info,
+        taskMs,
+        counts: this.#counts,
+      });
       this.#agents.push(agent);
-      await agent.register();
+      if (!(await agent.register()).ok) throw new Error(this.#client.lastFailure);
       if (polls) void agent.run();
     };
     for (let left = agents; left > 0; left -= REGISTRATIONS_AT_ONCE) {
       await Promise.all(Array.from({ length: Math.min(left, REGISTRATIONS_AT_ONCE) }, addOne));
     }
+    const usesSockets = polls && options.link !== "poll";
+    while (usesSockets && !this.isLinked && !this.#client.hasTrouble) await sleep(10);
+  }
+
+  get isLinked(): boolean {
+    return this.#client.isLinked;
   }
 
   get started(): number {

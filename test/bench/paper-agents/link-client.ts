@@ -1,66 +1,115 @@
-/** The HTTP client that all paper agents of a process share. */
-import { Agent, type IncomingMessage, request } from "node:http";
-import { text } from "node:stream/consumers";
-import type { MessageName, Messages } from "../../../worker/protocol/descriptors.ts";
-import { ANSWER_JSON } from "../../../worker/protocol/limits.ts";
-import { decodeJson, decodeJsonWithin, encodeJson } from "../../../worker/protocol/wire/json.ts";
+/** The links of all paper agents in a process, made of the real agent's transports. */
+import { Outward } from "../../../agent/outward/outward.ts";
+import { createDialer, socketRuntime } from "../../../agent/shell/link/dialer.ts";
+import { pollTransport } from "../../../agent/shell/link/poll.ts";
+import { createPoster } from "../../../agent/shell/link/poster.ts";
+import { REQUEST_TIMEOUT_MS } from "../../../agent/shell/link/session.ts";
+import type { Wire } from "../../../agent/shell/link/socket.ts";
+import {
+  type Dialer,
+  type LinkMode,
+  SocketTransport,
+} from "../../../agent/shell/link/socket-transport.ts";
+import type { LinkAnswer, LinkRequest, Transport, Verb } from "../../../agent/shell/ports.ts";
+import { PING } from "../../../worker/protocol/link/frames.ts";
+import { ok } from "../../../worker/std/result.ts";
 
-/** As long as a real agent waits. */
-const TIMEOUT_MS = 30_000;
-
-type LinkName<N = MessageName> = N extends `rimrock.link.${infer Name}` ? Name : never;
-
-export class Refused extends Error {
-  readonly code: string | undefined;
-
-  constructor(status: number | undefined, body: string) {
-    super(`status ${status}: ${body.trim().slice(0, 200)}`);
-    const refusal = decodeJson("rimrock.link.ErrorResponse", body);
-    this.code = refusal.ok ? refusal.value.code : undefined;
-  }
+export interface LinkOptions {
+  readonly link?: LinkMode;
+  /** How many agents of one relay share a socket. */
+  readonly agentsPerLink?: number;
 }
 
 export class LinkClient {
   failures = 0;
   lastFailure = "";
-  readonly #base: string;
-  readonly #agent = new Agent({ keepAlive: true, maxFreeSockets: Number.POSITIVE_INFINITY });
+  readonly http: Transport;
+  readonly #dialer: Dialer;
+  readonly #transports: Transport[] = [];
+  /** By relay: the latest link, and how many more agents it takes. */
+  readonly #latest = new Map<string, { readonly transport: Transport; seats: number }>();
+  readonly #polling = new Set<Wire>();
+  readonly #logged = new Set<string>();
+  readonly #runtime = socketRuntime((line) => {
+    if (!this.#logged.has(line)) console.error(line);
+    this.#logged.add(line);
+  });
 
-  constructor(master: string) {
-    this.#base = `${master.replace(/\/$/, "")}/agent-link/v1/`;
+  constructor(address: string) {
+    const master = new URL(address);
+    const outward = new Outward({ keepAlive: true });
+    outward.agentFor(master).maxFreeSockets = Number.POSITIVE_INFINITY;
+    const poster = createPoster(master, outward);
+    // Thousands of requests on one abort signal would cost quadratic time.
+    this.http = pollTransport(master, {
+      ...poster,
+      post: (path, body, { timeoutMs }) => poster.post(path, body, { timeoutMs }),
+    });
+    const dialer = createDialer(
+      { master, outward, headers: new Map() },
+      { ...poster, withFreshToken: (timeoutMs, send) => send({ timeoutMs }) },
+    );
+    this.#dialer = { ...dialer, dial: (path) => this.#counted(dialer.dial(path)) };
   }
 
-  /** Throws `Refused`, or the error of the connection. */
-  async post<Q extends LinkName, A extends LinkName>(
-    path: string,
-    requestName: Q,
-    responseName: A,
-    message: Messages[`rimrock.link.${Q}`],
-  ): Promise<Messages[`rimrock.link.${A}`]> {
-    try {
-      const response = await this.#send(path, encodeJson(`rimrock.link.${requestName}`, message));
-      const body = await text(response);
-      const decoded = decodeJsonWithin(`rimrock.link.${responseName}`, body, ANSWER_JSON);
-      if (response.statusCode === 200 && decoded.ok) return decoded.value;
-      throw new Refused(response.statusCode, body);
-    } catch (error) {
-      this.failures++;
-      this.lastFailure = String(error);
-      throw error;
-    }
+  /** Whether every link has a socket, and has sent a poll over it. */
+  get isLinked(): boolean {
+    return this.#polling.size >= this.#transports.length;
+  }
+
+  async #counted(dialled: ReturnType<Dialer["dial"]>): ReturnType<Dialer["dial"]> {
+    const opened = await dialled;
+    if (!opened.ok) return opened;
+    const wire = opened.value;
+    return ok({
+      ...wire,
+      send: (frame) => {
+        if (frame !== PING) this.#polling.add(wire);
+        wire.send(frame);
+      },
+      close: () => {
+        this.#polling.delete(wire);
+        wire.close();
+      },
+    });
+  }
+
+  /** Whether a request has failed, or a link has fallen back to polls. */
+  get hasTrouble(): boolean {
+    return this.failures > 0 || this.#logged.size > 0;
+  }
+
+  linkTo(relayId: string, { link: mode = "auto", agentsPerLink = 1 }: LinkOptions): Transport {
+    const latest = this.#latest.get(relayId);
+    if (latest !== undefined && latest.seats-- > 0) return latest.transport;
+    const transport = new SocketTransport({
+      mode,
+      http: this.http,
+      dialer: this.#dialer,
+      runtime: this.#runtime,
+    });
+    this.#latest.set(relayId, { transport, seats: agentsPerLink - 1 });
+    this.#transports.push(transport);
+    return transport;
+  }
+
+  /** Counts the failures. */
+  send<V extends Verb>(
+    transport: Transport,
+    request: Omit<LinkRequest<V>, "timeoutMs">,
+  ): Promise<LinkAnswer<V>> {
+    return new Promise((resolve) => {
+      transport.send({ ...request, timeoutMs: REQUEST_TIMEOUT_MS }, (answer) => {
+        if (!answer.ok) {
+          this.failures++;
+          this.lastFailure = "why" in answer.error ? answer.error.why : answer.error.code;
+        }
+        resolve(answer);
+      });
+    });
   }
 
   close(): void {
-    this.#agent.destroy();
-  }
-
-  #send(path: string, body: string): Promise<IncomingMessage> {
-    const headers = { "Content-Type": "application/json" };
-    const options = { method: "POST", agent: this.#agent, headers, timeout: TIMEOUT_MS };
-    return new Promise((resolve, reject) => {
-      const sent = request(this.#base + path, options, resolve);
-      sent.on("timeout", () => sent.destroy(new Error(`no response in ${TIMEOUT_MS} ms`)));
-      sent.on("error", reject).end(body);
-    });
+    for (const transport of [this.http, ...this.#transports]) transport.close();
   }
 }

@@ -25,7 +25,6 @@ interface Run {
   unacknowledged: mesos.TaskStatus[];
   /** How many of those have been reported, and when last. */
   sent: number;
-  sentMs: number;
   timer?: NodeJS.Timeout;
 }
 
@@ -107,10 +106,9 @@ export class PaperTasks {
       this.#runs.delete(nameOf(run.key));
   }
 
-  /** Puts unacknowledged updates of at least this age into the next report. */
-  resend(ageMs: number): void {
-    const beforeMs = performance.now() - ageMs;
-    for (const run of this.#runs.values()) if (run.sentMs <= beforeMs) run.sent = 0;
+  /** Puts the unacknowledged updates into the next report. */
+  resend(): void {
+    for (const run of this.#runs.values()) run.sent = 0;
   }
 
   /** Everything that has not been reported yet, if there is anything. */
@@ -125,7 +123,6 @@ export class PaperTasks {
         updates.push({ framework_id, run_number, latest_state: run.state, status });
       }
       run.sent = run.unacknowledged.length;
-      run.sentMs = performance.now();
     }
     const executor_exits = this.#exits.splice(0);
     return updates.length + executor_exits.length > 0 ? { updates, executor_exits } : undefined;
@@ -152,7 +149,7 @@ export class PaperTasks {
   }
 
   #add(key: link.TaskKey, launch?: Launch): Run {
-    const run: Run = { key, launch, state: "TASK_STAGING", unacknowledged: [], sent: 0, sentMs: 0 };
+    const run: Run = { key, launch, state: "TASK_STAGING", unacknowledged: [], sent: 0 };
     this.#runs.set(nameOf(key), run);
     return run;
   }

@@ -23,6 +23,9 @@ export function relayBatch(turn: Turn, { relayId, relayLife, messages }: RelayBa
   const isReplaced = noteRelayLife(turn, relayId, relayLife) === "REPLACED";
   const replies: RelayReply[] = isReplaced ? [{ type: "REPLACED" }] : [];
   for (const message of messages) {
+    // The relay's own alarm looks for silence, so both objects may sleep.
+    if (message.type === "ALIVE" && message.rests && !isReplaced)
+      turn.state.tables.relayWatch.delete(relayId);
     if (message.type === "ALIVE" || (isReplaced && message.type === "SILENT")) continue;
     // The host's gate answers this.
     if (message.type === "CHECK_CALLER") continue;
@@ -108,8 +111,12 @@ function entry(turn: Turn, agent: AgentRow): RosterEntry {
 /** Wakes a silent relay that has agents, because only the relay detects their silence. */
 export function relaySilent(turn: Turn, row: RelayWatchRow): void {
   const { relayId } = row;
-  turn.state.tables.relayWatch.put({ ...row, dueMs: turn.nowMs + RELAY_SILENCE_MS });
-  if (turn.state.index.agentCountOfRelay(relayId) === 0) return;
+  const { index, tables } = turn.state;
+  if (!index.agentsOfRelay(relayId).some(({ connection }) => connection.state === "CONNECTED")) {
+    tables.relayWatch.delete(relayId);
+    return;
+  }
+  tables.relayWatch.put({ ...row, dueMs: turn.nowMs + RELAY_SILENCE_MS });
   turn.effects.push({ type: "WAKE_RELAY", relayId });
 }
 

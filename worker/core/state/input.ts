@@ -125,8 +125,8 @@ export type RelayMessage =
   | { readonly type: "SILENT"; readonly agentId: AgentId; readonly sessionId: SessionId }
   /** Asks whether the credential of an open call is still valid. */
   | { readonly type: "CHECK_CALLER"; readonly proof: Proof }
-  /** Keeps the master from waking an idle relay. */
-  | { readonly type: "ALIVE" };
+  /** Keeps the master from waking an idle relay. `rests`: until the relay's next batch. */
+  | { readonly type: "ALIVE"; readonly rests?: boolean };
 
 export interface StampedInput {
   /** Counts turns since the object started; for logs and reproductions. */

@@ -3,25 +3,25 @@
  * the agent's other requests. Messages and errors are JSON.
  */
 
-import { type Answer, type ErrorAnswer, messageAnswer } from "../../api/answer.ts";
+import { entranceErrors } from "../../api/access-errors.ts";
+import { type Answer, messageAnswer } from "../../api/answer.ts";
 import { linkErrors } from "../../api/edge-errors.ts";
 import { refusedCall } from "../../api/master-errors.ts";
 import { JSON_ONLY, type Posted, readPost } from "../../api/request.ts";
 import {
-  type CallInputAnswer,
-  type LinkAnswer,
-  POLL_HOLD_MS,
-  type PollAnswer,
-  type RelayPort,
-} from "../../ports.ts";
+  bytesMaxOf,
+  linkError,
+  type RelayAnswer,
+  type RelayRequest,
+  relayAnswer,
+  underKey,
+  unreadable,
+} from "../../link-api.ts";
+import { POLL_HOLD_MS, type RelayPort, type SocketGrant } from "../../ports.ts";
 import type { Messages } from "../../protocol/descriptors.ts";
-import { checkIdentifier } from "../../protocol/identifiers.ts";
 import type { RelayId } from "../../protocol/ids.ts";
-import { CALL_REPLY_BYTES, REQUEST_BYTES } from "../../protocol/limits.ts";
-import { sessionUnder } from "../../protocol/link/keys.ts";
-import { unreachable } from "../../std/assert.ts";
 import { Recent } from "../../std/recent.ts";
-import { type EdgeContext, type Route, requestOf } from "../context.ts";
+import { type EdgeAnswer, type EdgeContext, type Route, requestOf } from "../context.ts";
 
 const PROTOCOL_VERSION = 1;
 
@@ -29,21 +29,17 @@ const RELAY_ID = /^relay-[1-9]\d{0,5}$/;
 /** The relays that a master has confirmed to this isolate, as `<cluster id>/<relay id>`. */
 const knownRelays = new Recent<string, true>(10_000);
 
-/** A CallReply in JSON: its data in base64, plus the other fields. */
-const CALL_REPLY_BODY_BYTES = Math.ceil((CALL_REPLY_BYTES * 4) / 3) + 64 * 1024;
-
 export const linkRoutes = {
   "/agent-link/v1/register": register,
+  "/agent-link/v1/relay/:relay/socket": atRelay(upgrade),
   "/agent-link/v1/relay/:relay/poll": toRelay("rimrock.link.PollRequest", (relay, id, posted) =>
     relay.poll(id, posted.message),
   ),
   "/agent-link/v1/relay/:relay/report": toRelay("rimrock.link.ReportRequest", (relay, id, posted) =>
     relay.report(id, posted.message, posted.body.length),
   ),
-  "/agent-link/v1/relay/:relay/call-reply": toRelay(
-    "rimrock.link.CallReply",
-    (relay, id, posted) => relay.callReply(id, posted.message),
-    CALL_REPLY_BODY_BYTES,
+  "/agent-link/v1/relay/:relay/call-reply": toRelay("rimrock.link.CallReply", (relay, id, posted) =>
+    relay.callReply(id, posted.message),
   ),
   "/agent-link/v1/relay/:relay/call-input": toRelay(
     "rimrock.link.CallInputRequest",
@@ -51,18 +47,6 @@ export const linkRoutes = {
   ),
   "/agent-link/*": ({ req }: EdgeContext) => linkError(linkErrors.NOT_FOUND(req.path)),
 };
-
-export function linkError(
-  { status, code, headers, body: message }: ErrorAnswer,
-  challenge?: string,
-): Answer {
-  const answer = messageAnswer("rimrock.link.ErrorResponse", { code, message, challenge });
-  return { status, headers: { ...headers, ...answer.headers }, body: answer.body };
-}
-
-export function unreadable(error: ErrorAnswer): Answer {
-  return linkError(error.code === "METHOD_NOT_ALLOWED" ? error : linkErrors.BAD_REQUEST(error));
-}
 
 async function register(context: EdgeContext): Promise<Answer> {
   const posted = await readPost(requestOf(context), "rimrock.link.RegisterRequest", JSON_ONLY);
@@ -88,15 +72,35 @@ async function register(context: EdgeContext): Promise<Answer> {
   });
 }
 
-type RelayAnswer = PollAnswer | LinkAnswer | CallInputAnswer;
-
-type RelayRequest =
-  `rimrock.link.${"PollRequest" | "ReportRequest" | "CallReply" | "CallInputRequest"}`;
-
 function toRelay<N extends RelayRequest>(
   name: N,
   send: (relay: RelayPort, id: RelayId, posted: Posted<Messages[N]>) => Promise<RelayAnswer>,
-  limit = REQUEST_BYTES,
+): Route {
+  return atRelay(async (context, id, grant) => {
+    const posted = await readPost(requestOf(context), name, {
+      ...JSON_ONLY,
+      limit: bytesMaxOf(name),
+    });
+    if (!posted.ok) return unreadable(posted.error);
+    const message = underKey(posted.value.message, grant.keyId);
+    if (!message.ok) return message.error;
+    const relay = context.get("cluster").relay(id);
+    return relayAnswer(await send(relay, id, { ...posted.value, message: message.value }), grant);
+  });
+}
+
+async function upgrade(context: EdgeContext, id: RelayId, grant: SocketGrant): Promise<EdgeAnswer> {
+  const { req } = context;
+  if (req.method !== "GET" || req.header("Upgrade")?.toLowerCase() !== "websocket")
+    return linkError(linkErrors.UPGRADE_REQUIRED());
+  // Browsers let any page open a socket to any site. Agents send no Origin.
+  if (req.header("Origin") !== undefined) return linkError(entranceErrors.CROSS_SITE());
+  return await context.get("cluster").relay(id).openSocket(id, grant);
+}
+
+/** Admits machines to the relays that exist. */
+function atRelay(
+  serve: (context: EdgeContext, id: RelayId, grant: SocketGrant) => Promise<EdgeAnswer>,
 ): Route {
   return async (context) => {
     const { kind, proof } = context.get("principal");
@@ -104,17 +108,12 @@ function toRelay<N extends RelayRequest>(
     // The next line checks the id.
     const id = (context.req.param("relay") ?? "") as RelayId;
     if (!(await isRelay(context, id))) return linkError(linkErrors.RELAY_NOT_FOUND(id));
-    const posted = await readPost(requestOf(context), name, { ...JSON_ONLY, limit });
-    if (!posted.ok) return unreadable(posted.error);
-    const { agent_id, session_id } = posted.value.message;
-    // No registration has such ids. With a slash, a caller could pose as another key.
-    if (checkIdentifier(agent_id.value) ?? checkIdentifier(session_id))
-      return linkError(linkErrors.REGISTER_AGAIN());
-    const message = { ...posted.value.message, session_id: sessionUnder(proof?.id, session_id) };
-    return relayAnswer(
-      context,
-      await send(context.get("cluster").relay(id), id, { ...posted.value, message }),
-    );
+    const outputTailBytes = context.get("bucket")?.tailBytes;
+    return await serve(context, id, {
+      keyId: proof?.id,
+      expiresMs: proof?.expiresMs,
+      outputTailBytes,
+    });
   };
 }
 
@@ -125,28 +124,4 @@ async function isRelay(context: EdgeContext, id: RelayId): Promise<boolean> {
   const isKnown = RELAY_ID.test(id) && (await context.get("cluster").master.hasRelay(id));
   if (isKnown) knownRelays.set(name, true);
   return isKnown;
-}
-
-function relayAnswer(context: EdgeContext, answer: RelayAnswer): Answer {
-  switch (answer.type) {
-    case "REFUSED":
-      return linkError(
-        answer.code === "OVER_LIMIT" ? refusedCall(answer) : linkErrors[answer.code](),
-      );
-    case "COMMANDS":
-      return messageAnswer("rimrock.link.PollResponse", {
-        commands: answer.commands,
-        output_tail_bytes: context.get("bucket")?.tailBytes,
-      });
-    case "DONE":
-      return messageAnswer("rimrock.link.ReportResponse", {});
-    case "PIECE": {
-      const { data, last } = answer;
-      return messageAnswer("rimrock.link.CallInputResponse", { data, last });
-    }
-    case "NOTHING":
-      return messageAnswer("rimrock.link.CallInputResponse", {});
-    default:
-      return unreachable(answer);
-  }
 }

@@ -14,10 +14,10 @@ import {
   PUBLIC_KEY_BYTES,
 } from "../../auth/machines.ts";
 import { signToken } from "../../auth/tokens.ts";
+import { linkError, unreadable } from "../../link-api.ts";
 import type { Applied } from "../../ports.ts";
 import { TokenBuckets } from "../../std/token-buckets.ts";
 import { type EdgeContext, requestOf } from "../context.ts";
-import { linkError, unreadable } from "./agent-link.ts";
 
 const TOKEN_SECONDS = 3_600;
 /** Strangers can send these. */

@@ -7,11 +7,11 @@ import { refusedCall } from "../../api/master-errors.ts";
 import { JSON_ONLY, readPost } from "../../api/request.ts";
 import { secretErrors } from "../../api/secret-errors.ts";
 import { openSecret, sealSecret } from "../../auth/sealing.ts";
+import { linkError, unreadable } from "../../link-api.ts";
 import type * as link from "../../protocol/link/messages.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { SECRET_BYTES, SECRETS_PER_CLUSTER } from "../../protocol/secrets.ts";
 import { byMethod, type EdgeContext, pathArgument, readJson, requestOf } from "../context.ts";
-import { linkError, unreadable } from "./agent-link.ts";
 import { changeRimrock, readRimrock } from "./master-api.ts";
 
 export const secretRoutes = {

@@ -9,6 +9,7 @@ import { anyText, oneOf, readParameters } from "../../api/parameters.ts";
 import type { Permission } from "../../api/permission.ts";
 import { type Checked, JSON_ONLY, readPost } from "../../api/request.ts";
 import { requestErrors } from "../../api/request-errors.ts";
+import { linkError, unreadable } from "../../link-api.ts";
 import type * as link from "../../protocol/link/messages.ts";
 import {
   OUTPUT_FILES_MAX,
@@ -20,7 +21,6 @@ import { utf8Length } from "../../protocol/wire/utf8.ts";
 import { err, ok } from "../../std/result.ts";
 import type { Bucket, ObjectName } from "../bucket.ts";
 import { type EdgeContext, readOnly, requestOf } from "../context.ts";
-import { linkError, unreadable } from "./agent-link.ts";
 
 export const outputRoutes = {
   "/task-output": readOnly("GET, HEAD", readOutput),

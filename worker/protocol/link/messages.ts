@@ -57,6 +57,12 @@ export interface PollResponse {
   readonly output_tail_bytes?: number;
 }
 
+/** `rimrock.link.SocketTerms` */
+export interface SocketTerms {
+  readonly ping_seconds: number;
+  readonly lifetime_seconds: number;
+}
+
 /** `rimrock.link.Command` */
 export interface Command {
   readonly type: CommandType;

@@ -1,0 +1,47 @@
+import { once } from "node:events";
+import { get } from "node:http";
+import { text } from "node:stream/consumers";
+import { afterEach, expect, test } from "vitest";
+import { WebSocket, WebSocketServer } from "ws";
+import { closeDoors, doorBefore, doorTo, listen, standIn, unusedPort } from "./door.ts";
+
+afterEach(closeDoors);
+
+const PATH = "/c/blue/agent-link/v1/relay/relay-1/socket";
+
+async function upgrade(port: number, path: string, more: Record<string, string> = {}) {
+  const headers = { Connection: "Upgrade", Upgrade: "websocket", ...more };
+  const [answer] = await once(
+    get({ host: "127.0.0.1", port, path, headers, agent: false }),
+    "response",
+  );
+  return `${answer.statusCode} ${await text(answer)}`;
+}
+
+test.each([0, 1])(
+  "a socket passes with the client's true address, and ends with side %i",
+  async (side) => {
+    const server = standIn(() => {});
+    const accepted = once(new WebSocketServer({ server }), "connection");
+    const port = await doorTo(await listen(server));
+    const client = new WebSocket(`ws://127.0.0.1:${port}${PATH}`, {
+      headers: { "CF-Connecting-IP": "forged" },
+    });
+    const [[peer, request]] = await Promise.all([accepted, once(client, "open")]);
+    expect(request.headers["cf-connecting-ip"]).toBe("127.0.0.1");
+    client.ping("hello");
+    expect(String(await once(client, "pong"))).toBe("hello");
+    [client, peer][side].terminate();
+    await once([peer, client][side], "close");
+  },
+);
+
+test("a refused upgrade gets its answer, and other upgrades are plain requests", async () => {
+  const port = await doorBefore(({ headers }, response) =>
+    response.writeHead(401).end(headers.upgrade ?? "plain"),
+  );
+  expect(await upgrade(port, PATH)).toBe("401 websocket");
+  expect(await upgrade(port, "/state", { Upgrade: "h2c" })).toBe("401 plain");
+  expect(await upgrade(port, PATH, { Origin: "https://page.example" })).toMatch(/^403 /);
+  expect(await upgrade(await doorTo(await unusedPort()), PATH)).toMatch(/^503 /);
+});

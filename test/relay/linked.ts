@@ -1,0 +1,90 @@
+/** A closed deployment in memory, with one machine that keeps polling over the given transport. */
+import { onTestFinished, vi } from "vitest";
+import type { LinkMode } from "../../agent/shell/link/socket-transport.ts";
+import type { LinkError } from "../../agent/shell/ports.ts";
+import type { MasterSettings } from "../../worker/core/state/settings.ts";
+import type { RelayId } from "../../worker/protocol/ids.ts";
+import type * as link from "../../worker/protocol/link/messages.ts";
+import { Machine } from "../access/machine.ts";
+import { TestDeployment } from "../control-plane/deployment.ts";
+
+const RELAY = "relay-1" as RelayId;
+const STEP_MS = 1_000;
+
+export async function linked(
+  link: LinkMode,
+  { network = "OPEN", ...settings }: Partial<MasterSettings & Pick<Machine, "network">> = {},
+) {
+  const deployment = await TestDeployment.start(settings);
+  const { clock } = deployment;
+  vi.setSystemTime(clock.nowMs);
+  onTestFinished(() => void vi.useRealTimers().restoreAllMocks());
+  vi.spyOn(console, "error").mockImplementation(() => {});
+  const machine = await Machine.joined(deployment, {}, { link, network });
+  await machine.register({ capabilities: [{ type: "AGENT_DRAINING" }] });
+  const plane = deployment.plane();
+  const relay = plane.relay(RELAY);
+  const commands: link.Command[] = [];
+  const errors: LinkError[] = [];
+  const { busy } = watchEdge(deployment);
+  let acknowledged = 0n;
+  const poll = async (): Promise<void> => {
+    const answer = await machine.poll(acknowledged);
+    if (answer.ok) commands.push(...(answer.value.commands ?? []));
+    else errors.push(answer.error);
+    acknowledged = commands.findLast(({ number }) => number)?.number ?? 0n;
+    if (answer.ok) void poll();
+    else if (answer.error.code === "FAILED") clock.after(STEP_MS, poll);
+  };
+  /** The objects sleep whenever they may. */
+  const pass = async (ms: number): Promise<void> => {
+    for (let passed = 0; passed < ms; passed += STEP_MS) {
+      machine.monotonicMs += STEP_MS;
+      vi.setSystemTime(clock.nowMs + STEP_MS);
+      await clock.runUntil(clock.nowMs + STEP_MS);
+      while (busy()) await new Promise(setImmediate);
+      relay.sleep();
+      plane.master.sleep();
+    }
+  };
+  void poll();
+  await pass(5_000);
+  const drain = () =>
+    deployment.json("/api/v1", {
+      body: { type: "DRAIN_AGENT", drain_agent: { agent_id: machine.sender.agent_id } },
+    });
+  return {
+    deployment,
+    plane,
+    relay,
+    sockets: plane.sockets(RELAY),
+    machine,
+    commands,
+    errors,
+    pass,
+    drain,
+  };
+}
+
+/**
+ * The edge's cryptography takes real time, during which virtual time must stand still. It is busy
+ * while it has more open requests than the relay holds.
+ */
+function watchEdge(deployment: TestDeployment) {
+  let open = 0;
+  const count = <T>(work: T | Promise<T>, amount: number): Promise<T> => {
+    open += amount;
+    return Promise.resolve(work).finally(() => {
+      open -= amount;
+    });
+  };
+  vi.spyOn(deployment, "settle").mockImplementation((work) => count(work, 1));
+  const { cluster } = deployment.plane();
+  const port = cluster.relay(RELAY);
+  vi.spyOn(cluster, "relay").mockReturnValue({
+    ...port,
+    poll: (...asked) => count(port.poll(...asked), -1),
+    call: (...asked) => count(port.call(...asked), -1),
+  });
+  return { busy: () => open > 0 };
+}

@@ -1,0 +1,192 @@
+/** What only sockets have: sleep, a lifetime, frames, and the way back to polls. */
+import { expect, test } from "vitest";
+import {
+  AGENTS_PER_SOCKET,
+  FRAME_BYTES,
+  FRAME_LINES,
+  framesOf,
+  linesOf,
+} from "../../worker/protocol/link/frames.ts";
+import { defined } from "../../worker/std/assert.ts";
+import { Machine } from "../access/machine.ts";
+import { wireIn } from "../control-plane/sockets.ts";
+import { linked } from "./linked.ts";
+
+const PATH = "/agent-link/v1/relay/relay-1/socket";
+const headers = { Upgrade: "websocket" };
+const MINUTE_MS = 60_000;
+type Scene = Awaited<ReturnType<typeof linked>>;
+
+/** A further socket of the machine. `heard` collects its frames, and why it closed. */
+async function rawSocket({ deployment, machine }: Scene, as = machine.token) {
+  const answer = await deployment.request(PATH, { as, headers });
+  const wire = defined(wireIn(answer), "the socket opens");
+  const heard: string[] = [];
+  wire.listen(
+    (frame) => heard.push(frame),
+    (why) => heard.push(why),
+  );
+  return { ...wire, heard };
+}
+
+test("with an idle agent the master sleeps, and the relay wakes every 50 s", async () => {
+  const { plane, relay, machine, pass, errors } = await linked("socket");
+  await pass(6 * MINUTE_MS);
+  const costs = () => [
+    plane.turns,
+    plane.master.awakeMs,
+    relay.awakeMs,
+    plane.relayRowsWritten,
+    machine.sent.length,
+  ];
+  const before = { costs: costs(), starts: relay.starts, alarms: relay.billed.alarmsSet };
+  await pass(10 * MINUTE_MS);
+  expect(costs()).toEqual(before.costs);
+  expect(relay.starts - before.starts).toBe(12);
+  expect(relay.billed.alarmsSet - before.alarms).toBe(relay.starts - before.starts);
+  expect([machine.row?.connection.state, errors]).toEqual(["CONNECTED", []]);
+});
+
+test("a sleeping relay finds silence, and a lost machine keeps nothing awake", async () => {
+  const { plane, relay, machine, pass } = await linked("socket");
+  await pass(6 * MINUTE_MS);
+  machine.network = "DOWN";
+  await pass(76_000);
+  expect(machine.row?.connection.state).toBe("UNREACHABLE");
+  await pass(6 * MINUTE_MS);
+  expect([plane.master.sleep(), relay.sleep()]).toEqual([true, true]);
+});
+
+test("a master that is scraped stays awake, and so keeps its counters", async () => {
+  const { deployment, plane, pass } = await linked("socket");
+  for (let minute = 0; minute < 8; minute++) {
+    await deployment.json("/api/v1", { body: { type: "GET_LOGGING_LEVEL" } });
+    await pass(MINUTE_MS);
+  }
+  expect(plane.master.starts).toBe(1);
+});
+
+test("an agent whose socket vanishes during sleep is not forgotten", async () => {
+  const scene = await linked("socket");
+  const other = await Machine.joined(scene.deployment, {}, { link: "socket" });
+  void other.poll();
+  await scene.pass(5_000);
+  expect(scene.relay.sleep()).toBe(true);
+  other.network = "DOWN";
+  [...scene.sockets.open].at(-1)?.close(1_006, "");
+  await scene.pass(136_000);
+  expect([scene.machine, other].map(({ row }) => row?.connection.state)).toEqual([
+    "CONNECTED",
+    "UNREACHABLE",
+  ]);
+  expect(scene.errors).toEqual([]);
+});
+
+test("an agent replaces its socket in time, and one that is kept ends with its token", async () => {
+  const scene = await linked("socket");
+  const first = scene.machine.token;
+  await scene.pass(59 * MINUTE_MS - 5_000);
+  const kept = await rawSocket(scene, first);
+  await scene.pass(62_000);
+  kept.send("1 report {}");
+  await scene.pass(1_000);
+  expect(kept.heard.slice(1)).toEqual(["the socket has expired"]);
+  expect(await scene.deployment.status(PATH, { as: first, headers })).toBe(401);
+  expect([await scene.machine.report(), scene.errors, scene.sockets.open.size]).toEqual([
+    "ok",
+    [],
+    1,
+  ]);
+});
+
+test("a new deployment checks every socket's caller again", async () => {
+  const { sockets, errors, pass, machine } = await linked("socket");
+  sockets.version = "second";
+  await pass(3 * MINUTE_MS);
+  expect(errors).toEqual([{ code: "FAILED", why: "the control plane was deployed again" }]);
+  expect(machine.row?.connection.state).toBe("CONNECTED");
+});
+
+test("an agent notices a dead connection in time, and an outage causes no fallback", async () => {
+  const { machine, pass, errors } = await linked("auto");
+  machine.network = "DOWN";
+  await pass(55_000);
+  machine.network = "OPEN";
+  await pass(2 * MINUTE_MS);
+  expect(errors[0]).toEqual({ code: "FAILED", why: "ETIMEDOUT" });
+  expect([machine.row?.connection.state, machine.logged]).toEqual(["CONNECTED", []]);
+});
+
+test.each([
+  ["DROPS_UPGRADES", "a proxy drops the Upgrade header"],
+  ["DROPS_FRAMES", "no frame passes"],
+] as const)(
+  "behind a proxy that %s, auto polls, says so once, and tries again",
+  async (network, why) => {
+    const { machine, pass, drain, commands, relay } = await linked("auto", { network });
+    await drain();
+    await pass(2 * MINUTE_MS);
+    expect([commands.length, machine.logged]).toEqual([1, [expect.stringContaining(why)]]);
+    machine.network = "OPEN";
+    await pass(4 * MINUTE_MS);
+    expect([machine.logged.slice(1), relay.sleep()]).toEqual([
+      [expect.stringContaining("works now")],
+      true,
+    ]);
+  },
+);
+
+test("--link socket never polls", async () => {
+  const { errors } = await linked("socket", { network: "DROPS_UPGRADES" });
+  expect(errors).toEqual([{ code: "REFUSED", why: expect.stringContaining("--link auto") }]);
+});
+
+test("a bad request is refused, and a bad frame ends only its own socket", async () => {
+  const scene = await linked("socket");
+  const polls = (count: number, name: string) =>
+    Array.from({ length: count }, (_, at) => {
+      const ids = { agent_id: { value: name + at }, session_id: name };
+      return `${at} poll ${JSON.stringify({ ...ids, poll_number: 1, acknowledged_command: 0 })}`;
+    }).join("\n");
+  const cases = [
+    ["7 report {", /^7 400 .*BAD_REQUEST/],
+    ["7 register {}", /^7 404 /],
+    [`7 call-reply "${"x".repeat(500_000)}"`, /^7 413 /],
+    ["hello", /malformed/],
+    [`7 report "${"é".repeat(FRAME_BYTES / 2)}"`, /too long/],
+    [polls(FRAME_LINES + 1, "a"), /too long/],
+    [polls(AGENTS_PER_SOCKET, `€${"a".repeat(50)}`), /^0 409 /],
+    [polls(AGENTS_PER_SOCKET + 1, "a"), /too many agents/],
+    [polls(20, `€${"a".repeat(240)}`), /too many agents/],
+  ] as const;
+  for (const [frame, answer] of cases) {
+    const socket = await rawSocket(scene);
+    socket.send(frame);
+    await scene.pass(1_000);
+    expect(socket.heard[1]).toMatch(answer);
+    socket.close();
+  }
+  expect(scene.errors).toEqual([]);
+});
+
+test("a web page gets no socket, and a machine only a few", async () => {
+  const scene = await linked("socket");
+  const fromPage = {
+    as: scene.machine.token,
+    headers: { ...headers, Origin: "https://page.example" },
+  };
+  expect(await scene.deployment.status(PATH, fromPage)).toBe(403);
+  for (let count = 0; count < 6; count++) await rawSocket(scene);
+  expect(scene.sockets.open.size).toBe(4);
+});
+
+test("lines share frames within the limits", () => {
+  const lines = Array.from({ length: 300 }, (_, id) => ({
+    id,
+    head: "200",
+    body: "€ ".repeat(id < 297 ? 1 : 200_000),
+  }));
+  const frames = framesOf(lines);
+  expect(frames.map((frame) => linesOf(frame)?.length)).toEqual([256, 42, 1, 1]);
+  expect(frames.flatMap(linesOf)).toEqual(lines);
+});

@@ -1,0 +1,83 @@
+/** One hibernating WebSocket. Its attachment keeps the caller and the standing polls over sleep. */
+import type { SocketGrant } from "../ports.ts";
+import { AGENTS_PER_SOCKET, framesOf, type Line } from "../protocol/link/frames.ts";
+import type * as link from "../protocol/link/messages.ts";
+
+/** What the relay uses of the platform's WebSocket. */
+export interface PlatformSocket {
+  send(frame: string): void;
+  close(code: number, reason: string): void;
+  serializeAttachment(value: Attachment | null): void;
+  /** Null once the relay has closed the socket. */
+  deserializeAttachment(): Attachment | null;
+}
+
+export interface Attachment {
+  /** The deployment that accepted the socket. Others read no further field. */
+  readonly version: string;
+  readonly grant: SocketGrant & { readonly expiresMs: number };
+  readonly heardMs: number;
+  readonly polls: readonly StandingPoll[];
+}
+
+export interface StandingPoll {
+  readonly lineId: number;
+  readonly request: link.PollRequest;
+}
+
+/** An attachment holds 16,384 bytes. A character takes up to two, the rest of a poll about 150. */
+const IDS_LENGTH_MAX = 5_000;
+const CLOSE_CODE = 4_000;
+
+export class AgentSocket {
+  readonly platform: PlatformSocket;
+  readonly grant: Attachment["grant"];
+  /** By the relay's request id. */
+  readonly polls = new Map<number, StandingPoll>();
+  /** The last sign of life, apart from the pings since the standing polls began. */
+  heardMs: number;
+  readonly #version: string;
+  readonly #unsent: Line[] = [];
+
+  constructor(platform: PlatformSocket, { version, grant, heardMs }: Omit<Attachment, "polls">) {
+    this.platform = platform;
+    this.grant = grant;
+    this.heardMs = heardMs;
+    this.#version = version;
+  }
+
+  /** Whether the attachment could not hold the polls. */
+  get isOverfull(): boolean {
+    let length = 0;
+    for (const { request } of this.polls.values())
+      length += request.agent_id.value.length + request.session_id.length;
+    return length > IDS_LENGTH_MAX || this.polls.size > AGENTS_PER_SOCKET;
+  }
+
+  queue(line: Line): void {
+    this.#unsent.push(line);
+  }
+
+  /** Saves the attachment and sends the queued lines. False: the connection has ended. */
+  flush(): boolean {
+    const { platform, grant, heardMs } = this;
+    const polls = [...this.polls.values()];
+    try {
+      platform.serializeAttachment({ version: this.#version, grant, heardMs, polls });
+      for (const frame of framesOf(this.#unsent.splice(0))) platform.send(frame);
+      return true;
+    } catch {
+      return false;
+    }
+  }
+}
+
+/** The platform lists a socket until its peer has closed too, so this also marks it. */
+export function closeSocket(platform: PlatformSocket, reason: string): void {
+  try {
+    platform.serializeAttachment(null);
+    platform.close(CLOSE_CODE, reason);
+  } catch {
+    // It is closed already.
+  }
+}
