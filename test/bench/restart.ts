@@ -82,7 +82,7 @@ async function fill(framework: BenchFramework): Promise<void> {
 }
 
 /** kill -9 of the process that holds the objects, then a call that needs the master's state. */
-async function killAndCall(cluster: TestCluster): Promise<number> {
+export async function killAndCall(cluster: TestCluster): Promise<number> {
   const name = "control-plane";
   const pid = await until(() => cluster.pidOf(name), { what: () => `${name} runs` });
   process.kill(pid, "SIGKILL");

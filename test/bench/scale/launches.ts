@@ -80,7 +80,7 @@ interface Round {
   readonly until: mesos.TaskState;
 }
 
-class Launcher {
+export class Launcher {
   readonly client: Client;
   readonly #offers: mesos.Offer[] = [];
   #launch = (): void => {};

@@ -2,11 +2,16 @@
 import type { Benchmark } from "../figure.ts";
 import { bill } from "./bill.ts";
 import { launches } from "./launches.ts";
+import { idling, killed } from "./links.ts";
+import { nodeMonth } from "./node-month.ts";
 import { paperExperiment } from "./paper-experiment.ts";
 
 export const scaleParts: readonly Benchmark[] = [
   // Each part starts a cluster of its own.
   ...bill,
+  idling,
+  killed,
+  nodeMonth,
   ...launches,
   ...paperExperiment,
 ];

@@ -1,0 +1,84 @@
+/** What thousands of links cost: to open, to keep, and to get back after a crash. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { until } from "../../e2e/harness.ts";
+import type { Benchmark, Figure, Measured } from "../figure.ts";
+import { killAndCall } from "../restart.ts";
+import { sdkClient } from "./clients.ts";
+import { withScaleCluster } from "./cluster.ts";
+import { Launcher } from "./launches.ts";
+
+const AGENTS = 5_000;
+const SETTLE_MS = 3_000;
+/** Two rounds of pings or polls. */
+const IDLE_MS = 50_000;
+const KILLS = 3;
+
+export const idling: Benchmark = {
+  name: "scale/idle",
+  comparable: true,
+  measure: ({ root, agents: [agents = AGENTS] = [] }) =>
+    withScaleCluster(root, async (cluster) => {
+      const startMs = cluster.cpuMs();
+      const { registrationMs } = await cluster.addAgents(agents);
+      await sleep(SETTLE_MS);
+      const [allMs, doorMs] = [cluster.cpuMs(), cluster.cpuMs("front-door")];
+      await sleep(IDLE_MS);
+      const percent = (ms: number): number => (100 * ms) / IDLE_MS;
+      const idle = `workerd and front door with ${agents} idle agents`;
+      return [
+        {
+          figure: figure(`${agents} agents register and open their links`, "ms", 3_000, "1,000"),
+          samples: [registrationMs],
+          facts: { cpu_ms: allMs - startMs },
+        },
+        {
+          figure: figure(`memory of ${idle}`, "MB", 600, "168"),
+          samples: [cluster.residentMb()],
+          facts: { front_door: cluster.residentMb("front-door") },
+        },
+        {
+          figure: figure(`CPU of ${idle}`, "%", 1),
+          samples: [percent(cluster.cpuMs() - allMs)],
+          facts: { front_door: percent(cluster.cpuMs("front-door") - doorMs) },
+        },
+      ];
+    }),
+};
+
+/** Not comparable: an agent cannot see when its long poll has arrived. */
+export const killed: Benchmark = {
+  name: "scale/kill",
+  measure: ({ agents: [agents = AGENTS] = [] }) =>
+    withScaleCluster(undefined, async (cluster): Promise<Measured[]> => {
+      const { out } = await cluster.addAgents(agents);
+      const launcher = new Launcher(cluster.url, sdkClient);
+      await launcher.run({ tasks: agents, command: "sleep 3600", until: "TASK_RUNNING" });
+      const answered: number[] = [];
+      const back: number[] = [];
+      for (let round = 0; round < KILLS; round++) {
+        await sleep(SETTLE_MS);
+        const [beganMs, lines] = [performance.now(), out.length];
+        answered.push(await killAndCall(cluster));
+        await until(() => out.slice(lines).includes("all sockets are open again"), {
+          what: () => `all agents are back: ${out.at(-1)}`,
+          withinMs: 120_000,
+        });
+        back.push(performance.now() - beganMs);
+      }
+      const metrics = JSON.parse(await (await fetch(`${cluster.url}/metrics/snapshot`)).text());
+      const facts = {
+        agents: metrics["master/slaves_active"],
+        tasks: metrics["master/tasks_running"],
+      };
+      launcher.client.close();
+      const kill = `kill -9 with ${agents} agents and as many tasks`;
+      return [
+        { figure: figure(`${kill} → first answer`, "ms", 1_000, "4,000–8,000"), samples: answered },
+        { figure: figure(`${kill} → all agents poll again`, "ms", 5_000), samples: back, facts },
+      ];
+    }),
+};
+
+function figure(name: string, unit: Figure["unit"], atMost: number, mesos?: string): Figure {
+  return { name, unit, budget: { atMost }, mesos };
+}
