@@ -1,6 +1,7 @@
 /** The parts of `npm run bench -- scale`. */
 import type { Benchmark } from "../figure.ts";
 import { bill } from "./bill.ts";
+import { burst } from "./burst.ts";
 import { launches } from "./launches.ts";
 import { idling, killed } from "./links.ts";
 import { nodeMonth } from "./node-month.ts";
@@ -14,4 +15,5 @@ export const scaleParts: readonly Benchmark[] = [
   nodeMonth,
   ...launches,
   ...paperExperiment,
+  burst,
 ];

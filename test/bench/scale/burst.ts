@@ -1,0 +1,104 @@
+/** One real agent with cgroups behind a real control plane: bursts, and a stream of tasks. */
+
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { readIfReadable } from "../../../agent/containerizer/host/files.ts";
+import {
+  readProcess,
+  TICKS_PER_SECOND,
+} from "../../../agent/containerizer/supervisor/process-table.ts";
+import { newFolder, ROOT, startProcess } from "../../e2e/harness.ts";
+import { requirement } from "../../support/require.ts";
+import { BenchFramework } from "../bench-framework.ts";
+import type { Benchmark, Figure, Measured } from "../figure.ts";
+import { withScaleCluster } from "./cluster.ts";
+
+const BURST = 20;
+const WARM_UP_ROUNDS = 4;
+const ROUNDS = 5;
+const PAUSE_MS = 1_500;
+const STREAM = 100;
+
+const toRunning = (when: string): Figure => ({
+  name: `${BURST} tasks in cgroups on one agent → all RUNNING, ${when}`,
+  unit: "ms",
+  budget: { atMost: 300 },
+  mesos: "800",
+});
+const rate: Figure = {
+  name: `tasks in cgroups on one agent, launch to end, ${STREAM} at once`,
+  unit: "tasks/s",
+  budget: { atLeast: 80 },
+  mesos: "21",
+};
+const cost: Figure = {
+  name: "CPU of such a task, the agent and all its processes",
+  unit: "ms",
+  budget: { atMost: 15 },
+};
+
+export const burst: Benchmark = {
+  name: "scale/burst",
+  comparable: true,
+  async measure({ root }) {
+    const need = requirement("cgroups");
+    if (need.missing) {
+      process.stderr.write(`${need.title("scale/burst")}\n`);
+      return [];
+    }
+    return await withScaleCluster(root, async ({ url }) => {
+      const agent = startProcess(process.execPath, [
+        join(root ?? ROOT, "agent/bin/rimrock-agent.mjs"),
+        ...["--master", url, "--work-dir", newFolder(), "--containerizer", "cgroups"],
+        ...["--resources", "cpus:1000;mem:1000000"],
+      ]);
+      const framework = new BenchFramework(url);
+      const measured = await measureOn(framework, agent.pid);
+      await framework.end();
+      return measured;
+    });
+  },
+};
+
+async function measureOn(framework: BenchFramework, pid: number): Promise<Measured[]> {
+  let number = 0;
+  const rounds = async (count: number, size: number, pauseMs = 0) => {
+    const results = [];
+    for (let round = 0; round < count; round++) {
+      await sleep(pauseMs);
+      const ids = Array.from({ length: size }, () => `task-${number++}`);
+      const [startCpuMs, startMs] = [treeCpuMs(pid), performance.now()];
+      const allMs = async (state: "TASK_RUNNING" | "TASK_FINISHED") =>
+        Math.max(...(await Promise.all(ids.map((id) => framework.reached(id, state))))) - startMs;
+      await framework.launchOnAll(ids.map((id) => ({ id, command: "true" })));
+      results.push({
+        runningMs: await allMs("TASK_RUNNING"),
+        perSecond: (1_000 * size) / (await allMs("TASK_FINISHED")),
+        cpuMs: (treeCpuMs(pid) - startCpuMs) / size,
+      });
+    }
+    return results;
+  };
+  await rounds(WARM_UP_ROUNDS, BURST);
+  const streams = await rounds(3, STREAM);
+  // The agent makes extra spare supervisors only in pauses.
+  const busy = await rounds(ROUNDS, BURST);
+  const rested = await rounds(ROUNDS, BURST, PAUSE_MS);
+  return [
+    { figure: toRunning("without a pause"), samples: busy.map((each) => each.runningMs) },
+    {
+      figure: toRunning("1.5 s after the last burst"),
+      samples: rested.map((each) => each.runningMs),
+    },
+    { figure: rate, samples: streams.map((each) => each.perSecond) },
+    { figure: cost, samples: streams.map((each) => each.cpuMs) },
+  ];
+}
+
+/** Of a process and all its descendants, those that have ended included. */
+function treeCpuMs(pid: number): number {
+  const { userTicks = 0, systemTicks = 0 } = readProcess(pid) ?? {};
+  const children = readIfReadable(`/proc/${pid}/task/${pid}/children`)?.match(/\d+/g) ?? [];
+  const ownMs = (1_000 * (userTicks + systemTicks)) / TICKS_PER_SECOND;
+  return [...children].reduce((sum, child) => sum + treeCpuMs(Number(child)), ownMs);
+}
