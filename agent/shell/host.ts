@@ -3,8 +3,8 @@
  * ports, so production and the simulator run the same code.
  *
  * 1. No effect is performed before its Changes are on disk.
- * 2. Effects are performed in order, but launches follow the other local effects, one per turn of
- *    the event loop, and outgoing effects come last.
+ * 2. Effects are performed in order, but launches follow the other local effects, a few per turn
+ *    of the event loop, and outgoing effects come last.
  * 3. While the disk is full, the commit is retried and no step runs. Any other failed commit ends
  *    the process, because memory is then ahead of the disk.
  */
@@ -57,6 +57,8 @@ export type LocalEffect = Exclude<Effect, OutgoingEffect>;
 
 /** The longest that outgoing effects wait for a launch. */
 const LAUNCH_FIRST_MS = 5;
+/** Launches of one turn share a commit and a report. Each blocks I/O for some milliseconds. */
+const LAUNCHES_PER_TURN = 10;
 const DISK_RETRY_MS = 1_000;
 /** While the disk is full, the agent sends a sign of life after every so many retries. */
 const SIGN_OF_LIFE_RETRIES = 20;
@@ -185,10 +187,8 @@ export class AgentHost {
     else this.#ports.perform(effect);
   }
 
-  /** Starting a process blocks for some milliseconds, so I/O gets a turn between two launches. */
   #launchNext(): void {
-    const next = this.#launches.shift();
-    if (next !== undefined) this.#perform(next);
+    for (const launch of this.#launches.splice(0, LAUNCHES_PER_TURN)) this.#perform(launch);
     if (this.#launches.length > 0) this.#runtime.soon(() => this.#launchNext());
   }
 

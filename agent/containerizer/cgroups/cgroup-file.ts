@@ -1,14 +1,13 @@
 /** Reads and writes cgroup files. They answer in microseconds, so access is synchronous. */
 
 import { closeSync, constants, openSync, readFileSync, writeSync } from "node:fs";
-import { join } from "node:path";
 import type { ResourceStatistics } from "../../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { FileError, ResourceLimits } from "../containerizer.ts";
 import { fileError, tryFile } from "../host/files.ts";
 
 export function readCgroupFile(cgroup: string, name: string): Result<string, FileError> {
-  const path = join(cgroup, name);
+  const path = `${cgroup}/${name}`;
   return tryFile("read", path, () => readFileSync(path, "utf8"));
 }
 
@@ -18,7 +17,7 @@ export function writeCgroupFile(
   name: string,
   ...values: readonly (string | number)[]
 ): Result<void, FileError> {
-  const path = join(cgroup, name);
+  const path = `${cgroup}/${name}`;
   let value = values[0];
   try {
     // No O_CREAT: a file that the kernel does not provide is an error.

@@ -111,7 +111,7 @@ export function controllersOf(hierarchy: Hierarchy): readonly ControllerName[] {
 export function directoriesOf(hierarchy: Hierarchy, name: string): readonly string[] {
   if (hierarchy.version === 2) return [join(hierarchy.root, name)];
   const roots = new Set([...hierarchy.roots.values(), ...hierarchy.others]);
-  return [...roots].map((root) => join(root, name));
+  return [...roots].map((root) => `${root}/${name}`);
 }
 
 /** A cgroup's directory for one controller, which the host must have. */
@@ -143,7 +143,7 @@ const LIMITED: readonly ControllerName[] = ["cpu", "memory", "pids"];
 export function leavesOf(hierarchy: Hierarchy, name: string): readonly string[] {
   if (hierarchy.version === 2) return [join(hierarchy.root, name, LEAF)];
   const limited = LIMITED.flatMap((controller) => hierarchy.roots.get(controller) ?? []);
-  return [...new Set(limited)].map((root) => join(root, name, LEAF));
+  return [...new Set(limited)].map((root) => `${root}/${name}/${LEAF}`);
 }
 
 /** The files that enter a container's cgroups. CPU is last, because it throttles the rest. */
@@ -154,10 +154,10 @@ export function joinFilesOf(
 ): readonly string[] {
   const leaves = new Set(hasLimits ? leavesOf(hierarchy, name) : []);
   const own = (directory: string): string => {
-    const leaf = join(directory, LEAF);
+    const leaf = `${directory}/${LEAF}`;
     return leaves.has(leaf) ? leaf : directory;
   };
   const last = directoryOf(hierarchy, "cpu", name);
   const others = directoriesOf(hierarchy, name).filter((directory) => directory !== last);
-  return [...others, last].map((directory) => join(own(directory), JOIN_FILE[hierarchy.version]));
+  return [...others, last].map((directory) => `${own(directory)}/${JOIN_FILE[hierarchy.version]}`);
 }

@@ -1,5 +1,5 @@
 /** Creates cgroups with their parents, sets their limits, and removes them. */
-import { mkdirSync, readFileSync, rmdirSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
@@ -65,8 +65,9 @@ function makeWithParents(directory: string): void {
 function inheritCpuset(hierarchy: Hierarchy, name: string): Result<void, FileError> {
   const others = hierarchy.version === 1 ? hierarchy.others : [];
   for (const root of others) {
-    const present = readCgroupFile(join(root, name), "cpuset.cpus");
     // Only the cpuset tree has this file.
+    if (!existsSync(join(root, name, "cpuset.cpus"))) continue;
+    const present = readCgroupFile(join(root, name), "cpuset.cpus");
     if (!present.ok || present.value.trim() !== "") continue;
     const shared = inheritDownTo(root, name);
     if (!shared.ok) return shared;
@@ -150,7 +151,10 @@ function delegate(
 
 /** Idempotent. Gives up on a busy directory after half a second, and leaves it empty. */
 export async function removeCgroup(hierarchy: Hierarchy, name: string): Promise<void> {
+  for (const leaf of leavesOf(hierarchy, name)) removed(leaf);
   for (const directory of directoriesOf(hierarchy, name)) {
+    // Few cgroups have other children.
+    if (removed(directory)) continue;
     for (let tries = 0; tries < REMOVE_TRIES && !cgroupsIn(directory).every(removed); tries++) {
       await sleep(REMOVE_PAUSE_MS);
     }

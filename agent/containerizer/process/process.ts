@@ -83,7 +83,10 @@ class ProcessIsolation implements Isolation {
   async release(): Promise<void> {}
 
   async #members(container: Confined): Promise<readonly ProcessStat[]> {
-    return membersOf(container, await this.#table.snapshot());
+    return membersOf(
+      container,
+      await this.#table.snapshot(container.started?.supervisor.startTicks),
+    );
   }
 }
 

@@ -1,7 +1,7 @@
 /**
  * Builds the argv that the command shell execs. Every step is an exec, so only the command remains:
  *
- *   [nsenter → sh →] [setpriv → [setpriv →] sh →] [env →] [script: see terminal.ts →] the command
+ *   [nsenter → sh →] [setpriv → [setpriv →] [sh →]] [env →] [script: terminal.ts →] the command
  *
  * nsenter is used only for nested containers, and stays as the parent. setpriv is used only if the
  * user or privileges change. The command shell starts under setsid, so that a task's `kill 0`
@@ -10,6 +10,7 @@
 import { basename } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { Account, ContainerSpec, LaunchError, RootFileSystem } from "../containerizer.ts";
+import { SYSTEM_PATH } from "../host/programs.ts";
 import { findProgram, type HostTools } from "./host-tools.ts";
 import type { Entry } from "./isolation.ts";
 import { CONTAINER_MARK } from "./process-table.ts";
@@ -36,6 +37,8 @@ const SHELL_OWN = new RegExp(
   "^(?:IFS|OPTIND|OPTARG|PPID|E?UID|GROUPS|RANDOM|SECONDS|LINENO|HISTCMD|SHELLOPTS|SHLVL|DIRSTACK|" +
     "FUNCNAME|PS4|EPOCH\\w*|BASH\\w*|COMP_\\w+|_|RIMROCK_ENV_\\w+)$",
 );
+
+const INERT_NAME = /^(?:(?:MESOS|MARATHON|RIMROCK|PORT)_\w+|PORT(?:S|\d*)|HOST|TRACEPARENT)=/;
 
 /** The kernel's limit for one argument or variable, including its NUL (MAX_ARG_STRLEN). */
 const WORD_BYTES_MAX = 131_072;
@@ -64,13 +67,21 @@ export function commandLine(plan: CommandPlan): Result<CommandLine, LaunchError>
   const session = inner.length === 0 ? [] : [tools.setsid];
   const become = [String(exported.length), ...session, ...command];
   const line =
-    wrapped.length === 0
-      ? { exported, argv: command }
+    wrapped.length === 0 || (inner.length === 0 && exported.every(isInert))
+      ? { exported, argv: [...wrapped, ...command] }
       : {
           exported: exported.map((variable, index) => `RIMROCK_ENV_${index}=${variable}`),
           argv: [...wrapped, tools.sh, "-c", BECOME_SCRIPT, "sh", ...become],
         };
   return isTooLong(line) ? err({ code: "SPAWN_FAILED", path: tools.sh, errno: "E2BIG" }) : ok(line);
+}
+
+/**
+ * Whether privileged programs may see this NAME=value, because neither they, the loader nor the C
+ * library obey it. Any other variable costs a shell that exports it after they have run.
+ */
+function isInert(variable: string): boolean {
+  return variable === `PATH=${SYSTEM_PATH}` || INERT_NAME.test(variable);
 }
 
 /** The host's programs are unreachable after the root changes, so the last shell does the rest. */

@@ -4,7 +4,7 @@
  * halfway through sending it.
  *
  * 1. Steps with the agent's privileges either run before the container's environment is exported,
- *    or get it under names that no program interprets (`BECOME_SCRIPT`).
+ *    or get it under names that no program interprets (`BECOME_SCRIPT`, `isInert`).
  * 2. `ready` is written before the command runs, and after every step that can fail but rlimits.
  */
 import type { CommandLine } from "./command-line.ts";

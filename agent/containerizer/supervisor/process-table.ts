@@ -1,8 +1,8 @@
 /** Reads the process table from /proc, in slices so that a large one does not block the agent. */
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { endianness } from "node:os";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { errnoOf } from "../host/files.ts";
+import { errnoOf, ignoreErrors } from "../host/files.ts";
 
 /** The environment variable that names a process's container. */
 export const CONTAINER_MARK = "RIMROCK_CONTAINER_ID";
@@ -32,7 +32,7 @@ export function parseStat(line: string): ProcessStat | undefined {
   const pid = Number.parseInt(line, 10);
   if (close < 0 || Number.isNaN(pid)) return undefined;
   // proc(5) numbers `state` as field 3, so field n has index n - 3 here.
-  const fields = line.slice(close + 2).split(" ");
+  const fields = line.slice(close + 2).split(" ", 22);
   const field = (number: number): number => Number(fields[number - 3]);
   const startTicks = field(22);
   if (!Number.isInteger(startTicks)) return undefined;
@@ -85,9 +85,13 @@ export function bootId(): string {
 /** Snapshots of all processes; callers that ask in the same turn share one. */
 export class ProcessTable {
   #pending: Promise<readonly ProcessStat[]> | undefined;
+  #sinceTicks = Number.POSITIVE_INFINITY;
+  /** By name in /proc, as of the last scan. A process that reuses a PID gets another inode. */
+  #births = new Map<string, { readonly inode: number; readonly startTicks: number }>();
 
-  /** The snapshot is never older than the call. */
-  snapshot(): Promise<readonly ProcessStat[]> {
+  /** Never older than the call. It may omit the processes that started before `sinceTicks`. */
+  snapshot(sinceTicks = 0): Promise<readonly ProcessStat[]> {
+    this.#sinceTicks = Math.min(this.#sinceTicks, sinceTicks);
     this.#pending ??= this.#read();
     return this.#pending;
   }
@@ -96,6 +100,9 @@ export class ProcessTable {
     await nextTurn();
     // A later caller needs a new scan: this one could miss a process that it is looking for.
     this.#pending = undefined;
+    const [sinceTicks, births] = [this.#sinceTicks, this.#births];
+    this.#sinceTicks = Number.POSITIVE_INFINITY;
+    this.#births = new Map();
     const processes: ProcessStat[] = [];
     let read = 0;
     const names = readdirSync("/proc");
@@ -103,9 +110,17 @@ export class ProcessTable {
     for (const name of names) {
       const first = name.charCodeAt(0);
       if (first < 48 || first > 57 || skipped.has(name)) continue;
-      const process = readProcess(Number(name));
-      if (process !== undefined) processes.push(process);
       if (++read % PROCESSES_PER_SLICE === 0) await nextTurn();
+      const inode = ignoreErrors(() => statSync(`/proc/${name}`).ino) ?? Number.NaN;
+      const birth = births.get(name);
+      if (birth?.inode === inode && birth.startTicks < sinceTicks) {
+        this.#births.set(name, birth);
+        continue;
+      }
+      const process = readProcess(Number(name));
+      if (process === undefined) continue;
+      this.#births.set(name, { inode, startTicks: process.startTicks });
+      processes.push(process);
     }
     return processes;
   }

@@ -215,6 +215,8 @@ export class Records {
   }
 
   limited(id: ContainerId): Limitation | undefined {
+    // Most containers have none, and a failed read builds an error.
+    if (!existsSync(`${this.pathOf(id)}.limited`)) return undefined;
     const text = this.#read(id, ".limited");
     if (text === undefined) return undefined;
     const [reason, message = ""] = text.split("\n");
@@ -228,7 +230,8 @@ export class Records {
 
   /** Removes `.started` last, so that recovery finds the rest after a crash. */
   remove(id: ContainerId): void {
-    const paths = SUFFIXES.toReversed().map((suffix) => this.pathOf(id) + suffix);
+    const record = this.pathOf(id);
+    const paths = SUFFIXES.toReversed().map((suffix) => record + suffix);
     // Most do not exist, and `rmSync` builds an error for each of those.
     for (const path of paths.filter(existsSync)) rmSync(path, { force: true });
   }

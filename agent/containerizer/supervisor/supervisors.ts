@@ -1,6 +1,6 @@
 /** Provides a new container's supervisor, spare or fresh, with its records and output in place. */
 import { randomUUID } from "node:crypto";
-import { closeSync, openSync, readFileSync } from "node:fs";
+import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
@@ -14,6 +14,7 @@ import type { Entry, Setup } from "./isolation.ts";
 import { openOutput, placeOutput } from "./output.ts";
 import { readProcess } from "./process-table.ts";
 import type { Records, StartedRecord } from "./records.ts";
+import { SpareDemand } from "./spare-demand.ts";
 import {
   type Supervisor,
   type SupervisorKind,
@@ -33,13 +34,15 @@ export interface Provided {
 export class Supervisors {
   readonly #records: Records;
   readonly #spares: Spares;
+  readonly #demand: SpareDemand;
   /** The number of launches whose command has not started yet. */
   #starting = 0;
   #refill: NodeJS.Timeout | undefined;
 
   constructor(records: Records, spares: number) {
     this.#records = records;
-    this.#spares = new Spares(records, spares);
+    this.#demand = new SpareDemand(spares);
+    this.#spares = new Spares(records, this.#demand);
   }
 
   /** The container's id must be reserved. An error leaves no supervisor behind. */
@@ -62,18 +65,22 @@ export class Supervisors {
     this.#refill ??= setTimeout(() => {
       this.#refill = undefined;
       // Otherwise the launches in progress trigger the refill.
-      if (this.#starting === 0) this.#spares.refill(tools);
+      if (this.#starting > 0) return;
+      this.#demand.settled(() => this.#spares.refill(tools));
     }, REFILL_AFTER_MS).unref();
   }
 
   close(): void {
     clearTimeout(this.#refill);
+    this.#demand.close();
     this.#spares.close();
   }
 
   #takeSpare({ spec, account, entry }: CommandPlan): Spare | undefined {
     const descriptors = entry.space?.descriptors ?? [];
     if (spec.streams !== undefined || descriptors.length > 0) return undefined;
+    // A fetch has written to it.
+    if (existsSync(`${spec.sandboxDirectory}/stderr`)) return undefined;
     const spare = this.#spares.take(kindOf(entry));
     if (spare === undefined) return undefined;
     const isPlaced = placeOutput(spec.sandboxDirectory, spare.output, entry.owner ?? account);
@@ -129,7 +136,7 @@ function kindOf(entry: Entry): SupervisorKind {
 // 3. They start one at a time, and only while no launch is in progress (`refill`).
 // 4. They exit on `close`, or when the agent dies.
 
-/** Tasks often come in pairs. */
+/** Outside bursts. Tasks often come in pairs. */
 export const SPARE_SUPERVISORS = 2;
 /** Switch kinds after this many consecutive requests for another one. */
 const OTHERS_MIN = 3;
@@ -161,17 +168,16 @@ interface Waiting extends Spare {
 
 export class Spares {
   readonly #records: Records;
-  readonly #count: number;
+  readonly #demand: SpareDemand;
   #waiting: Waiting[] = [];
   #wanted: SupervisorKind | undefined;
   #others = 0;
   #isMaking = false;
   #isClosed = false;
 
-  /** `count`: how many to keep; 0 disables spares. */
-  constructor(records: Records, count: number) {
+  constructor(records: Records, demand: SpareDemand) {
     this.#records = records;
-    this.#count = count;
+    this.#demand = demand;
   }
 
   take(kind: SupervisorKind): Spare | undefined {
@@ -179,8 +185,10 @@ export class Spares {
     const isWanted = this.#wanted !== undefined && keyOf(this.#wanted) === key;
     this.#others = isWanted ? 0 : this.#others + 1;
     if (this.#wanted === undefined || this.#others >= OTHERS_MIN) this.#wanted = kind;
+    this.#demand.launched();
     for (;;) {
-      const at = this.#waiting.findIndex((waiting) => waiting.key === key);
+      // Take the newest: the search for a container's processes skips all older ones.
+      const at = this.#waiting.findLastIndex((waiting) => waiting.key === key);
       const [spare] = at < 0 ? [] : this.#waiting.splice(at, 1);
       if (spare === undefined) return undefined;
       if (isUsable(spare, kind)) return spare;
@@ -194,7 +202,8 @@ export class Spares {
     if (kind === undefined || this.#isMaking || this.#isClosed) return;
     const key = keyOf(kind);
     for (const other of this.#waiting.filter((waiting) => waiting.key !== key)) this.#drop(other);
-    if (this.#waiting.length >= this.#count) return;
+    for (const surplus of this.#waiting.slice(this.#demand.toKeep)) this.#drop(surplus);
+    if (this.#waiting.length >= this.#demand.toMake) return;
     this.#isMaking = true;
     setImmediate(() => {
       void this.#make(kind, tools).then((isMade) => {

@@ -1,5 +1,5 @@
 /** Lists and kills a cgroup's processes. In v1 this uses the freezer hierarchy. */
-import { readdirSync } from "node:fs";
+import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { ok } from "../../../../worker/std/result.ts";
 import { signalProcess } from "../../supervisor/isolation.ts";
@@ -31,6 +31,8 @@ export function processesIn(cgroup: string): readonly number[] {
 /** The cgroup and all below it, the deepest first: the order in which they can be removed. */
 export function cgroupsIn(cgroup: string): readonly string[] {
   try {
+    // Each child adds a link. Listing a cgroup's dozens of files costs several times as much.
+    if (statSync(cgroup).nlink === 2) return [cgroup];
     const below = readdirSync(cgroup, { withFileTypes: true })
       .filter((entry) => entry.isDirectory())
       .flatMap((entry) => cgroupsIn(join(cgroup, entry.name)));

@@ -8,7 +8,6 @@ import {
   type CgroupVersion,
   type Controller,
   optionalAmount,
-  parseCounters,
   readAmount,
   readCounters,
   writeCgroupFiles,
@@ -255,5 +254,6 @@ export class OutOfMemoryWatch {
 
 /** Since Linux 4.13. If it is unavailable, every poll inspects every container. */
 function machineCount(): number | undefined {
-  return parseCounters(readIfReadable("/proc/vmstat") ?? "").get("oom_kill");
+  const [, count] = /^oom_kill (\d+)$/m.exec(readIfReadable("/proc/vmstat") ?? "") ?? [];
+  return count === undefined ? undefined : Number(count);
 }

@@ -260,7 +260,8 @@ export function isWithin(path: string, folder: string): boolean {
 /** Resolves symlinks in the part of the path that exists. */
 export function realPath(path: string): string {
   try {
-    return realpathSync(path);
+    // Node's own version builds a `Stats` for every component.
+    return realpathSync.native(path);
   } catch {
     const parent = dirname(path);
     return parent === path ? path : join(realPath(parent), path.slice(parent.length));

@@ -138,6 +138,20 @@ export const spareChecks: Checks = {
       assert.equal(output(spec, "stderr"), "");
     }),
 
+  "after a burst, spares wait for another, whose commands keep their own output and status": (
+    kind,
+  ) =>
+    inLab(kind, async (lab) => {
+      const codes = [1, 2, 3, 4, 5];
+      const burst = () => Promise.all(codes.map((code) => run(lab, `echo ${code}; exit ${code}`)));
+      await burst();
+      await until("spares wait", () => spares(lab).length === codes.length);
+      assert.deepEqual(
+        (await burst()).map(({ stdout, termination }) => [stdout, termination]),
+        codes.map((code) => [`${code}\n`, exits(code)]),
+      );
+    }),
+
   "arguments and variables pass through a spare unchanged": (kind) =>
     inLab(kind, async (lab) => {
       const ascii = Array.from({ length: 127 }, (_, code) => String.fromCharCode(code + 1));
