@@ -184,17 +184,18 @@ function serveUpgrades(
   state: AgentState,
   host: AgentRunner["host"],
 ): Upgrader {
-  reportToGuard({
-    isRegistered: () => state.link.state !== "UNREGISTERED",
-    leave: () => host.leave({ type: "SIGNAL" }),
-  });
   const restart = (): boolean => {
     if (state.exitWhenEmpty !== undefined) return false;
     host.leave({ type: "UPGRADE" });
     return true;
   };
   const poster = createPoster(config.master, outward, config.headers);
-  return new Upgrader({ ...upgrade, poster, restart, log });
+  const upgrader = new Upgrader({ ...upgrade, poster, restart, log });
+  reportToGuard({
+    isRegistered: () => upgrader.wasReached && state.link.state !== "UNREGISTERED",
+    leave: () => host.leave({ type: "SIGNAL" }),
+  });
+  return upgrader;
 }
 
 /** The link and the DNS server share the machine's token. */

@@ -4,7 +4,7 @@
  */
 
 export const TRIAL_VARIABLE = "RIMROCK_ON_TRIAL";
-/** Repeated while the agent is registered. */
+/** Repeated while the agent is registered, once a call has reached it. */
 export const REGISTERED = "REGISTERED";
 /** The machine's owner or the master has ended the agent, so the old one must not start. */
 export const DISMISSED = "DISMISSED";

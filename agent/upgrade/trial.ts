@@ -106,7 +106,10 @@ function watch(child: ChildProcess, { timeoutMs, trialMs }: TrialPlan): Promise<
     setTimeout(() => child.kill("SIGKILL"), STOP_MS).unref();
   };
   const silence = setTimeout(() => {
-    const what = registeredMs === undefined ? "did not register within" : "hung or was cut off for";
+    const what =
+      registeredMs === undefined
+        ? "did not register and get a call within"
+        : "hung or was cut off for";
     end(failed(`the new agent ${what} ${formatDuration(timeoutMs)}`));
   }, timeoutMs);
   const stop = (): void => end({ type: "STOPPED", exitCode: 0 });

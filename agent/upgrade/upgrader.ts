@@ -30,6 +30,8 @@ interface UpgraderOptions extends UpgradeContext {
 const QUOTED_LENGTH_MAX = 500;
 
 export class Upgrader {
+  /** A call has arrived, so the control plane could also upgrade this agent again. */
+  wasReached = false;
   readonly #options: UpgraderOptions;
   /** The digest that an upgrade in progress leads to. */
   #target: string | undefined;
@@ -45,6 +47,7 @@ export class Upgrader {
 
   /** The control plane has authorized and validated the call. Repeating it is harmless. */
   answer({ start }: link.UpgradeCall): Answer {
+    this.wasReached = true;
     const { installation, obstacle } = this.#options;
     const { sha256 } = installation;
     if (start !== undefined && start.sha256 !== (this.#target ?? sha256)) {

@@ -52,6 +52,11 @@ export async function startPolicy(origin: string): Promise<string> {
         .on("error", () => answer.destroy())
         .pipe(answer.writeHead(got.statusCode ?? 502, got.headers)),
     );
+    // Like many proxies, it carries no WebSockets.
+    sent.on("upgrade", (_got, socket) => {
+      socket.destroy();
+      answer.writeHead(400).end();
+    });
     return asked.pipe(sent.on("error", () => answer.destroy()));
   }).listen(0, "127.0.0.1");
   onTestFinished(() => server.close().closeAllConnections());

@@ -118,7 +118,7 @@ export class Operator {
     return this.#client.get(upgradeEndpoint(agentId), options);
   }
 
-  /** Resolves when the agent has begun. It finishes, or goes back, by itself. */
+  /** Resolves when the agent has begun. Poll `upgradeStatus` then, or it goes back. */
   upgradeAgent(
     agentId: string,
     message: link.Upgrade,

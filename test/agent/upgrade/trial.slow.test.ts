@@ -30,7 +30,7 @@ test("a candidate that stays registered replaces the agent, which restarts", asy
 test.each([
   ["exits quietly", "", {}, /ended with status 0/],
   ["crashes later", 'process.send("REGISTERED"); process.kill(process.pid, 9);', {}, /SIGKILL/],
-  ["never registers", HANGS, { timeoutMs: 100 }, /did not register within 100ms/],
+  ["never registers", HANGS, { timeoutMs: 100 }, /did not register .* within 100ms/],
   // On a slow machine it may not get that far.
   ["hangs later", `process.send("REGISTERED"); ${HANGS}`, { timeoutMs: 400, trialMs: 1 }, /400ms/],
 ])("the old agent runs again if the candidate %s", async (_how, script, times, why) => {
