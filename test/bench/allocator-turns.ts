@@ -25,13 +25,18 @@ export function turnsOf(megabytes: () => number): readonly Measured[] {
 function offered(name: string, shape: Shape, megabytes: () => number): Measured {
   const before = megabytes();
   const cluster = new BenchCluster(shape);
+  const cycles = repeatedCycles(cluster);
+  return report(name, shape, { cycles, heapMb: megabytes() - before });
+}
+
+/** Offers all agents again and again. The first cycle compiles the code, and does not count. */
+export function repeatedCycles(cluster: BenchCluster): readonly Cycle[] {
   cluster.wantOffers();
   cluster.cycle();
-  const cycles = Array.from({ length: RUNS }, () => {
+  return Array.from({ length: RUNS }, () => {
     cluster.endOffers();
     return cluster.cycle();
   });
-  return report(name, shape, { cycles, heapMb: megabytes() - before });
 }
 
 function freed(megabytes: () => number): Measured {

@@ -19,7 +19,7 @@ export interface Workload {
   readonly run: (cycle: EngineCycle, cluster: BenchCluster) => number;
 }
 
-function offerAll(cycle: EngineCycle): number {
+export function offerAll(cycle: EngineCycle): number {
   const tookMs = cycle.askAll();
   cycle.takeBack({ isRefused: false });
   cycle.clearQueue();

@@ -6,11 +6,10 @@
  * what, caps and slicing off, without offer rows. The second is the master's turns until nothing
  * waits: with offer rows, Changes and messages, and what a turn may do at most (`turns.ts`).
  */
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
 import { turnsOf } from "./allocator-turns.ts";
 import { prepare, type Workload, workloads } from "./allocator-workloads.ts";
 import { type Benchmark, type Figure, type Measured, median } from "./figure.ts";
+import { collector, megabytes } from "./heap.ts";
 
 /** Runs that are not counted, as many as take so long: the code is to be compiled before. */
 const WARM_UP_RUNS = 3;
@@ -21,7 +20,7 @@ export const allocator: Benchmark = {
   async measure(): Promise<readonly Measured[]> {
     const gc = collector();
     const measured = workloads.map((workload) => {
-      const each = measure(workload, gc);
+      const each = measureEngine(workload, gc);
       // All together take minutes.
       console.error(`${each.figure.name}: ${median(each.samples).toFixed(2)} ms`);
       return each;
@@ -30,7 +29,7 @@ export const allocator: Benchmark = {
   },
 };
 
-function measure(workload: Workload, gc: () => void): Measured {
+export function measureEngine(workload: Workload, gc: () => void): Measured {
   const { name, shape, run, budgetMs, mesos } = workload;
   const before = megabytes(gc);
   const { cluster, cycle } = prepare(workload);
@@ -48,17 +47,4 @@ function measure(workload: Workload, gc: () => void): Measured {
   };
   const facts = { heap_mb: Math.round(heapMb) };
   return { figure, samples, workload: { name, agents, frameworks }, facts };
-}
-
-/** What the process has after a collection, array buffers included. */
-function megabytes(gc: () => void): number {
-  gc();
-  const { heapUsed, arrayBuffers } = process.memoryUsage();
-  return (heapUsed + arrayBuffers) / 2 ** 20;
-}
-
-function collector(): () => void {
-  setFlagsFromString("--expose-gc");
-  // The function appears in contexts that are made after the flag was set.
-  return runInNewContext("gc") as () => void;
 }

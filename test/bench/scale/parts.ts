@@ -2,6 +2,8 @@
 import type { Benchmark } from "../figure.ts";
 import { bill } from "./bill.ts";
 import { burst } from "./burst.ts";
+import { cycle } from "./cycle.ts";
+import { heaps, teardown } from "./heap.ts";
 import { launches } from "./launches.ts";
 import { idling, killed } from "./links.ts";
 import { nodeMonth } from "./node-month.ts";
@@ -16,4 +18,7 @@ export const scaleParts: readonly Benchmark[] = [
   ...launches,
   ...paperExperiment,
   burst,
+  ...heaps,
+  teardown,
+  cycle,
 ];
