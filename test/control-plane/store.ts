@@ -34,6 +34,10 @@ export class MemoryStore implements WholeStore {
 
   async migrate(): Promise<void> {}
 
+  stream() {
+    return this.load();
+  }
+
   load() {
     return this.disk.rows();
   }

@@ -283,7 +283,7 @@ const decline: Honest = ({ dice, state }) => {
 };
 
 const acknowledge: Honest = ({ dice, state }) => {
-  const waiting = [...state.tables.update.values()].filter((row) => !row.acknowledged);
+  const waiting = [...state.tables.update.values()];
   const update = dice.pick(waiting);
   const framework = update && state.tables.framework.get(update.frameworkId);
   if (update === undefined || framework === undefined) return undefined;

@@ -8,7 +8,7 @@
  *    inverse offer is the only one for a connected framework and a connected agent whose machine is
  *    scheduled for maintenance.
  * 3. A role over its limit for a resource is offered no more of it, nor are its descendants.
- * 4. A task's updates are in order: acknowledged ones first, none after a terminal one. Every
+ * 4. A task's updates are in order: none is acknowledged, none follows a terminal one. Every
  *    update has its task, and every task its body, framework and agent.
  * 5. A framework has one live stream when it is connected and none otherwise.
  * 6. `load(save(state))` equals `state`: see `reload`.
@@ -165,11 +165,10 @@ function* checkUpdates(state: MasterState): Generator<Violation> {
     const updates = state.index.updatesOfTask(`${task.frameworkId}/${task.id}`);
     for (const [at, update] of updates.entries()) {
       const before = updates[at - 1];
-      if (before === undefined) continue;
-      if (update.acknowledged && !before.acknowledged) {
-        yield { invariant: 4, fact: `update ${update.uuid} overtook another` };
+      if (state.acknowledged.get(task.seq)?.split(",").includes(update.uuid)) {
+        yield { invariant: 4, fact: `update ${update.uuid} waits although it is acknowledged` };
       }
-      if (isTerminal(before.state)) {
+      if (before !== undefined && isTerminal(before.state)) {
         yield { invariant: 4, fact: `update ${update.uuid} follows a terminal one` };
       }
     }

@@ -5,12 +5,13 @@ import { type ColdReader, ColdStore } from "./state/cold.ts";
 import { Filters } from "./state/filters.ts";
 import { Index } from "./state/index.ts";
 import { LastOffers } from "./state/last-offers.ts";
+import { leanRows } from "./state/lean-rows.ts";
 import { Outflow } from "./state/outflow.ts";
 import type { CounterName, Rows, TableName } from "./state/rows.ts";
 import { expectsTaskLost } from "./state/rows.ts";
 import { defaultSettings, type MasterSettings } from "./state/settings.ts";
-import { leanAgentRow, SharedValues } from "./state/shared-values.ts";
-import { counterNames, type MasterState, type StoredRows } from "./state/state.ts";
+import { SharedValues } from "./state/shared-values.ts";
+import { counterNames, type MasterState, type RowStreams } from "./state/state.ts";
 import { keyOf, type Tables, tableNames } from "./state/tables.ts";
 
 interface StateOptions {
@@ -24,13 +25,13 @@ export function createState(options: StateOptions): MasterState {
 }
 
 /** The state as it was stored. Its first step must be RESTARTED. */
-export function loadState(rows: StoredRows, options: StateOptions): MasterState {
+export function loadState(rows: RowStreams, options: StateOptions): MasterState {
   const changes: Change[] = [];
   const record = (change: Change): void => {
     state.changes.push(change);
     follow(state, change);
   };
-  const tables = createTables(record);
+  const tables = createTables(record, () => state);
   const settings = options.settings ?? defaultSettings;
   const filters = new Filters((client, agent) => allocation.filtersChanged(client, agent));
   const allocation: Allocation = new Allocation(tables, filters, settings);
@@ -47,24 +48,27 @@ export function loadState(rows: StoredRows, options: StateOptions): MasterState 
     changes,
     startedMs: 0,
     next: new Map(),
+    acknowledged: new Map(),
     withheldCommands: new Map(),
     taskTextRelays: new Set(),
     completedCounts: new Map(),
   };
-  const commands = [...(rows.command ?? []), ...launchCommands(rows)];
-  // Parsing JSON has duplicated the values that agents share.
-  const agents = rows.agent?.map((row) => leanAgentRow(row, state.shared));
-  const loaded: StoredRows = { ...rows, command: commands, agent: agents };
-  for (const name of tableNames) loadTable(state, name, loaded[name] ?? []);
+  for (const name of tableNames) {
+    if (name !== "command") loadTable(state, name, rows[name] ?? []);
+    else loadTable(state, name, [...(rows.command ?? []), ...launchCommands(tables)]);
+  }
   for (const name of counterNames) {
     state.next.set(name, tables.counter.get(name)?.reserved ?? firstNumber(name));
   }
   return state;
 }
 
-function createTables(record: Recorder): Tables {
-  const table = <T extends TableName>(name: T): Table<Rows[T]> =>
-    new Table<Rows[T]>({ name, keyOf: keyOf[name], record });
+function createTables(record: Recorder, state: () => MasterState): Tables {
+  const table = <T extends TableName>(name: T): Table<Rows[T]> => {
+    const leanRow = leanRows[name];
+    const lean = leanRow && ((row: Rows[T], before?: Rows[T]) => leanRow(row, state(), before));
+    return new Table<Rows[T]>({ name, keyOf: keyOf[name], record, lean });
+  };
   return {
     cluster: table("cluster"),
     counter: table("counter"),
@@ -99,13 +103,10 @@ function createTables(record: Recorder): Tables {
 function loadTable<T extends TableName>(
   state: MasterState,
   name: T,
-  rows: readonly Rows[T][],
+  rows: Iterable<Rows[T]>,
 ): void {
-  const table = state.tables[name];
-  table.load(rows);
-  for (const row of table.values()) {
-    follow(state, { table: name, key: keyOf[name](row), before: undefined, after: row });
-  }
+  for (const [key, after] of state.tables[name].load(rows))
+    follow(state, { table: name, key, before: undefined, after });
 }
 
 /** The order matters: the allocation reads the indexes that are updated before it. */
@@ -117,10 +118,15 @@ function follow(state: MasterState, change: Change): void {
 }
 
 /** Rebuilds the launches of tasks without an update. Agents skip duplicates by their number. */
-function launchCommands({ task: tasks = [], framework = [] }: StoredRows): Rows["command"][] {
+function launchCommands({ task: tasks, framework }: Tables): Rows["command"][] {
   const commands = new Map<number, Rows["command"]>();
-  const expectLost = new Set(framework.filter(expectsTaskLost).map(({ id }) => id));
-  for (const task of tasks) {
+  const expectLost = new Set(
+    framework
+      .rows()
+      .filter(expectsTaskLost)
+      .map(({ id }) => id),
+  );
+  for (const task of tasks.values()) {
     const { run: seq, agentId, frameworkId, id, group } = task;
     if (task.statusState !== "TASK_STAGING" || isTerminal(task.state)) continue;
     if (task.isAdopted) continue;

@@ -67,6 +67,7 @@ type Marks = ReturnType<typeof marksOf>;
 function marksOf(state: MasterState) {
   return {
     undoFilters: state.filters.record(),
+    acknowledged: new Map(state.acknowledged),
     next: new Map(state.next),
     allocation: allocationOf(state).marks(),
     lastOffers: state.lastOffers.marks(),
@@ -79,6 +80,7 @@ function restore(state: MasterState, marks: Marks): void {
   state.changes = [];
   for (const [name, next] of marks.next) state.next.set(name, next);
   state.completedCounts.clear();
+  state.acknowledged = marks.acknowledged;
   marks.undoFilters();
   allocationOf(state).restore(marks.allocation);
   state.lastOffers.restore(marks.lastOffers);

@@ -52,7 +52,7 @@ export class Life {
     const { store, runtime } = ports;
     const beganMs = runtime.monotonicMs();
     this.#ports = ports;
-    this.state = loadState(store.load(), { cold: store.cold, settings });
+    this.state = loadState(store.stream(), { cold: store.cold, settings });
     this.recorder = new Recorder(ports, this.state, onInput);
     this.vitals.fetched(runtime.monotonicMs() - beganMs);
   }

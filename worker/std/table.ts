@@ -22,15 +22,25 @@ export interface Change {
 
 export type Recorder = (change: Change) => void;
 
+interface TableOptions<R, K> {
+  readonly name: string;
+  readonly keyOf: (row: R) => K;
+  readonly record: Recorder;
+  /** Returns an equal row that takes less memory, which the table keeps instead. */
+  readonly lean?: ((row: R, before: R | undefined) => R) | undefined;
+}
+
 export class Table<R extends Row, K extends string = string> {
   readonly #rows = new Map<K, R>();
   #list: readonly R[] | undefined;
   #isUnsorted = false;
   readonly #record: Recorder;
+  readonly #lean: TableOptions<R, K>["lean"];
   readonly #keyOf: (row: R) => K;
   readonly name: string;
 
-  constructor(options: { name: string; keyOf: (row: R) => K; record: Recorder }) {
+  constructor(options: TableOptions<R, K>) {
+    this.#lean = options.lean;
     this.name = options.name;
     this.#keyOf = options.keyOf;
     this.#record = options.record;
@@ -61,14 +71,11 @@ export class Table<R extends Row, K extends string = string> {
     return this.#list;
   }
 
+  /** Returns the row as the table keeps it. */
   put(row: R): R {
-    this.#list = undefined;
     const key = this.#keyOf(row);
     const before = this.#rows.get(key);
-    assert(before === undefined || before.seq === row.seq, `${this.name} ${key} keeps its seq`);
-    this.#rows.set(key, row);
-    this.#record({ table: this.name, key, before, after: row });
-    return row;
+    return this.#set(key, before, this.#lean?.(row, before) ?? row);
   }
 
   delete(key: K): void {
@@ -88,16 +95,26 @@ export class Table<R extends Row, K extends string = string> {
       return;
     }
     const reinserted = !this.#rows.has(key);
-    this.put(change.before as R);
+    this.#set(key, this.#rows.get(key), change.before as R);
     // Undos come in batches, so sort lazily.
     if (reinserted) this.#isUnsorted = true;
   }
 
-  /** Fills an empty table from stored rows, without recording. */
-  load(rows: readonly R[]): void {
+  /** Fills an empty table from stored rows, without recording. Returns them with their keys. */
+  load(rows: Iterable<R>): Iterable<readonly [K, R]> {
     assert(this.#rows.size === 0, `${this.name} is loaded once`);
     this.#list = undefined;
-    for (const row of rows.toSorted((a, b) => a.seq - b.seq)) this.#rows.set(this.#keyOf(row), row);
+    const kept = Array.from(rows, (row) => this.#lean?.(row, undefined) ?? row);
+    for (const row of kept.sort((a, b) => a.seq - b.seq)) this.#rows.set(this.#keyOf(row), row);
+    return this.#rows;
+  }
+
+  #set(key: K, before: R | undefined, row: R): R {
+    if (before !== undefined) assert(before.seq === row.seq, `${this.name} ${key} keeps its seq`);
+    this.#list = undefined;
+    this.#rows.set(key, row);
+    this.#record({ table: this.name, key, before, after: row });
+    return row;
   }
 
   #sort(): void {

@@ -12,6 +12,7 @@ import { frameworkFacts } from "../facts/framework.ts";
 import { isStale } from "../facts/stale.ts";
 import { enqueueCommand } from "../relay/commands.ts";
 import { RECOVERED_FRAMEWORK_WAIT_MS } from "../state/constants.ts";
+import { statusTexts } from "../state/kept-statuses.ts";
 import type { AgentRow, FrameworkRow, RunKey, TaskRow } from "../state/rows.ts";
 import { newSeq } from "../state/state.ts";
 import { taskKey } from "../state/tables.ts";
@@ -153,7 +154,9 @@ function reportReturned(
   task: TaskRow,
   state: mesos.TaskState,
 ): void {
-  const statuses = task.statuses.filter((text) => decodeStatus(text).state !== "TASK_UNREACHABLE");
+  const statuses = statusTexts(task).filter(
+    (text) => decodeStatus(text).state !== "TASK_UNREACHABLE",
+  );
   const before = statuses.map(decodeStatus).findLast((status) => status.container_status);
   const returned = withStatus(turn, task, {
     container_status: before?.container_status,
@@ -161,7 +164,7 @@ function reportReturned(
     reason: "REASON_AGENT_REREGISTERED",
     message: `Agent ${task.agentId} came back with the task`,
   });
-  const status = decodeStatus(returned.statuses.at(-1) ?? "");
+  const status = decodeStatus(statusTexts(returned).at(-1) ?? "");
   const timeline = extendTimeline(task, {
     ...status,
     healthy: lastStatus({ ...task, statuses })?.healthy,

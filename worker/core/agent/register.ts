@@ -26,7 +26,6 @@ import { AGENT_INFO_LENGTH_MAX } from "../state/constants.ts";
 import { count } from "../state/counters.ts";
 import type { Registration } from "../state/input.ts";
 import type { AgentRow } from "../state/rows.ts";
-import { leanAgentRow } from "../state/shared-values.ts";
 import { clusterId, countAbove, newSeq, takeNumber } from "../state/state.ts";
 import { refuse, reply, type Turn } from "../state/turn.ts";
 import { checkAdmission, outOfBounds } from "./admission.ts";
@@ -148,7 +147,7 @@ function check(turn: Turn, input: Registration): Result<Checked, CallError> {
 function newAgent(turn: Turn, request: link.RegisterRequest, total: Resources): AgentRow {
   const { state, nowMs } = turn;
   const id = (request.agent_info.id?.value ?? newAgentId(turn)) as AgentId;
-  const row: AgentRow = {
+  return {
     seq: newSeq(state),
     id,
     ...agentFacts(request, total),
@@ -157,7 +156,6 @@ function newAgent(turn: Turn, request: link.RegisterRequest, total: Resources): 
     connection: connectionAtRegistration(turn, request, undefined),
     service: { state: "ACTIVE" },
   };
-  return leanAgentRow(row, state.shared);
 }
 
 function newAgentId(turn: Turn): string {
@@ -179,7 +177,7 @@ function returned(
   total: Resources,
 ): AgentRow {
   const facts = agentFacts(request, total);
-  const row: AgentRow = {
+  return {
     ...known,
     ...facts,
     reregisteredMs: turn.nowMs,
@@ -189,7 +187,6 @@ function returned(
       known.sessionId === facts.sessionId ? known.connection : undefined,
     ),
   };
-  return leanAgentRow(row, turn.state.shared);
 }
 
 type AgentFacts = Omit<

@@ -25,6 +25,7 @@ import { agentSeen, holdingSeen, isFrameworkSeen, isPartSeen } from "../facts/se
 import { holdsResources, shownState } from "../facts/task.ts";
 import { cutStream } from "../framework/connection.ts";
 import { HEARTBEAT_INTERVAL_MS, SUBSCRIBERS_MAX } from "../state/constants.ts";
+import { statusTexts } from "../state/kept-statuses.ts";
 import type { AgentRow, FrameworkRow, SubscriberRow, TaskRow } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { taskKey } from "../state/tables.ts";
@@ -154,9 +155,9 @@ class Events {
       this.#taskAdded(after);
       return;
     }
-    const last = after.statuses.at(-1);
+    const last = statusTexts(after).at(-1);
     const isDelivered = after.statusUuid !== before.statusUuid;
-    const isMasters = last !== undefined && last !== before.statuses.at(-1) && !isDelivered;
+    const isMasters = last !== undefined && last !== statusTexts(before).at(-1) && !isDelivered;
     if (after.state !== before.state && isMasters) {
       this.#taskUpdated(after, decodeStatus(last), after.state);
     } else if (after.state !== before.state && isTerminal(after.state)) {
@@ -172,7 +173,7 @@ class Events {
     const rows = this.#turn.state.index.updatesOfTask(taskKey(after.frameworkId, after.id));
     const text = rows.find((row) => row.uuid === after.statusUuid)?.status;
     const status = decodeStatus(
-      defined(text ?? after.statuses.at(-1), "a reported status is kept"),
+      defined(text ?? statusTexts(after).at(-1), "a reported status is kept"),
     );
     if (status.state === before.statusState && !CHECK_REASONS.has(status.reason)) return;
     this.#taskUpdated(after, status, status.state);
@@ -182,7 +183,7 @@ class Events {
   #endOf(task: TaskRow): mesos.TaskStatus {
     const rows = this.#turn.state.index.updatesOfTask(taskKey(task.frameworkId, task.id));
     const text = rows.find(({ state }) => state === task.state)?.status;
-    if (text !== undefined && text !== "") return decodeStatus(text);
+    if (text !== undefined) return decodeStatus(text);
     return {
       task_id: { value: task.id },
       state: task.state,

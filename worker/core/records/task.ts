@@ -13,6 +13,7 @@ import type * as mesos from "../../protocol/v1/mesos.ts";
 import { ANY_ROLE } from "../../resources/roles.ts";
 import { executorOf } from "../facts/task.ts";
 import { KEPT_STATUSES } from "../state/constants.ts";
+import { statusTexts } from "../state/kept-statuses.ts";
 import type { TaskRow, UpdateRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { storedTaskJson } from "../state/stored.ts";
@@ -142,10 +143,7 @@ export function labelsInBody(body: string | undefined): TaskRecord["labels"] {
 function statusMessages(row: TaskRow, updates: readonly UpdateRow[]): readonly StatusFields[] {
   const undelivered = updates
     .slice(-KEPT_STATUSES)
-    .filter(
-      ({ acknowledged, uuid }) =>
-        !acknowledged && !row.statuses.some((text) => text.includes(uuid)),
-    );
+    .filter(({ uuid }) => !statusTexts(row).some((text) => text.includes(uuid)));
   const all: StatusFields[] = [
     ...everyStatus(row),
     ...undelivered.map(({ status }) => JSON.parse(status)),

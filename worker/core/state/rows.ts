@@ -25,6 +25,7 @@ import type { Row } from "../../std/table.ts";
 import type { AclRow, CredentialRow } from "./access-rows.ts";
 import type { AuthorLimitRow, BuiltInRow } from "./built-in-rows.ts";
 import type { HookRow } from "./hook-rows.ts";
+import type { KeptStatuses } from "./kept-statuses.ts";
 import type { SecretRow, SecretUse } from "./secret-rows.ts";
 
 /** The cluster itself: one row, made at the first start. */
@@ -221,7 +222,7 @@ export interface TaskRow extends Row {
   readonly statusState: mesos.TaskState;
   readonly statusUuid?: string;
   /** TaskStatus as wire JSON without `data`, oldest first; of repeated states only the last. */
-  readonly statuses: readonly string[];
+  readonly statuses: KeptStatuses;
   /** Absent while `statuses` has lost none. */
   readonly timeline?: Timeline;
   /** When the task was reported unreachable; absent while it is reachable. */
@@ -271,7 +272,7 @@ export interface OperationRow extends Row {
 
 /**
  * An update reported by an agent (volatile: the agent keeps the truth). Rows stay in report order
- * until the task is completed; the framework has the first unacknowledged one.
+ * until they are acknowledged; the framework has the first one.
  */
 export interface UpdateRow extends Row {
   readonly frameworkId: FrameworkId;
@@ -279,10 +280,9 @@ export interface UpdateRow extends Row {
   readonly agentId: AgentId;
   /** base64 */
   readonly uuid: string;
-  /** TaskStatus as wire JSON, `data` included; empty once acknowledged. */
+  /** TaskStatus as wire JSON, `data` included. */
   readonly status: string;
   readonly state: mesos.TaskState;
-  readonly acknowledged: boolean;
   /** When it was last sent to its framework; absent = not yet. */
   readonly deliveredMs?: number;
   /** The stream on which it was sent or is queued. */

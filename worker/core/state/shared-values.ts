@@ -6,7 +6,6 @@
 import { equals } from "../../resources/algebra.ts";
 import type { Resource, Resources } from "../../resources/resource.ts";
 import { unreachable } from "../../std/assert.ts";
-import type { AgentRow } from "./rows.ts";
 
 /** Distinct values per cache; a cluster of similar machines has a few dozen. */
 const VALUES_MAX = 2_000;
@@ -16,6 +15,7 @@ export class SharedValues {
   readonly #small = new Map<string, object>();
   readonly #entries = new Bucket<Resource>(hashOf, (a, b) => equals([a], [b]));
   readonly #resources = new Bucket<Resources>(hashOfAll, isSame);
+  #latest: Resources | undefined;
 
   text<T extends string>(text: T): T {
     return firstOf(this.#texts, text, text);
@@ -27,8 +27,10 @@ export class SharedValues {
   }
 
   resources(resources: Resources): Resources {
+    if (resources === this.#latest) return resources;
     const entries = resources.map((entry) => this.#entries.first(entry));
-    return this.#resources.first(entries);
+    this.#latest = this.#resources.first(entries);
+    return this.#latest;
   }
 }
 
@@ -95,31 +97,4 @@ function hashOf(entry: Resource): number {
 
 function mixed(hash: number, value: number): number {
   return (Math.imul(hash, 31) + value) | 0;
-}
-
-/**
- * Interns the row's values: with 50,000 rows every byte counts. The fields are listed one by one
- * because a spread object reserves room for more.
- */
-export function leanAgentRow(row: AgentRow, shared: SharedValues): AgentRow {
-  return {
-    seq: row.seq,
-    id: row.id,
-    info: shared.text(row.info),
-    attributes: row.attributes === undefined ? undefined : shared.text(row.attributes),
-    hostname: row.hostname,
-    ip: row.ip,
-    port: row.port,
-    version: shared.text(row.version),
-    capabilities: shared.json(row.capabilities),
-    resolvesSecrets: row.resolvesSecrets,
-    runsSeveralChecks: row.runsSeveralChecks,
-    total: shared.resources(row.total),
-    relayId: shared.text(row.relayId),
-    sessionId: row.sessionId,
-    registeredMs: row.registeredMs,
-    reregisteredMs: row.reregisteredMs,
-    connection: shared.json(row.connection),
-    service: shared.json(row.service),
-  };
 }

@@ -18,6 +18,8 @@ import type { SharedValues } from "./shared-values.ts";
 import type { Tables } from "./tables.ts";
 
 export type StoredRows = { readonly [T in TableName]?: readonly Rows[T][] };
+/** Each is read once, to its end, and has no order. */
+export type RowStreams = { readonly [T in TableName]?: Iterable<Rows[T]> };
 
 /** The part of the allocator that lower layers may use; see `allocator/allocation.ts`. */
 export interface Allocator {
@@ -55,6 +57,8 @@ export interface MasterState {
   startedMs: number;
   /** Next number of every counter; stored ahead in blocks (`CounterRow`). */
   readonly next: Map<CounterName, number>;
+  /** By the seq of a task: the base64 uuids of its updates acknowledged since the restart. */
+  acknowledged: Map<number, string>;
   /** The last command sent, per agent whose commands did not fit into one relay message. */
   readonly withheldCommands: Map<AgentId, number>;
   /** Relays that accept `Command.launch`. Each says so again after a restart of either side. */

@@ -27,7 +27,8 @@ export const keyOf: { readonly [T in TableName]: (row: Rows[T]) => string } = {
   stream: (row) => row.id,
   subscriber: (row) => row.id,
   executor: (row) => executorKey(row.agentId, row.frameworkId, row.id),
-  task: (row) => taskKey(row.frameworkId, row.id),
+  // As `taskKey`, but flat: the table keeps it.
+  task: (row) => [row.frameworkId, row.id].join("/"),
   operation: (row) => row.uuid,
   update: (row) => String(row.seq),
   command: (row) => String(row.seq),

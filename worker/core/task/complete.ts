@@ -21,6 +21,7 @@ import {
   COMPLETED_TASKS_PER_FRAMEWORK_MAX as SIZE,
 } from "../state/constants.ts";
 import { countTask } from "../state/counters.ts";
+import { statusTexts } from "../state/kept-statuses.ts";
 import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { decodeStored, storedUuid } from "../state/stored.ts";
@@ -53,10 +54,10 @@ export function withStatus(
 export function appendStatus(task: TaskRow, status: mesos.TaskStatus): TaskRow {
   const text = keptStatus(status);
   const repeated = lastStatus(task)?.state === status.state;
-  const before = repeated ? task.statuses.slice(0, -1) : task.statuses;
+  const kept = statusTexts(task);
+  const before = repeated ? kept.slice(0, -1) : kept;
   const statuses = [...before.slice(1 - KEPT_STATUSES), text];
-  if (task.timeline === undefined && statuses.length > task.statuses.length)
-    return { ...task, statuses };
+  if (task.timeline === undefined && statuses.length > kept.length) return { ...task, statuses };
   return { ...task, statuses, timeline: extendTimeline(task, JSON.parse(text)) };
 }
 
@@ -85,6 +86,7 @@ export function completeTask(turn: Turn, task: TaskRow): void {
   for (const update of state.index.updatesOfTask(key)) {
     state.tables.update.delete(String(update.seq));
   }
+  state.acknowledged.delete(task.seq);
   // Without its task the launch cannot be resent, so it would never be acknowledged.
   if (!task.isAdopted) state.tables.command.delete(String(task.run));
   state.tables.task.delete(key);
@@ -106,8 +108,8 @@ export function putTaskState(turn: Turn, task: TaskRow, cause?: mesos.TaskStatus
   return tables.task.put(task);
 }
 
-export function lastStatus({ statuses }: TaskRow): mesos.TaskStatus | undefined {
-  const text = statuses.at(-1);
+export function lastStatus(task: TaskRow): mesos.TaskStatus | undefined {
+  const text = statusTexts(task).at(-1);
   return text === undefined ? undefined : decodeStatus(text);
 }
 
@@ -135,7 +137,7 @@ export function taskMessage(texts: BodyTexts, task: TaskRow): mesos.Task {
       // Normal form drops zero amounts, but show them because the task listed them.
       ...(info?.resources ?? []).filter(({ scalar }) => scalar?.value === 0),
     ],
-    statuses: task.statuses.map((text) => withoutCheckResults(decodeStatus(text))),
+    statuses: statusTexts(task).map((text) => withoutCheckResults(decodeStatus(text))),
     // Absent until the agent has sent an update.
     status_update_state: task.statusUuid === undefined ? undefined : task.statusState,
     status_update_uuid: task.statusUuid === undefined ? undefined : storedUuid(task.statusUuid),

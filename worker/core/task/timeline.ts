@@ -9,6 +9,7 @@ import type * as mesos from "../../protocol/v1/mesos.ts";
 import { defined } from "../../std/assert.ts";
 import { cutText } from "../../std/cut-text.ts";
 import { KEPT_STATUSES } from "../state/constants.ts";
+import { statusTexts } from "../state/kept-statuses.ts";
 import type { TaskRow, Timeline } from "../state/rows.ts";
 
 /** Wire JSON has these fields in their decoded form, and parsing is far cheaper than decoding. */
@@ -44,8 +45,8 @@ export function everyStatus(task: TaskRow): readonly StatusFields[] {
   return task.timeline.text.split("\n").map((line) => whole.get(line) ?? statusIn(line));
 }
 
-function listedStatuses({ statuses }: TaskRow): readonly StatusFields[] {
-  return statuses.map((text) => JSON.parse(text));
+function listedStatuses(task: TaskRow): readonly StatusFields[] {
+  return statusTexts(task).map((text) => JSON.parse(text));
 }
 
 const states = numbering<mesos.TaskState>("mesos.v1.TaskState");

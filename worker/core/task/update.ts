@@ -66,7 +66,7 @@ function updateReported(
   const text = encodeBase64(uuid);
   const rows = turn.state.index.updatesOfTask(key);
   const known = rows.find((row) => row.uuid === text);
-  if (known?.acknowledged === true) {
+  if (turn.state.acknowledged.get(task.seq)?.split(",").includes(text)) {
     acknowledgeToAgent(turn, agent, task.frameworkId, task.id, uuid);
     return;
   }
@@ -84,7 +84,7 @@ function updateReported(
       putTaskState(turn, { ...task, ...totals, state, unreachableMs: undefined }, ends.get(key));
     }
   }
-  const head = turn.state.index.updatesOfTask(key).find((row) => !row.acknowledged);
+  const [head] = turn.state.index.updatesOfTask(key);
   // A retry also redelivers an older update that the agent no longer has. A stale report may have
   // restored it after a master restart, and nothing else would resend it.
   const isRepeated = known !== undefined && !delivered.has(key);
@@ -114,7 +114,6 @@ function queueUpdate(turn: Turn, task: TaskRow, update: link.StatusUpdate, uuid:
     uuid,
     status: encodeJson("mesos.v1.TaskStatus", withKiller(task, { ...update.status, agent_id })),
     state: update.status.state,
-    acknowledged: false,
   });
 }
 
@@ -150,8 +149,7 @@ function deliver(turn: Turn, row: UpdateRow): void {
 
 /** Delivers the first unacknowledged update, unless this stream already has it. */
 export function deliverNext(turn: Turn, { id, connection }: FrameworkRow, task: TaskRow): void {
-  const rows = turn.state.index.updatesOfTask(taskKey(id, task.id));
-  const head = rows.find((row) => !row.acknowledged);
+  const [head] = turn.state.index.updatesOfTask(taskKey(id, task.id));
   if (head === undefined) return;
   const isSent = connection.state === "CONNECTED" && head.streamId === connection.streamId;
   if (!isSent || head.deliveredMs === undefined) deliver(turn, head);
@@ -163,23 +161,29 @@ export function acknowledge(
   framework: FrameworkRow,
   call: scheduler.CallAcknowledge,
 ): void {
-  const { tables, index } = turn.state;
+  const { tables, index, acknowledged } = turn.state;
   const taskId = call.task_id.value;
   const key = taskKey(framework.id, taskId);
   const task = tables.task.get(key);
   const uuid = encodeBase64(call.uuid);
   const agent = tables.agent.get(call.agent_id.value);
-  const rows = index.updatesOfTask(key);
-  const head = rows.find((row) => !row.acknowledged);
+  const [head] = index.updatesOfTask(key);
   // After a restart the queue is empty, but the task's row has the last delivered uuid.
   const current = head === undefined ? task?.statusUuid === uuid : head.uuid === uuid;
   const isValid = current && agent !== undefined && task?.agentId === agent.id;
   countValidity(turn, "status_update_acknowledgements", isValid && isRegistered(agent));
   if (!isValid) return;
   acknowledgeToAgent(turn, agent, framework.id, taskId, call.uuid);
-  if (head !== undefined) tables.update.put({ ...head, status: "", acknowledged: true });
-  if (isTerminal(task.statusState) && task.statusUuid === uuid) completeTask(turn, task);
-  else deliverNext(turn, framework, task);
+  if (isTerminal(head?.state ?? task.statusState)) {
+    completeTask(turn, task);
+    return;
+  }
+  if (head !== undefined) {
+    const earlier = acknowledged.get(task.seq);
+    acknowledged.set(task.seq, earlier === undefined ? uuid : [earlier, uuid].join());
+    tables.update.delete(String(head.seq));
+  }
+  deliverNext(turn, framework, task);
 }
 
 /** Not stored: if this is lost, the agent retries and is acknowledged again. */

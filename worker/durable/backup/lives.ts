@@ -139,7 +139,7 @@ async function goOn(
       reviveCluster(store, runtime, { seq, audit, policy: settings.policy });
       // A trial, which saves nothing: rows that the master cannot start with must not stay.
       const stamp = { turn: 1, nowMs: runtime.nowMs(), seed: 0, principal: {} };
-      step(loadState(store.load(), { cold: store.cold, settings }), {
+      step(loadState(store.stream(), { cold: store.cold, settings }), {
         ...stamp,
         input: { type: "RESTARTED" },
       });

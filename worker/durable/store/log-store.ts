@@ -10,7 +10,7 @@
 import type { ColdChange, ColdReader } from "../../core/state/cold.ts";
 import type { ColdTableName } from "../../core/state/cold-tables.ts";
 import type { Rows, TableName } from "../../core/state/rows.ts";
-import type { StoredRows } from "../../core/state/state.ts";
+import type { RowStreams, StoredRows } from "../../core/state/state.ts";
 import { tableNames } from "../../core/state/tables.ts";
 import { assert } from "../../std/assert.ts";
 import type { Change, Row } from "../../std/table.ts";
@@ -39,13 +39,14 @@ export class LogStore {
     this.#bounds = bounds;
   }
 
+  stream(): RowStreams {
+    return Object.fromEntries(tableNames.map((table) => [table, this.#rowsOf(table)]));
+  }
+
   load(): StoredRows {
-    this.#writeRows();
-    const rowsOf = (table: TableName): Row[] =>
-      Array.from(this.#entries.texts(table), (text): Row => JSON.parse(text)).sort(
-        (one, other) => one.seq - other.seq,
-      );
-    return Object.fromEntries(tableNames.map((table) => [table, rowsOf(table)]));
+    const sorted = (table: TableName) =>
+      [...this.#rowsOf(table)].sort((one, other) => one.seq - other.seq);
+    return Object.fromEntries(tableNames.map((table) => [table, sorted(table)]));
   }
 
   save(changes: readonly Change[], coldChanges: readonly ColdChange[]): void {
@@ -98,6 +99,11 @@ export class LogStore {
   get #entries(): Entries {
     this.#opened ??= new Entries(this.#cells, this.#bounds);
     return this.#opened;
+  }
+
+  *#rowsOf(table: TableName): Generator<Row> {
+    this.#writeRows();
+    for (const text of this.#entries.texts(table)) yield JSON.parse(text);
   }
 
   #orForget(run: () => void): void {

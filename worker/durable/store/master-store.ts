@@ -3,7 +3,7 @@
 import type { Outcome } from "../../core/master.ts";
 import type { ColdReader } from "../../core/state/cold.ts";
 import type { ColdTableName } from "../../core/state/cold-tables.ts";
-import type { StoredRows } from "../../core/state/state.ts";
+import type { RowStreams } from "../../core/state/state.ts";
 
 export interface MasterStore {
   readonly cold: ColdReader;
@@ -12,7 +12,8 @@ export interface MasterStore {
   readonly sizeBytes: number;
   /** Brings the schema up to date. Idempotent; called first. */
   migrate(): Promise<void>;
-  load(): StoredRows;
+  /** Parses each row on demand: all at once, those of a large cluster would not fit in memory. */
+  stream(): RowStreams;
   /** The lowest and the highest number of a table's texts; undefined if it has none. */
   span(table: ColdTableName): { readonly first: number; readonly last: number } | undefined;
   /** Writes one turn in one transaction. If it throws, nothing was written. */

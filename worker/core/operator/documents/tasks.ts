@@ -4,6 +4,7 @@ import type * as mesos from "../../../protocol/v1/mesos.ts";
 import type { JsonText } from "../../../protocol/wire/json-document.ts";
 import { taskText } from "../../../resources/document-text.ts";
 import { sortInSteps } from "../../../std/sort-in-steps.ts";
+import { statusTexts } from "../../state/kept-statuses.ts";
 import type { FrameworkRow } from "../../state/rows.ts";
 import type { MasterState } from "../../state/state.ts";
 import { completedTaskAt, decodeStatus } from "../../task/complete.ts";
@@ -83,7 +84,7 @@ function* liveTasksAsked(
           yield undefined;
           continue;
         }
-        const [first] = row.statuses;
+        const [first] = statusTexts(row);
         const time = firstTime(first === undefined ? undefined : decodeStatus(first));
         yield { firstTime: time, show: () => shownTask(snapshot, framework, row) };
       }

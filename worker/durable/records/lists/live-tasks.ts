@@ -91,7 +91,7 @@ export class LiveTasks {
     const parsed = this.#parsed;
     // An update that waits for its framework arrives without a change to the row.
     const updates = row.state !== row.statusState ? this.#updates(row) : [];
-    const isSettled = updates.every(({ acknowledged }) => acknowledged);
+    const isSettled = updates.length === 0;
     const known = isSettled && parsed.statuses.get(row);
     if (known) return known;
     const { time, reason, message, healthy } = latestStatus(row, updates) ?? {};

@@ -76,10 +76,12 @@ export class Books {
     return true;
   }
 
-  measure({ launchedMs = 0, ...measurement }: TaskMeasurement, nowMs: number): void {
+  measure(measurement: TaskMeasurement, nowMs: number): void {
+    // Thousands wait for a save, and a spread would give each a hidden class of its own.
+    const { role, framework, agent, run, timeMs, used, isFinal, launchedMs = 0 } = measurement;
     const isInherited = launchedMs < this.#beganMs;
-    this.#change(measurement.agent?.id, nowMs, (book) =>
-      book.measure({ ...measurement, isInherited }),
+    this.#change(agent?.id, nowMs, (book) =>
+      book.measure({ role, framework, agent, run, timeMs, used, isFinal, isInherited }),
     );
   }
 
