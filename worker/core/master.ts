@@ -51,6 +51,8 @@ export interface Outcome {
 
 /** Further due rows wait for the next turn. */
 const DUE_ROWS_PER_TURN = 1_000;
+/** So do they after so many Changes: many frameworks may time out together. */
+const DUE_CHANGES_PER_TURN = 2_000;
 
 /** Watches a step from outside; it must not touch the state. */
 export interface Probe extends Counted, Pick<Turn, "refusedTasks"> {
@@ -185,7 +187,9 @@ function restarted(turn: Turn): void {
 }
 
 function handleDueRows(turn: Turn): void {
-  for (let handled = 0; handled < DUE_ROWS_PER_TURN; handled++) {
+  const { changes } = turn.state;
+  const most = changes.length + DUE_CHANGES_PER_TURN;
+  for (let handled = 0; handled < DUE_ROWS_PER_TURN && changes.length < most; handled++) {
     const due = turn.state.index.takeDue(turn.nowMs);
     if (due === undefined) return;
     handleDueRow(turn, due.table, due.key);

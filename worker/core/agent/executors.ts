@@ -99,13 +99,6 @@ export function loseExecutors(turn: Turn, agent: AgentRow): void {
   }
 }
 
-/** The framework is removed, and its agents have been sent SHUTDOWN_FRAMEWORK. */
-export function endExecutors(turn: Turn, framework: FrameworkRow): void {
-  for (const row of turn.state.index.executorsOfFramework(framework.id)) {
-    turn.state.tables.executor.delete(keyOf.executor(row));
-  }
-}
-
 /** A launch that needs the executor has not been acknowledged. */
 function hasPendingLaunch(turn: Turn, { agentId, frameworkId, id }: ExecutorRow): boolean {
   const { index, tables } = turn.state;

@@ -17,7 +17,7 @@ import { sendEvent, type Turn } from "../state/turn.ts";
 import { answerKnownTask, reconcileTask } from "../task/reconcile.ts";
 import { sendNews } from "../task/update.ts";
 import { resumeRest } from "./built-in.ts";
-import { removeFramework } from "./remove.ts";
+import { removeFramework, scheduleRemoval } from "./remove.ts";
 
 /** A stream ended from outside. A stream that was already replaced changes nothing. */
 export function streamClosed(
@@ -74,7 +74,9 @@ export function recoverAll(turn: Turn): void {
   for (const framework of [...turn.state.tables.framework.values()]) {
     const { connection } = framework;
     if (resumeRest(turn.state, framework)) continue;
-    if (connection.state === "CONNECTED") recover(turn, framework);
+    // An import or a restore has given it the recovery wait.
+    if (framework.isBeingRemoved) scheduleRemoval(turn, framework);
+    else if (connection.state === "CONNECTED") recover(turn, framework);
     else if (connection.removeAtMs >= turn.nowMs - OUTAGE_MS) continue;
     else if (connection.state === "RECOVERED") recover(turn, framework);
     else {

@@ -77,7 +77,7 @@ function checkSubscribe(
     );
   }
   const id = idOf(info);
-  if (id !== undefined && turn.state.tables.completedFramework.has(id)) {
+  if (known?.isBeingRemoved || (id !== undefined && turn.state.tables.completedFramework.has(id))) {
     return "Framework has been removed";
   }
   return undefined;

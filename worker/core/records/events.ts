@@ -95,7 +95,7 @@ function frameworkEvents(
   );
   if (was !== is)
     return [{ type: is ? "framework.reconnected" : "framework.disconnected", framework }];
-  return JSON.stringify(before) === JSON.stringify(after)
+  return after.isBeingRemoved || JSON.stringify(before) === JSON.stringify(after)
     ? NONE
     : [{ type: "framework.updated", framework }];
 }

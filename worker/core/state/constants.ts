@@ -35,6 +35,10 @@ export const OPERATION_RESEND_MAX_MS = 600_000;
 
 export const AUDIT_ENTRIES_MAX = 1_000;
 
+/** Tasks and executors that one turn ends of a removed framework, and the pause until the next. */
+export const REMOVED_RUNS_PER_TURN = 500;
+export const REMOVAL_PAUSE_MS = 10;
+
 export const COMPLETED_FRAMEWORKS_MAX = 50;
 /** Applies to completed frameworks too; the oldest task is overwritten. */
 export const COMPLETED_TASKS_PER_FRAMEWORK_MAX = 1_000;

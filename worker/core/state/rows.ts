@@ -76,6 +76,8 @@ export interface FrameworkRow extends Row {
   readonly registeredMs: number;
   readonly reregisteredMs: number;
   readonly connection: FrameworkConnection;
+  /** Its removal has begun, and goes on at `removeAtMs`. It cannot subscribe again. */
+  readonly isBeingRemoved?: true;
 }
 
 /** An offer for the role must contain one of these sets. With no sets, any offer will do. */
