@@ -151,6 +151,10 @@ export class AgentTable {
     if (!isInService(entry.row)) return;
     const { id, total } = entry.row;
     const held = this.#heldOf(id);
+    if (entry.isPlain && (held.length === 0 || held === total)) {
+      this.#setWhole(slot, entry, held.length === 0 ? "FREE" : "HELD");
+      return;
+    }
     const sums = new Map<number, number>();
     this.#sumUp(sums, total, 1);
     this.#sumUp(sums, held, -1);
@@ -161,6 +165,20 @@ export class AgentTable {
     this.mode[slot] = entry.isPlain ? Mode.BY_ENGINE : Mode.BY_RULES;
     const holdsRanges = held.some(({ kind }) => kind !== "SCALAR");
     this.ranges[slot] = holdsRanges ? this.#rangeIdOf(leftOf(total, held)) : entry.ranges;
+  }
+
+  /** Saves time only: an idle agent goes back and forth between these two. */
+  #setWhole(slot: number, { row, ranges }: Entry, use: "FREE" | "HELD"): void {
+    for (const resource of row.total) {
+      if (!isMetered(resource) || resource.kind !== "SCALAR") continue;
+      this.#setFree(
+        slot,
+        this.kinds.numberOf(resource.name),
+        use === "FREE" ? resource.thousandths : 0,
+      );
+    }
+    this.mode[slot] = Mode.BY_ENGINE;
+    this.ranges[slot] = use === "FREE" ? ranges : NO_RANGES;
   }
 
   #sumUp(sums: Map<number, number>, resources: Resources, sign: 1 | -1): void {

@@ -3,7 +3,7 @@
  * the sorter, the quota ledger and the engine. Nothing here is stored; a restart rebuilds it.
  */
 import type { AgentId } from "../../protocol/ids.ts";
-import { add, isEmpty, subtract } from "../../resources/algebra.ts";
+import { add, isEmpty, NO_RESOURCES, subtract } from "../../resources/algebra.ts";
 import { addQuantities, quantitiesOf, subtractQuantities } from "../../resources/quantities.ts";
 import type { Quantities, Resources } from "../../resources/resource.ts";
 import { covers, leftOf } from "../../resources/shared.ts";
@@ -53,11 +53,12 @@ export class Allocation implements Allocator {
   }
 
   held(agentId: AgentId): Resources {
-    return this.#held.get(agentId) ?? [];
+    return this.#held.get(agentId) ?? NO_RESOURCES;
   }
 
   free(agent: AgentRow): Resources | undefined {
     const held = this.held(agent.id);
+    if (isEmpty(held)) return agent.total;
     return covers(agent.total, held) ? leftOf(agent.total, held) : undefined;
   }
 

@@ -99,25 +99,36 @@ function allocationTo({ allocations }: Form, role: string): mesos.ResourceAlloca
   return allocation;
 }
 
-/** The resources offered last, rendered in one format. */
-interface Rendered {
-  readonly role: string | undefined;
-  readonly refined: boolean;
+/** One list of resources in the formats that were asked for last. Equal agents share it. */
+interface Renderings {
   readonly of: Resources;
-  readonly as: mesos.Resource[];
+  readonly formats: {
+    readonly role: string | undefined;
+    readonly refined: boolean;
+    readonly as: mesos.Resource[];
+  }[];
 }
 
 /** The fields of an offer that describe its agent. */
-interface Parts extends Pick<mesos.Offer, "agent_id" | "url" | "domain" | "attributes"> {
-  readonly rendered: Rendered[];
+interface Parts extends Pick<mesos.Offer, "agent_id" | "domain" | "attributes"> {
+  readonly url: mesos.URL;
+  offers: number;
+  renderings: Renderings | undefined;
 }
 
 /** The cache holds at least this many agents: enough for a few events in a row. */
 const KEPT_AGENTS = 1_000;
 const partsOfAgents = new Recent<AgentRow, Parts>(KEPT_AGENTS);
+const renderingsOfResources = new Recent<Resources, Renderings>(KEPT_AGENTS);
 
 function partsOf(agent: AgentRow): Parts {
-  return partsOfAgents.of(agent, makeParts);
+  const parts = partsOfAgents.of(agent, makeParts);
+  // In a large cluster most agents leave the cache before their second offer.
+  if (++parts.offers === 2) {
+    keepEncoded("mesos.v1.Offer", "agent_id", parts.agent_id);
+    keepEncoded("mesos.v1.Offer", "url", parts.url);
+  }
+  return parts;
 }
 
 function makeParts(agent: AgentRow): Parts {
@@ -125,31 +136,33 @@ function makeParts(agent: AgentRow): Parts {
   const [attributes, domain] = [agentAttributes(agent), agentDomain(agent)];
   const url = { scheme: "http", address: { hostname, ip, port }, path: "/slave(1)" };
   return {
-    agent_id: keepEncoded("mesos.v1.Offer", "agent_id", { value: id }),
-    url: keepEncoded("mesos.v1.Offer", "url", url),
+    agent_id: { value: id },
+    url,
     domain: domain && keepEncoded("mesos.v1.Offer", "domain", domain),
     attributes: attributes && keepEncoded("mesos.v1.Offer", "attributes", attributes),
-    rendered: [],
+    offers: 0,
+    renderings: undefined,
   };
 }
 
-/** Renderings cached per agent; each role needs its own. */
+/** Renderings cached per list of resources; each role needs its own. */
 const RENDERED_MAX = 8;
 
-function renderedOf({ rendered }: Parts, offer: OfferRow, form: Form): mesos.Resource[] {
+function renderedOf(parts: Parts, offer: OfferRow, form: Form): mesos.Resource[] {
   const { resources } = offer;
   const { refined } = form;
   const role = form.multiRole ? offer.role : undefined;
-  const at = rendered.findIndex((each) => each.role === role && each.refined === refined);
-  const last = rendered[at];
-  if (last !== undefined && isSame(last.of, resources)) return last.as;
+  if (parts.renderings === undefined || !isSame(parts.renderings.of, resources))
+    parts.renderings = renderingsOfResources.of(resources, (of) => ({ of, formats: [] }));
+  const { formats } = parts.renderings;
+  const known = formats.find((each) => each.role === role && each.refined === refined);
+  if (known !== undefined) return known.as;
   const written = renderResources(resources, {
     allocationRole: role,
     refinedReservations: refined,
   });
   const as = keepEncoded("mesos.v1.Offer", "resources", written);
-  if (last !== undefined || rendered.length >= RENDERED_MAX) rendered.splice(Math.max(at, 0), 1);
-  rendered.push({ role, refined, of: resources, as });
+  if (formats.push({ role, refined, as }) > RENDERED_MAX) formats.shift();
   return as;
 }
 

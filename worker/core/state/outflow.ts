@@ -232,24 +232,36 @@ export function weightOf(event: scheduler.Event): number {
   return offers.reduce((sum, offer) => sum + weightOfOffer(offer), 0);
 }
 
-/** Offers of one agent share most of their objects, so lengths are cached. */
-const known = new WeakMap<object, number>();
+/** The names of an offer's fields, and its short values. */
+const OFFER_FRAME_LENGTH = 200;
 
 function weightOfOffer(offer: mesos.Offer): number {
-  let weight = 0;
-  for (const part of Object.values(offer)) {
-    if (typeof part !== "object" || part === null) {
-      weight += lengthOf(part);
-      continue;
-    }
-    let length = known.get(part);
-    if (length === undefined) {
-      length = lengthOf(part);
-      known.set(part, length);
-    }
-    weight += length;
-  }
-  return weight;
+  const { id, framework_id, agent_id, hostname, url, allocation_info } = offer;
+  const ids = id.value.length + framework_id.value.length + agent_id.value.length;
+  const names =
+    2 * hostname.length + (url?.address.ip?.length ?? 0) + (allocation_info?.role?.length ?? 0);
+  const shared =
+    sharedLength(offer.resources) + sharedLength(offer.attributes) + sharedLength(offer.domain);
+  return (
+    OFFER_FRAME_LENGTH +
+    ids +
+    names +
+    shared +
+    lengthOf(offer.executor_ids) +
+    lengthOf(offer.unavailability)
+  );
+}
+
+const sharedLengths = new WeakMap<object, number>();
+
+/** Of an object that many offers have in common. */
+function sharedLength(part: object | undefined): number {
+  if (part === undefined) return 0;
+  const known = sharedLengths.get(part);
+  if (known !== undefined) return known;
+  const length = lengthOf(part);
+  sharedLengths.set(part, length);
+  return length;
 }
 
 /** One event's worth of offers: agents may have a megabyte of attributes each. */
