@@ -12,8 +12,8 @@ export function smallBounds(entry: number): StoreBounds {
     commit: entry / 4,
     logCell: 6 * entry,
     portion: 2 * entry,
-    overlay: 40 * entry,
-    fullEvery: 4,
+    overlay: 50 * entry,
+    dueEvery: 4,
     layoutOf: () => ({ page: 5 * entry, changes: 3 }),
   };
 }

@@ -33,6 +33,23 @@ test("changes that are spread over many pages wait until they share a row", () =
   expect(cells.rowsWritten / (200 * 16)).toBeLessThan(0.15);
 });
 
+test("scattered deletes wait even if the overlay is heavy, and their pages fall due in turn", () => {
+  const cells = new MemoryCells();
+  const store = new LogStore(cells, { ...small, dueEvery: 8 });
+  const numbers = Array.from({ length: 24 }, (_, at) => at * 2);
+  cells.apply(numbers.flatMap((at) => [["taskBody", at, "x"] as const, ["taskBody", at + 1, "y"]]));
+  store.save(
+    [],
+    numbers.map((at) => body(at)),
+  );
+  const left = Array.from({ length: 8 }, () => {
+    store.save([], [{ table: "event", number: 0, after: "x".repeat(small.epoch) }]);
+    return cells.all("taskBody").length - numbers.length;
+  });
+  expect(left[0]).toBeGreaterThan(16);
+  expect(left[7]).toBe(0);
+});
+
 test.each([1, 50])("tail and portions stay small with a restart every %i commits", (every) => {
   const cells = new MemoryCells();
   let store = new LogStore(cells, small);
@@ -58,7 +75,7 @@ test("a deleted text leaves pages and log, even if nothing else changes near it"
   const cells = new MemoryCells();
   const store = new LogStore(cells, small);
   const passEpochs = (): void => {
-    for (let count = 0; count < 10 * (small.fullEvery + 2); count++)
+    for (let count = 0; count < 10 * (small.dueEvery + 2); count++)
       store.save([], [{ table: "event", number: 0, after: "x".repeat(small.epoch / 10) }]);
   };
   for (let count = 0; count < 30; count++) store.save([], [body(1, "confidential")]);

@@ -12,10 +12,10 @@ export interface StoreBounds {
   readonly logCell: number;
   /** The least that a commit does of a checkpoint. */
   readonly portion: number;
-  /** A checkpoint is full if it begins with a heavier overlay. */
+  /** A checkpoint that begins with a heavier overlay logs no text again. */
   readonly overlay: number;
-  /** One in so many checkpoints is full in any case. */
-  readonly fullEvery: number;
+  /** A changed page is written by one of so many checkpoints in any case. */
+  readonly dueEvery: number;
   layoutOf(table: StoreTable): Layout;
 }
 
@@ -45,6 +45,6 @@ export const STORE_BOUNDS: StoreBounds = {
   logCell: ALWAYS_FITTING_LENGTH,
   portion: 256_000,
   overlay: 4_000_000,
-  fullEvery: 32,
+  dueEvery: 32,
   layoutOf: (table) => layouts[table] ?? READ_AT_LOAD,
 };

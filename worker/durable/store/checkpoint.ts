@@ -4,6 +4,7 @@
  * billed row. Either way the log from before the checkpoint is no longer needed for that write.
  */
 
+import { textHash } from "../../std/text-hash.ts";
 import type { StoreBounds } from "./bounds.ts";
 import { type Entry, HIGHEST, LOWEST, type StoreTable } from "./cells.ts";
 import type { Overlay, Write } from "./overlay.ts";
@@ -12,8 +13,8 @@ import { type Page, type Pages, weightOfAll, withWrites } from "./pages.ts";
 
 /** Stored with each commit, so a master that restarts all the time still finishes it. */
 export interface Checkpoint {
-  /** It logs nothing again. */
-  readonly isFull: boolean;
+  /** What it may log again. Deletes take little memory, and tasks end all over a table. */
+  readonly keeps: "WRITES" | "DELETES" | "NOTHING";
   /** Where it goes on. */
   readonly table: StoreTable | "";
   readonly number: number;
@@ -23,6 +24,7 @@ interface Parts {
   readonly pages: Pages;
   readonly overlay: Overlay;
   readonly bounds: StoreBounds;
+  readonly epoch: number;
   /** The commit that does this portion. */
   readonly commit: Overlay;
 }
@@ -38,16 +40,23 @@ const LOOKUPS_PER_PORTION = 100;
 /** Of new entries in one step. The next step rewrites the last of these pages. */
 const PAGES_PER_STEP = 4;
 
+export function newCheckpoint(overlay: Overlay, bounds: StoreBounds): Checkpoint {
+  const start = { table: "", number: LOWEST } as const;
+  if (overlay.size * weightOf(undefined) > bounds.overlay / 2)
+    return { ...start, keeps: "NOTHING" };
+  return { ...start, keeps: overlay.weight > bounds.overlay ? "DELETES" : "WRITES" };
+}
+
 /** Does about `budget` of work. Returns what is left, or undefined at the end. */
 export function advance(parts: Parts, from: Checkpoint, budget: number): Checkpoint | undefined {
   const { overlay } = parts;
-  const { isFull } = from;
+  const { keeps } = from;
   let work = 0;
   for (const table of overlay.tables().filter((name) => name >= from.table)) {
     let [write] = overlay.range(table, table === from.table ? from.number : LOWEST, HIGHEST);
     while (write !== undefined) {
-      if (work >= budget) return { isFull, table, number: write.number };
-      const step = (isFull ? undefined : logAgain(parts, write)) ?? writePages(parts, write);
+      if (work >= budget) return { keeps, table, number: write.number };
+      const step = logAgain(parts, from, write) ?? writePages(parts, write);
       work += step.work;
       [write] = overlay.range(table, step.last + 1, HIGHEST);
     }
@@ -56,12 +65,16 @@ export function advance(parts: Parts, from: Checkpoint, budget: number): Checkpo
 }
 
 /** Does nothing if the page is worth writing. */
-function logAgain(parts: Parts, { table, number }: Write): Step | undefined {
-  const { pages, overlay, bounds, commit } = parts;
+function logAgain(parts: Parts, { keeps }: Checkpoint, { table, number }: Write): Step | undefined {
+  if (keeps === "NOTHING") return undefined;
+  const { pages, overlay, bounds, epoch, commit } = parts;
   const layout = bounds.layoutOf(table);
-  const { last } = pages.extentAt(table, number);
+  const { first, last } = pages.extentAt(table, number);
+  // Pages fall due in different epochs, so that no checkpoint has to write them all.
+  if ((textHash(String(first)) + epoch) % bounds.dueEvery === 0) return undefined;
   const { writes, weight } = take(overlay.range(table, number, last), layout.page / 2);
   if (writes.length >= layout.changes || weight >= layout.page / 2) return undefined;
+  if (keeps === "DELETES" && writes.some(({ after }) => after !== undefined)) return undefined;
   for (const write of writes) commit.set(write);
   return { last, work: weight + bounds.portion / LOOKUPS_PER_PORTION };
 }

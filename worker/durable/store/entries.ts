@@ -9,7 +9,7 @@
 
 import type { StoreBounds } from "./bounds.ts";
 import { type Cells, type Entry, HIGHEST, LOWEST, type StoreTable } from "./cells.ts";
-import { advance } from "./checkpoint.ts";
+import { advance, newCheckpoint } from "./checkpoint.ts";
 import { CommitLog, type Progress } from "./commit-log.ts";
 import { Overlay, type Write } from "./overlay.ts";
 import { detached } from "./pack.ts";
@@ -77,7 +77,7 @@ export class Entries {
     const { epoch, weight, checkpoint } = this.#progressWith(added);
     // The pace doubles with each quarter of the epoch, so no load outruns a checkpoint.
     const budget = bounds.portion + added * 2 ** (1 + (4 * weight) / bounds.epoch);
-    const parts = { pages: this.#pages, overlay: this.#overlay, bounds, commit };
+    const parts = { pages: this.#pages, overlay: this.#overlay, bounds, epoch, commit };
     const left = checkpoint && advance(parts, checkpoint, budget);
     this.#log.append({ epoch, weight, checkpoint: left }, commit, bounds.logCell);
   }
@@ -93,8 +93,7 @@ export class Entries {
     const { progress, isEmpty } = this.#log;
     const weight = progress.weight + added;
     if (isEmpty || progress.checkpoint || weight < bounds.epoch) return { ...progress, weight };
-    const epoch = progress.epoch + 1;
-    const isFull = epoch % bounds.fullEvery === 0 || this.#overlay.weight > bounds.overlay;
-    return { epoch, weight: added, checkpoint: { isFull, table: "", number: LOWEST } };
+    const checkpoint = newCheckpoint(this.#overlay, bounds);
+    return { epoch: progress.epoch + 1, weight: added, checkpoint };
   }
 }

@@ -16,6 +16,10 @@ export class Overlay {
   readonly #sorted = new Map<StoreTable, Float64Array>();
   weight = 0;
 
+  get size(): number {
+    return [...this.#tables.values()].reduce((sum, { size }) => sum + size, 0);
+  }
+
   get(table: StoreTable, number: number): Write | undefined {
     return this.#tables.get(table)?.get(number);
   }

@@ -15,7 +15,7 @@ export function pack<Head>({ head, texts }: Pack<Head>): string {
   return [`#${JSON.stringify([head, lengths])}\n`, ...texts].join("");
 }
 
-/** The texts of formats 1 to 6 begin with a bracket or a digit. */
+/** The texts of formats 1 to 7 begin with a bracket or a digit. */
 export function isPack(text: string): boolean {
   return text.startsWith("#");
 }

@@ -2,7 +2,7 @@
  * The entries as checkpoints left them, with neighbours packed into one cell.
  *
  * 1. A page holds the entries from its cell's number up to the next cell's, and is never empty.
- * 2. A cell that is not a pack is a page of one entry. Formats 1 to 6 have only those, so their
+ * 2. A cell that is not a pack is a page of one entry. Formats 1 to 7 have only those, so their
  *    migration copies nothing.
  */
 

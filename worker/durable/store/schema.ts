@@ -23,7 +23,7 @@ const texts = <Name extends string>(name: Name) =>
 
 export const log = texts("log");
 
-/** The name `cluster` belongs to the view that stops releases before format 7. */
+/** The name `cluster` belongs to the view that stops releases before format 8. */
 export const cluster = rows("cluster_page");
 export const counter = rows("counter");
 export const framework = rows("framework");
