@@ -63,11 +63,14 @@ async function expectOldAnswers(folder: string, except: readonly string[] = []):
     if (!except.includes(path)) expect(await read(path), path).toMatchObject(answer);
 }
 
-test.each([2, 3, 4, 5])("a cluster of format %i answers as its own release did", async (format) => {
-  const folder = unpacked(format);
-  await start(folder);
-  await expectOldAnswers(folder);
-});
+test.each([2, 3, 4, 5, 7])(
+  "a cluster of format %i answers as its own release did",
+  async (format) => {
+    const folder = unpacked(format);
+    await start(folder);
+    await expectOldAnswers(folder);
+  },
+);
 
 /** One commit of about 200,000 characters, so twenty make a checkpoint. */
 async function weigh(weight: number): Promise<number> {
