@@ -106,6 +106,7 @@ function masterPort(stubs: Stubs, url?: string): MasterPort {
         if (input.type === "DIRECTORY_CHANGED") await assertServed(master, { type: "WHOAMI" });
         return await master[revokes(input) ? "applyEverywhere" : "apply"](principal, input);
       }),
+    applyCalls: (...asked) => reached((master) => master.applyCalls(...asked)),
     admitMachine: (...asked) => reached((master) => master.admitMachine(...asked)),
     hasRelay: (relayId) => reached((master) => master.hasRelay(relayId)).catch(trueIfOlder),
     read: (principal, call) => reached((master) => master.read(reader(principal), call)),

@@ -61,6 +61,12 @@ export type EdgeInput = Extract<
   }
 >;
 
+/** `bytes`: its length as it came, which counts towards the caller's limit. */
+export interface SizedCall {
+  readonly call: scheduler.Call;
+  readonly bytes: number;
+}
+
 /** The JSON documents, by path. */
 export type DocumentPath = StateDocumentPath | "/metrics/snapshot" | "/system/stats.json";
 
@@ -89,6 +95,12 @@ export interface Queried<Answer> {
 
 export interface MasterPort extends KeeperPort {
   apply(principal: Principal, input: EdgeInput): Promise<Applied>;
+  /** Like `apply` for each scheduler call in turn. */
+  applyCalls(
+    principal: Principal,
+    streamId: StreamId | undefined,
+    calls: readonly SizedCall[],
+  ): Promise<readonly Applied[]>;
   /** Like `apply`, which in older objects would fail on these inputs and drop every stream. */
   admitMachine(principal: Principal, input: MachineInput): Promise<Applied>;
   hasRelay(relayId: RelayId): Promise<boolean>;

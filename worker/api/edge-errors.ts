@@ -8,6 +8,9 @@ export const edgeErrors = {
     STREAM_ID_ON_SUBSCRIBE: () =>
       "A SUBSCRIBE opens a new stream, so it must not carry the header 'Mesos-Stream-Id'. " +
       "Leave it out.",
+    SUBSCRIBE_IN_BATCH: () =>
+      "A SUBSCRIBE is answered with a stream. Send it in a request of its own.",
+    BATCH_MALFORMED: (sentence: string) => `${sentence} None of its calls was made.`,
     PARAMETER_UNKNOWN: (name: string, known: readonly string[], meant: string | undefined) => {
       if (known.length === 0) return `This path takes no parameters, not '${name}'.`;
       const hint = meant ? `Did you mean '${meant}'?` : `There are: ${known.join(", ")}.`;
@@ -29,6 +32,8 @@ export const edgeErrors = {
       "`npx rimrock-agent` from a checkout.",
   }),
   ...withStatus(413, {
+    BATCH_TOO_LONG: (limit: number) =>
+      `The body has more than ${limit} calls, and none was made. Send them in several requests.`,
     BODY_TOO_LARGE: (limit: number) =>
       `The body has more than ${limit} bytes. Send it in several calls.`,
   }),

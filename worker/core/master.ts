@@ -20,7 +20,7 @@ import { introduceAgents, relayBatch, relaySilent, watchAllRelays } from "./agen
 import { settleDrains } from "./agent/service.ts";
 import { reportUndeliveredEnds } from "./agent/unreachable.ts";
 import { watchAgent } from "./agent/watch.ts";
-import { allocate } from "./allocator/allocate.ts";
+import { allocate, prepareAllocation } from "./allocator/allocate.ts";
 import { endRests, noteBuiltIn } from "./framework/built-in.ts";
 import { schedulerCall } from "./framework/call.ts";
 import { heartbeat, recoverAll, sendBacklogs, streamClosed } from "./framework/connection.ts";
@@ -78,7 +78,9 @@ export function step(state: MasterState, stamped: StampedInput, probe?: Probe): 
   settleDrains(turn);
   sendBacklogs(turn);
   publishEvents(turn);
-  if (probe !== undefined && state.allocation.hasWork()) probe.allocating(() => allocate(turn));
+  if (stamped.defersAllocation) prepareAllocation(turn);
+  else if (probe !== undefined && state.allocation.hasWork())
+    probe.allocating(() => allocate(turn));
   else allocate(turn);
   settleInverseOffers(turn);
   endRests(turn);

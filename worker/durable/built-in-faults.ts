@@ -17,6 +17,10 @@ export class BuiltInFaults {
   /** The framework gets no exchange before this time. */
   pausedUntilMs = 0;
 
+  get hasAny(): boolean {
+    return this.#count > 0;
+  }
+
   note(nowMs: number, call: scheduler.Call | undefined): void {
     if (nowMs - this.pausedUntilMs > FORGOTTEN_MS) this.forget();
     this.pausedUntilMs = nowMs + Math.min(PAUSE_FIRST_MS * 2 ** this.#count++, PAUSE_LAST_MS);

@@ -45,6 +45,8 @@ interface Master {
   readonly state: MasterState;
   readonly outbox: Pick<Outbox, "waiting" | "flushed">;
   turn(principal: Principal, input: Input): Reply | undefined | "FAILED";
+  /** Writes the turns that `run` takes as one commit. False: none of them counts. */
+  together(run: () => void): boolean;
 }
 
 export class BuiltInLinks {
@@ -218,9 +220,23 @@ class Link {
       const list = announcements.map(([, announcement]) => announcement);
       this.#turn({ type: "BUILT_IN_ANNOUNCES", name: this.#name, announced, announcements: list });
     }
-    if (!calls.every((call) => this.#call(call))) return false;
+    if (!this.#callAll(calls)) return false;
     if (calls.some(({ call }) => call.accept?.operations?.length)) this.#faults.forget();
     return true;
+  }
+
+  #callAll(calls: readonly AuthoredCall[]): boolean {
+    let areTaken = false;
+    const run = (): void => {
+      areTaken = calls.every((call) => this.#call(call));
+    };
+    // A shared commit that fails does not show which call is to blame.
+    if (calls.length < 2 || this.#faults.hasAny) run();
+    else if (!this.#master.together(run)) {
+      this.#faults.note(this.#ports.runtime.nowMs(), undefined);
+      return false;
+    }
+    return areTaken;
   }
 
   #call({ call, authors = [] }: AuthoredCall): boolean {

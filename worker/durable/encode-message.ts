@@ -2,8 +2,9 @@ import type { Messages } from "../protocol/descriptors.ts";
 import type { MessageEncoding } from "../protocol/wire/encoding.ts";
 import { encodeJson } from "../protocol/wire/json.ts";
 import { encodeProtobuf } from "../protocol/wire/protobuf.ts";
-import { encodeUtf8 } from "../protocol/wire/utf8.ts";
 import { unreachable } from "../std/assert.ts";
+
+const utf8 = new TextEncoder();
 
 export function encodeMessage<N extends keyof Messages & string>(
   name: N,
@@ -12,7 +13,7 @@ export function encodeMessage<N extends keyof Messages & string>(
 ): Uint8Array {
   switch (encoding) {
     case "application/json":
-      return encodeUtf8(encodeJson(name, message));
+      return utf8.encode(encodeJson(name, message));
     case "application/x-protobuf":
       return encodeProtobuf(name, message);
     default:

@@ -58,12 +58,23 @@ export class Life {
   }
 
   /** An error ends the life: the store holds the truth, with or without the turn. */
-  takeTurn(principal: Principal, input: Input): Result<TakenTurn, TurnFault> {
+  takeTurn(
+    principal: Principal,
+    input: Input,
+    { defersAllocation = false } = {},
+  ): Result<TakenTurn, TurnFault> {
     const { store, runtime, observe } = this.#ports;
     const { state, recorder } = this;
     const nowMs = Math.max(this.nowMs, runtime.nowMs());
     this.nowMs = nowMs;
-    const stamped = { turn: ++this.turn, nowMs, seed: runtime.seed(), principal, input };
+    const stamped = {
+      turn: ++this.turn,
+      nowMs,
+      seed: runtime.seed(),
+      principal,
+      input,
+      defersAllocation,
+    };
     const beganMs = runtime.monotonicMs();
     try {
       const onSaved = observe?.(state, stamped);

@@ -1,7 +1,8 @@
 /**
  * The host of the core master: the cluster's single writer, independent of any platform.
  *
- * 1. It handles one input at a time: stamp, step, one transaction, then the effects.
+ * 1. It handles one input at a time: stamp, step, save, then the effects. Inputs that arrive
+ *    together share one transaction and one allocation.
  * 2. Nothing leaves before its rows are durable. The object around the host must hold back the
  *    results of its methods until then; everything else goes through the outbox.
  * 3. When a turn throws, the host logs a reproduction, closes its streams and reloads its state
@@ -27,13 +28,7 @@ import type { Input, MachineInput, Principal } from "../core/state/input.ts";
 import type { MasterSettings } from "../core/state/settings.ts";
 import { secretsForAgent } from "../core/task/secrets.ts";
 import { Unfinished } from "../core/what-if.ts";
-import { streamHeaders } from "../event-reader.ts";
-import {
-  type MasterRpc,
-  NO_STREAM_HEADER,
-  type ObjectRequest,
-  type RequestOf,
-} from "../objects.ts";
+import type { MasterRpc, ObjectRequest } from "../objects.ts";
 import type {
   Applied,
   EdgeInput,
@@ -42,18 +37,18 @@ import type {
   RimrockAnswer,
   Served,
   ShortRead,
+  SizedCall,
 } from "../ports.ts";
 import type { AgentId, RelayId, StreamId } from "../protocol/ids.ts";
-import { ANSWER_JSON } from "../protocol/limits.ts";
 import type * as link from "../protocol/link/messages.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import { traceFields } from "../protocol/trace.ts";
 import type * as master from "../protocol/v1/master.ts";
-import { decodeJsonWithin } from "../protocol/wire/json.ts";
 import { type ObjectPorts, type Runtime, stackOf } from "../runtime.ts";
 import { assert, defined, unreachable } from "../std/assert.ts";
 import { least } from "../std/least.ts";
-import { readAnswer, refusal } from "./answers.ts";
+import { refusal } from "./answers.ts";
+import { Arrivals } from "./arrivals.ts";
 import { BuiltInLinks, type BuiltInPorts } from "./built-in-links.ts";
 import { Gate } from "./gate.ts";
 import { Life, type LifePorts, type TakenTurn } from "./life.ts";
@@ -66,6 +61,12 @@ import type { QueryContext } from "./records/query.ts";
 import { type RelayCallPorts, RelayCalls } from "./relay-calls.ts";
 import { Slices } from "./slices.ts";
 import { Streams } from "./streams.ts";
+import {
+  type Subscription,
+  type SubscriptionHost,
+  subscribeFramework,
+  subscribeOperator,
+} from "./subscriptions.ts";
 import { Timers } from "./timers.ts";
 import { logFault, logTurn } from "./turn-log.ts";
 
@@ -85,6 +86,13 @@ export class MasterHost implements Served<MasterRpc> {
   readonly #timers: Timers;
   readonly #gate: Gate;
   readonly #reads: ReadService;
+  readonly #subscriptions: SubscriptionHost;
+  readonly #arrivals = new Arrivals({
+    together: (run) => this.#together(run),
+    sync: () => this.#ports.store.sync(),
+  });
+  /** The present turn shares its commit with others. */
+  #isShared = false;
   #life: Life | undefined;
   #relays: RelayCalls;
   #builtIns: BuiltInLinks | undefined;
@@ -107,6 +115,10 @@ export class MasterHost implements Served<MasterRpc> {
     this.#outbox = new Outbox({
       sync: () => this.#sync(),
       deliver: (delivery, turn) => this.#deliver(delivery, turn),
+      delivered: () => {
+        this.#relays.flush();
+        this.#proceed(this.#current());
+      },
       fail: (error) => this.#abort(`effects could not be performed: ${stackOf(error)}`),
     });
     this.#timers = new Timers(ports, () => this.#turn(self, { type: "TIMER_DUE" }));
@@ -117,6 +129,12 @@ export class MasterHost implements Served<MasterRpc> {
       audit: (principal, callName, error) =>
         this.#turn(principal, { type: "CALLER_REFUSED", callName, error }),
     });
+    this.#subscriptions = {
+      runtime,
+      streams: this.#streams,
+      longReads: this.#longReads,
+      apply: (principal, input) => this.#apply(principal, input),
+    };
     this.#reads = new ReadService({
       gate: this.#gate,
       longReads: this.#longReads,
@@ -133,7 +151,21 @@ export class MasterHost implements Served<MasterRpc> {
     this.#current().vitals.fetched(this.#runtime.monotonicMs() - beganMs);
   }
 
-  apply(claimed: Principal, input: EdgeInput | MachineInput | Subscription): Applied {
+  apply(claimed: Principal, input: EdgeInput): Promise<Applied> {
+    return this.#arrivals.one(() => this.#apply(claimed, input));
+  }
+
+  applyCalls(
+    claimed: Principal,
+    streamId: StreamId | undefined,
+    calls: readonly SizedCall[],
+  ): Promise<readonly Applied[]> {
+    return this.#arrivals.all(calls, ({ call, bytes }) =>
+      this.#apply({ ...claimed, bytes }, { type: "SCHEDULER_CALL", streamId, call }),
+    );
+  }
+
+  #apply(claimed: Principal, input: EdgeInput | MachineInput | Subscription): Applied {
     const call = ("call" in input && input.call.type) || input.type;
     const caller = this.#gate.enter(claimed, { call, input });
     if (!caller.ok) return refusal(caller.error);
@@ -144,7 +176,7 @@ export class MasterHost implements Served<MasterRpc> {
   }
 
   async applyEverywhere(claimed: Principal, input: EdgeInput): Promise<Applied> {
-    const applied = this.apply(claimed, input);
+    const applied = this.#apply(claimed, input);
     if (applied.type === "FAILED" || applied.reply.type === "REFUSED") return applied;
     const isConfirmed = await this.#relays.confirm(this.#outbox.flushed());
     return isConfirmed ? applied : refusal({ code: "RELAYS_UNREACHED" });
@@ -152,7 +184,7 @@ export class MasterHost implements Served<MasterRpc> {
 
   admitMachine(claimed: Principal, input: MachineInput): Applied {
     const error = unknownKeyError(this.#current().state, claimed, input);
-    if (error === undefined) return this.apply(claimed, input);
+    if (error === undefined) return this.#apply(claimed, input);
     // Anybody can make up keys, so the audit log must not count them as credentials.
     this.#gate.refused({ source: claimed.source }, input.type, { code: "CREDENTIALS_WRONG" });
     return refusal(error);
@@ -193,7 +225,11 @@ export class MasterHost implements Served<MasterRpc> {
     this.#gate.refused(claimed, "LOGIN", { code: "CREDENTIALS_WRONG" });
   }
 
-  relayBatch(batch: RelayBatch): RelayBatchAnswer | undefined {
+  relayBatch(batch: RelayBatch): Promise<RelayBatchAnswer | undefined> {
+    return this.#arrivals.one(() => this.#applyBatch(batch));
+  }
+
+  #applyBatch(batch: RelayBatch): RelayBatchAnswer | undefined {
     const reply = this.#turn(self, { type: "RELAY_BATCH", ...batch });
     if (reply === "FAILED") return undefined;
     assert(reply?.type === "RELAY_REPLY", "a relay's batch is answered with its replies");
@@ -202,8 +238,9 @@ export class MasterHost implements Served<MasterRpc> {
     return { life, turn: this.#current().turn, replies };
   }
 
-  hungUp(streamId: StreamId): void {
-    this.#streams.hungUp(streamId);
+  /** It must not overtake the client's last calls. */
+  hungUp(streamId: StreamId): Promise<void> {
+    return this.#arrivals.one(() => this.#streams.hungUp(streamId));
   }
 
   /** Edges of older releases send neither the principal nor the call type. */
@@ -294,9 +331,9 @@ export class MasterHost implements Served<MasterRpc> {
     const asked: ObjectRequest = JSON.parse(await request.text());
     switch (asked.type) {
       case "SUBSCRIBE":
-        return this.#subscribe(asked);
+        return subscribeFramework(this.#subscriptions, asked);
       case "OPERATOR_SUBSCRIBE":
-        return this.#subscribeOperator(asked);
+        return subscribeOperator(this.#subscriptions, asked);
       case "READ":
         return this.#reads.long(asked);
       case "EXPORT":
@@ -308,35 +345,6 @@ export class MasterHost implements Served<MasterRpc> {
       default:
         return unreachable(asked);
     }
-  }
-
-  #subscribe({ principal, call: text, encoding }: RequestOf<"SUBSCRIBE">): Response {
-    // As JSON the call may be longer than the client's original.
-    const call = decodeJsonWithin("mesos.v1.scheduler.Call", text, ANSWER_JSON);
-    assert(call.ok, "the edge has validated the call");
-    const streamId = this.#runtime.uuid() as StreamId;
-    const body = this.#streams.open(streamId, encoding);
-    const headers = { ...streamHeaders(encoding), "Mesos-Stream-Id": streamId };
-    const refusal = this.#admit(principal, { type: "SUBSCRIBE", streamId, call: call.value });
-    return refusal ?? new Response(body, { headers });
-  }
-
-  /** The stream's initial snapshot queues like any other long read. */
-  async #subscribeOperator(asked: RequestOf<"OPERATOR_SUBSCRIBE">): Promise<Response> {
-    const { principal, encoding } = asked;
-    if (!(await this.#longReads.enter())) return readAnswer(undefined, {});
-    const streamId = this.#runtime.uuid() as StreamId;
-    const body = this.#streams.operators.open(streamId, encoding, () => this.#longReads.leave());
-    const refusal = this.#admit(principal, { type: "OPERATOR_SUBSCRIBE", streamId });
-    return refusal ?? new Response(body, { headers: streamHeaders(encoding) });
-  }
-
-  /** Applies a subscription. If the core does not accept it, closes the stream and says why. */
-  #admit(principal: Principal, input: Subscription): Response | undefined {
-    const applied = this.apply(principal, input);
-    if (applied.type === "REPLIED" && applied.reply.type === "STREAMING") return undefined;
-    this.#streams.close(input.streamId);
-    return Response.json(applied, { headers: { [NO_STREAM_HEADER]: "true" } });
   }
 
   /** Never throws: the platform would retry the alarm, and give up after six attempts. */
@@ -353,7 +361,12 @@ export class MasterHost implements Served<MasterRpc> {
       logFault(this.#runtime, first.error);
       throw first.error.thrown;
     }
-    const master = { state: life.state, outbox: this.#outbox, turn: this.#turn.bind(this) };
+    const master = {
+      state: life.state,
+      outbox: this.#outbox,
+      turn: this.#turn.bind(this),
+      together: this.#together.bind(this),
+    };
     this.#builtIns = new BuiltInLinks(this.#ports, master, this.#builtIns);
     this.#perform(life, first.value);
     this.#builtIns.start();
@@ -362,7 +375,7 @@ export class MasterHost implements Served<MasterRpc> {
 
   #turn(principal: Principal, input: Input): Reply | undefined | "FAILED" {
     const life = this.#current();
-    const turn = life.takeTurn(principal, input);
+    const turn = life.takeTurn(principal, input, { defersAllocation: this.#isShared });
     if (turn.ok) {
       logTurn(this.#runtime, this.#loggingLevel(life.nowMs), turn.value);
       return this.#perform(life, turn.value);
@@ -370,6 +383,27 @@ export class MasterHost implements Served<MasterRpc> {
     logFault(this.#runtime, turn.error);
     this.#beginAgain();
     return "FAILED";
+  }
+
+  /** Writes the turns that `run` takes as one commit. False: none of them counts. */
+  #together(run: () => void): boolean {
+    return this.#outbox.hold(() => {
+      try {
+        this.#ports.store.together(() => {
+          this.#isShared = true;
+          run();
+          this.#isShared = false;
+          if (this.#current().state.allocation.hasWork()) this.#turn(self, { type: "TIMER_DUE" });
+        });
+      } catch (error) {
+        this.#isShared = false;
+        this.#runtime.logError(`a commit failed and was undone: ${stackOf(error)}`);
+        this.#beginAgain();
+        return false;
+      }
+      this.#proceed(this.#current());
+      return true;
+    });
   }
 
   /** Drops a state that no longer matches the store, with everything that depends on it. */
@@ -401,7 +435,7 @@ export class MasterHost implements Served<MasterRpc> {
     if (lastEvent !== undefined) deliveries.push({ type: "EVENTS_STORED", number: lastEvent });
     this.#outbox.push(life.turn, deliveries);
     this.#builtIns?.follow(outcome.changes);
-    this.#proceed(life);
+    if (!this.#isShared) this.#proceed(life);
     return reply;
   }
 
@@ -412,38 +446,10 @@ export class MasterHost implements Served<MasterRpc> {
 
   #deliver(delivery: Delivery, turn: number): void {
     if (this.#builtIns?.deliver(delivery)) return;
-    switch (delivery.type) {
-      case "SEND_EVENT":
-        this.#streams.send(delivery.streamId, delivery.event);
-        return;
-      case "AWAIT_READER":
-        this.#streams.awaitReader(delivery.streamId);
-        return;
-      case "SEND_SNAPSHOT":
-        this.#streams.operators.begin(delivery.streamId, delivery.snapshot);
-        return;
-      case "PUBLISH":
-        this.#streams.operators.publish(delivery.event, delivery.hiddenFrom);
-        return;
-      case "SEND_OPERATOR_EVENT":
-        this.#streams.operators.send(delivery.streamId, delivery.event);
-        return;
-      case "EVENTS_STORED":
-        this.#current().recorder.stored(delivery.number);
-        this.#proceed(this.#current());
-        return;
-      case "CLOSE_STREAM":
-        this.#streams.close(delivery.streamId);
-        return;
-      case "SEND_COMMANDS":
-      case "ADD_TO_RELAY":
-      case "REMOVE_FROM_RELAY":
-      case "WAKE_RELAY":
-        this.#relays.push(delivery.relayId, turn, delivery);
-        return;
-      default:
-        unreachable(delivery);
-    }
+    if (delivery.type === "EVENTS_STORED") {
+      this.#current().recorder.stored(delivery.number);
+    } else if ("relayId" in delivery) this.#relays.push(turn, delivery);
+    else this.#streams.deliver(delivery);
   }
 
   async #sync(): Promise<void> {
@@ -474,5 +480,3 @@ export class MasterHost implements Served<MasterRpc> {
     this.#ports.abort(reason);
   }
 }
-
-type Subscription = Extract<Input, { readonly type: "SUBSCRIBE" | "OPERATOR_SUBSCRIBE" }>;

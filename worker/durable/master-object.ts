@@ -75,6 +75,10 @@ export class MasterObject extends DurableObject<Env> implements Served<MasterRpc
     return this.#keeper.serve((host) => host.apply(...args));
   }
 
+  applyCalls(...args: Parameters<MasterHost["applyCalls"]>) {
+    return this.#keeper.serve((host) => host.applyCalls(...args));
+  }
+
   applyEverywhere(...args: Parameters<MasterHost["applyEverywhere"]>) {
     return this.#keeper.serve((host) => host.applyEverywhere(...args));
   }

@@ -22,6 +22,8 @@ interface Options {
   readonly sync: () => Promise<void>;
   /** May push more; those leave after a sync of their own. */
   readonly deliver: (delivery: Delivery, turn: number) => void;
+  /** All that one sync has released is delivered. */
+  readonly delivered: () => void;
   /** Durability failed: memory and disk may disagree, so the object must start afresh. */
   readonly fail: (error: unknown) => void;
 }
@@ -30,6 +32,7 @@ export class Outbox {
   readonly #options: Options;
   #waiting: { readonly turn: number; readonly delivery: Delivery; sent?: (() => void)[] }[] = [];
   #draining = false;
+  #isHeld = false;
   #generation = 0;
 
   constructor(options: Options) {
@@ -44,10 +47,16 @@ export class Outbox {
 
   push(turn: number, deliveries: readonly Delivery[]): void {
     for (const delivery of deliveries) this.#waiting.push({ turn, delivery });
-    if (!this.#draining && this.#waiting.length > 0) {
-      this.#draining = true;
-      this.#drain().catch(this.#options.fail);
-    }
+    this.#start();
+  }
+
+  /** For turns that are written only when `run` ends: an earlier sync would not cover them. */
+  hold<T>(run: () => T): T {
+    this.#isHeld = true;
+    const result = run();
+    this.#isHeld = false;
+    this.#start();
+    return result;
   }
 
   /** Resolves when the effects that wait now have left; never if they are dropped. */
@@ -65,6 +74,12 @@ export class Outbox {
     this.#generation++;
   }
 
+  #start(): void {
+    if (this.#draining || this.#isHeld || this.#waiting.length === 0) return;
+    this.#draining = true;
+    this.#drain().catch(this.#options.fail);
+  }
+
   async #drain(): Promise<void> {
     while (this.#waiting.length > 0) {
       const generation = this.#generation;
@@ -77,6 +92,7 @@ export class Outbox {
         this.#options.deliver(delivery, turn);
         for (const resolve of sent ?? []) resolve();
       }
+      this.#options.delivered();
     }
     this.#draining = false;
   }

@@ -4,20 +4,16 @@
  * 1. A relay receives all messages of one life, in order: a failed call is retried.
  * 2. If the backlog of a relay grows too long, the master drops it and announces a new life, which
  *    makes the relay ask for its roster again.
- * 3. Acknowledgements of status updates wait briefly for another message to travel with.
+ * 3. Acknowledgements of status updates may be overtaken by messages about other agents.
  */
 import type { MasterCall, RelayEffect, TurnMessage } from "../core/relay/exchange.ts";
 import type { RelayId } from "../protocol/ids.ts";
-import type { CancelTimer, Runtime } from "../runtime.ts";
+import type { Runtime } from "../runtime.ts";
 import { firstPortion } from "../std/rough-length.ts";
+import { HeldAcknowledgements } from "./held-acknowledgements.ts";
 
 const RETRY_FIRST_MS = 100;
 const RETRY_LAST_MS = 5_000;
-/**
- * Sent one by one, a task's acknowledgements cost three calls and three polls, which delay its next
- * update. The agent resends an update only after 10 s.
- */
-const ACKNOWLEDGE_DELAY_MS = 50;
 const CONFIRM_TIMEOUT_MS = 10_000;
 const WAITING_MESSAGES = 10_000;
 const MESSAGES_PER_CALL = 1_000;
@@ -30,8 +26,6 @@ interface Link {
   failures: number;
   /** How often messages were dropped in this life. */
   epoch: number;
-  /** Set while only acknowledgements wait. */
-  cancelDelay?: CancelTimer | undefined;
 }
 
 export interface RelayCallPorts {
@@ -45,11 +39,17 @@ export class RelayCalls {
   readonly #life: string;
   readonly #links = new Map<RelayId, Link>();
   readonly #receipts = new WeakMap<TurnMessage, (() => void)[]>();
+  readonly #pushedTo = new Set<RelayId>();
+  readonly #acknowledgements: HeldAcknowledgements;
   #closed = false;
 
   constructor(ports: RelayCallPorts) {
     this.#ports = ports;
     this.#life = ports.runtime.uuid();
+    this.#acknowledgements = new HeldAcknowledgements(ports.runtime, (due) => {
+      for (const sent of due) this.#enqueue(sent);
+      this.flush();
+    });
   }
 
   /** The name of the master's life that this relay sees. */
@@ -57,18 +57,15 @@ export class RelayCalls {
     return `${this.#life}.${this.#links.get(relayId)?.epoch ?? 0}`;
   }
 
-  push(relayId: RelayId, turn: number, message: RelayEffect): void {
-    const link = this.#link(relayId);
-    if (link.waiting.length >= WAITING_MESSAGES) {
-      link.waiting = [];
-      link.epoch++;
-    }
-    link.waiting.push({ turn, message });
-    if (!isAcknowledgement(message)) this.#send(relayId, link);
-    else if (!link.busy) {
-      const send = (): void => this.#send(relayId, link);
-      link.cancelDelay ??= this.#ports.runtime.after(ACKNOWLEDGE_DELAY_MS, send);
-    }
+  /** Call `flush` after the last message that is ready. */
+  push(turn: number, message: RelayEffect): void {
+    for (const sent of this.#acknowledgements.pass({ turn, message })) this.#enqueue(sent);
+  }
+
+  /** Sends what was pushed. */
+  flush(): void {
+    for (const relayId of this.#pushedTo) this.#send(relayId, this.#link(relayId));
+    this.#pushedTo.clear();
   }
 
   /** Announces the new life, so that the relay asks for whatever the old one failed to send. */
@@ -91,6 +88,18 @@ export class RelayCalls {
   /** Stops sending, because the life has ended. */
   close(): void {
     this.#closed = true;
+    this.#acknowledgements.close();
+  }
+
+  #enqueue(sent: TurnMessage): void {
+    const { relayId } = sent.message;
+    const link = this.#link(relayId);
+    if (link.waiting.length >= WAITING_MESSAGES) {
+      link.waiting = [];
+      link.epoch++;
+    }
+    link.waiting.push(sent);
+    this.#pushedTo.add(relayId);
   }
 
   #link(relayId: RelayId): Link {
@@ -111,8 +120,6 @@ export class RelayCalls {
   #send(relayId: RelayId, link: Link): void {
     if (link.busy || this.#closed) return;
     link.busy = true;
-    link.cancelDelay?.();
-    link.cancelDelay = undefined;
     const messages = firstPortion(link.waiting.slice(0, MESSAGES_PER_CALL), CALL_LENGTH);
     const { epoch } = link;
     this.#ports.callRelay({ relayId, life: this.lifeFor(relayId), messages }).then(
@@ -133,10 +140,4 @@ export class RelayCalls {
       },
     );
   }
-}
-
-function isAcknowledgement(message: RelayEffect): boolean {
-  return (
-    message.type === "SEND_COMMANDS" && message.commands.every(({ type }) => type === "ACKNOWLEDGE")
-  );
 }

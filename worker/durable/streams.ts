@@ -6,13 +6,16 @@
  *    `ALL_STREAMS_QUEUED_BYTES` unread. The reader with the largest backlog is cut off first.
  */
 
+import type { RelayEffect } from "../core/relay/exchange.ts";
 import { cutLargest, EventReader } from "../event-reader.ts";
 import type { StreamId } from "../protocol/ids.ts";
 import type * as scheduler from "../protocol/v1/scheduler.ts";
 import type { MessageEncoding } from "../protocol/wire/encoding.ts";
 import { encodeRecord } from "../protocol/wire/record-io.ts";
+import { unreachable } from "../std/assert.ts";
 import { encodeMessage } from "./encode-message.ts";
 import { OperatorStreams, type StreamOptions } from "./operator-streams.ts";
+import type { Delivery } from "./outbox.ts";
 
 /** The object has 128 MB for everything. */
 export const ALL_STREAMS_QUEUED_BYTES = 32 * 1024 * 1024;
@@ -52,6 +55,31 @@ export class Streams {
     });
     this.#open.set(streamId, { encoding, reader, isAwaited: false });
     return reader.open();
+  }
+
+  deliver(delivery: Exclude<Delivery, { readonly type: "EVENTS_STORED" } | RelayEffect>): void {
+    switch (delivery.type) {
+      case "SEND_EVENT":
+        this.send(delivery.streamId, delivery.event);
+        return;
+      case "AWAIT_READER":
+        this.awaitReader(delivery.streamId);
+        return;
+      case "SEND_SNAPSHOT":
+        this.operators.begin(delivery.streamId, delivery.snapshot);
+        return;
+      case "PUBLISH":
+        this.operators.publish(delivery.event, delivery.hiddenFrom);
+        return;
+      case "SEND_OPERATOR_EVENT":
+        this.operators.send(delivery.streamId, delivery.event);
+        return;
+      case "CLOSE_STREAM":
+        this.close(delivery.streamId);
+        return;
+      default:
+        unreachable(delivery);
+    }
   }
 
   /** Drops the event if the stream is gone: the framework catches up when it resubscribes. */

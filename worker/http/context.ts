@@ -155,7 +155,8 @@ async function readBytes(request: Request, limit: number): Promise<Checked<Uint8
 export async function discardBody(request: Request): Promise<void> {
   if (request.bodyUsed || request.body === null || request.body.locked) return;
   const { headers } = request;
-  if (headers.get("Content-Type") === "application/recordio") return;
+  if (headers.get("Content-Type") === "application/recordio" && !headers.has("Content-Length"))
+    return;
   if (Number(headers.get("Content-Length")) > REQUEST_BYTES) return;
   let bytes = 0;
   try {

@@ -113,10 +113,11 @@ test("ids are never given twice, whatever is lost", async () => {
 test("a relay knows its name and its agents again after it was evicted", async () => {
   const agent = await TestAgent.register();
   void agent.poll();
+  const name = () => runInDurableObject(relayStub(), (_, state) => state.storage.get("relayId"));
+  await expect.poll(name).toBeDefined();
   await runInDurableObject(relayStub(), (_, state) => state.storage.sync());
   await abortAllDurableObjects();
-  const name = await runInDurableObject(relayStub(), (_, state) => state.storage.get("relayId"));
-  expect(name).toBe(agent.relayId);
+  expect(await name()).toBe(agent.relayId);
   const framework = await TestFramework.subscribe();
   await framework.launch(await firstOffer(framework), "t1");
   expect((await agent.commands())[0]?.type).toBe("RUN_TASK");

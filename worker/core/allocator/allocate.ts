@@ -36,9 +36,7 @@ const RULES_WORK = 25;
 export function allocate(turn: Turn): void {
   const { state, random } = turn;
   const allocation = allocationOf(state);
-  rescindOverLimits(turn);
-  allocation.queue.wakeWithheld(turn.nowMs);
-  rescindOverCommitted(turn);
+  prepareAllocation(turn);
   if (!allocation.hasWork()) return;
   const budget = { offers: OFFERS_PER_TURN, work: ALLOCATION_WORK_PER_TURN };
   const maker = new TurnOfferMaker(turn, budget);
@@ -49,6 +47,13 @@ export function allocate(turn: Turn): void {
     allocation.queue.putBack(allocation.engine().decide({ agents, maker, random, budget }));
   }
   maker.send();
+}
+
+/** What no turn may leave to a later one: the invariants depend on it. */
+export function prepareAllocation(turn: Turn): void {
+  rescindOverLimits(turn);
+  allocationOf(turn.state).queue.wakeWithheld(turn.nowMs);
+  rescindOverCommitted(turn);
 }
 
 class TurnOfferMaker implements OfferMaker {

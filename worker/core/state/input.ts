@@ -137,4 +137,6 @@ export interface StampedInput {
   readonly seed: number;
   readonly principal: Principal;
   readonly input: Input;
+  /** The turn shares its commit with others, and the last of them allocates for all. */
+  readonly defersAllocation?: boolean;
 }

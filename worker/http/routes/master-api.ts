@@ -1,7 +1,6 @@
 /**
- * The scheduler API and the operator API. The order of the checks is part of the API, and follows
- * Mesos' `Master::Http::scheduler` and `Master::Http::api`. Checks that need state come afterwards,
- * in the master.
+ * The operator API. The order of the checks is part of the API, and follows Mesos'
+ * `Master::Http::api`. Checks that need state come afterwards, in the master.
  */
 
 import { ACCEPTED, type Answer, DONE, type ErrorAnswer, messageAnswer } from "../../api/answer.ts";
@@ -18,37 +17,14 @@ import {
   readPost,
 } from "../../api/request.ts";
 import { invalidCall } from "../../api/request-errors.ts";
-import { checkBytes, validateOperatorCall, validateSchedulerCall } from "../../api/validate.ts";
+import { checkBytes, validateOperatorCall } from "../../api/validate.ts";
 import type { RimrockFacts } from "../../core/operator/rimrock/reads.ts";
 import type { Applied, RefusedRead } from "../../ports.ts";
-import type { StreamId } from "../../protocol/ids.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import type * as master from "../../protocol/v1/master.ts";
 import type { MessageEncoding } from "../../protocol/wire/encoding.ts";
 import { err, ok } from "../../std/result.ts";
 import { type EdgeAnswer, type EdgeContext, requestOf } from "../context.ts";
-
-export async function schedulerRoute(context: EdgeContext): Promise<EdgeAnswer> {
-  const request = requestOf(context);
-  const posted = await readPost(request, "mesos.v1.scheduler.Call");
-  if (!posted.ok) return posted.error;
-  const principal = context.get("principal");
-  const problem = validateSchedulerCall(posted.value, principal);
-  if (problem !== undefined) return invalidCall("scheduler", problem);
-  const { message: call } = posted.value;
-  const accept = answerType(request.header("accept"), ENCODINGS);
-  const isAnswered = call.type === "SUBSCRIBE" || call.type === "RECONCILE_OPERATIONS";
-  if (isAnswered && !accept.ok) return accept.error;
-  // Any text will do: the master compares it with the id of the live stream.
-  const streamId = request.header("mesos-stream-id") as StreamId | undefined;
-  const { master } = context.get("cluster");
-  if (call.type === "SUBSCRIBE" && accept.ok) {
-    if (streamId !== undefined) return edgeErrors.STREAM_ID_ON_SUBSCRIBE();
-    const subscribed = await master.subscribe(principal, call, accept.value);
-    return subscribed instanceof Response ? subscribed : appliedAnswer(subscribed);
-  }
-  return appliedAnswer(await master.apply(principal, { type: "SCHEDULER_CALL", streamId, call }));
-}
 
 export async function operatorRoute(context: EdgeContext): Promise<EdgeAnswer> {
   const request = requestOf(context);

@@ -28,12 +28,24 @@ export type RecordError =
 
 /** The bytes of one record, length line included. */
 export function encodeRecord(content: Uint8Array): Uint8Array {
-  const digits = String(content.length);
-  const record = new Uint8Array(digits.length + 1 + content.length);
-  for (let at = 0; at < digits.length; at++) record[at] = digits.charCodeAt(at);
-  record[digits.length] = LINE_FEED;
-  record.set(content, digits.length + 1);
-  return record;
+  return joinRecords([content]);
+}
+
+/** The bytes of several records, one after the other. */
+export function joinRecords(contents: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
+  const bytes = new Uint8Array(contents.reduce((sum, content) => sum + recordBytes(content), 0));
+  let at = 0;
+  for (const content of contents) {
+    for (const digit of String(content.length)) bytes[at++] = digit.charCodeAt(0);
+    bytes[at++] = LINE_FEED;
+    bytes.set(content, at);
+    at += content.length;
+  }
+  return bytes;
+}
+
+export function recordBytes({ length }: Uint8Array): number {
+  return String(length).length + 1 + length;
 }
 
 /**

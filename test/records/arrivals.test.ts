@@ -1,0 +1,56 @@
+/** Calls that reach the master together share a commit, but not their fate. */
+import { expect, test, vi } from "vitest";
+import { ControlPlane, type ControlPlaneOptions } from "../control-plane/control-plane.ts";
+
+async function start(options: ControlPlaneOptions = {}) {
+  const plane = new ControlPlane({ expectsError: () => true, ...options });
+  await plane.wake();
+  const weigh = async (role: string) => {
+    const update_weights = { weight_infos: [{ role, weight: 2 }] };
+    const call = { type: "UPDATE_WEIGHTS", update_weights } as const;
+    return (await plane.cluster.master.apply({}, { type: "OPERATOR_CALL", call })).type;
+  };
+  const stored = async (roles: readonly string[]) => {
+    plane.master.evict();
+    await plane.wake();
+    return roles.filter((role) => plane.state.tables.role.has(role));
+  };
+  return { plane, weigh, stored };
+}
+
+const ROLES = ["first", "before", "poison", "after"];
+const isPoison = (value: unknown): boolean => JSON.stringify(value).includes("poison");
+
+test("the first call waits for nothing, and all that arrive behind it share one commit", async () => {
+  const { plane, weigh, stored } = await start();
+  const shared = vi.spyOn(plane.store, "together");
+  const roles = Array.from({ length: 50 }, (_, at) => `role-${at}`);
+  await Promise.all(roles.map(weigh));
+  expect(shared).toHaveBeenCalledOnce();
+  expect(await stored(roles)).toEqual(roles);
+});
+
+test("a call whose turn throws fails alone", async () => {
+  const { weigh, stored } = await start({
+    observeMaster: (_, { input }) => {
+      if (isPoison(input)) throw new Error("a bug");
+      return () => {};
+    },
+  });
+  expect(await Promise.all(ROLES.map(weigh))).toEqual(["REPLIED", "REPLIED", "FAILED", "REPLIED"]);
+  expect(await stored(ROLES)).toEqual(["first", "before", "after"]);
+});
+
+test("the calls of a commit that cannot be written are tried alone, and count once", async () => {
+  const fails: boolean[] = [];
+  const failsWrite = () => fails.shift() ?? false;
+  const storeFaults = { failsWrite, syncMs: () => 5, survivors: () => 0, onDurable: () => {} };
+  const { plane, weigh, stored } = await start({ storeFaults });
+  // The first call, three saves and their commit, the new life, "before", "poison".
+  fails.push(false, false, false, false, true, false, false, true);
+  const answers = Promise.all(ROLES.map(weigh));
+  await plane.clock.runUntil(plane.clock.nowMs + 100);
+  expect(await answers).toEqual(["REPLIED", "REPLIED", "FAILED", "REPLIED"]);
+  expect(await stored(ROLES)).toEqual(["first", "before", "after"]);
+  expect(plane.state.tables.audit.size).toBe(3);
+});

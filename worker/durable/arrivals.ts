@@ -1,0 +1,88 @@
+/**
+ * Gathers the calls that reach the master together into one commit.
+ *
+ * 1. A call runs at once if the previous commit is durable. Otherwise it joins the next one.
+ * 2. Calls run in the order of their arrival, each as a turn of its own with an answer of its own.
+ * 3. If a shared commit cannot be written, each of its calls runs again alone, so that only the
+ *    call that is to blame fails.
+ */
+import { Batcher } from "../std/batcher.ts";
+import { err, ok, type Result } from "../std/result.ts";
+
+/** Reads and timers wait while a commit's turns run. */
+const CALLS_PER_COMMIT = 250;
+
+interface Options {
+  /** Writes the turns that `run` takes as one commit. False: none of them counts. */
+  together(run: () => void): boolean;
+  /** Resolves when everything written so far is durable. */
+  sync(): Promise<void>;
+}
+
+interface Arrival {
+  run(): void;
+  /** Answers with the result of the latest run. */
+  answer(): void;
+  reject(thrown: unknown): void;
+}
+
+export class Arrivals {
+  readonly #options: Options;
+  readonly #batcher = new Batcher<Arrival>({
+    inFlightMax: 1,
+    itemsMax: CALLS_PER_COMMIT,
+    send: (arrivals, done) => void this.#commit(arrivals).then(done),
+  });
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  one<T>(call: () => T): Promise<T> {
+    return answerOf(call, (arrival) => this.#batcher.add([arrival]));
+  }
+
+  all<Call, T>(calls: readonly Call[], run: (call: Call) => T): Promise<T[]> {
+    const arrivals: Arrival[] = [];
+    const answers = calls.map((call) =>
+      answerOf(
+        () => run(call),
+        (arrival) => arrivals.push(arrival),
+      ),
+    );
+    this.#batcher.add(arrivals);
+    return Promise.all(answers);
+  }
+
+  async #commit(arrivals: readonly Arrival[]): Promise<void> {
+    const { together, sync } = this.#options;
+    const run = (): void => {
+      for (const arrival of arrivals) arrival.run();
+    };
+    try {
+      if (arrivals.length === 1 || !together(run)) run();
+      for (const arrival of arrivals) arrival.answer();
+      await sync();
+    } catch (thrown) {
+      for (const arrival of arrivals) arrival.reject(thrown);
+    }
+  }
+}
+
+function answerOf<T>(call: () => T, enqueue: (arrival: Arrival) => void): Promise<T> {
+  return new Promise((resolve, reject) => {
+    let result: Result<T, unknown>;
+    const run = (): void => {
+      try {
+        result = ok(call());
+      } catch (thrown) {
+        result = err(thrown);
+      }
+    };
+    enqueue({
+      run,
+      answer: () => (result.ok ? resolve(result.value) : reject(result.error)),
+      reject,
+    });
+  });
+}

@@ -1,0 +1,53 @@
+/**
+ * Makes batches that grow with load. An item leaves at once while few batches are in flight;
+ * otherwise it leaves, in order, with all that arrives until one of them is done. No timer is used.
+ */
+
+export interface BatcherOptions<Item> {
+  readonly inFlightMax: number;
+  readonly itemsMax: number;
+  /** Bounds the sum of the items' sizes. A larger item leaves alone. */
+  readonly size?: { readonly max: number; of(item: Item): number };
+  /** Must call `done` once, and must not throw. */
+  send(items: readonly Item[], done: () => void): void;
+  /** Nothing waits or is in flight any more. */
+  onIdle?(): void;
+}
+
+export class Batcher<Item> {
+  readonly #options: BatcherOptions<Item>;
+  readonly #waiting: Item[] = [];
+  #inFlight = 0;
+
+  constructor(options: BatcherOptions<Item>) {
+    this.#options = options;
+  }
+
+  add(items: readonly Item[]): void {
+    for (const item of items) this.#waiting.push(item);
+    this.#send();
+  }
+
+  #send(): void {
+    const { inFlightMax, send, onIdle } = this.#options;
+    while (this.#inFlight < inFlightMax && this.#waiting.length > 0) {
+      this.#inFlight++;
+      send(this.#waiting.splice(0, this.#nextCount()), () => {
+        if (--this.#inFlight === 0 && this.#waiting.length === 0) onIdle?.();
+        this.#send();
+      });
+    }
+  }
+
+  #nextCount(): number {
+    const { itemsMax, size } = this.#options;
+    if (size === undefined) return itemsMax;
+    let [count, sum] = [0, 0];
+    for (const item of this.#waiting) {
+      sum += size.of(item);
+      if (count === itemsMax || sum > size.max) break;
+      count++;
+    }
+    return Math.max(count, 1);
+  }
+}
