@@ -14,6 +14,7 @@ import type { FrameworkId, StreamId } from "../protocol/ids.ts";
 import type * as wire from "../protocol/v1/scheduler.ts";
 import { type BackOffOptions, backOffMs } from "../std/back-off.ts";
 import { pause } from "./back-off.ts";
+import { batchesFor, type CallBatches } from "./call-batches.ts";
 import { codeOfErrorEvent, SchedulerError } from "./error.ts";
 import type { SchedulerEvent } from "./event.ts";
 import { eventStream } from "./event-stream.ts";
@@ -47,6 +48,8 @@ interface LiveStream {
   readonly streamId: StreamId;
   readonly frameworkId: FrameworkId;
   readonly abort: AbortController;
+  /** Absent unless the master has announced that it takes batches. */
+  readonly batches: CallBatches | undefined;
 }
 
 interface Waiter {
@@ -75,6 +78,10 @@ export class Connection {
 
   get subscribed(): boolean {
     return this.#live !== undefined;
+  }
+
+  get sendsBatches(): boolean {
+    return this.#live?.batches !== undefined;
   }
 
   /** Keeps a stream open until `signal` aborts (then undefined) or trying again cannot help. */
@@ -172,7 +179,7 @@ export class Connection {
         message: { ...call, framework_id: { value: live.frameworkId } },
         headers: { [STREAM_ID_HEADER]: live.streamId },
       } as const;
-      await this.#options.client.post(post, options);
+      await (live.batches ?? this.#options.client).post(post, options);
     } catch (cause) {
       const error = this.#live === live ? cause : ofLostStream(cause);
       // The master no longer knows our stream: it noticed the break before we did.
@@ -238,7 +245,11 @@ export class Connection {
         if (decoded.kind === "ERROR") throw endOfStream(decoded.message, upSinceMs !== undefined);
         if (decoded.event.type === "SUBSCRIBED") {
           upSinceMs = Date.now();
-          this.#subscribed(decoded.event, { streamId, abort });
+          this.#subscribed(decoded.event, {
+            streamId,
+            abort,
+            batches: batchesFor(client, response),
+          });
         }
         await sink.event(decoded.event);
       }

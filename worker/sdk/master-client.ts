@@ -90,6 +90,28 @@ export class MasterClient {
     });
   }
 
+  /** As `post`, for a call that `attempt` sends. That resolves with the refusal, if there is one. */
+  postBy(
+    path: string,
+    attempt: (signal: AbortSignal) => Promise<Response | undefined>,
+    options: CallOptions,
+  ): Promise<void> {
+    return this.#timed(options.signal, async (signal) => {
+      const url = `${this.#leader}${path}`;
+      const refusal = await this.#patiently(url, () => attempt(signal), signal);
+      if (refusal !== undefined) await this.#checked(refusal, url);
+    });
+  }
+
+  /** Sends any request, and passes the 2xx response to `use` within the time limit. */
+  exchange<T>(
+    path: string,
+    init: RequestInit,
+    use: (response: Response) => Promise<T>,
+  ): Promise<T> {
+    return this.#timed(undefined, async (signal) => use(await this.#follow(path, init, signal)));
+  }
+
   /** Sends and decodes the answer as `answer`. Rejects with a `SchedulerError`. */
   async ask<N extends MessageName, A extends MessageName>(
     post: PostOptions<N> & { readonly answer: A },
@@ -169,7 +191,7 @@ export class MasterClient {
   async #follow(path: string, init: RequestInit, signal: AbortSignal): Promise<Response> {
     for (let hop = 0; hop <= REDIRECTS_MAX; hop++) {
       const url = `${this.#leader}${path}`;
-      const response = await this.#sendPatiently(url, init, signal);
+      const response = await this.#patiently(url, () => this.#send(url, init, signal), signal);
       const location = redirectTarget(response, url);
       if (location === undefined) return this.#checked(response, url);
       await response.body?.cancel();
@@ -184,9 +206,14 @@ export class MasterClient {
   }
 
   /** A 429 has changed nothing, so any call is repeated, for up to half of its time limit. */
-  async #sendPatiently(url: string, init: RequestInit, signal: AbortSignal): Promise<Response> {
+  async #patiently<R extends Response | undefined>(
+    url: string,
+    attempt: () => Promise<R>,
+    signal: AbortSignal,
+  ): Promise<R> {
     for (let leftMs = this.#callTimeoutMs / 2; ; ) {
-      const response = await this.#send(url, init, signal);
+      const response = await attempt();
+      if (response === undefined) return response;
       const waitMs = retryAfterMsOf(response);
       if (waitMs === undefined || waitMs > leftMs) return response;
       leftMs -= waitMs;

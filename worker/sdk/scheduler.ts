@@ -21,6 +21,7 @@
  * 4. Repeats calls that may be repeated (kill, reconcile, revive, suppress, shutdown, teardown)
  *    over a lost stream. An ACCEPT is never repeated: it rejects, and reconciliation reports what
  *    became of its tasks.
+ * 5. Sends concurrent calls in shared requests, if the master takes them.
  *
  * Everything that fails does so with a `SchedulerError`.
  */
@@ -54,7 +55,7 @@ export const SCHEDULER_DEFAULTS = {
 /** Reading the stream pauses once this many events are queued. */
 const INBOX_LIMIT = 1_000;
 /** The most acknowledgements in flight at once. */
-const ACKNOWLEDGEMENTS_MAX = 16;
+const ACKNOWLEDGEMENTS_MAX = { alone: 16, inBatches: 1_000 };
 
 export interface SchedulerOptions extends AccessOptions {
   /** Base URL of the master, or of one cluster: "https://host/c/blue". */
@@ -405,7 +406,8 @@ export class Scheduler {
         this.#handled(status.uuid?.value, () => this.acknowledgeOperation(status));
       }
     }
-    while (this.#acknowledging.size >= ACKNOWLEDGEMENTS_MAX) {
+    const most = ACKNOWLEDGEMENTS_MAX[this.#connection.sendsBatches ? "inBatches" : "alone"];
+    while (this.#acknowledging.size >= most) {
       await Promise.race(this.#acknowledging);
     }
     if (this.#acknowledgementError !== undefined) throw this.#acknowledgementError;
