@@ -5,11 +5,13 @@
  *       │  ▲                   │
  *       └──┘ refused: again    └─ lost: 502, or once more if it was a bare GET or HEAD
  *
- * The body stays unread until workerd connects, so a waiting request needs no buffer.
+ * The body stays unread until workerd connects, so a waiting request needs no buffer. Only a short
+ * scheduler call is read first, and `front-door-calls.ts` sends it.
  */
 import type { ClientRequest, IncomingMessage, ServerResponse } from "node:http";
 import type { Readable } from "node:stream";
 import { createGzip, gzip } from "node:zlib";
+import { type CallMerger, type HeldCall, isForScheduler, isShortCall } from "./front-door-calls.ts";
 import {
   endToEnd,
   headOf,
@@ -29,11 +31,12 @@ const GZIP_WHOLE_MAX_BYTES = 4 * 1024 * 1024;
 interface ExchangeOptions extends FrontDoorOptions {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
+  readonly merger: CallMerger;
 }
 
 /** A streamed body is forwarded without buffering, so it needs no limit. */
-export function isEndless({ headers }: IncomingMessage): boolean {
-  return headers["content-type"] === "application/recordio";
+export function isEndless(request: IncomingMessage): boolean {
+  return request.headers["content-type"] === "application/recordio" && !isForScheduler(request);
 }
 
 export class Exchange {
@@ -66,6 +69,7 @@ export class Exchange {
     const { request, response } = this.#options;
     response.on("close", () => this.#end());
     if (Number(request.headers["content-length"]) > this.#bytesMax) this.refuse("BODY_TOO_LARGE");
+    else if (this.#head.kind === "HEAD" && isShortCall(request)) this.#hold(this.#head);
     else this.#connect();
     return this;
   }
@@ -89,6 +93,25 @@ export class Exchange {
   /** Cancels the request to workerd after the client has disconnected. */
   abandon(): void {
     this.#end();
+  }
+
+  #hold({ path, headers }: RequestHead & { readonly kind: "HEAD" }): void {
+    const { request, response, merger } = this.#options;
+    const pieces: Buffer[] = [];
+    request.on("data", (piece: Buffer) => pieces.push(piece));
+    request.on("end", () => {
+      if (this.#refused) return;
+      const body = Buffer.concat(pieces);
+      const call: HeldCall = {
+        body,
+        answer: (status, answerHeaders, text) => {
+          response.writeHead(status, answerHeaders).end(text);
+          this.#markAnswered();
+        },
+        refuse: (refusal) => this.refuse(refusal),
+      };
+      merger.add({ path, headers, type: request.headers["content-type"] ?? "" }, call);
+    });
   }
 
   #connect(): void {

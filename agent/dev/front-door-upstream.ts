@@ -1,13 +1,13 @@
 /**
  * The way to workerd: where it listens, and the connections that are kept for reuse.
  *
- * workerd closes a connection 5 s after its last response; one that was idle for 4 s is closed from
+ * workerd closes a connection 5 s after its last response; one that was idle for 2 s is closed from
  * this side, so that no request is ever written into a connection that is just being closed.
  */
 import { Agent, type ClientRequest, request } from "node:http";
 
-/** Below workerd's 5 s by more than any pause of this process's event loop. */
-const IDLE_MS = 4_000;
+/** Below workerd's 5 s by more than a long pause of either process. */
+const IDLE_MS = 2_000;
 const SLOW_MS = 1_000;
 const IDLE_CONNECTIONS = 256;
 

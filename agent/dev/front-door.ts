@@ -19,12 +19,14 @@
  *    oversized one gets its 4xx after the answers to those before it. Only a RecordIO body, which
  *    carries interactive input, has no time limit.
  * 9. Only a few pipelined requests are read ahead; the rest wait in the socket.
+ * 10. Concurrent scheduler calls of one client reach workerd in batches.
  *
- * It knows nothing of Mesos but the shape of a RecordIO length.
+ * It reads no message of Mesos.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
+import { CallMerger } from "./front-door-calls.ts";
 import { Exchange, type FrontDoorOptions, isEndless } from "./front-door-exchange.ts";
 import { endConnection, refuse, refuseTunnel, TOO_SLOW } from "./front-door-refusal.ts";
 import { DoorRequest, openTunnel } from "./front-door-tunnel.ts";
@@ -55,13 +57,14 @@ export function createFrontDoor(options: FrontDoorOptions): Server {
   server.timeout = 0;
   // The size limit already bounds the headers; Node would silently drop those over a count.
   server.maxHeadersCount = 0;
+  const merger = new CallMerger(options);
   const lanes = new WeakMap<Duplex, Lane>();
   server.on("connection", (socket) => lanes.set(socket, openLane(socket, options)));
   const accept = (request: IncomingMessage, response: ServerResponse): void => {
     const lane = lanes.get(request.socket);
     if (lane === undefined) throw new Error("a request arrived on a connection that never opened");
     if (!isEndless(request)) watchBody(request, lane, requestTimeoutMs);
-    lane.enter(() => new Exchange({ request, response, ...options }).start());
+    lane.enter(() => new Exchange({ request, response, merger, ...options }).start());
   };
   server.on("request", accept);
   server.on("checkContinue", (request, response) => {

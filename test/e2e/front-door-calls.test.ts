@@ -1,0 +1,90 @@
+/** The front door merges a client's concurrent scheduler calls. */
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { afterEach, expect, onTestFinished, test } from "vitest";
+import { bodyOf, closeDoors, doorBefore, doorTo, unusedPort } from "./door.ts";
+
+afterEach(closeDoors);
+
+async function call(port: number, body: string, Authorization = "one"): Promise<string> {
+  const headers = { "Content-Type": "application/json", "Mesos-Stream-Id": "s", Authorization };
+  const url = `http://127.0.0.1:${port}/api/v1/scheduler`;
+  const answer = await fetch(url, { method: "POST", headers, body });
+  return `${answer.status} ${answer.headers.get("Retry-After") ?? "-"} ${await answer.text()}`;
+}
+
+/** Resolves when the server at `port` has read its next request. */
+function nextRead(port: number): Promise<void> {
+  return new Promise((resolve) => {
+    const watch = (message: unknown): void => {
+      const { request } = message as { request: IncomingMessage };
+      if (request.socket.localPort === port) request.on("end", resolve);
+    };
+    subscribe("http.server.request.start", watch);
+    onTestFinished(() => void unsubscribe("http.server.request.start", watch));
+  });
+}
+
+/** Calls "b" and "é" arrive while "a" is unanswered, and so does another caller's "x". */
+async function behindOneCall(answerBatch: (response: ServerResponse) => void) {
+  const seen: string[] = [];
+  let release = (): void => {};
+  const released = new Promise<void>((resolve) => {
+    release = resolve;
+  });
+  const port = await doorBefore(async (request, response) => {
+    const body = await bodyOf(request);
+    seen.push(body);
+    if (request.headers["message-content-type"] === "application/json")
+      return answerBatch(response);
+    if (body === "a") await released;
+    response.writeHead(202).end();
+  });
+  const calls: Promise<string>[] = [];
+  for (const body of ["a", "b", "é"]) {
+    const read = nextRead(port);
+    calls.push(call(port, body));
+    await read;
+  }
+  expect(await call(port, "x", "another")).toBe("202 - ");
+  release();
+  const answers = (await Promise.all(calls)).slice(1);
+  return { answers, seen: seen.toSorted() };
+}
+
+test("calls with the same head share a request, and each gets its own answer", async () => {
+  const listed = [
+    { status: 202 },
+    { status: 429, headers: { "Retry-After": "3" }, body: "später" },
+  ];
+  expect(await behindOneCall((response) => response.end(JSON.stringify(listed)))).toEqual({
+    seen: ["1\nb2\né", "a", "x"],
+    answers: ["202 - ", "429 3 später"],
+  });
+});
+
+test.each<[string, number, (response: ServerResponse) => void]>([
+  ["is refused", 401, (response) => response.writeHead(401).end()],
+  ["is lost", 502, (response) => response.destroy()],
+  ["gets half an answer", 502, (response) => response.write("[", () => response.destroy())],
+  ["gets too few answers", 502, (response) => response.end('[{"status":202}]')],
+])("if a batch %s, each call gets %i and none is repeated", async (_, status, answerBatch) => {
+  const { answers, seen } = await behindOneCall(answerBatch);
+  expect(answers.map((answer) => Number.parseInt(answer, 10))).toEqual([status, status]);
+  expect(seen).toHaveLength(3);
+});
+
+test("a call whose connection is reset unread is sent again", async () => {
+  let resets = 1;
+  const port = await doorBefore((request, response) => {
+    if (resets-- > 0) request.socket.resetAndDestroy();
+    else response.writeHead(202).end();
+  });
+  expect(await call(port, "a")).toBe("202 - ");
+});
+
+test("calls get 503 while workerd stays away", async () => {
+  const port = await doorTo(await unusedPort(), { unavailableWaitMs: 30 });
+  for (const answer of await Promise.all(["a", "b", "c"].map((body) => call(port, body))))
+    expect(answer).toMatch(/^503 1 /);
+});
