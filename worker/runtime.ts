@@ -35,6 +35,10 @@ export interface ObjectPorts {
   abort(reason: string): void;
 }
 
+/** Every turn takes a seed, and drawing many costs as much as drawing one. */
+const SEEDS_AT_ONCE = 256;
+const seeds: number[] = [];
+
 export const systemRuntime: Runtime = {
   nowMs: () => Date.now(),
   monotonicMs: () => performance.now(),
@@ -43,7 +47,10 @@ export const systemRuntime: Runtime = {
     return () => clearTimeout(timeout);
   },
   uuid: () => crypto.randomUUID(),
-  seed: () => crypto.getRandomValues(new Uint32Array(1))[0] ?? 0,
+  seed: () => {
+    if (seeds.length === 0) seeds.push(...crypto.getRandomValues(new Uint32Array(SEEDS_AT_ONCE)));
+    return seeds.pop() ?? 0;
+  },
   ...logOf({}),
 };
 

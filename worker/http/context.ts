@@ -136,12 +136,12 @@ async function readCounted(context: EdgeContext, limit: number): Promise<Checked
 async function readBytes(request: Request, limit: number): Promise<Checked<Uint8Array>> {
   const length = request.headers.get("Content-Length") ?? "";
   if (Number(length) > limit) return err(edgeErrors.BODY_TOO_LARGE(limit));
-  if (request.body === null) return ok(new Uint8Array());
   try {
     // The platform cuts a body off at its declared length, and reads it much faster in one piece.
-    const bytes = /^\d{1,15}$/.test(length)
-      ? new Uint8Array(await request.arrayBuffer())
-      : await readBounded(request.body, limit);
+    const bytes =
+      /^\d{1,15}$/.test(length) || request.body === null
+        ? new Uint8Array(await request.arrayBuffer())
+        : await readBounded(request.body, limit);
     return bytes && bytes.length <= limit ? ok(bytes) : err(edgeErrors.BODY_TOO_LARGE(limit));
   } catch (cause) {
     return err(edgeErrors.BODY_BROKEN(cause));

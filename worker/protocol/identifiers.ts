@@ -18,10 +18,14 @@ export function checkContainerId(id: string): string | undefined {
   return checkWithin(id, CONTAINER_ID_BYTES);
 }
 
+/** Nearly all ids are like this, and need no look at each character. */
+const PLAIN_ID = /^[\w.-]+$/;
+
 function checkWithin(id: string, limitBytes: number): string | undefined {
   if (id === "") return "must not be empty";
   if (utf8Length(id) > limitBytes) return `must not be longer than ${limitBytes} bytes`;
   if (id === "." || id === "..") return "must not be '.' or '..'";
+  if (PLAIN_ID.test(id)) return undefined;
   for (const character of id) {
     if (character === "/" || character === "\\") return `must not contain '${character}'`;
     if (character < " " || character === "\x7f") return "must not contain control characters";

@@ -15,6 +15,7 @@ interface Sum {
 }
 
 export function offerEvents(view: TurnView): readonly EventBody[] {
+  if (!view.changes.some(({ table }) => table === "offer")) return [];
   const { input } = view.stamped;
   const call = input.type === "SCHEDULER_CALL" ? input.call : undefined;
   const answer = call?.type === "ACCEPT" ? call.accept : call?.decline;

@@ -21,6 +21,7 @@ export function taskEvents(
 
 /** New statuses of unchanged states: a check, or an end whose state came with a registration. */
 export function updatedEvents(view: TurnView): readonly EventBody[] {
+  if (!view.changes.some(({ table, before }) => table === "update" && !before)) return [];
   const earlier = new Map<string, TaskRow | undefined>();
   for (const { table, before, after } of view.changes) {
     if (table !== "task" || after === undefined) continue;

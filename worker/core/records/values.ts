@@ -14,8 +14,13 @@ export function amountsOf(quantities: Quantities): Amounts {
   );
 }
 
+/** Equal resources are one object, and tasks that follow each other mostly have the same. */
+let latest: { readonly resources: Resources; readonly amounts: Amounts } | undefined;
+
 export function amountsIn(resources: Resources): Amounts {
-  return amountsOf(quantitiesOf(resources));
+  if (latest?.resources !== resources)
+    latest = { resources, amounts: amountsOf(quantitiesOf(resources)) };
+  return latest.amounts;
 }
 
 /** Sums scalars that may not have passed validation. */

@@ -11,6 +11,7 @@ import type { OfferId, StreamId, TaskId } from "../../protocol/ids.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { defined } from "../../std/assert.ts";
+import { roughLength } from "../../std/rough-length.ts";
 import type { Change } from "../../std/table.ts";
 
 /** A backlog entry. Tasks and offers wait as ids; their events are built when they are sent. */
@@ -228,7 +229,7 @@ function newFlow(): Flow {
 /** The approximate length of the event's JSON. */
 export function weightOf(event: scheduler.Event): number {
   const offers = event.offers?.offers;
-  if (offers === undefined) return lengthOf(event);
+  if (offers === undefined) return roughLength(event);
   return offers.reduce((sum, offer) => sum + weightOfOffer(offer), 0);
 }
 
@@ -247,8 +248,8 @@ function weightOfOffer(offer: mesos.Offer): number {
     ids +
     names +
     shared +
-    lengthOf(offer.executor_ids) +
-    lengthOf(offer.unavailability)
+    roughLength(offer.executor_ids) +
+    roughLength(offer.unavailability)
   );
 }
 
@@ -259,7 +260,7 @@ function sharedLength(part: object | undefined): number {
   if (part === undefined) return 0;
   const known = sharedLengths.get(part);
   if (known !== undefined) return known;
-  const length = lengthOf(part);
+  const length = roughLength(part);
   sharedLengths.set(part, length);
   return length;
 }
@@ -283,19 +284,4 @@ export function portionsOf(offers: readonly mesos.Offer[]): readonly mesos.Offer
     }
   }
   return portions;
-}
-
-function lengthOf(value: unknown): number {
-  if (typeof value === "string") return value.length + 2;
-  if (value instanceof Uint8Array) return Math.ceil((value.length * 4) / 3) + 2;
-  if (typeof value !== "object" || value === null) return 8;
-  let length = 2;
-  if (Array.isArray(value)) {
-    for (const each of value) length += lengthOf(each) + 1;
-    return length;
-  }
-  for (const [name, each] of Object.entries(value)) {
-    if (each !== undefined) length += name.length + 4 + lengthOf(each);
-  }
-  return length;
 }

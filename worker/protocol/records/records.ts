@@ -168,5 +168,15 @@ const LATEST_MS = 253_402_300_799_999;
 
 /** Takes any number: executors write their own timestamps. */
 export function timeOf(ms: number): Time {
-  return new Date(Math.min(Math.max(ms || 0, 0), LATEST_MS)).toISOString();
+  const wholeMs = Math.trunc(Math.min(Math.max(ms || 0, 0), LATEST_MS));
+  const restMs = wholeMs % 60_000;
+  if (wholeMs - restMs !== minute.startMs) {
+    minute.startMs = wholeMs - restMs;
+    minute.text = new Date(wholeMs).toISOString().slice(0, -"00.000Z".length);
+  }
+  const digits = String(restMs).padStart(5, "0");
+  return `${minute.text}${digits.slice(0, 2)}.${digits.slice(2)}Z`;
 }
+
+/** Formatting a date is slow, and the times in a turn's events are mostly of one minute. */
+const minute = { startMs: -1, text: "" };

@@ -18,8 +18,8 @@ const bitsOf = new Int8Array(128).fill(BAD);
 for (let bits = 0; bits < ALPHABET.length; bits++) bitsOf[codeOf[bits] ?? 0] = bits;
 for (const blank of " \t\n\v\f\r") bitsOf[blank.charCodeAt(0)] = BLANK;
 
-/** Characters turned into text at once: few enough to be arguments of one call. */
-const SLICE = 8_190;
+/** Bytes turned into text at once: a multiple of 3, and few enough for the arguments of a call. */
+const SLICE = 6_144;
 
 export type Base64Error =
   | { readonly code: "BAD_CHARACTER"; readonly character: string }
@@ -28,7 +28,16 @@ export type Base64Error =
 
 /** With padding. */
 export function encodeBase64(bytes: Uint8Array): string {
-  const codes = new Uint8Array(Math.ceil(bytes.length / 3) * 4);
+  if (bytes.length <= SLICE) return encodeSlice(bytes);
+  let text = "";
+  for (let at = 0; at < bytes.length; at += SLICE)
+    text += encodeSlice(bytes.subarray(at, at + SLICE));
+  return text;
+}
+
+function encodeSlice(bytes: Uint8Array): string {
+  // Allocating a typed array costs more than encoding a uuid.
+  const codes = new Array<number>(Math.ceil(bytes.length / 3) * 4);
   let at = 0;
   for (let from = 0; from < bytes.length; from += 3) {
     const left = bytes.length - from;
@@ -39,21 +48,18 @@ export function encodeBase64(bytes: Uint8Array): string {
     codes[at++] = left > 1 ? (codeOf[(bits >> 6) & 63] ?? PAD) : PAD;
     codes[at++] = left > 2 ? (codeOf[bits & 63] ?? PAD) : PAD;
   }
-  let text = "";
-  for (let from = 0; from < codes.length; from += SLICE) {
-    text += Reflect.apply(String.fromCharCode, undefined, codes.subarray(from, from + SLICE));
-  }
-  return text;
+  return String.fromCharCode(...codes);
 }
 
 export function decodeBase64(text: string): Result<Uint8Array, Base64Error> {
-  const bytes = new Uint8Array(Math.ceil((text.length * 3) / 4));
+  const padAt = text.indexOf("=");
+  const end = padAt === -1 ? text.length : padAt;
+  const bytes = new Uint8Array(Math.floor((end * 3) / 4));
   let length = 0;
   let bits = 0;
   let bitCount = 0;
-  for (let at = 0; at < text.length; at++) {
+  for (let at = 0; at < end; at++) {
     const code = text.charCodeAt(at);
-    if (code === PAD) break;
     const six = bitsOf[code] ?? BAD;
     if (six === BLANK) continue;
     if (six === BAD) return err({ code: "BAD_CHARACTER", character: text.charAt(at) });
@@ -64,5 +70,5 @@ export function decodeBase64(text: string): Result<Uint8Array, Base64Error> {
     bytes[length++] = bits >> bitCount;
   }
   if (bitCount === 6) return err({ code: "TRUNCATED" });
-  return ok(bytes.slice(0, length));
+  return ok(length === bytes.length ? bytes : bytes.slice(0, length));
 }

@@ -176,7 +176,8 @@ function valueWriter(type: FieldType): Writer {
 function enumWriter(type: Extract<FieldType, { kind: "ENUM" }>): Writer {
   const texts = new Map<unknown, string>();
   for (const name of type.numbers.keys()) texts.set(name, writeString(name));
-  return (value) => defined(texts.get(value), `an enum field holds a name of ${type.name}`);
+  const fact = `an enum field holds a name of ${type.name}`;
+  return (value) => defined(texts.get(value), fact);
 }
 
 const scalarWriters: Readonly<Record<ScalarName, Writer>> = {
@@ -190,12 +191,16 @@ const scalarWriters: Readonly<Record<ScalarName, Writer>> = {
   uint64: integerWriter("uint64"),
 };
 
+/** Printable ASCII without quote and backslash. Testing is faster than `JSON.stringify`. */
+const NEEDS_NO_ESCAPE = /^[ !#-[\]-~]{0,256}$/;
+
 /**
  * Half a surrogate pair, which no UTF-8 can carry, leaves as U+FFFD: the platform's `TextEncoder`
  * would write it so as well, and a reader would refuse its escape.
  */
 export function writeString(value: unknown): string {
   assert(typeof value === "string", "a string field holds a string");
+  if (NEEDS_NO_ESCAPE.test(value)) return `"${value}"`;
   const text = JSON.stringify(value);
   // Only half surrogates are escaped with "\ud"; only escapes make the text longer.
   const isSuspect = text.length > value.length + 2 && text.includes("\\ud");

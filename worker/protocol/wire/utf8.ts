@@ -4,11 +4,14 @@
  * decoder, at its door.
  */
 
+const BEYOND_ASCII = /[\u0080-\uffff]/;
+
 /**
  * Bytes that `text` has in UTF-8. Half a surrogate pair counts as U+FFFD, which is written for it.
  */
 export function utf8Length(text: string): number {
   let length = text.length;
+  if (!BEYOND_ASCII.test(text)) return length;
   for (let at = 0; at < text.length; at++) {
     const code = text.charCodeAt(at);
     if (code < 0x80) continue;

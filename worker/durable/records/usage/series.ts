@@ -57,7 +57,11 @@ export class Series implements Follower {
     const isDue = this.#saveAtMs !== undefined && this.#saveAtMs <= nowMs;
     if (moves.length === 0 && !isDue) return;
     const { untilMs } = this.head;
-    this.accrue(this.levels.rates(), { fromMs: untilMs, toMs: nowMs }, nowMs);
+    this.accrue(
+      nowMs > untilMs ? this.levels.rates() : [],
+      { fromMs: untilMs, toMs: nowMs },
+      nowMs,
+    );
     this.head.untilMs = Math.max(untilMs, nowMs);
     for (const change of moves) this.levels.follow(change);
     for (const stranding of strandingsIn(this.#context.state, moves)) this.levels.strand(stranding);
