@@ -19,7 +19,15 @@ const OVERHEAD_MS = 1_000;
 /** A probe that takes longer counts as this late. */
 const GIVE_UP_MS = 10_000;
 
-const kinds = [{ name: "own-links", title: "a link each", goal: 8_000, flags: [] }];
+const kinds = [
+  { name: "own-links", title: "a link each", goal: 8_000, flags: [] },
+  {
+    name: "shared-links",
+    title: "32 agents a link",
+    goal: 20_000,
+    flags: ["--agents-per-link=32"],
+  },
+];
 
 /** Tries each number of `--agents` in turn, until one is too many. */
 export const paperExperiment: readonly Benchmark[] = kinds.map(({ name, title, goal, flags }) => ({
