@@ -90,7 +90,7 @@ export class MasterClient {
     });
   }
 
-  /** As `post`, for a call that `attempt` sends. That resolves with the refusal, if there is one. */
+  /** As `post`, for a call that `attempt` sends. That resolves with the refusal, if any. */
   postBy(
     path: string,
     attempt: (signal: AbortSignal) => Promise<Response | undefined>,
