@@ -30,6 +30,7 @@ export interface ObjectPorts {
   readonly alarm: {
     getAlarm(): Promise<number | null>;
     setAlarm(atMs: number): Promise<void>;
+    deleteAlarm(): Promise<void>;
   };
   /** Drops this instance and breaks its open requests. The next call starts a new instance. */
   abort(reason: string): void;

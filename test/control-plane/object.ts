@@ -141,7 +141,9 @@ export class MemoryObject<H extends Host> {
     });
   }
 
+  /** Also resets an object that sleeps. */
   evict(): void {
+    this.#running?.instance.onReset?.();
     this.#running?.instance.end("the object was evicted");
   }
 
@@ -158,7 +160,7 @@ export class MemoryObject<H extends Host> {
     if (instance?.status !== "CURRENT") return true;
     if (instance.holds.size > 0 || this.#options.clock.nowMs < this.#lastHoldMs + idleMs)
       return false;
-    instance.onReset = undefined;
+    instance.status = "ENDED";
     instance.end("the object sleeps");
     return true;
   }
@@ -202,15 +204,18 @@ export class MemoryObject<H extends Host> {
       alarm: {
         getAlarm: async () => this.#alarm?.atMs ?? null,
         setAlarm: (atMs) => instance.write(() => this.#setAlarm(atMs)),
+        deleteAlarm: () => instance.write(() => this.#setAlarm(undefined)),
       },
       abort: (reason) => instance.end(reason),
     };
   }
 
-  #setAlarm(atMs: number): void {
+  #setAlarm(atMs: number | undefined): void {
     const { clock } = this.#options;
     this.billed.alarmsSet++;
     if (this.#alarm !== undefined) this.#alarm.timer.cancelled = true;
+    this.#alarm = undefined;
+    if (atMs === undefined) return;
     const timer = clock.at(atMs, () => {
       this.#alarm = undefined;
       // The platform retries an alarm whose handler was interrupted.

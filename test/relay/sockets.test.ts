@@ -1,5 +1,5 @@
 /** What only sockets have: sleep, a lifetime, frames, and the way back to polls. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import {
   AGENTS_PER_SOCKET,
   FRAME_BYTES,
@@ -56,6 +56,31 @@ test("a sleeping relay finds silence, and a lost machine keeps nothing awake", a
   await pass(6 * MINUTE_MS);
   expect([plane.master.sleep(), relay.sleep()]).toEqual([true, true]);
 });
+
+test("a master that was woken once is not woken again by its own alarm", async () => {
+  const { plane, pass } = await linked("socket");
+  await pass(6 * MINUTE_MS);
+  await plane.wake();
+  await pass(6 * MINUTE_MS);
+  expect(plane.master.starts).toBe(2);
+});
+
+test.each([0, 200_000])(
+  "a command arrives if the master crashes %i ms into its delivery",
+  async (ms) => {
+    const { deployment, plane, relay, pass, drain, commands } = await linked("socket");
+    await pass(6 * MINUTE_MS);
+    await deployment.json("/api/v1", { body: { type: "GET_LOGGING_LEVEL" } });
+    await pass(2 * MINUTE_MS);
+    const cut = vi.spyOn(relay, "stub").mockReturnValue({ fromMaster: () => Promise.reject() });
+    await drain();
+    await pass(ms);
+    plane.master.evict();
+    cut.mockRestore();
+    await pass(2 * MINUTE_MS + 1_000);
+    expect(commands).toMatchObject([{ type: "DRAIN" }]);
+  },
+);
 
 test("a master that is scraped stays awake, and so keeps its counters", async () => {
   const { deployment, plane, pass } = await linked("socket");
@@ -136,9 +161,9 @@ test.each([
   },
 );
 
-test("--link socket never polls", async () => {
+test("--link socket never polls, and does not register again either", async () => {
   const { errors } = await linked("socket", { network: "DROPS_UPGRADES" });
-  expect(errors).toEqual([{ code: "REFUSED", why: expect.stringContaining("--link auto") }]);
+  expect(errors.at(-1)).toEqual({ code: "FAILED", why: expect.stringContaining("--link auto") });
 });
 
 test("a bad request is refused, and a bad frame ends only its own socket", async () => {

@@ -1,6 +1,7 @@
 /** What holds over both transports, from the agent's transport through the edge to the master. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { defaultSettings } from "../../worker/core/state/settings.ts";
+import { defined } from "../../worker/std/assert.ts";
 import { Machine, revoke } from "../access/machine.ts";
 import { linked } from "./linked.ts";
 
@@ -46,6 +47,21 @@ describe.each(["poll", "socket"] as const)("over a %s", (link) => {
     });
   });
 
+  test("a relay collects an agent's metrics", async () => {
+    const { plane, machine, commands, pass } = await linked(link);
+    const { id, relayId } = defined(machine.row, "the machine has registered");
+    const collected = plane.cluster.relay(relayId).agentMetrics(relayId, [id], 5_000);
+    await pass(1_000);
+    const piece = { ...machine.sender, call_id: commands[0]?.call?.call_id ?? "", sequence: 0 };
+    await machine.send("call-reply", {
+      ...piece,
+      status: 200,
+      data: Buffer.from("{}"),
+      last: true,
+    });
+    expect(await collected).toEqual([[id, "{}"]]);
+  });
+
   test("a machine speaks for no other, and a revocation cuts it off", async () => {
     const { deployment, machine, errors, pass } = await linked(link);
     const other = await Machine.joined(deployment);
@@ -68,6 +84,15 @@ describe.each(["poll", "socket"] as const)("over a %s", (link) => {
       why: expect.stringContaining("429"),
       waitMs: expect.any(Number),
     });
+  });
+
+  test("after an outage an idle agent gets an answer within half a minute", async () => {
+    const { machine, relay, pass } = await linked(link);
+    relay.evict();
+    await pass(3_000);
+    const nextPoll = vi.spyOn(machine, "poll");
+    await pass(27_000);
+    expect(nextPoll).toHaveBeenCalledOnce();
   });
 
   test("a report too long for a frame arrives", async () => {

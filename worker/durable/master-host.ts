@@ -121,7 +121,8 @@ export class MasterHost implements Served<MasterRpc> {
       },
       fail: (error) => this.#abort(`effects could not be performed: ${stackOf(error)}`),
     });
-    this.#timers = new Timers(ports, () => this.#turn(self, { type: "TIMER_DUE" }));
+    const isOwing = (): boolean => this.#relays.isOwing || this.#outbox.waiting.effects > 0;
+    this.#timers = new Timers(ports, () => this.#turn(self, { type: "TIMER_DUE" }), isOwing);
     this.#relays = new RelayCalls(ports);
     this.#gate = new Gate(settings.principalLimits, {
       runtime,
@@ -432,6 +433,7 @@ export class MasterHost implements Served<MasterRpc> {
         deliveries.push({ ...effect, snapshot: snapshotFor(life.state, effect.streamId) });
       } else deliveries.push(effect);
     }
+    if (outcome.effects.some((effect) => "relayId" in effect)) this.#timers.guard();
     if (lastEvent !== undefined) deliveries.push({ type: "EVENTS_STORED", number: lastEvent });
     this.#outbox.push(life.turn, deliveries);
     this.#builtIns?.follow(outcome.changes);

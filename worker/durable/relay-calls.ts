@@ -85,6 +85,10 @@ export class RelayCalls {
     });
   }
 
+  get isOwing(): boolean {
+    return [...this.#links.values()].some(({ busy, waiting }) => busy || waiting.length > 0);
+  }
+
   /** Stops sending, because the life has ended. */
   close(): void {
     this.#closed = true;

@@ -25,14 +25,22 @@ const TIMEOUT_MAX_MS = 2 * 3_600_000;
 /** Longer than the usual time between two scrapes. */
 const LINGER_MS = 150_000;
 
+/** Withdrawing the alarm is billed too, so it waits until no turn has run for this long. */
+const WITHDRAW_AFTER_MS = 1_000;
+
 export class Timers {
   readonly #ports: ObjectPorts;
   readonly #onDue: () => void;
+  readonly #isOwing: () => boolean;
+  #isGuarding = false;
+  #cancelWithdrawal: CancelTimer | undefined;
   #timeout: { readonly cancel: CancelTimer; readonly atMs: number } | undefined;
   #alarmMs: number | undefined;
   #lingering: { readonly cancel: CancelTimer; readonly untilMs: number } | undefined;
 
-  constructor(ports: ObjectPorts, onDue: () => void) {
+  /** `isOwing`: whether an effect has yet to be delivered. */
+  constructor(ports: ObjectPorts, onDue: () => void, isOwing: () => boolean) {
+    this.#isOwing = isOwing;
     this.#ports = ports;
     this.#onDue = onDue;
   }
@@ -42,12 +50,36 @@ export class Timers {
     this.#alarmMs = (await this.#ports.alarm.getAlarm()) ?? undefined;
   }
 
-  /**
-   * `dueMs`: when the earliest row is due, if any. A needless pending alarm is harmless and stays.
-   */
+  /** `dueMs`: when the earliest row is due, if any. */
   set(dueMs: number | undefined): void {
     this.#setTimeout(dueMs);
-    if (dueMs === undefined) return;
+    if (dueMs !== undefined) this.#setAlarm(dueMs);
+    this.#cancelWithdrawal?.();
+    this.#cancelWithdrawal = undefined;
+    if (this.#timeout === undefined) this.#planWithdrawal(dueMs);
+  }
+
+  /** Makes sure that the master starts again after a crash, which a sleeping relay would not do. */
+  guard(): void {
+    this.#isGuarding = true;
+    this.#setAlarm(this.#ports.runtime.nowMs() + 2 * ALARM_GRAIN_MS);
+  }
+
+  /** A needless alarm would wake the master, whose start would set the next one. */
+  #planWithdrawal(dueMs: number | undefined): void {
+    const { runtime, alarm } = this.#ports;
+    if (this.#isGuarding && this.#isOwing()) this.guard();
+    if (this.#alarmMs === dueMs) return;
+    this.#cancelWithdrawal = runtime.after(WITHDRAW_AFTER_MS, () => {
+      if (this.#isOwing()) return this.#planWithdrawal(dueMs);
+      this.#isGuarding = false;
+      this.#alarmMs = undefined;
+      if (dueMs !== undefined) return this.#setAlarm(dueMs);
+      alarm.deleteAlarm().catch((error) => runtime.logError(`the alarm stays: ${String(error)}`));
+    });
+  }
+
+  #setAlarm(dueMs: number): void {
     const { runtime, alarm } = this.#ports;
     const nowMs = runtime.nowMs();
     const wantedMs = Math.max(dueMs, nowMs + ALARM_GRAIN_MS);

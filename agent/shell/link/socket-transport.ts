@@ -18,7 +18,7 @@ import {
 import { answerIn, linkError, pathOf } from "./poll.ts";
 import { type PostError, type Posted, refusalOf } from "./poster.ts";
 import { failed } from "./session.ts";
-import { LinkSocket, type SocketRuntime, type Wire } from "./socket.ts";
+import { LinkSocket, noAnswer, type SocketRuntime, type Wire } from "./socket.ts";
 
 export const linkModes = ["auto", "socket", "poll"] as const;
 export type LinkMode = (typeof linkModes)[number];
@@ -53,6 +53,7 @@ export class SocketTransport implements Transport {
   #opening: Promise<Opened> | undefined;
   /** Rises when a socket that is still opening is no longer wanted. */
   #epoch = 0;
+  #hasPollFailed = false;
   /** Set while it polls by HTTP. Without `cancelPause`, the next poll tries an upgrade too. */
   #fallback: { readonly pauseMs: number; cancelPause?: (() => void) | undefined } | undefined;
 
@@ -62,9 +63,13 @@ export class SocketTransport implements Transport {
     this.backoffCapMs = options.http.backoffCapMs;
   }
 
-  send<V extends Verb>(request: LinkRequest<V>, done: (answer: LinkAnswer<V>) => void): void {
+  send<V extends Verb>(request: LinkRequest<V>, onAnswer: (answer: LinkAnswer<V>) => void): void {
     const { mode, http } = this.#options;
     const { verb, relayId } = request;
+    const done: typeof onAnswer = (answer) => {
+      if (verb === "poll") this.#hasPollFailed = !answer.ok;
+      onAnswer(answer);
+    };
     if (this.#sendOverSocket(request, done)) return;
     if (verb !== "poll" || mode === "poll") http.send(request, done);
     else if (this.#fallback !== undefined) {
@@ -153,13 +158,14 @@ export class SocketTransport implements Transport {
     if (this.#fallback) this.#options.runtime.log(`the WebSocket to ${this.address} works now`);
     this.#fallback = undefined;
     this.#socket = socket;
+    // Only an answer shows the session that the master is back, and with which settings.
+    socket.releasesAtNextPing = this.#hasPollFailed;
   }
 
   #blocked(error: PostError): Opened {
     const { mode, runtime } = this.#options;
     const why = describe(error);
-    if (mode === "socket")
-      return err({ code: "REFUSED", why: `no WebSocket opens (${why}); --link auto would poll` });
+    if (mode === "socket") return noAnswer(`no WebSocket opens (${why}); --link auto would poll`);
     const lastMs = this.#fallback?.pauseMs;
     if (lastMs === undefined)
       runtime.log(

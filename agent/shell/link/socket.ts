@@ -42,6 +42,7 @@ interface Pending {
 export class LinkSocket {
   /** A retiring socket takes no requests, and closes after its last answer. */
   state: "OPENING" | "OPEN" | "RETIRING" | "CLOSED" = "OPENING";
+  releasesAtNextPing = false;
   readonly #wire: Wire;
   readonly #runtime: SocketRuntime;
   readonly #onOpened: (opened: Result<LinkSocket, PostError>) => void;
@@ -131,6 +132,8 @@ export class LinkSocket {
     this.#cancelPing = this.#runtime.after(intervalMs, () => {
       if (this.#missedPings++ * intervalMs >= PONG_TIMEOUT_MS) return this.close("ETIMEDOUT");
       this.#wire.send(PING);
+      if (this.releasesAtNextPing) this.#wire.send(RELEASE);
+      this.releasesAtNextPing = false;
       this.#pingEvery(intervalMs);
     });
   }

@@ -1,4 +1,5 @@
 /** The machines and their processes. Machines join, reboot and die; processes crash and sicken. */
+import { linkModes } from "../../../agent/shell/link/socket-transport.ts";
 import { clusterLink } from "../agent-link.ts";
 import { AgentNode, agentInfo } from "../agent-node.ts";
 import type { FaultyPlane } from "../faulty-plane.ts";
@@ -89,6 +90,7 @@ export class Fleet {
     const agent = new AgentNode(this.#world, {
       name,
       info,
+      link: linkModes[this.#world.dice("link").below(linkModes.length)],
       controlPlane: clusterLink(this.#plane),
     });
     agent.machine.startProgram = (task, exit) => {
