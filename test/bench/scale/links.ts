@@ -1,9 +1,10 @@
 /** What thousands of links cost: to open, to keep, and to get back after a crash. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { defined } from "../../../worker/std/assert.ts";
 import { until } from "../../e2e/harness.ts";
 import type { Benchmark, Figure, Measured } from "../figure.ts";
 import { killAndCall } from "../restart.ts";
-import { sdkClient } from "./clients.ts";
+import { plainClient } from "./clients.ts";
 import { withScaleCluster } from "./cluster.ts";
 import { Launcher } from "./launches.ts";
 
@@ -20,6 +21,7 @@ export const idling: Benchmark = {
     withScaleCluster(root, async (cluster) => {
       const startMs = cluster.cpuMs();
       const { registrationMs } = await cluster.addAgents(agents);
+      console.error(`registered in ${registrationMs} ms; now idling`);
       await sleep(SETTLE_MS);
       const [allMs, doorMs] = [cluster.cpuMs(), cluster.cpuMs("front-door")];
       await sleep(IDLE_MS);
@@ -51,12 +53,15 @@ export const killed: Benchmark = {
   measure: ({ agents: [agents = AGENTS] = [] }) =>
     withScaleCluster(undefined, async (cluster): Promise<Measured[]> => {
       const { out } = await cluster.addAgents(agents);
-      const launcher = new Launcher(cluster.url, sdkClient);
+      const launcher = new Launcher(cluster.url, plainClient);
       await launcher.run({ tasks: agents, command: "sleep 3600", until: "TASK_RUNNING" });
       const answered: number[] = [];
       const back: number[] = [];
       for (let round = 0; round < KILLS; round++) {
         await sleep(SETTLE_MS);
+        // The master must not see the framework leave, or it would end the tasks.
+        process.kill(defined(cluster.pidOf("control-plane"), "it runs"), "SIGSTOP");
+        launcher.client.close();
         const [beganMs, lines] = [performance.now(), out.length];
         answered.push(await killAndCall(cluster));
         await until(() => out.slice(lines).includes("all sockets are open again"), {
@@ -70,7 +75,6 @@ export const killed: Benchmark = {
         agents: metrics["master/slaves_active"],
         tasks: metrics["master/tasks_running"],
       };
-      launcher.client.close();
       const kill = `kill -9 with ${agents} agents and as many tasks`;
       return [
         { figure: figure(`${kill} → first answer`, "ms", 1_000, "4,000–8,000"), samples: answered },

@@ -3,6 +3,7 @@
  * hosts and agents run on virtual time, and objects sleep after ten idle seconds.
  */
 import type { LinkMode } from "../../../agent/shell/link/socket-transport.ts";
+import { STORE_BOUNDS } from "../../../worker/durable/store/bounds.ts";
 import { ControlPlane } from "../../control-plane/control-plane.ts";
 import { clusterLink } from "../../simulator/agent-link.ts";
 import { AgentNode } from "../../simulator/agent-node.ts";
@@ -32,6 +33,7 @@ async function measure(link: LinkMode, atMost: number): Promise<Measured> {
   let betweenObjects = 0;
   const plane = new ControlPlane({
     clock,
+    storeBounds: STORE_BOUNDS,
     network: (call) => {
       betweenObjects++;
       return rpc(world, call);
@@ -58,8 +60,10 @@ async function measure(link: LinkMode, atMost: number): Promise<Measured> {
       awakeMs: sum(objects.map(({ awakeMs }) => awakeMs)),
     };
   };
+  // A socket is replaced once an hour. What polls cost repeats every five minutes.
+  const spanMs = link === "poll" ? HOUR_MS / 12 : HOUR_MS;
   const before = totals();
-  for (let passedMs = 0; passedMs < HOUR_MS; passedMs += 1_000) {
+  for (let passedMs = 0; passedMs < spanMs; passedMs += 1_000) {
     await clock.runUntil(clock.nowMs + 1_000);
     for (const object of objects) object.sleep(SLEEP_AFTER_MS);
   }
@@ -67,10 +71,10 @@ async function measure(link: LinkMode, atMost: number): Promise<Measured> {
   const name = `a month of ${NODES} idle nodes, ${link}; counts of an hour`;
   const { figure, samples, facts } = priced(
     name,
-    counts((kind) => after[kind] - before[kind]),
+    counts((kind) => ((after[kind] - before[kind]) * HOUR_MS) / spanMs),
     HOURS_PER_MONTH,
   );
-  const objectsAwake = (after.awakeMs - before.awakeMs) / HOUR_MS;
+  const objectsAwake = (after.awakeMs - before.awakeMs) / spanMs;
   return {
     figure: { ...figure, budget: { atMost } },
     samples: [sum(samples) + objectsAwake * DOLLARS_PER_MONTH_AWAKE],
