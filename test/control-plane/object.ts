@@ -85,6 +85,8 @@ type Running<H> = Created<H> & { readonly instance: Instance; readonly started: 
 export class MemoryObject<H extends Host> {
   /** What the platform bills. An alarm that runs is a request. */
   readonly billed = { requests: 0, alarmsSet: 0 };
+  /** Until then, calls and alarms fail. */
+  downUntilMs = 0;
   starts = 0;
   #awakeMs = 0;
   #lastHoldMs = 0;

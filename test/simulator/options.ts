@@ -59,6 +59,10 @@ export interface FaultRates {
   readonly taskCrashed: number;
   /** For each task and second: its health checks fail from now on. */
   readonly taskSickened: number;
+  /** For each second, with jobs: a machine is cut off for good, and marked gone while it runs. */
+  readonly machineAbandoned: number;
+  /** For each second: the object of jobs is down for up to 110 s. */
+  readonly jobsDown: number;
   /** For each frame: it is lost, and its socket with it. */
   readonly socketBroken: number;
   /** For each upgrade: a proxy refuses it. */
@@ -94,6 +98,8 @@ const FULL_RATES: FaultRates = {
   machineDied: 0.003,
   taskCrashed: 0.01,
   taskSickened: 0.005,
+  machineAbandoned: 0.02,
+  jobsDown: 0.02,
   socketBroken: 0.02,
   upgradeRefused: 0.4,
 };
