@@ -24,9 +24,10 @@ export class Launch {
 
   hear({ task_id, state, healthy, rimrock }: mesos.TaskStatus, nowMs: number): void {
     this.wasAway ||= state === "TASK_UNREACHABLE" || state === "TASK_UNKNOWN";
-    if (state !== "TASK_RUNNING" || healthy === false || rimrock?.ready === false)
-      this.#wellSinceMs.delete(task_id.value);
-    else if ((healthy || !this.#isChecked) && !this.#wellSinceMs.has(task_id.value))
+    if (state === "TASK_STARTING") return;
+    const isWell = (healthy || !this.#isChecked) && rimrock?.ready !== false;
+    if (state !== "TASK_RUNNING" || healthy === false) this.#wellSinceMs.delete(task_id.value);
+    else if (isWell && !this.#wellSinceMs.has(task_id.value))
       this.#wellSinceMs.set(task_id.value, nowMs);
   }
 

@@ -1,4 +1,7 @@
-/** Folds a status into a task. What the status leaves out stays as it was. */
+/**
+ * Folds a status into a task. What the status leaves out stays as it was. After a crash the master
+ * may repeat a task's first updates, which must not take it out of the endpoints.
+ */
 
 import type { HealthResult } from "../../../protocol/rimrock/checks.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
@@ -9,6 +12,7 @@ const MESSAGE_LENGTH = 1_000;
 
 export function withStatus(task: Task, status: mesos.TaskStatus, nowMs: number): Task {
   const { state, rimrock: results } = status;
+  if (state === "TASK_STARTING" && task.state === "TASK_RUNNING") return task;
   const addresses = status.container_status?.network_infos
     ?.flatMap(({ ip_addresses = [] }) => ip_addresses)
     .flatMap(({ ip_address }) => ip_address ?? []);
@@ -20,7 +24,9 @@ export function withStatus(task: Task, status: mesos.TaskStatus, nowMs: number):
     ipAddresses: addresses?.length ? addresses : task.ipAddresses,
     health: task.health.map((health, at) => {
       const result = results?.health_checks?.[at];
-      return result ? reportedHealth(result, nowMs) : overallHealth(health, status.healthy, nowMs);
+      if (result === undefined) return overallHealth(health, status.healthy, nowMs);
+      const isStale = result.healthy === undefined && health.isAlive !== undefined;
+      return isStale ? health : reportedHealth(result, health, nowMs);
     }),
     isReady: task.isReady || results?.ready === true,
     readiness: results?.readiness_checks ?? task.readiness,
@@ -28,12 +34,13 @@ export function withStatus(task: Task, status: mesos.TaskStatus, nowMs: number):
   };
 }
 
-function reportedHealth(result: HealthResult, nowMs: number): Health {
+function reportedHealth(result: HealthResult, before: Health, nowMs: number): Health {
   const msOf = (seconds: number | undefined) => seconds && Math.round(seconds * 1_000);
   return {
     isAlive: result.healthy,
     consecutiveFailures: result.consecutive_failures ?? 0,
-    firstSuccessMs: msOf(result.first_success) ?? (result.healthy ? nowMs : undefined),
+    firstSuccessMs:
+      msOf(result.first_success) ?? before.firstSuccessMs ?? (result.healthy ? nowMs : undefined),
     lastSuccessMs: msOf(result.last_success),
     lastFailureMs: msOf(result.last_failure),
     lastFailureCause: result.last_failure_cause,
