@@ -82,15 +82,22 @@ export function setSchedule(turn: Turn, schedule: readonly ScheduledMachine[]): 
   for (const agent of [...turn.state.tables.agent.values()]) {
     const key = rowKey(agent);
     const now = machine.get(key);
-    if (!sameUnavailability(before.get(key), now)) unavailabilityChanged(turn, agent);
+    if (sameUnavailability(before.get(key), now)) continue;
+    if (before.has(key)) windowWithdrawn(turn, agent);
+    else unavailabilityChanged(turn, agent);
   }
 }
 
-/** Offers include the unavailability, so they have to be made again, even declined ones. */
-export function unavailabilityChanged(turn: Turn, agent: AgentRow): void {
+/** Offers include the unavailability, so they have to be made again. */
+function unavailabilityChanged(turn: Turn, agent: AgentRow): void {
   rescindOffersOfAgent(turn, agent.id);
-  turn.state.filters.removeAgent(turn.state.allocation.slotOf(agent.id));
   forgetInverseOffers(turn, agent.id);
+}
+
+/** Frameworks may have declined the agent only because of the old window. */
+function windowWithdrawn(turn: Turn, agent: AgentRow): void {
+  unavailabilityChanged(turn, agent);
+  turn.state.filters.removeAgent(turn.state.allocation.slotOf(agent.id));
 }
 
 /** The schedule in the order in which the operator wrote it. */
@@ -170,7 +177,7 @@ export function startMaintenance(turn: Turn, machines: readonly MachineRow[]): v
 /** Also removes the machines from the schedule. */
 export function stopMaintenance(turn: Turn, machines: readonly MachineRow[]): void {
   for (const row of machines) turn.state.tables.machine.delete(rowKey(row));
-  for (const agent of agentsOn(turn.state, machines)) unavailabilityChanged(turn, agent);
+  for (const agent of agentsOn(turn.state, machines)) windowWithdrawn(turn, agent);
 }
 
 function named(
