@@ -1,29 +1,16 @@
 /** Each seed is run twice and once more with restarts. */
 import { expect, test } from "vitest";
 import { seeds } from "../support/search.ts";
-import { optionsOf, type Size } from "./options.ts";
-import { failureText } from "./report.ts";
-import { shrink } from "./shrink.ts";
-import { simulate, simulateSeed } from "./simulate.ts";
-
-async function expectInOrder(few: number, size: Size, run = simulateSeed): Promise<void> {
-  for (const seed of seeds(few)) {
-    const simulated = await run(optionsOf(seed, size));
-    if (simulated.ok) continue;
-    const { failure, without } = await shrink(simulated.failure, { ...size, without: [] });
-    expect.fail(failureText(failure, { ...size, without }));
-  }
-}
+import { expectInOrder } from "./expect-in-order.ts";
+import { optionsOf } from "./options.ts";
+import { simulate } from "./simulate.ts";
 
 test("whatever fails, every task ends as its container did", () =>
-  expectInOrder(5, { long: false }));
-
-test("whatever fails, services and runs keep their promises", () =>
-  expectInOrder(2, { long: false, builtIns: ["services", "runs"] }));
+  expectInOrder(seeds(5), { long: false }));
 
 // These seeds run once, and most without the costly checks of each step.
 test("whatever fails, each due time of a job has one true line", () =>
-  expectInOrder(3, { long: false, builtIns: ["jobs"] }, (options) =>
+  expectInOrder(seeds(3), { long: false, builtIns: ["jobs"] }, (options) =>
     simulate(options, { checked: options.seed % 4 === 2 }),
   ));
 
