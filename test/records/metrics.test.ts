@@ -53,6 +53,9 @@ test("one scrape has the master and its agents, in base units, and writes nothin
     [`agent_tasks{${labelsOf(lab)},state="staging"}`]: 1,
     'scrape_omitted{kind="agents"}': 0,
   });
+  // The agent's second poll acknowledges its first commands, which does write.
+  await scrape(lab);
+  await lab.site.settle(undefined);
   const { store } = lab.site.plane();
   const { rowsWritten } = store;
   await scrape(lab);

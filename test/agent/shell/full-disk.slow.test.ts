@@ -144,7 +144,16 @@ describe.skipIf(root.missing)(root.title("an agent on a full disk"), () => {
       fill(workDirectory);
     }
     for (const message of messages) expect(message).toMatch(/ENOSPC|exited with status 9/);
-    expect(messages.at(-1)).toMatch(/ENOSPC/);
+    // A task that ends frees room for another supervisor, so these stay until none is left.
+    let last = "";
+    for (let at = 0, state = "TASK_RUNNING"; at < 10 && state === "TASK_RUNNING"; at++) {
+      last = `stays${at}`;
+      master.run(last, "exec sleep 1000");
+      const outcome = () => master.statesOf(last).find((each) => each !== "TASK_STARTING");
+      state = await master.until("it runs or fails", outcome);
+      fill(workDirectory);
+    }
+    expect((await master.state(last, "TASK_FAILED")).message).toMatch(/ENOSPC/);
     empty(workDirectory);
     master.run("later", "true");
     await master.state("later", "TASK_FINISHED");
