@@ -227,9 +227,6 @@ export type CallInputAnswer =
   | { readonly type: "NOTHING" }
   | LinkRefusal;
 
-/** How long a relay holds a poll. The agent gives up at 30 s. */
-export const POLL_HOLD_MS = 25_000;
-
 export type AgentAnswers = readonly (readonly [agentId: AgentId, json: string])[];
 
 /** What the edge knows at an upgrade. It sees none of the socket's messages. */
@@ -243,7 +240,7 @@ export interface SocketGrant {
 export interface RelayPort {
   /** The answer to an agent's upgrade request. */
   openSocket(relayId: RelayId, grant: SocketGrant): Promise<Response>;
-  /** Held until there are commands, at most `POLL_HOLD_MS`. */
+  /** Held until there are commands, at most for its `hold_ms` or `POLL_HOLD_MS`. */
   poll(relayId: RelayId, request: link.PollRequest): Promise<PollAnswer>;
   /** `bytes`: length of the report as it came. */
   report(relayId: RelayId, report: link.ReportRequest, bytes: number): Promise<LinkAnswer>;

@@ -2,7 +2,12 @@
 import type { KeyStore, MachineKey } from "../../agent/shell/link/machine-key.ts";
 import { pollTransport } from "../../agent/shell/link/poll.ts";
 import type { Posted, Poster } from "../../agent/shell/link/poster.ts";
-import { noAnswer, type SocketRuntime, type Wire } from "../../agent/shell/link/socket.ts";
+import {
+  noAnswer,
+  OPEN_TIMEOUT_MS,
+  type SocketRuntime,
+  type Wire,
+} from "../../agent/shell/link/socket.ts";
 import {
   type Dialer,
   type LinkMode,
@@ -32,7 +37,9 @@ export class Machine {
   fault: (path: string) => boolean | Promise<boolean> = () => false;
   link: LinkMode = "poll";
   /** What lies between the machine and the edge. */
-  network: "OPEN" | "DOWN" | "DROPS_UPGRADES" | "DROPS_FRAMES" = "OPEN";
+  network: "OPEN" | "DOWN" | "DROPS_UPGRADES" | "DROPS_FRAMES" | "SWALLOWS_101" = "OPEN";
+  /** A proxy ends connections of this age. Neither end learns of a stall. */
+  proxy: { cutsSocketsMs?: number; stallsSocketsMs?: number; cutsPollsMs?: number } = {};
   readonly logged: string[] = [];
   readonly #deployment: TestDeployment;
   #transport: Transport;
@@ -144,8 +151,9 @@ export class Machine {
     this.sent.push({ path, body });
     this.token = token?.reveal() ?? this.token;
     const asked = this.#deployment.request(this.prefix + path, { as: token?.reveal(), body });
-    const [answer, isLost] = await Promise.all([asked, this.fault(path)]);
-    if (isLost) return err({ code: "UNREACHABLE", errno: "ECONNRESET" });
+    const cut = this.#wait(path.endsWith("/poll") ? this.proxy.cutsPollsMs : undefined);
+    const [answer, isLost] = await Promise.all([Promise.race([asked, cut]), this.fault(path)]);
+    if (isLost || !answer) return err({ code: "UNREACHABLE", errno: "ECONNRESET" });
     return await postedIn(answer);
   }
 
@@ -158,10 +166,37 @@ export class Machine {
       headers,
     });
     const wire = wireIn(answer);
-    const send: Wire["send"] = (frame) => this.network === "OPEN" && wire?.send(frame);
-    if (wire) return ok({ ...wire, send, close: () => this.network === "OPEN" && wire.close() });
+    if (this.network === "SWALLOWS_101")
+      return await this.#wait(OPEN_TIMEOUT_MS).then(() => noAnswer("ETIMEDOUT"));
+    if (wire) return ok(this.#throughProxy(wire));
     const posted = await postedIn(answer);
     return posted.ok ? noAnswer("no upgrade") : posted;
+  }
+
+  #throughProxy(wire: Wire): Wire {
+    let isStalled = false;
+    const passes = () => this.network === "OPEN" && !isStalled;
+    void this.#wait(this.proxy.stallsSocketsMs).then(() => {
+      isStalled = true;
+    });
+    return {
+      listen: (onFrame, onEnd) => {
+        wire.listen(
+          (frame) => isStalled || onFrame(frame),
+          (why) => isStalled || onEnd(why),
+        );
+        void this.#wait(this.proxy.cutsSocketsMs).then(() => onEnd("ECONNRESET"));
+      },
+      send: (frame) => passes() && wire.send(frame),
+      close: () => passes() && wire.close(),
+    };
+  }
+
+  /** Without a time, for ever. */
+  #wait(ms: number | undefined): Promise<undefined> {
+    return new Promise((resolve) => {
+      if (ms !== undefined) this.#deployment.clock.after(ms, () => resolve(undefined));
+    });
   }
 
   #runtime(): SocketRuntime {
@@ -169,7 +204,9 @@ export class Machine {
       const timer = this.#deployment.clock.after(delayMs, action);
       return () => Object.assign(timer, { cancelled: true });
     };
-    return { after, soon: queueMicrotask, random: () => 0, log: (line) => this.logged.push(line) };
+    const nowMs = () => this.#deployment.clock.nowMs;
+    const log = (line: string) => this.logged.push(line);
+    return { nowMs, after, soon: queueMicrotask, random: () => 0, log };
   }
 }
 

@@ -4,7 +4,9 @@ import type { LinkMode } from "../../agent/shell/link/socket-transport.ts";
 import type { LinkError } from "../../agent/shell/ports.ts";
 import type { MasterSettings } from "../../worker/core/state/settings.ts";
 import type { RelayId } from "../../worker/protocol/ids.ts";
+import { sessionUnder } from "../../worker/protocol/link/keys.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
+import { sessionOf } from "../../worker/relay/state.ts";
 import { Machine } from "../access/machine.ts";
 import { TestDeployment } from "../control-plane/deployment.ts";
 
@@ -13,14 +15,18 @@ const STEP_MS = 1_000;
 
 export async function linked(
   link: LinkMode,
-  { network = "OPEN", ...settings }: Partial<MasterSettings & Pick<Machine, "network">> = {},
+  {
+    network = "OPEN",
+    proxy = {},
+    ...settings
+  }: Partial<MasterSettings & Pick<Machine, "network" | "proxy">> = {},
 ) {
   const deployment = await TestDeployment.start(settings);
   const { clock } = deployment;
   vi.setSystemTime(clock.nowMs);
   onTestFinished(() => void vi.useRealTimers().restoreAllMocks());
   vi.spyOn(console, "error").mockImplementation(() => {});
-  const machine = await Machine.joined(deployment, {}, { link, network });
+  const machine = await Machine.joined(deployment, {}, { link, network, proxy });
   await machine.register({ capabilities: [{ type: "AGENT_DRAINING" }] });
   const plane = deployment.plane();
   const relay = plane.relay(RELAY);
@@ -48,12 +54,25 @@ export async function linked(
     }
   };
   void poll();
+  // The first upgrade must not seem slow.
+  do await new Promise(setImmediate);
+  while (busy());
   await pass(5_000);
   const drain = () =>
     deployment.json("/api/v1", {
       body: { type: "DRAIN_AGENT", drain_agent: { agent_id: machine.sender.agent_id } },
     });
+  /** Hands the relay commands as the master would. */
+  const deliver = (...commands: link.Command[]) => {
+    const sessionId = sessionUnder(machine.keyId, machine.sender.session_id);
+    const session = sessionOf({ ...machine.sender, session_id: sessionId });
+    const messages = [
+      { turn: 0, message: { type: "SEND_COMMANDS", ...session, commands } } as const,
+    ];
+    return relay.call((host) => host.fromMaster({ relayId: RELAY, life: "test", messages }));
+  };
   return {
+    deliver,
     deployment,
     plane,
     relay,

@@ -10,10 +10,15 @@ test("a poll is held until commands come", () => {
   expect(relay.takeLog()).toEqual(["poll 1: 7"]);
 });
 
-test("a poll is answered with nothing after 25 s", () => {
+test.each([
+  [undefined, 25_000],
+  [0, 1_000],
+  [28_500, 28_500],
+  [2 ** 32 - 1, 30_000],
+])("a poll that asks for %s ms is answered with nothing after %i", (holdMs, heldMs) => {
   const relay = TestRelay.started(entry("a1"));
-  relay.poll("a1");
-  relay.pass(24_999);
+  relay.poll("a1", { holdMs });
+  relay.pass(heldMs - 1);
   expect(relay.takeLog()).toEqual([]);
   relay.pass(1);
   expect(relay.takeLog()).toEqual(["poll 1: nothing"]);

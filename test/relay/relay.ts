@@ -16,6 +16,7 @@ export interface PollOptions {
   readonly session?: string;
   readonly number?: number;
   readonly acknowledged?: number;
+  readonly holdMs?: number;
 }
 
 export class TestRelay {
@@ -46,13 +47,17 @@ export class TestRelay {
       this.#note(effect);
   }
 
-  poll(agentId: string, { session = "s1", number, acknowledged = 0 }: PollOptions = {}): number {
+  poll(
+    agentId: string,
+    { session = "s1", number, acknowledged = 0, holdMs }: PollOptions = {},
+  ): number {
     const requestId = ++this.#requestId;
     const request: link.PollRequest = {
       agent_id: { value: agentId },
       session_id: session,
       poll_number: number ?? ++this.#polls,
       acknowledged_command: BigInt(acknowledged),
+      hold_ms: holdMs,
     };
     this.step({ type: "POLL", requestId, request });
     return requestId;

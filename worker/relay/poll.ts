@@ -7,7 +7,17 @@ import type * as link from "../protocol/link/messages.ts";
 import { acknowledge, closeChannel, noteHeard, takeCommands } from "./delivery.ts";
 import type { RefusalCode } from "./effect.ts";
 import type { PollInput } from "./input.ts";
-import { type Channel, type RelayedAgent, type RelayTurn, refuse } from "./state.ts";
+import {
+  type Channel,
+  type RelayedAgent,
+  type RelaySettings,
+  type RelayTurn,
+  refuse,
+} from "./state.ts";
+
+const HOLD_MIN_MS = 1_000;
+/** 30 s by default, so that an agent that loses one poll is still heard in time. */
+const HOLD_STRETCH_MAX = 1.2;
 
 export class Poll implements Channel {
   readonly requestId: number;
@@ -37,7 +47,7 @@ export class Poll implements Channel {
     if (this.#isStanding) {
       standing.add(agent);
       timers.delete(`life|${agent.agentId}`);
-    } else timers.set(`channel|${agent.agentId}`, turn.nowMs + settings.pollHoldMs);
+    } else timers.set(`channel|${agent.agentId}`, turn.nowMs + holdMs(this.#request, settings));
     this.flush(turn, agent);
   }
 
@@ -64,4 +74,9 @@ export class Poll implements Channel {
       noteHeard(turn, agent, turn.heardMs(this.requestId));
     } else turn.state.timers.delete(`channel|${agent.agentId}`);
   }
+}
+
+function holdMs({ hold_ms }: link.PollRequest, { pollHoldMs }: RelaySettings): number {
+  if (hold_ms === undefined) return pollHoldMs;
+  return Math.min(Math.max(hold_ms, HOLD_MIN_MS), Math.floor(HOLD_STRETCH_MAX * pollHoldMs));
 }

@@ -2,7 +2,7 @@
  * The relay holds the agents' connections and tracks their liveness on the master's behalf. It is
  * pure: one `stepRelay` per input, effects out, time from the stamp.
  *
- * 1. It answers or refuses a poll within `pollHoldMs`, except a standing poll of a live session.
+ * 1. It answers or refuses a poll within its hold, except a standing poll of a live session.
  * 2. It repeats a numbered command until the agent acknowledges it.
  * 3. It confirms a report only after the master has made it durable.
  * 4. It reports an agent as SILENT once, after `silenceMs` without a message or ping.

@@ -3,9 +3,10 @@ import type { Proof } from "../api/identity.ts";
 import type { TurnMessage } from "../core/relay/exchange.ts";
 import type { RelayMessage } from "../core/state/input.ts";
 import { agentSilenceMs, defaultSettings, type MasterSettings } from "../core/state/settings.ts";
-import { POLL_HOLD_MS, type RelayedCall } from "../ports.ts";
+import type { RelayedCall } from "../ports.ts";
 import type { AgentId, SessionId } from "../protocol/ids.ts";
 import type * as link from "../protocol/link/messages.ts";
+import { POLL_HOLD_MS } from "../protocol/link/polls.ts";
 import { TimerQueue } from "../std/timer-queue.ts";
 import type { RefusalCode, RelayEffect, RestNote } from "./effect.ts";
 

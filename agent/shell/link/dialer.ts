@@ -41,7 +41,7 @@ export function socketRuntime(log: SocketRuntime["log"]): SocketRuntime {
     const timer = setTimeout(action, delayMs);
     return () => clearTimeout(timer);
   };
-  return { after, soon: setImmediate, random: Math.random, log };
+  return { nowMs: () => performance.now(), after, soon: setImmediate, random: Math.random, log };
 }
 
 function upgrade(

@@ -2,7 +2,7 @@
  * The link's WebSocket transport. A poll opens a socket to the agent's relay, and the relay's other
  * requests use it while it is open. Everything else, and any very long request, goes by HTTP.
  *
- * It falls back to long polls only if upgrades fail while plain requests pass, so an outage of the
+ * It falls back to long polls only if sockets fail while plain requests pass, so an outage of the
  * control plane does not turn a cluster to polling.
  */
 import { FRAME_LENGTH } from "../../../worker/protocol/link/frames.ts";
@@ -15,6 +15,8 @@ import {
   type Transport,
   type Verb,
 } from "../ports.ts";
+import { Fallback } from "./fallback.ts";
+import { LongPolls } from "./long-polls.ts";
 import { answerIn, linkError, pathOf } from "./poll.ts";
 import { type PostError, type Posted, refusalOf } from "./poster.ts";
 import { failed } from "./session.ts";
@@ -23,9 +25,10 @@ import { LinkSocket, noAnswer, type SocketRuntime, type Wire } from "./socket.ts
 export const linkModes = ["auto", "socket", "poll"] as const;
 export type LinkMode = (typeof linkModes)[number];
 
-/** The pause before the next upgrade doubles up to the last value. */
-const RETRY_FIRST_MS = 20_000;
-const RETRY_LAST_MS = 1_800_000;
+/** How long a poll waits for an upgrade before it goes by HTTP. */
+const FIRST_WAIT_MS = 1_000;
+/** Once a socket has worked, a slow upgrade suggests load, which polls would add to. */
+const LATER_WAIT_MS = 5_000;
 
 /** Neither method throws. */
 export interface Dialer {
@@ -43,48 +46,45 @@ interface Options {
 
 type Opened = Result<LinkSocket, PostError>;
 
+interface Opening {
+  readonly opened: Promise<Opened>;
+  /** Polls no longer wait for it. */
+  isLate: boolean;
+}
+
 export class SocketTransport implements Transport {
   readonly address: string;
   readonly backoffCapMs: number;
   readonly #options: Options;
+  readonly #fallback: Fallback;
+  readonly #longPolls: LongPolls;
   #socket: LinkSocket | undefined;
   /** The relay of the socket, or of the attempt to open it. */
   #relayId: string | undefined;
-  #opening: Promise<Opened> | undefined;
+  #opening: Opening | undefined;
   /** Rises when a socket that is still opening is no longer wanted. */
   #epoch = 0;
   #hasPollFailed = false;
-  /** Set while it polls by HTTP. Without `cancelPause`, the next poll tries an upgrade too. */
-  #fallback: { readonly pauseMs: number; cancelPause?: (() => void) | undefined } | undefined;
 
   constructor(options: Options) {
     this.#options = options;
+    this.#fallback = new Fallback(options.http.address, options.runtime);
+    this.#longPolls = new LongPolls(options.http, options.runtime);
     this.address = options.http.address;
     this.backoffCapMs = options.http.backoffCapMs;
   }
 
   send<V extends Verb>(request: LinkRequest<V>, onAnswer: (answer: LinkAnswer<V>) => void): void {
     const { mode, http } = this.#options;
-    const { verb, relayId } = request;
+    const { verb } = request;
     const done: typeof onAnswer = (answer) => {
       if (verb === "poll") this.#hasPollFailed = !answer.ok;
       onAnswer(answer);
     };
     if (this.#sendOverSocket(request, done)) return;
-    if (verb !== "poll" || mode === "poll") http.send(request, done);
-    else if (this.#fallback !== undefined) {
-      if (this.#fallback.cancelPause === undefined) void this.#open(relayId);
-      http.send(request, done);
-    } else {
-      const opening = this.#open(relayId);
-      const epoch = this.#epoch;
-      void opening.then((opened) => {
-        if (epoch !== this.#epoch) done(failed("the request was aborted"));
-        else if (this.#fallback !== undefined) http.send(request, done);
-        else if (!opened.ok) done(err(linkError(opened.error)));
-        else if (!this.#sendOverSocket(request, done)) done(failed("it closes the WebSocket"));
-      });
-    }
+    if (verb !== "poll") http.send(request, done);
+    else if (mode === "poll" || this.#fallback.state === "ON") this.#longPolls.send(request, done);
+    else this.#pollWhenOpen(request, done);
   }
 
   /** The next registration may be under another key, so it gets a new socket. */
@@ -95,7 +95,7 @@ export class SocketTransport implements Transport {
 
   close(): void {
     this.#dropSocket();
-    this.#fallback?.cancelPause?.();
+    this.#fallback.close();
     this.#options.http.close();
   }
 
@@ -103,6 +103,29 @@ export class SocketTransport implements Transport {
     this.#epoch++;
     this.#opening = undefined;
     this.#socket?.close("the request was aborted");
+  }
+
+  #pollWhenOpen<V extends Verb>(poll: LinkRequest<V>, done: (answer: LinkAnswer<V>) => void): void {
+    const { mode, runtime } = this.#options;
+    const opening = this.#open(poll.relayId);
+    if (opening.isLate || this.#fallback.state !== "OFF") {
+      this.#longPolls.send(poll, done);
+      return;
+    }
+    const epoch = this.#epoch;
+    const waited = new Promise<Opened | undefined>((resolve) => {
+      const waitMs = this.#socket === undefined ? FIRST_WAIT_MS : LATER_WAIT_MS;
+      const cancel = mode === "auto" ? runtime.after(waitMs, () => resolve(undefined)) : undefined;
+      void opening.opened.then(resolve).then(cancel);
+    });
+    void waited.then((opened) => {
+      opening.isLate = opened === undefined;
+      if (epoch !== this.#epoch) done(failed("the request was aborted"));
+      else if (opened === undefined || this.#fallback.state !== "OFF")
+        this.#longPolls.send(poll, done);
+      else if (!opened.ok) done(err(linkError(opened.error)));
+      else if (!this.#sendOverSocket(poll, done)) done(failed("it closes the WebSocket"));
+    });
   }
 
   /** False: there is no open socket that can carry the request. */
@@ -119,19 +142,23 @@ export class SocketTransport implements Transport {
   }
 
   /** Concurrent polls share one attempt. */
-  #open(relayId: string | undefined): Promise<Opened> {
+  #open(relayId: string | undefined): Opening {
     if (relayId !== this.#relayId) this.#dropSocket();
     this.#relayId = relayId;
-    this.#opening ??= this.#attempt(pathOf("socket", relayId), this.#epoch);
+    this.#opening ??= {
+      opened: this.#attempt(pathOf("socket", relayId), this.#epoch),
+      isLate: false,
+    };
     return this.#opening;
   }
 
   async #attempt(path: string, epoch: number): Promise<Opened> {
-    const first = await this.#dial(path);
+    const { suspectsCuts } = this.#fallback;
+    const first = suspectsCuts ? noAnswer("open sockets are cut or stall") : await this.#dial(path);
     const isSuspect =
       epoch === this.#epoch && isUnexplained(first) && (await this.#passesPlainly(path));
     // The control plane may have returned just before the plain request.
-    const opened = isSuspect ? await this.#dial(path) : first;
+    const opened = isSuspect && !suspectsCuts ? await this.#dial(path) : first;
     if (epoch !== this.#epoch) {
       if (opened.ok) opened.value.close("it is no longer needed");
       return opened;
@@ -140,6 +167,7 @@ export class SocketTransport implements Transport {
     if (opened.ok) this.#adopt(opened.value);
     else if (obstacleIn(opened) || (isSuspect && isUnexplained(opened)))
       return this.#blocked(opened.error);
+    else this.#fallback.noteOutage();
     return opened;
   }
 
@@ -155,27 +183,17 @@ export class SocketTransport implements Transport {
   }
 
   #adopt(socket: LinkSocket): void {
-    if (this.#fallback) this.#options.runtime.log(`the WebSocket to ${this.address} works now`);
-    this.#fallback = undefined;
+    if (this.#options.mode === "auto") this.#fallback.watch(socket);
     this.#socket = socket;
     // Only an answer shows the session that the master is back, and with which settings.
     socket.releasesAtNextPing = this.#hasPollFailed;
   }
 
   #blocked(error: PostError): Opened {
-    const { mode, runtime } = this.#options;
+    const { mode } = this.#options;
     const why = describe(error);
     if (mode === "socket") return noAnswer(`no WebSocket opens (${why}); --link auto would poll`);
-    const lastMs = this.#fallback?.pauseMs;
-    if (lastMs === undefined)
-      runtime.log(
-        `no WebSocket to ${this.address} (${why}); using long polls, and trying again later`,
-      );
-    const pauseMs = lastMs === undefined ? RETRY_FIRST_MS : Math.min(2 * lastMs, RETRY_LAST_MS);
-    const cancelPause = runtime.after(pauseMs, () => {
-      this.#fallback = { pauseMs };
-    });
-    this.#fallback = { pauseMs, cancelPause };
+    this.#fallback.begin(why);
     return err(error);
   }
 }

@@ -32,7 +32,9 @@ export interface Wire {
   close(): void;
 }
 
-export type SocketRuntime = Pick<Runtime, "after" | "soon" | "random" | "log">;
+export type SocketRuntime = Pick<Runtime, "nowMs" | "after" | "soon" | "random" | "log">;
+
+type Loss = "CUT" | "SILENT";
 
 interface Pending {
   readonly done: (posted: Posted) => void;
@@ -43,6 +45,8 @@ export class LinkSocket {
   /** A retiring socket takes no requests, and closes after its last answer. */
   state: "OPENING" | "OPEN" | "RETIRING" | "CLOSED" = "OPENING";
   releasesAtNextPing = false;
+  /** Called if the socket ends while it is open, unless by `close`. */
+  onLost: ((how: Loss) => void) | undefined;
   readonly #wire: Wire;
   readonly #runtime: SocketRuntime;
   readonly #onOpened: (opened: Result<LinkSocket, PostError>) => void;
@@ -68,7 +72,7 @@ export class LinkSocket {
     this.#setDeadline(OPEN_TIMEOUT_MS, () => this.close("no frame passes after the upgrade"));
     wire.listen(
       (frame) => this.#receive(frame),
-      (why) => this.close(why),
+      (why) => this.#lose("CUT", why),
     );
     wire.send(PING);
   }
@@ -102,6 +106,11 @@ export class LinkSocket {
     for (const id of this.#pending.keys()) this.#settle(id, noAnswer(why));
   }
 
+  #lose(how: Loss, why: string): void {
+    if (this.state === "OPEN") this.onLost?.(how);
+    this.close(why);
+  }
+
   #flush(): void {
     if (this.state === "CLOSED") return;
     for (const frame of framesOf(this.#unsent.splice(0))) this.#wire.send(frame);
@@ -111,7 +120,7 @@ export class LinkSocket {
     this.#missedPings = 0;
     this.#hasPong ||= frame === PONG;
     const lines = frame === PONG ? [] : linesOf(frame);
-    if (lines === undefined) this.close("it sends a frame that makes no sense");
+    if (lines === undefined) this.#lose("CUT", "it sends a frame that makes no sense");
     for (const line of lines ?? []) {
       if (line.id === TERMS_ID) this.#terms = termsIn(line);
       else this.#settle(line.id, postedIn(line));
@@ -130,7 +139,8 @@ export class LinkSocket {
 
   #pingEvery(intervalMs: number): void {
     this.#cancelPing = this.#runtime.after(intervalMs, () => {
-      if (this.#missedPings++ * intervalMs >= PONG_TIMEOUT_MS) return this.close("ETIMEDOUT");
+      if (this.#missedPings++ * intervalMs >= PONG_TIMEOUT_MS)
+        return this.#lose("SILENT", "ETIMEDOUT");
       this.#wire.send(PING);
       if (this.releasesAtNextPing) this.#wire.send(RELEASE);
       this.releasesAtNextPing = false;

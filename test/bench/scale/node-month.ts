@@ -60,8 +60,8 @@ async function measure(link: LinkMode, atMost: number): Promise<Measured> {
       awakeMs: sum(objects.map(({ awakeMs }) => awakeMs)),
     };
   };
-  // A socket is replaced once an hour. What polls cost repeats every five minutes.
-  const spanMs = link === "poll" ? HOUR_MS / 12 : HOUR_MS;
+  // A socket is replaced once an hour. A node polls ten times in 285 s.
+  const spanMs = link === "poll" ? 285_000 : HOUR_MS;
   const before = totals();
   for (let passedMs = 0; passedMs < spanMs; passedMs += 1_000) {
     await clock.runUntil(clock.nowMs + 1_000);

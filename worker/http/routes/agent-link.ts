@@ -17,9 +17,10 @@ import {
   underKey,
   unreadable,
 } from "../../link-api.ts";
-import { POLL_HOLD_MS, type RelayPort, type SocketGrant } from "../../ports.ts";
+import type { RelayPort, SocketGrant } from "../../ports.ts";
 import type { Messages } from "../../protocol/descriptors.ts";
 import type { RelayId } from "../../protocol/ids.ts";
+import { POLL_HOLD_MS } from "../../protocol/link/polls.ts";
 import { Recent } from "../../std/recent.ts";
 import { type EdgeAnswer, type EdgeContext, type Route, requestOf } from "../context.ts";
 

@@ -49,6 +49,7 @@ export interface PollRequest {
   readonly poll_number: number;
   readonly acknowledged_command: bigint;
   readonly accepts_task_text?: boolean;
+  readonly hold_ms?: number;
 }
 
 /** `rimrock.link.PollResponse` */
