@@ -152,3 +152,13 @@ test("an agent that the master removes is refused at once", () => {
   relay.remove("a1");
   expect(relay.takeLog()).toEqual(["1: REGISTER_AGAIN"]);
 });
+
+test("commands without a number do not pile up for an agent that takes none", () => {
+  const relay = TestRelay.started(entry("a1"));
+  const long = { type: "CALL", traceparent: "x".repeat(8 * 1024 * 1024) } as const;
+  relay.commands("a1", [long, long, long, 7]);
+  relay.poll("a1");
+  relay.commands("a1", [long]);
+  relay.poll("a1");
+  expect(relay.takeLog()).toEqual(["poll 1: 7 CALL CALL", "poll 2: 7 CALL"]);
+});

@@ -118,13 +118,17 @@ export class TestRelay {
     });
   }
 
-  commands(agentId: string, numbers: readonly (number | undefined)[], session = "s1"): void {
+  commands(
+    agentId: string,
+    numbers: readonly (number | undefined | link.Command)[],
+    session = "s1",
+  ): void {
     this.fromMaster({
       type: "SEND_COMMANDS",
       relayId,
       agentId: agentId as AgentId,
       sessionId: session as SessionId,
-      commands: numbers.map(command),
+      commands: numbers.map((one) => (typeof one === "object" ? one : command(one))),
     });
   }
 

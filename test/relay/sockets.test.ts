@@ -7,6 +7,7 @@ import {
   framesOf,
   linesOf,
 } from "../../worker/protocol/link/frames.ts";
+import type * as link from "../../worker/protocol/link/messages.ts";
 import { defined } from "../../worker/std/assert.ts";
 import { Machine } from "../access/machine.ts";
 import { wireIn } from "../control-plane/sockets.ts";
@@ -192,6 +193,42 @@ test("a bad request is refused, and a bad frame ends only its own socket", async
     socket.close();
   }
   expect(scene.errors).toEqual([]);
+});
+
+const longCommand = (number?: bigint): link.Command => ({
+  type: "RESUME_UPDATES",
+  number,
+  traceparent: "x".repeat(2 * 1024 * 1024),
+});
+
+test.each([1, 10])(
+  "a socket that asks %i times at once and never reads is closed",
+  async (lines) => {
+    const scene = await linked("socket");
+    const socket = await rawSocket(scene);
+    scene.machine.network = "DOWN";
+    await scene.deliver(longCommand(9n));
+    const poll = JSON.stringify({
+      ...scene.machine.sender,
+      poll_number: 9,
+      acknowledged_command: 0,
+    });
+    for (let asked = 0; asked < 10; asked += lines) {
+      socket.send(`0 receipt "guessed"${`\n1 poll ${poll}`.repeat(lines)}`);
+      await scene.pass(1_000);
+    }
+    expect(socket.heard.filter(({ length }) => length > 1_000).length).toBe(7);
+    expect(socket.heard.at(-1)).toBe("the agent does not confirm what it is sent");
+  },
+);
+
+test("an agent that reads keeps its socket, however much it is sent", async () => {
+  const { deliver, pass, commands, errors } = await linked("socket");
+  for (let count = 0; count < 8; count++) {
+    await deliver(longCommand());
+    await pass(3_000);
+  }
+  expect([commands.length, errors]).toEqual([8, []]);
 });
 
 test("a web page gets no socket, and a machine only a few", async () => {

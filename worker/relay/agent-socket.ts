@@ -2,6 +2,7 @@
 import type { SocketGrant } from "../ports.ts";
 import { AGENTS_PER_SOCKET, framesOf, type Line } from "../protocol/link/frames.ts";
 import type * as link from "../protocol/link/messages.ts";
+import type { Unread } from "./unread.ts";
 
 /** What the relay uses of the platform's WebSocket. */
 export interface PlatformSocket {
@@ -17,6 +18,7 @@ export interface Attachment {
   readonly version: string;
   readonly grant: SocketGrant & { readonly expiresMs: number };
   readonly heardMs: number;
+  readonly unread: Unread;
   readonly polls: readonly StandingPoll[];
 }
 
@@ -36,13 +38,18 @@ export class AgentSocket {
   readonly polls = new Map<number, StandingPoll>();
   /** The last sign of life, apart from the pings since the standing polls began. */
   heardMs: number;
+  unread: Unread;
   readonly #version: string;
   readonly #unsent: Line[] = [];
 
-  constructor(platform: PlatformSocket, { version, grant, heardMs }: Omit<Attachment, "polls">) {
+  constructor(
+    platform: PlatformSocket,
+    { version, grant, heardMs, unread }: Omit<Attachment, "polls">,
+  ) {
     this.platform = platform;
     this.grant = grant;
     this.heardMs = heardMs;
+    this.unread = unread;
     this.#version = version;
   }
 
@@ -60,10 +67,10 @@ export class AgentSocket {
 
   /** Saves the attachment and sends the queued lines. False: the connection has ended. */
   flush(): boolean {
-    const { platform, grant, heardMs } = this;
+    const { platform, grant, heardMs, unread } = this;
     const polls = [...this.polls.values()];
     try {
-      platform.serializeAttachment({ version: this.#version, grant, heardMs, polls });
+      platform.serializeAttachment({ version: this.#version, grant, heardMs, unread, polls });
       for (const frame of framesOf(this.#unsent.splice(0))) platform.send(frame);
       return true;
     } catch {

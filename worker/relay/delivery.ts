@@ -1,10 +1,10 @@
 /**
  * Delivers commands to an agent over any transport. A numbered command stays queued until the agent
- * acknowledges it; a command without a number is sent once.
+ * acknowledges it; a command without a number is sent at most once.
  */
 import type * as link from "../protocol/link/messages.ts";
 import { withoutTaskText } from "../protocol/link/task-text.ts";
-import { firstPortion } from "../std/rough-length.ts";
+import { firstPortion, roughLength } from "../std/rough-length.ts";
 import type { RefusalCode } from "./effect.ts";
 import { enqueue } from "./master-queue.ts";
 import { liveAgent, type RelayedAgent, type RelayTurn, type Session } from "./state.ts";
@@ -12,6 +12,8 @@ import { liveAgent, type RelayedAgent, type RelayTurn, type Session } from "./st
 const COMMANDS_PER_MESSAGE = 200;
 /** In characters, roughly: an agent refuses a message of more than 64 MiB. */
 const MESSAGE_LENGTH = 8 * 1024 * 1024;
+/** Further commands without a number are dropped, as a broken connection would drop them. */
+const VOLATILE_LENGTH = 2 * MESSAGE_LENGTH;
 
 /** Queues the commands, and sends them if the agent has an open channel. */
 export function deliver(
@@ -31,7 +33,7 @@ export function queueCommands(
 ): void {
   for (const command of commands) {
     const { number } = command;
-    if (number === undefined) agent.volatile.push(command);
+    if (number === undefined) queueVolatile(agent, command);
     else if (number > agent.acknowledged) insertNumbered(agent.numbered, command, number);
     // The master has missed the acknowledgement: that turn failed, or has not come yet.
     else reportAcknowledged(turn, agent);
@@ -45,6 +47,7 @@ export function takeCommands(
 ): readonly link.Command[] {
   const numbered = firstPortion(agent.numbered.slice(0, COMMANDS_PER_MESSAGE), MESSAGE_LENGTH);
   const readable = accepts_task_text ? numbered : numbered.map(withoutTaskText);
+  agent.volatileLength = 0;
   return [...readable, ...agent.volatile.splice(0)];
 }
 
@@ -76,6 +79,12 @@ export function noteHeard({ state }: RelayTurn, agent: RelayedAgent, heardMs: nu
   agent.heardMs = Math.max(agent.heardMs, heardMs);
   if (state.standing.has(agent)) return;
   state.timers.set(`life|${agent.agentId}`, agent.heardMs + state.settings.silenceMs);
+}
+
+function queueVolatile(agent: RelayedAgent, command: link.Command): void {
+  if (agent.volatileLength >= VOLATILE_LENGTH) return;
+  agent.volatileLength += roughLength(command);
+  agent.volatile.push(command);
 }
 
 function insertNumbered(numbered: link.Command[], command: link.Command, number: bigint): void {

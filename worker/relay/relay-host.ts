@@ -95,6 +95,7 @@ export class RelayHost implements Served<RelayRpc> {
     this.#sockets = new Sockets(ports.sockets, {
       settings: this.#state.settings,
       nowMs,
+      uuid: () => ports.runtime.uuid(),
       step: (input) => this.#step(input),
       hold: (onAnswer) => {
         this.#held.set(this.#nextRequestId, onAnswer);

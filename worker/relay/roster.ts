@@ -196,6 +196,7 @@ export function addAgent(turn: RelayTurn, entry: RosterEntry, masterTurn: number
       acknowledged: -1n,
       numbered: [],
       volatile: [],
+      volatileLength: 0,
       channel: undefined,
       heardMs: nowMs,
       hasLeft: false,

@@ -4,6 +4,7 @@
  * 1. A socket speaks only for the key that the edge verified at the upgrade.
  * 2. It ends with that token, after an hour, or with the deployment, which may change the secrets.
  * 3. Answers that are ready together share a frame.
+ * 4. It ends when too much of what it was sent may be unread.
  */
 import type { Answer } from "../api/answer.ts";
 import { linkErrors } from "../api/edge-errors.ts";
@@ -16,7 +17,14 @@ import {
 } from "../link-api.ts";
 import type { LinkRefusal, SocketGrant } from "../ports.ts";
 import type { Messages } from "../protocol/descriptors.ts";
-import { FRAME_BYTES, type Line, linesOf, RELEASE, TERMS_ID } from "../protocol/link/frames.ts";
+import {
+  FRAME_BYTES,
+  type Line,
+  linesOf,
+  RECEIPT,
+  RELEASE,
+  TERMS_ID,
+} from "../protocol/link/frames.ts";
 import type * as link from "../protocol/link/messages.ts";
 import { encodeJson } from "../protocol/wire/json.ts";
 import { utf8Length } from "../protocol/wire/utf8.ts";
@@ -28,6 +36,7 @@ import {
 } from "./agent-socket.ts";
 import type { PollInput, RelayInput } from "./input.ts";
 import { type RelaySettings, sessionOf } from "./state.ts";
+import { countLine, isTooMuch, nothingUnread } from "./unread.ts";
 
 const LIFETIME_MS = 3_600_000;
 /** A machine has two while it replaces one, and more if connections were lost unnoticed. */
@@ -46,6 +55,7 @@ export interface SocketPorts {
 interface Relay {
   readonly settings: RelaySettings;
   nowMs(): number;
+  uuid(): string;
   step(input: RelayInput): void;
   /** Returns the id of a new request. */
   hold(onAnswer: (answer: RelayAnswer) => void): number;
@@ -98,7 +108,8 @@ export class Sockets {
     const expiresMs = Math.min(asked.expiresMs ?? Number.POSITIVE_INFINITY, heardMs + LIFETIME_MS);
     const { socket: platform, response } = this.#ports.accept();
     const { version } = this.#ports;
-    const socket = new AgentSocket(platform, { version, grant: { ...asked, expiresMs }, heardMs });
+    const grant = { ...asked, expiresMs };
+    const socket = new AgentSocket(platform, { version, grant, heardMs, unread: nothingUnread() });
     this.#open.set(platform, socket);
     const body = encodeJson("rimrock.link.SocketTerms", {
       ping_seconds: this.#relay.settings.pollHoldMs / 1_000,
@@ -120,7 +131,8 @@ export class Sockets {
     const fits = typeof frame === "string" && utf8Length(frame) <= FRAME_BYTES;
     const lines = fits ? linesOf(frame) : undefined;
     if (lines === undefined) this.close(platform, "a frame is malformed or too long");
-    for (const line of lines ?? []) if (this.#open.has(platform)) this.#serve(socket, line);
+    for (const line of lines ?? [])
+      if (this.#open.has(platform) && !isTooMuch(socket.unread)) this.#serve(socket, line);
   }
 
   close(platform: PlatformSocket, reason: string): void {
@@ -176,7 +188,14 @@ export class Sockets {
       serve("rimrock.link.CallReply", (reply) => void relay.callReply(reply).then(answer));
     else if (head === "call-input")
       serve("rimrock.link.CallInputRequest", (asked) => void relay.callInput(asked).then(answer));
+    else if (head === RECEIPT) this.#takeReceipt(socket, body);
     else refuse(linkError(linkErrors.NOT_FOUND(head)));
+  }
+
+  #takeReceipt(socket: AgentSocket, text: string): void {
+    if (text === socket.unread.awaited) socket.unread = nothingUnread();
+    else this.#charge(socket, utf8Length(text));
+    this.#flushSoon(socket);
   }
 
   #poll(socket: AgentSocket, poll: StandingPoll): void {
@@ -227,9 +246,13 @@ export class Sockets {
   }
 
   #send(socket: AgentSocket, id: number, { status, headers, body }: Answer): void {
+    if (isTooMuch(socket.unread)) return;
     const wait = headers["Retry-After"];
     const text = typeof body === "string" ? body : new TextDecoder().decode(body);
-    socket.queue({ id, head: wait === undefined ? `${status}` : `${status}/${wait}`, body: text });
+    const line = { id, head: wait === undefined ? `${status}` : `${status}/${wait}`, body: text };
+    const receiptRequest = countLine(socket.unread, line, this.#relay.uuid);
+    if (receiptRequest !== undefined) socket.queue(receiptRequest);
+    socket.queue(line);
     this.#flushSoon(socket);
   }
 
@@ -241,6 +264,8 @@ export class Sockets {
   #flush(): void {
     for (const socket of this.#changed) {
       if (this.#isUsable(socket) && !socket.flush()) this.close(socket.platform, "sending failed");
+      if (isTooMuch(socket.unread))
+        this.close(socket.platform, "the agent does not confirm what it is sent");
       this.#changed.delete(socket);
     }
   }

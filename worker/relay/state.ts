@@ -36,6 +36,8 @@ export interface RelayedAgent extends Session {
   numbered: link.Command[];
   /** Sent once. */
   volatile: link.Command[];
+  /** Their rough length. */
+  volatileLength: number;
   channel: Channel | undefined;
   /** The time of its last message. */
   heardMs: number;

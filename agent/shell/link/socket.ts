@@ -11,6 +11,7 @@ import {
   linesOf,
   PING,
   PONG,
+  RECEIPT,
   RELEASE,
   TERMS_ID,
 } from "../../../worker/protocol/link/frames.ts";
@@ -82,7 +83,7 @@ export class LinkSocket {
     const giveUp = (): void => this.#settle(id, noAnswer("ETIMEDOUT"));
     const cancelTimeout = verb === "poll" ? undefined : this.#runtime.after(timeoutMs, giveUp);
     this.#pending.set(id, { done, cancelTimeout });
-    if (this.#unsent.push({ id, head: verb, body }) === 1) this.#runtime.soon(() => this.#flush());
+    this.#queue({ id, head: verb, body });
   }
 
   /** The relay answers the polls, so no command is lost on the way to the next socket. */
@@ -111,6 +112,10 @@ export class LinkSocket {
     this.close(why);
   }
 
+  #queue(line: Line): void {
+    if (this.#unsent.push(line) === 1) this.#runtime.soon(() => this.#flush());
+  }
+
   #flush(): void {
     if (this.state === "CLOSED") return;
     for (const frame of framesOf(this.#unsent.splice(0))) this.#wire.send(frame);
@@ -122,7 +127,8 @@ export class LinkSocket {
     const lines = frame === PONG ? [] : linesOf(frame);
     if (lines === undefined) this.#lose("CUT", "it sends a frame that makes no sense");
     for (const line of lines ?? []) {
-      if (line.id === TERMS_ID) this.#terms = termsIn(line);
+      if (line.head === RECEIPT) this.#queue(line);
+      else if (line.id === TERMS_ID) this.#terms = termsIn(line);
       else this.#settle(line.id, postedIn(line));
     }
     if (this.state === "OPENING" && this.#hasPong && this.#terms) this.#open(this.#terms);

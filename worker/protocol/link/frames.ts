@@ -12,6 +12,8 @@ export const PONG = "pong";
 export const RELEASE = "release";
 /** The id of the relay's first line, which holds the `SocketTerms`. */
 export const TERMS_ID = 0;
+/** The head of a later line with that id. The agent returns it, to show that it reads. */
+export const RECEIPT = "receipt";
 
 /** The limits of a frame from an agent. */
 export const FRAME_BYTES = 2 * 1024 * 1024;
