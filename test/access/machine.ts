@@ -38,8 +38,13 @@ export class Machine {
   link: LinkMode = "poll";
   /** What lies between the machine and the edge. */
   network: "OPEN" | "DOWN" | "DROPS_UPGRADES" | "DROPS_FRAMES" | "SWALLOWS_101" = "OPEN";
-  /** A proxy ends connections of this age. Neither end learns of a stall. */
-  proxy: { cutsSocketsMs?: number; stallsSocketsMs?: number; cutsPollsMs?: number } = {};
+  /** A proxy delays upgrades, or ends connections of some age. Neither end learns of a stall. */
+  proxy: {
+    delays101Ms?: number;
+    cutsSocketsMs?: number;
+    stallsSocketsMs?: number;
+    cutsPollsMs?: number;
+  } = {};
   readonly logged: string[] = [];
   readonly #deployment: TestDeployment;
   #transport: Transport;
@@ -168,6 +173,7 @@ export class Machine {
     const wire = wireIn(answer);
     if (this.network === "SWALLOWS_101")
       return await this.#wait(OPEN_TIMEOUT_MS).then(() => noAnswer("ETIMEDOUT"));
+    if (this.proxy.delays101Ms) await this.#wait(this.proxy.delays101Ms);
     if (wire) return ok(this.#throughProxy(wire));
     const posted = await postedIn(answer);
     return posted.ok ? noAnswer("no upgrade") : posted;

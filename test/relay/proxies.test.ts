@@ -17,6 +17,17 @@ test.each(["SWALLOWS_101", "DROPS_FRAMES"] as const)(
   },
 );
 
+test("an agent soon moves to a socket that opens late, and waits for later ones", async () => {
+  const { machine, pass, relay } = await linked("auto", { proxy: { delays101Ms: 4_000 } });
+  await pass(5_000);
+  expect(relay.sleep()).toBe(true);
+  machine.sent.length = 0;
+  await relay.call(() => {});
+  relay.evict();
+  await pass(10_000);
+  expect([machine.sent.length, machine.logged]).toEqual([1, []]);
+});
+
 test.each([{ cutsSocketsMs: 3_000 }, { cutsSocketsMs: 60_000 }, { stallsSocketsMs: 1 }])(
   "behind a proxy with %o the agent polls, says so once, and tries ever less often",
   async (proxy) => {

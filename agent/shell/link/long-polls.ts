@@ -30,10 +30,14 @@ export class LongPolls {
     this.#runtime = runtime;
   }
 
-  send<V extends Verb>(poll: LinkRequest<V>, done: (answer: LinkAnswer<V>) => void): void {
+  send<V extends Verb>(
+    poll: LinkRequest<V>,
+    done: (answer: LinkAnswer<V>) => void,
+    holdMs = HOLD_MS,
+  ): void {
     const sentMs = this.#runtime.nowMs();
     const limitMs = this.#cutMs ?? (sentMs < this.#shortUntilMs ? this.#limitMs : undefined);
-    const hold_ms = limitMs === undefined ? HOLD_MS : Math.round(SHARE_OF_LIMIT * limitMs);
+    const hold_ms = limitMs === undefined ? holdMs : Math.round(SHARE_OF_LIMIT * limitMs);
     const message = { ...poll.message, hold_ms };
     const timeoutMs = poll.timeoutMs + HOLD_MS - POLL_HOLD_MS;
     this.#http.send<V>({ ...poll, message, timeoutMs }, (answer) => {

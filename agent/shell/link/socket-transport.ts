@@ -25,10 +25,10 @@ import { LinkSocket, noAnswer, type SocketRuntime, type Wire } from "./socket.ts
 export const linkModes = ["auto", "socket", "poll"] as const;
 export type LinkMode = (typeof linkModes)[number];
 
-/** How long a poll waits for an upgrade before it goes by HTTP. */
-const FIRST_WAIT_MS = 1_000;
-/** Once a socket has worked, a slow upgrade suggests load, which polls would add to. */
-const LATER_WAIT_MS = 5_000;
+/** How long a poll waits for the first socket before it goes by HTTP. */
+const WAIT_MS = 1_000;
+/** Such a poll is short, because only the next one can use the socket. */
+const INTERIM_HOLD_MS = 2_000;
 
 /** Neither method throws. */
 export interface Dialer {
@@ -108,21 +108,23 @@ export class SocketTransport implements Transport {
   #pollWhenOpen<V extends Verb>(poll: LinkRequest<V>, done: (answer: LinkAnswer<V>) => void): void {
     const { mode, runtime } = this.#options;
     const opening = this.#open(poll.relayId);
-    if (opening.isLate || this.#fallback.state !== "OFF") {
+    if (this.#fallback.state !== "OFF") {
       this.#longPolls.send(poll, done);
       return;
     }
     const epoch = this.#epoch;
+    // Once a socket has worked, a slow upgrade suggests load, which polls would add to.
+    const isPatient = mode === "socket" || this.#socket !== undefined;
     const waited = new Promise<Opened | undefined>((resolve) => {
-      const waitMs = this.#socket === undefined ? FIRST_WAIT_MS : LATER_WAIT_MS;
-      const cancel = mode === "auto" ? runtime.after(waitMs, () => resolve(undefined)) : undefined;
+      if (opening.isLate) return resolve(undefined);
+      const cancel = isPatient ? undefined : runtime.after(WAIT_MS, () => resolve(undefined));
       void opening.opened.then(resolve).then(cancel);
     });
     void waited.then((opened) => {
       opening.isLate = opened === undefined;
       if (epoch !== this.#epoch) done(failed("the request was aborted"));
-      else if (opened === undefined || this.#fallback.state !== "OFF")
-        this.#longPolls.send(poll, done);
+      else if (opened === undefined) this.#longPolls.send(poll, done, INTERIM_HOLD_MS);
+      else if (this.#fallback.state !== "OFF") this.#longPolls.send(poll, done);
       else if (!opened.ok) done(err(linkError(opened.error)));
       else if (!this.#sendOverSocket(poll, done)) done(failed("it closes the WebSocket"));
     });
