@@ -1,7 +1,8 @@
 /** Facts about the host that determine how containers are set up. Read once. */
 
 import { spawnSync } from "node:child_process";
-import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from "node:fs";
+import { dirname } from "node:path";
 import type { ContainerizerOptions } from "../../containerizer.ts";
 import { ignoreErrors, unescapePath } from "../../host/files.ts";
 import { type Isolator, isolatorNames, NEEDS_MOUNTS } from "../../isolators.ts";
@@ -155,7 +156,20 @@ function ownPrograms(): readonly string[] {
   const helpers = HELPERS.map((name) => findProgram(name)).filter((path) => path !== undefined);
   const own = [process.execPath, ...process.argv.slice(1, 2)];
   const real = [...own, ...helpers].flatMap((path) => ignoreErrors(() => realpathSync(path)) ?? []);
-  return [...new Set(real)].filter((path) => ignoreErrors(() => statSync(path).isFile()));
+  const files = real.filter((path) => ignoreErrors(() => statSync(path).isFile()));
+  return [...new Set(files.map((file) => installedFolderOf(file) ?? file))];
+}
+
+/**
+ * An upgrade renames a new file over the agent's, and Linux then drops that file's mounts in all
+ * containers. A mount of the installer's folder stays. Subfolders may hold volumes, which tasks
+ * must be able to write to.
+ */
+function installedFolderOf(file: string): string | undefined {
+  const folder = dirname(file);
+  if (!folder.endsWith("/opt/rimrock")) return undefined;
+  const entries = ignoreErrors(() => readdirSync(folder, { withFileTypes: true }));
+  return entries?.every((entry) => !entry.isDirectory()) ? folder : undefined;
 }
 
 // The same facts as a report, for the agent's log and `rimrock-agent check`.

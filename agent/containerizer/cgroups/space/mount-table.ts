@@ -25,7 +25,7 @@ export interface Bind {
 export interface MountPlan {
   /** The host's mounts at and under /sys. */
   readonly systemMounts: readonly HostMount[];
-  /** Files that its processes must not change: the agent's program and helpers. */
+  /** Files that its processes must not change: the agent's program, or its folder, and helpers. */
   readonly readOnlyFiles: readonly string[];
   /** Binds device files into `deviceFolder`, which becomes /dev. */
   readonly devices: readonly Bind[];

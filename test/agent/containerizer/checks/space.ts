@@ -4,8 +4,11 @@ import {
   chownSync,
   existsSync,
   mkdirSync,
+  mkdtempSync,
   readdirSync,
   readFileSync,
+  renameSync,
+  rmSync,
   symlinkSync,
   writeFileSync,
 } from "node:fs";
@@ -18,6 +21,7 @@ import {
   type Lab,
   machineDirectoryOf,
   newContainerId,
+  output,
   run,
   specOf,
   start,
@@ -129,6 +133,30 @@ export const spaceChecks: Checks = {
       const self = await run(lab, "true >>/proc/self/exe && echo done");
       assert.equal(self.stdout, "");
     }),
+
+  "the installed agent stays read-only in a container that outlives an upgrade": async (kind) => {
+    // A container has a /tmp of its own.
+    mkdirSync("/var/tmp", { recursive: true });
+    const root = mkdtempSync("/var/tmp/rimrock-installed-");
+    const folder = join(root, "opt/rimrock");
+    const [file, candidate] = [join(folder, "agent.mjs"), join(folder, "candidate.mjs")];
+    mkdirSync(folder, { recursive: true });
+    writeFileSync(file, "old\n");
+    const { argv } = process;
+    process.argv = [process.execPath, file];
+    const checked = inLab(kind, async (lab) => {
+      const wait = `echo up; until grep -q new ${file}; do sleep 0.05; done`;
+      const spec = await start(lab, `${wait}; touch ${file} ${candidate}`);
+      await until("it runs", () => output(spec, "stdout") !== "");
+      writeFileSync(candidate, "new\n");
+      renameSync(candidate, file);
+      await within(20_000, lab.containerizer.wait(spec.containerId));
+      assert.equal(output(spec, "stderr").match(/Read-only/g)?.length, 2);
+    });
+    // The containerizer has read it by now.
+    process.argv = argv;
+    await checked.finally(() => rmSync(root, { recursive: true }));
+  },
 
   "a container has only harmless devices and terminals": (kind) =>
     inLab(kind, async (lab) => {
