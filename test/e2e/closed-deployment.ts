@@ -2,8 +2,9 @@
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer, request } from "node:http";
-import type { AddressInfo } from "node:net";
+import { type AddressInfo, connect } from "node:net";
 import { join } from "node:path";
+import { pipeline } from "node:stream";
 import { Miniflare, Response } from "miniflare";
 import { expect, onTestFinished } from "vitest";
 import { bundleIntoCache } from "../../agent/dev/bundle.mjs";
@@ -42,7 +43,10 @@ export async function startDeployment() {
 }
 
 /** Redirects requests without its header to a login page. Returns its address. */
-export async function startPolicy(origin: string): Promise<string> {
+export async function startPolicy(
+  origin: string,
+  rules = { carriesSockets: false },
+): Promise<string> {
   const server = createServer((asked, answer) => {
     const { url, method, headers } = asked;
     if (url === "/login") return answer.end("<html>");
@@ -52,13 +56,19 @@ export async function startPolicy(origin: string): Promise<string> {
         .on("error", () => answer.destroy())
         .pipe(answer.writeHead(got.statusCode ?? 502, got.headers)),
     );
-    // Like many proxies, it carries no WebSockets.
-    sent.on("upgrade", (_got, socket) => {
-      socket.destroy();
-      answer.writeHead(400).end();
-    });
     return asked.pipe(sent.on("error", () => answer.destroy()));
   }).listen(0, "127.0.0.1");
+  server.on("upgrade", ({ url, headers }, socket) => {
+    if (!rules.carriesSockets || headers["x-pass"] !== PASS)
+      return void socket
+        .on("error", () => {})
+        .end("HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n");
+    const { hostname, port } = new URL(origin);
+    const upstream = connect(Number(port), hostname);
+    const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
+    upstream.write(`GET ${url} HTTP/1.1\r\n${lines.join("")}\r\n`);
+    pipeline(socket, upstream, socket, () => {});
+  });
   onTestFinished(() => server.close().closeAllConnections());
   await once(server, "listening");
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;

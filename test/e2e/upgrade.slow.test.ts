@@ -21,7 +21,8 @@ const SERVICE_MANAGER = 'while "$@"; [ $? = 75 ]; do :; done';
 test("an agent returns from a release that crashes, takes a good one, and keeps its task", async () => {
   const { origin, admin, call, served } = await startDeployment();
   await call("POST", "/clusters", { name: "b" });
-  const url = `${await startPolicy(origin)}/c/b`;
+  const policy = { carriesSockets: true };
+  const url = `${await startPolicy(origin, policy)}/c/b`;
   const [root, work] = [newFolder(), newFolder()];
   const env = { RIMROCK_HEADERS: `X-Pass: ${PASS}` };
   const { token } = await call("POST", "/c/b/tokens", { kind: "join" });
@@ -60,6 +61,13 @@ test("an agent returns from a release that crashes, takes a good one, and keeps 
   expect(readFileSync(file, "utf8") === old + served.suffix).toBe(true);
   expect(statSync(file).mode & 0o777).toBe(0o644);
   expect(readdirSync(join(root, "opt/rimrock"))).toEqual(["rimrock-agent.mjs"]);
+
+  expect(textOf(agent)).not.toContain("using long polls");
+  policy.carriesSockets = false;
+  served.suffix = "// A release whose trial goes by polls.\n";
+  await succeed(command("agent", "upgrade", "--all", "--trial", "0s"));
+  await says(agent, /using long polls/);
+  expect(readFileSync(file, "utf8") === old + served.suffix).toBe(true);
 
   writeFileSync(join(root, "end"), "");
   await succeed(task);

@@ -3,10 +3,10 @@
  * the README says, and systemd does to it what it does to a service. One line for each rule.
  */
 import { execFile } from "node:child_process";
-import { createHash } from "node:crypto";
-import { appendFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer, type IncomingMessage, request, type ServerResponse } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
+import { digestOf } from "../../../agent/upgrade/installation.ts";
 import { installScript } from "../../../worker/http/install-script.ts";
 import { FakeMaster } from "../shell/fake-master.ts";
 import { rules } from "./rules.ts";
@@ -26,13 +26,14 @@ export interface Machine {
   readonly sh: (command: string) => Promise<string>;
   /** `curl | sh -s -- ...` */
   readonly install: (options: string) => Promise<string>;
-  /** Another version is deployed. */
-  readonly deploy: () => void;
+  /** Another version is deployed, which ends with this code. Returns its digest. */
+  readonly deploy: (code?: string) => string;
   readonly until: <T>(what: string, find: () => T | undefined) => Promise<T>;
 }
 
 const boot = existsSync(BOOTS) ? Number(readFileSync(BOOTS, "utf8")) + 1 : 1;
 writeFileSync(BOOTS, String(boot));
+const release = readFileSync(AGENT, "utf8");
 const master = await new FakeMaster().start();
 await serve(PORT, master);
 
@@ -40,7 +41,10 @@ const machine: Machine = {
   master,
   sh,
   install: (options) => sh(`curl -fsSL ${urlOf(PORT)}/agent/install | sh -s -- ${options}`),
-  deploy: () => appendFileSync(AGENT, `// ${Date.now()}\n`),
+  deploy: (code = "") => {
+    writeFileSync(AGENT, `${release}${code}// ${Date.now()}\n`);
+    return digestOf(readFileSync(AGENT));
+  },
   until: (what, find) => master.until(what, find, PATIENCE_MS),
 };
 for (const { rule, inBoot, check } of rules) {
@@ -84,7 +88,7 @@ function urlOf(port: number): string {
 function serve(port: number, { url }: FakeMaster): Promise<void> {
   const server = createServer((incoming, response) => {
     if (incoming.url?.endsWith("/agent/install")) {
-      const digest = createHash("sha256").update(readFileSync(AGENT)).digest("hex");
+      const digest = digestOf(readFileSync(AGENT));
       response.end(installScript({ controlPlane: urlOf(port), digest }));
     } else if (incoming.url?.endsWith("/agent/rimrock-agent.mjs")) {
       response.end(readFileSync(AGENT));

@@ -1,6 +1,8 @@
 /** Rules for an agent under systemd, in the order they are tested. */
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import type * as link from "../../../worker/protocol/link/messages.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import type { Machine } from "./guest.ts";
 
@@ -56,6 +58,22 @@ async function survives(machine: Machine, restart: () => Promise<unknown>): Prom
   assert.equal(known?.task.state, "TASK_RUNNING");
   assert.equal(await sh("pgrep -x -f 'sleep 100001'"), pid);
   assert.deepEqual(master.statesOf("long"), ["TASK_STARTING", "TASK_RUNNING"]);
+}
+
+/** Does what `rimrock agent upgrade` does, and returns the agent's last answer. */
+async function upgrade({ master }: Machine, start: link.Upgrade): Promise<link.UpgradeStatus> {
+  await master.call({ type: "UNKNOWN" }, { upgrade: { start } });
+  for (let tries = 0; tries < 200; tries++) {
+    await sleep(1_000);
+    // A call is lost if the agent restarts.
+    const asked = master.call({ type: "UNKNOWN" }, { upgrade: {}, timeoutMs: 2_000 });
+    const status = await asked.then(
+      ({ body }) => JSON.parse(body),
+      () => undefined,
+    );
+    if (status !== undefined && status.upgrading_to === undefined) return status;
+  }
+  assert.fail("the upgrade does not end");
 }
 
 /** A new master must not reuse numbers that the agent has seen. */
@@ -122,6 +140,28 @@ export const rules: readonly Rule[] = [
     },
   },
   {
+    rule: "an upgrade to a release that crashes on trial goes back, and tasks run on",
+    inBoot: 1,
+    check: (machine) =>
+      survives(machine, async () => {
+        const sha256 = machine.deploy("process.exit(3);");
+        const status = await upgrade(machine, { sha256, trial_ms: 60_000 });
+        assert.equal(status.failure, "the new agent ended with status 3");
+        assert.notEqual(status.sha256, sha256);
+      }),
+  },
+  {
+    rule: "an upgrade to a good release installs it, and tasks run on with its folder read-only",
+    inBoot: 1,
+    check: (machine) =>
+      survives(machine, async () => {
+        const sha256 = machine.deploy();
+        assert.deepEqual(await upgrade(machine, { sha256, trial_ms: 0 }), { sha256 });
+        const mounts = await machine.sh("cat /proc/$(pgrep -x -f 'sleep 100001')/mountinfo");
+        assert.match(mounts, / \/opt\/rimrock ro,/);
+      }),
+  },
+  {
     rule: "an agent that was stopped for a while finds its tasks, and reports those that ended",
     inBoot: 1,
     check: async (machine) => {
@@ -146,7 +186,7 @@ export const rules: readonly Rule[] = [
       const ended = await until("its end", () => statusOf(master, "long", "TASK_FAILED"));
       // As the machine went down, its init ended all that was left.
       assert.match(ended.message ?? "", /^Command terminated with signal (Terminated|Killed)/);
-      countOn(master, 100);
+      countOn(master, 1_000);
       await runWaiting(machine, "cut");
     },
   },
@@ -159,7 +199,7 @@ export const rules: readonly Rule[] = [
       assert.equal(ended.reason, "REASON_EXECUTOR_TERMINATED");
       assert.match(ended.message ?? "", /machine was restarted/);
       assert.deepEqual(master.statesOf("long"), []);
-      countOn(master, 200);
+      countOn(master, 2_000);
     },
   },
   {

@@ -116,10 +116,13 @@ export class FakeMaster {
   /** The answer of the agent's own API. */
   async call(
     call: agent.Call,
-    { timeoutMs, accept }: { readonly timeoutMs?: number; readonly accept?: string } = {},
+    {
+      timeoutMs,
+      ...more
+    }: { readonly timeoutMs?: number } & Pick<link.CommandCall, "accept" | "upgrade"> = {},
   ): Promise<{ status: number; body: string; bytes: Buffer; pieces: number }> {
     const call_id = `call-${++this.#number}`;
-    this.sendVolatile({ type: "CALL", call: { call_id, call, ...(accept && { accept }) } });
+    this.sendVolatile({ type: "CALL", call: { call_id, call, ...more } });
     const answered = (): readonly link.CallReply[] | undefined => {
       const all = this.#replies.get(call_id);
       return all?.at(-1)?.last === true ? all : undefined;
