@@ -36,8 +36,8 @@ export interface Measured {
   };
   /** What else was seen, by name. */
   readonly facts?: Readonly<Record<string, number>>;
-  /** The same figure of the commit that `--beside` names. */
-  readonly beside?: Measured | undefined;
+  /** The same figure of the commit that `--beside` names, or why measuring it failed. */
+  readonly beside?: Measured | { readonly failure: string } | undefined;
 }
 
 /** Measures one or more figures; starts and ends what it needs. */

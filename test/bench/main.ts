@@ -3,11 +3,14 @@
  * one is not kept.
  */
 import { cpus, totalmem } from "node:os";
+import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { endEverything } from "../e2e/harness.ts";
+import { err, ok } from "../../worker/std/result.ts";
+import { endEverything, ROOT } from "../e2e/harness.ts";
 import { agent } from "./agent.ts";
 import { allocator } from "./allocator.ts";
 import { allocatorInWorkerd } from "./allocator-workerd.ts";
+import { measureApart, type Outcome, reportOutcome } from "./apart.ts";
 import { auth } from "./auth.ts";
 import { codec } from "./codec.ts";
 import { cost } from "./cost.ts";
@@ -70,6 +73,8 @@ const { values, positionals } = parseArgs({
     folder: { type: "string" },
     beside: { type: "string" },
     agents: { type: "string" },
+    // Only for the processes that this one starts: the checkout to measure.
+    root: { type: "string" },
     json: { type: "boolean", default: false },
     help: { type: "boolean", default: false },
   },
@@ -97,24 +102,42 @@ process.once("uncaughtException", (error) => {
   console.error(error);
   // Ending the cluster fails the calls that are still in flight.
   process.on("uncaughtException", () => {});
-  void endEverything().finally(() => process.exit(1));
+  const failure = err(String(error).split("\n")[0] ?? "");
+  void Promise.allSettled([reportOutcome(failure), endEverything()]).then(() => process.exit(1));
 });
 
 const measured: Measured[] = [];
+const failures: string[] = [];
 for (const benchmark of benchmarks) {
   if (positionals.length > 0 && !positionals.some((name) => isNamed(benchmark, name))) continue;
   if (!values.json) console.error(`measuring ${benchmark.name} …`);
-  const own = await benchmark.measure(options);
-  const others = root && benchmark.comparable ? await benchmark.measure({ ...options, root }) : [];
-  for (const each of own)
-    measured.push({
-      ...each,
-      beside: others.find(({ figure }) => figure.name === each.figure.name),
-    });
+  if (root && benchmark.comparable) await compare(benchmark, root);
+  else measured.push(...(await benchmark.measure({ ...options, root: values.root })));
 }
-if (values.json) printJson(measured);
+if (values.root !== undefined) await reportOutcome(ok(measured));
+else if (values.json) printJson(measured);
 else print(measured);
-process.exit(measured.every(keepsBudget) ? 0 : 1);
+for (const failure of failures) console.error(failure);
+process.exit(failures.length === 0 && measured.every(keepsBudget) ? 0 : 1);
+
+async function compare({ name }: Benchmark, otherRoot: string): Promise<void> {
+  const sizes = values.agents === undefined ? [] : [`--agents=${values.agents}`];
+  const measureAt = (checkout: string): Promise<Outcome> =>
+    measureApart(fileURLToPath(import.meta.url), [name, "--json", `--root=${checkout}`, ...sizes]);
+  const own = await measureAt(ROOT);
+  if (!own.ok) {
+    failures.push(`${name} failed in this checkout: ${own.error}`);
+    return;
+  }
+  if (!values.json) console.error(`measuring ${name} at ${values.beside} …`);
+  const others = await measureAt(otherRoot);
+  for (const each of own.value) {
+    const beside = others.ok
+      ? others.value.find(({ figure }) => figure.name === each.figure.name)
+      : { failure: others.error };
+    measured.push({ ...each, beside });
+  }
+}
 
 /** Figures of a workload one line each, the others as one list. */
 function printJson(all: readonly Measured[]): void {
@@ -128,7 +151,7 @@ function printJson(all: readonly Measured[]): void {
 }
 
 function summary(each: Measured): Record<string, unknown> {
-  const { figure, samples } = each;
+  const { figure, samples, beside } = each;
   const [min, max] = [Math.min(...samples), Math.max(...samples)];
   return {
     ...figure,
@@ -138,7 +161,7 @@ function summary(each: Measured): Record<string, unknown> {
     runs: samples.length,
     kept: keepsBudget(each),
     facts: each.facts,
-    beside: each.beside && summary(each.beside),
+    beside: beside && ("failure" in beside ? beside : summary(beside)),
   };
 }
 
@@ -153,7 +176,9 @@ function print(all: readonly Measured[]): void {
     const scale = figure.mesos === undefined ? "" : `; Mesos ${figure.mesos}`;
     console.log(`${keepsBudget(each) ? "ok  " : "OVER"} ${figure.name}`);
     printSamples(each, `${budgetText(figure)}${scale}`);
-    if (beside !== undefined) printSamples(beside, `at ${values.beside}`);
+    if (beside === undefined) continue;
+    if ("failure" in beside) console.log(`       failed (${beside.failure}); at ${values.beside}`);
+    else printSamples(beside, `at ${values.beside}`);
   }
 }
 
