@@ -95,7 +95,7 @@ export class CallMerger {
   async #sendPatiently(head: CallHead, calls: readonly HeldCall[]): Promise<Outcome> {
     let deadlineMs: number | undefined;
     for (;;) {
-      const outcome = await this.#send(head, calls);
+      const outcome = await this.#send(head, calls, { isRetry: deadlineMs !== undefined });
       if (outcome !== "CONTROL_PLANE_AWAY") return outcome;
       deadlineMs ??= performance.now() + this.#options.unavailableWaitMs;
       if (performance.now() + RETRY_MS > deadlineMs) return outcome;
@@ -103,19 +103,25 @@ export class CallMerger {
     }
   }
 
-  #send({ path, headers, type }: CallHead, calls: readonly HeldCall[]): Outcome | Promise<Outcome> {
+  #send(
+    { path, headers, type }: CallHead,
+    calls: readonly HeldCall[],
+    { isRetry }: { readonly isRetry: boolean },
+  ): Outcome | Promise<Outcome> {
     const alone = calls.length === 1 ? calls[0] : undefined;
     const body = alone?.body ?? batchBody(calls);
     const types = ["Content-Type", BATCH_TYPE, "Message-Content-Type", type];
     const typed = alone ? headers : withoutHeader(headers, "content-type").concat(types);
     const rawHeaders = [...typed, "Content-Length", String(body.length)];
-    const outgoing = this.#options.upstream.open({ method: "POST", path, rawHeaders });
-    if (outgoing === undefined) return "CONTROL_PLANE_AWAY";
+    const attempt = this.#options.upstream.open({ method: "POST", path, rawHeaders, isRetry });
+    if (attempt === undefined) return "CONTROL_PLANE_AWAY";
+    const { outgoing, wasUnseen } = attempt;
     return new Promise((resolve) => {
       let isAnswered = false;
-      outgoing.on("error", (error) =>
-        resolve(!isAnswered && wasNotRead(error) ? "CONTROL_PLANE_AWAY" : "CONTROL_PLANE_LOST"),
-      );
+      outgoing.on("error", async (error) => {
+        const hadNoEffect = !isAnswered && (wasNotRead(error) || (await wasUnseen()));
+        resolve(hadNoEffect ? "CONTROL_PLANE_AWAY" : "CONTROL_PLANE_LOST");
+      });
       outgoing.on("response", (incoming) => {
         isAnswered = true;
         const pieces: Buffer[] = [];
@@ -129,9 +135,8 @@ export class CallMerger {
 }
 
 /**
- * A busy workerd closes connections as idle although a request waits in them. The kernel resets a
- * connection that is closed with unread bytes, and the Worker reads a call whole before it acts.
- * Node reports an orderly close as ECONNRESET too, but without a system call.
+ * The kernel resets a connection that is closed with unread bytes, and the Worker reads a call
+ * whole before it acts. Node reports an orderly close as ECONNRESET too, but without a system call.
  */
 function wasNotRead({ syscall, code }: NodeJS.ErrnoException): boolean {
   return (

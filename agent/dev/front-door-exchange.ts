@@ -3,7 +3,8 @@
  *
  *   connecting ──connected──▶ sent ──response head──▶ answered ──▶ ended
  *       │  ▲                   │
- *       └──┘ refused: again    └─ lost: 502, or once more if it was a bare GET or HEAD
+ *       └──┘ refused: again    └─ lost: again if the Worker never saw it, once more if it was a
+ *                                 bare GET or HEAD, or else 502
  *
  * The body stays unread until workerd connects, so a waiting request needs no buffer. Only a short
  * scheduler call is read first, and `front-door-calls.ts` sends it.
@@ -11,6 +12,7 @@
 import type { ClientRequest, IncomingMessage, ServerResponse } from "node:http";
 import type { Readable } from "node:stream";
 import { createGzip, gzip } from "node:zlib";
+import { RequestBody } from "./front-door-body.ts";
 import { type CallMerger, type HeldCall, isForScheduler, isShortCall } from "./front-door-calls.ts";
 import {
   endToEnd,
@@ -21,7 +23,7 @@ import {
 } from "./front-door-head.ts";
 import { RecordChunks } from "./front-door-records.ts";
 import { type Refusal, refuse } from "./front-door-refusal.ts";
-import type { Upstream } from "./front-door-upstream.ts";
+import type { Attempt, Upstream } from "./front-door-upstream.ts";
 
 const RETRY_FIRST_MS = 10;
 const RETRY_MAX_MS = 100;
@@ -34,16 +36,18 @@ interface ExchangeOptions extends FrontDoorOptions {
   readonly merger: CallMerger;
 }
 
-/** A streamed body is forwarded without buffering, so it needs no limit. */
+/** A streamed body is forwarded as it arrives, so it needs no limit. */
 export function isEndless(request: IncomingMessage): boolean {
   return request.headers["content-type"] === "application/recordio" && !isForScheduler(request);
 }
 
 export class Exchange {
   readonly #options: ExchangeOptions;
-  readonly #deadlineMs: number;
   readonly #hasBody: boolean;
   readonly #head: RequestHead;
+  /** Set when the first attempt fails. */
+  #deadlineMs: number | undefined;
+  #body: RequestBody | undefined;
   #outgoing: ClientRequest | undefined;
   #incoming: IncomingMessage | undefined;
   #retryTimer: NodeJS.Timeout | undefined;
@@ -59,7 +63,6 @@ export class Exchange {
   constructor(options: ExchangeOptions) {
     this.#options = options;
     this.#head = headOf(options.request);
-    this.#deadlineMs = performance.now() + options.unavailableWaitMs;
     const { headers } = options.request;
     this.#hasBody =
       headers["transfer-encoding"] !== undefined || Number(headers["content-length"] ?? 0) > 0;
@@ -121,18 +124,20 @@ export class Exchange {
       this.refuse(head.refusal);
       return;
     }
-    const outgoing = upstream.open({
+    const attempt = upstream.open({
       method: request.method ?? "GET",
       path: head.path,
       rawHeaders: this.#requestHeaders(head.headers),
+      isRetry: this.#repeated || this.#deadlineMs !== undefined,
     });
-    this.#outgoing = outgoing;
     this.#sent = false;
-    if (outgoing === undefined) {
+    if (attempt === undefined) {
       this.#connectLater();
       return;
     }
-    outgoing.on("error", () => this.#lost(outgoing));
+    const { outgoing } = attempt;
+    this.#outgoing = outgoing;
+    outgoing.on("error", () => void this.#lost(attempt));
     outgoing.on("response", (incoming) => {
       if (!this.#ended) {
         this.#answer(incoming);
@@ -153,6 +158,7 @@ export class Exchange {
   }
 
   #connectLater(): void {
+    this.#deadlineMs ??= performance.now() + this.#options.unavailableWaitMs;
     if (performance.now() + this.#retryMs > this.#deadlineMs) {
       this.refuse("CONTROL_PLANE_AWAY");
       return;
@@ -176,34 +182,31 @@ export class Exchange {
   #send(outgoing: ClientRequest): void {
     if (this.#ended || outgoing.destroyed) return;
     this.#sent = true;
-    const { request } = this.#options;
+    const { request, maxRequestBytes } = this.#options;
     if (!this.#hasBody) {
       request.resume();
       outgoing.end();
       return;
     }
-    let received = 0;
-    request.on("data", (piece: Buffer) => {
-      if (this.#ended || this.#refused) return;
-      received += piece.length;
-      if (received > this.#bytesMax) {
-        this.refuse("BODY_TOO_LARGE");
-      } else if (!outgoing.write(piece)) {
-        request.pause();
-      }
+    this.#body ??= new RequestBody(request, {
+      keptBytesMax: maxRequestBytes,
+      onOverflow: () => {
+        if (!isEndless(request)) this.refuse("BODY_TOO_LARGE");
+      },
     });
-    outgoing.on("drain", () => request.resume());
-    request.on("end", () => {
-      if (!this.#refused) outgoing.end();
-    });
+    this.#body.sendTo(outgoing);
   }
 
-  #lost(outgoing: ClientRequest): void {
+  async #lost({ outgoing, wasUnseen }: Attempt): Promise<void> {
     // Once a response exists, its own end shows whether it is complete.
     if (this.#ended || this.#answered || outgoing !== this.#outgoing) return;
+    this.#outgoing = undefined;
+    this.#body?.suspend();
+    const canStartOver = !this.#sent || (this.#body?.isRepeatable !== false && (await wasUnseen()));
+    if (this.#ended || this.#answered) return;
     const { request } = this.#options;
     const repeatable = !this.#hasBody && (request.method === "GET" || request.method === "HEAD");
-    if (!this.#sent) {
+    if (canStartOver) {
       this.#connectLater();
     } else if (repeatable && !this.#repeated) {
       this.#repeated = true;
@@ -215,6 +218,7 @@ export class Exchange {
 
   #answer(incoming: IncomingMessage): void {
     this.#incoming = incoming;
+    this.#body?.forget();
     const { request, response, maxRecordBytes } = this.#options;
     incoming.on("error", () => response.destroy());
     incoming.on("close", () => {
@@ -292,6 +296,7 @@ export class Exchange {
   refuse(refusal: Refusal): void {
     const { response, lingerMs } = this.#options;
     this.#refused = true;
+    this.#body?.discard();
     clearTimeout(this.#retryTimer);
     this.#outgoing?.destroy();
     this.#outgoing = undefined;
@@ -329,6 +334,7 @@ export class Exchange {
       this.#reportHangUp(this.#incoming);
       reset(outgoing);
     }
+    this.#body?.discard();
     this.#options.request.resume();
     this.#endedListener?.();
   }

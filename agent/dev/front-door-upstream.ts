@@ -1,10 +1,22 @@
 /**
  * The way to workerd: where it listens, and the connections that are kept for reuse.
  *
- * workerd closes a connection 5 s after its last response; one that was idle for 2 s is closed from
- * this side, so that no request is ever written into a connection that is just being closed.
+ * workerd closes a connection 5 s after its last response, so this side closes it after 2 s. That
+ * is not enough if workerd is busy until the 5 s are over: it then reads the waiting request, and
+ * closes without serving it. A crash after serving it looks the same. So every request has a
+ * ticket, and the Worker says whether it has seen a lost one.
  */
-import { Agent, type ClientRequest, request } from "node:http";
+import { randomBytes } from "node:crypto";
+import { Agent, type ClientRequest, type RequestOptions, request } from "node:http";
+import { text } from "node:stream/consumers";
+import {
+  DOOR_KEY_HEADER,
+  HANG_UP_PATH,
+  TICKET_HEADER,
+  UNSEEN_PATH,
+} from "../../worker/protocol/front-door.ts";
+
+const HOST = "127.0.0.1";
 
 /** Below workerd's 5 s by more than a long pause of either process. */
 const IDLE_MS = 2_000;
@@ -16,15 +28,23 @@ export interface UpstreamRequest {
   readonly path: string;
   /** Alternating names and values, as in `IncomingMessage.rawHeaders`. */
   readonly rawHeaders: readonly string[];
+  /** A retry gets a new connection, which workerd cannot take for idle. */
+  readonly isRetry: boolean;
+}
+
+export interface Attempt {
+  readonly outgoing: ClientRequest;
+  /** For a request that was lost. True only if it has certainly had no effect. Never rejects. */
+  wasUnseen(): Promise<boolean>;
 }
 
 export interface Upstream {
   readonly port: number | undefined;
   /** Starts a request without its body. Undefined until workerd's port is known. */
-  open(head: UpstreamRequest): ClientRequest | undefined;
+  open(head: UpstreamRequest): Attempt | undefined;
   /** Reports that a stream's client has left. Best effort: workerd notices later anyway. */
   hungUp(name: StreamName): void;
-  /** `key` authenticates `hungUp`, which sends nothing without it. */
+  /** `key` authenticates `hungUp` and `wasUnseen`, which send nothing without it. */
   moveTo(port: number, key?: string): void;
   close(): void;
 }
@@ -38,9 +58,6 @@ export interface StreamName {
   readonly path: string;
 }
 
-/** What the Worker serves for its front door only: `worker/http/routes/front-door.ts`. */
-const HANG_UP_PATH = "/front-door/v1/hang-up";
-
 /** `port`: on the loopback interface; undefined until `moveTo`. */
 export function createUpstream(port?: number): Upstream {
   // `timeout` closes only idle connections; on a busy one it emits an event that we ignore.
@@ -52,33 +69,45 @@ export function createUpstream(port?: number): Upstream {
   });
   let current = port;
   let currentKey: string | undefined;
+  // The Worker may remember the tickets of an earlier front door.
+  const life = randomBytes(9).toString("base64url");
+  let lastSent = 0;
+  let lastAnswered = 0;
+  const askWorker = async (options: RequestOptions): Promise<string | undefined> => {
+    if (current === undefined || currentKey === undefined) return undefined;
+    const headers = { ...options.headers, [DOOR_KEY_HEADER]: currentKey };
+    return await answerText({ ...options, agent: false, host: HOST, port: current, headers });
+  };
   return {
     get port() {
       return current;
     },
-    open: ({ method, path, rawHeaders }) => {
+    open: ({ method, path, rawHeaders, isRetry }) => {
       if (current === undefined) return undefined;
+      const number = ++lastSent;
+      const question = `${UNSEEN_PATH}?lost=${life}${number}&witness=${life}${lastAnswered}`;
+      const ticket = currentKey === undefined ? [] : [TICKET_HEADER, `${life}${number}`];
       // Node takes the raw list as well, which keeps spelling, order and duplicates.
-      const headers = rawHeaders as unknown as Record<string, string>;
-      const outgoing = request({ agent, host: "127.0.0.1", port: current, method, path, headers });
+      const headers = rawHeaders.concat(ticket) as unknown as Record<string, string>;
+      const outgoing = request({
+        agent: !isRetry && agent,
+        host: HOST,
+        port: current,
+        method,
+        path,
+        headers,
+      });
+      outgoing.on("response", () => {
+        lastAnswered = Math.max(lastAnswered, number);
+      });
       // Polls are slow on purpose.
       if (!path.includes("/agent-link/")) closeIfSlow(outgoing, agent);
-      return outgoing;
+      return { outgoing, wasUnseen: async () => (await askWorker({ path: question })) === "true" };
     },
     hungUp: ({ header, value, host, path }) => {
-      if (current === undefined || currentKey === undefined) return;
       const prefix = /^\/c\/[^/?#]+/.exec(path)?.[0] ?? "";
-      const headers = { Host: host, "Rimrock-Front-Door": currentKey, [header]: value };
-      const options = {
-        host: "127.0.0.1",
-        port: current,
-        method: "POST",
-        path: `${prefix}${HANG_UP_PATH}`,
-      };
-      const notice = request({ agent, ...options, headers: { ...headers, "Content-Length": 0 } });
-      notice.on("error", () => {});
-      notice.on("response", (answer) => answer.resume());
-      notice.end();
+      const headers = { Host: host, [header]: value, "Content-Length": 0 };
+      void askWorker({ method: "POST", path: `${prefix}${HANG_UP_PATH}`, headers });
     },
     moveTo: (next, key) => {
       current = next;
@@ -90,6 +119,15 @@ export function createUpstream(port?: number): Upstream {
       agent.destroy();
     },
   };
+}
+
+/** Undefined if no whole answer comes. */
+function answerText(options: RequestOptions): Promise<string | undefined> {
+  return new Promise<string>((resolve, reject) => {
+    request(options, (answer) => resolve(text(answer)))
+      .on("error", reject)
+      .end();
+  }).catch(() => undefined);
 }
 
 /** workerd's clock stands still during a long turn, so its 5 s may be over when it answers. */

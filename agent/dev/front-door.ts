@@ -11,10 +11,12 @@
  *    do not. CF-Connecting-IP is always the client's address, as on the platform.
  * 4. Pipelined requests reach workerd in order: the next one when the one before has its response
  *    head.
- * 5. A slow reader slows workerd down; memory here is bounded by socket buffers and one record.
+ * 5. A slow reader slows workerd down; memory here is bounded by socket buffers, one record, and
+ *    the body of a request that has no answer yet.
  * 6. A client that goes away ends its request to workerd at once; a response that breaks off in
  *    workerd breaks off at the client.
- * 7. While workerd is away, requests of which nothing was sent wait a moment, then get 503.
+ * 7. While workerd is away, requests of which nothing was sent wait a moment, then get 503. A
+ *    request that a busy workerd dropped is sent again; no call reaches the Worker twice.
  * 8. A request that has begun arrives within a bounded time, or is refused with 408; a malformed or
  *    oversized one gets its 4xx after the answers to those before it. Only a RecordIO body, which
  *    carries interactive input, has no time limit.

@@ -77,6 +77,7 @@ test(
     // These need a secret that the walk lacks: a key, a signature, or the id of an open call.
     expect(outcomes.filter(({ isRefused }) => isRefused).map(lineOf)).toEqual([
       "POST /front-door/v1/hang-up 404",
+      "GET /front-door/v1/unseen 404",
       "POST /agent-link/v1/token 401",
       "POST /agent-link/v1/relay/relay-1/call-reply 410",
       "POST /agent-link/v1/relay/relay-1/call-input 410",

@@ -55,7 +55,7 @@ export async function doorTo(
   upstreamPort: number,
   options: Partial<FrontDoorOptions> = {},
 ): Promise<number> {
-  const upstream = createUpstream(upstreamPort);
+  const upstream = options.upstream ?? createUpstream(upstreamPort);
   cleanUps.push(() => upstream.close());
   return await listen(
     createFrontDoor({

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { TICKETS_KEPT, Tickets } from "../../worker/http/tickets.ts";
 import { openApp } from "../control-plane/deployment.ts";
 import { edge, outcome } from "./edge.ts";
 
@@ -34,6 +35,20 @@ test("a hang-up on a relayed call reaches the relay if the call's name is valid"
   await told("somebody/8f-a");
   await told("relay-2/../x");
   expect(asked.slice(2)).toEqual(["", ""]);
+});
+
+test("a ticket that has arrived never counts as unseen, however many follow it", () => {
+  const tickets = new Tickets();
+  const note = (ticket: string) => tickets.note(new Headers({ "Rimrock-Ticket": ticket }));
+  const asked = { lost: "lost", witness: "witness" };
+  note("witness");
+  expect(tickets.isUnseen(asked)).toBe(true);
+  note("lost");
+  const answers = Array.from({ length: 2 * TICKETS_KEPT }, (_, at) => {
+    note(String(at));
+    return tickets.isUnseen(asked);
+  });
+  expect(answers).not.toContain(true);
 });
 
 test("a deployment without a front door of its own has no such route", async () => {

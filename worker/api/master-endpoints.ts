@@ -79,6 +79,7 @@ export const masterEndpoints = {
   "/api/v1/*": { api: "OPERATOR" },
   // The local front door has a key.
   "/front-door/v1/hang-up": { kind: "CHANGE", permission: SECRET },
+  "/front-door/v1/unseen": { kind: "READ", permission: SECRET },
   "/agent/install": open,
   "/agent/rimrock-agent.mjs": open,
   "/agent/:agent/api/v1/*": { api: "AGENT", errors: [relayErrors] },

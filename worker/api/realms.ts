@@ -20,6 +20,7 @@ const exceptions: { readonly [P in MasterPath]?: EndpointRealm } = {
   "/agent/install": "PUBLIC",
   "/agent/rimrock-agent.mjs": "PUBLIC",
   "/front-door/v1/hang-up": "OWN_PROOF",
+  "/front-door/v1/unseen": "OWN_PROOF",
   "/agent-link/v1/token": "OWN_PROOF",
   "/api/v1/scheduler/*": "frameworks",
   // The same realm as the sandboxes that it comes from.

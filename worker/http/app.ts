@@ -47,7 +47,7 @@ import { directoryRoutes } from "./routes/directory.ts";
 import { documentRoutes } from "./routes/documents.ts";
 import { eventRoutes } from "./routes/events.ts";
 import { foreignApi, pingRoute } from "./routes/foreign-api.ts";
-import { hangUpRoute } from "./routes/front-door.ts";
+import { frontDoorRoutes } from "./routes/front-door.ts";
 import { helpRoute } from "./routes/help.ts";
 import { historyRoutes } from "./routes/history.ts";
 import { hookRoute } from "./routes/hooks.ts";
@@ -62,6 +62,7 @@ import { outputRoutes } from "./routes/task-output.ts";
 import { uiRoute, wayToUi } from "./routes/ui.ts";
 import { usageRoutes } from "./routes/usage.ts";
 import { targetOf } from "./target.ts";
+import { Tickets } from "./tickets.ts";
 
 export interface AppOptions extends EntranceOptions {
   readonly hookNetwork?: HookNetwork | undefined;
@@ -76,7 +77,9 @@ export function createApp(deployment: Deployment, options: AppOptions): Hono<Edg
   const app = new Hono<EdgeEnv>({ getPath: ({ url }) => targetOf(url).path });
   const entrance = new Entrance(deployment, options);
   const disk = { isFull: false };
+  const tickets = new Tickets();
   app.use(async (context, next) => {
+    if (options.frontDoorKey !== undefined) tickets.note(context.req.raw.headers);
     context.set("disk", disk);
     beginTrace(context);
     context.set("database", options.database);
@@ -85,7 +88,7 @@ export function createApp(deployment: Deployment, options: AppOptions): Hono<Edg
     await discardBody(context.req.raw);
     if (context.req.method === "HEAD") context.res = await headOnly(context.res);
   });
-  const routes: Readonly<Record<string, Route>> = routesOf(options);
+  const routes: Readonly<Record<string, Route>> = routesOf(options, tickets);
   for (const [path, endpoint] of Object.entries(masterEndpoints)) {
     if ("builtIn" in endpoint) {
       const route = builtInRoute(endpoint);
@@ -120,13 +123,15 @@ export function createApp(deployment: Deployment, options: AppOptions): Hono<Edg
   return app;
 }
 
-function routesOf({ hookNetwork = NO_NETWORK, frontDoorKey, assets }: AppOptions): {
+function routesOf(
+  { hookNetwork = NO_NETWORK, frontDoorKey, assets }: AppOptions,
+  tickets: Tickets,
+): {
   readonly [P in RoutedPath]: Route;
 } {
   return {
     "/api/v1/scheduler/*": schedulerRoute,
     "/api/v1/*": operatorRoute,
-    "/front-door/v1/hang-up": hangUpRoute(frontDoorKey),
     "/agent/install": installRoute(assets),
     "/agent/rimrock-agent.mjs": agentFileRoute(assets),
     "/agent/:agent/api/v1/*": agentApiRoute,
@@ -143,6 +148,7 @@ function routesOf({ hookNetwork = NO_NETWORK, frontDoorKey, assets }: AppOptions
     ...directoryRoutes,
     ...usageRoutes,
     ...eventRoutes,
+    ...frontDoorRoutes(frontDoorKey, tickets),
     ...linkRoutes,
     ...listRoutes,
     ...machineRoutes,

@@ -157,6 +157,7 @@ export function endpointRequests(lab: Lab): Requests {
     "/events": [get("?after=0")],
     "/events/search": [get()],
     "/front-door/v1/hang-up": [post({ stream_id: lab.framework.id })],
+    "/front-door/v1/unseen": [get()],
     "/tasks/search": [get()],
     "/agents/search": [get()],
     "/frameworks/search": [get()],

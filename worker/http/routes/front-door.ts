@@ -1,26 +1,37 @@
-/**
- * The local front door reports here that a client hung up; workerd itself would only notice at its
- * next write. Without the front door's key the path does not exist.
- */
-import { ACCEPTED } from "../../api/answer.ts";
+/** The routes for the local front door. Without its key they do not exist. */
+import { ACCEPTED, answerOf } from "../../api/answer.ts";
 import { edgeErrors } from "../../api/edge-errors.ts";
 import { requestErrors } from "../../api/request-errors.ts";
 import { CALL_NAME_HEADER } from "../../ports.ts";
+import { DOOR_KEY_HEADER, HANG_UP_PATH, UNSEEN_PATH } from "../../protocol/front-door.ts";
 import type { RelayId, StreamId } from "../../protocol/ids.ts";
-import type { Route } from "../context.ts";
+import { type EdgeAnswer, type EdgeContext, type Route, readOnly } from "../context.ts";
+import type { Tickets } from "../tickets.ts";
 
-export function hangUpRoute(key: string | undefined): Route {
-  return async (context) => {
-    const { method, headers } = context.req.raw;
-    const hasKey = key !== undefined && headers.get("Rimrock-Front-Door") === key;
-    if (!hasKey) return edgeErrors.NOT_FOUND(context.req.path);
-    if (method !== "POST") return requestErrors.METHOD_NOT_ALLOWED(method, "POST");
-    const { master, relay } = context.get("cluster");
-    // The headers are copied from the abandoned answer. The objects ignore unknown ids.
-    const call = /^(relay-[1-9]\d{0,5})\/([\w-]+)$/.exec(headers.get(CALL_NAME_HEADER) ?? "");
-    const [, relayId, callId = ""] = call ?? [];
-    if (relayId) await relay(relayId as RelayId).callerHungUp(relayId as RelayId, callId);
-    else await master.hungUp((headers.get("Mesos-Stream-Id") ?? "") as StreamId);
-    return ACCEPTED;
+export function frontDoorRoutes(key: string | undefined, tickets: Tickets) {
+  const keyed =
+    (route: Route): Route =>
+    (context) =>
+      key !== undefined && context.req.header(DOOR_KEY_HEADER) === key
+        ? route(context)
+        : edgeErrors.NOT_FOUND(context.req.path);
+  const unseen: Route = ({ req }) => {
+    const { lost, witness = "" } = req.query();
+    const isUnseen = lost !== undefined && tickets.isUnseen({ lost, witness });
+    return answerOf("application/json", String(isUnseen));
   };
+  return { [HANG_UP_PATH]: keyed(hangUp), [UNSEEN_PATH]: keyed(readOnly("GET", unseen)) };
+}
+
+/** workerd itself would notice a client that hung up only at its next write. */
+async function hangUp(context: EdgeContext): Promise<EdgeAnswer> {
+  const { method, headers } = context.req.raw;
+  if (method !== "POST") return requestErrors.METHOD_NOT_ALLOWED(method, "POST");
+  const { master, relay } = context.get("cluster");
+  // The headers are copied from the abandoned answer. The objects ignore unknown ids.
+  const call = /^(relay-[1-9]\d{0,5})\/([\w-]+)$/.exec(headers.get(CALL_NAME_HEADER) ?? "");
+  const [, relayId, callId = ""] = call ?? [];
+  if (relayId) await relay(relayId as RelayId).callerHungUp(relayId as RelayId, callId);
+  else await master.hungUp((headers.get("Mesos-Stream-Id") ?? "") as StreamId);
+  return ACCEPTED;
 }

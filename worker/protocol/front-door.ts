@@ -1,0 +1,15 @@
+/** What the local front door and the Worker say to each other. */
+
+/** Carries the front door's key. Without it the paths below do not exist. */
+export const DOOR_KEY_HEADER = "Rimrock-Front-Door";
+
+export const HANG_UP_PATH = "/front-door/v1/hang-up";
+
+/** Names one attempt to send a request. No name is used twice. */
+export const TICKET_HEADER = "Rimrock-Ticket";
+
+/**
+ * Answers `true` if the request with the ticket `?lost=` certainly never reached the Worker.
+ * `?witness=` is the ticket of a request that was answered before that one was sent.
+ */
+export const UNSEEN_PATH = "/front-door/v1/unseen";
