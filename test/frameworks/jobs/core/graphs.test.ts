@@ -51,6 +51,17 @@ test.each([
   expect(s.lines("c")).toBe(second);
 });
 
+test("a run that supersedes another is stored after the child's line that this opens", async () => {
+  const s = await startScene([
+    { schedule: "10,20 0 * * * *", cpus: 1_000 },
+    { name: "b", schedule },
+    { name: "c", parents: ["a", "b"], when: "any" },
+  ]);
+  await s.to(21);
+  const live = s.state().runs.rows();
+  expect(live.map(({ name }) => name)).toEqual(["b", "c", "a"]);
+});
+
 test("a child waits for a parent whose own parent still runs, but not for one that is not due", async () => {
   const s = await startScene([
     { schedule, softError: true },

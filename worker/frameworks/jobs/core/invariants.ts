@@ -36,6 +36,11 @@ export function checkInvariants(state: State): void {
   assert(cycleAbove(state, names) === undefined, "no job is its own ancestor");
   for (const job of jobs) checkJob(state, job);
   for (const run of state.runs.values()) checkRun(state, run);
+  const seqs = state.runs.rows().map(({ seq }) => seq);
+  assert(
+    seqs.every((seq, at) => seq > (seqs[at - 1] ?? 0)),
+    "the runs are in the order that a reload gives them",
+  );
 }
 
 function checkJob(

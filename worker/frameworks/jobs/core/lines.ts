@@ -31,10 +31,10 @@ const REASON_WAIT_MS = 60_000;
 
 type Seed = Pick<RunFacts, "name" | "dueMs" | "trigger" | "readyMs"> & Partial<RunFacts>;
 
-/** Not stored yet. */
+/** Not stored yet. `putRun` gives it its `seq`, because other runs may be stored before it. */
 export function newRun(state: State, seed: Seed): WaitingRun {
   return {
-    seq: state.tables.newSeq(),
+    seq: 0,
     role: state.job(seed.name).role,
     failures: 0,
     losses: 0,
@@ -75,7 +75,8 @@ export function putRun({ state, nowMs }: JobsTurn, run: LiveRun): void {
   const times = Object.values(timesOf(state.job(run.name).rules, run));
   const isStarted = run.attempts.at(-1)?.startedMs !== undefined;
   if (isAway(run)) times.push(nowMs + ASK_EVERY_MS[isStarted ? "started" : "unstarted"]);
-  state.runs.put({ ...run, tendAtMs: least(times) });
+  const seq = state.runs.get(runKey(run))?.seq ?? state.tables.newSeq();
+  state.runs.put({ ...run, seq, tendAtMs: least(times) });
 }
 
 export function isAway(run: LiveRun): boolean {
