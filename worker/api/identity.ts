@@ -1,5 +1,6 @@
 /** Who a caller is. The edge verifies its proof, and the master checks that it is not revoked. */
 
+import type { Traced } from "../protocol/trace.ts";
 import { ANY_ROLE, checkRole } from "../resources/roles.ts";
 import { err, ok, type Result } from "../std/result.ts";
 import { builtInOfPrincipal } from "./built-ins.ts";
@@ -32,8 +33,8 @@ export interface Identity {
   readonly secrets?: readonly SecretGrant[] | undefined;
 }
 
-/** Who saved a definition of a built-in framework. */
-export type Author = Omit<Identity, "acls" | "secrets">;
+/** Who saved a definition of a built-in framework. Its tasks are launched in the trace, if any. */
+export type Author = Omit<Identity, "acls" | "secrets"> & Pick<Traced, "traceparent">;
 
 export interface SecretGrant {
   readonly name: string;

@@ -1,6 +1,7 @@
 /** A built-in framework: a pure core, and the HTTP views that its object serves. */
 
 import type { Identity } from "../api/identity.ts";
+import type { Traced } from "../protocol/trace.ts";
 import type { Operator } from "../sdk/operator.ts";
 import type { Core, Kinds } from "./core/contract.ts";
 
@@ -14,7 +15,7 @@ export interface BuiltIn<K extends Kinds> {
 
 /** What a view may use while it answers one request. */
 export interface Visit<K extends Kinds> {
-  readonly caller: Identity;
+  readonly caller: Identity & Traced;
   /** The caller's IP address. */
   readonly source: string;
   /** The cluster's URL as the caller reached it, without a trailing slash. */

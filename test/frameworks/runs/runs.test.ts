@@ -205,3 +205,17 @@ test("a bad definition is refused with its field, and creates nothing", async ()
   expect((await cluster.request("GET", "/runs?state=odd")).status).toBe(400);
   expect((await api.list()).count).toBe(0);
 });
+
+test("a run's tasks keep the trace of its request, even beside another run in one ACCEPT", async () => {
+  const { cluster, api } = await startRuns({ agents: 0 });
+  const traceparent = `00-${"ab12".repeat(8)}-${"cd34".repeat(4)}-01`;
+  await cluster.request("POST", "/runs", { command, name: "traced" }, { headers: { traceparent } });
+  await api.create({ command, name: "plain" });
+  cluster.restartFramework("runs");
+  await cluster.addAgent();
+  const tasks = cluster.plane.state.tables.task.rows();
+  expect(tasks.map((task) => [task.name, task.traceparent])).toEqual([
+    ["traced", traceparent],
+    ["plain", undefined],
+  ]);
+});

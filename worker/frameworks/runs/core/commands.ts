@@ -1,6 +1,6 @@
 /** Creating and killing runs, and who may. */
 
-import type { Identity } from "../../../api/identity.ts";
+import type { Author, Identity } from "../../../api/identity.ts";
 import { RUN_DEFAULTS, type RunDefinition } from "../../../protocol/runs.ts";
 import { utf8Length } from "../../../protocol/wire/utf8.ts";
 import { tasksOf } from "../../../sdk/run-task.ts";
@@ -22,7 +22,7 @@ const SUFFIX_LENGTH = 8;
 export function createRun(
   turn: RunsTurn,
   caller: Identity,
-  { definition, request }: CreateRun,
+  { definition, request, traceparent }: CreateRun,
 ): RunsKinds["reply"] {
   const { state } = turn;
   const forbidden = runRefusal(caller, definition);
@@ -35,7 +35,8 @@ export function createRun(
       message: "This key has created a run with another definition; use a new key.",
     });
   }
-  const run = { ...newRun(turn, caller, definition), request };
+  const author = { ...authorOf(caller), ...(traceparent && { traceparent }) };
+  const run = { ...newRun(turn, author, definition), request };
   const limit = exceededLimit(state, run);
   if (limit !== undefined) {
     const message = `A cluster's live runs are limited to ${limit}; wait for some to end, or kill them.`;
@@ -76,7 +77,7 @@ export function runRefusal(caller: Identity, definition: RunDefinition): string 
 
 function newRun(
   { state, nowMs, random }: RunsTurn,
-  caller: Identity,
+  author: Author,
   definition: RunDefinition,
 ): RunRow {
   const { instances = RUN_DEFAULTS.instances, user, timeoutSeconds } = definition;
@@ -91,8 +92,8 @@ function newRun(
     name,
     role: needs.role,
     user,
-    owner: caller.value,
-    author: authorOf(caller),
+    owner: author.value,
+    author,
     needs,
     instances,
     tasks: instances * tasksOf(definition).length,

@@ -11,6 +11,7 @@ export interface CreateRun {
   /** Has passed `parseRun`. */
   readonly definition: RunDefinition;
   readonly request?: RunRow["request"];
+  readonly traceparent?: string | undefined;
 }
 
 export interface RunRefusal {
