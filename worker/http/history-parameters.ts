@@ -60,7 +60,8 @@ function filtersOf(kind: HistoryKind) {
     agent: anyText,
     role: anyText,
     principal: anyText,
-    call: anyText,
+    // A refused path is audited as it was sent.
+    call: single("one value", (text) => (text.startsWith("/") ? text : text.toUpperCase())),
     text: anyText,
     label: pairs,
     state: listOf(stateParameter(statesOf[kind])),

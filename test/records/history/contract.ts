@@ -110,6 +110,7 @@ export function historyContract(backend: Backend): void {
       { state: "ACTIVE" },
     ]);
     expect(await scene.all("operations?call=RESERVE")).toMatchObject([{ roles: [ROLE] }]);
+    expect(await scene.all("operations?call=reserve")).toHaveLength(1);
     expect(
       await scene.all(`audit?call=UPDATE_WEIGHTS&principal=${OWNER}&text=role+${ROLE}`),
     ).toMatchObject([{ changes: [{ after: "2" }] }]);
