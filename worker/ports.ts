@@ -157,12 +157,15 @@ export interface MasterPort extends KeeperPort {
     call: string,
     permission: Permission,
   ): Promise<CallError | undefined>;
-  /** Like `authorize`, and returns the caller with its rights, for a built-in framework. */
+  /**
+   * Like `authorize`, and returns the caller with its rights, for a built-in framework. Objects of
+   * older releases send no `cursor`.
+   */
   admit(
     principal: Principal,
     call: string,
     permission: Permission,
-  ): Promise<Result<Principal, CallError>>;
+  ): Promise<Result<Principal, CallError> & { readonly cursor?: EventCursor }>;
   /** The hash to check a password against, if any. Equal guesses have equal `guess` digests. */
   passwordOf(claimed: Principal, guess: string): Promise<PasswordHash | RefusedRead | undefined>;
   /** The hashes of these principals' passwords, for a caller that may replace them. */

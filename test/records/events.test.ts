@@ -58,6 +58,9 @@ test.each([
   "/audit",
   "/tokens",
   "/events/search",
+  "/services",
+  "/jobs",
+  "/runs",
   "GET_TASKS",
   "GET_QUOTA",
 ])("the events after the number of %s are the changes since it was read", async (read) => {

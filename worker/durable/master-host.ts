@@ -32,6 +32,7 @@ import type { MasterRpc, ObjectRequest } from "../objects.ts";
 import type {
   Applied,
   EdgeInput,
+  MasterPort,
   RefusedRead,
   RestrictedRelay,
   RimrockAnswer,
@@ -200,8 +201,8 @@ export class MasterHost implements Served<MasterRpc> {
     return caller.ok ? undefined : caller.error;
   }
 
-  admit(...asked: Parameters<Gate["admit"]>): ReturnType<Gate["admit"]> {
-    return this.#gate.admit(...asked);
+  admit(...asked: Parameters<Gate["admit"]>): Awaited<ReturnType<MasterPort["admit"]>> {
+    return { ...this.#gate.admit(...asked), cursor: this.#current().recorder.log.cursor };
   }
 
   collect(name: BuiltInName): void {

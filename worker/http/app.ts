@@ -95,7 +95,9 @@ export function createApp(deployment: Deployment, options: AppOptions): Hono<Edg
       const entered: Route = (context) =>
         entrance.serve(context, realmOf(path), route).catch((error) => failed(error, context));
       const served = "foreignRoot" in endpoint ? foreignApi(entered) : entered;
-      app.all(path, async (context) => respond(context, await served(context)));
+      app.all(path, async (context) =>
+        respond(context, withReadAt(context, await served(context))),
+      );
       continue;
     }
     const route =

@@ -57,12 +57,7 @@ export type EdgeAnswer = Answer | Response;
 export type Route = (context: EdgeContext) => EdgeAnswer | Promise<EdgeAnswer>;
 
 export function toResponse(answer: EdgeAnswer, requestId: string): Response {
-  if (answer instanceof Response) {
-    // The headers of an object's answer are immutable.
-    const response = new Response(answer.body, answer);
-    response.headers.set(REQUEST_ID_HEADER, requestId);
-    return response;
-  }
+  if (answer instanceof Response) return withHeaders(answer, { [REQUEST_ID_HEADER]: requestId });
   const { status, body } = answer;
   const headers = { ...answer.headers, [REQUEST_ID_HEADER]: requestId };
   // The platform would give an empty string a Content-Type.
@@ -71,8 +66,18 @@ export function toResponse(answer: EdgeAnswer, requestId: string): Response {
 
 export function withReadAt(context: EdgeContext, answer: EdgeAnswer): EdgeAnswer {
   const cursor = context.get("readAt");
-  if (cursor === undefined || answer instanceof Response) return answer;
-  return { ...answer, headers: { ...answer.headers, ...cursorHeaders(cursor) } };
+  if (cursor === undefined) return answer;
+  const headers = cursorHeaders(cursor);
+  return answer instanceof Response
+    ? withHeaders(answer, headers)
+    : { ...answer, headers: { ...answer.headers, ...headers } };
+}
+
+/** The headers of an object's answer are immutable. */
+function withHeaders(answer: Response, headers: Readonly<Record<string, string>>): Response {
+  const response = new Response(answer.body, answer);
+  for (const [name, value] of Object.entries(headers)) response.headers.set(name, value);
+  return response;
 }
 
 /** Restricts a route to GET and HEAD. `allowed` is the `Allow` header of its 405. */

@@ -29,6 +29,8 @@ export function builtInRoute({ builtIn, foreignRoot = "", permission }: BuiltInE
       isRead ? permission : BUILT_IN_CHANGE.permission,
     );
     if (!caller.ok) return refusedCall(caller.error);
+    // The framework is read after this, and announces its later changes with higher numbers.
+    if (isRead) context.set("readAt", caller.cursor);
     const { prefix, path } = targetOf(url);
     const { origin, search } = new URL(url);
     return cluster.framework(builtIn).request(
