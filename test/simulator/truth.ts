@@ -53,6 +53,8 @@ export class Truth {
   /** Operations whose framework has not heard of their end yet, by uuid. */
   readonly #unheard = new Map<string, OperationRow>();
   readonly removedFrameworks = new Set<string>();
+  /** Cut off for good. They never learn that they are gone, and may launch what they were sent. */
+  readonly abandonedAgents = new Set<string>();
   /** Tasks whose framework has learned that their agent is unreachable, by task key. */
   readonly toldUnreachable = new Set<string>();
   /** KILL calls that were made, by task key. */
@@ -102,7 +104,8 @@ export class Truth {
     else if (++run.launches > 1 && run.started) {
       this.problems.push(`${name(run)} is launched, and has run`);
     } else if (run.completed && !this.removedFrameworks.has(run.frameworkId)) {
-      this.problems.push(`${name(run)} is launched after it was completed`);
+      if (!this.abandonedAgents.has(run.agentId))
+        this.problems.push(`${name(run)} is launched after it was completed`);
     }
     // A failure stays unknown unless a process of the agent has recorded it.
     if (run?.end?.type === "LAUNCH_FAILED") run.end = undefined;

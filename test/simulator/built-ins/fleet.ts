@@ -68,6 +68,7 @@ export class Fleet {
     const { id } = agent;
     if (id === undefined) return;
     agent.cutOff(Number.POSITIVE_INFINITY);
+    world.truth.abandonedAgents.add(id);
     this.agents.delete(agent);
     this.#join();
     world.clock.after(world.pick("abandon", [5_000, 15_000, 90_000]), () => this.markGone(id));
