@@ -33,6 +33,9 @@ const WITH_USER = /^([A-Za-z_][\w.@-]*\$?)\s+(.+)$/s;
 const SIXTH_FIELD = /^(?:[\d*?][\d*,/-]*|(?:(?:sun|mon|tue|wed|thu|fri|sat)[,-]?)+)(?:\s|$)/i;
 /** Cron sets both variables, and agents set neither. The crontab's PATH may lack `id`. */
 const FIND_HOME = "LOGNAME=$(command -p id -un); eval HOME=~$LOGNAME; export LOGNAME HOME; ";
+/** Also `&>`, which dash reads as `&` and `>`. A match between quotes does no harm. */
+const BACKGROUND = /(?<![&<>|])&(?!&)/;
+const BOURNE_SHELL = /(^|\/)(a|ba|da|m?k|z)?sh$/;
 const NAME_PART_LENGTH = 60;
 
 /** The error is a sentence that names the line. */
@@ -129,14 +132,19 @@ function splitAtPercent(text: string): { command: string; input: string | undefi
   };
 }
 
-/** Like cron, it starts in the home folder. */
+/**
+ * Like cron, it starts in the home folder. Cron leaves background commands running, but the end of
+ * a task kills them, so the shell waits for them.
+ */
 function shellLineOf(
-  command: string,
+  written: string,
   input: string | undefined,
   { HOME, SHELL }: Variables,
 ): string {
   const start = `${HOME ? "" : FIND_HOME}cd; `;
   const shell = SHELL || "/bin/sh";
+  const waits = BACKGROUND.test(written) && BOURNE_SHELL.test(shell);
+  const command = waits ? `trap wait EXIT; ${written}` : written;
   if (shell === "/bin/sh" && input === undefined) return start + command;
   const feed = input === undefined ? "exec" : `printf %s ${shellQuoted(input)} |`;
   return `${start}${feed} ${shellLine([shell])} -c ${shellQuoted(command)}`;

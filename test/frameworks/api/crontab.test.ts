@@ -57,6 +57,25 @@ test.each([
   expect(execFileSync("/bin/sh", ["-c", cmd], options)).toBe(output);
 });
 
+test.each([
+  ["@daily (sleep 0.05; echo late)&", "late\n0\n"],
+  ["@daily (sleep 0.05; echo late) & exit 3 # note", "late\n3\n"],
+  ["@daily cat; (sleep 0.05; echo late) &%early", "early\nlate\n0\n"],
+  ["SHELL=/bin/bash\n@daily (sleep 0.05; echo late) & /bin/false", "late\n1\n"],
+])("the task of %j outlasts what it starts in the background", (text, output) => {
+  const { cmd = "" } = read(text)[0]?.job ?? {};
+  const argv = ["-c", '/bin/sh -c "$0"; echo $?', cmd];
+  expect(execFileSync("/bin/sh", argv, { encoding: "utf8" })).toBe(output);
+});
+
+test.each([
+  ["@daily a &>/dev/null", true],
+  ["@daily a && b >/dev/null 2>&1 <&-", false],
+  ["SHELL=/bin/tcsh\n@daily a &", false],
+])("%j needs a trap that waits: %s", (text, waits) => {
+  expect(read(text)[0]?.job.cmd?.includes("trap")).toBe(waits);
+});
+
 test("the system form names users, and @reboot leaves a job to run by hand", () => {
   expect(
     read("@reboot www-data\tif [ -x /a ]; then nice -n5 /opt/warm.sh; fi", "system"),
