@@ -87,6 +87,7 @@ const OTHER_NAMES: ReadonlyMap<string, string> = new Map([
   ["image", "container"],
   ["volumes", "container"],
   ["cron", "schedule"],
+  ["zone", "schedule"],
   ["timezone", "zone"],
   ["timeZone", "zone"],
   ["timeout", "timeLimitSeconds"],

@@ -40,6 +40,7 @@ test.each<[object, string]>([
   [{ cmd: " " }, "needs a command or an image"],
   [{ args: ["a"] }, "not both"],
   [{ cron: "@daily" }, "did you mean 'schedule'?"],
+  [{ schedule: "@daily", zone: "UTC" }, "did you mean 'schedule'?"],
   [{ schedule: "0 0 30 2 *" }, "is never due"],
   [{ schedule: "0 0 31 4,6,9,11 *" }, "is never due"],
   [{ schedule: { cron: "* 2 * 3 0L", zone: "Europe/Paris" } }, "is never due"],
