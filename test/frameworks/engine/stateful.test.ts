@@ -117,6 +117,35 @@ test("a dead machine holds its member until the time limit, and its data is kept
   expect(engine.volumes()).toHaveLength(1);
 });
 
+test.each([
+  ["with volumes", WITH_VOLUME],
+  ["without volumes", {}],
+])("a cut-off member %s keeps its number through a scale-down", async (_, volumes) => {
+  const { cluster, ...engine } = await startEngine(2);
+  const set = { ...volumes, rimrock: { set: {} } };
+  await engine.deploy({ ...set, instances: 1 });
+  const first = engine.task();
+  first.agent.disconnect();
+  await engine.deploy({ ...set, instances: 0 });
+  await cluster.advance(120_000);
+  expect(engine.state().deployments.size).toBe(0);
+  await engine.deploy({ ...set, instances: 1 });
+  await cluster.advance(10_000);
+  expect(cluster.tasks().filter((task) => task !== first)).toEqual([]);
+  expect(engine.why()).toMatch(/Member 0 waits for agent-\d, which is away/);
+  first.agent.reconnect();
+  await cluster.advance(10_000);
+  expect([first.isLive, engine.commands()]).toEqual([false, ["v1"]]);
+});
+
+test("a member without volumes leaves no row once it has stopped", async () => {
+  const { cluster, ...engine } = await startEngine();
+  await engine.deploy({ instances: 1, rimrock: { set: {} } });
+  await engine.deploy({ instances: 0, rimrock: { set: {} } });
+  await cluster.advance(10_000);
+  expect([engine.state().instances.size, engine.state().releases.size]).toEqual([0, 0]);
+});
+
 test("tasks without rows keep running until their service is deployed again", async () => {
   const { cluster, ...engine } = await startEngine();
   await engine.deploy({ instances: 2 });

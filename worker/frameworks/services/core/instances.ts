@@ -93,9 +93,14 @@ export function newStop({ state, nowMs }: Turn, instance: InstanceRow): Stop {
   return { state: "DRAINING", dueMs: nowMs + Math.ceil(drainSeconds * 1_000) };
 }
 
+/** A successor must not start while this one has data, or may still run under the same number. */
+export function holdsItsPlace(instance: InstanceRow): boolean {
+  return hasVolumes(instance) || (instance.member !== undefined && instance.launch !== undefined);
+}
+
 /** The service no longer needs it. Its volumes stay. */
 export function retire(turn: Turn, instance: InstanceRow): void {
-  if (hasVolumes(instance)) stopInstance(turn, { ...instance, goal: "STOPPED" });
+  if (holdsItsPlace(instance)) stopInstance(turn, { ...instance, goal: "STOPPED" });
   else decommission(turn, instance, {});
 }
 

@@ -9,7 +9,8 @@
  * 5. Every instance has a target, and every version that either of them names is stored.
  * 6. A launch has a site on a known agent, and a task that has not ended. A launch whose instance
  *    should not run is being stopped.
- * 7. Only an instance with volumes is STOPPED, and only one with a launch is DECOMMISSIONED.
+ * 7. Only an instance with volumes or a member with a launch is STOPPED, and only an instance with
+ *    a launch is DECOMMISSIONED.
  * 8. No two instances share a volume, or a number in a set. No instance's reservation is released.
  * 9. A service with a waiting instance wants offers, has a timer, is in a crash loop, or is a set.
  */
@@ -18,7 +19,7 @@ import { instancesOf } from "../../../protocol/services/run-spec.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import { parentOf } from "../model/ids.ts";
 import { isWaiting } from "./instance-facts.ts";
-import { hasVolumes } from "./instances.ts";
+import { holdsItsPlace } from "./instances.ts";
 import type { InstanceRow, TargetRow } from "./rows.ts";
 import { agentOf, instancesOfService, lockOf } from "./selectors.ts";
 import type { State } from "./state.ts";
@@ -79,7 +80,8 @@ function* instanceBreaches(state: State, instance: InstanceRow): Iterable<string
   if (launch && !agentOf(state, instance)) yield `6: ${id} runs on no known agent`;
   if (launch?.tasks.every((task) => isTerminal(task.state))) yield `6: ${id} has no live task`;
   if (launch && goal !== "RUNNING" && !launch.stop) yield `6: ${id} is not being stopped`;
-  if (goal === "STOPPED" && !hasVolumes(instance)) yield `7: ${id} is stopped without volumes`;
+  if (goal === "STOPPED" && !holdsItsPlace(instance))
+    yield `7: ${id} is stopped, and holds nothing`;
   if (goal === "DECOMMISSIONED" && !launch) yield `7: ${id} should be gone`;
   if (state.releases.has(id)) yield `8: the reservation of ${id} is being released`;
 }

@@ -105,7 +105,7 @@ export interface Failure {
   readonly atMs: number;
 }
 
-/** STOPPED keeps its volumes and waits for a scale-up. DECOMMISSIONED goes for good. */
+/** STOPPED keeps its volumes or its number for a scale-up. DECOMMISSIONED goes for good. */
 export type Goal = "RUNNING" | "STOPPED" | "DECOMMISSIONED";
 
 export interface InstanceRow extends Row {

@@ -6,7 +6,13 @@ import { isSameJson } from "../../../std/plain-json.ts";
 import { parseTaskId } from "../model/ids.ts";
 import { backOff, countUnhealthy, recordFailure } from "./backoff.ts";
 import { isAway, shownState, taskHealth } from "./instance-facts.ts";
-import { putInstance, removeInstance, stagedLaunch, staysInPlace } from "./instances.ts";
+import {
+  hasVolumes,
+  putInstance,
+  removeInstance,
+  stagedLaunch,
+  staysInPlace,
+} from "./instances.ts";
 import type { InstanceRow, Launch, Task } from "./rows.ts";
 import { definitionOf } from "./selectors.ts";
 import { unknownTask } from "./strays.ts";
@@ -90,7 +96,7 @@ function endLaunch(
   else if (wasKilledUnhealthy(instance.launch, status)) countUnhealthy(turn, instance);
   const retryMs = failed && backOff(turn, instance, instance.launch);
   const stays = staysInPlace(definitionOf(turn.state, instance).spec);
-  const { incarnation, reservation } = instance;
+  const { goal, incarnation, reservation } = instance;
   const wasNeverReserved =
     status.reason === "REASON_INVALID_OFFERS" &&
     incarnation === 1 &&
@@ -98,8 +104,9 @@ function endLaunch(
   if (wasNeverReserved || (stays && status.state === "TASK_GONE_BY_OPERATOR")) {
     // There is nothing on that machine to wait for, or to release.
     removeInstance(turn, { ...instance, reservation: undefined });
-  } else if (instance.goal === "DECOMMISSIONED") removeInstance(turn, instance);
-  else {
+  } else if (goal === "DECOMMISSIONED" || (goal === "STOPPED" && !hasVolumes(instance))) {
+    removeInstance(turn, instance);
+  } else {
     const freed = stays ? {} : { site: undefined, lostSinceMs: undefined };
     putInstance(turn, { ...instance, ...freed, launch: undefined, sinceMs: turn.nowMs, retryMs });
   }
