@@ -1,3 +1,4 @@
+import { inspect } from "node:util";
 import { expect, test } from "vitest";
 import type * as maintenance from "../../../worker/protocol/v1/maintenance.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
@@ -112,6 +113,27 @@ test.each(["answer", "framework", "master"])(
     expect(started.join()).toContain("_try2");
   },
 );
+
+test("a run whose launch was lost ends soon after its unreachable agent returns", async () => {
+  const { cluster, api, started } = await startRuns();
+  const [agent] = cluster.agents;
+  let isCut = false;
+  cluster.network = async (call) => {
+    const answer = isCut ? undefined : await call();
+    isCut ||= inspect(answer, { depth: null }).includes("ACCEPT");
+    if (isCut) throw new Error("the call was lost");
+    return answer;
+  };
+  const { id } = await api.create({ command });
+  agent.disconnect();
+  await cluster.advance(150_000);
+  cluster.network = (call) => call();
+  await cluster.advance(60_000);
+  expect((await api.get(id)).tasks).toMatchObject([{ state: "TASK_UNREACHABLE" }]);
+  agent.reconnect();
+  await cluster.advance(65_000);
+  expect([(await api.get(id)).state, started]).toEqual(["FAILED", []]);
+});
 
 test("a request whose answer is lost creates one run, and its key fits no other", async () => {
   const { cluster, api, started } = await startRuns();

@@ -24,3 +24,14 @@ export function neverArrived({ state, reason }: mesos.TaskStatus): boolean {
     (state === "TASK_GONE" && reason === "REASON_RECONCILIATION")
   );
 }
+
+/**
+ * When to ask about an unreachable task. The master reports no more about one that it has
+ * forgotten, which takes long, nor about one that it never had, whose agent may return any minute.
+ */
+export function askAgainAtMs(
+  nowMs: number,
+  { hasArrived }: { readonly hasArrived?: boolean | undefined },
+): number {
+  return nowMs + (hasArrived ? 30 * 60_000 : 60_000);
+}

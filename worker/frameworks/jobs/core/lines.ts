@@ -1,6 +1,7 @@
 /** Writes the lines of a history. A line is in `runs` while it is live, and then in `history`. */
 
 import { least } from "../../../std/least.ts";
+import { askAgainAtMs } from "../../core/launches.ts";
 import { after } from "./alarms.ts";
 import { isExpected } from "./graph.ts";
 import type { JobsTurn } from "./kinds.ts";
@@ -24,8 +25,6 @@ import { liveTaskOf, type State } from "./state.ts";
 
 /** The agent enforces a time limit. This covers custom executors and tasks that never start. */
 const TIME_LIMIT_GRACE_MS = 60_000;
-/** The master reports no more about a task that it never had, or has forgotten. */
-const ASK_EVERY_MS = { unstarted: 60_000, started: 30 * 60_000 };
 /** The agent sends its own update again within seconds, unless it is away. */
 const REASON_WAIT_MS = 60_000;
 
@@ -73,8 +72,8 @@ export function putWaiting(turn: JobsTurn, run: LiveFacts, wait: Wait): void {
 
 export function putRun({ state, nowMs }: JobsTurn, run: LiveRun): void {
   const times = Object.values(timesOf(state.job(run.name).rules, run));
-  const isStarted = run.attempts.at(-1)?.startedMs !== undefined;
-  if (isAway(run)) times.push(nowMs + ASK_EVERY_MS[isStarted ? "started" : "unstarted"]);
+  const hasArrived = run.attempts.at(-1)?.startedMs !== undefined;
+  if (isAway(run)) times.push(askAgainAtMs(nowMs, { hasArrived }));
   const seq = state.runs.get(runKey(run))?.seq ?? state.tables.newSeq();
   state.runs.put({ ...run, seq, tendAtMs: least(times) });
 }

@@ -50,7 +50,9 @@ export interface Launch {
   readonly tasks: readonly TaskEntry[];
   /** Set by the first update. From then on, the instance is never launched again. */
   readonly mayHaveRun: boolean;
-  /** When to ask about unreachable tasks: the master does not report that it forgets them. */
+  /** The master has had it. TASK_UNREACHABLE does not show that: it describes the agent. */
+  readonly hasArrived?: boolean;
+  /** When to ask about unreachable tasks. */
   readonly askAtMs?: number;
 }
 

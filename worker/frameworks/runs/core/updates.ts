@@ -3,14 +3,13 @@
 import type { InstanceState } from "../../../protocol/runs.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { cutText } from "../../../std/cut-text.ts";
-import { neverArrived } from "../../core/launches.ts";
+import { askAgainAtMs, neverArrived } from "../../core/launches.ts";
 import { endIfDone } from "./endings.ts";
 import type { RunsTurn } from "./kinds.ts";
 import { hasFailed, type InstanceRow, isOver, type Launch, type TaskEntry } from "./rows.ts";
 
 const LAUNCHES_MAX = 10;
 const MESSAGE_LENGTH = 400;
-const ASK_EVERY_MS = 30 * 60_000;
 
 export function applyUpdate(turn: RunsTurn, status: mesos.TaskStatus): void {
   const { state } = turn;
@@ -37,7 +36,8 @@ export function askAboutUnreachable({ state, nowMs }: RunsTurn): void {
     if (instance?.launch === undefined) return;
     const { launch } = instance;
     for (const task of launch.tasks) if (!isOver(task)) state.session.ledger.ask(task.id);
-    state.instances.put({ ...instance, launch: { ...launch, askAtMs: nowMs + ASK_EVERY_MS } });
+    const askAtMs = askAgainAtMs(nowMs, launch);
+    state.instances.put({ ...instance, launch: { ...launch, askAtMs } });
   }
 }
 
@@ -52,11 +52,13 @@ function record(
   );
   if (before.mayHaveRun && tasks.every((task, index) => task === before.tasks[index])) return;
   const isAway = tasks.some((task) => task.state === "TASK_UNREACHABLE");
+  const hasArrived = before.hasArrived || status.state !== "TASK_UNREACHABLE";
   const launch = {
     ...before,
     tasks,
     mayHaveRun: true,
-    askAtMs: isAway ? nowMs + ASK_EVERY_MS : undefined,
+    hasArrived,
+    askAtMs: isAway ? askAgainAtMs(nowMs, { hasArrived }) : undefined,
   };
   state.instances.put({ ...instance, state: stateOf(tasks), launch });
 }
