@@ -45,6 +45,23 @@ test("a quick update, one instance at a time, stays spread over the agents", asy
   expect(new Set(engine.hosts()).size).toBe(4);
 });
 
+test("an update does not pile instances onto the agent that an old one has just left", async () => {
+  const engine = await startEngine(3);
+  const app = {
+    instances: 3,
+    upgradeStrategy: { minimumHealthCapacity: 1, maximumOverCapacity: 0 },
+    rimrock: { proofSeconds: 2 },
+  };
+  // Another service keeps the role asking for offers.
+  await engine.deploy({ id: "/monitor", rimrock: { everyAgent: true } });
+  for (const cmd of ["v2", "v3", "v4", "v5"]) {
+    await engine.deploy({ ...app, cmd });
+    await engine.cluster.advance(10_000);
+    const tasks = engine.cluster.tasks().filter((task) => commandOf(task) === cmd);
+    expect(new Set(tasks.map(({ agent }) => agent.hostname)).size).toBe(3);
+  }
+});
+
 test("labels and counts restart nothing", async () => {
   const engine = await startEngine();
   await engine.deploy({});

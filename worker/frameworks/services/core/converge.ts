@@ -141,6 +141,7 @@ function rest(turn: Turn, fleet: Fleet): void {
   if (!isQueued && target.queuedMs !== undefined) state.cold.offers.delete(id);
   if (rested.want?.digest !== target.want?.digest) {
     for (const role of rested.want?.roles ?? []) state.session.revive(role);
+    turn.reviving.add(id);
   }
   notify(turn, scopes, { type: "WAIT_CHANGED", id });
 }

@@ -44,6 +44,7 @@ export const servicesCore: Core<ServicesKinds> = {
       ...beginTurn(state, stamped),
       dirty: new Set(),
       offeredKeys: new Set(),
+      reviving: new Set(),
       hasRescind,
     };
     const reply = handleInput(turn, input);

@@ -1,8 +1,10 @@
 /** Places one service's waiting instances on a batch of offers. */
 
+import { precedes } from "../../../sdk/placement/candidates.ts";
 import type { OfferPool } from "../../../sdk/placement/offer-pool.ts";
 import type { Claim, Placement, Placer } from "../../../sdk/placement/placer.ts";
 import type { Verdict } from "../../../sdk/placement/reasons.ts";
+import type { Site } from "../../../sdk/placement/site.ts";
 import { Spread } from "../../../sdk/placement/spread.ts";
 import { defined } from "../../../std/assert.ts";
 import type { Author } from "../../core/contract.ts";
@@ -69,12 +71,17 @@ export function placeService(
 function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[]): void {
   const { pool, fleet, definition, verdicts } = placing;
   const { spec } = definition;
+  const { line } = turn.state.index;
   const rejections = { record: (verdict: Verdict) => verdicts.push(verdict) };
   let roaming: Placer | undefined;
   for (const instance of instances) {
     const { site, member } = instance;
     let placer: Placer;
     if (site === undefined) {
+      if (roaming === undefined && awaitsBetterAgent(turn, placing)) {
+        for (const { agentId } of pool.sites(spec.role)) line.used(spec.role, agentId);
+        return;
+      }
       roaming ??= pool.placer({ ...peersOf(turn, placing), needs: needsOf(spec), rejections });
       placer = roaming;
     } else {
@@ -89,12 +96,26 @@ function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[
       if (isRefused && instance.reservation?.isConfirmed === false) dropUnreserved(turn, instance);
       continue;
     }
-    turn.state.index.line.used(spec.role, placement.site.agentId);
+    line.used(spec.role, placement.site.agentId);
     const placed = withPlacement(instance, definition, placement);
     putInstance(turn, placed);
     if (memberAhead(fleet, instance)) pool.prepare(placement, definition.author);
     else launch(turn, placing, placed, placement);
   }
+}
+
+/**
+ * The end of an old instance brings the offer of its agent alone, where a new one may run already.
+ * If another agent would spread them better, the update waits once, for the answer to its REVIVE.
+ */
+function awaitsBetterAgent(turn: Turn, placing: Placing): boolean {
+  const { pool, fleet, definition } = placing;
+  if (!fleet.isUpdating || !turn.reviving.has(definition.id)) return false;
+  const { spread } = peersOf(turn, placing);
+  const crowdOf = (site: Site) => [spread.beside(site, "@zone"), spread.beside(site, "hostname")];
+  const offered = pool.sites(definition.spec.role).map(crowdOf);
+  const isBetter = (site: Site) => offered.every((crowd) => precedes(crowdOf(site), crowd));
+  return turn.state.agents.rows().some((agent) => !agent.isLost && isBetter(agent));
 }
 
 /** During an update, constraints hold among the instances of each revision. */

@@ -13,6 +13,8 @@ export interface Turn extends CoreTurn<ServicesKinds> {
   readonly dirty: Set<string>;
   /** The reservations in this step's offers so far. One agent's may be spread over several. */
   readonly offeredKeys: Set<string>;
+  /** The services for which this step revives offers, which come only in a later step. */
+  readonly reviving: Set<string>;
   readonly hasRescind: boolean;
 }
 
