@@ -43,7 +43,10 @@ export function handleUpdate(turn: Turn, status: mesos.TaskStatus): void {
   reportChanges(turn, instance, { old, task });
   if (task.state === "TASK_KILLED" && status.healthy === false && launch.stop === undefined) {
     notifyOfTask(turn, instance, task, { type: "KILLED_UNHEALTHY" });
-    recordFailure(turn, instance, task);
+    // The task's own message names only the signal.
+    const cause = task.health.find(({ isAlive }) => isAlive === false)?.lastFailureCause;
+    const message = cause ? `It failed its health check: ${cause}` : task.message;
+    recordFailure(turn, instance, { ...task, message });
   }
   if (tasks.every(({ state }) => isTerminal(state))) endLaunch(turn, instance, status);
   else putInstance(turn, instance);
