@@ -57,6 +57,20 @@ describe("a plan", () => {
     expect((await deploy(app("more"), "--plan")).out).toContain("may have to wait");
     expect((await deploy({ ...exact, constraints: [["rack", "IS", "3"]] }, "--plan")).code).toBe(1);
   });
+
+  test("counts what a role already uses of its quota limit", async () => {
+    const { cluster, deploy } = await openShell();
+    await cluster.request("POST", "/api/v1", limitOf("team", 2));
+    const planOf = async (file: object) => (await deploy(file, "--plan")).out;
+    const web = app("web", { role: "team/a", instances: 2 });
+    const more = app("more", { role: "team/b" });
+    expect(await planOf([web, more])).toMatch(/^[^:]*\/more[^:]*may have to wait: .*role 'team'/);
+    await deploy(web);
+    expect(await planOf(more)).toContain("role 'team' has 0 cpus left");
+    expect(await planOf({ ...web, cmd: "new" })).toMatch(/beside the old ones.*role 'team'/);
+    const upgradeStrategy = { minimumHealthCapacity: 0.5, maximumOverCapacity: 0 };
+    expect(await planOf({ ...web, cmd: "new", upgradeStrategy })).not.toContain("wait");
+  });
 });
 
 test("a service that waits says why, and starts when an agent joins", async () => {

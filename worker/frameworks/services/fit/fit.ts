@@ -29,11 +29,14 @@ import { rollingBounds } from "../core/rolling.ts";
 import { definitionOf, instancesOfService } from "../core/selectors.ts";
 import type { ServicesKinds, State } from "../core/state.ts";
 import { needsOf } from "../model/needs.ts";
+import { QuotaRoom } from "./quota-room.ts";
 
 /** Most definitions fit on the emptiest few agents, so the others are rarely read. */
 const AGENTS_READ = [100, 10_000];
 /** Agents looked at plus instances placed, in one request. */
 const STEPS_MAX = 25_000;
+const STUCK =
+  "No new instance fits beside the old ones; a lower minimumHealthCapacity lets an old one stop first.";
 
 export interface Wish {
   readonly spec: RunSpec;
@@ -76,10 +79,12 @@ class Trial {
   readonly #empty: readonly mesos.AgentInfo[];
   /** By the id of each active agent. */
   readonly #room = new Map<string, { machine: Machine; free: Amounts }>();
+  readonly #quota: QuotaRoom;
 
   constructor(state: State, survey: Survey) {
     this.#state = state;
     this.#survey = survey;
+    this.#quota = new QuotaRoom(survey.roles);
     this.#empty = survey.machines.map(emptied);
     for (const machine of survey.machines.filter((it) => it.state === "ACTIVE"))
       this.#room.set(machine.id, { machine, free: minus(machine.total, machine.allocated) });
@@ -99,7 +104,9 @@ class Trial {
       const never =
         quotaProblem(spec.role, amountsOf(spec, instancesOf(spec)), this.#survey) ??
         this.#capacityProblem(spec);
-      const why = never ?? this.#roomProblem(wish);
+      // Both run, as each keeps count for the services that follow.
+      const [room, quota] = never ? [] : [this.#roomProblem(wish), this.#quotaProblem(wish)];
+      const why = never ?? room ?? quota;
       if (why !== undefined) misfits.set(spec.id, { impossible: never !== undefined, why });
     }
     return { misfits };
@@ -144,9 +151,23 @@ class Trial {
     const { sites, sentence } = this.#place(this.#free(), needs, instancesOf(spec));
     for (const { agentId } of sites) this.#take(agentId, spec, 1);
     if (sentence !== undefined) return `Too little is free now. ${sentence}`;
-    return isStuck
-      ? "No new instance fits beside the old ones; a lower minimumHealthCapacity lets an old one stop first."
-      : undefined;
+    return isStuck ? STUCK : undefined;
+  }
+
+  #quotaProblem({ spec, restarts }: Wish): string | undefined {
+    const holding = instancesOfService(this.#state, spec.id).filter(
+      ({ launch, reservation }) => launch ?? reservation,
+    );
+    const isBeside = restarts && startsBeforeStopping(spec, holding.length);
+    const stuck = isBeside ? this.#quota.shortage(spec.role, amountsOf(spec, 1)) : undefined;
+    for (const instance of holding) {
+      const old = definitionOf(this.#state, instance).spec;
+      this.#quota.take(old.role, amountsOf(old, -1));
+    }
+    const wanted = amountsOf(spec, instancesOf(spec));
+    const shortage = this.#quota.shortage(spec.role, wanted);
+    this.#quota.take(spec.role, wanted);
+    return shortage ?? (stuck && `${STUCK} ${stuck}`);
   }
 
   #free(): readonly mesos.AgentInfo[] {
