@@ -159,6 +159,8 @@ describe("service ports", () => {
     const reading = marathon({ ...marathon().tree, hasServicePort: (port) => port < 19_999 });
     expect(servicePortsOf(read(WEB, reading))).toEqual([19_999]);
     expect(refusalOf(changeFile(named("a", "b"), reading))).toContain("500 All service ports");
+    const own = changeFile(named("a", "b"), { ...reading, dialect: "RIMROCK" });
+    expect(refusalOf(own)).toContain("422 All service ports");
   });
 });
 

@@ -53,7 +53,7 @@ test.each<[string, object]>([
   ["422 /networks Network name must", { networks: [{}] }],
   ["422 /networks May specify a single", { networks: [{ mode: "host" }, ...BRIDGE] }],
   ["422 /networks CNI networks", { networks: BRIDGE }],
-  ["422 /container/docker not defined", { container: {} }],
+  ["422 /container/docker not defined; give an image", { container: {} }],
   ["422 /container/appc AppC", { container: { appc: {} } }],
   ["422 /container/docker/network unsupported", docker({ network: "NONE" })],
   ["422 /container/docker/image is not an image", docker({ image: "A B" })],
@@ -135,6 +135,13 @@ test.each<[string, object]>([
   expect(strict.ok || refusalText(strict.error)).toContain(sentence);
   expect(refusalOf(changeFile({ ...WEB, ...fields }, marathon()))).toBe("accepted");
 });
+
+test.each([{ app: WEB }, { apps: [WEB] }])(
+  "a saved answer of /v2 is referred to import",
+  (file) => {
+    expect(refusalOf(changeFile(file, rimrock()))).toContain("use 'rimrock service import'");
+  },
+);
 
 const many = (count: number, value: unknown, name = "V") =>
   Object.fromEntries(Array.from({ length: count }, (_, index) => [name + index, value]));

@@ -19,7 +19,8 @@ import { below, eachBelow, hasDuplicates, isExactlyOne, type Problems } from "./
 export function* containerProblems(container: Container, task: TaskFields): Problems {
   const { type, docker, volumes, portMappings = [], linuxInfo } = container;
   if (docker !== undefined) yield* below("/docker", dockerProblems(docker, task));
-  else if (type === "DOCKER") yield ["/docker", "not defined"];
+  else if (type === "DOCKER")
+    yield ["/docker", "not defined; give an image, or the container's type MESOS"];
   if (linuxInfo !== undefined && type === "DOCKER") {
     yield ["/linuxInfo", "is only supported in a container of type MESOS"];
   }

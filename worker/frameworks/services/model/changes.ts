@@ -65,6 +65,10 @@ export function groupPathOf(sent: Sent): string {
 export function changeFile(file: unknown, reading: Reading): Changed {
   const documents: readonly unknown[] = Array.isArray(file) ? file : [file];
   if (documents.length === 0) return refuse("", "The file defines no service");
+  if (isObject(file) && file.id === undefined && ("app" in file || "apps" in file)) {
+    const advice = "For a saved answer of Marathon's API, use 'rimrock service import'";
+    return refuse("/id", `is required, unless the file is a plain list. ${advice}`);
+  }
   return change(
     documents.map((document) => ({ document, kind: kindOf(document) })),
     reading,
@@ -142,7 +146,7 @@ function finish(draft: Draft): Changed {
     ...draft.reading,
     tree: changedTree(tree, { ...NO_CHANGE, groups }),
   });
-  const specs = read.ok ? withServicePorts(read.value, tree) : read;
+  const specs = read.ok ? withServicePorts(read.value, draft.reading) : read;
   if (!specs.ok) return specs;
   const removed = [...draft.removed];
   const whole = {

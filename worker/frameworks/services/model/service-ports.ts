@@ -4,7 +4,7 @@ import type { App } from "../../../protocol/services/app.ts";
 import { isPod, portsOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
 import type { Refusal } from "../../task/refusal.ts";
-import type { Tree } from "./tree.ts";
+import type { Reading } from "./tree.ts";
 
 export const FIRST_SERVICE_PORT = 10_000;
 export const LAST_SERVICE_PORT = 19_999;
@@ -18,7 +18,7 @@ export function servicePortsOf(spec: RunSpec): number[] {
 /** Replaces each 0 by a number that the stored app has, or else by one that no app has. */
 export function withServicePorts(
   specs: readonly RunSpec[],
-  tree: Tree,
+  { tree, dialect }: Reading,
 ): Result<RunSpec[], Refusal> {
   const asked = new Set(specs.flatMap(servicePortsOf));
   let next = FIRST_SERVICE_PORT;
@@ -38,7 +38,8 @@ export function withServicePorts(
   const message =
     `All service ports from ${FIRST_SERVICE_PORT} to ${LAST_SERVICE_PORT} are in use. ` +
     'Name a port, or send "portDefinitions": [] if the app needs none.';
-  return err({ status: 500, message, details: [] });
+  // Marathon answers 500, which other clients would take for a bug of the server.
+  return err({ status: dialect === "MARATHON" ? 500 : 422, message, details: [] });
 }
 
 /** A port keeps its number by name; the others take what is left, in order. */
