@@ -6,7 +6,7 @@ import { REQUEST_JSON } from "../../worker/protocol/limits.ts";
 import { parseJson } from "../../worker/protocol/wire/json-text.ts";
 import type { Operator } from "../../worker/sdk/operator.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { jsonMistake, readTextFile } from "../options/sources.ts";
+import { jsonMistake, readTextFile } from "../options/text-files.ts";
 import { fail } from "./command.ts";
 import { printable } from "./print.ts";
 

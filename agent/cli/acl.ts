@@ -5,7 +5,7 @@ import type { Acls } from "../../worker/api/rights/acls.ts";
 import { REQUEST_BYTES } from "../../worker/protocol/limits.ts";
 import type * as rimrock from "../../worker/protocol/rimrock/operator.ts";
 import { ok } from "../../worker/std/result.ts";
-import { decodeText } from "../options/sources.ts";
+import { decodeText } from "../options/text-files.ts";
 import { checkedAcls, putAcls, readAcls } from "./acl-file.ts";
 import { printDone } from "./change.ts";
 import {

@@ -3,7 +3,7 @@
 import { scryptSync } from "node:crypto";
 import { KEY_BYTES } from "../../worker/backup/file.ts";
 import { Secret } from "../../worker/std/secret.ts";
-import { readTextFile } from "../options/sources.ts";
+import { readTextFile } from "../options/text-files.ts";
 import { type CommandContext, type Flags, fail } from "./command.ts";
 import { readHidden } from "./hidden-input.ts";
 

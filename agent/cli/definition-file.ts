@@ -5,7 +5,7 @@ import { extname } from "node:path";
 import { REQUEST_BYTES, REQUEST_JSON } from "../../worker/protocol/limits.ts";
 import { parseJson } from "../../worker/protocol/wire/json-text.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { decodeText, jsonMistake } from "../options/sources.ts";
+import { decodeText, jsonMistake } from "../options/text-files.ts";
 import { errnoOf } from "../shell/errno.ts";
 import { fail, type Keyboard } from "./command.ts";
 import { runModule } from "./definition-module.ts";

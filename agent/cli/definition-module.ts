@@ -5,7 +5,7 @@ import { dirname, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { Plugin } from "esbuild";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { decodeText } from "../options/sources.ts";
+import { decodeText } from "../options/text-files.ts";
 
 /** esbuild itself reads only UTF-8. */
 const anyEncoding: Plugin = {

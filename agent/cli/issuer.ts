@@ -3,7 +3,7 @@
 import { DEFAULT_CLUSTER } from "../../worker/protocol/deployment.ts";
 import type * as rimrock from "../../worker/protocol/rimrock/operator.ts";
 import { decodeJson } from "../../worker/protocol/wire/json.ts";
-import { jsonMistake, readTextFile } from "../options/sources.ts";
+import { jsonMistake, readTextFile } from "../options/text-files.ts";
 import { printDone } from "./change.ts";
 import { defineCommand, fail, failUsage, oneOperand, orFail } from "./command.ts";
 import { defineList } from "./list/list-command.ts";

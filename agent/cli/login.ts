@@ -2,7 +2,7 @@
 
 import { resolve } from "node:path";
 import type * as rimrock from "../../worker/protocol/rimrock/operator.ts";
-import { decodeText } from "../options/sources.ts";
+import { decodeText } from "../options/text-files.ts";
 import { printDone } from "./change.ts";
 import { clusterUrl, isLoopbackHost, plainUrl } from "./cluster-url.ts";
 import {

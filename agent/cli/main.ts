@@ -5,7 +5,7 @@ import { waitForFarHosts } from "../outward/proxy.ts";
 import { openTransport } from "../outward/transport.ts";
 import { runCli } from "./cli.ts";
 import type { Keyboard, Terminal } from "./command.ts";
-import { commands } from "./index.ts";
+import { loadCommands } from "./load-commands.ts";
 
 // The HTTP parser of `fetch` is WebAssembly. Optimising it takes longer than most commands do, and
 // the process cannot exit meanwhile.
@@ -22,7 +22,8 @@ const readerGone = (): void => {
   cleanUp();
 };
 
-const exitCode = await runCli(process.argv.slice(2), commands, {
+const argv = process.argv.slice(2);
+const exitCode = await runCli(argv, await loadCommands(argv), {
   terminal: processTerminal(readerGone),
   keyboard: processKeyboard(),
   environment: process.env,

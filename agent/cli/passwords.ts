@@ -7,7 +7,7 @@ import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { decodeJsonWithin } from "../../worker/protocol/wire/json.ts";
 import type { Operator } from "../../worker/sdk/operator.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { jsonMistake, readTextFile } from "../options/sources.ts";
+import { jsonMistake, readTextFile } from "../options/text-files.ts";
 import { fail, failUsage } from "./command.ts";
 import { listCredentials, revokeById } from "./token-calls.ts";
 

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeEach, describe, expect, test } from "vitest";
 import { readCommandLine } from "../../../agent/config.ts";
-import { readTextFile } from "../../../agent/options/sources.ts";
+import { readTextFile } from "../../../agent/options/text-files.ts";
 import { cleanUp, temporaryDirectory } from "./agent-process.ts";
 
 let path: string;

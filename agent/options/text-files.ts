@@ -1,0 +1,41 @@
+/**
+ * Reads text files as people save them. It does not know the agent's options, whose table would
+ * load every containerizer into the command.
+ */
+import { readFileSync } from "node:fs";
+import { type DecodeError, describeDecodeError } from "../../worker/protocol/wire/decode-error.ts";
+import { err, ok, type Result } from "../../worker/std/result.ts";
+import { errnoOf } from "../shell/errno.ts";
+
+export function jsonMistake(text: string, error: DecodeError): string {
+  if (error.code !== "JSON_MALFORMED") return describeDecodeError(error);
+  const line = text.slice(0, error.offset).split("\n").length;
+  return `it is not JSON: in line ${line} there should be ${error.expected}`;
+}
+
+/** The error is a clause. Undecodable bytes become U+FFFD: see `unreadableLine`. */
+export function readTextFile(path: string): Result<string, string> {
+  try {
+    return ok(decodeText(readFileSync(path)));
+  } catch (cause) {
+    return err(`it cannot be read (${errnoOf(cause)})`);
+  }
+}
+
+/** Decodes UTF-8, or UTF-16 as Windows saves it, and drops the byte-order mark. */
+export function decodeText(bytes: Uint8Array): string {
+  const [first, second] = bytes;
+  // Without a mark, a zero byte reveals UTF-16: ordinary text contains none.
+  const isLittle = (first === 0xff && second === 0xfe) || (first !== 0 && second === 0);
+  const isBig = (first === 0xfe && second === 0xff) || (first === 0 && second !== 0);
+  const encoding = isLittle ? "utf-16le" : isBig ? "utf-16be" : "utf-8";
+  return new TextDecoder(encoding).decode(bytes);
+}
+
+/** Names the first line that could not be decoded, if any. */
+export function unreadableLine(text: string): string | undefined {
+  const lines = text.split("\n");
+  const at = lines.findIndex((line) => line.includes("\ufffd"));
+  if (at < 0) return undefined;
+  return `line ${at + 1}, '${lines[at]?.trim()}', is not in UTF-8; save the file in that encoding`;
+}
