@@ -17,8 +17,8 @@ const ALARM_GRAIN_MS = 60_000;
 const ALARM_OVERDUE_MS = 60_000;
 
 /**
- * A timeout keeps the object awake, so later times are left to the alarm. Usage is settled hourly:
- * a cluster with tasks stays awake, and keeps the samples that it holds in memory.
+ * A timeout prevents hibernation, so later times are left to the alarm. It does not prevent the
+ * eviction that comes 70 to 140 s after the last request ("Lifecycle of a Durable Object").
  */
 const TIMEOUT_MAX_MS = 2 * 3_600_000;
 
@@ -92,7 +92,7 @@ export class Timers {
     });
   }
 
-  /** Keeps the object awake, for what it has only in memory: counters, limits, a logging level. */
+  /** Prevents hibernation, for what it has only in memory: counters, limits, a logging level. */
   linger(forMs = LINGER_MS): void {
     const { runtime } = this.#ports;
     const delayMs = Math.min(forMs, TIMEOUT_MAX_MS);

@@ -57,6 +57,34 @@ test("a restart just after a change keeps the steady time before it", () => {
   ]);
 });
 
+test("a quiet master has saved a short task before the platform evicts it", () => {
+  const { world, task } = worldWithTask();
+  world.wait(30_000);
+  world.finish(task, { cpu_seconds: 6 });
+  world.wait(30_000);
+  world.call(task.frameworkId, "TEARDOWN");
+  world.wait(MINUTE_MS);
+  world.restart();
+  expect(resources(world).resources.cpus).toMatchObject({
+    allocated: [0.25, 0],
+    offered: [2, 0],
+    measured: [0.1, 0],
+  });
+  expect(world.usage().total.offered.cpus).toBe(4 * 30);
+});
+
+test("a master that is never quiet saves every five minutes", () => {
+  const { world, task } = worldWithTask();
+  world.finish(task);
+  const saves = new Set<string | undefined>();
+  for (let step = 0; step < 21; step++) {
+    world.wait(30_000);
+    world.finish(world.launch(`task-${step}`));
+    saves.add(world.life.state.cold.get("series", 0));
+  }
+  expect(saves.size).toBe(3);
+});
+
 test("a year is kept by the hour, and older hours do not show through", () => {
   const { world, task } = worldWithTask();
   world.wait(HOUR_MS);

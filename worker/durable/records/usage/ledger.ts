@@ -12,11 +12,12 @@ import { TurnView } from "../../../core/records/turn-view.ts";
 import { clusterId } from "../../../core/state/state.ts";
 import { USAGE_BATCH_ROWS } from "../../../protocol/records/usage.ts";
 import { least } from "../../../std/least.ts";
-import { DAY_MS, HOUR_MS, MINUTE_MS, periodStartMs } from "../../../std/periods.ts";
+import { DAY_MS, HOUR_MS, periodStartMs } from "../../../std/periods.ts";
 import { eventIn, LOG_BOUNDS } from "../../store/event-log.ts";
 import type { FollowedTurn, Follower, FollowerContext } from "../follower.ts";
 import type { Book } from "./book.ts";
 import { Books, LAST_BOOK, type TaskMeasurement } from "./books.ts";
+import { SaveTime } from "./save-time.ts";
 import { Sheet, usageRow } from "./sheet.ts";
 import { newShelf, type Shelf, shelve } from "./shelf.ts";
 import { strandingsIn } from "./stranded.ts";
@@ -26,8 +27,7 @@ const HEAD = 1_000;
 const DETAILED = 1e12;
 const SUMMED = 2e12;
 
-/** The books are saved this long after an offer's end or a sample, or at this many entries. */
-const SAVE_MS = 5 * MINUTE_MS;
+/** The books are saved some time after an offer's end or a sample, or at this many entries. */
 const UNSAVED_MAX = 20_000;
 /** Of the events that the log keeps. A restart replays about so many at most. */
 const REPLAYED_SHARE = 0.1;
@@ -52,7 +52,7 @@ export class Ledger implements Follower {
   readonly #context: FollowerContext;
   #books: Books;
   #turnMs = 0;
-  #saveAtMs: number | undefined;
+  readonly #saveTime = new SaveTime();
   /** The books that must be saved before `head.event` can move to `event`. */
   #round: { readonly event: number; readonly books: Book[] } | undefined;
 
@@ -80,7 +80,7 @@ export class Ledger implements Follower {
 
   measure(measurement: TaskMeasurement, nowMs: number): void {
     this.#books.measure(measurement, nowMs);
-    this.#saveAtMs ??= nowMs + SAVE_MS;
+    this.#saveTime.changed(nowMs);
   }
 
   follow(turn: FollowedTurn): void {
@@ -107,7 +107,7 @@ export class Ledger implements Follower {
     const isBehind =
       log.last - this.head.event > (ports.logBounds ?? LOG_BOUNDS).events * REPLAYED_SHARE;
     if (this.#round || isBehind || this.#books.unsavedSize > UNSAVED_MAX) return 0;
-    return least([this.#books.dueMs, this.#saveAtMs]);
+    return least([this.#books.dueMs, this.#saveTime.dueMs]);
   }
 
   neededFrom(): number {
@@ -134,7 +134,7 @@ export class Ledger implements Follower {
       if (after !== undefined) this.#books.offerMade(after);
       else if (before !== undefined) this.#books.offerEnded(before, view);
     }
-    this.#saveAtMs ??= turn.stamped.nowMs + SAVE_MS;
+    this.#saveTime.changed(turn.stamped.nowMs);
   }
 
   /** No event reports them, so their books are saved now, before this turn's events enter. */
@@ -153,7 +153,7 @@ export class Ledger implements Follower {
     const event = this.#context.log.last;
     if (this.#round === undefined) {
       this.#round = { event, books: this.books().filter(({ isSaved }) => !isSaved) };
-      this.#saveAtMs = undefined;
+      this.#saveTime.reset();
     }
     const book = this.#round.books.pop();
     if (book !== undefined) write("usage", book.number, book.save(event));

@@ -7,12 +7,12 @@ import type { SeriesStep } from "../../../protocol/records/series.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS, type Span } from "../../../std/periods.ts";
 import type { FollowedTurn, Follower, FollowerContext } from "../follower.ts";
 import { Levels, movesLevels } from "./levels.ts";
+import { SAVE_MS, SaveTime } from "./save-time.ts";
 import { strandingsIn } from "./stranded.ts";
 import type { Rates } from "./tally.ts";
 import { Tier } from "./tier.ts";
 
 const HEAD = 0;
-const SAVE_MS = 5 * MINUTE_MS;
 
 interface Head {
   readonly beganMs: number;
@@ -25,7 +25,7 @@ export class Series implements Follower {
   readonly levels: Levels;
   readonly head: Head;
   readonly #context: FollowerContext;
-  #saveAtMs: number | undefined;
+  readonly #saveTime = new SaveTime();
 
   constructor(context: FollowerContext) {
     const { cold, tables } = context.state;
@@ -48,13 +48,13 @@ export class Series implements Follower {
         first: 200,
       }),
     };
-    if (text === undefined) this.#saveAtMs = 0;
+    if (text === undefined) this.#saveTime.reset(0);
   }
 
   follow(turn: FollowedTurn): void {
     const { nowMs } = turn.stamped;
     const moves = turn.changes.filter(movesLevels);
-    const isDue = this.#saveAtMs !== undefined && this.#saveAtMs <= nowMs;
+    const isDue = (this.dueMs() ?? Number.POSITIVE_INFINITY) <= nowMs;
     if (moves.length === 0 && !isDue) return;
     const { untilMs } = this.head;
     this.accrue(
@@ -70,13 +70,13 @@ export class Series implements Follower {
   }
 
   accrue(rates: Rates, span: Span, nowMs: number): void {
-    this.#saveAtMs ??= nowMs + SAVE_MS;
+    this.#saveTime.changed(nowMs);
     if (rates.length > 0)
       for (const tier of Object.values(this.tiers)) tier.accrue(rates, span, nowMs);
   }
 
   dueMs(): number | undefined {
-    return this.#saveAtMs;
+    return this.#saveTime.dueMs;
   }
 
   #save(turn: FollowedTurn): void {
@@ -84,6 +84,6 @@ export class Series implements Follower {
     turn.write("series", HEAD, JSON.stringify(this.head));
     // A restart does not find outstanding offers.
     const hasOffers = this.#context.state.tables.offer.size > 0;
-    this.#saveAtMs = hasOffers ? turn.stamped.nowMs + SAVE_MS : undefined;
+    this.#saveTime.reset(hasOffers ? turn.stamped.nowMs + SAVE_MS : undefined);
   }
 }
