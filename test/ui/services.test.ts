@@ -56,6 +56,9 @@ test("the overview asks for services only in a cluster that has some, and names 
     what: "/app0 is in a crash loop",
     why: expect.stringContaining("no database"),
   });
-  expect(concerns[10]?.what).toBe("2 more services need attention");
-  expect(concerns[11]?.what).toBe("/huge is still being deployed");
+  expect(concerns.slice(10).map(({ severity, what }) => `${severity}: ${what}`)).toEqual([
+    "failed: app of marathon failed 2 times",
+    "waiting: 2 more services need attention",
+    "waiting: /huge is still being deployed",
+  ]);
 });

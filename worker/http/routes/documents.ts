@@ -14,7 +14,7 @@ import {
 } from "../../api/request.ts";
 import { asLine, requestErrors } from "../../api/request-errors.ts";
 import type { DocumentPath } from "../../ports.ts";
-import { type EdgeContext, type Route, readOnly } from "../context.ts";
+import { type EdgeAnswer, type EdgeContext, type Route, readOnly } from "../context.ts";
 import { targetOf } from "../target.ts";
 import { longAnswer, notServed, readShort, setLoggingLevel } from "./master-api.ts";
 
@@ -34,7 +34,9 @@ export const documentRoutes = {
   "/system/stats.json/*": document("/system/stats.json"),
   "/metrics/snapshot/*": (context) => {
     const refused = checkTimeout(context.req.query());
-    return refused ? asLine(refused) : document("/metrics/snapshot")(context);
+    if (refused) return asLine(refused);
+    const prefixes = context.req.query("prefix")?.split(",");
+    return prefixes ? someMetrics(context, prefixes) : document("/metrics/snapshot")(context);
   },
   // The master is the only actor, and it has no queue.
   "/__processes__/*": () => answerOf("application/json", '[{"id":"master","events":[]}]'),
@@ -76,6 +78,21 @@ function document(path: DocumentPath): Route {
     const headers = { "Content-Type": "text/javascript" };
     return new Response(answer.body?.pipeThrough(wrap), { headers });
   };
+}
+
+/** The whole snapshot has 5 kB for each framework, too much for a page that repeats the read. */
+async function someMetrics(context: EdgeContext, prefixes: readonly string[]): Promise<EdgeAnswer> {
+  const { cluster, principal } = context.var;
+  const read = await cluster.master.document(principal, "/metrics/snapshot", {});
+  const pick = (json: string): Answer => {
+    const wanted = Object.entries(JSON.parse(json)).filter(([name]) =>
+      prefixes.some((prefix) => name.startsWith(prefix)),
+    );
+    return answerOf("application/json", JSON.stringify(Object.fromEntries(wanted)));
+  };
+  if ("document" in read) return pick(read.document);
+  const answer = longAnswer(read);
+  return answer instanceof Response && answer.ok ? pick(await answer.text()) : answer;
 }
 
 async function health(context: EdgeContext): Promise<Answer> {

@@ -29,6 +29,7 @@ export interface Survey {
 const FAILING_MS = 600_000;
 /** Each explanation looks at every agent. */
 const EXPLAINED = 2;
+const OUTBOXES = { prefix: "rimrock/history/,rimrock/hooks/" };
 
 export async function survey(get: Get): Promise<Survey> {
   const unchecked: string[] = [];
@@ -51,7 +52,7 @@ export async function survey(get: Get): Promise<Survey> {
       limit: 300,
     }),
     get<RolesDocument>("/roles"),
-    optional<Record<string, number>>("history and webhooks", "/metrics/snapshot"),
+    optional<Record<string, number>>("history and webhooks", "/metrics/snapshot", OUTBOXES),
   ]);
   const nowMs = Date.now();
   const [services = [], jobs = []] = await Promise.all([
@@ -90,8 +91,9 @@ export async function survey(get: Get): Promise<Survey> {
     ...(await Promise.all(frameworkConcerns(frameworks.frameworks, nowMs).map(explained))),
     ...roleConcerns(roles.roles),
   ];
+  const isWaiting = ({ severity }: Concern): number => Number(severity === "waiting");
   return {
-    concerns,
+    concerns: concerns.sort((a, b) => isWaiting(a) - isWaiting(b)),
     unchecked,
     counts: { tasks: tasks.states, agents: agents.states, frameworks: frameworks.states },
   };
