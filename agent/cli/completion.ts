@@ -10,6 +10,7 @@ import {
 } from "./command.ts";
 import { commandStart, GLOBAL_FLAGS, parseCommandLine } from "./parse.ts";
 import { chooseTarget, connect } from "./target.ts";
+import { kinds } from "./top/model.ts";
 
 const ASK = "rimrock completion --candidates --";
 
@@ -98,8 +99,12 @@ async function candidatesAfter(
   if (typed.startsWith("-")) return Object.keys(flags).map((long) => `--${long}`);
   if (command === undefined)
     return further.flatMap((whole) => whole.slice(begun.length).split(" ", 1));
-  return await namesOf(nounOf(command), { line, typed }, context);
+  if (command.name === "top") return kinds;
+  const state = OF_LIVE_ONES.includes(command.name) ? "live" : undefined;
+  return await namesOf(nounOf(command), { line, typed, state }, context);
 }
+
+const OF_LIVE_ONES = ["exec", "task kill", "runs kill"];
 
 function nounOf({ operands }: Command): string {
   return operands.kind === "none"
@@ -113,7 +118,7 @@ const PATIENCE_MS = 3_000;
 /** Asks the cluster that the line itself names. */
 async function namesOf(
   noun: string,
-  { line, typed }: { line: readonly string[]; typed: string },
+  { line, typed, state }: { line: readonly string[]; typed: string; state?: "live" },
   { commands, environment, openTransport }: CommandContext,
 ): Promise<readonly string[]> {
   if (noun === "shell") return [...scripts.keys()];
@@ -126,7 +131,7 @@ async function namesOf(
   );
   const parsed = parseCommandLine([...globals, "version"], commands, environment);
   if (!parsed.ok || parsed.value.kind !== "RUN") return [];
-  const { records, services, jobs } = connect(
+  const { records, runs, services, jobs } = connect(
     chooseTarget({ ...parsed.value, environment }).target,
     openTransport,
   ).operator;
@@ -135,14 +140,18 @@ async function namesOf(
     { signal: AbortSignal.timeout(PATIENCE_MS) },
   ];
   if (noun === "task")
-    return (await records.search("tasks", asked, options)).tasks.map(({ id }) => id);
+    return (
+      await records.search("tasks", { ...asked, state: state && [state] }, options)
+    ).tasks.map(({ id }) => id);
+  if (noun === "run")
+    return (await runs.list({ state, limit: asked.limit, ...options })).runs.map(({ id }) => id);
   if (noun === "service") {
     const found = await services.list({ ...asked, ...options });
     return found.services.map(({ id }) => (typed.startsWith("/") ? id : id.slice(1)));
   }
   if (noun === "job" || noun === "after")
     return (await jobs.list({ ...asked, ...options })).jobs.map(({ name }) => name);
-  if (noun === "agent")
+  if (noun === "agent" || noun === "machine")
     return (await records.search("agents", asked, options)).agents.map(({ hostname }) => hostname);
   if (noun !== "framework" && noun !== "role") return [];
   const { frameworks } = await records.search("frameworks", asked, options);

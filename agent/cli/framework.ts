@@ -1,4 +1,5 @@
-import { shortId } from "../../worker/protocol/ids.ts";
+import { isBuiltIn } from "../../worker/protocol/built-in-principal.ts";
+import { idPrefix, shortId } from "../../worker/protocol/ids.ts";
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as master from "../../worker/protocol/v1/master.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
@@ -55,6 +56,7 @@ const frameworkList = defineList({
         CPUS: ({ allocated }) => String(scalarIn(allocated, "cpus")),
         "MEM MB": ({ allocated }) => String(scalarIn(allocated, "mem")),
       },
+      short: { ID: (framework) => (isBuiltIn(framework) ? idPrefix(framework.id) : framework.id) },
       wide: {
         USER: ({ user }) => user || "-",
         PRINCIPAL: ({ principal }) => principal ?? "-",
@@ -137,9 +139,15 @@ function frameworkId({ framework }: KnownFramework): string {
   return framework.framework_info.id?.value ?? "";
 }
 
+function shortIdOf(known: KnownFramework): string {
+  return (isBuiltIn(known.framework.framework_info) ? idPrefix : shortId)(frameworkId(known));
+}
+
 /** Finds a framework by id or name, and prefers active ones to completed ones. */
 async function findFramework(operator: Operator, word: string): Promise<KnownFramework> {
-  const found = orFail(matching(word, await knownFrameworks(operator), frameworks));
+  const all = orFail(matching(word, await knownFrameworks(operator), frameworks));
+  const shown = all.filter((known) => shortIdOf(known) === word);
+  const found = shown.length > 0 ? shown : all;
   const alive = found.filter(({ isCompleted }) => !isCompleted);
   return orFail(onlyOne(word, alive.length > 0 ? alive : found, frameworks));
 }
@@ -185,7 +193,7 @@ function pageOf(known: KnownFramework, tasks: readonly mesos.Task[]): Page {
     unregistered_at: timeAfter(unregistered_time),
   };
   return {
-    title: `${shortId(plain.id)}, called ${plain.name}`,
+    title: `${shortIdOf(known)}, called ${plain.name}`,
     facts: {
       state: plain.state,
       id: plain.id,
@@ -210,7 +218,7 @@ function pageOf(known: KnownFramework, tasks: readonly mesos.Task[]): Page {
         ),
       },
     ],
-    next: nextOf(known, plain.id),
+    next: nextOf(known),
     json: {
       ...plain,
       ...times,
@@ -228,13 +236,14 @@ function timeAfter(time: mesos.TimeInfo | undefined): string | undefined {
   return time === undefined || time.nanoseconds === 0n ? undefined : (plainTime(time) ?? undefined);
 }
 
-function nextOf({ isCompleted }: KnownFramework, id: string): readonly Next[] {
-  const list: Next = [`task list --all --framework ${shortId(id)}`, "its tasks, also ended ones"];
-  if (isCompleted) return [list];
+function nextOf(known: KnownFramework): readonly Next[] {
+  const id = shortIdOf(known);
+  const list: Next = [`task list --all --framework ${id}`, "its tasks, also ended ones"];
+  if (known.isCompleted) return [list];
   return [
-    [`why framework ${shortId(id)}`, "what it is offered, and why nothing else"],
+    [`why framework ${id}`, "what it is offered, and why nothing else"],
     list,
-    [`framework teardown ${shortId(id)}`, "end it, with all its tasks"],
+    [`framework teardown ${id}`, "end it, with all its tasks"],
   ];
 }
 

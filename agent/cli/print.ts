@@ -12,6 +12,7 @@ export function applicable(steps: readonly (readonly [applies: unknown, ...Next]
 }
 
 const PLAIN = /^[ -~]*$/;
+const CONTROLS = /[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu;
 
 type Rows = readonly (readonly string[])[];
 
@@ -106,6 +107,14 @@ export function widthOf(cell: string): number {
   return PLAIN.test(cell) ? cell.length : stringWidth(cell);
 }
 
+/** At most `width` columns of a text without colours; one that was cut ends in an ellipsis. */
+export function cutToWidth(text: string, width: number): string {
+  if (widthOf(text) <= width) return text;
+  const kept = [...text].slice(0, width - 1);
+  while (widthOf(kept.join("")) >= width) kept.pop();
+  return `${kept.join("")}…`;
+}
+
 /**
  * Scalars as numbers, ranges as "31000-32000,33000-33000", sets as lists; equal names are added up.
  */
@@ -160,9 +169,9 @@ export function amountsText(amounts: Amounts = {}): string {
   return parts.length === 0 ? "-" : parts.join(" ");
 }
 
-/** Neutralizes control characters: tasks choose names, and must not move the cursor. */
+/** Neutralizes control characters: tasks choose names, and must not move or turn text. */
 export function printable(text: string): string {
-  return PLAIN.test(text) ? text : shownFileName(text).replace(/\p{Cc}/gu, "?");
+  return PLAIN.test(text) ? text : shownFileName(text).replace(CONTROLS, "?");
 }
 
 /** Formats a duration, to the second at most. */

@@ -44,10 +44,9 @@ async function printStatus(context: CommandContext): Promise<number> {
   const concerns = found.concerns
     .slice(0, CONCERNS_SHOWN)
     .map(({ severity, what, why, command }) => {
-      const next = shellLine([
-        "rimrock",
-        ...command.map((word) => word.replace(/^[0-9a-f-]{36}-/, "")),
-      ]);
+      // On its own, 0000 would mean the first framework, even if this is a built-in one.
+      const words = command.map((word) => word.replace(/^[0-9a-f-]{36}-(?!0000$)/, ""));
+      const next = printable(shellLine(["rimrock", ...words]));
       return `  ${paint(terminal, severity === "waiting" ? "yellow" : "red", printable(what))}: ${printable(why)}  ${paint(terminal, "dim", next)}`;
     });
   const counts = Object.entries(found.counts).map(([kind, states]) => [

@@ -1,5 +1,6 @@
 /** `rimrock task list` */
 
+import { idPrefix } from "../../worker/protocol/ids.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { Operator } from "../../worker/sdk/operator.ts";
 import type { AnyFlagValues } from "./command.ts";
@@ -46,6 +47,7 @@ the completed ones that the master still remembers.`,
         AGENT: ({ agent_id }) => agent_id,
         FRAMEWORK: ({ framework_id }) => framework_id,
       },
+      short: { FRAMEWORK: frameworkOf },
       wide: { REASON: ({ reason }) => reason ?? "-", MESSAGE: ({ message }) => message ?? "-" },
       empty: search
         ? "no task matches"
@@ -57,6 +59,11 @@ the completed ones that the master still remembers.`,
 });
 
 type PlainTask = ReturnType<typeof plainTask>;
+
+/** A task does not name its framework's principal, but a built-in one has a UUID of its own. */
+function frameworkOf({ framework_id: id, agent_id }: PlainTask): string {
+  return /^[0-9a-f-]{36}-0000$/.test(id) && !agent_id.startsWith(idPrefix(id)) ? idPrefix(id) : id;
+}
 
 async function knownTasks(
   operator: Operator,

@@ -2,3 +2,7 @@
 export function builtInPrincipal(frameworkName: string): string {
   return `rimrock:${frameworkName}`;
 }
+
+export function isBuiltIn(framework: { name: string; principal?: string | null }): boolean {
+  return framework.principal === builtInPrincipal(framework.name);
+}

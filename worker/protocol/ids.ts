@@ -17,6 +17,14 @@ export type RelayId = Brand<string, "RelayId">;
 /** The master's own name of an offer operation: 16 bytes in base64. */
 export type OperationUuid = Brand<string, "OperationUuid">;
 
+/**
+ * The short form of a built-in framework's id. Each is a UUID of its own and `-0000`, and `0000`
+ * alone means the cluster's first framework.
+ */
+export function idPrefix(id: string): string {
+  return id.slice(0, 8);
+}
+
 /** The part behind the cluster's name: `S1` of an agent, `0003` of a framework. */
 export function shortId(id: string): string {
   return id.replace(/^.*-(?=(?:S\d+|\d{4,})$)/, "");

@@ -1,4 +1,4 @@
-/** Gives a command that prints a list the flags `--watch` and `-o`. */
+/** Gives a command that prints a list the flags `--watch` and `-o`, and short ids. */
 import type { Subject } from "../../../worker/protocol/records/events.ts";
 import {
   type Command,
@@ -9,6 +9,7 @@ import {
   orFail,
 } from "../command.ts";
 import { parseOutput } from "./output.ts";
+import { withWholeIds } from "./search.ts";
 import { watchFlag, watchOutput } from "./watch.ts";
 
 const outputFlag: Flags = {
@@ -33,7 +34,8 @@ export function defineList<const F extends Flags>({
   return {
     ...command,
     flags: { ...command.flags, ...outputFlag, ...watchFlag },
-    run: (values, given) => {
+    run: async (typed, given) => {
+      const values = await withWholeIds(given.operator, typed);
       const output =
         values.output === undefined
           ? undefined

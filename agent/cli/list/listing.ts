@@ -3,7 +3,7 @@
 import { shortId } from "../../../worker/protocol/ids.ts";
 import { formatAge } from "../../../worker/std/readable.ts";
 import { type CommandContext, failUsage, orFail } from "../command.ts";
-import { type Colour, paint, printable, printJson, tableLines } from "../print.ts";
+import { type Colour, cutToWidth, paint, printable, printJson, tableLines } from "../print.ts";
 import { fieldsOf, fillTemplate } from "./output.ts";
 
 /** Head → cell. */
@@ -12,6 +12,8 @@ export type Columns<T> = { readonly [head: string]: (item: T) => string };
 export interface Listing<T> {
   readonly items: readonly T[];
   readonly columns: Columns<T>;
+  /** What a terminal gets in place of these columns. */
+  readonly short?: Columns<T>;
   /** Further columns for `-o wide`. */
   readonly wide?: Columns<T>;
   /** The sentence for an empty list, and what to do about it. */
@@ -27,9 +29,11 @@ export function printListing<T>(context: CommandContext, listing: Listing<T>): n
   return 0;
 }
 
+const NAME_WIDTH = 48;
+
 function linesOf<T>(
   { terminal, keyboard, environment, output }: CommandContext,
-  { items, columns, wide }: Listing<T>,
+  { items, columns, short, wide }: Listing<T>,
 ): readonly string[] {
   if (output?.form === "template")
     return orFail(fillTemplate(output.template, items, printable), failUsage);
@@ -39,16 +43,15 @@ function linesOf<T>(
     return names.filter(Boolean).map((name) => printable(String(name)));
   }
   const isWide = output?.form === "wide";
-  const shown = Object.entries({ ...columns, ...(isWide && wide) });
+  const isShort = keyboard.size() !== undefined && environment.TERM !== "dumb" && !isWide;
+  const shown = Object.entries({ ...columns, ...(isShort && short), ...(isWide && wide) });
   const cells = shown.map(([head, cell]) => {
     const texts = items.map((item) => printable(cell(item)));
     if (head === "STATE") return texts.map((state) => paint(terminal, stateColour(state), state));
-    return keyboard.size() &&
-      environment.TERM !== "dumb" &&
-      !isWide &&
-      !["NAME", "DUE"].includes(head)
-      ? forPeople(texts)
-      : texts;
+    if (!isShort || head === "DUE") return texts;
+    if (head !== "NAME") return forPeople(texts);
+    // Without an id, the name is what the user types next.
+    return "ID" in columns ? texts.map((text) => cutToWidth(text, NAME_WIDTH)) : texts;
   });
   const rows = items.map((_, row) => cells.map((column) => column[row] ?? ""));
   return tableLines(

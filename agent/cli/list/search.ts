@@ -1,14 +1,18 @@
 /** The master's searches as flags. Without them the lists use Mesos' calls, and work with Mesos. */
 
+import { isBuiltIn } from "../../../worker/protocol/built-in-principal.ts";
+import { idPrefix, shortId } from "../../../worker/protocol/ids.ts";
 import type {
   Listed,
   ListField,
   ListKind,
   ListPage,
+  WholePage,
 } from "../../../worker/protocol/records/lists.ts";
+import { SchedulerError } from "../../../worker/sdk/error.ts";
 import type { Operator } from "../../../worker/sdk/operator.ts";
 import type { AnyFlagValues } from "../command.ts";
-import { type FlagValue, failUsage } from "../command.ts";
+import { fail, failUsage } from "../command.ts";
 
 const text = (placeholder: string, help: string) => ({ kind: "text", placeholder, help }) as const;
 const texts = (placeholder: string, help: string) =>
@@ -62,17 +66,12 @@ export async function searchAll<K extends ListKind, F extends ListField<K> = Lis
   // The master would ignore it, and a script with an unset variable would act on every row.
   for (const [name, value] of Object.entries(parameters))
     if ([value].flat().includes("")) failUsage(`--${name} is empty`);
-  const named = {
-    agent: await wholeId(operator, "agents", parameters.agent),
-    framework: await wholeId(operator, "frameworks", parameters.framework),
-  };
   const wanted = Number(parameters.limit ?? Number.POSITIVE_INFINITY);
   const rows: Pick<Listed[K], F>[] = [];
   for (let cursor: string | undefined; ; ) {
     const limit = Math.min(wanted - rows.length, kind === "agents" ? 10_000 : 1_000);
     const page = await operator.records.get<ListPage<K, F>>(`/${kind}/search`, {
       ...parameters,
-      ...named,
       limit,
       cursor,
     });
@@ -82,9 +81,36 @@ export async function searchAll<K extends ListKind, F extends ListField<K> = Lis
   }
 }
 
-/** Searches take names and whole ids, but a terminal prints `S1` and `0003`. */
-async function wholeId({ records }: Operator, kind: ListKind, word: FlagValue): Promise<FlagValue> {
-  if (!/^(?:S\d+|\d{4,})$/.test(String(word))) return word;
-  const page = await records.search(kind, { text: `-${word}`, sort: "id", fields: ["id"] });
-  return page[kind].find(({ id }) => id.endsWith(`-${word}`))?.id ?? word;
+/** The master's filters take names and whole ids, but a terminal prints short ones. */
+export async function withWholeIds(
+  operator: Operator,
+  values: AnyFlagValues,
+): Promise<AnyFlagValues> {
+  const { agent, framework } = values;
+  const whole = { ...values };
+  if (typeof agent === "string" && /^S\d+$/.test(agent))
+    whole.agent = await wholeId(operator, "agents", agent);
+  if (typeof framework === "string" && /^(?:\d{4,}|[0-9a-f]{8})$/.test(framework))
+    whole.framework = await wholeId(operator, "frameworks", framework);
+  return whole;
+}
+
+async function wholeId(
+  { records }: Operator,
+  kind: "agents" | "frameworks",
+  word: string,
+): Promise<string> {
+  const isMeant = (row: Listed[typeof kind]): boolean =>
+    word === ("roles" in row && isBuiltIn(row) ? idPrefix : shortId)(row.id);
+  const page = await records
+    .get<WholePage<typeof kind>>(`/${kind}/search`, { text: word, sort: "id" })
+    .catch((error: unknown) => {
+      // Mesos and older releases have no search, and the list reports any other failure.
+      if (!SchedulerError.is(error)) throw error;
+    });
+  const found = page?.[kind]?.filter(isMeant) ?? [];
+  const live = found.filter(({ state }) => state !== "REMOVED" && state !== "GONE");
+  const ids = (live.length > 0 ? live : found).map(({ id }) => id);
+  if (ids.length > 1) fail(`"${word}" may be one of ${ids.length} ${kind}: ${ids.join(", ")}`);
+  return ids[0] ?? word;
 }

@@ -99,9 +99,10 @@ class Top {
   }
 
   #show(model: Model): void {
-    const { terminal } = this.#context;
+    const { terminal, keyboard } = this.#context;
+    const room = { height: this.#height, width: keyboard.size()?.columns || 80 };
     this.#model = model;
-    if (this.#leaveScreen) drawScreen(terminal, linesOf(terminal, model, this.#height));
+    if (this.#leaveScreen) drawScreen(terminal, linesOf(terminal, model, room));
   }
 
   #leave(): void {

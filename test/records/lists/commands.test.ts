@@ -2,6 +2,8 @@
 import { expect, test } from "vitest";
 import { commands } from "../../../agent/cli/index.ts";
 import { parseCommandLine } from "../../../agent/cli/parse.ts";
+import { widthOf } from "../../../agent/cli/print.ts";
+import { linesOf } from "../../../agent/cli/top/lines.ts";
 import { kinds, opened, pressed, withPage } from "../../../agent/cli/top/model.ts";
 import { views } from "../../../agent/cli/top/views.ts";
 import { FakeKeyboard } from "../../sdk/cli/fake-cli.ts";
@@ -14,6 +16,10 @@ async function busyYard() {
     await yard.update(id, "TASK_FAILED", { message: "no\x1b[2Jdisk" });
   return { yard, out: async (line: string, given = {}) => (await yard.run(line, given)).out };
 }
+
+const terminal = () => ({
+  keyboard: Object.assign(new FakeKeyboard(), { window: { rows: 24, columns: 80 } }),
+});
 
 test("lists take filters and forms, and shorten ids only on a terminal", async () => {
   const { yard, out } = await busyYard();
@@ -31,9 +37,6 @@ test("lists take filters and forms, and shorten ids only on a terminal", async (
   );
   expect(await out("framework list --state live -o name")).toBe(`${yard.frameworkId}\n`);
   expect(await out("agent list")).toContain(yard.agentId);
-  const terminal = () => ({
-    keyboard: Object.assign(new FakeKeyboard(), { window: { rows: 24, columns: 80 } }),
-  });
   expect(await out("agent list", terminal())).toMatch(/^S0 /m);
   expect(await out("agent list -o wide", terminal())).toContain(yard.agentId);
   expect(await yard.refusal("task list -o name --agent=")).toContain("--agent is empty");
@@ -41,9 +44,46 @@ test("lists take filters and forms, and shorten ids only on a terminal", async (
   expect(await yard.refusal("task list -o {{.nam}}")).toContain("there is no field .nam");
 });
 
+test("a short id names the same framework everywhere, though built-in ones also end in 0000", async () => {
+  const { yard, out } = await busyYard();
+  await out("run --detach --cpus 9999 -- true");
+  await yard.pass(1_000);
+  const [first, runs] = await yard.json("framework list");
+  expect([first.id, runs.id]).toEqual([yard.frameworkId, expect.stringMatching(/-0000$/)]);
+  const shown = (await out("framework list", terminal())).match(/^\w+/gm).slice(1);
+  expect(shown).toEqual(["0000", runs.id.slice(0, 8)]);
+  expect(await out("task list --name web", terminal())).toMatch(/ S0 +0000$/m);
+  for (const [at, { id }] of [first, runs].entries()) {
+    expect((await yard.json(`framework show ${shown[at]}`)).id).toBe(id);
+    expect(await out(`framework show ${id}`)).toContain(`framework teardown ${shown[at]} `);
+    expect(await out(`why framework ${shown[at]}`)).toContain(id);
+  }
+  expect(await out("task list --framework 0000 --name web -o name")).toBe("web\n");
+  expect(await out(`task list --framework ${shown[1]} --name web -o name`)).toBe("");
+  expect(await out("history tasks --framework 0000 --agent S0 -o name")).toBe("job-2\njob-1\n");
+  expect(await out("completion --candidates -- runs kill ")).toMatch(/^true-\w+\n$/);
+});
+
+test("a task's name neither widens a table nor reverses its line", async () => {
+  const yard = await Yard.start();
+  await yard.launchAll(["odd"], { name: `a\u202eb${"語".repeat(300)}` });
+  const { out } = await yard.run("task list", terminal());
+  expect(out).toContain("a?b");
+  for (const line of out.split("\n")) expect(widthOf(line)).toBeLessThan(100);
+  const model = withPage(opened({ kind: "tasks" }), "tasks", await yard.search("tasks"));
+  const plain = { colour: false, out: () => {}, err: () => {} };
+  const [, heads] = linesOf(plain, model, { height: 5, width: 100 });
+  expect(heads).toMatch(/MESSAGE$/);
+  expect(heads.length).toBeLessThanOrEqual(100);
+});
+
 test("status names what fails, with the next step, in at most ten lines", async () => {
-  const { out } = await busyYard();
+  const { yard, out } = await busyYard();
   const text = await out("status");
+  const { pathname, search } = new URL(yard.requests.find(({ url }) => /metrics/.test(url)).url);
+  const metrics = Object.keys(await yard.site.json(pathname + search));
+  expect(metrics).toContain("rimrock/hooks/failing");
+  expect(metrics.filter((name) => !/^rimrock\/(hooks|history)\//.test(name))).toEqual([]);
   expect(text).toMatch(/job of .* failed 2 times: no\?\[2Jdisk +rimrock logs --all 0000\/job-2/);
   expect(text.trimEnd().split("\n").length).toBeLessThanOrEqual(10);
 });
@@ -56,9 +96,12 @@ test("completion knows commands, flags and live names, but none that a shell wou
     "logs -f w": "web",
     "task list --agent ": "node-10",
     "ps -o w": "wide",
+    "maintenance schedule n": "node-10",
+    "top a": "agents",
   };
   for (const [line, word] of Object.entries(cases))
     expect(await out(`completion --candidates -- ${line}`), line).toBe(`${word}\n`);
+  expect(await out("completion --candidates -- exec ")).toBe("web\n");
 });
 
 test("top asks before it kills, and kills the row that it asked about", async () => {

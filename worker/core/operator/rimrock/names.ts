@@ -1,5 +1,6 @@
 /** Resolves what an operator typed: an id, a framework's name, a host name, or `S1`. */
 import type { CallError } from "../../../api/master-errors.ts";
+import { isBuiltIn } from "../../../protocol/built-in-principal.ts";
 import type { AgentId, FrameworkId } from "../../../protocol/ids.ts";
 import type { Quantities } from "../../../resources/resource.ts";
 import { ancestorsOf, checkRole } from "../../../resources/roles.ts";
@@ -38,8 +39,11 @@ export function* frameworkNamed(state: MasterState, name: string): Steps<Framewo
     yield;
   }
   if (named.length === 0) named.push(...beginningWith(framework.rows(), name));
-  const connected = named.filter(({ connection }) => connection.state === "CONNECTED");
-  const [found, another] = connected.length > 0 ? connected : named;
+  // The ids of all built-in frameworks end like that of the cluster's first one.
+  const numbered = isEnding ? named.filter((row) => !isBuiltIn(frameworkInfo(row))) : [];
+  const meant = numbered.length > 0 ? numbered : named;
+  const connected = meant.filter(({ connection }) => connection.state === "CONNECTED");
+  const [found, another] = connected.length > 0 ? connected : meant;
   if (found !== undefined && another === undefined) return ok(found);
   if (found !== undefined) {
     const ids = named.slice(0, IDS_NAMED).map(({ id }) => id);
