@@ -3,8 +3,12 @@ import { join } from "node:path";
 import axe from "axe-core";
 import { type Browser, chromium, type Page } from "playwright-core";
 
+const args = ["gpu", "background-networking", "component-update", "sync", "quic"].map(
+  (feature) => `--disable-${feature}`,
+);
+
 export function launchBrowser(): Promise<Browser> {
-  return chromium.launch({ executablePath: "/usr/bin/chromium", args: ["--disable-gpu"] });
+  return chromium.launch({ executablePath: "/usr/bin/chromium", args });
 }
 
 export const DESKTOP = { width: 1280, height: 800 };

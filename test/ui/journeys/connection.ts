@@ -19,15 +19,19 @@ export const journeys: Journeys = {
     expect((await (await fetch(`${url}/metrics/snapshot`)).json())["rimrock/events/readers"]).toBe(
       1,
     );
-    for (const tab of tabs.slice(1)) await tab.close();
+    const [, late, ...others] = tabs;
+    for (const tab of others) await tab.close();
     cluster.child.kill("SIGINT");
     await cluster.ended;
     await page.getByText(/as of .*, reconnecting/).waitFor();
     expect(await page.getByRole("link", { name: "before" }).count()).toBe(1);
     await inspect("lost");
+    await late.getByRole("link", { name: "Maintenance" }).click();
+    await late.getByText("opens as soon as the control plane answers").waitFor();
     await startCluster({ agents: 0, dataDir, port: Number(new URL(url).port) });
     await weigh("after");
     await page.getByRole("link", { name: "after" }).waitFor();
+    await late.getByRole("heading", { name: "No maintenance is scheduled" }).waitFor();
     await page.getByText("live", { exact: true }).waitFor();
     await page.getByRole("link", { name: "Overview" }).click();
     await page.getByRole("heading", { name: "No machine has joined yet" }).waitFor();

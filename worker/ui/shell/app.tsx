@@ -2,7 +2,10 @@
 import "./shell.css";
 import { type Child, ErrorBoundary, useLayoutEffect, useState } from "hono/jsx/dom";
 import { HOME, pageLink } from "../client/links.ts";
+import { link } from "../client/live.ts";
 import { currentUrl } from "../client/location.ts";
+import { Refresher } from "../client/refresher.ts";
+import { request } from "../client/request.ts";
 import { session } from "../client/session.ts";
 import { useStore } from "../client/store.ts";
 import { Problem } from "../parts/loaded.tsx";
@@ -31,13 +34,17 @@ export function App() {
   );
 }
 
+let pagesOpened = 0;
+
 function Routed({ path }: { readonly path: string }) {
   const [{ view }, setView] = useState<{ view?: () => Child }>({});
   useLayoutEffect(() => {
     document.querySelector("main")?.focus({ preventScroll: true });
+    // If the first page does not load, a reload would fail in the same way, for ever.
+    const mayReload = ++pagesOpened > 1;
     viewAt(path).then(
       (view) => setView({ view }),
-      (error: Error) => setView({ view: () => broken(error) }),
+      (error: Error) => setView({ view: () => (mayReload ? <Reloading /> : broken(error)) }),
     );
   }, []);
   return (
@@ -52,6 +59,39 @@ async function viewAt(path: string): Promise<() => Child> {
   const page = pages.find((each) => each.path === name);
   const View = (await (ids.length > 0 ? page?.one?.() : page?.list())) ?? Unknown;
   return () => <View ids={ids} />;
+}
+
+/**
+ * A page's code is out of reach, or a deployment has replaced it. Browsers remember a failed
+ * import, so only a new document helps.
+ */
+function Reloading() {
+  useLayoutEffect(() => {
+    let isLeft = false;
+    const refresher = new Refresher({
+      isSuspended: () => false,
+      read: () =>
+        request(HOME, {}).then(
+          () => {
+            if (!isLeft) location.reload();
+            return "DONE";
+          },
+          () => "RETRY",
+        ),
+    });
+    const stop = link.subscribe(refresher.outdate);
+    refresher.resume();
+    return () => {
+      isLeft = true;
+      refresher.stop();
+      stop();
+    };
+  }, []);
+  return (
+    <p class="warning" role="status">
+      This page opens as soon as the control plane answers.
+    </p>
+  );
 }
 
 function Unknown() {
