@@ -4,12 +4,26 @@ import { isStarved, outboxConcerns, taskConcerns } from "../../worker/sdk/attent
 import { formatAge, formatAmounts } from "../../worker/std/readable.ts";
 import { shellLine } from "../../worker/std/shell-words.ts";
 import { Refresher } from "../../worker/ui/client/refresher.ts";
+import { parseAnswer, sentenceOf } from "../../worker/ui/text/answers.ts";
 import { wayBack } from "../../worker/ui/text/audit.ts";
 import { inOldOrder, windowAround } from "../../worker/ui/text/filters.ts";
 import { LineSplitter, spansOf } from "../../worker/ui/text/log-lines.ts";
 import { blankRole, parseAmounts, roleTree } from "../../worker/ui/text/roles.ts";
 
 afterEach(() => void vi.useRealTimers());
+
+test("a name cannot reverse the sentence around it, and ids and commands stay as they are", () => {
+  const odd = "a\u202eb";
+  expect(parseAnswer(JSON.stringify([{ id: odd, cmd: odd, framework: { name: odd } }]))).toEqual([
+    { id: odd, cmd: odd, framework: { name: "a\ufffdb" } },
+  ]);
+});
+
+test("an agent's error is shown without the request's address", () => {
+  expect(sentenceOf(new Error("http://h/agent/S1/api/v1 answered 503: It is away."))).toBe(
+    "It is away.",
+  );
+});
 
 test("a log's characters and lines may be cut anywhere, and a huge line is broken", () => {
   const splitter = new LineSplitter();

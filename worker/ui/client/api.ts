@@ -3,6 +3,7 @@ import type { ListField, ListKind, ListPage } from "../../protocol/records/lists
 import type * as master from "../../protocol/v1/master.ts";
 import { withParameters } from "../../sdk/parameters.ts";
 import type { SearchParameters } from "../../sdk/records.ts";
+import { parseAnswer } from "../text/answers.ts";
 import { PREFIX } from "./links.ts";
 import { request } from "./request.ts";
 
@@ -26,7 +27,7 @@ export async function send<Answer = undefined>(
     body: JSON.stringify(body),
     signal: AbortSignal.timeout(TIMEOUT_MS),
   });
-  return JSON.parse((await response.text()) || "null") ?? undefined;
+  return parseAnswer((await response.text()) || "null") ?? undefined;
 }
 
 export function get<Answer>(path: string, parameters: object = {}): Promise<Answer> {

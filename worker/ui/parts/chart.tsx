@@ -81,7 +81,9 @@ function optionsOf({ resource, lines }: ChartProps, element: HTMLElement): Plot.
   };
   const tick = (seconds: number, step: number): string =>
     exactTime(seconds * 1_000).slice(...(step >= 86_400 ? [5, 10] : [11, 16]));
-  const powers = Array.from({ length: 50 }, (_, at) => 2 ** (at - 3));
+  // Without a step that fits, the axis is blank. Tasks often ask for a fraction of a core.
+  const powers = Array.from({ length: 48 }, (_, at) => 2 ** (at - 1));
+  const steps = [0.001, 0.002, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, ...powers];
   return {
     width: element.clientWidth,
     height: HEIGHT,
@@ -111,7 +113,7 @@ function optionsOf({ resource, lines }: ChartProps, element: HTMLElement): Plot.
         ...axis,
         size: 56,
         space: 26,
-        incrs: powers,
+        incrs: steps,
         grid: { stroke: resolved("--line"), width: 1 },
         values: (_, ticks) => ticks.map((value) => formatAmount(resource, value)),
       },

@@ -5,6 +5,7 @@ import { link } from "../client/live.ts";
 import { isRetried, type Read } from "../client/read.ts";
 import { RETRY_MS } from "../client/refresher.ts";
 import { useStore } from "../client/store.ts";
+import { sentenceOf } from "../text/answers.ts";
 import { Time } from "./time.tsx";
 
 interface ReadProps<T> {
@@ -59,7 +60,7 @@ export function Problem({
 }) {
   return (
     <p class="problem" role="alert">
-      <strong>{lead}</strong> {error.message}{" "}
+      <strong>{lead}</strong> {sentenceOf(error)}{" "}
       {SchedulerError.is(error, "FORBIDDEN") &&
         "The administrator may, and so may operators unless an access list excludes them. "}
       {children}

@@ -18,16 +18,20 @@ export const agentColumns: readonly ListColumn<ListedAgent>[] = [
   {
     head: "Host",
     kind: "name",
-    width: "3fr",
+    width: "4.6fr",
     sort: "name",
-    cell: ({ id, hostname }) => <a href={agentLink(id)}>{hostname || id}</a>,
+    cell: ({ id, hostname }) => (
+      <a href={agentLink(id)} title={hostname}>
+        {hostname || id}
+      </a>
+    ),
   },
   { head: "Id", kind: "extra", width: "120px", cell: ({ id }) => <Id id={id} /> },
   { head: "State", width: "116px", sort: "state", cell: ({ state }) => <State state={state} /> },
   {
     head: "Zone or rack",
     kind: "extra",
-    width: "2fr",
+    width: "84px",
     cell: ({ zone, attributes }) => zone ?? attributes.zone ?? attributes.rack,
   },
   {
@@ -37,13 +41,13 @@ export const agentColumns: readonly ListColumn<ListedAgent>[] = [
     sort: "-tasks",
     cell: ({ tasks }) => formatNumber(tasks),
   },
-  { head: "Cpus", kind: "text", width: "3fr", ...amount("cpus") },
+  { head: "Cpus", kind: "text", width: "2.8fr", ...amount("cpus") },
   { head: "Mem", kind: "extra", width: "4fr", ...amount("mem") },
   { head: "Disk", kind: "extra", width: "4fr", ...amount("disk") },
   {
     head: "Joined",
     kind: "extra",
-    width: "96px",
+    width: "84px",
     sort: "-registered",
     cell: ({ registered }) => <Time at={registered} />,
   },

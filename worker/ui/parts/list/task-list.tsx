@@ -1,5 +1,5 @@
 /** The table of tasks, on its own page and on those of agents, frameworks and siblings. */
-import { useLayoutEffect } from "hono/jsx/dom";
+import { type Child, useLayoutEffect } from "hono/jsx/dom";
 import type { ListFilter } from "../../../protocol/records/lists.ts";
 import type { TaskRecord } from "../../../protocol/records/records.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
@@ -90,17 +90,18 @@ const actions: readonly RowAction<TaskRecord>[] = [
   },
 ];
 
-export function TaskTable({ list }: { readonly list: ListState<"tasks"> }) {
+export function TaskTable({
+  list,
+  empty = <Empty command={["run", "--", "echo", "hello"]}>No tasks yet.</Empty>,
+}: {
+  readonly list: ListState<"tasks">;
+  readonly empty?: Child;
+}) {
   const tasks = useStore(marked);
   useLayoutEffect(() => () => marked.set([]), [JSON.stringify(list.filters)]);
   useLayoutEffect(() => newEvents.subscribe(unmarkEnded), []);
   return (
-    <List
-      list={list}
-      columns={taskColumns}
-      actions={actions}
-      empty={<Empty command={["run", "--", "echo", "hello"]}>No tasks yet.</Empty>}
-    >
+    <List list={list} columns={taskColumns} actions={actions} empty={empty}>
       {tasks.length > 0 && (
         <button
           type="button"
@@ -113,5 +114,5 @@ export function TaskTable({ list }: { readonly list: ListState<"tasks"> }) {
 }
 
 export function TaskList({ filter }: { readonly filter: ListFilter }) {
-  return <TaskTable list={useList("tasks", filter)} />;
+  return <TaskTable list={useList("tasks", filter)} empty={<Empty>It has no tasks.</Empty>} />;
 }

@@ -1,9 +1,11 @@
 /** Files on agents as logs and as downloads. */
+
 import { type AgentPlace, openFile } from "../../../sdk/agent-files.ts";
 import type { FoundOutput } from "../../../sdk/task-output.ts";
 import { formatBytes } from "../../../std/readable.ts";
 import { operator } from "../../client/operator.ts";
 import { errorOf } from "../../client/read.ts";
+import { sentenceOf } from "../../text/answers.ts";
 import { notify } from "../notice.tsx";
 import type { LogFile } from "./log.ts";
 
@@ -27,7 +29,7 @@ export async function download({ name, find }: LogFile): Promise<void> {
     Object.assign(document.createElement("a"), { href, download: name }).click();
     setTimeout(() => URL.revokeObjectURL(href), 60_000);
   } catch (thrown) {
-    notify(`Could not download ${name}: ${errorOf(thrown).message}`);
+    notify(`Could not download ${name}: ${sentenceOf(errorOf(thrown))}`);
   }
 }
 

@@ -6,6 +6,7 @@ import { formatCount } from "../../../std/readable.ts";
 import { useActions } from "../../client/actions.ts";
 import { setParameters, useParameters } from "../../client/location.ts";
 import { useStore } from "../../client/store.ts";
+import { sentenceOf } from "../../text/answers.ts";
 import { spansOf } from "../../text/log-lines.ts";
 import { SearchField } from "../list/filter-bar.tsx";
 import { Problem } from "../loaded.tsx";
@@ -70,7 +71,7 @@ function Text({ log, wanted }: { readonly log: Log; readonly wanted: string }) {
   const earlier = (): void => {
     // The browser keeps the visible lines in place, except at the very top.
     box.current?.scrollBy(0, 1);
-    log.readEarlier().catch(({ message }: Error) => notify(message));
+    log.readEarlier().catch((error: Error) => notify(sentenceOf(error)));
   };
   const chunks = [...log.chunks, ...log.unfinished];
   const unseen = log.arrived - (leftAt ?? log.arrived);
@@ -112,7 +113,7 @@ function Text({ log, wanted }: { readonly log: Log; readonly wanted: string }) {
   );
 }
 
-function remarkOn({ problem, isKept, hasEnded }: Log) {
+function remarkOn({ problem, isKept, hasEnded, arrived }: Log) {
   if (problem === undefined)
     return (
       isKept && (
@@ -123,7 +124,10 @@ function remarkOn({ problem, isKept, hasEnded }: Log) {
     );
   if (!SchedulerError.is(problem.error, "NOT_FOUND"))
     return (
-      <Problem error={problem.error} lead="Not current.">
+      <Problem
+        error={problem.error}
+        lead={arrived > 0 ? "Not current." : "Could not read the log."}
+      >
         {" "}
         Since <Time at={problem.sinceMs} exact />
       </Problem>
