@@ -98,7 +98,12 @@ if (!/^[1-9]\d*(,[1-9]\d*)*$/.test(values.agents ?? "1")) {
 const options = { folder: values.folder, agents: values.agents?.split(",").map(Number) };
 const root = values.beside && unpackCommit(values.beside);
 
+const measured: Measured[] = [];
+const failures: string[] = [];
+
 process.once("uncaughtException", (error) => {
+  // The earlier benchmarks may have taken many minutes.
+  if (values.root === undefined) (values.json ? printJson : print)(measured);
   console.error(error);
   // Ending the cluster fails the calls that are still in flight.
   process.on("uncaughtException", () => {});
@@ -106,8 +111,6 @@ process.once("uncaughtException", (error) => {
   void Promise.allSettled([reportOutcome(failure), endEverything()]).then(() => process.exit(1));
 });
 
-const measured: Measured[] = [];
-const failures: string[] = [];
 for (const benchmark of benchmarks) {
   if (positionals.length > 0 && !positionals.some((name) => isNamed(benchmark, name))) continue;
   if (!values.json) console.error(`measuring ${benchmark.name} …`);

@@ -22,8 +22,8 @@ export interface Listener {
 
 export type Connect = (master: string, listener: Listener) => Client;
 
-export const plainClient: Connect = (master, listener) => {
-  const framework = new RawFramework(master, CONNECTIONS, ({ offers, update }) => {
+export function plainClient(master: string, listener: Listener, connections = CONNECTIONS): Client {
+  const framework = new RawFramework(master, connections, ({ offers, update }) => {
     for (const offer of offers?.offers ?? []) listener.offered(offer, client);
     if (update === undefined) return;
     const { agent_id, task_id, uuid } = update.status;
@@ -46,7 +46,7 @@ export const plainClient: Connect = (master, listener) => {
   };
   framework.subscribe(["*"]).catch(unlessClosed);
   return client;
-};
+}
 
 export const sdkClient: Connect = (master, listener) => {
   const framework = { user: "root", name: "bench" };

@@ -7,10 +7,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { prng } from "../../../worker/std/prng.ts";
 import { until } from "../../e2e/harness.ts";
 import { type Benchmark, type Measured, median } from "../figure.ts";
-import { type Client, plainClient } from "./clients.ts";
+import { type Client, type Listener, plainClient } from "./clients.ts";
 import { withScaleCluster } from "./cluster.ts";
 
 const FRAMEWORKS = 200;
+/** Of each framework. With 8,000 links, the front door then stays below 20,000 open files. */
+const CONNECTIONS = 8;
 const TASK_MS = 30_000;
 const PROBE_MS = 10_000;
 const PROBES = 100;
@@ -62,7 +64,7 @@ async function overheadsMs(master: string, agents: number): Promise<number[]> {
   const used = new Set<string>();
   let [launched, running] = [0, 0];
   const clients: Client[] = Array.from({ length: FRAMEWORKS }, () =>
-    plainClient(master, {
+    connect(master, {
       offered: (offer, client) => {
         // The first tasks end evenly spread, as in a cluster that has long been running.
         const ms = used.has(offer.agent_id.value) ? TASK_MS : random.below(TASK_MS);
@@ -92,12 +94,16 @@ async function overheadsMs(master: string, agents: number): Promise<number[]> {
   return overheads;
 }
 
+function connect(master: string, listener: Listener): Client {
+  return plainClient(master, listener, CONNECTIONS);
+}
+
 function probe(master: string, clients: Client[]): Promise<number> {
   return new Promise((resolve) => {
     const beganMs = performance.now();
     setTimeout(resolve, PROBE_MS + GIVE_UP_MS, GIVE_UP_MS);
     let hasLaunched = false;
-    const client = plainClient(master, {
+    const client = connect(master, {
       offered: (offer) => {
         if (hasLaunched) void client.send({ type: "DECLINE", decline: { offer_ids: [offer.id] } });
         else {
