@@ -12,6 +12,42 @@ test("one batch is on its way, and everything that arrives meanwhile is in the n
   expect(relay.takeLog()).toEqual(["report 1: durable", "master: REPORT a2/s1, REPORT a1/s1"]);
 });
 
+/** Its second batch is answered at once, and another report waits. */
+function afterBatchOf(reports: number): TestRelay {
+  const relay = TestRelay.started();
+  for (let agent = 0; agent <= reports; agent++) relay.report(`a${agent}`);
+  relay.answer();
+  relay.answer();
+  relay.report("late");
+  return relay;
+}
+
+test.each([
+  [2, 0],
+  [3, 6],
+  [500, 25],
+])("after a batch of %i reports, the next one waits %i ms", (reports, waitMs) => {
+  const relay = afterBatchOf(reports);
+  let waitedMs = 0;
+  for (; relay.sent.length === 0; waitedMs++) relay.pass(1);
+  expect(waitedMs).toBe(waitMs);
+  relay.answer();
+  relay.report("alone");
+  expect(relay.sent).toHaveLength(1);
+});
+
+test("a full batch does not wait", () => {
+  const relay = afterBatchOf(500);
+  for (let agent = 1; agent < 1_000; agent++) relay.report(`b${agent}`);
+  expect(relay.sent.map(({ messages }) => messages.length)).toEqual([1_000]);
+});
+
+test("a clock that stands still holds no batch back", () => {
+  const relay = afterBatchOf(500);
+  relay.step({ type: "TIMER" });
+  expect(relay.sent).toHaveLength(1);
+});
+
 test("a report is answered only when the master has said that it is durable", () => {
   const relay = TestRelay.started(entry("a1"));
   relay.report("a1");

@@ -4,6 +4,8 @@
  *
  * 1. A batch is repeated, unchanged, until the master answers it.
  * 2. A waiting message is replaced by a newer one with the same key.
+ * 3. A batch with the reports of several agents keeps the next one at a distance. A master nearby
+ *    answers so fast that batches would stay small, and each costs it a commit.
  */
 import type { RelayMessage } from "../core/state/input.ts";
 import type { BatchFailure } from "./input.ts";
@@ -13,6 +15,10 @@ import type { Batch, MasterQueue, QueuedMessage, RelayTurn } from "./state.ts";
 export const ALIVE_INTERVAL_MS = 50_000;
 /** An acknowledgement waits for the report that follows it, which saves the master a turn. */
 const ACKNOWLEDGE_DELAY_MS = 100;
+/** An agent has one report in flight, so a lone agent never waits. */
+const BUSY_REPORTS = 3;
+const DISTANCE_PER_REPORT_MS = 2;
+const DISTANCE_MAX_MS = 25;
 /** The back-off of a failed batch doubles up to the last value. */
 const RETRY_FIRST_MS = 100;
 const RETRY_OVERLOADED_MS = 1_000;
@@ -41,10 +47,11 @@ export function enqueue(
   else if (queue.waiting.size === 1) timers.set("lazy", turn.nowMs + ACKNOWLEDGE_DELAY_MS);
 }
 
-/** Sends the waiting messages, unless a batch is in flight. */
+/** Sends the waiting messages, unless a batch is in flight or has only just left. */
 export function sendBatch(turn: RelayTurn): void {
   const { queue, timers } = turn.state;
   if (queue.inFlight !== undefined || !queue.urgent || queue.waiting.size === 0) return;
+  if (timers.has("distance") && queue.waiting.size < BATCH_MESSAGES) return;
   const messages: QueuedMessage[] = [];
   let bytes = 0;
   for (const [key, queued] of queue.waiting) {
@@ -57,7 +64,14 @@ export function sendBatch(turn: RelayTurn): void {
   queue.inFlight = { number: queue.nextBatch++, messages, failures: 0 };
   timers.delete("lazy");
   timers.set("alive", turn.nowMs + ALIVE_INTERVAL_MS);
+  keepDistance(turn, messages);
   pushBatch(turn, queue.inFlight);
+}
+
+function keepDistance({ state, nowMs }: RelayTurn, sent: readonly QueuedMessage[]): void {
+  const reports = sent.filter(({ message }) => message.type === "REPORT").length;
+  const distanceMs = Math.min(reports * DISTANCE_PER_REPORT_MS, DISTANCE_MAX_MS);
+  if (reports >= BUSY_REPORTS) state.timers.set("distance", nowMs + distanceMs);
 }
 
 /** Returns the messages of the answered batch, or undefined for a stale answer. */

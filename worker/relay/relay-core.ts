@@ -116,6 +116,8 @@ function handle(turn: RelayTurn, input: RelayInput): void {
     case "TIMER":
       // `runDue` follows every input, so just note that the host's timer is spent.
       turn.state.timerSetMs = undefined;
+      // After the clock was set back, `nowMs` stands still, and reports must not wait for it.
+      turn.state.timers.delete("distance");
       return;
     default:
       unreachable(input);

@@ -351,7 +351,7 @@ export class RelayHost implements Served<RelayRpc> {
   #setTimer(atMs: number | undefined): void {
     this.#cancelTimer?.();
     if (atMs === undefined) return;
-    const delayMs = Math.max(atMs - this.#ports.runtime.nowMs(), 0);
+    const delayMs = Math.max(atMs - this.#nowMs, 0);
     this.#cancelTimer = this.#ports.runtime.after(delayMs, () => this.#step({ type: "TIMER" }));
   }
 

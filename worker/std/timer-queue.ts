@@ -22,6 +22,10 @@ export class TimerQueue<K> {
     return this.#live.size;
   }
 
+  has(key: K): boolean {
+    return this.#live.has(key);
+  }
+
   set(key: K, dueMs: number): void {
     const known = this.#live.get(key);
     if (known?.dueMs === dueMs) return;
