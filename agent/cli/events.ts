@@ -9,6 +9,7 @@ import type { PageParameters } from "../../worker/sdk/records.ts";
 import { type CommandContext, defineCommand, failUsage } from "./command.ts";
 import { concernFlags } from "./concern-flags.ts";
 import { untilInterrupted } from "./following.ts";
+import { withWholeIds } from "./list/search.ts";
 import { type Colour, paint, printable } from "./print.ts";
 
 const LATEST = 20;
@@ -50,7 +51,8 @@ connection, and fails if it has missed an event.`,
     if (after !== undefined && (!follow || since !== undefined || limit !== undefined))
       failUsage("--after needs --follow, and excludes --since and --limit");
     const types = type.length > 0 ? type : newsTypes;
-    const filter = { types, role, framework, agent, task };
+    const named = await withWholeIds(context.operator, { framework, agent });
+    const filter = { types, role, task, ...named };
     const count = limit ?? (since === undefined ? LATEST : Number.POSITIVE_INFINITY);
     const readAt = after ?? (await printPast(context, { ...filter, since }, count));
     if (follow) await printNew(context, { ...filter, after: readAt });

@@ -61,6 +61,7 @@ test("a short id names the same framework everywhere, though built-in ones also 
   expect(await out("task list --framework 0000 --name web -o name")).toBe("web\n");
   expect(await out(`task list --framework ${shown[1]} --name web -o name`)).toBe("");
   expect(await out("history tasks --framework 0000 --agent S0 -o name")).toBe("job-2\njob-1\n");
+  expect(await out("events --framework 0000 --agent S0 --type task.failed")).toContain("job-2");
   expect(await out("completion --candidates -- runs kill ")).toMatch(/^true-\w+\n$/);
 });
 
