@@ -1,8 +1,7 @@
 /** `rimrock runs`: the runs that the cluster looks after, from `run --detach` or the web UI. */
 
-import { readFile } from "node:fs/promises";
-import { text } from "node:stream/consumers";
 import { setTimeout as delay } from "node:timers/promises";
+import { REQUEST_BYTES } from "../../worker/protocol/limits.ts";
 import { commandText, countsText } from "../../worker/protocol/run-text.ts";
 import type { ListedRun, Run, RunDefinition } from "../../worker/protocol/runs.ts";
 import { pause } from "../../worker/sdk/back-off.ts";
@@ -10,11 +9,20 @@ import { SchedulerError } from "../../worker/sdk/error.ts";
 import { nameOf, tasksOf } from "../../worker/sdk/run-task.ts";
 import { formatAge } from "../../worker/std/readable.ts";
 import { confirmOrFail, printDone, yesFlag } from "./change.ts";
-import { type CommandContext, defineCommand, fail, oneOperand, someOperands } from "./command.ts";
+import {
+  type CommandContext,
+  defineCommand,
+  fail,
+  oneOperand,
+  orFail,
+  someOperands,
+} from "./command.ts";
+import { readText } from "./definition-file.ts";
 import { EXIT_INTERRUPTED, EXIT_NO_STATUS, EXIT_TIMEOUT } from "./exit-code.ts";
 import { defineList } from "./list/list-command.ts";
 import { printListing } from "./list/listing.ts";
 import { untilInterrupted } from "./log-view.ts";
+import { matching, type Noun, onlyOne } from "./names.ts";
 import { type Next, printable, printPage, warn } from "./print.ts";
 
 /** The pauses while a new run gets the chance to start, so that its log can be read at once. */
@@ -89,9 +97,7 @@ flags of rimrock run; a group lists them under "tasks".`,
 
 async function readDefinition(context: CommandContext): Promise<string> {
   const given = oneOperand(context, "give one definition: a file, - or JSON");
-  if (given.trimStart().startsWith("{")) return given;
-  if (given === "-") return text(context.keyboard.bytes());
-  return readFile(given, "utf8").catch(({ code }) => fail(`${given} cannot be read (${code})`));
+  return given.trimStart().startsWith("{") ? given : await readText(context, given, REQUEST_BYTES);
 }
 
 const list = defineList({
@@ -132,7 +138,8 @@ const list = defineList({
 const show = defineCommand({
   name: "runs show",
   summary: "Show a detached run: its tasks, or why it waits",
-  description: "RUN is an id, or a name: that of one live run, or else of the newest.",
+  description:
+    "RUN is an id, its beginning, or a name: that of one live run, or else of the newest.",
   operands,
   examples: ["rimrock runs show backup", "rimrock runs show backup-5f3a9c1e --json"],
   run: async (_values, context) => {
@@ -242,6 +249,14 @@ function stateLine({ id, state, message }: ListedRun): string {
   return printable(message ? `${id} ${state}: ${message}` : `${id} ${state}`);
 }
 
+const runNoun: Noun<ListedRun> = {
+  noun: "run",
+  list: "rimrock runs list --all",
+  idsOf: ({ id }) => [id],
+  namesOf: ({ name }) => [name],
+  textOf: ({ id }) => id,
+};
+
 async function idOf({ operator }: CommandContext, word: string): Promise<string> {
   // An empty filter would match every run.
   if (word === "") fail("the run's name is empty");
@@ -250,5 +265,8 @@ async function idOf({ operator }: CommandContext, word: string): Promise<string>
   const live = runs.filter(({ ended }) => ended === undefined);
   if (live.length > 1)
     fail(`${live.length} live runs are called "${word}"; rimrock runs list shows their ids`);
-  return (live[0] ?? runs[0])?.id ?? fail(`there is no run "${word}"; see rimrock runs list --all`);
+  const named = live[0] ?? runs[0];
+  if (named !== undefined) return named.id;
+  const { runs: latest } = await operator.runs.list({ limit: 1_000 });
+  return orFail(onlyOne(word, orFail(matching(word, latest, runNoun)), runNoun)).id;
 }

@@ -1,4 +1,7 @@
-import { expect, test } from "vitest";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
 import {
   commandWords,
   taskFields,
@@ -56,6 +59,24 @@ test("a waiting run is listed, explained and cancelled, but not by a name that t
   expect((await rimrock("runs", "kill", "huge")).code).toBe(1);
   expect((await rimrock("runs", "kill", id)).out).toContain(`${id} KILLED`);
   expect((await rimrock("runs", "submit", "--plan", '{"command":"x","cpus":99}')).code).toBe(1);
+});
+
+test("a run is found by the beginning of its id, if only one begins so", async () => {
+  const { api, rimrock } = await startCommands();
+  const { id } = await api.create({ command: "report" });
+  await api.create({ command: "repair" });
+  expect((await rimrock("runs", "show", id.slice(0, -3))).out).toContain(id);
+  expect((await rimrock("runs", "kill", "rep")).err).toContain("may be one of 2 runs");
+  expect((await rimrock("runs", "show", "reprot")).err).toContain('did you mean "report"?');
+});
+
+test.each(["utf8", "utf16le"])("a definition may be %s with a byte-order mark", async (code) => {
+  const { api, rimrock } = await startCommands();
+  const folder = mkdtempSync(join(tmpdir(), "rimrock-runs-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  writeFileSync(join(folder, "run.json"), '\ufeff{"command": "echo é"}\r\n', code);
+  const { out: id } = await rimrock("runs", "submit", join(folder, "run.json"));
+  expect((await api.get(id)).definition).toEqual({ command: "echo é" });
 });
 
 test("the command that the form shows creates the form's run", async () => {
