@@ -222,3 +222,8 @@ test.each([
 ])("%s is a moment", (text) =>
   expect(parseMomentMs(text, Date.UTC(2026, 2, 1, 2))).toBe(Date.UTC(2026, 2, 1)),
 );
+
+test("an event names its job, even if the name is a part of a word in the message", () => {
+  const definition = { id: "lim", message: "It passed its time limit" };
+  expect(describeEvent({ type: "job.failing", definition })).toMatch(/^lim\b/);
+});

@@ -41,7 +41,8 @@ export function describeEvent(event: EventBody): string {
   if ("framework" in event) return `Framework ${event.framework.name} ${phrase}`;
   if ("definition" in event) {
     const { id, message } = event.definition;
-    return message.includes(id) ? message : explained(id, message);
+    // Only a service's id, which is a path, cannot occur in a message by chance.
+    return subject === "service" && message.includes(id) ? message : explained(id, message);
   }
   if ("audit" in event) return describeAudit(event.audit);
   if ("hook" in event)
