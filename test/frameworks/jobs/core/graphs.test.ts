@@ -116,3 +116,16 @@ test("children inherit the parents of a deleted job, also for the run that waits
   expect(s.state().definitionOf("d").parents).toEqual(["b", "a"]);
   expect(s.cluster.tasks()).toEqual([s.task("d")]);
 });
+
+test("an older due time does not replace a newer one when the parents end out of order", async () => {
+  const s = await startScene([
+    { schedule: "10,20 0 * * * *", overlap: "allow" },
+    { name: "b", parents: ["a"], overlap: "replace" },
+  ]);
+  await s.to(21);
+  for (const task of s.cluster.tasks().toReversed()) {
+    task.end("TASK_FINISHED");
+    await s.cluster.advance(2_000);
+  }
+  expect([s.lines("b"), s.started.at(-1)]).toEqual(["10 OVERLAP, 20 RUNNING", "b 20"]);
+});

@@ -122,8 +122,12 @@ function applyOverlap(turn: JobsTurn, run: WaitingRun): void {
   const others = state.liveRunsOf(run.name).filter((other) => !awaitsParents(other));
   const strays = state.straysOf(run.name).filter(({ isKilled }) => !isKilled);
   const earlier = others.find((other) => missed !== "all" || hasBegun(other)) ?? strays[0];
+  // Parents may end out of order.
+  const newer = others.find((other) => isAutomatic(other) && other.dueMs > run.dueMs);
   if (earlier === undefined) enqueue(turn, run);
-  else if (overlap === "replace") {
+  else if (overlap === "replace" && newer !== undefined) {
+    skip(turn, run, "OVERLAP", `${runText(newer)} replaced it`);
+  } else if (overlap === "replace") {
     const message = `${runText(run)} replaced it`;
     for (const other of others) {
       if (isSkippable(other)) skip(turn, other, "OVERLAP", message);
