@@ -13,6 +13,8 @@ export class Launch {
   stop: { readonly atMs: number; readonly drainMs: number } | undefined;
   /** The framework has heard that it was unreachable, and may give it up. */
   wasAway = false;
+  /** An operator has vouched that its machine is gone. The jobs' faults do so while it runs. */
+  isDeclaredGone = false;
   /** By task id. A task that the framework does not think well has no entry. */
   readonly #wellSinceMs = new Map<string, number>();
 
@@ -23,7 +25,9 @@ export class Launch {
   }
 
   hear({ task_id, state, healthy, rimrock }: mesos.TaskStatus, nowMs: number): void {
-    this.wasAway ||= state === "TASK_UNREACHABLE" || state === "TASK_UNKNOWN";
+    this.isDeclaredGone ||= state === "TASK_GONE_BY_OPERATOR";
+    this.wasAway ||=
+      this.isDeclaredGone || state === "TASK_UNREACHABLE" || state === "TASK_UNKNOWN";
     if (state === "TASK_STARTING") return;
     const isWell = (healthy || !this.#isChecked) && rimrock?.ready !== false;
     if (state !== "TASK_RUNNING" || healthy === false) this.#wellSinceMs.delete(task_id.value);

@@ -75,8 +75,7 @@ export class Rules {
       if (
         launch.member !== undefined &&
         launch.member === other.member &&
-        !this.#isGivenUp(other) &&
-        !this.#isGivenUp(launch)
+        [launch, other].every((each) => !each.isDeclaredGone && !this.#isGivenUp(each))
       )
         throw new Violation(`${taskId} and ${alive.taskId} are both member ${launch.member}`);
     }
