@@ -75,3 +75,6 @@ export function budgetText({ budget }: Figure): string {
   if (budget === undefined) return "";
   return "atMost" in budget ? `≤ ${budget.atMost}` : `≥ ${budget.atLeast}`;
 }
+
+/** For timing a command: Node parses extra certificates for up to 0.2 s before it begins. */
+export const PLAIN_NODE = { env: { NODE_EXTRA_CA_CERTS: "" } };

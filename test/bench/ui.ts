@@ -5,7 +5,7 @@ import type { Browser, Page } from "playwright-core";
 import { Operator } from "../../worker/sdk/index.ts";
 import { endEverything, rimrock, startCluster, succeed, type TestCluster } from "../e2e/harness.ts";
 import { DESKTOP, launchBrowser } from "../ui/browser.ts";
-import type { Benchmark, Figure, Measured } from "./figure.ts";
+import { type Benchmark, type Figure, type Measured, PLAIN_NODE } from "./figure.ts";
 import { RawFramework } from "./raw-framework.ts";
 import { bigClusterEnv, launchTasks, registerAgents } from "./reads.ts";
 
@@ -129,10 +129,7 @@ async function agentList(url: string): Promise<Measured> {
   const samples: number[] = [];
   for (let round = 0; round < ROUNDS; round++) {
     const startMs = performance.now();
-    // Where this names a whole bundle, Node spends 0.2 s on it before any program begins.
-    await succeed(
-      rimrock(["agent", "list", "--master", url], { env: { NODE_EXTRA_CA_CERTS: "" } }),
-    );
+    await succeed(rimrock(["agent", "list", "--master", url], PLAIN_NODE));
     samples.push(performance.now() - startMs);
   }
   return measured("rimrock agent list, from a checkout", "ms", 800, samples);

@@ -13,7 +13,7 @@ import {
   until,
 } from "../../e2e/harness.ts";
 import { finished, webApp } from "../../frameworks/reach/balanced.ts";
-import type { Benchmark, Figure, Measured } from "../figure.ts";
+import { type Benchmark, type Figure, type Measured, PLAIN_NODE } from "../figure.ts";
 import { PaperFleet } from "../paper-agents/fleet.ts";
 
 const ROUNDS = 7;
@@ -78,7 +78,7 @@ async function deployments(master: string): Promise<Measured[]> {
   return [
     await measure(bySdk, async () => finished(services, await services.deploy(app))),
     await measure(byCommand, () =>
-      succeed(rimrock(["service", "deploy", file, "--wait", "--master", master])),
+      succeed(rimrock(["service", "deploy", file, "--wait", "--master", master], PLAIN_NODE)),
     ),
   ].reverse();
 }
