@@ -140,6 +140,11 @@ export class ControlPlane {
     const store = this.#openStore(instance);
     this.store = store;
     const ports: MasterPorts = {
+      // Only where a commit takes time do the callers let time pass.
+      pause: async (durationMs) => {
+        if (this.#options.storeFaults !== undefined)
+          await new Promise<void>((resolve) => objectPorts.runtime.after(durationMs, resolve));
+      },
       ...objectPorts,
       clusterId: this.#options.listed?.clusterId ?? "default",
       ...this.#options.ports,

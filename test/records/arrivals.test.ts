@@ -30,6 +30,37 @@ test("the first call waits for nothing, and all that arrive behind it share one 
   expect(await stored(roles)).toEqual(roles);
 });
 
+test.each([
+  [2, 0],
+  [3, 6],
+  [50, 20],
+])("after a commit of %i requests, the next call waits %i ms", async (requests, waitMs) => {
+  const waits: number[] = [];
+  let resume = () => {};
+  const pause = (durationMs: number) => {
+    waits.push(durationMs);
+    return new Promise<void>((resolve) => {
+      resume = resolve;
+    });
+  };
+  const { plane, weigh } = await start({ ports: { pause } });
+  await Promise.all(Array.from({ length: 1 + requests }, (_, at) => weigh(`role-${at}`)));
+  const late = weigh("late");
+  await plane.clock.runUntil(plane.clock.nowMs);
+  expect(plane.state.tables.role.has("late")).toBe(waitMs === 0);
+  resume();
+  expect([await late, waits]).toEqual(["REPLIED", waitMs === 0 ? [] : [waitMs]]);
+});
+
+test("the calls of one request never keep the next one waiting", async () => {
+  const pause = vi.fn(async () => {});
+  const { plane } = await start({ ports: { pause } });
+  const call = { type: "REVIVE", framework_id: { value: "unknown" } } as const;
+  const calls = Array.from({ length: 50 }, () => ({ call, bytes: 1 }));
+  expect(await plane.cluster.master.applyCalls({}, undefined, calls)).toHaveLength(50);
+  expect(pause).not.toHaveBeenCalled();
+});
+
 test("a call whose turn throws fails alone", async () => {
   const { weigh, stored } = await start({
     observeMaster: (_, { input }) => {

@@ -25,7 +25,7 @@ function afterBatchOf(reports: number): TestRelay {
 test.each([
   [2, 0],
   [3, 6],
-  [500, 25],
+  [500, 20],
 ])("after a batch of %i reports, the next one waits %i ms", (reports, waitMs) => {
   const relay = afterBatchOf(reports);
   let waitedMs = 0;

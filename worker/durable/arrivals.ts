@@ -5,14 +5,20 @@
  * 2. Calls run in the order of their arrival, each as a turn of its own with an answer of its own.
  * 3. If a shared commit cannot be written, each of its calls runs again alone, so that only the
  *    call that is to blame fails.
+ * 4. A commit with the calls of several requests keeps the next one at a distance.
  */
-import { Batcher } from "../std/batcher.ts";
+import { Batcher, distanceMs } from "../std/batcher.ts";
 import { err, ok, type Result } from "../std/result.ts";
 
 /** Reads and timers wait while a commit's turns run. */
 const CALLS_PER_COMMIT = 250;
 
-interface Options {
+export interface ArrivalPorts {
+  /** Lets further calls arrive. */
+  pause(durationMs: number): Promise<void>;
+}
+
+interface Options extends ArrivalPorts {
   /** Writes the turns that `run` takes as one commit. False: none of them counts. */
   together(run: () => void): boolean;
   /** Resolves when everything written so far is durable. */
@@ -20,6 +26,8 @@ interface Options {
 }
 
 interface Arrival {
+  /** The same for all calls of one request. */
+  readonly request: unknown;
   run(): void;
   /** Answers with the result of the latest run. */
   answer(): void;
@@ -39,37 +47,38 @@ export class Arrivals {
   }
 
   one<T>(call: () => T): Promise<T> {
-    return answerOf(call, (arrival) => this.#batcher.add([arrival]));
+    return answerOf({ request: call, call }, (arrival) => this.#batcher.add([arrival]));
   }
 
   all<Call, T>(calls: readonly Call[], run: (call: Call) => T): Promise<T[]> {
     const arrivals: Arrival[] = [];
     const answers = calls.map((call) =>
-      answerOf(
-        () => run(call),
-        (arrival) => arrivals.push(arrival),
-      ),
+      answerOf({ request: calls, call: () => run(call) }, (arrival) => arrivals.push(arrival)),
     );
     this.#batcher.add(arrivals);
     return Promise.all(answers);
   }
 
   async #commit(arrivals: readonly Arrival[]): Promise<void> {
-    const { together, sync } = this.#options;
+    const { together, sync, pause } = this.#options;
     const run = (): void => {
       for (const arrival of arrivals) arrival.run();
     };
     try {
       if (arrivals.length === 1 || !together(run)) run();
       for (const arrival of arrivals) arrival.answer();
-      await sync();
+      const waitMs = distanceMs(new Set(arrivals.map(({ request }) => request)).size);
+      await (waitMs === 0 ? sync() : Promise.all([sync(), pause(waitMs)]));
     } catch (thrown) {
       for (const arrival of arrivals) arrival.reject(thrown);
     }
   }
 }
 
-function answerOf<T>(call: () => T, enqueue: (arrival: Arrival) => void): Promise<T> {
+function answerOf<T>(
+  { request, call }: { readonly request: unknown; readonly call: () => T },
+  enqueue: (arrival: Arrival) => void,
+): Promise<T> {
   return new Promise((resolve, reject) => {
     let result: Result<T, unknown>;
     const run = (): void => {
@@ -80,6 +89,7 @@ function answerOf<T>(call: () => T, enqueue: (arrival: Arrival) => void): Promis
       }
     };
     enqueue({
+      request,
       run,
       answer: () => (result.ok ? resolve(result.value) : reject(result.error)),
       reject,

@@ -49,7 +49,7 @@ import { type ObjectPorts, type Runtime, stackOf } from "../runtime.ts";
 import { assert, defined, unreachable } from "../std/assert.ts";
 import { least } from "../std/least.ts";
 import { refusal } from "./answers.ts";
-import { Arrivals } from "./arrivals.ts";
+import { type ArrivalPorts, Arrivals } from "./arrivals.ts";
 import { BuiltInLinks, type BuiltInPorts } from "./built-in-links.ts";
 import { Gate } from "./gate.ts";
 import { Life, type LifePorts, type TakenTurn } from "./life.ts";
@@ -71,7 +71,7 @@ import {
 import { Timers } from "./timers.ts";
 import { logFault, logTurn } from "./turn-log.ts";
 
-export type MasterPorts = ObjectPorts & LifePorts & RelayCallPorts & BuiltInPorts;
+export type MasterPorts = ObjectPorts & LifePorts & RelayCallPorts & BuiltInPorts & ArrivalPorts;
 
 /** The principal of what the master does on its own behalf. */
 const self: Principal = {};
@@ -91,6 +91,7 @@ export class MasterHost implements Served<MasterRpc> {
   readonly #arrivals = new Arrivals({
     together: (run) => this.#together(run),
     sync: () => this.#ports.store.sync(),
+    pause: (durationMs) => this.#ports.pause(durationMs),
   });
   /** The present turn shares its commit with others. */
   #isShared = false;

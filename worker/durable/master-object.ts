@@ -40,6 +40,7 @@ export class MasterObject extends DurableObject<Env> implements Served<MasterRpc
       hooks: { keys: new Keys(secrets), network: hookNetworkOf(env, hookReach) },
       history: historyOf(env),
       abort: (reason) => ctx.abort(reason),
+      pause: (durationMs) => scheduler.wait(durationMs),
       callRelay: (call) => stubs.relay(call.relayId).fromMaster(call),
       callBuiltIn: (name, delivered) => stubs.framework(name).exchange(delivered),
     };

@@ -4,10 +4,10 @@
  *
  * 1. A batch is repeated, unchanged, until the master answers it.
  * 2. A waiting message is replaced by a newer one with the same key.
- * 3. A batch with the reports of several agents keeps the next one at a distance. A master nearby
- *    answers so fast that batches would stay small, and each costs it a commit.
+ * 3. A batch with the reports of several agents keeps the next one at a distance.
  */
 import type { RelayMessage } from "../core/state/input.ts";
+import { distanceMs } from "../std/batcher.ts";
 import type { BatchFailure } from "./input.ts";
 import type { Batch, MasterQueue, QueuedMessage, RelayTurn } from "./state.ts";
 
@@ -15,10 +15,6 @@ import type { Batch, MasterQueue, QueuedMessage, RelayTurn } from "./state.ts";
 export const ALIVE_INTERVAL_MS = 50_000;
 /** An acknowledgement waits for the report that follows it, which saves the master a turn. */
 const ACKNOWLEDGE_DELAY_MS = 100;
-/** An agent has one report in flight, so a lone agent never waits. */
-const BUSY_REPORTS = 3;
-const DISTANCE_PER_REPORT_MS = 2;
-const DISTANCE_MAX_MS = 25;
 /** The back-off of a failed batch doubles up to the last value. */
 const RETRY_FIRST_MS = 100;
 const RETRY_OVERLOADED_MS = 1_000;
@@ -69,9 +65,9 @@ export function sendBatch(turn: RelayTurn): void {
 }
 
 function keepDistance({ state, nowMs }: RelayTurn, sent: readonly QueuedMessage[]): void {
-  const reports = sent.filter(({ message }) => message.type === "REPORT").length;
-  const distanceMs = Math.min(reports * DISTANCE_PER_REPORT_MS, DISTANCE_MAX_MS);
-  if (reports >= BUSY_REPORTS) state.timers.set("distance", nowMs + distanceMs);
+  // An agent has one report in flight.
+  const waitMs = distanceMs(sent.filter(({ message }) => message.type === "REPORT").length);
+  if (waitMs > 0) state.timers.set("distance", nowMs + waitMs);
 }
 
 /** Returns the messages of the answered batch, or undefined for a stale answer. */

@@ -51,3 +51,17 @@ export class Batcher<Item> {
     return Math.max(count, 1);
   }
 }
+
+/** Fewer senders never wait, so one task, client or agent meets no delay. */
+const BUSY_SENDERS = 3;
+const DISTANCE_PER_SENDER_MS = 2;
+const DISTANCE_MAX_MS = 20;
+
+/**
+ * How long the next batch should stay behind one with the items of so many senders. Where batches
+ * are answered at once they would stay small under load, and each has a fixed cost. The distance
+ * lasts only while it gathers as many senders again, which takes about 500 items a second.
+ */
+export function distanceMs(senders: number): number {
+  return senders < BUSY_SENDERS ? 0 : Math.min(senders * DISTANCE_PER_SENDER_MS, DISTANCE_MAX_MS);
+}
