@@ -19,6 +19,12 @@ export type FromFrontDoor =
   | { readonly kind: "LISTENING"; readonly port: number }
   | { readonly kind: "FAILED"; readonly errno: string };
 
+/**
+ * After a restart all agents connect at once, and those beyond the backlog wait seconds for TCP to
+ * try again. Node's default is 511. The kernel lowers this to `net.core.somaxconn`.
+ */
+const BACKLOG = 65_535;
+
 const upstream = createUpstream();
 const server = createFrontDoor({
   upstream,
@@ -51,7 +57,7 @@ process.on("message", (message) => {
   const order = message as ToFrontDoor;
   switch (order.kind) {
     case "LISTEN":
-      server.listen(order.port, order.host);
+      server.listen(order.port, order.host, BACKLOG);
       return;
     case "UPSTREAM":
       upstream.moveTo(order.port, order.key);
