@@ -64,6 +64,15 @@ test("a control plane that crashes again and again is not taken for a proxy", as
   expect(machine.logged).toEqual([]);
 });
 
+test("nor is one that is back before the agent has tried again", async () => {
+  const { machine, pass, relay } = await linked("auto");
+  for (let round = 0; round < 4; round++) {
+    relay.evict();
+    await pass(6_000);
+  }
+  expect(machine.logged).toEqual([]);
+});
+
 test("an idle agent polls every 28.5 s, which a proxy's limit of 30 s allows", async () => {
   const { machine, pass, errors } = await linked("poll", { proxy: { cutsPollsMs: 30_000 } });
   const before = machine.sent.length;

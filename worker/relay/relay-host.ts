@@ -94,6 +94,7 @@ export class RelayHost implements Served<RelayRpc> {
     const nowMs = (): number => ports.runtime.nowMs();
     this.#sockets = new Sockets(ports.sockets, {
       settings: this.#state.settings,
+      life: () => this.#relayLife,
       nowMs,
       uuid: () => ports.runtime.uuid(),
       step: (input) => this.#step(input),

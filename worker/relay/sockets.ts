@@ -54,6 +54,8 @@ export interface SocketPorts {
 /** What the sockets need of the relay's host. */
 interface Relay {
   readonly settings: RelaySettings;
+  /** Rises with each start of the relay, but not when it wakes. */
+  life(): number;
   nowMs(): number;
   uuid(): string;
   step(input: RelayInput): void;
@@ -114,6 +116,7 @@ export class Sockets {
     const body = encodeJson("rimrock.link.SocketTerms", {
       ping_seconds: this.#relay.settings.pollHoldMs / 1_000,
       lifetime_seconds: (expiresMs - heardMs) / 1_000,
+      relay_life: this.#relay.life(),
     });
     this.#send(socket, TERMS_ID, { status: 200, headers: {}, body });
     return response;

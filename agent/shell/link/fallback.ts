@@ -18,6 +18,8 @@ export class Fallback {
   readonly #runtime: SocketRuntime;
   /** Sockets in a row that ended early, with no outage between them. */
   #cuts = 0;
+  /** As the last socket named it. */
+  #relayLife: number | undefined;
   /** The last pause. Undefined while sockets work. */
   #pauseMs: number | undefined;
   #cancelTimer: (() => void) | undefined;
@@ -44,13 +46,16 @@ export class Fallback {
     });
   }
 
-  /** Plain requests fail too, which explains the cuts. */
+  /** The control plane was away, which explains the cuts. */
   noteOutage(): void {
     this.#cuts = 0;
   }
 
   /** Call with each socket that opens. */
   watch(socket: LinkSocket): void {
+    // A restart of the relay explains the last cut, even if no request has failed.
+    if (this.state === "OFF" && socket.relayLife !== this.#relayLife) this.noteOutage();
+    this.#relayLife = socket.relayLife;
     this.state = "OFF";
     if (this.#cuts === 0) this.#recovered();
     socket.onLost = (how) => {

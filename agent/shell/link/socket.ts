@@ -78,6 +78,11 @@ export class LinkSocket {
     wire.send(PING);
   }
 
+  /** Undefined for a relay of an older release. */
+  get relayLife(): number | undefined {
+    return this.#terms?.relay_life;
+  }
+
   request({ verb, timeoutMs }: LinkRequest<Verb>, body: string, done: Pending["done"]): void {
     const id = ++this.#lastId;
     const giveUp = (): void => this.#settle(id, noAnswer("ETIMEDOUT"));

@@ -62,6 +62,7 @@ export interface PollResponse {
 export interface SocketTerms {
   readonly ping_seconds: number;
   readonly lifetime_seconds: number;
+  readonly relay_life?: number;
 }
 
 /** `rimrock.link.Command` */
