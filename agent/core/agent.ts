@@ -5,7 +5,6 @@
  * nothing was decided: drop the state and load it again from disk.
  */
 
-import type * as link from "../../worker/protocol/link/messages.ts";
 import { assert, unreachable } from "../../worker/std/assert.ts";
 import { prng } from "../../worker/std/prng.ts";
 import type { Change } from "../../worker/std/table.ts";
@@ -69,7 +68,7 @@ function take(state: AgentState, context: StepContext, input: Input): void {
       shutDown(state, context, { type: "MASTER_SHUTDOWN", message: input.message });
       return;
     case "COMMANDS":
-      takeCommands(state, context, input.commands);
+      takeCommands(state, context, input);
       return;
     case "REPORT_DONE":
       reportDone(state, input.reportNumber);
@@ -141,7 +140,7 @@ function takeExecutor(state: AgentState, context: StepContext, input: ExecutorIn
 function takeCommands(
   state: AgentState,
   context: StepContext,
-  commands: readonly link.Command[],
+  { commands, pollStands }: Input & { readonly type: "COMMANDS" },
 ): void {
   // The session has ended: the master will resend the commands to the next one.
   if (state.link.state === "UNREGISTERED") return;
@@ -150,7 +149,7 @@ function takeCommands(
   const ending = state.exitWhenEmpty?.type;
   if (ending !== undefined && ending !== "ASKED") return;
   runCommands(state, context, commands);
-  poll(state, context);
+  if (!pollStands) poll(state, context);
 }
 
 function poll(state: AgentState, context: StepContext): void {

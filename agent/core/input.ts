@@ -29,9 +29,14 @@ export type Input =
   | { readonly type: "GONE"; readonly message: string }
   /**
    * The answer to the newest poll: every unacknowledged command, in order. A late or repeated
-   * answer therefore holds only commands that have already run.
+   * answer therefore holds only commands that have already run. With `pollStands`, the relay has
+   * pushed acknowledgements instead, and the answer is still to come.
    */
-  | { readonly type: "COMMANDS"; readonly commands: readonly link.Command[] }
+  | {
+      readonly type: "COMMANDS";
+      readonly commands: readonly link.Command[];
+      readonly pollStands?: true;
+    }
   | { readonly type: "REPORT_DONE"; readonly reportNumber: number }
   | { readonly type: "REPORT_FAILED"; readonly reportNumber: number }
   | { readonly type: "FETCHED"; readonly containerId: ContainerId }

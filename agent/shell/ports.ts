@@ -46,6 +46,8 @@ export interface LinkRequest<V extends Verb> {
   readonly relayId?: string;
   readonly message: Messages[(typeof exchanges)[V][0]];
   readonly timeoutMs: number;
+  /** Takes the commands that a socket brings while the poll goes on standing. */
+  readonly onPush?: ((pushed: link.PollResponse) => void) | undefined;
 }
 
 export type LinkAnswer<V extends Verb> = Result<Messages[(typeof exchanges)[V][1]], LinkError>;

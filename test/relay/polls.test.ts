@@ -162,3 +162,10 @@ test("commands without a number do not pile up for an agent that takes none", ()
   relay.poll("a1");
   expect(relay.takeLog()).toEqual(["poll 1: 7 CALL CALL", "poll 2: 7 CALL"]);
 });
+
+test("acknowledgements end a poll over HTTP, even if it accepts pushes", () => {
+  const relay = TestRelay.started(entry("a1"));
+  relay.poll("a1");
+  relay.commands("a1", [{ type: "ACKNOWLEDGE" }]);
+  expect(relay.takeLog()).toEqual(["poll 1: ACKNOWLEDGE"]);
+});

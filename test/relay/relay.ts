@@ -58,6 +58,7 @@ export class TestRelay {
       poll_number: number ?? ++this.#polls,
       acknowledged_command: BigInt(acknowledged),
       hold_ms: holdMs,
+      accepts_pushes: true,
     };
     this.step({ type: "POLL", requestId, request });
     return requestId;
@@ -214,6 +215,8 @@ function command(number: number | undefined): link.Command {
 
 function describe(effect: Exclude<RelayEffect, { type: "SET_TIMER" }>): string {
   switch (effect.type) {
+    case "PUSH_COMMANDS":
+      return `push ${effect.requestId}: ${effect.commands.map(({ type }) => type).join(" ")}`;
     case "ANSWER_POLL": {
       const numbers = effect.commands.map(({ type, number }) => number ?? type);
       return `poll ${effect.requestId}: ${numbers.join(" ") || "nothing"}`;

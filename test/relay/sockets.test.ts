@@ -231,6 +231,33 @@ test("an agent that reads keeps its socket, however much it is sent", async () =
   expect([commands.length, errors]).toEqual([8, []]);
 });
 
+const acknowledgement: link.Command = {
+  type: "ACKNOWLEDGE",
+  acknowledge: { framework_id: { value: "f" }, task_id: { value: "t" }, uuid: new Uint8Array(16) },
+};
+
+test.each([
+  [true, ["7 push ACKNOWLEDGE", "7 push ACKNOWLEDGE", "7 200 ACKNOWLEDGE,RESUME_UPDATES"]],
+  [false, ["7 200 ACKNOWLEDGE"]],
+])(
+  "acknowledgements alone leave a poll standing, also over sleep, if it accepts pushes: %s",
+  async (accepts_pushes, expected) => {
+    const scene = await linked("socket");
+    const socket = await rawSocket(scene);
+    scene.machine.network = "DOWN";
+    const poll = { ...scene.machine.sender, poll_number: 9, acknowledged_command: 0 };
+    socket.send(`7 poll ${JSON.stringify({ ...poll, accepts_pushes })}`);
+    for (const more of [[], [], [{ type: "RESUME_UPDATES" } as const]]) {
+      await scene.pass(5_000);
+      await scene.deliver(acknowledgement, ...more);
+    }
+    await scene.pass(1_000);
+    const lines = socket.heard.slice(1).flatMap(linesOf);
+    const typesIn = (body) => JSON.parse(body).commands.map(({ type }) => type);
+    expect(lines.map(({ id, head, body }) => `${id} ${head} ${typesIn(body)}`)).toEqual(expected);
+  },
+);
+
 test("a web page gets no socket, and a machine only a few", async () => {
   const scene = await linked("socket");
   const fromPage = {

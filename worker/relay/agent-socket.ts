@@ -65,26 +65,37 @@ export class AgentSocket {
     this.#unsent.push(line);
   }
 
-  /** Saves the attachment and sends the queued lines. False: the connection has ended. */
+  /** Sends the queued lines. False: the connection has ended. */
   flush(): boolean {
+    return succeeds(() => {
+      for (const frame of framesOf(this.#unsent.splice(0))) this.platform.send(frame);
+    });
+  }
+
+  /** Writes the attachment. False: the connection has ended. */
+  save(): boolean {
     const { platform, grant, heardMs, unread } = this;
     const polls = [...this.polls.values()];
-    try {
-      platform.serializeAttachment({ version: this.#version, grant, heardMs, unread, polls });
-      for (const frame of framesOf(this.#unsent.splice(0))) platform.send(frame);
-      return true;
-    } catch {
-      return false;
-    }
+    return succeeds(() =>
+      platform.serializeAttachment({ version: this.#version, grant, heardMs, unread, polls }),
+    );
   }
 }
 
 /** The platform lists a socket until its peer has closed too, so this also marks it. */
 export function closeSocket(platform: PlatformSocket, reason: string): void {
-  try {
+  succeeds(() => {
     platform.serializeAttachment(null);
     platform.close(CLOSE_CODE, reason);
+  });
+}
+
+/** The platform's methods throw once the socket is closed. */
+function succeeds(use: () => void): boolean {
+  try {
+    use();
+    return true;
   } catch {
-    // It is closed already.
+    return false;
   }
 }

@@ -12,6 +12,12 @@ export type RelayEffect =
       readonly requestId: number;
       readonly commands: readonly link.Command[];
     }
+  /** The poll goes on standing. */
+  | {
+      readonly type: "PUSH_COMMANDS";
+      readonly requestId: number;
+      readonly commands: readonly link.Command[];
+    }
   /** The report is durable. */
   | { readonly type: "ANSWER_REPORT"; readonly requestId: number }
   /** Confirms the piece once the caller has room for more. */

@@ -54,6 +54,10 @@ export class Poll implements Channel {
   flush(turn: RelayTurn, agent: RelayedAgent): void {
     const commands = takeCommands(agent, this.#request);
     if (commands.length === 0) return;
+    if (this.#mayPush(commands)) {
+      turn.effects.push({ type: "PUSH_COMMANDS", requestId: this.requestId, commands });
+      return;
+    }
     agent.channel = undefined;
     this.#detach(turn);
     turn.effects.push({ type: "ANSWER_POLL", requestId: this.requestId, commands });
@@ -63,6 +67,15 @@ export class Poll implements Channel {
     this.#detach(turn);
     if (code !== undefined) refuse(turn, this.requestId, code);
     else turn.effects.push({ type: "ANSWER_POLL", requestId: this.requestId, commands: [] });
+  }
+
+  /** Acknowledgements need no confirmation and no flow control, so a next poll would be wasted. */
+  #mayPush(commands: readonly link.Command[]): boolean {
+    return (
+      this.#isStanding &&
+      this.#request.accepts_pushes === true &&
+      commands.every(({ type }) => type === "ACKNOWLEDGE")
+    );
   }
 
   #detach(turn: RelayTurn): void {

@@ -97,6 +97,7 @@ export class RelayHost implements Served<RelayRpc> {
       life: () => this.#relayLife,
       nowMs,
       uuid: () => ports.runtime.uuid(),
+      after: (delayMs, run) => ports.runtime.after(delayMs, run),
       step: (input) => this.#step(input),
       hold: (onAnswer) => {
         this.#held.set(this.#nextRequestId, onAnswer);
@@ -284,6 +285,9 @@ export class RelayHost implements Served<RelayRpc> {
     switch (effect.type) {
       case "ANSWER_POLL":
         this.#answer(effect.requestId, { type: "COMMANDS", commands: effect.commands });
+        return;
+      case "PUSH_COMMANDS":
+        this.#sockets.push(effect.requestId, effect.commands);
         return;
       case "ANSWER_REPORT":
         this.#answer(effect.requestId, { type: "DONE" });

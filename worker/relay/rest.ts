@@ -10,7 +10,7 @@ import { addAgent } from "./roster.ts";
 import { type RelayState, type RelayTurn, sessionOf } from "./state.ts";
 
 /** Coming to rest may cost a call and a row, so a busy relay must not do it after every message. */
-const REST_AFTER_MS = 1_000;
+export const REST_AFTER_MS = 1_000;
 
 /** Call at the end of each turn. */
 export function planRest({ state, nowMs }: RelayTurn): void {

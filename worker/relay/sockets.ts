@@ -5,6 +5,7 @@
  * 2. It ends with that token, after an hour, or with the deployment, which may change the secrets.
  * 3. Answers that are ready together share a frame.
  * 4. It ends when too much of what it was sent may be unread.
+ * 5. Its attachment is up to date whenever the relay may sleep. Nothing else reads it.
  */
 import type { Answer } from "../api/answer.ts";
 import { linkErrors } from "../api/edge-errors.ts";
@@ -21,6 +22,7 @@ import {
   FRAME_BYTES,
   type Line,
   linesOf,
+  PUSH,
   RECEIPT,
   RELEASE,
   TERMS_ID,
@@ -35,12 +37,15 @@ import {
   type StandingPoll,
 } from "./agent-socket.ts";
 import type { PollInput, RelayInput } from "./input.ts";
+import { REST_AFTER_MS } from "./rest.ts";
 import { type RelaySettings, sessionOf } from "./state.ts";
 import { countLine, isTooMuch, nothingUnread } from "./unread.ts";
 
 const LIFETIME_MS = 3_600_000;
 /** A machine has two while it replaces one, and more if connections were lost unnoticed. */
 const SOCKETS_PER_KEY = 4;
+/** The timer prevents sleep, but for no longer than the relay takes to come to rest anyway. */
+const SAVE_AFTER_MS = REST_AFTER_MS;
 
 export interface SocketPorts {
   /** Changes with the code, the variables and the secrets. */
@@ -58,6 +63,7 @@ interface Relay {
   life(): number;
   nowMs(): number;
   uuid(): string;
+  after(delayMs: number, run: () => void): void;
   step(input: RelayInput): void;
   /** Returns the id of a new request. */
   hold(onAnswer: (answer: RelayAnswer) => void): number;
@@ -75,6 +81,7 @@ export class Sockets {
   readonly #open = new Map<PlatformSocket, AgentSocket>();
   readonly #byPoll = new Map<number, AgentSocket>();
   readonly #changed = new Set<AgentSocket>();
+  readonly #unsaved = new Set<AgentSocket>();
 
   constructor(ports: SocketPorts, relay: Relay) {
     this.#ports = ports;
@@ -143,6 +150,14 @@ export class Sockets {
     this.#open.delete(platform);
     if (socket !== undefined) this.#release(socket);
     closeSocket(platform, reason);
+  }
+
+  push(requestId: number, commands: readonly link.Command[]): void {
+    const socket = this.#byPoll.get(requestId);
+    const poll = socket?.polls.get(requestId);
+    if (socket === undefined || poll === undefined) return;
+    const body = encodeJson("rimrock.link.PollResponse", { commands });
+    this.#sendLine(socket, { id: poll.lineId, head: PUSH, body });
   }
 
   /** The last sign of life on the socket of a standing poll. */
@@ -249,10 +264,14 @@ export class Sockets {
   }
 
   #send(socket: AgentSocket, id: number, { status, headers, body }: Answer): void {
-    if (isTooMuch(socket.unread)) return;
     const wait = headers["Retry-After"];
     const text = typeof body === "string" ? body : new TextDecoder().decode(body);
-    const line = { id, head: wait === undefined ? `${status}` : `${status}/${wait}`, body: text };
+    const head = wait === undefined ? `${status}` : `${status}/${wait}`;
+    this.#sendLine(socket, { id, head, body: text });
+  }
+
+  #sendLine(socket: AgentSocket, line: Line): void {
+    if (isTooMuch(socket.unread)) return;
     const receiptRequest = countLine(socket.unread, line, this.#relay.uuid);
     if (receiptRequest !== undefined) socket.queue(receiptRequest);
     socket.queue(line);
@@ -260,7 +279,8 @@ export class Sockets {
   }
 
   #flushSoon(socket: AgentSocket): void {
-    if (this.#changed.size === 0) queueMicrotask(() => this.#flush());
+    // In workerd, `queueMicrotask` costs thirty times as much.
+    if (this.#changed.size === 0) void Promise.resolve().then(() => this.#flush());
     this.#changed.add(socket);
   }
 
@@ -270,6 +290,17 @@ export class Sockets {
       if (isTooMuch(socket.unread))
         this.close(socket.platform, "the agent does not confirm what it is sent");
       this.#changed.delete(socket);
+      if (this.#unsaved.size === 0) this.#relay.after(SAVE_AFTER_MS, () => this.#save());
+      this.#unsaved.add(socket);
+    }
+  }
+
+  #save(): void {
+    const sockets = [...this.#unsaved];
+    this.#unsaved.clear();
+    for (const socket of sockets) {
+      if (this.#open.has(socket.platform) && !socket.save())
+        this.close(socket.platform, "sending failed");
     }
   }
 }

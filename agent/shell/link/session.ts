@@ -96,6 +96,7 @@ export class Session {
         poll_number: ++this.#pollNumber,
         acknowledged_command: acknowledgedCommand,
         accepts_task_text: true,
+        accepts_pushes: true,
       };
       this.#send("poll", message, (answer) => {
         if (answer.ok) return done(this.#deliver(answer.value));
@@ -214,7 +215,11 @@ export class Session {
   ): void {
     const epoch = this.#epoch;
     const relayId = this.#registration?.relayId;
-    this.transport.send({ verb, relayId, message, timeoutMs: REQUEST_TIMEOUT_MS }, (answer) => {
+    const onPush = ({ commands = [] }: link.PollResponse): void => {
+      if (epoch === this.#epoch) this.#submit({ type: "COMMANDS", commands, pollStands: true });
+    };
+    const request = { verb, relayId, message, timeoutMs: REQUEST_TIMEOUT_MS, onPush };
+    this.transport.send(request, (answer) => {
       if (epoch === this.#epoch) done(answer);
     });
   }

@@ -11,6 +11,7 @@ import {
   linesOf,
   PING,
   PONG,
+  PUSH,
   RECEIPT,
   RELEASE,
   TERMS_ID,
@@ -19,6 +20,7 @@ import type * as link from "../../../worker/protocol/link/messages.ts";
 import { decodeJson } from "../../../worker/protocol/wire/json.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { LinkRequest, Runtime, Verb } from "../ports.ts";
+import { answerIn } from "./poll.ts";
 import type { PostError, Posted } from "./poster.ts";
 import { REQUEST_TIMEOUT_MS } from "./session.ts";
 
@@ -39,6 +41,7 @@ type Loss = "CUT" | "SILENT";
 
 interface Pending {
   readonly done: (posted: Posted) => void;
+  readonly onPush: LinkRequest<Verb>["onPush"];
   readonly cancelTimeout: (() => void) | undefined;
 }
 
@@ -83,11 +86,12 @@ export class LinkSocket {
     return this.#terms?.relay_life;
   }
 
-  request({ verb, timeoutMs }: LinkRequest<Verb>, body: string, done: Pending["done"]): void {
+  request(request: LinkRequest<Verb>, body: string, done: Pending["done"]): void {
+    const { verb, timeoutMs, onPush } = request;
     const id = ++this.#lastId;
     const giveUp = (): void => this.#settle(id, noAnswer("ETIMEDOUT"));
     const cancelTimeout = verb === "poll" ? undefined : this.#runtime.after(timeoutMs, giveUp);
-    this.#pending.set(id, { done, cancelTimeout });
+    this.#pending.set(id, { done, onPush, cancelTimeout });
     this.#queue({ id, head: verb, body });
   }
 
@@ -133,10 +137,17 @@ export class LinkSocket {
     if (lines === undefined) this.#lose("CUT", "it sends a frame that makes no sense");
     for (const line of lines ?? []) {
       if (line.head === RECEIPT) this.#queue(line);
+      else if (line.head === PUSH) this.#takePush(line);
       else if (line.id === TERMS_ID) this.#terms = termsIn(line);
       else this.#settle(line.id, postedIn(line));
     }
     if (this.state === "OPENING" && this.#hasPong && this.#terms) this.#open(this.#terms);
+  }
+
+  #takePush({ id, body }: Line): void {
+    const pushed = answerIn("poll", ok(body));
+    if (pushed.ok) this.#pending.get(id)?.onPush?.(pushed.value);
+    else this.#lose("CUT", "it sends a frame that makes no sense");
   }
 
   #open({ ping_seconds, lifetime_seconds }: link.SocketTerms): void {

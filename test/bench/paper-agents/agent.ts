@@ -79,6 +79,7 @@ export class PaperAgent {
         poll_number: ++this.#polls,
         acknowledged_command: this.#acknowledged,
         accepts_task_text: true,
+        accepts_pushes: true,
       });
       if (answer === undefined) await this.#retried<"register">(() => this.register());
       for (const command of answer?.commands ?? []) this.#obey(withoutTaskText(command));
@@ -145,7 +146,10 @@ export class PaperAgent {
   }
 
   #send<V extends Verb>(verb: V, message: LinkRequest<V>["message"]) {
-    const request = { verb, message, relayId: this.#registration?.relay_id };
+    const onPush = ({ commands = [] }: link.PollResponse): void => {
+      for (const command of commands) this.#obey(command);
+    };
+    const request = { verb, message, relayId: this.#registration?.relay_id, onPush };
     return this.#retried<V>(() => this.#client.send(this.#transport, request));
   }
 

@@ -14,6 +14,8 @@ export const RELEASE = "release";
 export const TERMS_ID = 0;
 /** The head of a later line with that id. The agent returns it, to show that it reads. */
 export const RECEIPT = "receipt";
+/** The head of a line with commands for a poll that goes on standing. */
+export const PUSH = "push";
 
 /** The limits of a frame from an agent. */
 export const FRAME_BYTES = 2 * 1024 * 1024;

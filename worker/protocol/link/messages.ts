@@ -50,6 +50,7 @@ export interface PollRequest {
   readonly acknowledged_command: bigint;
   readonly accepts_task_text?: boolean;
   readonly hold_ms?: number;
+  readonly accepts_pushes?: boolean;
 }
 
 /** `rimrock.link.PollResponse` */
