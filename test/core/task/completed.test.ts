@@ -21,14 +21,18 @@ class Ring {
   complete(count: number): void {
     for (let at = 0; at < count; at++) {
       const value = `t${this.#completed++}`;
-      keepCompleted(this.state, ring, {
-        name: value,
-        task_id: { value },
-        framework_id: { value: "f" },
-        agent_id: { value: "a" },
-        state: "TASK_FINISHED",
-        resources: [],
-      });
+      keepCompleted(
+        this.state,
+        ring,
+        JSON.stringify({
+          name: value,
+          task_id: { value },
+          framework_id: { value: "f" },
+          agent_id: { value: "a" },
+          state: "TASK_FINISHED",
+          resources: [],
+        }),
+      );
       this.write();
     }
   }

@@ -1,6 +1,7 @@
 /** The events of tasks. They follow the agents' reports, and wait for no framework. */
 import type { EventBody, TypeOf } from "../../protocol/records/events.ts";
 import type { TaskRecord } from "../../protocol/records/records.ts";
+import { memoized } from "../../std/memoized.ts";
 import type { TaskRow } from "../state/rows.ts";
 import { keyOf, taskKey } from "../state/tables.ts";
 import type { RefusedTask } from "../state/turn.ts";
@@ -45,8 +46,9 @@ export function refusalEvents(refused: RefusedTask, view: TurnView): readonly Ev
   return [stateEvent(task), { type: "task.completed", task }];
 }
 
+// Every state has a verb of its name.
+const typeOfState = memoized((state) => state.toLowerCase().replace("_", ".") as TypeOf<"task">);
+
 function stateEvent(task: TaskRecord): EventBody<"task"> {
-  // Every state has a verb of its name.
-  const type = task.state.toLowerCase().replace("_", ".") as TypeOf<"task">;
-  return { type, task: { ...task, statuses: undefined } };
+  return { type: typeOfState(task.state), task: { ...task, statuses: undefined } };
 }

@@ -141,9 +141,10 @@ export function labelsInBody(body: string | undefined): TaskRecord["labels"] {
 }
 
 function statusMessages(row: TaskRow, updates: readonly UpdateRow[]): readonly StatusFields[] {
+  const texts = statusTexts(row);
   const undelivered = updates
     .slice(-KEPT_STATUSES)
-    .filter(({ uuid }) => !statusTexts(row).some((text) => text.includes(uuid)));
+    .filter(({ uuid }) => !texts.some((text) => text.includes(uuid)));
   const all: StatusFields[] = [
     ...everyStatus(row),
     ...undelivered.map(({ status }) => JSON.parse(status)),

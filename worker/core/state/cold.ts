@@ -29,7 +29,8 @@ const COPIED_LENGTH_MAX = 8_000_000;
 export class ColdStore {
   readonly #reader: ColdReader;
   #changes: ColdChange[] = [];
-  readonly #overlay = new Map<string, string | undefined>();
+  /** The latest of those for each text. */
+  #overlay: { [T in ColdTableName]?: Map<number, ColdChange> } = {};
   /** Oldest first. */
   readonly #views = new Set<View>();
 
@@ -38,8 +39,8 @@ export class ColdStore {
   }
 
   get(table: ColdTableName, number: number): string | undefined {
-    const key = keyOf(table, number);
-    return this.#overlay.has(key) ? this.#overlay.get(key) : this.#reader.get(table, number);
+    const change = this.#overlay[table]?.get(number);
+    return change ? change.after : this.#reader.get(table, number);
   }
 
   put(table: ColdTableName, number: number, text: string): void {
@@ -70,14 +71,15 @@ export class ColdStore {
   takeChanges(): readonly ColdChange[] {
     const changes = this.#changes;
     this.#changes = [];
-    this.#overlay.clear();
+    this.#overlay = {};
     if (this.#views.size > 0) for (const change of changes) this.#copyBefore(change);
     return changes;
   }
 
   #change(change: ColdChange): void {
     this.#changes.push(change);
-    this.#overlay.set(keyOf(change.table, change.number), change.after);
+    const latest = this.#overlay[change.table] ?? new Map<number, ColdChange>();
+    this.#overlay[change.table] = latest.set(change.number, change);
   }
 
   #copyBefore({ table, number }: ColdChange): void {

@@ -5,6 +5,7 @@
 import type { FrameworkId } from "../../protocol/ids.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
+import { memoized } from "../../std/memoized.ts";
 
 export interface Counters {
   /** By name, without the "master/" prefix. */
@@ -82,6 +83,12 @@ const MASTER_COUNTERS: readonly string[] = [
   "valid_status_updates",
 ];
 
+// A map finds a name that was made before several times faster. All names come from the code.
+const validName = memoized((name) => `valid_${name}`);
+const invalidName = memoized((name) => `invalid_${name}`);
+const endName = memoized((state) => state.toLowerCase().replace("task_", "tasks_"));
+const nameWithin = memoized((kind) => memoized((name) => `${kind}/${name.toLowerCase()}`));
+
 /** A turn without counters, such as a what-if rehearsal, counts nothing. */
 export interface Counted {
   readonly counters?: Counters;
@@ -92,15 +99,15 @@ export function count({ counters }: Counted, name: string, by = 1): void {
 }
 
 export function countValidity(turn: Counted, name: string, isValid: boolean): void {
-  count(turn, `${isValid ? "valid" : "invalid"}_${name}`);
+  count(turn, (isValid ? validName : invalidName)(name));
 }
 
 /** Increments a framework's counter `kind/name`, in lower case, and the sum `kind`. */
 export function countFor({ counters }: Counted, id: FrameworkId, kind: string, name: string): void {
   if (counters === undefined) return;
   const own = counters.frameworks.get(id) ?? new Map<string, number>();
-  counters.frameworks.set(id, own);
-  increment(own, `${kind}/${name.toLowerCase()}`);
+  if (own.size === 0) counters.frameworks.set(id, own);
+  increment(own, nameWithin(kind)(name));
   increment(own, kind);
 }
 
@@ -111,7 +118,7 @@ export function countTask(
   { state, source, reason }: Pick<mesos.TaskStatus, "state" | "source" | "reason">,
 ): void {
   if (isTerminal(state)) {
-    count(turn, state.toLowerCase().replace("task_", "tasks_"));
+    count(turn, endName(state));
     countFor(turn, id, "tasks/terminal", state);
   }
   if (source === undefined || reason === undefined) return;

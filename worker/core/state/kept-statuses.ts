@@ -19,8 +19,13 @@ const GAP = /\t(\d+)/g;
 /** Patterns stay in a cache after their tasks. */
 const PACKED_LENGTH_MAX = 3_000;
 
+/** A turn reads the same task's statuses several times. */
+let latest: { readonly packed: PackedStatuses; readonly texts: readonly string[] } | undefined;
+
 export function statusTexts({ statuses }: Pick<Owner, "statuses">): readonly string[] {
-  return statuses instanceof PackedStatuses ? statuses.toJSON() : statuses;
+  if (!(statuses instanceof PackedStatuses)) return statuses;
+  if (latest?.packed !== statuses) latest = { packed: statuses, texts: statuses.toJSON() };
+  return latest.texts;
 }
 
 export function packStatuses(task: Owner, share: (pattern: string) => string): KeptStatuses {

@@ -27,8 +27,7 @@ export const keyOf: { readonly [T in TableName]: (row: Rows[T]) => string } = {
   stream: (row) => row.id,
   subscriber: (row) => row.id,
   executor: (row) => executorKey(row.agentId, row.frameworkId, row.id),
-  // As `taskKey`, but flat: the table keeps it.
-  task: (row) => [row.frameworkId, row.id].join("/"),
+  task: (row) => taskKey(row.frameworkId, row.id),
   operation: (row) => row.uuid,
   update: (row) => String(row.seq),
   command: (row) => String(row.seq),
@@ -40,8 +39,17 @@ export const keyOf: { readonly [T in TableName]: (row: Rows[T]) => string } = {
 /** The order of `keyOf` is the load order: a row comes after the rows that it refers to. */
 export const tableNames = Object.keys(keyOf) as readonly TableName[];
 
+/** V8 hashes and interns each new string that a map is asked for, and a turn asks a dozen times. */
+const latestTask = { frameworkId: "", taskId: "", key: "/" };
+
 export function taskKey(frameworkId: string, taskId: string): string {
-  return `${frameworkId}/${taskId}`;
+  if (taskId !== latestTask.taskId || frameworkId !== latestTask.frameworkId) {
+    latestTask.frameworkId = frameworkId;
+    latestTask.taskId = taskId;
+    // `join` makes a flat string; concatenation would keep the parts in memory.
+    latestTask.key = [frameworkId, taskId].join("/");
+  }
+  return latestTask.key;
 }
 
 export function executorKey(agentId: string, frameworkId: string, executorId: string): string {

@@ -29,6 +29,9 @@ import { taskKey } from "../state/tables.ts";
 import { type Turn, timestamp } from "../state/turn.ts";
 import { extendTimeline } from "./timeline.ts";
 
+/** In a status as wire JSON. Quotes inside a string are escaped, so this matches in none. */
+const STATE = /"state":"(\w+)"/;
+
 /** Applies a status from the master. `statusState` and `statusUuid` stay, as in Mesos. */
 export function withStatus(
   turn: Turn,
@@ -50,11 +53,12 @@ export function withStatus(
   return { ...appendStatus(task, status), state: facts.state };
 }
 
-/** A status replaces the previous one if both have the same state. */
-export function appendStatus(task: TaskRow, status: mesos.TaskStatus): TaskRow {
-  const text = keptStatus(status);
-  const repeated = lastStatus(task)?.state === status.state;
+/** A status replaces the previous one if both have the same state. `encoded`: its wire JSON. */
+export function appendStatus(task: TaskRow, status: mesos.TaskStatus, encoded?: string): TaskRow {
+  const isWhole = encoded !== undefined && !status.data && encoded.length <= KEPT_STATUS_LENGTH;
+  const text = isWhole ? encoded : keptStatus(status);
   const kept = statusTexts(task);
+  const repeated = STATE.exec(kept.at(-1) ?? "")?.[1] === status.state;
   const before = repeated ? kept.slice(0, -1) : kept;
   const statuses = [...before.slice(1 - KEPT_STATUSES), text];
   if (task.timeline === undefined && statuses.length > kept.length) return { ...task, statuses };
@@ -79,7 +83,7 @@ export function completeTask(turn: Turn, task: TaskRow): void {
   const key = taskKey(task.frameworkId, task.id);
   const framework = state.tables.framework.get(task.frameworkId);
   const { seq } = defined(framework, `task ${key} has its framework`);
-  keepCompleted(state, ringOf(seq), taskMessage(state, task));
+  keepCompleted(state, ringOf(seq), taskText(state, task));
   state.cold.delete("taskBody", task.seq);
   // Readers of the Changes must see the final state before the row is deleted.
   if (state.tables.task.get(key) !== task) putTaskState(turn, task);
@@ -120,6 +124,20 @@ export interface BodyTexts {
 
 /** The task as the state documents show it. */
 export function taskMessage(texts: BodyTexts, task: TaskRow): mesos.Task {
+  const statuses = statusTexts(task).map((text) => withoutCheckResults(decodeStatus(text)));
+  return taskWith(texts, task, statuses);
+}
+
+/** `taskMessage` as wire JSON. Most statuses can go into it as they are kept. */
+function taskText(texts: BodyTexts, task: TaskRow): string {
+  const statuses = statusTexts(task).join();
+  if (statuses === "" || statuses.includes('"rimrock":'))
+    return encodeJson("mesos.v1.Task", taskMessage(texts, task));
+  const rest = encodeJson("mesos.v1.Task", taskWith(texts, task, []));
+  return `${rest.slice(0, -1)},"statuses":[${statuses}]}`;
+}
+
+function taskWith(texts: BodyTexts, task: TaskRow, statuses: mesos.TaskStatus[]): mesos.Task {
   const info = taskInfo(texts, task);
   const executorId = executorOf(task);
   return {
@@ -137,7 +155,7 @@ export function taskMessage(texts: BodyTexts, task: TaskRow): mesos.Task {
       // Normal form drops zero amounts, but show them because the task listed them.
       ...(info?.resources ?? []).filter(({ scalar }) => scalar?.value === 0),
     ],
-    statuses: statusTexts(task).map((text) => withoutCheckResults(decodeStatus(text))),
+    statuses,
     // Absent until the agent has sent an update.
     status_update_state: task.statusUuid === undefined ? undefined : task.statusState,
     status_update_uuid: task.statusUuid === undefined ? undefined : storedUuid(task.statusUuid),
@@ -169,10 +187,10 @@ export function ringOf(frameworkSeq: number): number {
   return frameworkSeq * SIZE;
 }
 
-export function keepCompleted(state: MasterState, ring: number, task: mesos.Task): void {
+/** `task`: a Task as wire JSON. */
+export function keepCompleted(state: MasterState, ring: number, task: string): void {
   const count = completedCount(state, ring);
-  const text = `${count} ${encodeJson("mesos.v1.Task", task)}`;
-  state.cold.put("completedTask", ring + (count % SIZE), text);
+  state.cold.put("completedTask", ring + (count % SIZE), `${count} ${task}`);
   state.completedCounts.set(ring, count + 1);
 }
 

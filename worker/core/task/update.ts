@@ -136,7 +136,7 @@ function deliver(turn: Turn, row: UpdateRow): void {
   const status = decodeStatus(row.status);
   if (task.statusUuid !== row.uuid) {
     tables.task.put({
-      ...appendStatus(task, status),
+      ...appendStatus(task, status, row.status),
       statusState: row.state,
       statusUuid: row.uuid,
     });

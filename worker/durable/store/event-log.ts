@@ -62,7 +62,8 @@ export class EventLog {
   #head: Head = { first: 1, offset: 0, life: "", lifeFirst: 1 };
   /** The newest segment. */
   #lines: string[] = [];
-  #length = 0;
+  /** With its head. V8 copies it only when it is read, so once for all turns of a commit. */
+  #text = "";
   /** The last event that is durable. Only the result of a call may reveal a later one. */
   stored: number;
 
@@ -76,7 +77,7 @@ export class EventLog {
       const text = this.#textOf(span.last);
       this.#head = headIn(text);
       this.#lines = linesIn(text);
-      this.#length = text.length;
+      this.#text = text;
     }
     // After a failed turn, the store shows writes that are not durable yet.
     this.stored = this.first - 1;
@@ -127,22 +128,16 @@ export class EventLog {
     const writes: ColdChange[] = [];
     if (events.length === 0) return writes;
     const lastSaved = this.#newest;
-    if (this.#length >= FULL_LENGTH || life !== this.#head.life) this.#beginSegment(life);
+    if (this.#text.length >= FULL_LENGTH || life !== this.#head.life) this.#beginSegment(life);
     for (const [timeMs, event] of events) {
-      if (this.#length >= SPLIT_LENGTH) {
+      if (this.#text.length >= SPLIT_LENGTH) {
         writes.push(this.#write());
         this.#beginSegment(life);
       }
-      const { type, ...body } = event;
-      const line = JSON.stringify({
-        type,
-        number: this.last + 1,
-        life,
-        time: timeOf(timeMs),
-        ...body,
-      });
+      const stamp = { type: event.type, number: this.last + 1, life, time: timeOf(timeMs) };
+      const line = JSON.stringify(Object.assign(stamp, event));
       this.#lines.push(line);
-      this.#length += line.length;
+      this.#text += `\n${line}`;
     }
     writes.push(this.#write());
     const end = Math.min(lastSaved, this.#oldest + (this.#newest - lastSaved) * TRIMMED_AT_ONCE);
@@ -161,19 +156,16 @@ export class EventLog {
   #beginSegment(life: string): void {
     const old = this.#head;
     const first = this.last + 1;
-    const offset = this.#lines.reduce((sum, line) => sum + utf8Length(line) + 1, old.offset);
+    const headLength = this.#lines.length > 0 ? this.#text.indexOf("\n") : this.#text.length;
+    const offset = old.offset + utf8Length(this.#text) - headLength;
     if (this.#lines.length > 0) this.#heads.set(this.#newest++, old);
     this.#head = { first, offset, life, lifeFirst: life === old.life ? old.lifeFirst : first };
     this.#lines = [];
-    this.#length = 0;
+    this.#text = JSON.stringify(this.#head);
   }
 
   #write(): ColdChange {
-    return {
-      table: "event",
-      number: this.#newest,
-      after: [JSON.stringify(this.#head), ...this.#lines].join("\n"),
-    };
+    return { table: "event", number: this.#newest, after: this.#text };
   }
 
   /** The segment with that event, or the nearest one. */

@@ -23,13 +23,19 @@ export interface Page extends Extent {
   readonly entries: ReadonlyMap<number, string>;
 }
 
+interface CachedPage extends Page {
+  readonly weight: number;
+}
+
 /** Only a page with a very long entry is heavier. */
 const CACHED_WEIGHT = 600_000;
+/** Tasks that end together lie in a few pages. Other tables are mostly read in order. */
+const CACHED_PAGES: { readonly [T in StoreTable]?: number } = { taskBody: 8 };
 
 export class Pages {
   readonly #cells: Cells;
-  /** Most readers go through a table in order, so one page of each is enough. */
-  readonly #cached = new Map<StoreTable, Page>();
+  /** The latest first. Together they weigh `CACHED_WEIGHT` at most. */
+  readonly #cached = new Map<StoreTable, readonly CachedPage[]>();
 
   constructor(cells: Cells) {
     this.#cells = cells;
@@ -42,16 +48,18 @@ export class Pages {
 
   /** The page that has this entry, or would have it. */
   at(table: StoreTable, number: number): Page {
-    const cached = this.#cached.get(table);
-    if (cached && cached.first <= number && number <= cached.last) return cached;
+    const cached = this.#cached.get(table) ?? [];
+    for (const page of cached) if (page.first <= number && number <= page.last) return page;
     const extent = this.extentAt(table, number);
     const { cell } = extent;
     const entries =
       cell === undefined
         ? []
         : entriesIn([cell, defined(this.#cells.get(table, cell), "a page has its cell")]);
-    const page = { ...extent, entries: new Map(entries) };
-    if (weightOfAll(entries) <= CACHED_WEIGHT) this.#cached.set(table, page);
+    const page = { ...extent, entries: new Map(entries), weight: weightOfAll(entries) };
+    const kept = [page, ...cached].slice(0, CACHED_PAGES[table] ?? 1);
+    while (kept.reduce((sum, { weight }) => sum + weight, 0) > CACHED_WEIGHT) kept.pop();
+    if (kept.length > 0) this.#cached.set(table, kept);
     return page;
   }
 

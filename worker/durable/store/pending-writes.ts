@@ -1,5 +1,5 @@
 /**
- * Reduces a commit's Changes to the last value of each key. Only this file knows that a row may
+ * Reduces a commit's Changes to the last value of each row. Only this file knows that a row may
  * become durable or stop being so (`durable` in the core's rows).
  */
 import { durable, type Rows, type TableName } from "../../core/state/rows.ts";
@@ -7,33 +7,30 @@ import type { Change, Row } from "../../std/table.ts";
 import type { Write } from "./overlay.ts";
 
 interface Span {
-  readonly table: TableName;
   readonly before: Row | undefined;
   after: Row | undefined;
 }
 
 export function pendingWrites(changes: readonly Change[]): Write[] {
-  const spans = new Map<string, Span>();
+  // By the row's number: a key that is deleted and put again gets a new one.
+  const tables = new Map<TableName, Map<number, Span>>();
   for (const change of changes) {
     const table = change.table as TableName;
     const before = ifDurable(table, change.before);
     const after = ifDurable(table, change.after);
-    if (before === after) continue;
-    const name = `${table}/${change.key}`;
-    const span = spans.get(name);
-    if (span === undefined) spans.set(name, { table, before, after });
+    const row = before ?? after;
+    if (row === undefined) continue;
+    const spans = tables.get(table) ?? new Map<number, Span>();
+    const span = spans.get(row.seq);
+    if (span === undefined) tables.set(table, spans.set(row.seq, { before, after }));
     else span.after = after;
   }
-  const deletes: Write[] = [];
-  const puts: Write[] = [];
-  for (const { table, before, after } of spans.values()) {
-    if (before === after) continue;
-    // A key that was deleted and put again has a new number: the old row goes.
-    if (before && before.seq !== after?.seq)
-      deletes.push({ table, number: before.seq, after: undefined });
-    if (after) puts.push({ table, number: after.seq, after: JSON.stringify(after) });
+  const writes: Write[] = [];
+  for (const [table, spans] of tables) {
+    for (const [number, { before, after }] of spans)
+      if (before !== after) writes.push({ table, number, after: after && JSON.stringify(after) });
   }
-  return deletes.concat(puts);
+  return writes;
 }
 
 /** The Changes of a table carry rows of that table: `Table` records them under its own name. */

@@ -7,6 +7,7 @@
  * `Uint8Array` for bytes, the value's name for enums.
  */
 import { assert, defined } from "../../std/assert.ts";
+import { memoized } from "../../std/memoized.ts";
 import { enumRows, type FieldRow, messageRows } from "../descriptors.ts";
 
 const SCALARS = [
@@ -48,17 +49,7 @@ export interface MessageDescriptor {
  * Caches `compile` by full message name. Messages can contain themselves, so a codec must compile a
  * message's fields on first use instead of inside `compile`.
  */
-export function perMessage<T extends object>(compile: (name: string) => T): (name: string) => T {
-  const cache = new Map<string, T>();
-  return (name) => {
-    let compiled = cache.get(name);
-    if (compiled === undefined) {
-      compiled = compile(name);
-      cache.set(name, compiled);
-    }
-    return compiled;
-  };
-}
+export const perMessage = memoized;
 
 export const messageDescriptor = perMessage((name): MessageDescriptor => {
   const rows = defined(messageRows[name], `${name} is a message of the wire tables`);
