@@ -65,6 +65,8 @@ export type EdgeInput = Extract<
 export interface SizedCall {
   readonly call: scheduler.Call;
   readonly bytes: number;
+  /** Instead of the batch's. */
+  readonly streamId?: StreamId | undefined;
 }
 
 /** The JSON documents, by path. */

@@ -1,7 +1,7 @@
 /**
- * Merges the concurrent scheduler calls of one client into batches, because a request costs workerd
- * more than the call in it. Only calls with the same head merge, so they share address, credentials
- * and stream. Each gets the answer that it would have got alone, with the request id of its batch.
+ * Merges concurrent scheduler calls into batches, because a request costs workerd more than the
+ * call in it. Their heads may differ only in the stream, so they share address and credentials.
+ * Each gets the answer that it would have got alone, with the request id of its batch.
  */
 import type { IncomingMessage } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -12,7 +12,7 @@ import {
   pairAnswers,
 } from "../../worker/protocol/call-batch.ts";
 import { REQUEST_ID_HEADER } from "../../worker/protocol/trace.ts";
-import { Batcher } from "../../worker/std/batcher.ts";
+import { Batcher, distanceMs } from "../../worker/std/batcher.ts";
 import { endToEnd, withoutHeader } from "./front-door-head.ts";
 import type { Refusal } from "./front-door-refusal.ts";
 import type { Upstream } from "./front-door-upstream.ts";
@@ -21,8 +21,11 @@ import type { Upstream } from "./front-door-upstream.ts";
 const CALL_BYTES = 16 * 1024;
 const RETRY_MS = 25;
 const SCHEDULER_PATH = /^(?:\/c\/[a-z0-9-]+)?(?:\/master)?\/api\/v1\/scheduler$/;
+/** Any other would make the batch's list of streams too long or ambiguous. */
+const STREAM_ID = /^[\w-]{1,36}$/;
 
 export interface HeldCall {
+  readonly streamId: string;
   readonly body: Buffer;
   answer(status: number, headers: string[], body: string | Buffer): void;
   refuse(refusal: Refusal): void;
@@ -50,11 +53,15 @@ export function isForScheduler({ method, url = "" }: IncomingMessage): boolean {
   return method === "POST" && SCHEDULER_PATH.test(url);
 }
 
+export function streamIdOf({ headers }: IncomingMessage): string {
+  return String(headers["mesos-stream-id"] ?? "");
+}
+
 export function isShortCall(request: IncomingMessage): boolean {
   const { headers } = request;
   const type = headers["content-type"];
   return (
-    headers["mesos-stream-id"] !== undefined &&
+    STREAM_ID.test(streamIdOf(request)) &&
     (type === "application/json" || type === "application/x-protobuf") &&
     headers["message-content-type"] === undefined &&
     Number(headers["content-length"]) <= CALL_BYTES &&
@@ -71,7 +78,7 @@ export class CallMerger {
   }
 
   add(head: CallHead, call: HeldCall): void {
-    const headers = withoutHeader(head.headers, "content-length");
+    const headers = withoutHeader(head.headers, "content-length", "mesos-stream-id");
     const key = `${head.path}\n${headers.join("\n")}`;
     (this.#batchers.get(key) ?? this.#open(key, { ...head, headers })).add([call]);
   }
@@ -82,8 +89,10 @@ export class CallMerger {
       // workerd has one thread, so a second request would only wait there.
       inFlightMax: 1,
       send: async (calls, done) => {
-        const outcome = await this.#sendPatiently(head, calls);
-        answerEach(calls, outcome);
+        const waitMs = distanceMs(new Set(calls.map(({ streamId }) => streamId)).size);
+        const distance = waitMs > 0 ? sleep(waitMs) : undefined;
+        answerEach(calls, await this.#sendPatiently(head, calls));
+        await distance;
         done();
       },
       onIdle: () => this.#batchers.delete(key),
@@ -112,7 +121,9 @@ export class CallMerger {
     const body = alone?.body ?? batchBody(calls);
     const types = ["Content-Type", BATCH_TYPE, "Message-Content-Type", type];
     const typed = alone ? headers : withoutHeader(headers, "content-type").concat(types);
-    const rawHeaders = [...typed, "Content-Length", String(body.length)];
+    const ids = calls.map(({ streamId }) => streamId);
+    const streams = (new Set(ids).size > 1 ? ids : ids.slice(0, 1)).join();
+    const rawHeaders = [...typed, "Mesos-Stream-Id", streams, "Content-Length", `${body.length}`];
     const attempt = this.#options.upstream.open({ method: "POST", path, rawHeaders, isRetry });
     if (attempt === undefined) return "CONTROL_PLANE_AWAY";
     const { outgoing, wasUnseen } = attempt;

@@ -13,7 +13,13 @@ import type { ClientRequest, IncomingMessage, ServerResponse } from "node:http";
 import type { Readable } from "node:stream";
 import { createGzip, gzip } from "node:zlib";
 import { RequestBody } from "./front-door-body.ts";
-import { type CallMerger, type HeldCall, isForScheduler, isShortCall } from "./front-door-calls.ts";
+import {
+  type CallMerger,
+  type HeldCall,
+  isForScheduler,
+  isShortCall,
+  streamIdOf,
+} from "./front-door-calls.ts";
 import {
   endToEnd,
   headOf,
@@ -107,6 +113,7 @@ export class Exchange {
       const body = Buffer.concat(pieces);
       const call: HeldCall = {
         body,
+        streamId: streamIdOf(request),
         answer: (status, answerHeaders, text) => {
           response.writeHead(status, answerHeaders).end(text);
           this.#markAnswered();

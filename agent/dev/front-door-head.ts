@@ -22,7 +22,7 @@ export type RequestHead =
   | { readonly kind: "REFUSED"; readonly refusal: Refusal };
 
 /** RFC 9110 section 7.6.1 and what Node's parser or this proxy has dealt with already. */
-const HOP_BY_HOP = new Set([
+const HOP_BY_HOP = [
   "connection",
   "expect",
   "keep-alive",
@@ -32,7 +32,7 @@ const HOP_BY_HOP = new Set([
   "transfer-encoding",
   "upgrade",
   TICKET_HEADER.toLowerCase(),
-]);
+];
 
 /** Characters that Node's parser lets pass in a few places, and that its client throws on. */
 const NOT_IN_PATHS = /[^\x21-\xff]/;
@@ -51,7 +51,7 @@ export function headOf(request: IncomingMessage): RequestHead {
     return { kind: "REFUSED", refusal: "TARGET_MALFORMED" };
   }
   // The Worker trusts this header for the audit and to slow down failed logins.
-  const headers = withoutHeader(endToEnd(request.rawHeaders), "cf-connecting-ip");
+  const headers = withoutHeader(request.rawHeaders, ...HOP_BY_HOP, "cf-connecting-ip");
   const { remoteAddress = "unknown" } = request.socket;
   headers.push("CF-Connecting-IP", remoteAddress.replace(/^::ffff:/, ""));
   const hosts = valuesOf(headers, "host");
@@ -69,19 +69,17 @@ export function headOf(request: IncomingMessage): RequestHead {
 
 /** Drops hop-by-hop headers from a list of alternating names and values. */
 export function endToEnd(rawHeaders: readonly string[]): string[] {
-  const kept: string[] = [];
-  for (let at = 0; at + 1 < rawHeaders.length; at += 2) {
-    const name = rawHeaders[at];
-    const value = rawHeaders[at + 1];
-    if (name === undefined || value === undefined || HOP_BY_HOP.has(name.toLowerCase())) continue;
-    kept.push(name, value);
-  }
-  return kept;
+  return withoutHeader(rawHeaders, ...HOP_BY_HOP);
 }
 
-/** Drops the header `name` (lower case) from a list of alternating names and values. */
-export function withoutHeader(headers: readonly string[], name: string): string[] {
-  return headers.filter((_, at) => headers[at - (at % 2)]?.toLowerCase() !== name);
+/** Drops the headers with these `names` (lower case) from a list of alternating names and values. */
+export function withoutHeader(headers: readonly string[], ...names: readonly string[]): string[] {
+  const kept: string[] = [];
+  for (let at = 0; at + 1 < headers.length; at += 2) {
+    const name = headers[at] ?? "";
+    if (!names.includes(name.toLowerCase())) kept.push(name, headers[at + 1] ?? "");
+  }
+  return kept;
 }
 
 function valuesOf(headers: readonly string[], name: string): readonly string[] {

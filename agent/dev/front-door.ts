@@ -21,7 +21,7 @@
  *    oversized one gets its 4xx after the answers to those before it. Only a RecordIO body, which
  *    carries interactive input, has no time limit.
  * 9. Only a few pipelined requests are read ahead; the rest wait in the socket.
- * 10. Concurrent scheduler calls of one client reach workerd in batches.
+ * 10. Concurrent scheduler calls of one machine reach workerd in batches.
  *
  * It reads no message of Mesos.
  */

@@ -6,8 +6,9 @@ import { bodyOf, closeDoors, doorBefore, doorTo, unusedPort } from "./door.ts";
 
 afterEach(closeDoors);
 
-async function call(port: number, body: string, Authorization = "one"): Promise<string> {
-  const headers = { "Content-Type": "application/json", "Mesos-Stream-Id": "s", Authorization };
+async function call(port: number, body: string, own = {}): Promise<string> {
+  const usual = { "Content-Type": "application/json", "Mesos-Stream-Id": "s", Authorization: "1" };
+  const headers = { ...usual, ...own };
   const url = `http://127.0.0.1:${port}/api/v1/scheduler`;
   const answer = await fetch(url, { method: "POST", headers, body });
   return `${answer.status} ${answer.headers.get("Retry-After") ?? "-"} ${await answer.text()}`;
@@ -26,7 +27,7 @@ function nextRead(port: number): Promise<void> {
 }
 
 /** Calls "b" and "é" arrive while "a" is unanswered, and so does another caller's "x". */
-async function behindOneCall(answerBatch: (response: ServerResponse) => void) {
+async function behindOneCall(answerBatch: (response: ServerResponse) => void, lastStream = "s") {
   const seen: string[] = [];
   let release = (): void => {};
   const released = new Promise<void>((resolve) => {
@@ -34,7 +35,7 @@ async function behindOneCall(answerBatch: (response: ServerResponse) => void) {
   });
   const port = await doorBefore(async (request, response) => {
     const body = await bodyOf(request);
-    seen.push(body);
+    seen.push(`${request.headers["mesos-stream-id"]} ${body}`);
     if (request.headers["message-content-type"] === "application/json")
       return answerBatch(response);
     if (body === "a") await released;
@@ -43,10 +44,10 @@ async function behindOneCall(answerBatch: (response: ServerResponse) => void) {
   const calls: Promise<string>[] = [];
   for (const body of ["a", "b", "é"]) {
     const read = nextRead(port);
-    calls.push(call(port, body));
+    calls.push(call(port, body, body === "é" ? { "Mesos-Stream-Id": lastStream } : {}));
     await read;
   }
-  expect(await call(port, "x", "another")).toBe("202 - ");
+  expect(await call(port, "x", { Authorization: "2" })).toBe("202 - ");
   release();
   const answers = (await Promise.all(calls)).slice(1);
   return { answers, seen: seen.toSorted() };
@@ -58,9 +59,17 @@ test("calls with the same head share a request, and each gets its own answer", a
     { status: 429, headers: { "Retry-After": "3" }, body: "später" },
   ];
   expect(await behindOneCall((response) => response.end(JSON.stringify(listed)))).toEqual({
-    seen: ["1\nb2\né", "a", "x"],
+    seen: ["s 1\nb2\né", "s a", "s x"],
     answers: ["202 - ", "429 3 später"],
   });
+});
+
+test.each([
+  ["t", ["s a", "s x", "s,t 1\nb2\né"]],
+  ["t,u", ["s a", "s b", "s x", "t,u é"]],
+])("a batch lists its calls' streams if they are plain ids: %s", async (stream, seen) => {
+  const answerBatch = (response) => response.end('[{"status":202},{"status":202}]');
+  expect(await behindOneCall(answerBatch, stream)).toEqual({ seen, answers: ["202 - ", "202 - "] });
 });
 
 test.each<[string, number, (response: ServerResponse) => void]>([

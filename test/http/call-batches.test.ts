@@ -47,7 +47,7 @@ async function subscribed({ limits, announces = true, proxy }: Options = {}) {
   onTestFinished(async () => void (await events.return()));
   seen.requests = 0;
   const framework_id = { value: sdk.frameworkId ?? "" };
-  const post = async (body: string | Uint8Array, type = "application/json") =>
+  const post = async (body: string | Uint8Array, type = "application/json", ids = seen.streamId) =>
     site.edge.request(`${master}/api/v1/scheduler`, {
       method: "POST",
       body,
@@ -55,7 +55,7 @@ async function subscribed({ limits, announces = true, proxy }: Options = {}) {
         Authorization: `Bearer ${token}`,
         "Content-Type": "application/recordio",
         "Message-Content-Type": type,
-        "Mesos-Stream-Id": seen.streamId,
+        "Mesos-Stream-Id": ids,
       },
     });
   const record = (call: object): string => {
@@ -78,6 +78,16 @@ describe("a batch", () => {
       { status: 400, body: expect.stringMatching(/framework cannot be found/i) },
     ]);
     expect(seen.calls.map(({ type }) => type)).toEqual(["SUPPRESS", "TEARDOWN", "REVIVE"]);
+  });
+
+  test("may name a stream for each call, and one that is malformed shifts none", async () => {
+    const { post, record, seen } = await subscribed();
+    const body = `1\n{${record(REVIVE).repeat(2)}`;
+    const statuses = async (...ids) => statusesIn(await post(body, undefined, ids.join()));
+    const live = seen.streamId;
+    expect(await statuses(live, "old", live)).toEqual([400, 400, 202]);
+    expect(await statuses("old", live, "old")).toEqual([400, 202, 400]);
+    expect(await statuses(live, live)).toEqual([400, 400, 400]);
   });
 
   test("may be protobuf or empty, but cannot subscribe", async () => {

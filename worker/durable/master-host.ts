@@ -160,10 +160,10 @@ export class MasterHost implements Served<MasterRpc> {
 
   applyCalls(
     claimed: Principal,
-    streamId: StreamId | undefined,
+    batchStreamId: StreamId | undefined,
     calls: readonly SizedCall[],
   ): Promise<readonly Applied[]> {
-    return this.#arrivals.all(calls, ({ call, bytes }) =>
+    return this.#arrivals.all(calls, ({ call, bytes, streamId = batchStreamId }) =>
       this.#apply({ ...claimed, bytes }, { type: "SCHEDULER_CALL", streamId, call }),
     );
   }

@@ -95,9 +95,13 @@ async function serveBatch(context: EdgeContext, request: ApiRequest): Promise<An
     if (!call.ok) return call;
     return checkCall({ message: call.value, body, encoding: type.value }, request, principal);
   });
-  const calls = checked.filter((call) => call.ok).map(({ value }) => value);
+  const streamIds = streamIdsOf(request, checked.length);
+  const calls = checked.flatMap((call, at) =>
+    call.ok ? [{ ...call.value, streamId: streamIds?.[at] }] : [],
+  );
   const { master } = context.get("cluster");
-  const applied = await master.applyCalls(principal, streamIdOf(request), calls);
+  const shared = streamIds ? undefined : streamIdOf(request);
+  const applied = await master.applyCalls(principal, shared, calls);
   let next = 0;
   const answers = checked.map((call) =>
     call.ok ? appliedAnswer(defined(applied[next++], "each call is answered")) : call.error,
@@ -125,4 +129,10 @@ function recordsIn(body: Uint8Array): Checked<readonly Uint8Array[]> {
 function streamIdOf(request: ApiRequest): StreamId | undefined {
   // Any text will do: the master compares it with the id of the live stream.
   return request.header("mesos-stream-id") as StreamId | undefined;
+}
+
+/** Undefined unless the header lists a stream for each of several calls. */
+function streamIdsOf(request: ApiRequest, count: number): readonly StreamId[] | undefined {
+  const ids = streamIdOf(request)?.split(",") ?? [];
+  return count > 1 && ids.length === count ? (ids as StreamId[]) : undefined;
 }
