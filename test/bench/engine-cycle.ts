@@ -39,6 +39,7 @@ export class EngineCycle {
 
   constructor({ state }: BenchCluster) {
     this.#engine = allocationOf(state).engine();
+    this.#engine.agents.settleAll();
     this.#clientCount = state.tables.framework.size;
     this.#allAgents = [...allocationOf(state).agents.slots()];
     this.#ranges = this.#engine.agents.ranges.slice();

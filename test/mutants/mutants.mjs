@@ -453,8 +453,8 @@ export const mutants = [
   {
     name: "an agent keeps the capabilities it came with",
     file: inAllocator("agent-table.ts"),
-    from: "this.mismatches[slot] =",
-    to: "if (before === undefined) this.mismatches[slot] =",
+    from: "this.#rows[slot] = row;\n    this.#clear(slot);\n   ",
+    to: "const isNew = !this.#rows[slot];\nthis.#rows[slot] = row;\nthis.#clear(slot);\nif (isNew)",
   },
   {
     name: "a client that comes back has refused nothing",

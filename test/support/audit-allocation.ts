@@ -31,6 +31,7 @@ export function auditAllocation(state: MasterState): readonly string[] {
 
 function factsOf(allocation: Allocation): ReadonlySet<string> {
   const engine = allocation.engine();
+  engine.agents.settleAll();
   return new Set([...agentFacts(engine), ...clientFacts(engine), ...quotaFacts(allocation)]);
 }
 

@@ -164,7 +164,7 @@ test("a role lacks its guarantee until it has it, and again when it has given so
   const web = { guarantees: { cpus: 1_000 }, limits: {} };
   const ledger = new QuotaLedger(
     [{ seq: 1, name: "web", quota: web }],
-    new AgentTable({}, () => []),
+    new AgentTable({}),
   );
   const cpus = [{ name: "cpus", reservations: [], kind: "SCALAR", thousandths: 1_000 }] as const;
   expect([ledger.hasUnmetGuarantees(), ledger.lacksGuarantee("web/api")]).toEqual([true, true]);
@@ -178,7 +178,7 @@ test("the first stage needs a kind that is lacking, and leaves out an ancestor's
   const web = { guarantees: { cpus: 1_000 }, limits: {} };
   const ledger = new QuotaLedger(
     [{ seq: 1, name: "web", quota: web }],
-    new AgentTable({}, () => []),
+    new AgentTable({}),
   );
   const cpus = { name: "cpus", reservations: [], kind: "SCALAR", thousandths: 1_000 } as const;
   const mem = { ...cpus, name: "mem" };

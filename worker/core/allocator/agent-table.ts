@@ -1,8 +1,9 @@
 /**
  * Gives each agent a small number, its slot, and keeps its free resources in arrays by slot.
- * A change only marks the agent and `settle` recomputes it, because a launch changes it twice.
+ * A change only marks the agent, because a launch changes it twice. Call `settle` before reading.
  */
 import type { AgentId } from "../../protocol/ids.ts";
+import { isEmpty, NO_RESOURCES } from "../../resources/algebra.ts";
 import { isIndivisible } from "../../resources/compare.ts";
 import { isMetered } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
@@ -21,13 +22,6 @@ export const NO_RANGES = 0;
 /** Forgetting the ids only makes the engine look up some filters once more. */
 const RANGE_IDS_MAX = 100_000;
 
-/** A row, with what follows from its total. */
-interface Entry {
-  readonly row: AgentRow;
-  readonly isPlain: boolean;
-  readonly ranges: number;
-}
-
 export class AgentTable {
   readonly kinds = new Kinds();
   /** Free scalars that are neither reserved nor revocable; none on an agent out of service. */
@@ -38,11 +32,19 @@ export class AgentTable {
   /** An id for the free ranges and sets: equal ids mean equal contents. */
   ranges = new Int32Array(16);
   readonly #master: MasterDomain;
-  readonly #heldOf: (id: AgentId) => Resources;
   readonly #numbers = new Slots();
   #slots = new Map<AgentId, number>();
-  readonly #entries: (Entry | undefined)[] = [];
-  readonly #stale = new Set<number>();
+  /** Saves a look-up when an offer for this slot comes back as a Change. */
+  #latest = 0;
+  readonly #rows: (AgentRow | undefined)[] = [];
+  readonly #held: Resources[] = [];
+  /** Within a turn, rows may hold resources of an agent that is not in the table. */
+  readonly #heldWithoutSlot = new Map<AgentId, Resources>();
+  /** What follows from each agent's total. */
+  #isPlain = new Uint8Array(16);
+  #allRanges = new Int32Array(16);
+  #isStale = new Uint8Array(16);
+  #staleCount = 0;
   /** The sum of `free`, by kind. */
   readonly #totalFree: number[] = [];
   readonly #rangeIds = new Map<string, number>();
@@ -50,9 +52,8 @@ export class AgentTable {
   #lastSeq = -1;
   #isInOrder = true;
 
-  constructor(master: MasterDomain, heldOf: (id: AgentId) => Resources) {
+  constructor(master: MasterDomain) {
     this.#master = master;
-    this.#heldOf = heldOf;
   }
 
   /** All slots in use are below this. */
@@ -61,11 +62,26 @@ export class AgentTable {
   }
 
   slotOf(id: AgentId): number | undefined {
-    return this.#slots.get(id);
+    return this.#rows[this.#latest]?.id === id ? this.#latest : this.#slots.get(id);
   }
 
   rowAt(slot: number): AgentRow {
-    return defined(this.#entries[slot], "the slot has an agent").row;
+    this.#latest = slot;
+    return defined(this.#rows[slot], "the slot has an agent");
+  }
+
+  held(id: AgentId): Resources {
+    const slot = this.slotOf(id);
+    return (slot === undefined ? this.#heldWithoutSlot.get(id) : this.#held[slot]) ?? NO_RESOURCES;
+  }
+
+  setHeld(id: AgentId, held: Resources): void {
+    const slot = this.slotOf(id);
+    if (slot !== undefined) {
+      this.#held[slot] = isEmpty(held) ? NO_RESOURCES : held;
+      this.#setStale(slot, 1);
+    } else if (isEmpty(held)) this.#heldWithoutSlot.delete(id);
+    else this.#heldWithoutSlot.set(id, held);
   }
 
   /** In creation order, even after what-if has removed and restored an agent. */
@@ -79,42 +95,47 @@ export class AgentTable {
   }
 
   totalFree(kind: number): number {
-    this.settle();
+    this.settleAll();
     return this.#totalFree[kind] ?? 0;
   }
 
   /** Adds or updates the agent, and returns its slot. */
   put(row: AgentRow): number {
     const slot = this.#slots.get(row.id) ?? this.#add(row);
-    const before = this.#entries[slot];
-    const isSame = before?.row.total === row.total;
-    this.#entries[slot] = {
-      row,
-      isPlain: isSame ? before.isPlain : isPlain(row.total, this.kinds),
-      ranges: isSame ? before.ranges : this.#rangeIdOf(row.total),
-    };
+    if (this.#rows[slot]?.total !== row.total) {
+      this.#isPlain[slot] = Number(isPlain(row.total, this.kinds));
+      this.#allRanges[slot] = this.#rangeIdOf(row.total);
+    }
+    this.#rows[slot] = row;
     this.#clear(slot);
     this.mismatches[slot] = mismatchBits((each) => each.agent(row, this.#master));
-    this.#stale.add(slot);
+    this.#setStale(slot, 1);
     return slot;
   }
 
   remove(slot: number): void {
-    this.#slots.delete(this.rowAt(slot).id);
-    this.#entries[slot] = undefined;
-    this.#stale.delete(slot);
+    const { id } = this.rowAt(slot);
+    const held = this.held(id);
+    this.#slots.delete(id);
+    this.#rows[slot] = undefined;
+    this.#held[slot] = NO_RESOURCES;
+    this.setHeld(id, held);
+    this.#setStale(slot, 0);
     this.#clear(slot);
     this.#numbers.giveBack(slot);
   }
 
-  markStale(slot: number): void {
-    this.#stale.add(slot);
+  settle(slot: number): void {
+    if (this.#isStale[slot] !== 1) return;
+    this.#setStale(slot, 0);
+    this.#refresh(slot);
   }
 
-  settle(): void {
-    if (this.#stale.size === 0) return;
-    for (const slot of this.#stale) this.#refresh(slot);
-    this.#stale.clear();
+  settleAll(): void {
+    for (let slot = 0; this.#staleCount > 0; slot++) {
+      slot = this.#isStale.indexOf(1, slot);
+      this.settle(slot);
+    }
   }
 
   /** See `Engine.transfer`. */
@@ -133,11 +154,21 @@ export class AgentTable {
     this.mode = withRoom(this.mode, slot + 1);
     this.mismatches = withRoom(this.mismatches, slot + 1);
     this.ranges = withRoom(this.ranges, slot + 1);
+    this.#isPlain = withRoom(this.#isPlain, slot + 1);
+    this.#allRanges = withRoom(this.#allRanges, slot + 1);
+    this.#isStale = withRoom(this.#isStale, slot + 1);
     this.free.reserve(slot);
+    this.#held[slot] = this.held(row.id);
+    this.#heldWithoutSlot.delete(row.id);
     this.#slots.set(row.id, slot);
     if (row.seq < this.#lastSeq) this.#isInOrder = false;
     this.#lastSeq = Math.max(this.#lastSeq, row.seq);
     return slot;
+  }
+
+  #setStale(slot: number, isStale: 0 | 1): void {
+    this.#staleCount += isStale - (this.#isStale[slot] ?? 0);
+    this.#isStale[slot] = isStale;
   }
 
   #clear(slot: number): void {
@@ -147,12 +178,12 @@ export class AgentTable {
   }
 
   #refresh(slot: number): void {
-    const entry = defined(this.#entries[slot], "a stale slot has an agent");
-    if (!isInService(entry.row)) return;
-    const { id, total } = entry.row;
-    const held = this.#heldOf(id);
-    if (entry.isPlain && (held.length === 0 || held === total)) {
-      this.#setWhole(slot, entry, held.length === 0 ? "FREE" : "HELD");
+    const row = this.rowAt(slot);
+    if (!isInService(row)) return;
+    const { total } = row;
+    const held = this.#held[slot] ?? NO_RESOURCES;
+    if (this.#isPlain[slot] && (held.length === 0 || held === total)) {
+      this.#setWhole(slot, total, held.length === 0 ? "FREE" : "HELD");
       return;
     }
     const sums = new Map<number, number>();
@@ -162,14 +193,16 @@ export class AgentTable {
     this.mode[slot] = Mode.NONE;
     this.ranges[slot] = NO_RANGES;
     if (!covers(total, held)) return;
-    this.mode[slot] = entry.isPlain ? Mode.BY_ENGINE : Mode.BY_RULES;
+    this.mode[slot] = this.#isPlain[slot] ? Mode.BY_ENGINE : Mode.BY_RULES;
     const holdsRanges = held.some(({ kind }) => kind !== "SCALAR");
-    this.ranges[slot] = holdsRanges ? this.#rangeIdOf(leftOf(total, held)) : entry.ranges;
+    this.ranges[slot] = holdsRanges
+      ? this.#rangeIdOf(leftOf(total, held))
+      : (this.#allRanges[slot] ?? NO_RANGES);
   }
 
   /** Saves time only: an idle agent goes back and forth between these two. */
-  #setWhole(slot: number, { row, ranges }: Entry, use: "FREE" | "HELD"): void {
-    for (const resource of row.total) {
+  #setWhole(slot: number, total: Resources, use: "FREE" | "HELD"): void {
+    for (const resource of total) {
       if (!isMetered(resource) || resource.kind !== "SCALAR") continue;
       this.#setFree(
         slot,
@@ -178,7 +211,7 @@ export class AgentTable {
       );
     }
     this.mode[slot] = Mode.BY_ENGINE;
-    this.ranges[slot] = use === "FREE" ? ranges : NO_RANGES;
+    this.ranges[slot] = use === "FREE" ? (this.#allRanges[slot] ?? NO_RANGES) : NO_RANGES;
   }
 
   #sumUp(sums: Map<number, number>, resources: Resources, sign: 1 | -1): void {

@@ -157,7 +157,7 @@ class TurnOfferMaker implements OfferMaker {
     made.push(offerToSend(this.#turn.state, offer, framework, row));
     this.#offers.set(frameworkId, made);
     this.#lastFree = undefined;
-    agents.settle();
+    agents.settle(agent);
   }
 
   /** Cached, because many clients in a row are asked about the same agent. */

@@ -3,7 +3,7 @@
  * the sorter, the quota ledger and the engine. Nothing here is stored; a restart rebuilds it.
  */
 import type { AgentId } from "../../protocol/ids.ts";
-import { add, isEmpty, NO_RESOURCES, subtract } from "../../resources/algebra.ts";
+import { add, isEmpty, subtract } from "../../resources/algebra.ts";
 import { addQuantities, quantitiesOf, subtractQuantities } from "../../resources/quantities.ts";
 import type { Quantities, Resources } from "../../resources/resource.ts";
 import { covers, leftOf } from "../../resources/shared.ts";
@@ -38,7 +38,6 @@ export class Allocation implements Allocator {
   readonly queue: AgentQueue;
   readonly #tables: Tables;
   readonly #filters: Filters;
-  readonly #held = new Map<AgentId, Resources>();
   #isAllQueued = false;
   #total: Quantities = {};
   #engine: Engine | undefined;
@@ -48,12 +47,12 @@ export class Allocation implements Allocator {
   constructor(tables: Tables, filters: Filters, settings: MasterSettings) {
     this.#tables = tables;
     this.#filters = filters;
-    this.agents = new AgentTable(settings, (id) => this.held(id));
+    this.agents = new AgentTable(settings);
     this.queue = new AgentQueue(settings.maxOffersPerFramework);
   }
 
   held(agentId: AgentId): Resources {
-    return this.#held.get(agentId) ?? NO_RESOURCES;
+    return this.agents.held(agentId);
   }
 
   free(agent: AgentRow): Resources | undefined {
@@ -96,10 +95,9 @@ export class Allocation implements Allocator {
     return quota;
   }
 
-  /** Up to date with the rows. Built on first use, when the cluster's row names the policy. */
+  /** Built on first use, when the cluster's row names the policy. */
   engine(): Engine {
     this.#engine ??= this.#buildEngine();
-    this.agents.settle();
     this.#engine.setQuota(this.quota());
     return this.#engine;
   }
@@ -143,17 +141,14 @@ export class Allocation implements Allocator {
 
   #count(table: string, holder: Holder, sign: 1 | -1): void {
     const { agentId, frameworkId, role, resources } = holder;
-    const held = (sign > 0 ? add : subtract)(this.held(agentId), resources);
-    if (isEmpty(held)) this.#held.delete(agentId);
-    else this.#held.set(agentId, held);
+    this.agents.setHeld(agentId, (sign > 0 ? add : subtract)(this.held(agentId), resources));
     this.#engine?.sorter.count(holder, sign);
     this.#quota?.countHeld(role, resources, sign);
     if (table === "offer") this.queue.countOffer(frameworkId, sign);
-    if (sign < 0) this.queue.noteFreed();
+    if (sign > 0) return;
+    this.queue.noteFreed();
     const slot = this.agents.slotOf(agentId);
-    if (slot === undefined) return;
-    this.agents.markStale(slot);
-    if (sign < 0) this.queue.add(slot);
+    if (slot !== undefined) this.queue.add(slot);
   }
 
   #followAgent(before: AgentRow | undefined, after: AgentRow | undefined): void {

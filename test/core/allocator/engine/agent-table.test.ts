@@ -30,8 +30,8 @@ test("an agent that is taken out and put back has its old place", () => {
 /** How the engine looks at the only agent. */
 function lookAt(world: World): number | undefined {
   const allocation = allocationOf(world.host.state);
-  allocation.engine();
   const [slot = 0] = allocation.agents.slots();
+  allocation.agents.settle(slot);
   return allocation.agents.mode[slot];
 }
 
@@ -82,9 +82,10 @@ function agentRow(): AgentRow {
 
 /** What the engine knows of the agent with this total, of which so much is held. */
 function known(facts: Partial<AgentRow>, held: Resources = []): AgentTable {
-  const slots = new AgentTable({}, () => held);
-  slots.put({ ...agentRow(), ...facts });
-  slots.settle();
+  const slots = new AgentTable({});
+  const row = { ...agentRow(), ...facts };
+  slots.setHeld(row.id, held);
+  slots.settle(slots.put(row));
   return slots;
 }
 
@@ -123,6 +124,16 @@ test("what an agent had that is gone counts for nothing, nor for the next one in
   slots.remove(0);
   expect([slots.totalFree(cpus), slots.free.isZero(0)]).toEqual([0, true]);
   expect(slots.put({ ...row, id: "S9" as AgentId, total: [] })).toBe(0);
-  slots.settle();
+  slots.settle(0);
   expect([slots.totalFree(cpus), slots.mode[0]]).toEqual([0, Mode.BY_ENGINE]);
+});
+
+test("what is held of an agent stays with its id while it has no slot, and not with the slot", () => {
+  const slots = known({ total: [CPUS] }, [CPUS]);
+  const row = slots.rowAt(0);
+  slots.remove(0);
+  slots.put({ ...row, id: "S9" as AgentId });
+  expect([slots.held(row.id), slots.held("S9" as AgentId)]).toEqual([[CPUS], []]);
+  slots.put(row);
+  expect(slots.totalFree(slots.kinds.numberOf("cpus"))).toBe(4_000);
 });

@@ -51,8 +51,9 @@ interface Batch {
   readonly random: Prng;
 }
 
-/** From this many agents on, it pays to sort out the hopeless ones first. */
+/** It pays to sort out the hopeless agents first if a batch has so many, and such a share of all. */
 const SIFTED_AT_LEAST = 64;
+const SIFTED_SHARE = 1 / 8;
 /** What looking up a client's filters costs, in steps of the budget. */
 const FILTER_WORK = 20;
 /** Joins the `minimumBits` of the second stage: a client with its own minimum may take less. */
@@ -162,8 +163,8 @@ export class Engine {
    * Goes in slot order, which suits the processor's cache better than the batch's random order.
    */
   #findHopeless(batch: Batch): Uint8Array | undefined {
-    if (batch.agents.length < SIFTED_AT_LEAST) return undefined;
     const { end } = this.agents;
+    if (batch.agents.length < Math.max(SIFTED_AT_LEAST, SIFTED_SHARE * end)) return undefined;
     batch.budget.work -= end >> 6;
     const marks = withRoom(this.#hopeless, end).fill(0);
     this.#hopeless = marks;
@@ -175,6 +176,7 @@ export class Engine {
   }
 
   #isHopeless(agent: number, batch: Batch): boolean {
+    this.agents.settle(agent);
     const mode = this.agents.mode[agent];
     if (mode !== Mode.BY_ENGINE) return mode === Mode.NONE;
     if (this.#quota !== undefined) return this.#clientsFor(agent, "REST", batch) === undefined;
@@ -193,10 +195,12 @@ export class Engine {
   #allocate(agent: number, stage: QuotaStage, batch: Batch): boolean {
     const { maker, budget } = batch;
     budget.work--;
+    this.agents.settle(agent);
     const mode = this.agents.mode[agent];
     if (mode === Mode.BY_RULES) maker.allocateAgent(agent, stage);
     if (mode !== Mode.BY_ENGINE) return true;
     let among = this.#clientsFor(agent, stage, batch);
+    if (among === undefined) return true;
     const walk = this.#walk;
     const before = walk.steps;
     const roleBits = this.#quota === undefined ? undefined : this.#roleBits[stage];
