@@ -98,7 +98,9 @@ export class Siblings {
     if (at === this.count || (columns.active[node] ?? 0) === 0) return false;
     measure(node);
     if (at > 0 && compare(columns, node, ordered[at - 1] ?? 0) < 0) return false;
-    let [low, high] = [at, this.count - 1];
+    let high = this.count - 1;
+    // Among clients that take turns, the one just served becomes the last.
+    let low = compare(columns, ordered[high] ?? 0, node) < 0 ? high : at;
     while (low < high) {
       const middle = (low + high + 1) >> 1;
       if (compare(columns, ordered[middle] ?? 0, node) < 0) low = middle;
