@@ -15,7 +15,7 @@ import { REQUEST_ID_HEADER } from "../../worker/protocol/trace.ts";
 import { Batcher, distanceMs } from "../../worker/std/batcher.ts";
 import { endToEnd, withoutHeader } from "./front-door-head.ts";
 import type { Refusal } from "./front-door-refusal.ts";
-import type { Upstream } from "./front-door-upstream.ts";
+import type { UpstreamOptions } from "./front-door-upstream.ts";
 
 /** A waiting call is held in memory, one for each connection. */
 const CALL_BYTES = 16 * 1024;
@@ -29,11 +29,6 @@ export interface HeldCall {
   readonly body: Buffer;
   answer(status: number, headers: string[], body: string | Buffer): void;
   refuse(refusal: Refusal): void;
-}
-
-interface Options {
-  readonly upstream: Upstream;
-  readonly unavailableWaitMs: number;
 }
 
 interface WholeAnswer {
@@ -70,10 +65,10 @@ export function isShortCall(request: IncomingMessage): boolean {
 }
 
 export class CallMerger {
-  readonly #options: Options;
+  readonly #options: UpstreamOptions;
   readonly #batchers = new Map<string, Batcher<HeldCall>>();
 
-  constructor(options: Options) {
+  constructor(options: UpstreamOptions) {
     this.#options = options;
   }
 

@@ -29,7 +29,7 @@ import {
 } from "./front-door-head.ts";
 import { RecordChunks } from "./front-door-records.ts";
 import { type Refusal, refuse } from "./front-door-refusal.ts";
-import type { Attempt, Upstream } from "./front-door-upstream.ts";
+import type { Attempt, UpstreamOptions } from "./front-door-upstream.ts";
 
 const RETRY_FIRST_MS = 10;
 const RETRY_MAX_MS = 100;
@@ -357,14 +357,11 @@ function reset(outgoing: ClientRequest): void {
   outgoing.destroy();
 }
 
-export interface FrontDoorOptions {
-  readonly upstream: Upstream;
+export interface FrontDoorOptions extends UpstreamOptions {
   /** Bytes of one request's body. */
   readonly maxRequestBytes: number;
   /** Bytes of one record that is put together into one chunk; larger ones pass in pieces. */
   readonly maxRecordBytes: number;
-  /** How long a request waits for a workerd that does not accept connections: ms. */
-  readonly unavailableWaitMs: number;
   /** From the first byte of a request to the end of its head: ms. */
   readonly headTimeoutMs: number;
   /** From the first byte of a request to the last one of its body: ms. */

@@ -1,11 +1,22 @@
-/** Passes the agents' WebSockets through the front door. */
+/**
+ * Passes the agents' WebSockets through the front door. After a restart of workerd all agents come
+ * at once. They wait here in line, so that they neither retry nor hold up other requests.
+ */
+import { once } from "node:events";
 import { IncomingMessage } from "node:http";
 import { connect, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Batcher } from "../../worker/std/batcher.ts";
 import { headOf } from "./front-door-head.ts";
 import { refuseUpgrade } from "./front-door-refusal.ts";
+import type { UpstreamOptions } from "./front-door-upstream.ts";
 
 const SOCKET_PATH = /\/agent-link\/v1\/relay\/[^/]+\/socket$/;
+const UPGRADES_AT_ONCE = 32;
+/** One that takes longer no longer counts, so that stalled clients cannot block the line. */
+const SLOW_UPGRADE_MS = 1_000;
+const RETRY_MS = 50;
 
 /**
  * Once a server listens for upgrades, Node hands it every request with that header, such as the
@@ -21,34 +32,78 @@ export class DoorRequest extends IncomingMessage {
   set upgrade(_byParser: boolean) {}
 }
 
-/** `port`: workerd's. Nothing but the checked head reaches it before it has agreed. */
-export function openTunnel(
-  request: IncomingMessage,
-  client: Duplex,
-  port: number | undefined,
-): void {
-  client.on("error", ignore);
-  const head = headOf(request);
-  if (head.kind === "REFUSED" || port === undefined) {
-    refuseUpgrade(client, head.kind === "REFUSED" ? head.refusal : "CONTROL_PLANE_AWAY");
-    return;
-  }
-  const headers = [...head.headers, "Connection", "Upgrade", "Upgrade", "websocket"];
-  const fields = headers.map((text, at) => (at % 2 === 0 ? `${text}: ` : `${text}\r\n`));
-  const workerd = connect({ host: "127.0.0.1", port, noDelay: true });
-  workerd.write(`GET ${head.path} HTTP/1.1\r\n${fields.join("")}\r\n`, "latin1");
-  join(client, workerd);
+interface Upgrade {
+  readonly client: Duplex;
+  /** Nothing else reaches workerd before it has agreed. */
+  readonly head: string;
+  /** Until then it waits for a workerd that is away. */
+  readonly deadlineMs: number;
 }
 
-function join(client: Duplex, workerd: Socket): void {
-  workerd.on("error", ignore);
+export class Tunnels {
+  readonly #options: UpstreamOptions;
+  readonly #queue = new Batcher<Upgrade>({
+    inFlightMax: UPGRADES_AT_ONCE,
+    itemsMax: 1,
+    send: (upgrades, done) => void Promise.all(upgrades.map((one) => this.#pass(one))).then(done),
+  });
+
+  constructor(options: UpstreamOptions) {
+    this.#options = options;
+  }
+
+  open(request: IncomingMessage, client: Duplex): void {
+    client.on("error", ignore);
+    const checked = headOf(request);
+    if (checked.kind === "REFUSED") {
+      refuseUpgrade(client, checked.refusal);
+      return;
+    }
+    const headers = [...checked.headers, "Connection", "Upgrade", "Upgrade", "websocket"];
+    const fields = headers.map((text, at) => (at % 2 === 0 ? `${text}: ` : `${text}\r\n`));
+    const head = `GET ${checked.path} HTTP/1.1\r\n${fields.join("")}\r\n`;
+    const deadlineMs = performance.now() + this.#options.unavailableWaitMs;
+    this.#queue.add([{ client, head, deadlineMs }]);
+  }
+
+  /** Resolves when the next upgrade may begin. */
+  async #pass({ client, head, deadlineMs }: Upgrade): Promise<void> {
+    let workerd = await this.#connect();
+    while (workerd === undefined && performance.now() + RETRY_MS < deadlineMs)
+      workerd = await sleep(RETRY_MS).then(() => this.#connect());
+    if (workerd === undefined || client.destroyed) {
+      workerd?.destroy();
+      refuseUpgrade(client, "CONTROL_PLANE_AWAY");
+      return;
+    }
+    workerd.write(head, "latin1");
+    await new Promise<void>((resolve) => {
+      const timer = setTimeout(resolve, SLOW_UPGRADE_MS);
+      join(client, workerd, () => resolve(clearTimeout(timer)));
+    });
+  }
+
+  async #connect(): Promise<Socket | undefined> {
+    const { port } = this.#options.upstream;
+    if (port === undefined) return undefined;
+    const workerd = connect({ host: "127.0.0.1", port, noDelay: true }).on("error", ignore);
+    return await once(workerd, "connect").then(
+      () => workerd,
+      () => undefined,
+    );
+  }
+}
+
+function join(client: Duplex, workerd: Socket, onAnswer: () => void): void {
   client.on("close", () => workerd.destroy());
   workerd.on("close", () => {
+    onAnswer();
     if (workerd.bytesRead === 0) refuseUpgrade(client, "CONTROL_PLANE_AWAY");
     else client.end(() => client.destroy());
   });
   // workerd writes the head of its answer in one piece.
   workerd.once("data", (piece: Buffer) => {
+    onAnswer();
     const text = piece.toString("latin1");
     const isAgreed = text.startsWith("HTTP/1.1 101 ");
     client.write(isAgreed ? text : text.replace("\r\n", "\r\nConnection: close\r\n"), "latin1");

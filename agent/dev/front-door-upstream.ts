@@ -49,6 +49,12 @@ export interface Upstream {
   close(): void;
 }
 
+export interface UpstreamOptions {
+  readonly upstream: Upstream;
+  /** How long a request waits for a workerd that does not accept connections: ms. */
+  readonly unavailableWaitMs: number;
+}
+
 /** The response header, and its value, that identify a stream to the Worker. */
 export interface StreamName {
   readonly header: "Mesos-Stream-Id" | "Rimrock-Call-Name";

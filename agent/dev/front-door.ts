@@ -31,7 +31,7 @@ import type { Duplex } from "node:stream";
 import { CallMerger } from "./front-door-calls.ts";
 import { Exchange, type FrontDoorOptions, isEndless } from "./front-door-exchange.ts";
 import { endConnection, refuse, refuseTunnel, TOO_SLOW } from "./front-door-refusal.ts";
-import { DoorRequest, openTunnel } from "./front-door-tunnel.ts";
+import { DoorRequest, Tunnels } from "./front-door-tunnel.ts";
 
 /** How often to check for requests that have timed out. */
 const TIMEOUT_GRAIN_MS = 5_000;
@@ -60,6 +60,7 @@ export function createFrontDoor(options: FrontDoorOptions): Server {
   // The size limit already bounds the headers; Node would silently drop those over a count.
   server.maxHeadersCount = 0;
   const merger = new CallMerger(options);
+  const tunnels = new Tunnels(options);
   const lanes = new WeakMap<Duplex, Lane>();
   server.on("connection", (socket) => lanes.set(socket, openLane(socket, options)));
   const accept = (request: IncomingMessage, response: ServerResponse): void => {
@@ -77,7 +78,7 @@ export function createFrontDoor(options: FrontDoorOptions): Server {
   server.on("checkExpectation", (_request, response) =>
     refuse(response, "EXPECTATION_UNKNOWN", options.lingerMs),
   );
-  server.on("upgrade", (request, socket) => openTunnel(request, socket, options.upstream.port));
+  server.on("upgrade", (request, socket) => tunnels.open(request, socket));
   server.on("connect", (_request, socket) => refuseTunnel(socket));
   server.on("clientError", (error: NodeJS.ErrnoException, socket) => {
     // Node applies the header timeout once to a connection that has sent nothing, but some clients

@@ -45,3 +45,29 @@ test("a refused upgrade gets its answer, and other upgrades are plain requests",
   expect(await upgrade(port, PATH, { Origin: "https://page.example" })).toMatch(/^403 /);
   expect(await upgrade(await doorTo(await unusedPort()), PATH)).toMatch(/^503 /);
 });
+
+test("upgrades wait for a workerd that is away", async () => {
+  const upstreamPort = await unusedPort();
+  const port = await doorTo(upstreamPort, { unavailableWaitMs: 60_000 });
+  const answers = Array.from({ length: 100 }, () => upgrade(port, PATH));
+  await upgrade(port, PATH, { Origin: "https://page.example" });
+  await listen(
+    standIn((_, response) => response.writeHead(401).end("back")),
+    upstreamPort,
+  );
+  expect(new Set(await Promise.all(answers))).toEqual(new Set(["401 back"]));
+});
+
+test("plain requests overtake the upgrades in line, and stalled ones do not block it", async () => {
+  const held = [];
+  let heldAtPlain = 70;
+  const port = await doorBefore(({ headers }, response) => {
+    if (headers.upgrade === undefined) {
+      heldAtPlain = held.length;
+      response.end();
+    } else if (held.push(response) === 1) get({ host: "127.0.0.1", port, agent: false });
+    else if (held.length === 70) for (const each of held) each.writeHead(401).end();
+  });
+  await Promise.all(Array.from({ length: 70 }, () => upgrade(port, PATH)));
+  expect(heldAtPlain).toBeLessThan(70);
+});
