@@ -84,7 +84,9 @@ export class CallBatches {
 
   #sendBatch({ path, headers }: Post, calls: readonly WaitingCall[]): Promise<void> {
     const types = { "Content-Type": BATCH_TYPE, "Message-Content-Type": "application/json" };
-    const init = { method: "POST", headers: { ...headers, ...types }, body: batchBody(calls) };
+    // Compressing the short answer would take longer than sending it.
+    const all = { ...headers, ...types, "Accept-Encoding": "identity" };
+    const init = { method: "POST", headers: all, body: batchBody(calls) };
     return this.#client.exchange(path, init, async (response) => {
       const answered = pairAnswers(calls, await response.text());
       if (answered === undefined) {
