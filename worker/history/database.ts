@@ -1,5 +1,4 @@
 /** What the master and the edge need of the history's database. No method rejects. */
-import type { ClusterEvent } from "../protocol/records/events.ts";
 import type { HistoryEvent, HistoryQuery } from "../protocol/records/history.ts";
 import type { Time } from "../protocol/records/records.ts";
 import type { StoredUsage, UsageQuery } from "../protocol/records/usage.ts";
@@ -10,8 +9,8 @@ import type { HistoryTimes } from "./settings.ts";
 export type Outcome<T> = Promise<Result<T, string>>;
 
 export interface HistoryDatabase {
-  /** Stores all events or none. An event that is already there changes nothing. */
-  append(cluster: string, events: readonly ClusterEvent[]): Outcome<void>;
+  /** Stores all events, given as JSON, or none. One that is already there changes nothing. */
+  append(cluster: string, events: readonly string[]): Outcome<void>;
   candidates(cluster: string, query: HistoryQuery): Outcome<Candidates>;
   usage(cluster: string, query: UsageQuery): Outcome<StoredUsage>;
   /** Deletes a slice of the older rows of all clusters, deleted ones too. Returns their number. */

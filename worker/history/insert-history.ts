@@ -12,14 +12,23 @@ import { defined } from "../std/assert.ts";
 import { history } from "./schema.ts";
 import { keyOf, storableJson } from "./values.ts";
 
-export function insertHistory(cluster: string, events: readonly HistoryEvent[]): SQL {
-  const rows = storableJson(events.map((event) => rowOf(cluster, event)));
+/** Takes the results of `historyRow`. */
+export function insertHistory(texts: readonly string[]): SQL {
+  const rows = storableJson(`[${texts.join()}]`);
   return sql`
     insert into ${history} select * from json_populate_recordset(null::${history}, ${rows})
     on conflict do nothing`;
 }
 
-function rowOf(cluster: string, event: HistoryEvent): typeof history.$inferInsert {
+/** A row as JSON. `text` is the event's, which so need not be written again. */
+export function historyRow(cluster: string, event: HistoryEvent, text: string): string {
+  return `{"event":${text},${JSON.stringify(columnsOf(cluster, event)).slice(1)}`;
+}
+
+function columnsOf(
+  cluster: string,
+  event: HistoryEvent,
+): Omit<typeof history.$inferInsert, "event"> {
   const { time, number, life, type } = event;
   const { roles = [], framework, agent } = concernsOf(event);
   const { state, principal, call } = factsOf(event);
@@ -44,6 +53,5 @@ function rowOf(cluster: string, event: HistoryEvent): typeof history.$inferInser
     call: key(call),
     labels: labelsIn(event).map(keyOf),
     words: searchedText(event),
-    event,
   };
 }

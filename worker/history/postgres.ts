@@ -1,4 +1,6 @@
 /** The history's database in PostgreSQL 14 or newer. */
+import type { SQL } from "drizzle-orm";
+import type { ClusterEvent } from "../protocol/records/events.ts";
 import { isHistory } from "../protocol/records/history.ts";
 import type { StoredUsage } from "../protocol/records/usage.ts";
 import { assert, defined } from "../std/assert.ts";
@@ -6,7 +8,7 @@ import { err, ok } from "../std/result.ts";
 import type { Secret } from "../std/secret.ts";
 import type { HistoryDatabase, HistoryPort, Outcome } from "./database.ts";
 import { describeFailure } from "./failure.ts";
-import { insertHistory } from "./insert-history.ts";
+import { historyRow, insertHistory } from "./insert-history.ts";
 import { transactOn } from "./neon.ts";
 import { deleteSlices } from "./prune.ts";
 import { selectHistory } from "./select-history.ts";
@@ -22,12 +24,16 @@ export function historyOf(env: HistoryVariables): HistoryPort | undefined {
 export function postgresAt(url: Secret): HistoryDatabase {
   const transact = transactOn(url);
   return {
-    append: (cluster, events) =>
+    append: (cluster, texts) =>
       attempt(async () => {
-        const usage = events.flatMap((event) =>
-          "usage" in event ? insertUsage(cluster, event) : [],
-        );
-        await transact(insertHistory(cluster, events.filter(isHistory)), ...usage);
+        const rows: string[] = [];
+        const usage: SQL[] = [];
+        for (const text of texts) {
+          const event: ClusterEvent = JSON.parse(text);
+          if (isHistory(event)) rows.push(historyRow(cluster, event, text));
+          else if ("usage" in event) usage.push(insertUsage(cluster, event));
+        }
+        await transact(insertHistory(rows), ...usage);
       }),
     candidates: (cluster, query) => attempt(() => selectHistory(transact, cluster, query)),
     usage: (cluster, query) =>

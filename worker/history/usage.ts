@@ -19,7 +19,7 @@ export function insertUsage(
   cluster: string,
   { time, number, life, usage }: ClusterEvent<"usage">,
 ): SQL {
-  const rows = storableJson(usage.rows.flatMap((row) => rowsOf(cluster, row)));
+  const rows = storableJson(JSON.stringify(usage.rows.flatMap((row) => rowsOf(cluster, row))));
   return sql`
     with fresh as (
       insert into rimrock.usage_batches values (${cluster}, ${time}, ${number}, ${life}, ${usage.batch})

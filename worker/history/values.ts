@@ -9,10 +9,10 @@ export function storableText(text: string): string {
   return text.replace(/[\0\p{Surrogate}]/gu, "\ufffd");
 }
 
-/** Does the same to every text and key within `value`. */
-export function storableJson(value: unknown): string {
+/** Does the same to every text and key within what `JSON.stringify` has written. */
+export function storableJson(json: string): string {
   // `JSON.stringify` escapes a surrogate only if it stands alone.
-  return JSON.stringify(value).replace(/\\(?:\\|u0000|ud[89a-f]..)/g, (found) =>
+  return json.replace(/\\(?:\\|u0000|ud[89a-f]..)/g, (found) =>
     found === "\\\\" ? found : "\ufffd",
   );
 }

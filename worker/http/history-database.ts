@@ -38,8 +38,8 @@ export async function rescueOutbox(context: EdgeContext, clusterId: string): Pro
       const unsent = await queryMaster(target, "UNSENT_HISTORY", after);
       if (!unsent.ok) return err(unsent.error.body);
       const { found, cursor } = unsent.value;
-      const appended =
-        found.events.length > 0 ? await database.append(clusterId, found.events) : ok(undefined);
+      const texts = found.events.map((event) => JSON.stringify(event));
+      const appended = texts.length > 0 ? await database.append(clusterId, texts) : ok(undefined);
       if (!appended.ok || found.last >= cursor.number) return appended;
       after = found.last;
     }

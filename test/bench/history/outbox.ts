@@ -4,11 +4,14 @@ import { migrate } from "../../../agent/database/migrate.ts";
 import { endEverything, newFolder, startCluster, until } from "../../e2e/harness.ts";
 import { historyMigrations, Postgres } from "../../support/postgres.ts";
 import { BenchFramework } from "../bench-framework.ts";
-import type { Benchmark, Measured } from "../figure.ts";
+import { type Benchmark, type Measured, median } from "../figure.ts";
 import { PaperFleet } from "../paper-agents/fleet.ts";
 
 const TASKS = 10_000;
 const PER_LAUNCH = 100;
+const PER_ROUND = 200;
+const ROUNDS = 26;
+const SAMPLES = 7;
 const AWAY_MS = 60_000;
 
 export const historyOutbox: Benchmark = {
@@ -64,24 +67,35 @@ async function startLoad(env: Readonly<Record<string, string>>) {
   return { run, isFlushed, end: () => framework.end().finally(() => fleet.stop()) };
 }
 
-/** The clusters take turns, so that a busy machine slows both alike. */
+/**
+ * The clusters take turns, two rounds each, so that a busy machine slows both alike. Such a turn is
+ * ten times as long as the database needs for a batch, so little of its work falls into the other's.
+ */
 async function throughput(loads: { on: Load; off: Load }): Promise<Measured> {
-  const [rounds, perRound] = [10, 500];
-  const totalMs = { on: 0, off: 0 };
-  for (const load of Object.values(loads)) await load.run("warm", 2 * perRound);
-  for (let round = 0; round < rounds; round++) {
-    for (const side of round % 2 ? (["on", "off"] as const) : (["off", "on"] as const))
-      totalMs[side] += await loads[side].run("timed", perRound);
-  }
-  const rate = (ms: number): number => (rounds * perRound * 1_000) / ms;
+  const rates = async (): Promise<{ on: number; off: number }> => {
+    const totalMs = { on: 0, off: 0 };
+    for (let round = 0; round < ROUNDS; round++) {
+      for (const side of round % 2 ? (["on", "off"] as const) : (["off", "on"] as const))
+        totalMs[side] += await loads[side].run("timed", PER_ROUND);
+    }
+    const rate = (ms: number): number => (ROUNDS * PER_ROUND * 1_000) / ms;
+    return { on: rate(totalMs.on), off: rate(totalMs.off) };
+  };
+  // Code that runs once a batch is compiled late.
+  await rates();
+  const samples = [];
+  while (samples.length < SAMPLES) samples.push(await rates());
   return {
     figure: {
       name: "tasks/s with history in PostgreSQL, beside without",
       unit: "%",
       budget: { atLeast: 95 },
     },
-    samples: [(100 * totalMs.off) / totalMs.on],
-    facts: { "tasks/s with": rate(totalMs.on), "tasks/s without": rate(totalMs.off) },
+    samples: samples.map(({ on, off }) => (100 * on) / off),
+    facts: {
+      "tasks/s with": median(samples.map(({ on }) => on)),
+      "tasks/s without": median(samples.map(({ off }) => off)),
+    },
   };
 }
 

@@ -20,7 +20,7 @@ async function start(options: SceneOptions = {}) {
   const scene = await Scene.start({ ...options, database });
   const sentIds = () =>
     database.append.mock.calls.flatMap(([, events]) =>
-      events.flatMap((event) => ("task" in event ? event.task.id : [])),
+      events.flatMap((text) => JSON.parse(text).task?.id ?? []),
     );
   return { scene, sentIds, ...database };
 }

@@ -56,6 +56,11 @@ function recorded(batch: number, ...given: Partial<UsageRow>[]): ClusterEvent {
   };
 }
 
+function append(database: HistoryDatabase, cluster: string, events: readonly ClusterEvent[]) {
+  const texts = events.map((event) => JSON.stringify(event));
+  return database.append(cluster, texts);
+}
+
 async function found(database: HistoryDatabase, filter: HistoryFilter) {
   const query = { kind: "tasks", filter, limit: 1_000 } as const;
   const page = await readPage(database, {
@@ -79,7 +84,7 @@ export function statementTests(fresh: () => Promise<Fresh>): void {
       };
       const huge = { ...names, used: { [text]: Number.MAX_VALUE }, offered: { mem: Number.NaN } };
       const task = completed(at, { ...names, id: text, name: text, labels: { [text]: text } });
-      expect(await database.append("c", [task, recorded(at, huge, huge)])).toEqual(DONE);
+      expect(await append(database, "c", [task, recorded(at, huge, huge)])).toEqual(DONE);
     }
     expect(
       await rows("SELECT event->'task'->>'name' AS name FROM rimrock.tasks WHERE number = 0"),
@@ -97,10 +102,10 @@ export function statementTests(fresh: () => Promise<Fresh>): void {
     const first = recorded(1, {}, { role: "web-2", agent: undefined });
     const second = recorded(2, {}, { role: "web/shop", hour: timeOf(25 * HOUR_MS) });
     const appends = [[first], [first, second], [first, second]].map((events) =>
-      database.append("c", events),
+      append(database, "c", events),
     );
     expect(await Promise.all(appends)).toEqual([DONE, DONE, DONE]);
-    await database.append("other", [recorded(9, {})]);
+    await append(database, "other", [recorded(9, {})]);
     const cases = [
       [{ by: [] }, [sum(40)]],
       [{ by: ["framework"], role: "web", framework: "site" }, [{ framework, ...sum(30) }]],
@@ -119,7 +124,7 @@ export function statementTests(fresh: () => Promise<Fresh>): void {
 
   test("a search goes on where a bounded scan has ended", async () => {
     const { database, rows } = await fresh();
-    await database.append("c", [
+    await append(database, "c", [
       completed(1, { name: "needle" }),
       completed(2, { name: "needle" }),
     ]);
@@ -137,7 +142,8 @@ export function statementTests(fresh: () => Promise<Fresh>): void {
 
   test("a role with hundreds of roles below it is found whole", async () => {
     const { database } = await fresh();
-    await database.append(
+    await append(
+      database,
       "c",
       Array.from({ length: 600 }, (_, at) => completed(at, { role: `${at % 2}/${at}` })),
     );
@@ -146,12 +152,13 @@ export function statementTests(fresh: () => Promise<Fresh>): void {
 
   test("old rows of all clusters go in slices, and newer ones stay", async () => {
     const { database } = await fresh();
-    await database.append(
+    await append(
+      database,
       "deleted",
       Array.from({ length: PRUNED_ROWS }, (_, at) => completed(at)),
     );
     const beforeMs = 1.5 * HOUR_MS;
-    await database.append("c", [
+    await append(database, "c", [
       completed(beforeMs - 1),
       completed(beforeMs),
       recorded(1, {}),

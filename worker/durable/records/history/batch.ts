@@ -1,15 +1,15 @@
 /** Cuts the log into batches for the database. */
-import type { ClusterEvent } from "../../../protocol/records/events.ts";
 import { historyKindOf } from "../../../protocol/records/history.ts";
-import { type EventLog, eventIn, type LogLine } from "../../store/event-log.ts";
+import type { EventLog, LogLine } from "../../store/event-log.ts";
 
 /** So many events of the log, of any type, do not wait for the flush interval. */
-export const BATCH_EVENTS = 2_000;
+export const BATCH_EVENTS = 4_000;
 /** Characters. Turns wait while a batch is made. */
-const BATCH_LENGTH = 500_000;
+const BATCH_LENGTH = 1_000_000;
 
-export interface Batch {
-  readonly events: readonly ClusterEvent[];
+interface Batch {
+  /** As JSON. */
+  readonly events: readonly string[];
   /** The last event that it holds or skips. */
   readonly last: number;
 }
@@ -20,12 +20,12 @@ export function isForDatabase({ type }: LogLine): boolean {
 
 /** Holds only durable events: a crash would give the numbers of others away again. */
 export function batchAfter(log: EventLog, number: number): Batch {
-  const events: ClusterEvent[] = [];
+  const events: string[] = [];
   let [last, length] = [number, 0];
   for (const line of log.after(number)) {
     last = line.number;
     if (isForDatabase(line)) {
-      events.push(eventIn(line));
+      events.push(line.text);
       length += line.text.length;
     }
     if (length >= BATCH_LENGTH || last - number >= BATCH_EVENTS) break;

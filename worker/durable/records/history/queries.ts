@@ -2,12 +2,13 @@
 import { historyErrors } from "../../../api/history-errors.ts";
 import type { Checked } from "../../../api/request.ts";
 import { Gathering, type OutboxPart } from "../../../history/page.ts";
+import type { ClusterEvent } from "../../../protocol/records/events.ts";
 import { type HistoryQuery, historyKindOf } from "../../../protocol/records/history.ts";
 import type { Time } from "../../../protocol/records/records.ts";
 import { err, ok } from "../../../std/result.ts";
 import { eventIn } from "../../store/event-log.ts";
 import type { QueryContext, Querying } from "../query.ts";
-import { type Batch, batchAfter } from "./batch.ts";
+import { batchAfter } from "./batch.ts";
 
 /** The outbox has no index, and the master has other work. */
 const SEARCHED_EVENTS = 200_000;
@@ -39,6 +40,11 @@ export function* searchOutbox(
   return ok({ caller, events, oldest, stoppedAt: isFull ? events.at(-1) : undefined });
 }
 
-export function unsentBatch({ log, followers }: QueryContext, after: number): Checked<Batch> {
-  return ok(batchAfter(log, Math.max(after, followers.history?.sent ?? 0)));
+/** Edges of earlier releases expect the events parsed. */
+export function unsentBatch(
+  { log, followers }: QueryContext,
+  after: number,
+): Checked<{ readonly events: readonly ClusterEvent[]; readonly last: number }> {
+  const { events, last } = batchAfter(log, Math.max(after, followers.history?.sent ?? 0));
+  return ok({ events: events.map((text) => JSON.parse(text)), last });
 }
