@@ -46,6 +46,9 @@ const LIFETIME_MS = 3_600_000;
 const SOCKETS_PER_KEY = 4;
 /** The timer prevents sleep, but for no longer than the relay takes to come to rest anyway. */
 const SAVE_AFTER_MS = REST_AFTER_MS;
+/** After a save of so many sockets the relay is hardly about to sleep, and the next one can wait. */
+const BUSY_SOCKETS = 10;
+const BUSY_SAVE_AFTER_MS = 5_000;
 
 export interface SocketPorts {
   /** Changes with the code, the variables and the secrets. */
@@ -82,6 +85,7 @@ export class Sockets {
   readonly #byPoll = new Map<number, AgentSocket>();
   readonly #changed = new Set<AgentSocket>();
   readonly #unsaved = new Set<AgentSocket>();
+  #saveAfterMs = SAVE_AFTER_MS;
 
   constructor(ports: SocketPorts, relay: Relay) {
     this.#ports = ports;
@@ -290,7 +294,7 @@ export class Sockets {
       if (isTooMuch(socket.unread))
         this.close(socket.platform, "the agent does not confirm what it is sent");
       this.#changed.delete(socket);
-      if (this.#unsaved.size === 0) this.#relay.after(SAVE_AFTER_MS, () => this.#save());
+      if (this.#unsaved.size === 0) this.#relay.after(this.#saveAfterMs, () => this.#save());
       this.#unsaved.add(socket);
     }
   }
@@ -298,6 +302,7 @@ export class Sockets {
   #save(): void {
     const sockets = [...this.#unsaved];
     this.#unsaved.clear();
+    this.#saveAfterMs = sockets.length < BUSY_SOCKETS ? SAVE_AFTER_MS : BUSY_SAVE_AFTER_MS;
     for (const socket of sockets) {
       if (this.#open.has(socket.platform) && !socket.save())
         this.close(socket.platform, "sending failed");
