@@ -9,7 +9,8 @@ import { REMOVED_BY_MASTER } from "../shell/exit-codes.ts";
 const LAST_DELAY_MS = 500;
 const DELAYS_MS = [0, 100, 200, 400, LAST_DELAY_MS];
 const CRASH_LOOP_DELAY_MS = 5_000;
-const LIVED_LONG_MS = 10_000;
+/** A death after this time is not part of a series. */
+export const LIVED_LONG_MS = 10_000;
 const LOG_TAIL_BYTES = 2_048;
 
 export interface Death {

@@ -10,8 +10,9 @@ import { defined } from "../../../worker/std/assert.ts";
 import type { LinkClient, LinkOptions } from "./link-client.ts";
 import { PaperTasks, type TaskCounts } from "./tasks.ts";
 
-/** Unacknowledged updates are repeated this long after the last report. */
-const RESEND_MS = 10_000;
+/** Unacknowledged updates are repeated this long after the last report, doubling as a real agent's. */
+const RESEND_FIRST_MS = 10_000;
+const RESEND_LAST_MS = 600_000;
 
 interface Options extends LinkOptions {
   readonly client: LinkClient;
@@ -116,7 +117,7 @@ export class PaperAgent {
   }
 
   /** Keeps one report in flight; whatever happens meanwhile goes into the next. */
-  async #report(): Promise<void> {
+  async #report(resendMs = RESEND_FIRST_MS): Promise<void> {
     if (this.#isReporting) return;
     this.#isReporting = true;
     const sender = this.#sender();
@@ -125,7 +126,7 @@ export class PaperAgent {
       if (news === undefined) break;
       const report = { ...sender, report_number: ++this.#reports, ...news };
       await this.#send("report", report);
-      this.#resendLater();
+      this.#resendLater(resendMs);
     }
     this.#isReporting = false;
   }
@@ -137,12 +138,12 @@ export class PaperAgent {
     await this.#send("call-reply", reply);
   }
 
-  #resendLater(): void {
+  #resendLater(delayMs: number): void {
     clearTimeout(this.#resendTimer);
     this.#resendTimer = setTimeout(() => {
       this.#tasks.resend();
-      if (!this.isStopped) void this.#report();
-    }, RESEND_MS).unref();
+      if (!this.isStopped) void this.#report(Math.min(2 * delayMs, RESEND_LAST_MS));
+    }, delayMs).unref();
   }
 
   #send<V extends Verb>(verb: V, message: LinkRequest<V>["message"]) {

@@ -5,7 +5,7 @@ import { burst } from "./burst.ts";
 import { cycle } from "./cycle.ts";
 import { heaps, teardown } from "./heap.ts";
 import { launches } from "./launches.ts";
-import { idling, killed } from "./links.ts";
+import { floor, idling, killed } from "./links.ts";
 import { nodeMonth } from "./node-month.ts";
 import { paperExperiment } from "./paper-experiment.ts";
 
@@ -13,6 +13,7 @@ export const scaleParts: readonly Benchmark[] = [
   // Each part starts a cluster of its own.
   ...bill,
   idling,
+  floor,
   killed,
   nodeMonth,
   ...launches,
