@@ -5,7 +5,6 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { prng } from "../../../worker/std/prng.ts";
-import { until } from "../../e2e/harness.ts";
 import { type Benchmark, type Measured, median } from "../figure.ts";
 import { type Client, type Listener, plainClient } from "./clients.ts";
 import { withScaleCluster } from "./cluster.ts";
@@ -14,6 +13,8 @@ const FRAMEWORKS = 200;
 /** Of each framework. With 8,000 links, the front door then stays below 20,000 open files. */
 const CONNECTIONS = 8;
 const TASK_MS = 30_000;
+/** Before the probes, so that a control plane that cannot keep up has fallen behind. */
+const FULL_LOAD_MS = 20_000;
 const PROBE_MS = 10_000;
 const PROBES = 100;
 const PROBE_EVERY_MS = 100;
@@ -41,7 +42,7 @@ export const paperExperiment: readonly Benchmark[] = kinds.map(({ name, title, g
     for (const agents of sizes) {
       const overheads = await withScaleCluster(root, async (cluster) => {
         await cluster.addAgents(agents, flags);
-        return await overheadsMs(cluster.url, agents);
+        return await overheadsMs(cluster.url);
       });
       const p99 = overheads.toSorted((a, b) => a - b)[Math.ceil(PROBES * 0.99) - 1] ?? GIVE_UP_MS;
       facts[`p50_ms_at_${agents}`] = median(overheads);
@@ -59,31 +60,22 @@ export const paperExperiment: readonly Benchmark[] = kinds.map(({ name, title, g
   },
 }));
 
-async function overheadsMs(master: string, agents: number): Promise<number[]> {
+async function overheadsMs(master: string): Promise<number[]> {
   const random = prng(1);
   const used = new Set<string>();
-  let [launched, running] = [0, 0];
   const clients: Client[] = Array.from({ length: FRAMEWORKS }, () =>
     connect(master, {
-      offered: (offer, client) => {
-        // The first tasks end evenly spread, as in a cluster that has long been running.
-        const ms = used.has(offer.agent_id.value) ? TASK_MS : random.below(TASK_MS);
+      offered: async (offer, client) => {
+        // The first tasks begin evenly spread, as in a cluster that has long been running.
+        const isFirst = !used.has(offer.agent_id.value);
         used.add(offer.agent_id.value);
-        launched++;
-        void client.launch(offer, `sleep ${ms / 1_000}`);
+        if (isFirst) await sleep(random.below(TASK_MS));
+        await client.launch(offer, `sleep ${TASK_MS / 1_000}`);
       },
-      acknowledged: ({ state }) => {
-        if (state === "TASK_RUNNING") running++;
-      },
+      acknowledged: () => {},
     }),
   );
-  // The probes begin when the initial rush is over, or should have been.
-  const latestMs = performance.now() + 2 * TASK_MS;
-  const isSteady = (): boolean => used.size === agents && launched - running < agents / 100;
-  await until(() => isSteady() || performance.now() > latestMs, {
-    what: () => "the cluster is full",
-    withinMs: Number.POSITIVE_INFINITY,
-  });
+  await sleep(TASK_MS + FULL_LOAD_MS);
   const overheads = await Promise.all(
     Array.from({ length: PROBES }, async (_, at) => {
       await sleep(at * PROBE_EVERY_MS);
