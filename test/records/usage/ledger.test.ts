@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { reviveCluster } from "../../../worker/durable/backup/revive.ts";
+import { Book } from "../../../worker/durable/records/usage/book.ts";
 import { SHELF_LENGTH } from "../../../worker/durable/records/usage/shelf.ts";
 import { quantitiesOf } from "../../../worker/resources/quantities.ts";
 import { systemRuntime } from "../../../worker/runtime.ts";
@@ -157,4 +158,14 @@ test("a restored master does not record the hours of the abandoned life again", 
   expect(world.batches().map(({ rows }) => rows[0].allocated.cpus)).toEqual([
     900, 1_800, 1_800, 900,
   ]);
+});
+
+test.each([
+  [250, 0, 10_000],
+  [20_000, 20_000, 1_000],
+  [5_000, 50_000, 10_000],
+])("with %i agents and %i tasks, a book is settled early above %i cells", (agents, tasks, most) => {
+  const state = { tables: { agent: { size: agents }, task: { size: tasks } } };
+  const dueMs = (size) => new Book(state, 0, `${JSON.stringify({ size, sinceMs: 5 })}\n{}`).dueMs;
+  expect([dueMs(most) > HOUR_MS, dueMs(most + 1)]).toEqual([true, 5]);
 });

@@ -27,8 +27,11 @@ import {
 import { isAway } from "./stranded.ts";
 import { addRates, allocatedRates, offeredRates, type Rates, ratesOf } from "./tally.ts";
 
+export const AGENTS_PER_BOOK = 250;
 /** A fuller book is settled before its hour is over. */
 const CELLS_MAX = 10_000;
+/** Settling writes a cell for each holder too, so it should wait for several times as many. */
+const CELLS_PER_HOLDER = 4;
 
 export interface Measurement extends Account {
   readonly run: number;
@@ -93,7 +96,15 @@ export class Book {
   /** When to settle. It waits for the hour's last samples, which would take rows of their own. */
   get dueMs(): number | undefined {
     if (this.sinceMs === undefined) return undefined;
-    return this.savedSize > CELLS_MAX ? this.sinceMs : hourEndMs(this.sinceMs) + SAMPLE_DELAY_MS;
+    return this.#isFull ? this.sinceMs : hourEndMs(this.sinceMs) + SAMPLE_DELAY_MS;
+  }
+
+  /** Each save rewrites all cells, so the books of a large cluster must stay smaller. */
+  get #isFull(): boolean {
+    const { agent, task } = this.#state.tables;
+    const allCells = Math.max(CELLS_MAX, CELLS_PER_HOLDER * Math.max(agent.size, task.size));
+    const books = Math.ceil(agent.size / AGENTS_PER_BOOK);
+    return this.savedSize > Math.min(CELLS_MAX, allCells / books);
   }
 
   measure(measurement: Measurement): void {

@@ -6,11 +6,10 @@ import type { OfferRow } from "../../../core/state/rows.ts";
 import type { MasterState } from "../../../core/state/state.ts";
 import type { EventBody } from "../../../protocol/records/events.ts";
 import { least } from "../../../std/least.ts";
-import { Book, type Measurement } from "./book.ts";
+import { AGENTS_PER_BOOK, Book, type Measurement } from "./book.ts";
 import type { Stranding } from "./stranded.ts";
 import { allocatedRates, offeredRates, ratesOf } from "./tally.ts";
 
-const AGENTS_PER_BOOK = 250;
 /** Agents' books have the numbers below this one, which is for offers without an agent. */
 export const LAST_BOOK = 256;
 /** Beyond so many cells, offers lose their agent: frameworks times agents may be a million. */
@@ -20,7 +19,7 @@ export class Books {
   /** When the first book is to be settled. */
   dueMs: number | undefined;
   unsavedSize = 0;
-  #savedSize = 0;
+  savedSize = 0;
   readonly #state: MasterState;
   readonly #beganMs: number;
   readonly #books = new Map<number, Book>();
@@ -42,7 +41,7 @@ export class Books {
     const books = this.all();
     this.dueMs = least(books.map(({ dueMs }) => dueMs));
     this.unsavedSize = books.reduce((sum, book) => sum + book.unsavedSize, 0);
-    this.#savedSize = books.reduce((sum, book) => sum + book.savedSize, 0);
+    this.savedSize = books.reduce((sum, book) => sum + book.savedSize, 0);
   }
 
   findHolders(nowMs: number): void {
@@ -106,7 +105,7 @@ export class Books {
   offerEnded({ agentId, frameworkId, role, resources, createdMs }: OfferRow, view: TurnView): void {
     const toMs = view.stamped.nowMs;
     const fromMs = Math.max(createdMs, this.#open(agentId, toMs).sinceMs ?? toMs);
-    const isDetailed = this.#savedSize + this.unsavedSize < DETAILED_CELLS;
+    const isDetailed = this.savedSize + this.unsavedSize < DETAILED_CELLS;
     const agent = isDetailed ? view.agent(agentId) : undefined;
     const account = { role, framework: view.framework(frameworkId), agent };
     this.#change(agent?.id, toMs, ({ unsaved }) =>

@@ -29,8 +29,11 @@ const SUMMED = 2e12;
 
 /** The books are saved some time after an offer's end or a sample, or at this many entries. */
 const UNSAVED_MAX = 20_000;
-/** Of the events that the log keeps. A restart replays about so many at most. */
-const REPLAYED_SHARE = 0.1;
+/**
+ * Of the events that the log keeps, a restart replays about so many at most. Between the two, it is
+ * one for each cell that a save would rewrite.
+ */
+const REPLAYED_SHARE = { small: 0.1, large: 0.5 };
 /** After a longer time without a turn, the ledger begins anew instead of settling each hour. */
 const PAUSE_MAX_MS = 90 * DAY_MS;
 
@@ -104,8 +107,9 @@ export class Ledger implements Follower {
 
   dueMs(): number | undefined {
     const { log, ports } = this.#context;
-    const isBehind =
-      log.last - this.head.event > (ports.logBounds ?? LOG_BOUNDS).events * REPLAYED_SHARE;
+    const { events } = ports.logBounds ?? LOG_BOUNDS;
+    const replayed = Math.min(this.#books.savedSize, events * REPLAYED_SHARE.large);
+    const isBehind = log.last - this.head.event > Math.max(replayed, events * REPLAYED_SHARE.small);
     if (this.#round || isBehind || this.#books.unsavedSize > UNSAVED_MAX) return 0;
     return least([this.#books.dueMs, this.#saveTime.dueMs]);
   }
