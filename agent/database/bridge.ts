@@ -9,6 +9,7 @@ import { randomUUID, timingSafeEqual } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
+import { text } from "node:stream/consumers";
 import pg from "pg";
 import { describeFailure } from "../../worker/history/failure.ts";
 import { BRIDGE_HOST } from "../../worker/history/settings.ts";
@@ -70,8 +71,7 @@ function hasLogin({ headers }: IncomingMessage, login: string): boolean {
 
 async function answer(pool: pg.Pool, request: IncomingMessage): Promise<[number, object]> {
   try {
-    // Several times faster than `text` of Node's stream consumers.
-    const { queries } = JSON.parse(Buffer.concat(await request.toArray()).toString());
+    const { queries } = JSON.parse(await text(request));
     return [200, { results: await transact(pool, queries) }];
   } catch (error) {
     const code = error instanceof Error && "code" in error ? error.code : undefined;
