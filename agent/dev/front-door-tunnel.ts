@@ -8,13 +8,13 @@ import { connect, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Batcher } from "../../worker/std/batcher.ts";
-import { headOf } from "./front-door-head.ts";
+import { headOf, withoutHeader } from "./front-door-head.ts";
 import { refuseUpgrade } from "./front-door-refusal.ts";
 import type { UpstreamOptions } from "./front-door-upstream.ts";
 
 const SOCKET_PATH = /\/agent-link\/v1\/relay\/[^/]+\/socket$/;
 const UPGRADES_AT_ONCE = 32;
-/** One that takes longer no longer counts, so that stalled clients cannot block the line. */
+/** One that takes longer no longer counts, so that a stalled object cannot block the line. */
 const SLOW_UPGRADE_MS = 1_000;
 const RETRY_MS = 50;
 
@@ -59,7 +59,9 @@ export class Tunnels {
       refuseUpgrade(client, checked.refusal);
       return;
     }
-    const headers = [...checked.headers, "Connection", "Upgrade", "Upgrade", "websocket"];
+    // No body follows, and an upgrade that waited for one would hold up the line.
+    const own = withoutHeader(checked.headers, "content-length");
+    const headers = [...own, "Connection", "Upgrade", "Upgrade", "websocket"];
     const fields = headers.map((text, at) => (at % 2 === 0 ? `${text}: ` : `${text}\r\n`));
     const head = `GET ${checked.path} HTTP/1.1\r\n${fields.join("")}\r\n`;
     const deadlineMs = performance.now() + this.#options.unavailableWaitMs;

@@ -46,6 +46,13 @@ test("a refused upgrade gets its answer, and other upgrades are plain requests",
   expect(await upgrade(await doorTo(await unusedPort()), PATH)).toMatch(/^503 /);
 });
 
+test("an upgrade announces no body", async () => {
+  const port = await doorBefore(({ headers }, response) =>
+    response.writeHead(401).end(headers["content-length"] ?? "none"),
+  );
+  expect(await upgrade(port, PATH, { "Content-Length": "5" })).toBe("401 none");
+});
+
 test("upgrades wait for a workerd that is away", async () => {
   const upstreamPort = await unusedPort();
   const port = await doorTo(upstreamPort, { unavailableWaitMs: 60_000 });

@@ -250,3 +250,18 @@ test("a CALL goes to the shell as it came; commands without their part do nothin
     { type: "POLL", acknowledgedCommand: 4n },
   ]);
 });
+
+test("pushed acknowledgements count like any others, but cause no second poll", () => {
+  const bench = new Bench();
+  bench.run(1);
+  const [report] = bench.started(1).filter(({ type }) => type === "REPORT");
+  const commands = report.updates.map(({ framework_id, status: { task_id, uuid } }) => ({
+    type: "ACKNOWLEDGE",
+    acknowledge: { framework_id, task_id, uuid },
+  }));
+  expect(bench.state.update.size).toBe(2);
+  expect(types(bench.input({ type: "COMMANDS", commands, pollStands: true }))).not.toContain(
+    "POLL",
+  );
+  expect(bench.state.update.size).toBe(0);
+});

@@ -162,10 +162,7 @@ test("resources freed before an agent is withheld do not wake it", () => {
 
 test("a role lacks its guarantee until it has it, and again when it has given some back", () => {
   const web = { guarantees: { cpus: 1_000 }, limits: {} };
-  const ledger = new QuotaLedger(
-    [{ seq: 1, name: "web", quota: web }],
-    new AgentTable({}),
-  );
+  const ledger = new QuotaLedger([{ seq: 1, name: "web", quota: web }], new AgentTable({}));
   const cpus = [{ name: "cpus", reservations: [], kind: "SCALAR", thousandths: 1_000 }] as const;
   expect([ledger.hasUnmetGuarantees(), ledger.lacksGuarantee("web/api")]).toEqual([true, true]);
   ledger.countHeld("web/api", cpus, 1);
@@ -176,10 +173,7 @@ test("a role lacks its guarantee until it has it, and again when it has given so
 
 test("the first stage needs a kind that is lacking, and leaves out an ancestor's reservations", () => {
   const web = { guarantees: { cpus: 1_000 }, limits: {} };
-  const ledger = new QuotaLedger(
-    [{ seq: 1, name: "web", quota: web }],
-    new AgentTable({}),
-  );
+  const ledger = new QuotaLedger([{ seq: 1, name: "web", quota: web }], new AgentTable({}));
   const cpus = { name: "cpus", reservations: [], kind: "SCALAR", thousandths: 1_000 } as const;
   const mem = { ...cpus, name: "mem" };
   const reserved = { ...mem, reservations: [{ type: "STATIC", role: "web" }] } as const;
