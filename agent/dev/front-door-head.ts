@@ -72,7 +72,7 @@ export function endToEnd(rawHeaders: readonly string[]): string[] {
   return withoutHeader(rawHeaders, ...HOP_BY_HOP);
 }
 
-/** Drops the headers with these `names` (lower case) from a list of alternating names and values. */
+/** Drops the headers of these lower-case `names` from a list of alternating names and values. */
 export function withoutHeader(headers: readonly string[], ...names: readonly string[]): string[] {
   const kept: string[] = [];
   for (let at = 0; at + 1 < headers.length; at += 2) {

@@ -46,7 +46,7 @@ const LIFETIME_MS = 3_600_000;
 const SOCKETS_PER_KEY = 4;
 /** The timer prevents sleep, but for no longer than the relay takes to come to rest anyway. */
 const SAVE_AFTER_MS = REST_AFTER_MS;
-/** After a save of so many sockets the relay is hardly about to sleep, and the next one can wait. */
+/** After a save of so many sockets the relay is hardly about to sleep: the next one can wait. */
 const BUSY_SOCKETS = 10;
 const BUSY_SAVE_AFTER_MS = 5_000;
 

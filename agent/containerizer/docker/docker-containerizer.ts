@@ -301,6 +301,7 @@ export class DockerContainerizer implements Containerizer {
     });
     // It may have ended before we subscribed to events.
     if (found.status !== "RUNNING") void this.#finish(container, found);
+    else if (container.hasEarlyEvent) void this.#check(container);
   }
 
   #running(id: ContainerId): Result<DockerContainer, ContainerNotRunning> {
@@ -309,16 +310,13 @@ export class DockerContainerizer implements Containerizer {
     return err({ code: "CONTAINER_NOT_RUNNING", containerId: id });
   }
 
-  /**
-   * Asks Docker whether the container has ended; a reconnect retries this. `event` carries an OOM
-   * kill, which older Engines report only as an event.
-   */
-  async #check(container: DockerContainer, event = { isOutOfMemory: false }): Promise<void> {
+  /** Asks Docker whether the container has ended; a reconnect retries this. */
+  async #check(container: DockerContainer): Promise<void> {
     if (container.state !== "RUNNING") return;
     const found = await this.#calls.inspect(container.dockerId);
     if (!found.ok) return;
     if (found.value?.status !== "RUNNING") return this.#finish(container, found.value);
-    if (event.isOutOfMemory || found.value.isOutOfMemory) {
+    if (container.isOutOfMemory || found.value.isOutOfMemory) {
       const limitation = memoryLimitation(found.value);
       if (limitation !== undefined) return this.#exceeded(container.containerId, limitation);
     }
@@ -386,7 +384,10 @@ export class DockerContainerizer implements Containerizer {
       label: `${OWNER_LABEL}=${this.#ownerId()}`,
       onEvent: (dockerId, event) => {
         for (const each of this.#containers.values()) {
-          if (each.dockerId === dockerId) void this.#check(each, event);
+          if (each.dockerId !== dockerId) continue;
+          each.isOutOfMemory ||= event.isOutOfMemory;
+          each.hasEarlyEvent ||= each.state === "LAUNCHING";
+          void this.#check(each);
         }
       },
       connected: () => {

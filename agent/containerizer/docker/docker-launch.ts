@@ -307,6 +307,10 @@ export class DockerContainer {
   isDestroyed = false;
   /** Set if it is being killed for exceeding a limit. */
   limitation: Limitation | undefined;
+  /** An event told of an OOM kill. Older Engines report it in no other way while it runs. */
+  isOutOfMemory = false;
+  /** An event came during the launch, so what the launch found may be out of date. */
+  hasEarlyEvent = false;
   /** To send when the daemon is back. */
   pendingSignal: string | undefined;
   stopSignal = "SIGTERM";

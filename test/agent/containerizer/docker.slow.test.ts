@@ -1,7 +1,7 @@
 /** Docker's daemon, images and networks, all tested on a private daemon. */
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
+import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, test } from "vitest";
@@ -416,6 +416,32 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
       assert.ok(["LOST", "EXITED"].includes(termination.kind), termination.kind);
     }),
   );
+
+  test("an OOM kill counts that comes before the daemon has answered the start", async () => {
+    const slowPath = `${daemon.socketPath}.slow`;
+    const slow = createServer((client) => {
+      const far = connect(daemon.socketPath);
+      client.on("data", (bytes) => {
+        if (!bytes.includes("/start ")) return;
+        far.pause();
+        setTimeout(() => far.resume(), 2_000);
+      });
+      client.on("error", () => far.destroy()).pipe(far);
+      far.on("error", () => client.destroy()).pipe(client);
+    }).listen(slowPath);
+    process.env.RIMROCK_TEST_DOCKER = slowPath;
+    try {
+      await inLab("docker", async (lab) => {
+        const limits = { cpusRequest: 1_000, memoryLimitBytes: 16 * 2 ** 20 };
+        const grow = "sh -c 'x=aaaaaaaaaaaaaaaa; while :; do x=$x$x; done'";
+        const { containerId } = await start(lab, `${grow}; sleep 1000`, { limits });
+        assert.equal((await within(10_000, lab.containerizer.wait(containerId))).kind, "LIMITED");
+      });
+    } finally {
+      process.env.RIMROCK_TEST_DOCKER = daemon.socketPath;
+      slow.close();
+    }
+  });
 
   test(
     "while the daemon is down launches are refused, and no container is lost",

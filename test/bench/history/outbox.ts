@@ -69,7 +69,7 @@ async function startLoad(env: Readonly<Record<string, string>>) {
 
 /**
  * The clusters take turns, two rounds each, so that a busy machine slows both alike. Such a turn is
- * ten times as long as the database needs for a batch, so little of its work falls into the other's.
+ * ten times what the database needs for a batch, so little of its work falls into the other's.
  */
 async function throughput(loads: { on: Load; off: Load }): Promise<Measured> {
   const rates = async (): Promise<{ on: number; off: number }> => {

@@ -10,7 +10,7 @@ import { defined } from "../../../worker/std/assert.ts";
 import type { LinkClient, LinkOptions } from "./link-client.ts";
 import { PaperTasks, type TaskCounts } from "./tasks.ts";
 
-/** Unacknowledged updates are repeated this long after the last report, doubling as a real agent's. */
+/** Unacknowledged updates are repeated so long after the last report, doubling like an agent's. */
 const RESEND_FIRST_MS = 10_000;
 const RESEND_LAST_MS = 600_000;
 

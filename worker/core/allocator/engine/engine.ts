@@ -51,7 +51,7 @@ interface Batch {
   readonly random: Prng;
 }
 
-/** It pays to sort out the hopeless agents first if a batch has so many, and such a share of all. */
+/** It pays to sift out hopeless agents first if a batch has so many, and such a share of all. */
 const SIFTED_AT_LEAST = 64;
 const SIFTED_SHARE = 1 / 8;
 /** What looking up a client's filters costs, in steps of the budget. */
