@@ -11,6 +11,7 @@
 
 import type { Author, Identity } from "../../api/identity.ts";
 import type { Announcement } from "../../protocol/records/events.ts";
+import type { Traced } from "../../protocol/trace.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import type { SchedulerEvent } from "../../sdk/event.ts";
 import type { Change, Row } from "../../std/table.ts";
@@ -81,7 +82,9 @@ export type Input<K extends Kinds> =
   | { readonly type: "DISCONNECTED" }
   | { readonly type: "TIMER_DUE" }
   /** The master has admitted the caller, so the authorizer can decide about it. */
-  | { readonly type: "COMMAND"; readonly caller: Identity; readonly command: K["command"] };
+  | { readonly type: "COMMAND"; readonly caller: Caller; readonly command: K["command"] };
+
+export type Caller = Identity & Pick<Traced, "traceparent">;
 
 export type MasterEvent = Exclude<
   SchedulerEvent,

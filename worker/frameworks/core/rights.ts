@@ -38,6 +38,11 @@ export function authorOf({ value, kind, roles, proof }: Identity): Author {
   };
 }
 
+/** The master launches a task in the trace of its author. */
+export function inTrace(author: Author, traceparent: string | undefined): Author {
+  return traceparent === undefined ? author : { ...author, traceparent };
+}
+
 /** False for viewers and agents. */
 export function mayWrite(caller: Identity): boolean {
   return mayAttempt(caller, "RUN_TASK");

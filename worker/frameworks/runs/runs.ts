@@ -37,8 +37,7 @@ const app = new Hono<Environment>({ strict: false })
     const { key } = parametersOf(c, { key: requestKey });
     const definition = valid(parseRun(await bodyOf(c)));
     const request = key === undefined ? undefined : requestOf(key, definition);
-    const { traceparent } = c.env.caller;
-    const run = granted(c.env.command({ type: "CREATE", definition, request, traceparent }));
+    const run = granted(c.env.command({ type: "CREATE", definition, request }));
     return c.json(listedRun(c.env.state(), run), 201);
   })
   .post("/runs/plan", async (c) => {

@@ -4,6 +4,7 @@ import type { Identity } from "../../../api/identity.ts";
 import { unreachable } from "../../../std/assert.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
+import type { Caller } from "../../core/contract.ts";
 import { mayChange } from "../../core/rights.ts";
 import { parseTaskId } from "../model/launch.ts";
 import { concludeAttempt, withAttempt } from "./attempts.ts";
@@ -26,7 +27,7 @@ const NO_TASK = { status: 404, message: "No run is at a task with that id." } as
 /** The reply's rows may change further in this step. */
 export function obey(
   turn: JobsTurn,
-  caller: Identity,
+  caller: Caller,
   command: JobsKinds["command"],
 ): JobsKinds["reply"] {
   if (command.type === "SAVE") return saveJobs(turn, caller, [command]);
@@ -43,7 +44,7 @@ export function obey(
 
 function change(
   turn: JobsTurn,
-  caller: Identity,
+  caller: Caller,
   job: JobRow,
   command: JobCommand | TaskCommand,
 ): Touched {
@@ -72,7 +73,7 @@ function change(
 
 function runNow(
   turn: JobsTurn,
-  caller: Identity,
+  caller: Caller,
   job: JobRow,
   { name, input, key }: Extract<JobCommand, { readonly type: "RUN" }>,
 ): Touched {
@@ -100,7 +101,7 @@ function runNow(
     readyMs: nowMs,
   });
   if (request !== undefined) state.requests.put(request, dueMs);
-  enqueue(turn, run);
+  enqueue(turn, { ...run, traceparent: caller.traceparent });
   return ok([run]);
 }
 
@@ -115,11 +116,12 @@ function kill(turn: JobsTurn, caller: Identity, job: JobRow, dueMs: number | und
   return ok(runs);
 }
 
-function restart(turn: JobsTurn, caller: Identity, job: JobRow, dueMs: number): Touched {
+function restart(turn: JobsTurn, caller: Caller, job: JobRow, dueMs: number): Touched {
   const full = whyFull(turn.state, { name: job.name, trigger: "RESTART" });
   const run = full === undefined ? reopenFailed(turn, job, dueMs) : conflict(full);
   if (!run.ok) return run;
-  enqueue(turn, { ...run.value, trigger: "RESTART", by: caller.value });
+  const { value: by, traceparent } = caller;
+  enqueue(turn, { ...run.value, trigger: "RESTART", by, traceparent });
   return ok([run.value]);
 }
 

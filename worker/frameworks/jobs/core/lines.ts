@@ -134,6 +134,6 @@ export function factsOf(run: RunFacts): RunFacts {
 }
 
 export function liveFactsOf(run: LiveFacts): LiveFacts {
-  const { seq, role, failures, losses, expectedMs, isQueued } = run;
-  return { ...factsOf(run), seq, role, failures, losses, expectedMs, isQueued };
+  const { seq, role, failures, losses, expectedMs, isQueued, traceparent } = run;
+  return { ...factsOf(run), seq, role, failures, losses, expectedMs, isQueued, traceparent };
 }

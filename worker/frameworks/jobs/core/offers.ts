@@ -8,6 +8,7 @@ import { Spread } from "../../../sdk/placement/spread.ts";
 import { defined } from "../../../std/assert.ts";
 import type { Author } from "../../core/contract.ts";
 import { obstacleOf, STEP_BYTES, TASK_BYTES } from "../../core/launches.ts";
+import { inTrace } from "../../core/rights.ts";
 import { parseTaskId, taskOf } from "../model/launch.ts";
 import { after } from "./alarms.ts";
 import type { JobsTurn } from "./kinds.ts";
@@ -108,6 +109,7 @@ function launch(
     reportsResult: job.chronos?.reportsResult,
     timeLimitMs: after(0, job.timeLimitSeconds),
   });
-  pool.launch(placement, { type: "LAUNCH", launch: { task_infos: [task] } }, author);
+  const operation = { type: "LAUNCH", launch: { task_infos: [task] } } as const;
+  pool.launch(placement, operation, inTrace(author, run.traceparent));
   return bytes + JSON.stringify(input ?? "").length + TASK_BYTES;
 }

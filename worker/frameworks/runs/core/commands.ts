@@ -7,7 +7,8 @@ import { tasksOf } from "../../../sdk/run-task.ts";
 import { formatBytes, formatCount } from "../../../std/readable.ts";
 import { err, ok } from "../../../std/result.ts";
 import { uuid } from "../../../std/uuid.ts";
-import { authorOf, mayChange, saveRefusal } from "../../core/rights.ts";
+import type { Caller } from "../../core/contract.ts";
+import { authorOf, inTrace, mayChange, saveRefusal } from "../../core/rights.ts";
 import { idPart, needsOf, runName, secretsOf } from "../launch.ts";
 import { announce, stopRun } from "./endings.ts";
 import type { CreateRun, RunsKinds, RunsTurn } from "./kinds.ts";
@@ -21,8 +22,8 @@ const SUFFIX_LENGTH = 8;
 
 export function createRun(
   turn: RunsTurn,
-  caller: Identity,
-  { definition, request, traceparent }: CreateRun,
+  caller: Caller,
+  { definition, request }: CreateRun,
 ): RunsKinds["reply"] {
   const { state } = turn;
   const forbidden = runRefusal(caller, definition);
@@ -35,7 +36,7 @@ export function createRun(
       message: "This key has created a run with another definition; use a new key.",
     });
   }
-  const author = { ...authorOf(caller), ...(traceparent && { traceparent }) };
+  const author = inTrace(authorOf(caller), caller.traceparent);
   const run = { ...newRun(turn, author, definition), request };
   const limit = exceededLimit(state, run);
   if (limit !== undefined) {

@@ -11,7 +11,6 @@ export interface CreateRun {
   /** Has passed `parseRun`. */
   readonly definition: RunDefinition;
   readonly request?: RunRow["request"];
-  readonly traceparent?: string | undefined;
 }
 
 export interface RunRefusal {

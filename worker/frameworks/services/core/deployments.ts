@@ -15,7 +15,7 @@ import { announce, notify, type Turn } from "./turn.ts";
 export function draftDeployment(
   turn: Turn,
   plan: ChangePlan,
-  facts: Pick<Deployment, "version" | "author" | "isRollBack" | "rollBackOf">,
+  facts: Pick<Deployment, "version" | "author" | "traceparent" | "isRollBack" | "rollBackOf">,
 ): Deployment {
   const scopes = plan.services
     .flatMap(({ id, before }) => turn.state.services.get(id) ?? before ?? [])

@@ -4,6 +4,7 @@ import type { Identity } from "../../../api/identity.ts";
 import { instancesOf } from "../../../protocol/services/run-spec.ts";
 import { unreachable } from "../../../std/assert.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
+import type { Caller } from "../../core/contract.ts";
 import { authorOf, mayChange, mayWrite, type Owned } from "../../core/rights.ts";
 import type { Command, Reply } from "./commands.ts";
 import { deadlineOf, draftDeployment, endDeployment, startDeployment } from "./deployments.ts";
@@ -35,7 +36,7 @@ const FORBIDDEN = err<CommandError>({
 
 type Of<Type> = Extract<Command, { readonly type: Type }>;
 
-export function execute(turn: Turn, caller: Identity, command: Command): Reply {
+export function execute(turn: Turn, caller: Caller, command: Command): Reply {
   switch (command.type) {
     case "CHANGE":
       return change(turn, caller, command);
@@ -55,7 +56,7 @@ export function execute(turn: Turn, caller: Identity, command: Command): Reply {
   }
 }
 
-function change(turn: Turn, caller: Identity, command: Of<"CHANGE">): Reply {
+function change(turn: Turn, caller: Caller, command: Of<"CHANGE">): Reply {
   const { state } = turn;
   const { force, isRollBack = false, isSilent, remarks = [] } = command;
   const planned = planChange(state, caller, command);
@@ -78,7 +79,8 @@ function change(turn: Turn, caller: Identity, command: Of<"CHANGE">): Reply {
   const version = savePlan(turn, plan, { author });
   for (const remark of remarks) passOn(turn, remark);
   if (isSilent && plan.steps.length === 0) return ok({});
-  const deployment = draftDeployment(turn, plan, { version, author, isRollBack });
+  const { traceparent } = caller;
+  const deployment = draftDeployment(turn, plan, { version, author, traceparent, isRollBack });
   const reason = `Deployment ${deployment.id} was forced in its place.`;
   for (const old of superseded)
     endDeployment(turn, old, { outcome: "SUPERSEDED", reason }, deployment);
@@ -101,7 +103,7 @@ function retireNamed(turn: Turn, request: Of<"CHANGE">): void {
   }
 }
 
-function cancel(turn: Turn, caller: Identity, { deploymentId, rollBack }: Of<"CANCEL">): Reply {
+function cancel(turn: Turn, caller: Caller, { deploymentId, rollBack }: Of<"CANCEL">): Reply {
   const found = changeableDeployment(turn, caller, deploymentId);
   if (!found.ok) return found;
   const reason = `The deployment was cancelled${caller.value ? ` by ${caller.value}` : ""}.`;
@@ -110,7 +112,8 @@ function cancel(turn: Turn, caller: Identity, { deploymentId, rollBack }: Of<"CA
     endDeployment(turn, found.value, ending);
     return ok({});
   }
-  const back = undoDeployment(turn, found.value, { author: authorOf(caller), ending });
+  const by = { author: authorOf(caller), traceparent: caller.traceparent, ending };
+  const back = undoDeployment(turn, found.value, by);
   return back.ok
     ? ok({ deployment: back.value })
     : err({ code: "CANNOT_ROLL_BACK", reason: back.error });

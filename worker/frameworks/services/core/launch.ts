@@ -8,6 +8,7 @@ import type { Site } from "../../../sdk/placement/site.ts";
 import { Spread } from "../../../sdk/placement/spread.ts";
 import { defined } from "../../../std/assert.ts";
 import type { Author } from "../../core/contract.ts";
+import { inTrace } from "../../core/rights.ts";
 import { ancestorsOf } from "../model/ids.ts";
 import { launchOperation } from "../model/launch.ts";
 import { needsOf } from "../model/needs.ts";
@@ -24,7 +25,7 @@ import {
 import { withVerdicts } from "./offer-record.ts";
 import { newReservation } from "./reservations.ts";
 import type { Definition, InstanceRow } from "./rows.ts";
-import { agentOf, definitionAt, ownedOf } from "./selectors.ts";
+import { agentOf, definitionAt, lockOf, ownedOf } from "./selectors.ts";
 import { memberSites } from "./sets.ts";
 import { nextIncarnation } from "./strays.ts";
 import { notify, notifyOfAllTasks, type Turn } from "./turn.ts";
@@ -176,7 +177,7 @@ function launch(
         ? undefined
         : { index, members: memberSites(fleetOf(state, spec.id, nowMs)) },
   });
-  pool.launch(placement, operation, author);
+  pool.launch(placement, operation, inTrace(author, lockOf(state, spec.id)?.traceparent));
   const staged = stagedLaunch(turn, spec, { id, incarnation });
   notifyOfAllTasks(
     turn,

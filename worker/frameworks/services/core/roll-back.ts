@@ -22,6 +22,7 @@ interface Undoing {
   readonly restored: readonly Definition[];
   readonly removed: readonly string[];
   readonly author: Author;
+  readonly traceparent: string | undefined;
   readonly ending: Ending;
 }
 
@@ -29,7 +30,7 @@ interface Undoing {
 export function undoDeployment(
   turn: Turn,
   deployment: DeploymentRow,
-  by: Pick<Undoing, "author" | "ending">,
+  by: Pick<Undoing, "author" | "traceparent" | "ending">,
 ): Result<Deployment, string> {
   const restored: Definition[] = [];
   const removed: string[] = [];
@@ -58,8 +59,8 @@ export function failDeployment(
     endDeployment(turn, deployment, ending);
     return;
   }
-  const { author } = deployment;
-  const back = rollBack(turn, deployment, { restored, removed: [], author, ending });
+  const { author, traceparent } = deployment;
+  const back = rollBack(turn, deployment, { restored, removed: [], author, traceparent, ending });
   if (back.ok) return;
   endDeployment(turn, deployment, {
     ...ending,
@@ -79,7 +80,7 @@ function lastGood(state: State, id: string, { version }: Deployment): Definition
 
 function rollBack(turn: Turn, undone: DeploymentRow, undoing: Undoing): Result<Deployment, string> {
   const { state } = turn;
-  const { restored, author, ending } = undoing;
+  const { restored, author, traceparent, ending } = undoing;
   const frame = frameOf(state, undone, undoing.removed);
   const tree = changedTree(treeOf(state), frame);
   // Others may have taken an id, or added a dependency, in the meantime.
@@ -94,7 +95,7 @@ function rollBack(turn: Turn, undone: DeploymentRow, undoing: Undoing): Result<D
   );
   const byId = new Map(restored.map((old) => [old.id, old]));
   const version = savePlan(turn, plan, { author, restored: byId });
-  const facts = { version, author, isRollBack: true, rollBackOf: undone.id };
+  const facts = { version, author, traceparent, isRollBack: true, rollBackOf: undone.id };
   const deployment = draftDeployment(turn, plan, facts);
   endDeployment(turn, undone, { ...ending, rolledBackBy: deployment.id }, deployment);
   reportSaved(turn, plan, author);

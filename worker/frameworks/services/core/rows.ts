@@ -207,6 +207,8 @@ export interface Deployment {
   readonly id: string;
   readonly version: Version;
   readonly author: Author;
+  /** The trace of its request. Tasks that start after it has ended have none. */
+  readonly traceparent?: string | undefined;
   readonly startedMs: number;
   readonly steps: readonly (readonly Action[])[];
   /** The current step, from 0. */
