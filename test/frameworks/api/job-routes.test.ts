@@ -51,6 +51,19 @@ test("the history has pages, and a run without room says what the agents lack", 
   });
 });
 
+test("a failing job says why, also after a skipped due time", async () => {
+  const { cluster, operator } = await openShell();
+  await operator.jobs.save(job("a", { schedule: "R2//PT10S", retries: 0, overlap: "skip" }));
+  await cluster.advance(25_000);
+  cluster.tasks()[0].end("TASK_FAILED", "Command exited with status 3");
+  await cluster.advance(1_000);
+  expect(await operator.jobs.get("a")).toMatchObject({
+    state: "failing",
+    last_run: { state: "skipped" },
+    why: expect.stringContaining("failed: Command exited with status 3"),
+  });
+});
+
 test("among thousands of jobs, a caller finds its own and learns no other name", async () => {
   const {
     cluster,

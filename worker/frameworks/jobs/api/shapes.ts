@@ -42,6 +42,9 @@ const ALARMS: Readonly<Record<Exclude<Alarm, "failing">, string>> = {
   silent: "No run has succeeded for too long.",
 };
 
+/** The lines in which a failure's message is looked for. */
+const LOOKED_BACK = 100;
+
 export function timeOf(ms: number): string;
 export function timeOf(ms: number | undefined): string | undefined;
 export function timeOf(ms: number | undefined): string | undefined {
@@ -93,20 +96,23 @@ export function listedJob(state: State, job: JobRow): ListedJob {
       (live[0] && whyOf(state, live[0])) ??
       paused?.message ??
       whyAsleep(state, job) ??
-      troubleOf(job, last),
+      troubleOf(state, job, last),
   };
 }
 
-function troubleOf(
-  { alarms, counters: { errorsSinceLastSuccess: count } }: JobRow,
-  last: Run | undefined,
-): string | undefined {
+function troubleOf(state: State, job: JobRow, last: Run | undefined): string | undefined {
+  const { alarms, counters } = job;
+  const count = counters.errorsSinceLastSuccess;
   const sentences = alarms.flatMap((alarm) => (alarm === "failing" ? [] : ALARMS[alarm]));
-  const ending = last?.state === "FAILED" ? `: ${last.message}` : ".";
-  if (count > 0)
+  if (count > 0) {
+    // Due times that were skipped while it ran have later lines.
+    const lines = last?.state === "FAILED" ? [last] : historyOf(state, job, { limit: LOOKED_BACK });
+    const failed = lines.find((run) => run.state === "FAILED");
+    const ending = failed?.state === "FAILED" ? `: ${failed.message}` : ".";
     sentences.push(
       `${count > 1 ? `${formatCount(count, "run")} in a row` : "The last run"} failed${ending}`,
     );
+  }
   return sentences.join(" ") || undefined;
 }
 
