@@ -1,11 +1,8 @@
 /** What thousands of links cost: to open, to keep, and to get back after a crash. */
-import { copyFileSync } from "node:fs";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { LIVED_LONG_MS } from "../../../agent/dev/restart.ts";
 import { defined } from "../../../worker/std/assert.ts";
-import { ROOT, until } from "../../e2e/harness.ts";
-import { unpackCommit } from "../earlier-commit.ts";
+import { until } from "../../e2e/harness.ts";
 import type { Benchmark, Figure, Measured } from "../figure.ts";
 import { killAndCall } from "../restart.ts";
 import { plainClient } from "./clients.ts";
@@ -49,19 +46,6 @@ export const idling: Benchmark = {
         },
       ];
     }),
-};
-
-/** The same for a Worker that does next to nothing: what workerd and the front door alone cost. */
-export const floor: Benchmark = {
-  name: "scale/floor",
-  async measure(options) {
-    const root = unpackCommit("HEAD");
-    copyFileSync(join(ROOT, "test/bench/scale/floor-worker.ts"), join(root, "worker/index.ts"));
-    return (await idling.measure({ ...options, root })).map(({ figure, ...measured }) => ({
-      ...measured,
-      figure: { name: `an empty Worker: ${figure.name}`, unit: figure.unit, budget: undefined },
-    }));
-  },
 };
 
 /** Not comparable: an agent cannot see when its long poll has arrived. */

@@ -3,9 +3,10 @@ import type { Benchmark } from "../figure.ts";
 import { bill } from "./bill.ts";
 import { burst } from "./burst.ts";
 import { cycle } from "./cycle.ts";
+import { floors } from "./floor.ts";
 import { heaps, teardown } from "./heap.ts";
 import { launches } from "./launches.ts";
-import { floor, idling, killed } from "./links.ts";
+import { idling, killed } from "./links.ts";
 import { nodeMonth } from "./node-month.ts";
 import { paperExperiment } from "./paper-experiment.ts";
 
@@ -13,10 +14,10 @@ export const scaleParts: readonly Benchmark[] = [
   // Each part starts a cluster of its own.
   ...bill,
   idling,
-  floor,
   killed,
   nodeMonth,
   ...launches,
+  ...floors,
   ...paperExperiment,
   burst,
   ...heaps,
