@@ -64,6 +64,20 @@ test("a failing job says why, also after a skipped due time", async () => {
   });
 });
 
+test("a job whose failed run is tried again does not quote an older failure", async () => {
+  const { cluster, operator } = await openShell();
+  await operator.jobs.save(job("a", { retries: 0 }));
+  for (const message of ["older", "newer"]) {
+    await cluster.request("POST", "/jobs/run?name=a");
+    await cluster.advance(1_000);
+    cluster.tasks()[0].end("TASK_FAILED", message);
+    await cluster.advance(1_000);
+  }
+  await cluster.request("POST", "/jobs/retry?name=a");
+  await cluster.advance(1_000);
+  expect((await operator.jobs.get("a")).why).toBe("2 runs in a row failed.");
+});
+
 test("among thousands of jobs, a caller finds its own and learns no other name", async () => {
   const {
     cluster,

@@ -11,6 +11,7 @@ import { formatCount } from "../../../std/readable.ts";
 import {
   type Alarm,
   type Attempt,
+  type EndedRun,
   isLive,
   type JobRow,
   type Rules,
@@ -105,10 +106,12 @@ function troubleOf(state: State, job: JobRow, last: Run | undefined): string | u
   const count = counters.errorsSinceLastSuccess;
   const sentences = alarms.flatMap((alarm) => (alarm === "failing" ? [] : ALARMS[alarm]));
   if (count > 0) {
+    const isCounted = (run: Run): run is EndedRun =>
+      run.state === "FAILED" && run.endedMs === counters.lastErrorMs;
     // Due times that were skipped while it ran have later lines.
-    const lines = last?.state === "FAILED" ? [last] : historyOf(state, job, { limit: LOOKED_BACK });
-    const failed = lines.find((run) => run.state === "FAILED");
-    const ending = failed?.state === "FAILED" ? `: ${failed.message}` : ".";
+    const lines = last && isCounted(last) ? [last] : historyOf(state, job, { limit: LOOKED_BACK });
+    const failed = lines.find(isCounted);
+    const ending = failed ? `: ${failed.message}` : ".";
     sentences.push(
       `${count > 1 ? `${formatCount(count, "run")} in a row` : "The last run"} failed${ending}`,
     );
