@@ -67,6 +67,8 @@ export function isShortCall(request: IncomingMessage): boolean {
 export class CallMerger {
   readonly #options: UpstreamOptions;
   readonly #batchers = new Map<string, Batcher<HeldCall>>();
+  /** Each with those who wait for its answer. */
+  readonly #unanswered = new Map<HeldCall, (() => void)[]>();
 
   constructor(options: UpstreamOptions) {
     this.#options = options;
@@ -75,7 +77,14 @@ export class CallMerger {
   add(head: CallHead, call: HeldCall): void {
     const headers = withoutHeader(head.headers, "content-length", "mesos-stream-id");
     const key = `${head.path}\n${headers.join("\n")}`;
+    this.#unanswered.set(call, []);
     (this.#batchers.get(key) ?? this.#open(key, { ...head, headers })).add([call]);
+  }
+
+  /** Resolves when the calls that the stream has made so far are answered. */
+  async answered(streamId: string): Promise<void> {
+    const own = [...this.#unanswered].filter(([call]) => call.streamId === streamId);
+    await Promise.all(own.map(([, waiting]) => new Promise<void>((done) => waiting.push(done))));
   }
 
   #open(key: string, head: CallHead): Batcher<HeldCall> {
@@ -87,6 +96,10 @@ export class CallMerger {
         const waitMs = distanceMs(new Set(calls.map(({ streamId }) => streamId)).size);
         const distance = waitMs > 0 ? sleep(waitMs) : undefined;
         answerEach(calls, await this.#sendPatiently(head, calls));
+        for (const call of calls) {
+          for (const wake of this.#unanswered.get(call) ?? []) wake();
+          this.#unanswered.delete(call);
+        }
         await distance;
         done();
       },

@@ -311,6 +311,14 @@ export class Exchange {
     this.#markAnswered();
   }
 
+  /** The master would refuse the framework's last calls, which may still wait for their batch. */
+  async #hangUp(outgoing: ClientRequest): Promise<void> {
+    const streamId = this.#incoming && streamIdOf(this.#incoming);
+    if (streamId) await this.#options.merger.answered(streamId);
+    this.#reportHangUp(this.#incoming);
+    reset(outgoing);
+  }
+
   /** Reports that the client left a stream that the master was still serving. */
   #reportHangUp(incoming: IncomingMessage | undefined): void {
     if (incoming === undefined || incoming.destroyed || incoming.complete) return;
@@ -337,10 +345,7 @@ export class Exchange {
     // A complete exchange has already released its connection. For a fully sent request, wait for
     // the response: workerd does not notify the master of a client that leaves before it.
     const isAwaited = outgoing?.writableFinished === true && !this.#answered;
-    if (!whole && !isAwaited && outgoing !== undefined) {
-      this.#reportHangUp(this.#incoming);
-      reset(outgoing);
-    }
+    if (!whole && !isAwaited && outgoing !== undefined) void this.#hangUp(outgoing);
     this.#body?.discard();
     this.#options.request.resume();
     this.#endedListener?.();

@@ -70,10 +70,12 @@ export class Tunnels {
 
   /** Resolves when the next upgrade may begin. */
   async #pass({ client, head, deadlineMs }: Upgrade): Promise<void> {
-    let workerd = await this.#connect();
-    while (workerd === undefined && performance.now() + RETRY_MS < deadlineMs)
+    // An agent that has given up leaves a half-open connection.
+    const hasLeft = (): boolean => client.destroyed || client.readableEnded;
+    let workerd = hasLeft() ? undefined : await this.#connect();
+    while (workerd === undefined && !hasLeft() && performance.now() + RETRY_MS < deadlineMs)
       workerd = await sleep(RETRY_MS).then(() => this.#connect());
-    if (workerd === undefined || client.destroyed) {
+    if (workerd === undefined || hasLeft()) {
       workerd?.destroy();
       refuseUpgrade(client, "CONTROL_PLANE_AWAY");
       return;

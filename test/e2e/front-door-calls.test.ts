@@ -1,8 +1,9 @@
 /** The front door merges a client's concurrent scheduler calls. */
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { afterEach, expect, onTestFinished, test } from "vitest";
-import { bodyOf, closeDoors, doorBefore, doorTo, unusedPort } from "./door.ts";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
+import { createUpstream } from "../../agent/dev/front-door-upstream.ts";
+import { bodyOf, closeDoors, doorBefore, doorTo, listen, standIn, unusedPort } from "./door.ts";
 
 afterEach(closeDoors);
 
@@ -90,6 +91,35 @@ test("a call whose connection is reset unread is sent again", async () => {
     else response.writeHead(202).end();
   });
   expect(await call(port, "a")).toBe("202 - ");
+});
+
+test("a hang-up waits for the stream's call that waits behind another's", async () => {
+  const seen = [];
+  let held: ServerResponse | undefined;
+  const server = standIn(async (request, response) => {
+    const body = await bodyOf(request);
+    if (body === "SUBSCRIBE") return response.writeHead(200, { "Mesos-Stream-Id": "s" }).write("1");
+    if (request.url !== "/health") seen.push(body || "hang-up");
+    if (body === "other") held = response;
+    else response.writeHead(202).end();
+  });
+  const upstream = createUpstream();
+  upstream.moveTo(await listen(server), "key");
+  const port = await doorTo(0, { upstream });
+  const url = `http://127.0.0.1:${port}`;
+  const stream = await fetch(`${url}/api/v1/scheduler`, { method: "POST", body: "SUBSCRIBE" });
+  const other = call(port, "other", { "Mesos-Stream-Id": "t" });
+  await vi.waitUntil(() => held);
+  const read = nextRead(port);
+  const last = call(port, "TEARDOWN");
+  await read;
+  await stream.body.cancel();
+  // A hang-up that left at once would arrive within these.
+  for (let round = 0; round < 5; round++) await fetch(`${url}/health`);
+  held.writeHead(202).end();
+  await Promise.all([other, last]);
+  await expect.poll(() => seen).toEqual(["other", "TEARDOWN", "hang-up"]);
+  upstream.close();
 });
 
 test("calls get 503 while workerd stays away", async () => {

@@ -1,5 +1,6 @@
 import { once } from "node:events";
 import { get } from "node:http";
+import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { afterEach, expect, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
@@ -77,4 +78,22 @@ test("plain requests overtake the upgrades in line, and stalled ones do not bloc
   });
   await Promise.all(Array.from({ length: 70 }, () => upgrade(port, PATH)));
   expect(heldAtPlain).toBeLessThan(70);
+});
+
+test("an upgrade whose client has left the line is not passed on", async () => {
+  const upstreamPort = await unusedPort();
+  const port = await doorTo(upstreamPort, { unavailableWaitMs: 60_000 });
+  const left = connect(port, "127.0.0.1").resume();
+  const fields = "Host: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nWho: left";
+  left.end(`GET ${PATH} HTTP/1.1\r\n${fields}\r\n\r\n`);
+  const closed = once(left, "close");
+  await upgrade(port, PATH, { Origin: "https://page.example" });
+  const seen = [];
+  const workerd = standIn(({ headers }, response) => {
+    seen.push(headers.who);
+    response.writeHead(401).end();
+  });
+  await listen(workerd, upstreamPort);
+  await Promise.all([closed, upgrade(port, PATH, { Who: "stayed" })]);
+  expect(seen).toEqual(["stayed"]);
 });
