@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -204,11 +204,14 @@ export const recoveryChecks: Checks = {
 
   "a half-written exit record does not count as an exit": (kind) =>
     inLab(kind, async (lab) => {
-      const spec = await start(lab, "sleep 0.5; exit 8");
-      writeFileSync(
-        join(lab.options.runtimeDirectory, `${spec.containerId}.ended`),
-        "ready\n[1] + Done(1)\n14",
-      );
+      const spec = await start(lab, "echo up; until [ -e go ]; do sleep 0.02; done; exit 8");
+      const record = join(lab.options.runtimeDirectory, `${spec.containerId}.ended`);
+      await until("it runs", () => output(spec, "stdout") !== "");
+      writeFileSync(record, "ready\n[1] + Done(1)\n14");
+      assert.equal(await lab.containerizer.hasEnded(spec.containerId), false);
+      // The supervisor's own report must begin a line.
+      appendFileSync(record, "\n");
+      writeFileSync(join(spec.sandboxDirectory, "go"), "");
       const termination = await within(5_000, lab.containerizer.wait(spec.containerId));
       assert.deepEqual(termination, { kind: "EXITED", code: 8, waitStatus: 8 << 8 });
     }),
