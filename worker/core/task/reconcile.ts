@@ -1,6 +1,7 @@
 /** RECONCILE, answered with updates that need no acknowledgement (semantics.md#reconciliation). */
 
 import type { StreamId, TaskId } from "../../protocol/ids.ts";
+import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { unreachable } from "../../std/assert.ts";
@@ -27,7 +28,7 @@ export function reconcile(
 function enqueueKnownTasks({ state }: Turn, framework: FrameworkRow, streamId: StreamId): void {
   const taskIds = state.index
     .tasksOfFramework(framework.id)
-    .filter(({ unreachableMs }) => unreachableMs === undefined)
+    .filter((task) => !countsAsUnreachable(task))
     .map(({ id }) => id);
   if (taskIds.length === 0) return;
   // Merge with a queued request that has not been started.
@@ -57,7 +58,7 @@ function enqueueAskedTasks(
 /** The answer for a task that was known when the framework asked. */
 export function answerKnownTask(turn: Turn, framework: FrameworkRow, taskId: TaskId): void {
   const task = turn.state.tables.task.get(taskKey(framework.id, taskId));
-  if (task !== undefined && task.unreachableMs === undefined) answerKnown(turn, framework, task);
+  if (task !== undefined && !countsAsUnreachable(task)) answerKnown(turn, framework, task);
 }
 
 /** The answer for one task, known or not; also KILL's answer for an unknown task. */
@@ -108,7 +109,7 @@ function statusOfUnknown(
 /** Reports the last state released to the framework, not a newer one that is still queued. */
 function answerKnown(turn: Turn, framework: FrameworkRow, task: TaskRow): void {
   if (isAwaited(turn, task.agentId)) return;
-  const isUnreachable = task.unreachableMs !== undefined;
+  const isUnreachable = countsAsUnreachable(task);
   const known = lastStatus(task);
   const executorId = executorOf(task);
   answer(turn, framework, {
@@ -125,6 +126,15 @@ function answerKnown(turn: Turn, framework: FrameworkRow, task: TaskRow): void {
     container_status: known?.container_status,
     unreachable_time: known?.unreachable_time,
   });
+}
+
+/**
+ * A task that ended while its agent was away stays unreachable until the update with its end is
+ * delivered. If it seemed to run again, its framework might kill the successor.
+ */
+function countsAsUnreachable(task: TaskRow): boolean {
+  if (task.unreachableMs !== undefined) return true;
+  return isTerminal(task.state) && lastStatus(task)?.state === "TASK_UNREACHABLE";
 }
 
 function answer(turn: Turn, framework: FrameworkRow, facts: mesos.TaskStatus): void {
