@@ -8,6 +8,7 @@ import (
 	"github.com/mesos/mesos-go/api/v1/lib/master"
 	"github.com/mesos/mesos-go/api/v1/lib/master/calls"
 	"github.com/mesos/mesos-go/api/v1/lib/scheduler"
+	schedulercalls "github.com/mesos/mesos-go/api/v1/lib/scheduler/calls"
 )
 
 // The operator's stream: what is, and then what happens.
@@ -47,20 +48,29 @@ func TestAnOperatorIsToldWhatHappens(t *testing.T) {
 	subscribed := next(master.Event_SUBSCRIBED).GetSubscribed()
 	expectAgents(t, subscribed.GetGetState().GetGetAgents())
 
-	f := subscribe(t, frameworkInfo("is watched"))
+	// Operators hear of an end at once, which can overtake a state that the framework has yet to
+	// get. So the task runs until it has been seen running, and has no TASK_KILLING.
+	info := frameworkInfo("is watched")
+	info.Capabilities = []mesos.FrameworkInfo_Capability{
+		{Type: mesos.FrameworkInfo_Capability_MULTI_ROLE},
+	}
+	f := subscribe(t, info)
 	added := next(master.Event_FRAMEWORK_ADDED).GetFrameworkAdded().GetFramework()
 	if added.FrameworkInfo.GetID().GetValue() != f.id {
 		t.Errorf("FRAMEWORK_ADDED is about %v", added)
 	}
 	offer := f.awaitOffer()
-	f.launch(offer, newTask(offer, "watched", "exit 0"))
+	f.launch(offer, newTask(offer, "watched", "exec sleep 600"))
 	task := next(master.Event_TASK_ADDED).GetTaskAdded().GetTask()
 	if task.TaskID.Value != "watched" || task.GetState() != mesos.TASK_STAGING {
 		t.Errorf("TASK_ADDED is about %v", task)
 	}
 	for _, state := range []mesos.TaskState{
-		mesos.TASK_STARTING, mesos.TASK_RUNNING, mesos.TASK_FINISHED,
+		mesos.TASK_STARTING, mesos.TASK_RUNNING, mesos.TASK_KILLED,
 	} {
+		if state == mesos.TASK_KILLED {
+			f.must(schedulercalls.Kill("watched", ""))
+		}
 		f.awaitUpdate("watched", state)
 		updated := next(master.Event_TASK_UPDATED).GetTaskUpdated()
 		status := updated.GetStatus()
