@@ -52,6 +52,7 @@ import { Execs } from "./execs.ts";
 import { Images } from "./images.ts";
 import { type Inspected, memoryLimitation, statisticsOf, terminationOf } from "./inspected.ts";
 import { LogPump } from "./log-pump.ts";
+import { ranOutOfMemory } from "./out-of-memory.ts";
 import { DockerRecords } from "./records.ts";
 
 const KILL_RETRY_MIN_MS = 20;
@@ -332,6 +333,9 @@ export class DockerContainerizer implements Containerizer {
     const { containerId: id, dockerId, sandboxDirectory, isDestroyed } = container;
     await this.#execs.destroyInside(id);
     await container.pump?.finish();
+    if (found !== undefined && (await ranOutOfMemory(container, found))) {
+      container.limitation ??= memoryLimitation(found);
+    }
     const termination: ContainerTermination =
       found === undefined
         ? { kind: "LOST", message: REMOVED }

@@ -70,17 +70,18 @@ function addressesOf(settings: Json): readonly string[] {
 }
 
 const SIGKILL = 9;
+export const EXIT_CODE_KILLED = 128 + SIGKILL;
 
 /**
- * `destroyed`: the agent killed it, perhaps for a `limitation`. The Engine reports a signal as
+ * `destroyed`: the agent killed it. `limitation`: what it exceeded. The Engine reports a signal as
  * status 128 + signal, so only a signal that the agent sent can be distinguished from an exit.
  */
 export function terminationOf(
   found: Inspected,
   why: { readonly destroyed: boolean; readonly limitation?: Limitation | undefined },
 ): ContainerTermination {
-  const { exitCode, error, status, isOutOfMemory } = found;
-  const { destroyed, limitation = isOutOfMemory ? memoryLimitation(found) : undefined } = why;
+  const { exitCode, error, status } = found;
+  const { destroyed, limitation } = why;
   if (status === "CREATED") {
     const message = error === "" ? "Docker had not started it" : error;
     return { kind: "NOT_STARTED", message };
@@ -88,7 +89,7 @@ export function terminationOf(
   if (limitation !== undefined) {
     return { kind: "LIMITED", ...limitation, waitStatus: (exitCode & 0xff) << 8 };
   }
-  if (destroyed && exitCode === 128 + SIGKILL) {
+  if (destroyed && exitCode === EXIT_CODE_KILLED) {
     return { kind: "SIGNALED", signal: "SIGKILL", waitStatus: SIGKILL };
   }
   const waitStatus = (exitCode & 0xff) << 8;

@@ -1,6 +1,8 @@
-/** A Docker daemon that is killed, or answers late. */
+/** A Docker daemon that is killed, answers late or loses events. */
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
 import { connect, createServer } from "node:net";
+import { pipeline } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, test } from "vitest";
 import { type DockerDaemon, startDockerDaemon } from "../../support/docker-daemon.ts";
@@ -8,6 +10,7 @@ import { requirement } from "../../support/require.ts";
 import { inLab, output, start, until, within } from "./harness.ts";
 
 const docker = requirement("docker");
+const GROW = "sh -c 'x=aaaaaaaaaaaaaaaa; while :; do x=$x$x; done'";
 
 describe.skipIf(docker.missing)(docker.title("on a daemon with live-restore"), () => {
   let daemon: DockerDaemon;
@@ -33,28 +36,62 @@ describe.skipIf(docker.missing)(docker.title("on a daemon with live-restore"), (
     });
   }, 60_000);
 
-  test("an OOM kill counts that comes before the daemon has answered the start", async () => {
-    const slowPath = `${daemon.socketPath}.slow`;
-    const slow = createServer((client) => {
+  /** Runs `command` through a proxy. `pass` may change or hold what the daemon answers to `asked`. */
+  async function endBehindProxy(command, pass) {
+    const path = `${daemon.socketPath}.proxy`;
+    const proxy = createServer((client) => {
       const far = connect(daemon.socketPath);
+      let asked = "";
       client.on("data", (bytes) => {
-        if (!bytes.includes("/start ")) return;
-        far.pause();
-        setTimeout(() => far.resume(), 2_000);
+        asked = /^[A-Z]+ (\S+) HTTP/.exec(bytes.toString("latin1"))?.[1] ?? asked;
       });
       client.on("error", () => far.destroy()).pipe(far);
-      far.on("error", () => client.destroy()).pipe(client);
-    }).listen(slowPath);
-    process.env.RIMROCK_TEST_DOCKER = slowPath;
-    try {
-      await inLab("docker", async (lab) => {
-        const limits = { cpusRequest: 1_000, memoryLimitBytes: 16 * 2 ** 20 };
-        const grow = "sh -c 'x=aaaaaaaaaaaaaaaa; while :; do x=$x$x; done'";
-        const { containerId } = await start(lab, `${grow}; sleep 1000`, { limits });
-        assert.equal((await within(10_000, lab.containerizer.wait(containerId))).kind, "LIMITED");
-      });
-    } finally {
-      slow.close();
-    }
+      async function* answers(pieces) {
+        for await (const bytes of pieces)
+          yield Buffer.from(await pass(asked, bytes.toString("latin1")), "latin1");
+      }
+      pipeline(far, answers, client, () => {});
+    }).listen(path);
+    process.env.RIMROCK_TEST_DOCKER = path;
+    let kind = "";
+    await inLab("docker", async (lab) => {
+      const limits = { cpusRequest: 1_000, memoryLimitBytes: 16 * 2 ** 20 };
+      const { containerId } = await start(lab, command, { limits });
+      ({ kind } = await within(10_000, lab.containerizer.wait(containerId)));
+    }).finally(() => proxy.close());
+    return kind;
+  }
+
+  test("an OOM kill counts that comes before the daemon has answered the start", async () => {
+    const pass = (asked, answer) => sleep(asked.endsWith("/start") ? 2_000 : 0, answer);
+    assert.equal(await endBehindProxy(`${GROW}; sleep 1000`, pass), "LIMITED");
+  });
+
+  // On a busy machine, Docker 20.10 reports one OOM kill in 15 after the exit, and one in 100 never.
+  test("an OOM kill counts that the daemon reports after the exit", async () => {
+    const pass = (asked, answer) =>
+      asked.includes("/events") && answer.includes('"Action":"die"')
+        ? sleep(200, answer.replace('"Action":"die"', '"Action":"oom"'))
+        : answer;
+    assert.equal(await endBehindProxy("exit 137", pass), "LIMITED");
+  });
+
+  test("an OOM kill counts that only the kernel's log knows of", async () => {
+    let dockerId = "";
+    const pass = (asked, answer) => {
+      dockerId ||= /containers\/(\w+)\/start/.exec(asked)?.[1] ?? "";
+      return answer
+        .replaceAll('"Action":"oom"', '"Action":"top"')
+        .replace('"OOMKilled":true', '"OOMKilled":null');
+    };
+    const kind = await endBehindProxy(GROW, pass);
+    // The kernel's log leaves this kill out if other tests have just caused ten.
+    const log = spawnSync("dd", ["if=/dev/kmsg", "iflag=nonblock", "bs=8k"], { maxBuffer: 1e8 });
+    const isLogged = new RegExp(`oom_memcg=[^,]*${dockerId}`).test(log.stdout.toString());
+    assert.equal(kind, isLogged ? "LIMITED" : "EXITED");
+  });
+
+  test("the exit code of a kill is no OOM kill by itself", async () => {
+    assert.equal(await endBehindProxy("exit 137", (_asked, answer) => answer), "EXITED");
   });
 });
