@@ -41,6 +41,27 @@ test("an instance returns to its volume after an outage, an update and a suspens
   expect(Math.max(...engine.counts.map((it) => it.launched))).toBe(1);
 });
 
+test("the loss of an agent without tasks is noticed, although its event was lost", async () => {
+  const { cluster, ...engine } = await startEngine(2);
+  await engine.deploy({ ...WITH_VOLUME, backoffSeconds: 30 });
+  const first = engine.task();
+  first.end("TASK_FAILED");
+  await cluster.advance(1_000);
+  first.agent.disconnect();
+  cluster.loseCalls(Infinity);
+  await cluster.advance(200_000);
+  cluster.loseCalls(0);
+  await cluster.advance(70_000);
+  expect(engine.why()).toMatch(/which is away; wipe it/);
+  const { agents, strays, session } = engine.state();
+  const lost = agents.rows().filter(({ isLost }) => isLost);
+  expect(lost.map(({ hostname }) => hostname)).toEqual([first.agent.hostname]);
+  expect([agents.size, strays.size, session.ledger.isReconciled]).toEqual([2, 0, true]);
+  first.agent.reconnect();
+  await cluster.advance(3_000);
+  expect(identityOf(engine.task())).toBe(identityOf(first));
+});
+
 test("wiping and deleting release volumes, also on an agent that returns later", async () => {
   const { cluster, ...engine } = await startEngine();
   await engine.deploy(WITH_VOLUME);

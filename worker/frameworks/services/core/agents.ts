@@ -1,11 +1,16 @@
 /** Agents come into view by their offers, and leave it when the master reports their loss. */
 
+import { TASKS_PER_RECONCILE } from "../../../protocol/limits.ts";
+import type * as mesos from "../../../protocol/v1/mesos.ts";
 import type { Site } from "../../../sdk/placement/site.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
 import { isAway } from "./instance-facts.ts";
 import { forgetLostAgent, hasVolumes, putInstance } from "./instances.ts";
 import { definitionOf, rowsOf } from "./selectors.ts";
 import { announce, type Turn } from "./turn.ts";
+
+/** No task of a service has such an id. */
+const QUESTION_PREFIX = "about-agent:";
 
 export function meetAgent(turn: Turn, site: Site): void {
   const { state } = turn;
@@ -45,4 +50,31 @@ export function loseAgent(turn: Turn, agentId: string): void {
     announce(turn, definitionOf(state, instance), "service.member_held", message);
   }
   forgetLostAgent(turn, agentId);
+}
+
+/**
+ * A FAILURE is sent once, and may have been lost with the last subscription. The master's answer
+ * about an unknown task tells the state of its agent.
+ */
+export function askAboutAgents({ state, effects }: Turn): void {
+  const tasks = state.agents
+    .rows()
+    .filter(({ isLost }) => !isLost)
+    .map(({ agentId }) => ({
+      task_id: { value: QUESTION_PREFIX + agentId },
+      agent_id: { value: agentId },
+    }));
+  for (let from = 0; from < tasks.length; from += TASKS_PER_RECONCILE) {
+    const reconcile = { tasks: tasks.slice(from, from + TASKS_PER_RECONCILE) };
+    effects.push({ type: "CALL", call: { type: "RECONCILE", reconcile } });
+  }
+}
+
+export function isAboutAgent({ task_id }: mesos.TaskStatus): boolean {
+  return task_id.value.startsWith(QUESTION_PREFIX);
+}
+
+/** TASK_GONE means that the agent is connected, and has no such task. */
+export function hearOfAgent(turn: Turn, { task_id, state }: mesos.TaskStatus): void {
+  if (state !== "TASK_GONE") loseAgent(turn, task_id.value.slice(QUESTION_PREFIX.length));
 }

@@ -8,7 +8,7 @@ import { unreachable } from "../../../std/assert.ts";
 import { least } from "../../../std/least.ts";
 import type { Core, Input, MasterEvent } from "../../core/contract.ts";
 import { beginTurn } from "../../core/turn.ts";
-import { loseAgent } from "./agents.ts";
+import { askAboutAgents, hearOfAgent, isAboutAgent, loseAgent } from "./agents.ts";
 import type { Reply } from "./commands.ts";
 import { converge } from "./converge.ts";
 import { hearMaster, nextProbeMs, probeMaster } from "./deadlines.ts";
@@ -98,12 +98,17 @@ function handleInput(turn: Turn, input: Input<ServicesKinds>): Reply | undefined
 }
 
 function handleEvent(turn: Turn, event: MasterEvent): void {
+  if (event.type === "UPDATE" && isAboutAgent(event.status)) {
+    hearOfAgent(turn, event.status);
+    return;
+  }
   turn.state.session.hear(turn, event);
   switch (event.type) {
     case "SUBSCRIBED": {
       const frameworkId = event.framework_id.value;
       notify(turn, [], { type: "SUBSCRIBED", frameworkId, isResumed: event.resumed });
       prolongDrains(turn, "AGAIN");
+      askAboutAgents(turn);
       // They ended with the last subscription, and the master makes new ones.
       for (const { id } of turn.state.maintenance.rows()) dropInverseOffer(turn, id);
       break;
