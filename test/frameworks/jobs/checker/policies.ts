@@ -27,13 +27,19 @@ const REASONS: readonly (readonly [RegExp, (job: JobEvidence, line: Line) => boo
   [/^Killed by/, ({ kills }, line) => kills.some((asked) => wasOpenIn(line, asked))],
   [
     /had not ended$/,
-    (job, line) => job.plan.overlap === "skip" && othersAt(job, line, line.endedMs).length > 0,
+    (job, line) =>
+      job.plan.overlap === "skip" &&
+      (othersAt(job, line, line.endedMs).length > 0 ||
+        tasksWithoutRun(job).some(({ dueMs }) =>
+          line.why?.includes(new Date(dueMs).toISOString()),
+        )),
   ],
   [
     /queue was full$/,
     (job, line) =>
       job.plan.overlap === "queue" &&
-      othersAt(job, line, line.endedMs).length > job.plan.queueLimit,
+      othersAt(job, line, line.endedMs).length + Math.min(tasksWithoutRun(job).length, 1) >
+        job.plan.queueLimit,
   ],
   [/replaced it$/, ({ plan }) => plan.overlap === "replace"],
   [
@@ -55,6 +61,11 @@ const REASONS: readonly (readonly [RegExp, (job: JobEvidence, line: Line) => boo
   [/^More due times passed/, (_, { span }) => span !== undefined],
   [/^Its parent/, (job, { dueMs }) => !haveParentsPassed(job, dueMs)],
 ];
+
+/** A task of a deleted job of this name counts as an earlier run until its end is reported. */
+function tasksWithoutRun({ executions, deletedMs }: JobEvidence) {
+  return executions.filter(({ dueMs }) => dueMs <= deletedMs);
+}
 
 export function* policyProblems(job: JobEvidence, line: Line): Problems {
   const { state, cause, dueMs, why = "" } = line;
