@@ -36,7 +36,7 @@ describe.skipIf(docker.missing)(docker.title("on a daemon with live-restore"), (
     });
   }, 60_000);
 
-  /** Runs `command` through a proxy. `pass` may change or hold what the daemon answers to `asked`. */
+  /** `pass` may change or hold what the daemon answers to the path `asked`. */
   async function endBehindProxy(command, pass) {
     const path = `${daemon.socketPath}.proxy`;
     const proxy = createServer((client) => {
@@ -67,7 +67,7 @@ describe.skipIf(docker.missing)(docker.title("on a daemon with live-restore"), (
     assert.equal(await endBehindProxy(`${GROW}; sleep 1000`, pass), "LIMITED");
   });
 
-  // On a busy machine, Docker 20.10 reports one OOM kill in 15 after the exit, and one in 100 never.
+  // Under load, Docker 20.10 reports one OOM kill in 15 after the exit, and one in 100 never.
   test("an OOM kill counts that the daemon reports after the exit", async () => {
     const pass = (asked, answer) =>
       asked.includes("/events") && answer.includes('"Action":"die"')
