@@ -169,7 +169,9 @@ export class FakeMaster {
     for await (const chunk of request) chunks.push(chunk);
     const text = Buffer.concat(chunks).toString("utf8");
     const verb = defined(request.url?.split("/").at(-1), "a request has a path");
-    assert(request.url?.startsWith(`${PREFIX}/agent-link/v1/`), "the path has the prefix");
+    // `--check` asks for this path to learn whether the control plane is open.
+    if (request.url === `${PREFIX}/agent-link/v1`) return void response.writeHead(404).end();
+    assert(request.url?.startsWith(`${PREFIX}/agent-link/v1/`), `${request.url} has the prefix`);
     const refusal = this.refusals.get(verb);
     if (refusal !== undefined) {
       this.refusals.delete(verb);
