@@ -58,6 +58,8 @@ const pidOf = (record: string): number =>
 interface Launch {
   readonly spec: ContainerSpec;
   readonly isOnSpare: boolean;
+  /** The pids of the spares before the launch. */
+  readonly waiting: readonly number[];
 }
 
 const TRIES = 10;
@@ -67,9 +69,11 @@ const TRIES = 10;
  */
 async function launchOnSpare(...launch: Parameters<typeof launchLater>): Promise<ContainerSpec> {
   for (let tries = 0; tries < TRIES; tries++) {
-    const { spec, isOnSpare } = await launchLater(...launch);
+    const { spec, isOnSpare, waiting } = await launchLater(...launch);
     if (isOnSpare) return spec;
     await launch[0].containerizer.remove(spec.containerId);
+    // A dismissed spare that is stopped would never exit, and count as one that waits.
+    for (const pid of waiting) signalProcess(pid, "SIGCONT");
   }
   throw new Error(`not one of ${TRIES} launches was on a spare`);
 }
@@ -88,7 +92,7 @@ async function launchLater(
   const spec = specOf(lab, command, over);
   const launched = await lab.containerizer.launch(spec);
   assert.ok(launched.ok);
-  return { spec, isOnSpare: waiting.includes(launched.value.pid) };
+  return { spec, isOnSpare: waiting.includes(launched.value.pid), waiting };
 }
 
 async function endOf(lab: Lab, { containerId }: ContainerSpec): Promise<unknown> {
