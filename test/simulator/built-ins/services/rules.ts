@@ -23,6 +23,8 @@ import type { Process } from "../process.ts";
 import type { Step } from "../workload.ts";
 import { Launch } from "./launch.ts";
 
+type Aim = rows.TargetRow & { readonly spec: RunSpec };
+
 export class Rules {
   /** The newest definitions, by id. */
   readonly specs = new Map<string, RunSpec>();
@@ -31,7 +33,7 @@ export class Rules {
   /** By id and version. */
   readonly #versions = new Map<string, RunSpec>();
   /** What each service is moving towards. It lags behind while a deployment's earlier steps run. */
-  readonly #aims = new Map<string, rows.TargetRow & { readonly spec: RunSpec }>();
+  readonly #aims = new Map<string, Aim>();
   readonly #instances = new Map<string, rows.InstanceRow | undefined>();
   /** By task id. */
   readonly #launches = new Map<string, Launch>();
@@ -53,6 +55,8 @@ export class Rules {
         : command?.type === "CHANGE"
           ? command.kill
           : [];
+    // One step may stop an instance for an update, and then find that update too late.
+    const earlier = command === undefined ? new Map(this.#aims) : this.#aims;
     for (const [id, row] of rowsOf<rows.ServiceRow>(changes, "service")) this.#define(id, row);
     for (const [id, row] of rowsOf<rows.TargetRow>(changes, "target")) this.#aim(id, row);
     for (const [id, row] of rowsOf<rows.InstanceRow>(changes, "instance"))
@@ -61,7 +65,8 @@ export class Rules {
       ([, row]) => (row && this.#follow(row, nowMs)) ?? [],
     );
     for (const launch of stopped)
-      if (!named?.includes(launch.instanceId)) this.#checkCapacity(launch, nowMs);
+      if (!named?.includes(launch.instanceId))
+        this.#checkCapacity(launch, earlier.get(launch.spec.id), nowMs);
   }
 
   started(process: Process): void {
@@ -159,20 +164,27 @@ export class Rules {
     return launch;
   }
 
-  #checkCapacity(stopped: Launch, nowMs: number): void {
+  #checkCapacity(stopped: Launch, earlier: Aim | undefined, nowMs: number): void {
     const { id } = stopped.spec;
     const aim = this.#aims.get(id);
     if (aim === undefined || this.#isGivenUp(stopped) || !stopped.isKnownHealthy(nowMs)) return;
-    const count =
-      instancesOf(aim.spec) * (aim.spec.rimrock.everyAgent ? this.#coveredAgents(id) : 1);
-    // A set shrinks from its end, whatever the health of the others.
-    if (stopped.member !== undefined && stopped.member >= count) return;
-    const least = Math.max(promised(aim.spec, count), aim.rollout?.isRollBack ? count - 1 : 0);
+    const hasRolledBack = aim.rollout?.isRollBack && earlier && !earlier.rollout?.isRollBack;
+    const least = Math.min(
+      ...(hasRolledBack ? [earlier, aim] : [aim]).map((it) => this.#least(it, stopped)),
+    );
     const left = this.#launchesOf(id).filter((launch) => launch.counts(nowMs)).length;
     if (left < least)
       throw new Violation(
         `stopping ${stopped.instanceId} leaves ${left} healthy of the ${least} promised`,
       );
+  }
+
+  #least(aim: Aim, { member }: Launch): number {
+    const count =
+      instancesOf(aim.spec) * (aim.spec.rimrock.everyAgent ? this.#coveredAgents(aim.id) : 1);
+    // A set shrinks from its end, whatever the health of the others.
+    if (member !== undefined && member >= count) return 0;
+    return Math.max(promised(aim.spec, count), aim.rollout?.isRollBack ? count - 1 : 0);
   }
 
   #isGivenUp({ instanceId, spec: { id } }: Launch): boolean {
