@@ -146,11 +146,14 @@ export class FakeMaster {
   }
 
   async state(taskId: string, state: mesos.TaskState): Promise<mesos.TaskStatus> {
+    const statuses = () =>
+      this.updates.map(({ status }) => status).filter(({ task_id }) => task_id.value === taskId);
     return await this.until(`${taskId} is ${state}`, () =>
-      this.updates
-        .map(({ status }) => status)
-        .find((status) => status.task_id.value === taskId && status.state === state),
-    );
+      statuses().find((status) => status.state === state),
+    ).catch(({ message }) => {
+      const told = statuses().map((status) => [status.state, status.message]);
+      throw new Error(`${message}; it was ${JSON.stringify(told)}`);
+    });
   }
 
   /** Waits until `find` finds something. */

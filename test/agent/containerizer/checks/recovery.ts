@@ -8,6 +8,7 @@ import { once } from "node:events";
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
   type ContainerSpec,
@@ -46,15 +47,18 @@ export async function launchedByAnAgentThatDied(
       ...process.env,
       RIMROCK_LAUNCH: JSON.stringify({ kind: lab.kind, options: lab.options, specs }),
     },
-    stdio: ["ignore", "pipe", "inherit"],
+    stdio: ["ignore", "pipe", "pipe"],
   });
-  assert.ok(agent.stdout);
+  assert.ok(agent.stdout && agent.stderr);
+  const complaint = text(agent.stderr);
+  const exited = once(agent, "exit");
   const lines = createInterface({ input: agent.stdout })[Symbol.asyncIterator]();
   const first = await within(30_000, lines.next());
+  if (first.done) assert.fail(`the agent ended (${await exited}): ${await complaint}`);
   assert.equal(first.value, "launched");
   await before();
   agent.kill("SIGKILL");
-  await once(agent, "exit");
+  await exited;
   return specs;
 }
 
