@@ -86,19 +86,25 @@ export const streamChecks: Checks = {
 
   "terminal input is echoed, and Ctrl-C sends a signal": (kind) =>
     inLab(kind, async (lab) => {
+      // The kernel signals before it echoes, and echoes between the pieces of a write. So each side
+      // waits until the other's text is whole.
       const command =
-        "trap 'echo caught; exit 6' INT; read line; echo got $line; while :; do sleep 0.05; done";
+        "trap 'signalled=1' INT; read line; echo got $line; " +
+        `until [ "$signalled" ] && [ -e go ]; do sleep 0.05; done; echo caught; exit 6`;
       const { spec, pipes } = await piped(lab, command, { terminal: size });
       let seen = "";
       pipes.stdout.on("data", (piece) => {
         seen += piece;
       });
       pipes.stdin.write("hello\r");
-      await until("the line is read", () => seen.includes("got hello"));
+      await until("the line is read", () => seen.includes("got hello\r\n"));
       pipes.stdin.write("\x03");
+      await until("Ctrl-C is echoed", () => seen.includes("^C"));
+      writeFileSync(join(spec.sandboxDirectory, "go"), "");
       const termination = await within(10_000, lab.containerizer.wait(spec.containerId));
       assert.deepEqual(termination, { kind: "EXITED", code: 6, waitStatus: 6 << 8 });
-      assert.match(seen, /^hello\r\ngot hello\r\n\^Ccaught\r\n$/);
+      await until("the last line is read", () => seen.includes("caught\r\n"));
+      assert.equal(seen, "hello\r\ngot hello\r\n^Ccaught\r\n");
     }),
 
   "arguments and environment reach a command at a terminal untouched": (kind) =>
