@@ -2,9 +2,9 @@
 import { existsSync, mkdirSync, readFileSync, rmdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { ok, type Result } from "../../../worker/std/result.ts";
 import type { FileError, ResourceLimits } from "../containerizer.ts";
-import { errnoOf, fileError, tryFile } from "../host/files.ts";
+import { errnoOf, tryFile } from "../host/files.ts";
 import type { Isolator } from "../isolators.ts";
 import { readCgroupFile, writeCgroupFile } from "./cgroup-file.ts";
 import { cgroupsIn } from "./controllers/freezer.ts";
@@ -18,46 +18,32 @@ import {
 } from "./hierarchy.ts";
 
 /** Another agent may remove an empty parent between our mkdir and the child's. */
-const CREATE_TRIES = 3;
+const CREATE_TRIES = 100;
+/** ENODEV: the kernel is removing the parent at this moment. */
+const NO_PARENT: ReadonlySet<string> = new Set(["ENOENT", "ENODEV"]);
 /** rmdir fails with EBUSY until the kernel has released the last process. */
 const REMOVE_TRIES = 100;
 const REMOVE_PAUSE_MS = 5;
 
-/** `name`: like "rimrock/<container id>". */
+/**
+ * `name`: like "rimrock/<container id>". The directories come first: another agent may remove the
+ * parents, with what was written to them, until they have a child.
+ */
 export function createCgroup(hierarchy: Hierarchy, name: string): Result<void, FileError> {
-  let failure: FileError | undefined;
-  for (let tries = 0; tries < CREATE_TRIES; tries++) {
-    failure = tryCreate(hierarchy, name);
-    if (failure?.errno !== "ENOENT") break;
-  }
-  return failure === undefined ? ok(undefined) : err(failure);
-}
-
-function tryCreate(hierarchy: Hierarchy, name: string): FileError | undefined {
   for (const directory of directoriesOf(hierarchy, name)) {
-    try {
-      if (hierarchy.version === 2) {
-        mkdirSync(dirname(directory), { recursive: true });
-        const delegated = delegate(hierarchy, name);
-        if (!delegated.ok) return delegated.error;
-      }
-      makeWithParents(directory);
-    } catch (cause) {
-      if (errnoOf(cause) !== "EEXIST") return fileError("create the cgroup", directory, cause);
-    }
+    const made = makeWithParents(directory);
+    if (!made.ok) return made;
   }
-  const shared = inheritCpuset(hierarchy, name);
-  return shared.ok ? undefined : shared.error;
+  return hierarchy.version === 2 ? delegate(hierarchy, name) : inheritCpuset(hierarchy, name);
 }
 
-/** Only the first container has to create the parents. */
-function makeWithParents(directory: string): void {
-  try {
-    mkdirSync(directory);
-  } catch (cause) {
-    if (errnoOf(cause) !== "ENOENT") throw cause;
-    mkdirSync(dirname(directory), { recursive: true });
-    mkdirSync(directory);
+/** Node's recursive mkdir would report a read-only file system as ENOENT. */
+function makeWithParents(directory: string): Result<void, FileError> {
+  for (let tries = 1; ; tries++) {
+    const made = makeDirectories([directory]);
+    if (made.ok || !NO_PARENT.has(made.error.errno) || tries === CREATE_TRIES) return made;
+    const parent = makeWithParents(dirname(directory));
+    if (!parent.ok) return parent;
   }
 }
 

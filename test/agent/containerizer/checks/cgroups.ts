@@ -1,6 +1,8 @@
 /** Guarantees that only a containerizer with cgroups gives: enforced limits. */
 import assert from "node:assert/strict";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { checkCgroups } from "../../../../agent/containerizer/cgroups/cgroups.ts";
 import {
@@ -9,10 +11,12 @@ import {
 } from "../../../../agent/containerizer/cgroups/hierarchy.ts";
 import { describeTermination } from "../../../../agent/containerizer/containerizer.ts";
 import { readProcess } from "../../../../agent/containerizer/supervisor/process-table.ts";
+import { err, ok } from "../../../../worker/std/result.ts";
 import {
   inLab,
   type Lab,
   MEGABYTE,
+  machineDirectoryOf,
   output,
   processesWith,
   run,
@@ -30,6 +34,13 @@ function cgroupDirectories(lab: Lab, name: string): readonly string[] {
 }
 
 const GROW = "x=aaaaaaaaaaaaaaaa; while :; do x=$x$x; done";
+
+/** Removes the directories it is given about once a millisecond, if they are empty. */
+const REMOVE_EMPTY = `
+  console.log("up");
+  setInterval(() => {
+    for (const path of process.argv.slice(1)) try { fs.rmdirSync(path); } catch {}
+  }, 1);`;
 
 export const cgroupChecks: Checks = {
   "exceeding the memory limit is reported, with the limit in the message": (kind) =>
@@ -212,6 +223,35 @@ export const cgroupChecks: Checks = {
       await run(lab, "true");
       for (const directory of cgroupDirectories(lab, ""))
         assert.ok(!existsSync(directory), directory);
+    }),
+
+  "a cgroup gets its limits while another agent removes the empty parent": (kind) =>
+    inLab(kind, async (lab) => {
+      const other = spawn(process.execPath, ["-e", REMOVE_EMPTY, ...cgroupDirectories(lab, "")]);
+      const exited = once(other, "exit");
+      try {
+        await within(30_000, once(other.stdout, "data"));
+        for (let round = 0; round < 100; round++) {
+          assert.deepEqual(await checkCgroups(lab.options.cgroupRoot), ok(undefined));
+        }
+      } finally {
+        other.kill("SIGKILL");
+        await exited;
+      }
+    }),
+
+  "check says that the cgroup file system is read-only": (kind) =>
+    inLab(kind, async (lab) => {
+      const root = machineDirectoryOf(lab.directory);
+      mkdirSync(root);
+      execFileSync("mount", ["-t", "tmpfs", "-o", "ro", "none", root]);
+      try {
+        const mountinfo = `33 25 0:28 / ${root} ro - cgroup cgroup rw,cpu,cpuacct,memory,pids,freezer`;
+        const why = `The cgroup file system is mounted read-only (${root}/rimrock)`;
+        assert.deepEqual(await checkCgroups("rimrock", mountinfo), err({ why }));
+      } finally {
+        execFileSync("umount", [root]);
+      }
     }),
 
   "check names what is missing in one sentence": async () => {
