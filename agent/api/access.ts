@@ -17,7 +17,7 @@ import type { Identity } from "../../worker/api/identity.ts";
 import { checkPermission, may, type Permission } from "../../worker/api/permission.ts";
 import type { Checked } from "../../worker/api/request.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { errnoOf } from "../shell/errno.ts";
+import { errnoOf } from "../containerizer/host/files.ts";
 import { logFileName } from "../shell/log-file.ts";
 import { pageHost } from "../shell/page-host.ts";
 import { writeWholeFile } from "../shell/whole-file.ts";

@@ -7,14 +7,13 @@ import { readFilter, whyNoFilters } from "../containerizer/cgroups/seccomp/filte
 import { reportIsolation, whyNoUserNamespaces } from "../containerizer/cgroups/space/host-facts.ts";
 import { DEFAULT_CAPABILITIES } from "../containerizer/cgroups/space/privileges.ts";
 import type { SeccompOptions } from "../containerizer/containerizer.ts";
-import { readIfReadable } from "../containerizer/host/files.ts";
+import { errnoOf, readIfReadable } from "../containerizer/host/files.ts";
 import { captureProgram } from "../containerizer/host/programs.ts";
 import { whyNoImages } from "../containerizer/images/machine.ts";
 import { DEFAULT_REGISTRY } from "../containerizer/images/options.ts";
 import { containerizers } from "../containerizer/index.ts";
 import { discoverGpus } from "../discovery/gpus.ts";
 import type { ContainerizerReason } from "../options/containers.ts";
-import { errnoOf } from "../shell/errno.ts";
 import type { Check, Finding } from "./machine.ts";
 
 /** Not worth a warning: the host has no GPU, or a private /dev does the job. */

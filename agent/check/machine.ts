@@ -3,11 +3,11 @@
 import { existsSync, mkdtempSync, rmdirSync, statfsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Config } from "../config.ts";
+import { errnoOf } from "../containerizer/host/files.ts";
 import { findHostTools, findProgram } from "../containerizer/supervisor/host-tools.ts";
 import { describeRedirect, revealHeaders } from "../outward/headers.ts";
 import { proxyFor, proxyShown } from "../outward/proxy.ts";
 import { outwardTransport } from "../outward/transport.ts";
-import { errnoOf } from "../shell/errno.ts";
 
 const GIGABYTE = 1024 ** 3;
 

@@ -2,9 +2,8 @@
 import { existsSync } from "node:fs";
 import { dirname, isAbsolute, join } from "node:path";
 import { err, ok, type Result } from "../../worker/std/result.ts";
+import { errnoOf, makeDirectory } from "../containerizer/host/files.ts";
 import { readTextFile } from "../options/text-files.ts";
-import { errnoOf } from "../shell/errno.ts";
-import { makeDirectory } from "../shell/make-directory.ts";
 import { writeWholeFile } from "../shell/whole-file.ts";
 import { type Environment, fail, orFail } from "./command.ts";
 

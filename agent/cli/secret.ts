@@ -6,7 +6,7 @@ import type * as rimrock from "../../worker/protocol/rimrock/operator.ts";
 import type { Resealed } from "../../worker/protocol/rimrock/operator.ts";
 import { SECRET_BYTES, SECRET_NAME, SECRET_NAME_RULE } from "../../worker/protocol/secrets.ts";
 import type { Operator } from "../../worker/sdk/operator.ts";
-import { errnoOf } from "../shell/errno.ts";
+import { errnoOf } from "../containerizer/host/files.ts";
 import { confirmOrFail, printDone, yesFlag } from "./change.ts";
 import {
   type CommandContext,

@@ -26,8 +26,7 @@ import {
 } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { join, resolve } from "node:path";
-import { errnoOf } from "../shell/errno.ts";
-import { makeDirectory } from "../shell/make-directory.ts";
+import { errnoOf, makeDirectory } from "../containerizer/host/files.ts";
 import {
   identifyProcess,
   isAlive,

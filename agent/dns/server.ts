@@ -6,7 +6,7 @@ import { createServer, type Socket } from "node:net";
 import { pipeline } from "node:stream/promises";
 import { type Address, addressText } from "../../worker/protocol/services/endpoints.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { errnoOf } from "../shell/errno.ts";
+import { errnoOf } from "../containerizer/host/files.ts";
 import { answerMessage } from "./message.ts";
 import type { Find } from "./zone.ts";
 

@@ -5,7 +5,7 @@
 import { readFileSync } from "node:fs";
 import { type DecodeError, describeDecodeError } from "../../worker/protocol/wire/decode-error.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { errnoOf } from "../shell/errno.ts";
+import { errnoOf } from "../containerizer/host/files.ts";
 
 export function jsonMistake(text: string, error: DecodeError): string {
   if (error.code !== "JSON_MALFORMED") return describeDecodeError(error);

@@ -36,9 +36,9 @@ import { crc32 } from "node:zlib";
 import { assert } from "../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { Change, Row } from "../../worker/std/table.ts";
+import { errnoOf } from "../containerizer/host/files.ts";
 import { keyOf, type Rows, rowsByTable, type StoredRows, type TableName } from "../core/rows.ts";
 import { noRows } from "../core/state.ts";
-import { errnoOf } from "./errno.ts";
 import { reserveSpace } from "./reserve-space.ts";
 
 type CheckpointError =

@@ -9,8 +9,8 @@ import { join } from "node:path";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { formatDuration } from "../../worker/std/duration.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
+import { errnoOf } from "../containerizer/host/files.ts";
 import type { Launch } from "../core/effect.ts";
-import { errnoOf } from "./errno.ts";
 import { writeWholeFile } from "./whole-file.ts";
 
 /** Identifies the token's executor. */

@@ -10,16 +10,16 @@
  *    while a completed or ending run refers to them.
  * 3. A power failure may lose a new file. The API then omits that row; nothing else depends on it.
  */
-import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { FrameworkId } from "../../worker/protocol/ids.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { Change, Row } from "../../worker/std/table.ts";
 import type { ContainerId } from "../containerizer/containerizer.ts";
+import { errnoOf, makeDirectory } from "../containerizer/host/files.ts";
 import type { CompletedRunRow, ExecutorRow, FrameworkRow, RunRow } from "../core/rows.ts";
 import type { AgentState } from "../core/state.ts";
-import { errnoOf } from "./errno.ts";
 
 type Kind = "run" | "executor" | "framework";
 
@@ -33,7 +33,7 @@ export class History {
   /** Removes what a crash left. The error is a sentence. */
   open(state: AgentState): Result<void, string> {
     return guarded(this.#directory, () => {
-      mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
+      makeDirectory(this.#directory, 0o700);
       const needed = neededNames(state);
       for (const name of readdirSync(this.#directory)) {
         if (!needed.has(name)) this.#remove(name);

@@ -12,6 +12,7 @@ import {
   type Launched,
   type UserRange,
 } from "../containerizer/containerizer.ts";
+import { errnoOf } from "../containerizer/host/files.ts";
 import type { ImageFetcher } from "../containerizer/images/options.ts";
 import { openOutput, tellTask } from "../containerizer/supervisor/output.ts";
 import { findUser, ownerOf } from "../containerizer/supervisor/users.ts";
@@ -27,7 +28,6 @@ import {
   volumesFor,
 } from "./container-specs.ts";
 import type { TerminalInputs } from "./containers/input.ts";
-import { errnoOf } from "./errno.ts";
 import { type ExecutorApiPlace, executorEnvironment } from "./executor-tokens.ts";
 import type { FetchCache } from "./fetcher/cache.ts";
 import { fetchUris } from "./fetcher/fetcher.ts";

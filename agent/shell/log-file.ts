@@ -1,7 +1,7 @@
 /** A copy of the agent's recent log, for its file API: `log`, and before that `log.1`. */
-import { closeSync, fstatSync, mkdirSync, openSync, renameSync, writeSync } from "node:fs";
+import { closeSync, fstatSync, openSync, renameSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import { ignoreErrors } from "../containerizer/host/files.ts";
+import { ignoreErrors, makeDirectory } from "../containerizer/host/files.ts";
 
 const FILE_BYTES = 1024 * 1024;
 /** A line may quote an executor's message of any length. */
@@ -36,7 +36,7 @@ export class LogFile {
         renameSync(path, `${path}.1`);
       }
       if (this.#file === undefined) {
-        mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
+        makeDirectory(this.#folder, 0o700);
         this.#file = openSync(path, "a", 0o600);
       }
       writeSync(this.#file, `${line.slice(0, LINE_LENGTH)}\n`);

@@ -12,7 +12,7 @@ import { parseResources } from "../../worker/resources/parse.ts";
 import type { Resources } from "../../worker/resources/resource.ts";
 import { formatResources } from "../../worker/resources/text.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { errnoOf } from "./errno.ts";
+import { errnoOf } from "../containerizer/host/files.ts";
 
 export const reconfigurationPolicies = ["any", "additive", "equal"] as const;
 export type ReconfigurationPolicy = (typeof reconfigurationPolicies)[number];

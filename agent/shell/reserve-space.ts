@@ -1,8 +1,9 @@
 /** Reserves disk space, so that the agent keeps working on a full disk. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { makeDirectory } from "../containerizer/host/files.ts";
 
 type ByteRange = { readonly offset: number; readonly length: number };
 
@@ -45,7 +46,7 @@ export function keepStartReserve(metaDirectory: string): void {
     // Random bytes take up space even on a compressing file system.
     writeFileSync(join(metaDirectory, START_FILE), randomBytes(START_BYTES), { mode: 0o600 });
     const folder = join(metaDirectory, START_INODES_FOLDER);
-    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    makeDirectory(folder, 0o700);
     for (let at = 0; at < START_INODES; at++) writeFileSync(join(folder, String(at)), "");
   } catch {
     // Keep the partial reserve. The next start creates it again.

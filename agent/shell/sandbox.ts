@@ -25,10 +25,10 @@ import {
 import { dirname, join } from "node:path";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { Account, UserRange } from "../containerizer/containerizer.ts";
+import { errnoOf, makeDirectory } from "../containerizer/host/files.ts";
 import { ownerOf } from "../containerizer/supervisor/users.ts";
 import { executorContainer, type RunRow } from "../core/rows.ts";
 import type { MountedVolume } from "../core/volumes.ts";
-import { errnoOf } from "./errno.ts";
 import { folderNames, makeFolders } from "./folders.ts";
 import type { SecretFile } from "./secrets/secret-files.ts";
 import { linkVolumes } from "./volumes.ts";
@@ -73,7 +73,7 @@ export function makeSandbox(
 ): Result<string, string> {
   const path = sandboxPath(workDirectory, place);
   return guarded(path, () => {
-    mkdirSync(path, { recursive: true, mode: 0o755 });
+    makeDirectory(path, 0o755);
     return fill(workDirectory, path, content);
   });
 }
@@ -96,7 +96,7 @@ export function makeExecutorSandbox(
   const path = sandboxPath(workDirectory, place);
   return guarded(path, () => {
     if (existsSync(join(path, "tasks"))) return ok(path);
-    mkdirSync(join(path, "containers"), { recursive: true, mode: 0o755 });
+    makeDirectory(join(path, "containers"), 0o755);
     const account = accountOf(content);
     const linked = linkVolumes(workDirectory, path, { volumes: content.volumes, account });
     if (!linked.ok) return linked;
@@ -119,7 +119,7 @@ export function makeTaskSandbox(
   const { executorSandbox, containerId, taskId } = place;
   const path = taskSandboxPath(executorSandbox, containerId);
   return guarded(path, () => {
-    mkdirSync(path, { recursive: true, mode: 0o755 });
+    makeDirectory(path, 0o755);
     link(join(executorSandbox, "tasks", taskId), `../containers/${containerId}`);
     return fill(workDirectory, path, content);
   });

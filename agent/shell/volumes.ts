@@ -10,22 +10,14 @@
  * a link on the path to it.
  */
 import { randomUUID } from "node:crypto";
-import {
-  chownSync,
-  existsSync,
-  lstatSync,
-  mkdirSync,
-  readlinkSync,
-  renameSync,
-  symlinkSync,
-} from "node:fs";
+import { chownSync, existsSync, lstatSync, readlinkSync, renameSync, symlinkSync } from "node:fs";
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { Account, ContainerSpec } from "../containerizer/containerizer.ts";
+import { errnoOf, makeDirectory } from "../containerizer/host/files.ts";
 import type { VolumeName } from "../core/rows.ts";
 import type { MountedVolume } from "../core/volumes.ts";
-import { errnoOf } from "./errno.ts";
 import { folderNames, isFolderName, makeFolders } from "./folders.ts";
 
 /** The error is a sentence. */
@@ -33,7 +25,7 @@ export function makeVolume(workDirectory: string, volume: VolumeName): Result<st
   const path = volumePath(workDirectory, volume);
   if (!path.ok) return path;
   try {
-    mkdirSync(path.value, { recursive: true, mode: 0o755 });
+    makeDirectory(path.value, 0o755);
     return path;
   } catch (cause) {
     return err(`cannot make the volume ${path.value}: ${errnoOf(cause)}`);
@@ -46,7 +38,7 @@ export function removeVolume(workDirectory: string, volume: VolumeName): Result<
   if (!path.ok) return path;
   const removed = join(removedPath(workDirectory), randomUUID());
   try {
-    mkdirSync(removedPath(workDirectory), { recursive: true, mode: 0o700 });
+    makeDirectory(removedPath(workDirectory), 0o700);
     renameSync(path.value, removed);
   } catch (cause) {
     if (errnoOf(cause) === "ENOENT" && !existsSync(path.value)) return ok(undefined);

@@ -23,9 +23,8 @@ import {
 import { createServer, type Server } from "node:net";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../worker/std/result.ts";
+import { errnoOf, makeDirectory } from "../containerizer/host/files.ts";
 import { CONTAINER_MARK } from "../containerizer/supervisor/process-table.ts";
-import { errnoOf } from "./errno.ts";
-import { makeDirectory } from "./make-directory.ts";
 import { releaseStartReserve } from "./reserve-space.ts";
 
 export interface WorkDirectory {

@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ok, type Result } from "../../../worker/std/result.ts";
 import type { FileError, ResourceLimits } from "../containerizer.ts";
-import { errnoOf, tryFile } from "../host/files.ts";
+import { errnoOf, makeDirectory, tryFile } from "../host/files.ts";
 import type { Isolator } from "../isolators.ts";
 import { readCgroupFile, writeCgroupFile } from "./cgroup-file.ts";
 import { cgroupsIn } from "./controllers/freezer.ts";
@@ -37,13 +37,10 @@ export function createCgroup(hierarchy: Hierarchy, name: string): Result<void, F
   return hierarchy.version === 2 ? delegate(hierarchy, name) : inheritCpuset(hierarchy, name);
 }
 
-/** Node's recursive mkdir would report a read-only file system as ENOENT. */
 function makeWithParents(directory: string): Result<void, FileError> {
   for (let tries = 1; ; tries++) {
-    const made = makeDirectories([directory]);
+    const made = tryFile("create the cgroup", directory, () => makeDirectory(directory));
     if (made.ok || !NO_PARENT.has(made.error.errno) || tries === CREATE_TRIES) return made;
-    const parent = makeWithParents(dirname(directory));
-    if (!parent.ok) return parent;
   }
 }
 

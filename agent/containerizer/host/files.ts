@@ -1,4 +1,4 @@
-/** File operations that all containerizers share, with failures as values. */
+/** File operations that the agent's parts share, with failures as values. */
 
 import {
   accessSync,
@@ -6,9 +6,11 @@ import {
   readdirSync,
   readFileSync,
   renameSync,
+  statSync,
   writeFileSync,
 } from "node:fs";
 import type { FileHandle } from "node:fs/promises";
+import { dirname } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { type ContainerId, containerId, type FileError } from "../containerizer.ts";
 
@@ -76,8 +78,33 @@ export function replacePrivate(
   });
 }
 
+/**
+ * Makes the directory with its parents; one that exists stays as it is. Throws what `mkdir` throws.
+ *
+ * Not `mkdirSync` with `recursive`: Node 20 reports a read-only file system as ENOENT, and where
+ * the kernel answers ENOENT below an existing directory (as in /proc) it tries for ever.
+ */
+export function makeDirectory(path: string, mode?: number): void {
+  try {
+    makeUnlessPresent(path, mode);
+  } catch (cause) {
+    if (errnoOf(cause) !== "ENOENT" || dirname(path) === path) throw cause;
+    makeDirectory(dirname(path), mode);
+    makeUnlessPresent(path, mode);
+  }
+}
+
+function makeUnlessPresent(path: string, mode: number | undefined): void {
+  try {
+    mkdirSync(path, { mode });
+  } catch (cause) {
+    if (errnoOf(cause) === "ENOENT") throw cause;
+    if (!ignoreErrors(() => statSync(path).isDirectory())) throw cause;
+  }
+}
+
 export function makePrivateDirectory(path: string): Result<void, FileError> {
-  return tryFile("create", path, () => void mkdirSync(path, { recursive: true, mode: 0o700 }));
+  return tryFile("create", path, () => makeDirectory(path, 0o700));
 }
 
 /** The containers with a file `<id><suffix>` in `directory`, unordered. Throws if unreadable. */

@@ -14,12 +14,12 @@
  * 3. Nothing is deleted while a container, an image or a running pull uses it.
  */
 import { createHash, randomUUID } from "node:crypto";
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { mkdir, open, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { ImageLayer } from "../containerizer.ts";
 import { type Json, objectOf, parseJson, strings, text } from "../docker/json.ts";
-import { errnoOf, readIfExists, withFile } from "../host/files.ts";
+import { errnoOf, makeDirectory, readIfExists, withFile } from "../host/files.ts";
 import type { ImageConfig } from "./manifest.ts";
 
 export interface StoredImage {
@@ -48,7 +48,7 @@ export class ImageStore {
   constructor(directory: string) {
     this.directory = directory;
     for (const name of ["l", "images", "containers", "tmp"]) {
-      mkdirSync(join(directory, name), { recursive: true, mode: 0o700 });
+      makeDirectory(join(directory, name), 0o700);
     }
   }
 

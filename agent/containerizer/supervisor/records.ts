@@ -14,7 +14,6 @@ import {
   chmodSync,
   closeSync,
   existsSync,
-  mkdirSync,
   openSync,
   readdirSync,
   renameSync,
@@ -30,7 +29,14 @@ import {
   type FileError,
   type Limitation,
 } from "../containerizer.ts";
-import { ignoreErrors, listRecords, readIfExists, tryFile, writePrivate } from "../host/files.ts";
+import {
+  ignoreErrors,
+  listRecords,
+  makeDirectory,
+  readIfExists,
+  tryFile,
+  writePrivate,
+} from "../host/files.ts";
 import { parseStat } from "./process-table.ts";
 import { type CommandEnd, parseCpuSeconds, parseEnded } from "./script.ts";
 
@@ -111,7 +117,7 @@ export class Records {
   clearSpares(): void {
     const path = join(this.directory, SPARES);
     try {
-      mkdirSync(path, { recursive: true, mode: 0o700 });
+      makeDirectory(path, 0o700);
       for (const name of readdirSync(path)) rmSync(join(path, name), { force: true });
     } catch {
       // Without the directory, containers start without spares.

@@ -1,7 +1,7 @@
 /** Containers that clients launch: their state, errors, names and records. */
 
 import { createHash } from "node:crypto";
-import { mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync } from "node:fs";
 import type { Socket } from "node:net";
 import { join } from "node:path";
 import { checkContainerId } from "../../../worker/protocol/identifiers.ts";
@@ -13,7 +13,7 @@ import {
   containerId,
   generatedId,
 } from "../../containerizer/containerizer.ts";
-import { ignoreErrors, replacePrivate } from "../../containerizer/host/files.ts";
+import { ignoreErrors, makeDirectory, replacePrivate } from "../../containerizer/host/files.ts";
 import type { PipedOutput } from "./output.ts";
 
 /** The agent's ends of a session's streams. */
@@ -118,7 +118,7 @@ export class ClientContainerRecords {
 
   /** Throws if the directory is unreadable, since running containers would go unnoticed. */
   readAll(): ReadonlyMap<ContainerId, ClientContainerRecord> {
-    mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
+    makeDirectory(this.#directory, 0o700);
     const records = new Map<ContainerId, ClientContainerRecord>();
     for (const name of readdirSync(this.#directory)) {
       const id = containerId(name);

@@ -1,21 +1,12 @@
 /** The FIFOs that connect clients to containers. */
 import { execFile } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import {
-  closeSync,
-  constants,
-  existsSync,
-  mkdirSync,
-  openSync,
-  readdirSync,
-  rmSync,
-} from "node:fs";
+import { closeSync, constants, existsSync, openSync, readdirSync, rmSync } from "node:fs";
 import { Socket } from "node:net";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { ContainerId, StandardStreams } from "../../containerizer/containerizer.ts";
-import { ignoreErrors } from "../../containerizer/host/files.ts";
-import { errnoOf } from "../errno.ts";
+import { errnoOf, ignoreErrors, makeDirectory } from "../../containerizer/host/files.ts";
 
 const { O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_RDWR, O_WRONLY } = constants;
 
@@ -46,7 +37,7 @@ export class TerminalInputs {
 
   /** Removes the FIFOs of unknown containers. */
   open(known: ReadonlySet<ContainerId>): void {
-    mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
+    makeDirectory(this.#directory, 0o700);
     const names: ReadonlySet<string> = known;
     for (const name of readdirSync(this.#directory)) if (!names.has(name)) this.remove(name);
   }

@@ -16,13 +16,12 @@ import {
   type ContainerSpec,
   describeLaunchError,
 } from "../../containerizer/containerizer.ts";
-import { ignoreErrors } from "../../containerizer/host/files.ts";
+import { errnoOf, ignoreErrors } from "../../containerizer/host/files.ts";
 import { captureProgram } from "../../containerizer/host/programs.ts";
 import { findUser, ownerOf } from "../../containerizer/supervisor/users.ts";
 import { amountOf } from "../../core/amount.ts";
 import { DEFAULT_PATH } from "../../core/container-spec.ts";
 import { imageParts } from "../../core/mesos-image.ts";
-import { errnoOf } from "../errno.ts";
 import type { ContainerCallError, SessionPipes } from "./client-container.ts";
 import { openPipes, type TerminalInputs } from "./input.ts";
 import { PipedOutput } from "./output.ts";

@@ -21,9 +21,8 @@ import { chmod, type FileHandle, mkdir, open } from "node:fs/promises";
 import { basename } from "node:path";
 import { createInterface } from "node:readline";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { withFile } from "../../containerizer/host/files.ts";
+import { errnoOf, withFile } from "../../containerizer/host/files.ts";
 import { type ProgramOptions, removeTree, runProgram } from "../../containerizer/host/programs.ts";
-import { errnoOf } from "../errno.ts";
 import { writeBounded } from "./download.ts";
 import type { ArchiveKind } from "./plan.ts";
 

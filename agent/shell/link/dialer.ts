@@ -1,9 +1,9 @@
 /** Opens WebSockets with the same proxy, certificates, headers and token as the link's POSTs. */
 import { WebSocket } from "ws";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { errnoOf } from "../../containerizer/host/files.ts";
 import { type ExtraHeaders, revealHeaders } from "../../outward/headers.ts";
 import type { Outward } from "../../outward/outward.ts";
-import { errnoOf } from "../errno.ts";
 import {
   ANSWER_BYTES_MAX,
   type PostError,

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { textToSign } from "../../../worker/protocol/link/keys.ts";
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { errnoOf } from "../errno.ts";
+import { errnoOf } from "../../containerizer/host/files.ts";
 import { writeWholeFile } from "../whole-file.ts";
 
 export interface MachineKey {

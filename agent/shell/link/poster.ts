@@ -10,9 +10,9 @@ import type * as link from "../../../worker/protocol/link/messages.ts";
 import { decodeJson } from "../../../worker/protocol/wire/json.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { Secret } from "../../../worker/std/secret.ts";
+import { errnoOf } from "../../containerizer/host/files.ts";
 import { describeRedirect, type ExtraHeaders, revealHeaders } from "../../outward/headers.ts";
 import type { Outward } from "../../outward/outward.ts";
-import { errnoOf } from "../errno.ts";
 
 export type Posted = Result<string, PostError>;
 

@@ -2,10 +2,9 @@
  * The runs whose output is still to be uploaded, with a file each for the next agent process. The
  * files are not synced, like the output itself.
  */
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { ignoreErrors } from "../../containerizer/host/files.ts";
-import { errnoOf } from "../errno.ts";
+import { errnoOf, ignoreErrors, makeDirectory } from "../../containerizer/host/files.ts";
 import type { Log } from "../log.ts";
 import type { EndedRun } from "./ended-runs.ts";
 
@@ -38,7 +37,7 @@ export class PendingUploads {
   add(run: EndedRun): void {
     this.#runs.set(run.id, run);
     try {
-      mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
+      makeDirectory(this.#directory, 0o700);
       writeFileSync(join(this.#directory, run.id), JSON.stringify(run), { mode: 0o600 });
     } catch (cause) {
       this.#log(

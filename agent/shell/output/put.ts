@@ -4,8 +4,8 @@ import { request as httpsRequest } from "node:https";
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import { describeBucketAnswer } from "../../../worker/protocol/task-output.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { errnoOf } from "../../containerizer/host/files.ts";
 import type { Outward } from "../../outward/outward.ts";
-import { errnoOf } from "../errno.ts";
 
 const TIMEOUT_MS = 120_000;
 const ANSWER_LENGTH = 4_096;

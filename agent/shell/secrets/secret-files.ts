@@ -8,21 +8,13 @@
  * so a task cannot plant a link in them.
  */
 
-import {
-  chmodSync,
-  chownSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { chmodSync, chownSync, existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { Account, ContainerSpec, VolumeMount } from "../../containerizer/containerizer.ts";
+import { errnoOf, makeDirectory } from "../../containerizer/host/files.ts";
 import type { Launch } from "../../core/effect.ts";
 import { isSecretVolume } from "../../core/secret-volumes.ts";
-import { errnoOf } from "../errno.ts";
 
 export interface SecretFile {
   readonly path: string;
@@ -126,6 +118,6 @@ function rootOf(workDirectory: string): string {
 
 /** Overrides the agent's umask. */
 function makeFolder(path: string, mode: number): void {
-  mkdirSync(path, { recursive: true, mode });
+  makeDirectory(path, mode);
   chmodSync(path, mode);
 }

@@ -7,8 +7,8 @@
  * 3. A full disk triggers garbage collection at once.
  */
 import { statfs } from "node:fs/promises";
+import { errnoOf } from "../../containerizer/host/files.ts";
 import { captureProgram } from "../../containerizer/host/programs.ts";
-import { errnoOf } from "../errno.ts";
 import type { Log } from "../log.ts";
 
 export interface LaunchWatchOptions {

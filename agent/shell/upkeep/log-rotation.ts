@@ -12,8 +12,7 @@ import { randomUUID } from "node:crypto";
 import { constants, fstatSync, ftruncateSync, lstatSync, readSync, writeSync } from "node:fs";
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { ignoreErrors, withFile } from "../../containerizer/host/files.ts";
-import { errnoOf } from "../errno.ts";
+import { errnoOf, ignoreErrors, withFile } from "../../containerizer/host/files.ts";
 import type { Log } from "../log.ts";
 import { releaseBeginning } from "../reserve-space.ts";
 

@@ -4,10 +4,10 @@
  */
 import { setImmediate } from "node:timers/promises";
 import type { Change } from "../../../worker/std/table.ts";
+import { errnoOf } from "../../containerizer/host/files.ts";
 import type { ExecutorRow, RunRow } from "../../core/rows.ts";
 import type { AgentState } from "../../core/state.ts";
 import { decodeStored } from "../../core/stored.ts";
-import { errnoOf } from "../errno.ts";
 import type { Log } from "../log.ts";
 import { outputFolder, sandboxPath } from "../sandbox.ts";
 import { LaunchWatch, roomOn } from "./launch-watch.ts";

@@ -1,4 +1,5 @@
 /** A work directory on a disk of its own, of a few megabytes, which the tests fill on purpose. */
+import { execFileSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -158,6 +159,14 @@ describe.skipIf(root.missing)(root.title("an agent on a full disk"), () => {
     master.run("later", "true");
     await master.state("later", "TASK_FINISHED");
     expect(agent.child.exitCode).toBe(null);
+  });
+
+  test("says so when the disk of its sandboxes is read-only", async () => {
+    const { master, workDirectory } = await agentOnSmallDisk();
+    const sandboxes = join(workDirectory, "slaves");
+    execFileSync("mount", ["--bind", "-o", "ro", sandboxes, sandboxes]);
+    master.run("refused", "true");
+    expect((await master.state("refused", "TASK_FAILED")).message).toMatch(/sandbox .*: EROFS/);
   });
 
   test("starts on it, and finds its tasks", async () => {

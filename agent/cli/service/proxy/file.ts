@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
-import { errnoOf } from "../../../shell/errno.ts";
+import { errnoOf } from "../../../containerizer/host/files.ts";
 import { writeWholeFile } from "../../../shell/whole-file.ts";
 
 const RELOAD_TIMEOUT_MS = 30_000;

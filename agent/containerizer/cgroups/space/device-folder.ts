@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync }
 import { join } from "node:path";
 import { ok, type Result } from "../../../../worker/std/result.ts";
 import type { FileError } from "../../containerizer.ts";
-import { tryFile } from "../../host/files.ts";
+import { makeDirectory, tryFile } from "../../host/files.ts";
 import type { Bind } from "./mount-table.ts";
 
 /** Every container has these, as in Mesos. Terminals come from /dev/pts. */
@@ -51,7 +51,7 @@ export function deviceFolder(
   const fresh = `${path}.${process.pid}`;
   return tryFile("make", path, () => {
     rmSync(fresh, { recursive: true, force: true });
-    mkdirSync(fresh, { recursive: true, mode: 0o755 });
+    makeDirectory(fresh, 0o755);
     for (const folder of ["pts", "shm"]) mkdirSync(join(fresh, folder));
     for (const { name } of files) writeFileSync(join(fresh, name), "");
     for (const [name, target] of Object.entries(LINKS)) symlinkSync(target, join(fresh, name));

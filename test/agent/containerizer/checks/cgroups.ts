@@ -247,7 +247,7 @@ export const cgroupChecks: Checks = {
       execFileSync("mount", ["-t", "tmpfs", "-o", "ro", "none", root]);
       try {
         const mountinfo = `33 25 0:28 / ${root} ro - cgroup cgroup rw,cpu,cpuacct,memory,pids,freezer`;
-        const why = `The cgroup file system is mounted read-only (${root}/rimrock)`;
+        const why = `The cgroup file system is mounted read-only (${root}/rimrock/check-${process.pid})`;
         assert.deepEqual(await checkCgroups("rimrock", mountinfo), err({ why }));
       } finally {
         execFileSync("umount", [root]);
