@@ -110,12 +110,12 @@ export function workingIsolators(setup: Setup): readonly Isolator[] {
 }
 
 /** Opens the API's port. `endpoint` is where executors reach it. */
-export async function openApi({ config, work }: Setup) {
+export async function openApi({ config, work, log }: Setup) {
   const key = readExecutorKey(work.metaDirectory);
   if (!key.ok) return key;
   const token = config.insecureLocal ? ok(undefined) : readToken(work.path);
   if (!token.ok) return token;
-  const listener = await takePort(config, work.metaDirectory);
+  const listener = await takePort(config, work.metaDirectory, log);
   if (!listener.ok) return listener;
   const { port } = listener.value;
   const { hostname, ip, listen } = config;

@@ -13,18 +13,29 @@ import { type Listener, listen } from "./server.ts";
 export async function takePort(
   { listen: host, port, isPortGiven }: Pick<Config, "listen" | "port" | "isPortGiven">,
   metaDirectory: string,
+  log: (line: string) => void,
 ): Promise<Result<Listener, string>> {
   const path = join(metaDirectory, "api-port");
-  const candidates = isPortGiven ? [port] : [...lastPort(path), port, 0];
+  const previous = lastPort(path);
+  const candidates = isPortGiven ? [port] : [...previous, port, 0];
   for (const candidate of candidates) {
     const listener = await listen({ host, port: candidate });
-    if (listener.ok) return remember(listener.value, path);
+    if (listener.ok) {
+      const left = previous.find((last) => last !== listener.value.port);
+      if (left !== undefined) log(describeMove(left, listener.value.port, isPortGiven));
+      return remember(listener.value, path);
+    }
     const isTaken = listener.error === "EADDRINUSE" && !isPortGiven;
     if (!isTaken) {
       return err(`the API cannot listen at ${host}:${candidate}: ${listener.error}; see --port`);
     }
   }
   return err(`the API finds no free port at ${host}; see --port`);
+}
+
+function describeMove(from: number, to: number, isPortGiven: boolean): string {
+  const why = isPortGiven ? "as --port says" : `as ${from} is taken`;
+  return `the API moves from port ${from} to ${to}, ${why}; custom executors that still run cannot find it, and their tasks are lost`;
 }
 
 function lastPort(path: string): readonly number[] {

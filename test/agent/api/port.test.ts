@@ -7,8 +7,11 @@ import { type Listener, listen } from "../../../agent/api/server.ts";
 
 let meta: string;
 const opened: Listener[] = [];
+const logged: string[] = [];
+const log = (line: string): void => void logged.push(line);
 
 beforeEach(() => {
+  logged.length = 0;
   meta = mkdtempSync(join(tmpdir(), "rimrock-port-"));
 });
 afterEach(() => {
@@ -27,7 +30,7 @@ async function takenPort(): Promise<number> {
 }
 
 async function take(port: number, isPortGiven: boolean): Promise<number | string> {
-  const taken = await takePort({ listen: host, port, isPortGiven }, meta);
+  const taken = await takePort({ listen: host, port, isPortGiven }, meta, log);
   if (!taken.ok) return taken.error;
   opened.push(taken.value);
   return taken.value.port;
@@ -47,6 +50,7 @@ test("if the default port is taken, the agent picks a free one and reuses it", a
   expect(readFileSync(join(meta, "api-port"), "utf8")).toBe(`${first}\n`);
   for (const listener of opened.splice(0)) listener.close();
   expect(await take(usual, false)).toBe(first);
+  expect(logged).toEqual([]);
 });
 
 test("a previous port that is taken or unreadable is skipped", async () => {
@@ -57,7 +61,18 @@ test("a previous port that is taken or unreadable is skipped", async () => {
   expect(await take(last, false)).toEqual(expect.any(Number));
 });
 
+test.each([
+  { isPortGiven: false, why: /as \d+ is taken/ },
+  { isPortGiven: true, why: /as --port says/ },
+])("a change of port is logged: $why", async ({ isPortGiven, why }) => {
+  const last = await takenPort();
+  writeFileSync(join(meta, "api-port"), `${last}\n`);
+  const port = await take(0, isPortGiven);
+  expect(logged).toEqual([expect.stringContaining(`moves from port ${last} to ${port}`)]);
+  expect(logged[0]).toMatch(why);
+});
+
 test("an address that is not this machine's is refused, with any port", async () => {
-  const taken = await takePort({ listen: "192.0.2.1", port: 5051, isPortGiven: false }, meta);
+  const taken = await takePort({ listen: "192.0.2.1", port: 5051, isPortGiven: false }, meta, log);
   expect(taken).toMatchObject({ ok: false, error: expect.stringContaining("EADDRNOTAVAIL") });
 });

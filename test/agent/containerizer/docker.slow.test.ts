@@ -1,7 +1,6 @@
 /** Docker's daemon, images and networks, all tested on a private daemon. */
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, test } from "vitest";
@@ -20,6 +19,7 @@ import {
 } from "../../../agent/containerizer/docker/records.ts";
 import type { DockerSpec } from "../../../agent/containerizer/docker/spec.ts";
 import { GpuPool } from "../../../agent/containerizer/gpu-pool.ts";
+import { freePort } from "../../e2e/harness.ts";
 import { type DockerDaemon, startDockerDaemon } from "../../support/docker-daemon.ts";
 import {
   type ImageRegistry,
@@ -444,14 +444,6 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
     60_000,
   );
 });
-
-async function freePort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const address = server.address();
-  server.close();
-  return typeof address === "object" && address !== null ? address.port : 0;
-}
 
 /** The program starts listening shortly after it reports that it is up. */
 async function retried(ask: () => Promise<Response>): Promise<string> {

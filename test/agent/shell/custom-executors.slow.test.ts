@@ -2,6 +2,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, describe, expect, test } from "vitest";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
+import { freePort } from "../../e2e/harness.ts";
 import { requirement } from "../../support/require.ts";
 import { endMasters, isAlive, joined } from "./agent-lab.ts";
 import { cleanUp, startAgent } from "./agent-process.ts";
@@ -166,7 +167,8 @@ describe("a custom executor", () => {
   });
 
   test("survives an agent restart with its tasks", async () => {
-    const { master, workDirectory, args, agent } = await joined();
+    // Another test's agent would take the default port while this one is away.
+    const { master, workDirectory, args, agent } = await joined("--port", String(await freePort()));
     launch(master, "t1");
     await master.state("t1", "TASK_RUNNING");
     const pid = Number((await noted(master, workDirectory, /^pid/)).slice(4));

@@ -2,11 +2,11 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import type { ImageSource } from "../../../../agent/containerizer/images/options.ts";
+import { freePort } from "../../../e2e/harness.ts";
 import { requirement } from "../../../support/require.ts";
 import { pullInto } from "./pull-into.ts";
 
@@ -96,13 +96,4 @@ function makeLayout(
   files("two/rootfs", { "again/new": "new" });
   run("umoci", "repack", "--image", "layout:2", "two");
   run("umoci", "config", "--image", "layout:2", "--config.user", "1000:1001");
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const address = server.address();
-  server.close();
-  await once(server, "close");
-  return typeof address === "object" && address !== null ? address.port : 0;
 }
