@@ -70,15 +70,16 @@ export function findRootTools(): Result<RootTools, string> {
 
 /**
  * The helper runs in a copy of the mount namespace, so it keeps the host's programs. It reads EOF
- * if the command shell dies. Descriptor 5 is the namespace whose root it changes.
+ * if the command shell dies. Descriptor 5 is the namespace whose root it changes. It unlinks the
+ * open FIFOs first, because it is killed as soon as a short command ends.
  */
 const HELPER_SCRIPT = `gate=$1 sh=$2 nsenter=$3 pivot=$4 umount=$5 rm=$6
-read -r word || exec "$rm" -f "$gate.go" "$gate.done"
+"$rm" -f "$gate.go" "$gate.done"
+read -r word || exit
 said=$("$nsenter" --mount=/proc/self/fd/5 "$sh" -c 'cd /${BOX_FOLDERS.root} && exec "$1" . .' sh \\
   "$pivot" 2>&1) &&
   said=$("$umount" -n -l -N /proc/self/fd/5 / 2>&1) && said=done
-echo $said
-exec "$rm" -f "$gate.go" "$gate.done"`;
+echo $said`;
 
 /**
  * Runs in the command's future mount namespace.

@@ -337,6 +337,18 @@ describe.skipIf(docker.missing)(docker.title("inside a container with an image")
     });
   });
 
+  test("commands that end at once leave no FIFOs behind", async () => {
+    await inImageLab(async (lab) => {
+      const outer = await start(lab, `exec sleep ${uniqueSleep()}`, shell());
+      const inside = { inside: outer.containerId, sandboxDirectory: outer.sandboxDirectory };
+      const lane = async (): Promise<void> => {
+        for (let times = 0; times < 10; times++) await run(lab, "true", inside);
+      };
+      await Promise.all(Array.from({ length: 8 }, lane));
+      expect(readdirSync(join(folderOf(lab, outer), "run"))).toEqual([]);
+    });
+  });
+
   test("a starting command exposes nothing of the host but its programs", async () => {
     await inImageLab(async (lab) => {
       // A process in the container can see the files of every process that enters it.
