@@ -2,6 +2,7 @@
  * Rules of the house that no compiler checks: who may import whom, what pure rooms may not use, how
  * long a file may grow. (Functions of at most 60 lines and named exports are rules of the linter.)
  */
+import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join, normalize, relative } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -77,6 +78,26 @@ function importsOf({ path, text }: Source): string[] {
 
 const all = sources();
 const isGenerated = ({ text }: Source): boolean => text.startsWith("// Generated");
+
+const TOP_LEVEL = [
+  ...["package.json", "package-lock.json", "tsconfig.json", "biome.json", "wrangler.toml"],
+  ...["worker", "agent", "migrations", "test", "docs", "README.md", "LICENSE"],
+];
+
+/** What Git tracks or would add. A source archive has no repository, but only tracked files. */
+function topLevelEntries(): string[] {
+  const entries = readdirSync(root);
+  if (!entries.includes(".git"))
+    return entries.filter((name) => name !== "node_modules" && name !== "dist");
+  const list = ["ls-files", "-z", "--cached", "--others", "--exclude-standard"];
+  const paths = execFileSync("git", list, { cwd: root, encoding: "utf8" }).split("\0");
+  return [...new Set(paths.map((path) => path.replace(/\/.*/s, "")))].filter(Boolean);
+}
+
+test("the top level has the agreed entries and dotfiles, and nothing else", () => {
+  const entries = topLevelEntries().filter((name) => !name.startsWith("."));
+  expect(entries.sort()).toEqual(TOP_LEVEL.toSorted());
+});
 
 test("every source file is in a room, and imports only from rooms it may", () => {
   const offences: string[] = [];
