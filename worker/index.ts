@@ -6,15 +6,15 @@
 import type { Hono } from "hono";
 import type { ErrorAnswer } from "./api/answer.ts";
 import { edgeErrors } from "./api/edge-errors.ts";
-import { describeConfigErrors, hasAddress, readConfig } from "./config.ts";
-import { directoryOf, type Env, hookNetworkOf, stubsOf } from "./env.ts";
+import { describeConfigErrors, hasAddress, readConfig } from "./config/config.ts";
 import { historyOf } from "./history/postgres.ts";
 import { createApp } from "./http/app.ts";
 import { Bucket } from "./http/bucket.ts";
 import { type EdgeEnv, toResponse } from "./http/context.ts";
-import { writeLog } from "./log.ts";
-import { clusterOf } from "./objects.ts";
-import type { Deployment } from "./ports.ts";
+import { directoryOf, type Env, hookNetworkOf, stubsOf } from "./objects/env.ts";
+import { clusterOf } from "./objects/stubs.ts";
+import type { Deployment } from "./ports/ports.ts";
+import { writeLog } from "./runtime/log.ts";
 
 export { DirectoryObject } from "./directory/directory-object.ts";
 export { MasterObject } from "./durable/master-object.ts";

@@ -3,9 +3,9 @@ import { writeSync } from "node:fs";
 import { setFlagsFromString } from "node:v8";
 import { waitForFarHosts } from "../outward/proxy.ts";
 import { openTransport } from "../outward/transport.ts";
-import { runCli } from "./cli.ts";
-import type { Keyboard, Terminal } from "./command.ts";
 import { loadCommands } from "./load-commands.ts";
+import { runCli } from "./toolkit/cli.ts";
+import type { Keyboard, Terminal } from "./toolkit/command.ts";
 
 // The HTTP parser of `fetch` is WebAssembly. Optimising it takes longer than most commands do, and
 // the process cannot exit meanwhile.

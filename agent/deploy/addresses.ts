@@ -5,7 +5,7 @@
  *    so it only gets names that the Worker already has, and new ones are attached from here.
  * 2. No run removes a name: agents may have joined through it.
  */
-import { fail } from "../cli/command.ts";
+import { fail } from "../cli/toolkit/command.ts";
 import { type Account, Refusal } from "./platform.ts";
 import type { Survey } from "./survey.ts";
 

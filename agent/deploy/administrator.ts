@@ -1,9 +1,9 @@
 /** The administrator's token: where it is saved, and calls to the deployment with it. */
 import { peekClaims } from "../../worker/auth/tokens.ts";
 import { Secret } from "../../worker/std/secret.ts";
-import { deploymentUrl } from "../cli/cluster-url.ts";
-import { readContexts, type StoredContext, saveContext } from "../cli/contexts.ts";
-import { givenHeaders, givenLogin, type Target } from "../cli/target.ts";
+import { deploymentUrl } from "../cli/toolkit/cluster-url.ts";
+import { readContexts, type StoredContext, saveContext } from "../cli/toolkit/contexts.ts";
+import { givenHeaders, givenLogin, type Target } from "../cli/toolkit/target.ts";
 import { messageOf } from "./platform.ts";
 import type { Ports } from "./ports.ts";
 

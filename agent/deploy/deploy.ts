@@ -1,5 +1,5 @@
 /** `npm run deploy`: looks at the account, plans the steps, then runs or only shows them. */
-import { CommandExit, EXIT_FAILED, fail } from "../cli/command.ts";
+import { CommandExit, EXIT_FAILED, fail } from "../cli/toolkit/command.ts";
 import { checkDomains, newDomains } from "./addresses.ts";
 import { HELP, type Options, parseOptions } from "./options.ts";
 import { deploymentSteps } from "./plan.ts";

@@ -1,6 +1,6 @@
 /** DATABASE_URL is uploaded only on request: a shell may have it set for another program. */
 import { BRIDGE_HOST, NOT_NEON, readHistory } from "../../worker/history/settings.ts";
-import { fail } from "../cli/command.ts";
+import { fail } from "../cli/toolkit/command.ts";
 import type { Bindings, Ports } from "./ports.ts";
 import type { Survey } from "./survey.ts";
 

@@ -1,7 +1,7 @@
 /** Decides RIMROCK_OPEN. It keeps its value until `--open` or `--close` changes it. */
-import { readAccess } from "../../worker/access-config.ts";
+import { readAccess } from "../../worker/config/access.ts";
 import { Secret } from "../../worker/std/secret.ts";
-import { fail } from "../cli/command.ts";
+import { fail } from "../cli/toolkit/command.ts";
 import type { Bindings } from "./ports.ts";
 import { deployCommand, type Survey } from "./survey.ts";
 

@@ -1,14 +1,14 @@
 /** The command line of `npm run deploy`. */
 import { domainToASCII } from "node:url";
-import { readAccess } from "../../worker/access-config.ts";
+import { readAccess } from "../../worker/config/access.ts";
 import {
   CLUSTER_NAME as DNS_LABEL,
   JURISDICTIONS,
   LOCATIONS,
 } from "../../worker/protocol/deployment.ts";
-import { type Flags, type FlagValues, failUsage, orFail } from "../cli/command.ts";
-import { flagLines } from "../cli/help.ts";
-import { describeArgumentError, valuesOf } from "../cli/parse.ts";
+import { type Flags, type FlagValues, failUsage, orFail } from "../cli/toolkit/command.ts";
+import { flagLines } from "../cli/toolkit/help.ts";
+import { describeArgumentError, valuesOf } from "../cli/toolkit/parse.ts";
 import { splitArguments } from "../options/arguments.ts";
 import type { Ports } from "./ports.ts";
 

@@ -1,8 +1,8 @@
 /** Where a deployment's objects live. The first deployment fixes it. */
 import { JURISDICTIONS, LOCATIONS } from "../../worker/protocol/deployment.ts";
 import { Secret } from "../../worker/std/secret.ts";
-import { fail, failUsage } from "../cli/command.ts";
-import { alignColumns } from "../cli/print.ts";
+import { fail, failUsage } from "../cli/toolkit/command.ts";
+import { alignColumns } from "../cli/toolkit/print.ts";
 import type { Options } from "./options.ts";
 import type { Bindings, Ports } from "./ports.ts";
 import type { Deployed, Survey } from "./survey.ts";

@@ -1,6 +1,6 @@
 /** Plans a deployment or an upgrade. Whatever can be refused is refused before the first step. */
-import { describeConfigErrors, readConfig } from "../../worker/config.ts";
-import { fail } from "../cli/command.ts";
+import { describeConfigErrors, readConfig } from "../../worker/config/config.ts";
+import { fail } from "../cli/toolkit/command.ts";
 import {
   attachDomains,
   checkAddresses,

@@ -1,5 +1,5 @@
 /** Calls Cloudflare's API with wrangler's login. Results are trusted to have their known shapes. */
-import { fail } from "../cli/command.ts";
+import { fail } from "../cli/toolkit/command.ts";
 import { type Login, type Ports, revealAll } from "./ports.ts";
 
 const TIMEOUT_MS = 60_000;

@@ -6,12 +6,12 @@ import { generationOf, rootSecretNames } from "../../worker/protocol/deployment.
 import { SchedulerError } from "../../worker/sdk/error.ts";
 import type { Operator } from "../../worker/sdk/operator.ts";
 import { Secret } from "../../worker/std/secret.ts";
-import { clusterUrl } from "../cli/cluster-url.ts";
-import { fail } from "../cli/command.ts";
-import { counted, printable } from "../cli/print.ts";
-import { resealSecrets } from "../cli/secret.ts";
-import { connect, readToken, type Target } from "../cli/target.ts";
-import { listCredentials } from "../cli/token-calls.ts";
+import { resealSecrets } from "../cli/commands/secret.ts";
+import { clusterUrl } from "../cli/toolkit/cluster-url.ts";
+import { fail } from "../cli/toolkit/command.ts";
+import { counted, printable } from "../cli/toolkit/print.ts";
+import { connect, readToken, type Target } from "../cli/toolkit/target.ts";
+import { listCredentials } from "../cli/toolkit/token-calls.ts";
 import { urlsOf } from "./addresses.ts";
 import { administratorTarget } from "./administrator.ts";
 import { messageOf } from "./platform.ts";

@@ -1,6 +1,6 @@
 /** Reads what the account holds, and refuses a Worker that this checkout must not replace. */
 import { rootSecretNames } from "../../worker/protocol/deployment.ts";
-import { fail } from "../cli/command.ts";
+import { fail } from "../cli/toolkit/command.ts";
 import type { Options } from "./options.ts";
 import { type Account, ifMissing } from "./platform.ts";
 import type { Configuration } from "./ports.ts";

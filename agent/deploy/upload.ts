@@ -1,5 +1,5 @@
 /** The upload. Secrets travel with the code, so that no version runs without them. */
-import { fail } from "../cli/command.ts";
+import { fail } from "../cli/toolkit/command.ts";
 import { newDomains, urlsOf } from "./addresses.ts";
 import { saveToken } from "./administrator.ts";
 import type { Account } from "./platform.ts";

@@ -7,7 +7,7 @@ import { devNull, tmpdir } from "node:os";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { Secret } from "../../worker/std/secret.ts";
-import { fail } from "../cli/command.ts";
+import { fail } from "../cli/toolkit/command.ts";
 import { type Configuration, type Login, revealAll, type Upload, type Wrangler } from "./ports.ts";
 
 const require = createRequire(import.meta.url);

@@ -1,6 +1,6 @@
 /** Limits per principal, and the variables that close a deployment. */
 import { expect, test } from "vitest";
-import { readConfig } from "../../worker/config.ts";
+import { readConfig } from "../../worker/config/config.ts";
 import { defaultSettings } from "../../worker/core/state/settings.ts";
 import { TestDeployment } from "../control-plane/deployment.ts";
 

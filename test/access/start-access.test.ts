@@ -2,9 +2,9 @@
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { parseCommandLine } from "../../agent/cli/parse.ts";
-import { start } from "../../agent/cli/start.ts";
-import { type AccessValues, chooseRealms } from "../../agent/cli/start-realms.ts";
+import { type AccessValues, chooseRealms } from "../../agent/cli/commands/start/realms.ts";
+import { start } from "../../agent/cli/commands/start/start.ts";
+import { parseCommandLine } from "../../agent/cli/toolkit/parse.ts";
 import { adminTokenPath, takeRootSecrets, writeAdminToken } from "../../agent/dev/root-secret.ts";
 import { realms } from "../../worker/api/realms.ts";
 import { TestDeployment } from "../control-plane/deployment.ts";

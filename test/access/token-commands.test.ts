@@ -1,6 +1,6 @@
 /** `rimrock token`, `cluster`, `issuer` and `audit`, against the production edge. */
 import { expect, test } from "vitest";
-import { importPasswords, readPasswords } from "../../agent/cli/passwords.ts";
+import { importPasswords, readPasswords } from "../../agent/cli/toolkit/passwords.ts";
 import { Operator } from "../../worker/sdk/operator.ts";
 import { inProcessTransport } from "../../worker/sdk/transport.ts";
 import { SITE, User } from "./user.ts";

@@ -7,7 +7,6 @@
  */
 
 import type { BuiltInName } from "../../worker/api/built-ins.ts";
-import { CLUSTER_DELETED } from "../../worker/backup-ports.ts";
 import { defaultSettings, type MasterSettings } from "../../worker/core/state/settings.ts";
 import type { MasterState } from "../../worker/core/state/state.ts";
 import type { LivesPorts } from "../../worker/durable/backup/lives.ts";
@@ -16,11 +15,12 @@ import { MasterHost, type MasterPorts } from "../../worker/durable/master-host.t
 import { STORE_BOUNDS, type StoreBounds } from "../../worker/durable/store/bounds.ts";
 import { FrameworkHost, type FrameworkPorts } from "../../worker/frameworks/host/framework-host.ts";
 import { builtIns } from "../../worker/frameworks/index.ts";
-import { clusterOf, type Stubs } from "../../worker/objects.ts";
-import type { Cluster } from "../../worker/ports.ts";
+import { clusterOf, type Stubs } from "../../worker/objects/stubs.ts";
+import { CLUSTER_DELETED } from "../../worker/ports/backup.ts";
+import type { Cluster } from "../../worker/ports/ports.ts";
 import type { RelayId } from "../../worker/protocol/ids.ts";
 import { RelayHost, type RelayPorts } from "../../worker/relay/relay-host.ts";
-import type { ObjectPorts } from "../../worker/runtime.ts";
+import type { ObjectPorts } from "../../worker/runtime/runtime.ts";
 import { defined } from "../../worker/std/assert.ts";
 import { type Prng, prng } from "../../worker/std/prng.ts";
 import { uuid } from "../../worker/std/uuid.ts";

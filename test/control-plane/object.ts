@@ -7,7 +7,7 @@
  * 4. A replaced instance gets no new calls, and runs on until it writes.
  * 5. An instance may sleep while it has no timer and no open call, in or out. Else it is billed.
  */
-import type { ObjectPorts, Runtime } from "../../worker/runtime.ts";
+import type { ObjectPorts, Runtime } from "../../worker/runtime/runtime.ts";
 import type { Clock, Timer } from "../simulator/clock.ts";
 
 interface Host {

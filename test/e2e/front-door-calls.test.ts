@@ -2,7 +2,7 @@
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
-import { createUpstream } from "../../agent/dev/front-door-upstream.ts";
+import { createUpstream } from "../../agent/proxy/upstream.ts";
 import { bodyOf, closeDoors, doorBefore, doorTo, listen, standIn, unusedPort } from "./door.ts";
 
 afterEach(closeDoors);

@@ -5,7 +5,7 @@ import type { Input } from "../../worker/core/state/input.ts";
 import { REQUEST_BYTES } from "../../worker/protocol/limits.ts";
 import { encodeJson } from "../../worker/protocol/wire/json.ts";
 import { encodeProtobuf } from "../../worker/protocol/wire/protobuf.ts";
-import { stackOf } from "../../worker/runtime.ts";
+import { stackOf } from "../../worker/runtime/runtime.ts";
 import type { Change } from "../../worker/std/table.ts";
 import { brokenRule, unequalDisk } from "../control-plane/checks.ts";
 import { ControlPlane } from "../control-plane/control-plane.ts";

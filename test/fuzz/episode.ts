@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { nextDueMs } from "../../worker/core/master.ts";
-import { stackOf } from "../../worker/runtime.ts";
+import { stackOf } from "../../worker/runtime/runtime.ts";
 import { prng } from "../../worker/std/prng.ts";
 import type { Change } from "../../worker/std/table.ts";
 import { openApp } from "../control-plane/deployment.ts";

@@ -1,7 +1,7 @@
 /** The agents' link, and operators' calls to an agent, as far as the edge decides. */
 import { expect, test } from "vitest";
 import type { CallError } from "../../worker/api/master-errors.ts";
-import { ObjectUnreached } from "../../worker/ports.ts";
+import { ObjectUnreached } from "../../worker/ports/ports.ts";
 import type { AgentId, RelayId } from "../../worker/protocol/ids.ts";
 import { anonymous, edge, outcome, requestId } from "./edge.ts";
 

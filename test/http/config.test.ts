@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { describeConfigErrors, readConfig, type Variables } from "../../worker/config.ts";
+import { describeConfigErrors, readConfig, type Variables } from "../../worker/config/config.ts";
 
 test("without variables the master has Mesos' default address", () => {
   const config = readConfig({});

@@ -1,7 +1,7 @@
 /** The edge in front of a fake cluster that gives a test's answers and records its calls. */
 
 import { expect } from "vitest";
-import type { Cluster, MasterPort, RelayPort } from "../../worker/ports.ts";
+import type { Cluster, MasterPort, RelayPort } from "../../worker/ports/ports.ts";
 import { openApp } from "../control-plane/deployment.ts";
 
 export interface Edge {

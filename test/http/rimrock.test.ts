@@ -1,6 +1,6 @@
 /** Rimrock's endpoints: how requests become calls, and how answers are rendered. */
 import { expect, test } from "vitest";
-import type { MasterPort } from "../../worker/ports.ts";
+import type { MasterPort } from "../../worker/ports/ports.ts";
 import type * as rimrock from "../../worker/protocol/rimrock/operator.ts";
 import { edge, outcome } from "./edge.ts";
 

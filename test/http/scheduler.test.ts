@@ -3,7 +3,7 @@
  */
 import { expect, test } from "vitest";
 import type { CallError } from "../../worker/api/master-errors.ts";
-import { ObjectUnreached } from "../../worker/ports.ts";
+import { ObjectUnreached } from "../../worker/ports/ports.ts";
 import { REQUEST_BYTES } from "../../worker/protocol/limits.ts";
 import { encodeProtobuf } from "../../worker/protocol/wire/protobuf.ts";
 import { accepted, anonymous, edge, outcome } from "./edge.ts";

@@ -1,7 +1,7 @@
 /** Which URLs a webhook may have. Nothing here opens a connection. */
 import { expect, test } from "vitest";
 import { checkHookUrl, parseHookReach } from "../../worker/api/hook-reach.ts";
-import { readConfig } from "../../worker/config.ts";
+import { readConfig } from "../../worker/config/config.ts";
 
 function admitted(setting: string, hosts: string, scheme = "https"): string[] {
   const reach = parseHookReach(setting);

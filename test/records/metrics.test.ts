@@ -2,9 +2,9 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { Exposition, gauge } from "../../worker/api/metrics/exposition.ts";
 import { hostTable } from "../../worker/durable/metrics/host-series.ts";
-import { ObjectOlder } from "../../worker/ports.ts";
+import { ObjectOlder } from "../../worker/ports/ports.ts";
 import type { RelayId } from "../../worker/protocol/ids.ts";
-import { systemRuntime } from "../../worker/runtime.ts";
+import { systemRuntime } from "../../worker/runtime/runtime.ts";
 import { ok } from "../../worker/std/result.ts";
 import { infoOf, Lab, MARK, ROLE, registration, scalar } from "../access/walk/lab.ts";
 import { TestDeployment } from "../control-plane/deployment.ts";

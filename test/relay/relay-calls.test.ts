@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import type { MasterCall } from "../../worker/core/relay/exchange.ts";
 import { RelayCalls } from "../../worker/durable/relay-calls.ts";
 import type { AgentId, RelayId, SessionId } from "../../worker/protocol/ids.ts";
-import { systemRuntime } from "../../worker/runtime.ts";
+import { systemRuntime } from "../../worker/runtime/runtime.ts";
 import { Clock } from "../simulator/clock.ts";
 
 test("long commands that wait for a relay go in several calls, each short enough to arrive", async () => {

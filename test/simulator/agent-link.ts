@@ -3,7 +3,7 @@ import { totalResources } from "../../agent/core/operations.ts";
 import { failed } from "../../agent/shell/link/session.ts";
 import type { LinkAnswer } from "../../agent/shell/ports.ts";
 import { isInService } from "../../worker/core/facts/agent.ts";
-import type * as ports from "../../worker/ports.ts";
+import type * as ports from "../../worker/ports/ports.ts";
 import type { RelayId } from "../../worker/protocol/ids.ts";
 import { equals } from "../../worker/resources/algebra.ts";
 import { parseResources } from "../../worker/resources/parse.ts";

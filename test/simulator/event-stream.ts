@@ -2,11 +2,12 @@
  * The network between the master's event stream and a framework. Events arrive in order until the
  * stream breaks; those in transit may then be lost.
  */
-import { EVENTS_STALLED_MS } from "../../worker/event-reader.ts";
+
 import type { StreamId } from "../../worker/protocol/ids.ts";
 import type * as scheduler from "../../worker/protocol/v1/scheduler.ts";
 import { decodeJson } from "../../worker/protocol/wire/json.ts";
 import { RecordDecoder } from "../../worker/protocol/wire/record-io.ts";
+import { EVENTS_STALLED_MS } from "../../worker/runtime/event-reader.ts";
 import { assert, defined } from "../../worker/std/assert.ts";
 import type { World } from "./world.ts";
 

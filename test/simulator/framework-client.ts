@@ -4,7 +4,7 @@
  * else is its script's.
  */
 
-import type { Applied, MasterPort } from "../../worker/ports.ts";
+import type { Applied, MasterPort } from "../../worker/ports/ports.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type * as scheduler from "../../worker/protocol/v1/scheduler.ts";
 import { EventStream } from "./event-stream.ts";

@@ -3,7 +3,7 @@
  * reconciles, changes its mind.
  */
 
-import type { MasterPort } from "../../worker/ports.ts";
+import type { MasterPort } from "../../worker/ports/ports.ts";
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type * as scheduler from "../../worker/protocol/v1/scheduler.ts";

@@ -11,7 +11,7 @@ import type { Input, Principal } from "../../worker/core/state/input.ts";
 import { defaultSettings, type MasterSettings } from "../../worker/core/state/settings.ts";
 import type { MasterState } from "../../worker/core/state/state.ts";
 import { Life, type LifePorts } from "../../worker/durable/life.ts";
-import { systemRuntime } from "../../worker/runtime.ts";
+import { systemRuntime } from "../../worker/runtime/runtime.ts";
 import { brokenRule } from "../control-plane/checks.ts";
 import { MemoryStore } from "../control-plane/store.ts";
 import { auditAllocation } from "./audit-allocation.ts";

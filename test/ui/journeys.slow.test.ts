@@ -2,8 +2,8 @@
 import { execFileSync } from "node:child_process";
 import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { commands } from "../../agent/cli/index.ts";
-import { parseCommandLine } from "../../agent/cli/parse.ts";
+import { commands } from "../../agent/cli/commands/index.ts";
+import { parseCommandLine } from "../../agent/cli/toolkit/parse.ts";
 import { endEverything } from "../e2e/harness.ts";
 import { requirement } from "../support/require.ts";
 import { DESKTOP, flawsOf, launchBrowser, watchFaults } from "./browser.ts";

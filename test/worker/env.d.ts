@@ -4,4 +4,4 @@ declare namespace Cloudflare {
     mainModule: typeof import("../../worker/index.ts");
   }
 }
-type WorkerEnv = import("../../worker/env.ts").Env;
+type WorkerEnv = import("../../worker/objects/env.ts").Env;

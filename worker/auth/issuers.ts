@@ -4,8 +4,8 @@ import { createRemoteJWKSet, errors, type JWTPayload, type JWTVerifyGetKey, jwtV
 import { admissionErrors, entranceErrors } from "../api/access-errors.ts";
 import { type CallerKind, type Identity, issuerId, parseGrant } from "../api/identity.ts";
 import type { Checked } from "../api/request.ts";
-import { writeLog } from "../log.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
+import { writeLog } from "../runtime/log.ts";
 import { matchesGlob } from "../std/glob.ts";
 import { Recent } from "../std/recent.ts";
 import { err, ok } from "../std/result.ts";

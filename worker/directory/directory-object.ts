@@ -1,7 +1,7 @@
 /** The deployment's one directory object. Every method with a string name is open to RPC. */
 
 import { DurableObject } from "cloudflare:workers";
-import type { DirectoryPort, Served } from "../ports.ts";
+import type { DirectoryPort, Served } from "../ports/ports.ts";
 import { Directory } from "./directory.ts";
 
 export class DirectoryObject extends DurableObject implements Served<DirectoryPort> {

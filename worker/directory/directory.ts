@@ -1,8 +1,8 @@
 /** The directory's stored values: the listing, and below each cluster's id its life and relays. */
 
 import type { Checked } from "../api/request.ts";
-import { deleteValues, type StoreLife, type Values } from "../backup-ports.ts";
-import type { DirectoryPort, Served } from "../ports.ts";
+import { deleteValues, type StoreLife, type Values } from "../ports/backup.ts";
+import type { DirectoryPort, Served } from "../ports/ports.ts";
 import type { RelayId } from "../protocol/ids.ts";
 import { defined } from "../std/assert.ts";
 import { changeListing, firstListing, type Listing, type ListingChange } from "./listing.ts";

@@ -1,7 +1,7 @@
 /** The forms in which the master's host answers the edge. `objects.ts` reads them. */
 
 import type { CallError } from "../api/master-errors.ts";
-import type { Applied, RefusedRead } from "../ports.ts";
+import type { Applied, RefusedRead } from "../ports/ports.ts";
 import type { LongReads } from "./long-reads.ts";
 
 export function refusal(error: CallError): Applied {

@@ -9,7 +9,6 @@
 
 import { type BuiltInName, builtInOfPrincipal, principalOfBuiltIn } from "../api/built-ins.ts";
 import { refusedCall } from "../api/master-errors.ts";
-import type { AuthoredCall, Collected, Delivered } from "../built-in-ports.ts";
 import {
   builtInOfStream,
   builtInStreamId,
@@ -20,9 +19,10 @@ import type { Reply } from "../core/state/effect.ts";
 import type { Input, Principal } from "../core/state/input.ts";
 import type { FrameworkRow } from "../core/state/rows.ts";
 import type { MasterState } from "../core/state/state.ts";
+import type { AuthoredCall, Collected, Delivered } from "../ports/built-in.ts";
 import type { StreamId } from "../protocol/ids.ts";
 import type * as scheduler from "../protocol/v1/scheduler.ts";
-import { type CancelTimer, type Runtime, within } from "../runtime.ts";
+import { type CancelTimer, type Runtime, within } from "../runtime/runtime.ts";
 import { backOffMs } from "../std/back-off.ts";
 import type { Change } from "../std/table.ts";
 import { BuiltInFaults } from "./built-in-faults.ts";

@@ -17,7 +17,7 @@ import type { PrincipalLimits } from "../core/state/settings.ts";
 import { BURST_SECONDS } from "../core/state/settings.ts";
 import type { MasterState } from "../core/state/state.ts";
 import { secretGrantsOf } from "../core/task/secrets.ts";
-import type { Runtime } from "../runtime.ts";
+import type { Runtime } from "../runtime/runtime.ts";
 import { Recent } from "../std/recent.ts";
 import { err, ok, type Result } from "../std/result.ts";
 import type { Rate } from "../std/token-buckets.ts";

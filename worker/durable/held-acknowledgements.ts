@@ -8,7 +8,7 @@
  */
 import type { RelayEffect, TurnMessage } from "../core/relay/exchange.ts";
 import type { AgentId } from "../protocol/ids.ts";
-import type { CancelTimer, Runtime } from "../runtime.ts";
+import type { CancelTimer, Runtime } from "../runtime/runtime.ts";
 
 const WAIT_STEP_MS = 50;
 const WAIT_PER_AGENT_MS = 10;

@@ -7,7 +7,7 @@
  * 3. A reader that stalls for `STALLED_MS` is cut off, because its snapshot pins memory.
  */
 
-import type { CancelTimer, Runtime } from "../runtime.ts";
+import type { CancelTimer, Runtime } from "../runtime/runtime.ts";
 import { joinBytes, type Piece, type Slice, type Slices } from "./slices.ts";
 
 const READS_AT_ONCE = 16;

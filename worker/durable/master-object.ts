@@ -2,8 +2,8 @@
 
 import { DurableObject } from "cloudflare:workers";
 import { Keys } from "../auth/keys.ts";
-import type { KeeperPort } from "../backup-ports.ts";
-import { configOf } from "../config.ts";
+import { configOf } from "../config/config.ts";
+import { historyOf } from "../history/postgres.ts";
 import {
   clusterOfObject,
   directoryOf,
@@ -11,11 +11,11 @@ import {
   hookNetworkOf,
   rememberCluster,
   stubsOf,
-} from "../env.ts";
-import { historyOf } from "../history/postgres.ts";
-import type { MasterRpc } from "../objects.ts";
-import type { Served } from "../ports.ts";
-import { objectRuntime } from "../runtime.ts";
+} from "../objects/env.ts";
+import type { MasterRpc } from "../objects/stubs.ts";
+import type { KeeperPort } from "../ports/backup.ts";
+import type { Served } from "../ports/ports.ts";
+import { objectRuntime } from "../runtime/runtime.ts";
 import { Keeper } from "./backup/keeper.ts";
 import { MasterHost, type MasterPorts } from "./master-host.ts";
 import { Store } from "./store/store.ts";

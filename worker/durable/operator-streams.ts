@@ -6,12 +6,12 @@
  *    `BEHIND_BYTES` behind is cut off, the slowest first.
  */
 import type { Snapshot } from "../core/operator/snapshot.ts";
-import { EventReader, type StreamEnd } from "../event-reader.ts";
 import type { StreamId } from "../protocol/ids.ts";
 import type * as master from "../protocol/v1/master.ts";
 import type { MessageEncoding } from "../protocol/wire/encoding.ts";
 import { encodeRecord } from "../protocol/wire/record-io.ts";
-import type { CancelTimer, Runtime } from "../runtime.ts";
+import { EventReader, type StreamEnd } from "../runtime/event-reader.ts";
+import type { CancelTimer, Runtime } from "../runtime/runtime.ts";
 import { defined } from "../std/assert.ts";
 import { encodeMessage } from "./encode-message.ts";
 import type { LongRead } from "./long-reads.ts";

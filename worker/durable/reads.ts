@@ -17,7 +17,7 @@ import { type Snapshot, takeSnapshot } from "../core/operator/snapshot.ts";
 import { questions } from "../core/questions.ts";
 import type { Counters } from "../core/state/counters.ts";
 import type { MasterState } from "../core/state/state.ts";
-import type { DocumentPath, RimrockAnswer } from "../ports.ts";
+import type { DocumentPath, RimrockAnswer } from "../ports/ports.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import type * as master from "../protocol/v1/master.ts";
 import type { MessageEncoding } from "../protocol/wire/encoding.ts";

@@ -8,7 +8,7 @@
  */
 import type { MasterCall, RelayEffect, TurnMessage } from "../core/relay/exchange.ts";
 import type { RelayId } from "../protocol/ids.ts";
-import type { Runtime } from "../runtime.ts";
+import type { Runtime } from "../runtime/runtime.ts";
 import { firstPortion } from "../std/rough-length.ts";
 import { HeldAcknowledgements } from "./held-acknowledgements.ts";
 

@@ -5,7 +5,7 @@
  * 2. Readers take turns in the order in which they ask.
  */
 import { encodeUtf8 } from "../protocol/wire/utf8.ts";
-import type { Runtime } from "../runtime.ts";
+import type { Runtime } from "../runtime/runtime.ts";
 
 /** A slice ends after this much, whichever comes first. */
 const SLICE_MS = 1.5;

@@ -7,11 +7,11 @@
  */
 
 import type { RelayEffect } from "../core/relay/exchange.ts";
-import { cutLargest, EventReader } from "../event-reader.ts";
 import type { StreamId } from "../protocol/ids.ts";
 import type * as scheduler from "../protocol/v1/scheduler.ts";
 import type { MessageEncoding } from "../protocol/wire/encoding.ts";
 import { encodeRecord } from "../protocol/wire/record-io.ts";
+import { cutLargest, EventReader } from "../runtime/event-reader.ts";
 import { unreachable } from "../std/assert.ts";
 import { encodeMessage } from "./encode-message.ts";
 import { OperatorStreams, type StreamOptions } from "./operator-streams.ts";

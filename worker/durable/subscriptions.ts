@@ -1,14 +1,14 @@
 /** Answers the SUBSCRIBE of a framework or an operator with a stream, if the core accepts it. */
 
 import type { Input, Principal } from "../core/state/input.ts";
-import { streamHeaders } from "../event-reader.ts";
-import { NO_STREAM_HEADER, type RequestOf } from "../objects.ts";
-import type { Applied } from "../ports.ts";
+import { NO_STREAM_HEADER, type RequestOf } from "../objects/stubs.ts";
+import type { Applied } from "../ports/ports.ts";
 import { BATCH_CALLS, BATCH_HEADER } from "../protocol/call-batch.ts";
 import type { StreamId } from "../protocol/ids.ts";
 import { ANSWER_JSON } from "../protocol/limits.ts";
 import { decodeJsonWithin } from "../protocol/wire/json.ts";
-import type { Runtime } from "../runtime.ts";
+import { streamHeaders } from "../runtime/event-reader.ts";
+import type { Runtime } from "../runtime/runtime.ts";
 import { assert } from "../std/assert.ts";
 import { readAnswer } from "./answers.ts";
 import type { LongReads } from "./long-reads.ts";

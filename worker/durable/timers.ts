@@ -8,7 +8,7 @@
  * that its successor does not know. The successor gets the alarm, so the old instance sets another,
  * and that write aborts it.
  */
-import type { CancelTimer, ObjectPorts } from "../runtime.ts";
+import type { CancelTimer, ObjectPorts } from "../runtime/runtime.ts";
 
 /** The alarm's longest delay after a due time, and its shortest interval. */
 const ALARM_GRAIN_MS = 60_000;

@@ -7,7 +7,7 @@
 import type { StampedInput } from "../core/state/input.ts";
 import { traceFields } from "../protocol/trace.ts";
 import { decodeBase64, encodeBase64 } from "../protocol/wire/base64.ts";
-import { type Runtime, stackOf } from "../runtime.ts";
+import { type Runtime, stackOf } from "../runtime/runtime.ts";
 import type { LogFields } from "../std/log-line.ts";
 import type { TakenTurn, TurnFault } from "./life.ts";
 import { redacted } from "./redaction.ts";

@@ -2,13 +2,13 @@
 
 import { DurableObject } from "cloudflare:workers";
 import { builtInNames } from "../api/built-ins.ts";
-import { CLUSTER_DELETED } from "../backup-ports.ts";
-import type { FrameworkRpc } from "../built-in-ports.ts";
-import { hasAddress } from "../config.ts";
-import { type Env, stubsOf, wipeObject } from "../env.ts";
-import { clusterOf } from "../objects.ts";
-import type { Served } from "../ports.ts";
-import { objectRuntime } from "../runtime.ts";
+import { hasAddress } from "../config/config.ts";
+import { type Env, stubsOf, wipeObject } from "../objects/env.ts";
+import { clusterOf } from "../objects/stubs.ts";
+import { CLUSTER_DELETED } from "../ports/backup.ts";
+import type { FrameworkRpc } from "../ports/built-in.ts";
+import type { Served } from "../ports/ports.ts";
+import { objectRuntime } from "../runtime/runtime.ts";
 import { defined } from "../std/assert.ts";
 import { FrameworkHost } from "./host/framework-host.ts";
 import { SqlTexts } from "./host/sql-texts.ts";

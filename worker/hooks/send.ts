@@ -7,7 +7,7 @@ import { decodePath } from "../api/request.ts";
 import type { HookAttempt } from "../protocol/records/hooks.ts";
 import type { Time } from "../protocol/records/records.ts";
 import { encodeBase64 } from "../protocol/wire/base64.ts";
-import type { Runtime } from "../runtime.ts";
+import type { Runtime } from "../runtime/runtime.ts";
 import { type ClusterKeys, openTarget, type SealedHook } from "./target.ts";
 
 export interface HookNetwork {

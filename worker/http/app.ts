@@ -13,15 +13,15 @@ import { masterEndpoints, type RoutedPath } from "../api/master-endpoints.ts";
 import { realmOf } from "../api/realms.ts";
 import type { HistoryDatabase } from "../history/database.ts";
 import { type HookNetwork, NO_NETWORK } from "../hooks/send.ts";
-import { linkError } from "../link-api.ts";
+import { linkError } from "../ports/link-api.ts";
 import {
   ClusterDeleted,
   type Deployment,
   DiskFull,
   ObjectOlder,
   ObjectUnreached,
-} from "../ports.ts";
-import { stackOf } from "../runtime.ts";
+} from "../ports/ports.ts";
+import { stackOf } from "../runtime/runtime.ts";
 import { defined } from "../std/assert.ts";
 import type { Bucket } from "./bucket.ts";
 import {

@@ -14,7 +14,7 @@ import { peekClaims, TOKEN_ISSUER, verifyToken } from "../auth/tokens.ts";
 import type { DirectoryCache } from "../directory/cache.ts";
 import type { ClusterEntry } from "../directory/listing.ts";
 import { issuerFor } from "../directory/listing.ts";
-import type { MasterPort } from "../ports.ts";
+import type { MasterPort } from "../ports/ports.ts";
 import { Recent } from "../std/recent.ts";
 import { err, ok } from "../std/result.ts";
 import type { Rate } from "../std/token-buckets.ts";

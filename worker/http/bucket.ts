@@ -9,7 +9,7 @@ import { AwsV4Signer } from "aws4fetch";
 import { PLAIN_TEXT } from "../api/answer.ts";
 import type { Place } from "../api/permission.ts";
 import { hexOf } from "../auth/keys.ts";
-import type { BucketSettings } from "../output-config.ts";
+import type { BucketSettings } from "../config/output.ts";
 import type * as link from "../protocol/link/messages.ts";
 import { describeBucketAnswer } from "../protocol/task-output.ts";
 import { decodeBase64, encodeBase64 } from "../protocol/wire/base64.ts";

@@ -17,7 +17,7 @@ import type { Principal } from "../core/state/input.ts";
 import type { DirectoryCache } from "../directory/cache.ts";
 import type { ClusterEntry } from "../directory/listing.ts";
 import type { HistoryDatabase } from "../history/database.ts";
-import type { Cluster, Deployment } from "../ports.ts";
+import type { Cluster, Deployment } from "../ports/ports.ts";
 import type { MessageName, Messages } from "../protocol/descriptors.ts";
 import { REQUEST_BYTES } from "../protocol/limits.ts";
 import { cursorHeaders, type EventCursor } from "../protocol/records/events.ts";

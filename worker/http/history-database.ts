@@ -2,8 +2,8 @@
 import { historyErrors } from "../api/history-errors.ts";
 import type { Checked } from "../api/request.ts";
 import type { HistoryDatabase, Outcome } from "../history/database.ts";
-import { writeLog } from "../log.ts";
 import type { HistoryReach } from "../protocol/records/history.ts";
+import { writeLog } from "../runtime/log.ts";
 import { err, ok } from "../std/result.ts";
 import type { EdgeContext } from "./context.ts";
 import { queryMaster } from "./query.ts";

@@ -4,7 +4,7 @@ import type { Answer } from "../api/answer.ts";
 import { refusedCall } from "../api/master-errors.ts";
 import type { Checked } from "../api/request.ts";
 import type { Asked, Found, QueryName } from "../durable/records/queries.ts";
-import type { Queried } from "../ports.ts";
+import type { Queried } from "../ports/ports.ts";
 import { cursorHeaders } from "../protocol/records/events.ts";
 import { err } from "../std/result.ts";
 import type { EdgeContext } from "./context.ts";

@@ -1,7 +1,7 @@
 /** Gives each request an id, and logs under it. An ordinary request logs nothing. */
 
-import { type LogLevel, writeLog } from "../log.ts";
 import { parseTraceparent, traceFields } from "../protocol/trace.ts";
+import { type LogLevel, writeLog } from "../runtime/log.ts";
 import type { EdgeAnswer, EdgeContext } from "./context.ts";
 
 /** The id is always ours: a caller could otherwise file its lines under another's request. */

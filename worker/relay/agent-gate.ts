@@ -2,7 +2,7 @@
 
 import type { PrincipalLimits } from "../core/state/settings.ts";
 import { BURST_SECONDS } from "../core/state/settings.ts";
-import type { LinkRefusal } from "../ports.ts";
+import type { LinkRefusal } from "../ports/ports.ts";
 import { keyOfSession } from "../protocol/link/keys.ts";
 import { TokenBuckets } from "../std/token-buckets.ts";
 import type { RelayState, Session } from "./state.ts";

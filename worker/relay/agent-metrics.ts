@@ -4,9 +4,9 @@
  */
 
 import { readBounded } from "../api/request.ts";
-import type { AgentAnswers, RelayedCall } from "../ports.ts";
+import type { AgentAnswers, RelayedCall } from "../ports/ports.ts";
 import type { AgentId } from "../protocol/ids.ts";
-import { type Runtime, within } from "../runtime.ts";
+import { type Runtime, within } from "../runtime/runtime.ts";
 import type { CallAnswer } from "./callers.ts";
 
 const GET_METRICS: RelayedCall = {

@@ -1,5 +1,5 @@
 /** One hibernating WebSocket. Its attachment keeps the caller and the standing polls over sleep. */
-import type { SocketGrant } from "../ports.ts";
+import type { SocketGrant } from "../ports/ports.ts";
 import { AGENTS_PER_SOCKET, framesOf, type Line } from "../protocol/link/frames.ts";
 import type * as link from "../protocol/link/messages.ts";
 import type { Unread } from "./unread.ts";

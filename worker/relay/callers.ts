@@ -6,7 +6,7 @@
  * 2. All callers together leave at most `ALL_CALLERS_QUEUED_BYTES` unread, finished answers
  *    included. The caller with the largest backlog is cut off first.
  */
-import type { CallRefusal } from "../ports.ts";
+import type { CallRefusal } from "../ports/ports.ts";
 import { AnswerBody } from "./answer-body.ts";
 import type { BodyPiece, CallBody } from "./call-body.ts";
 import type { CallHead, RelayEffect } from "./effect.ts";

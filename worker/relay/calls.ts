@@ -9,7 +9,7 @@
  * 2. A call fails when the agent has not mentioned it for `CALL_TIMEOUT_MS`.
  */
 
-import type { CallRefusal } from "../ports.ts";
+import type { CallRefusal } from "../ports/ports.ts";
 import type { AgentId } from "../protocol/ids.ts";
 import type * as link from "../protocol/link/messages.ts";
 import { deliver, noteSignOfLife } from "./delivery.ts";

@@ -3,7 +3,7 @@
  * again, the master keeps unacknowledged commands as rows, and an operator repeats a call.
  */
 import type { RelayMessage } from "../core/state/input.ts";
-import type { CallRefusal } from "../ports.ts";
+import type { CallRefusal } from "../ports/ports.ts";
 import type * as link from "../protocol/link/messages.ts";
 
 export type RelayEffect =

@@ -3,7 +3,7 @@
  * answers it; a `callId` identifies an operator's call to an agent.
  */
 import type { RelayBatchAnswer, TurnMessage } from "../core/relay/exchange.ts";
-import type { RelayedCall } from "../ports.ts";
+import type { RelayedCall } from "../ports/ports.ts";
 import type { AgentId } from "../protocol/ids.ts";
 import type * as link from "../protocol/link/messages.ts";
 import type { RestNote } from "./effect.ts";

@@ -9,7 +9,6 @@
 
 import type { MasterCall } from "../core/relay/exchange.ts";
 import type { MasterSettings } from "../core/state/settings.ts";
-import type { RelayAnswer } from "../link-api.ts";
 import {
   CALL_HEADER,
   CALL_REFUSAL_HEADER,
@@ -18,7 +17,8 @@ import {
   type RelayRpc,
   SOCKET_HEADER,
   type SocketRequest,
-} from "../objects.ts";
+} from "../objects/stubs.ts";
+import type { RelayAnswer } from "../ports/link-api.ts";
 import {
   type AgentAnswers,
   CALL_NAME_HEADER,
@@ -27,12 +27,12 @@ import {
   type LinkRefusal,
   type PollAnswer,
   type Served,
-} from "../ports.ts";
+} from "../ports/ports.ts";
 import type { AgentId, RelayId } from "../protocol/ids.ts";
 import { ANSWER_JSON } from "../protocol/limits.ts";
 import type * as link from "../protocol/link/messages.ts";
 import { decodeJsonWithin } from "../protocol/wire/json.ts";
-import { type CancelTimer, type ObjectPorts, stackOf } from "../runtime.ts";
+import { type CancelTimer, type ObjectPorts, stackOf } from "../runtime/runtime.ts";
 import { assert, defined, unreachable } from "../std/assert.ts";
 import { AgentGate } from "./agent-gate.ts";
 import { AgentMetrics } from "./agent-metrics.ts";

@@ -1,13 +1,13 @@
 /** Runs a relay's host in a Durable Object. Every method with a string name is open to RPC. */
 
 import { DurableObject } from "cloudflare:workers";
-import { CLUSTER_DELETED } from "../backup-ports.ts";
-import { settingsOf } from "../config.ts";
-import { clusterOfObject, type Env, enlistRelay, stubsOf, wipeObject } from "../env.ts";
-import type { RelayRpc } from "../objects.ts";
-import type { Served } from "../ports.ts";
+import { settingsOf } from "../config/config.ts";
+import { clusterOfObject, type Env, enlistRelay, stubsOf, wipeObject } from "../objects/env.ts";
+import type { RelayRpc } from "../objects/stubs.ts";
+import { CLUSTER_DELETED } from "../ports/backup.ts";
+import type { Served } from "../ports/ports.ts";
 import { PING, PONG } from "../protocol/link/frames.ts";
-import { objectRuntime } from "../runtime.ts";
+import { objectRuntime } from "../runtime/runtime.ts";
 import { RelayHost, type RelayPorts } from "./relay-host.ts";
 import type { SocketPorts } from "./sockets.ts";
 

@@ -15,8 +15,8 @@ import {
   type RelayRequest,
   readLine,
   relayAnswer,
-} from "../link-api.ts";
-import type { LinkRefusal, SocketGrant } from "../ports.ts";
+} from "../ports/link-api.ts";
+import type { LinkRefusal, SocketGrant } from "../ports/ports.ts";
 import type { Messages } from "../protocol/descriptors.ts";
 import {
   FRAME_BYTES,

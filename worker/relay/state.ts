@@ -3,7 +3,7 @@ import type { Proof } from "../api/identity.ts";
 import type { TurnMessage } from "../core/relay/exchange.ts";
 import type { RelayMessage } from "../core/state/input.ts";
 import { agentSilenceMs, defaultSettings, type MasterSettings } from "../core/state/settings.ts";
-import type { RelayedCall } from "../ports.ts";
+import type { RelayedCall } from "../ports/ports.ts";
 import type { AgentId, SessionId } from "../protocol/ids.ts";
 import type * as link from "../protocol/link/messages.ts";
 import { POLL_HOLD_MS } from "../protocol/link/polls.ts";

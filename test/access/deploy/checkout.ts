@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
-import { orFail } from "../../../agent/cli/command.ts";
-import { readContexts } from "../../../agent/cli/contexts.ts";
+import { orFail } from "../../../agent/cli/toolkit/command.ts";
+import { readContexts } from "../../../agent/cli/toolkit/contexts.ts";
 import { runDeploy } from "../../../agent/deploy/deploy.ts";
 import {
   type Configuration,
@@ -13,7 +13,7 @@ import {
   type Upload,
   type Wrangler,
 } from "../../../agent/deploy/ports.ts";
-import { readAccess } from "../../../worker/access-config.ts";
+import { readAccess } from "../../../worker/config/access.ts";
 import { inProcessTransport } from "../../../worker/sdk/transport.ts";
 import { defined } from "../../../worker/std/assert.ts";
 import { err, ok } from "../../../worker/std/result.ts";

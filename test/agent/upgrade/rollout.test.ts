@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type Rollout, rollOut } from "../../../agent/cli/agent-rollout.ts";
+import { type Rollout, rollOut } from "../../../agent/cli/commands/agent/rollout.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 
 /** Each word is an agent, and says how it behaves. `widths`: upgrades in progress at each start. */

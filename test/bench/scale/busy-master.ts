@@ -17,7 +17,7 @@ import { LogStore } from "../../../worker/durable/store/log-store.ts";
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import type * as scheduler from "../../../worker/protocol/v1/scheduler.ts";
-import { systemRuntime } from "../../../worker/runtime.ts";
+import { systemRuntime } from "../../../worker/runtime/runtime.ts";
 import { defined } from "../../../worker/std/assert.ts";
 import { least } from "../../../worker/std/least.ts";
 import { prng } from "../../../worker/std/prng.ts";

@@ -1,8 +1,8 @@
 import { execFileSync } from "node:child_process";
 import { userInfo } from "node:os";
 import { expect, test } from "vitest";
-import { orFail } from "../../../agent/cli/command.ts";
-import { type CrontabOptions, parseCrontab } from "../../../agent/cli/job/crontab.ts";
+import { type CrontabOptions, parseCrontab } from "../../../agent/cli/commands/job/crontab.ts";
+import { orFail } from "../../../agent/cli/toolkit/command.ts";
 
 function read(text: string, form?: CrontabOptions["form"]) {
   return orFail(parseCrontab(text, { form, prefix: "p", zone: "UTC", users: new Set(["root"]) }));

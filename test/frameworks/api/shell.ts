@@ -1,7 +1,7 @@
 /** The command `rimrock` on a cluster in this process. */
 
-import { runCli } from "../../../agent/cli/cli.ts";
-import { commands } from "../../../agent/cli/index.ts";
+import { commands } from "../../../agent/cli/commands/index.ts";
+import { runCli } from "../../../agent/cli/toolkit/cli.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
 import { inProcessTransport } from "../../../worker/sdk/transport.ts";
 import { FakeKeyboard } from "../../sdk/cli/fake-cli.ts";

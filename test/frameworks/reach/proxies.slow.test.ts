@@ -3,10 +3,10 @@ import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
-import { caddy } from "../../../agent/cli/service/proxy/caddy.ts";
-import { haproxy } from "../../../agent/cli/service/proxy/haproxy.ts";
-import { nginx } from "../../../agent/cli/service/proxy/nginx.ts";
-import { proxyConfiguration } from "../../../agent/cli/service/proxy/routes.ts";
+import { caddy } from "../../../agent/cli/commands/service/proxy/caddy.ts";
+import { haproxy } from "../../../agent/cli/commands/service/proxy/haproxy.ts";
+import { nginx } from "../../../agent/cli/commands/service/proxy/nginx.ts";
+import { proxyConfiguration } from "../../../agent/cli/commands/service/proxy/routes.ts";
 import { SYSTEM_PATH } from "../../../agent/containerizer/host/programs.ts";
 import type { Address, ServiceEndpoints } from "../../../worker/protocol/services/endpoints.ts";
 import {

@@ -10,11 +10,11 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { caddy } from "../../../agent/cli/service/proxy/caddy.ts";
-import { FileKeeper, install } from "../../../agent/cli/service/proxy/file.ts";
-import { haproxy } from "../../../agent/cli/service/proxy/haproxy.ts";
-import { nginx } from "../../../agent/cli/service/proxy/nginx.ts";
-import { proxyConfiguration } from "../../../agent/cli/service/proxy/routes.ts";
+import { caddy } from "../../../agent/cli/commands/service/proxy/caddy.ts";
+import { FileKeeper, install } from "../../../agent/cli/commands/service/proxy/file.ts";
+import { haproxy } from "../../../agent/cli/commands/service/proxy/haproxy.ts";
+import { nginx } from "../../../agent/cli/commands/service/proxy/nginx.ts";
+import { proxyConfiguration } from "../../../agent/cli/commands/service/proxy/routes.ts";
 import { err, ok } from "../../../worker/std/result.ts";
 import { sample } from "./sample.ts";
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { describeConfigErrors, readConfig } from "../../../worker/config.ts";
+import { describeConfigErrors, readConfig } from "../../../worker/config/config.ts";
 import { TestDeployment } from "../../control-plane/deployment.ts";
 import { historyContract } from "./contract.ts";
 import { Scene } from "./scene.ts";

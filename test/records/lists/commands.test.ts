@@ -1,11 +1,11 @@
 /** Lists, status, completion and top, against a cluster in memory. */
 import { expect, test } from "vitest";
-import { commands } from "../../../agent/cli/index.ts";
-import { parseCommandLine } from "../../../agent/cli/parse.ts";
-import { widthOf } from "../../../agent/cli/print.ts";
-import { linesOf } from "../../../agent/cli/top/lines.ts";
-import { kinds, opened, pressed, withPage } from "../../../agent/cli/top/model.ts";
-import { views } from "../../../agent/cli/top/views.ts";
+import { commands } from "../../../agent/cli/commands/index.ts";
+import { linesOf } from "../../../agent/cli/commands/top/lines.ts";
+import { kinds, opened, pressed, withPage } from "../../../agent/cli/commands/top/model.ts";
+import { views } from "../../../agent/cli/commands/top/views.ts";
+import { parseCommandLine } from "../../../agent/cli/toolkit/parse.ts";
+import { widthOf } from "../../../agent/cli/toolkit/print.ts";
 import { FakeKeyboard } from "../../sdk/cli/fake-cli.ts";
 import { Yard } from "./yard.ts";
 

@@ -3,7 +3,7 @@ import { reviveCluster } from "../../../worker/durable/backup/revive.ts";
 import { Book } from "../../../worker/durable/records/usage/book.ts";
 import { SHELF_LENGTH } from "../../../worker/durable/records/usage/shelf.ts";
 import { quantitiesOf } from "../../../worker/resources/quantities.ts";
-import { systemRuntime } from "../../../worker/runtime.ts";
+import { systemRuntime } from "../../../worker/runtime/runtime.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../worker/std/periods.ts";
 import { type Prng, prng } from "../../../worker/std/prng.ts";
 import { scalar } from "../../access/walk/lab.ts";

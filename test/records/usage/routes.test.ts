@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { csvText } from "../../../agent/cli/csv.ts";
-import { usageCsv } from "../../../agent/cli/usage-table.ts";
-import { parsePrices } from "../../../worker/prices.ts";
+import { usageCsv } from "../../../agent/cli/commands/usage/table.ts";
+import { csvText } from "../../../agent/cli/toolkit/csv.ts";
+import { parsePrices } from "../../../worker/config/prices.ts";
 import { HOUR_MS } from "../../../worker/std/periods.ts";
 import { Lab, ROLE, TASK } from "../../access/walk/lab.ts";
 import { TestDeployment } from "../../control-plane/deployment.ts";

@@ -8,7 +8,7 @@ import { Life } from "../../../worker/durable/life.ts";
 import { queryNamed, runQuery } from "../../../worker/durable/records/queries.ts";
 import { eventIn, type LogBounds } from "../../../worker/durable/store/event-log.ts";
 import { quantitiesOf } from "../../../worker/resources/quantities.ts";
-import { systemRuntime } from "../../../worker/runtime.ts";
+import { systemRuntime } from "../../../worker/runtime/runtime.ts";
 import { infoOf, registration, scalar } from "../../access/walk/lab.ts";
 import { MemoryStore } from "../../control-plane/store.ts";
 

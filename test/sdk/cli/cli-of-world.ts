@@ -3,7 +3,7 @@ import { createCounters } from "../../../worker/core/state/counters.ts";
 import { LongReads } from "../../../worker/durable/long-reads.ts";
 import { askRimrock } from "../../../worker/durable/reads.ts";
 import { Slices } from "../../../worker/durable/slices.ts";
-import { systemRuntime } from "../../../worker/runtime.ts";
+import { systemRuntime } from "../../../worker/runtime/runtime.ts";
 import { edge } from "../../http/edge.ts";
 import { play } from "../../scenarios/play.ts";
 import { World } from "../../scenarios/world.ts";

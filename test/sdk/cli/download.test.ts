@@ -10,7 +10,12 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { fetchFile, makeFolder, PART_SUFFIX, pathIn } from "../../../agent/cli/download.ts";
+import {
+  fetchFile,
+  makeFolder,
+  PART_SUFFIX,
+  pathIn,
+} from "../../../agent/cli/commands/files/download.ts";
 import { fileNameText } from "../../../worker/protocol/file-name.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
 import { FakeFiles } from "../fake-files.ts";

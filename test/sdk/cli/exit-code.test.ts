@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { exitCodeOf } from "../../../agent/cli/exit-code.ts";
+import { exitCodeOf } from "../../../agent/cli/toolkit/exit-code.ts";
 import { commandExitCode } from "../../../worker/protocol/exit-code.ts";
 import type { TaskState } from "../../../worker/protocol/v1/mesos.ts";
 

@@ -1,6 +1,7 @@
 /** The command line on a fake master with files: what it wrote, and its exit code. */
-import { runCli } from "../../../agent/cli/cli.ts";
-import { commands } from "../../../agent/cli/index.ts";
+
+import { commands } from "../../../agent/cli/commands/index.ts";
+import { runCli } from "../../../agent/cli/toolkit/cli.ts";
 import { FakeFiles } from "../fake-files.ts";
 import { FakeMaster, MASTER_URL } from "../fake-master.ts";
 

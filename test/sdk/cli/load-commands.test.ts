@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { commands } from "../../../agent/cli/index.ts";
+import { commands } from "../../../agent/cli/commands/index.ts";
 import { loadCommands } from "../../../agent/cli/load-commands.ts";
 
 test("a service command loads only its kind", async () => {

@@ -1,7 +1,7 @@
 /** `rimrock logs`, on a master with tasks and an agent with files. */
 import { expect, test } from "vitest";
-import { findTail, lastLines } from "../../../agent/cli/log-view.ts";
-import { readPieces } from "../../../agent/cli/read-pieces.ts";
+import { findTail, lastLines } from "../../../agent/cli/toolkit/log-view.ts";
+import { readPieces } from "../../../agent/cli/toolkit/read-pieces.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
 import { FakeFiles } from "../fake-files.ts";
 import { MASTER_URL } from "../fake-master.ts";

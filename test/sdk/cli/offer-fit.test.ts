@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { fitTasks } from "../../../agent/cli/offer-fit.ts";
+import { fitTasks } from "../../../agent/cli/commands/run/offer-fit.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { anOffer } from "../fake-master.ts";
 

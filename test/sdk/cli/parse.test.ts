@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import { type Command, defineCommand } from "../../../agent/cli/command.ts";
-import { helpOf, helpOfAll } from "../../../agent/cli/help.ts";
-import { commands } from "../../../agent/cli/index.ts";
-import { DEFAULT_MASTER, parseCommandLine } from "../../../agent/cli/parse.ts";
+import { commands } from "../../../agent/cli/commands/index.ts";
+import { type Command, defineCommand } from "../../../agent/cli/toolkit/command.ts";
+import { helpOf, helpOfAll } from "../../../agent/cli/toolkit/help.ts";
+import { DEFAULT_MASTER, parseCommandLine } from "../../../agent/cli/toolkit/parse.ts";
 import { assert } from "../../../worker/std/assert.ts";
 import { nearest } from "../../../worker/std/nearest.ts";
 

@@ -1,6 +1,11 @@
 /** Which task a word means, and where its files are. */
 import { describe, expect, test } from "vitest";
-import { containerOf, pickTask, type Several, sandboxOf } from "../../../agent/cli/task-place.ts";
+import {
+  containerOf,
+  pickTask,
+  type Several,
+  sandboxOf,
+} from "../../../agent/cli/toolkit/task-place.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 
 function task(id: string, over: Partial<mesos.Task> = {}): mesos.Task {

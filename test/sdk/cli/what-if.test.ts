@@ -1,6 +1,6 @@
 /** `rimrock what-if`: what a line asks for, and how the outcome is reported. */
 import { expect, test } from "vitest";
-import { trialOf } from "../../../agent/cli/what-if.ts";
+import { trialOf } from "../../../agent/cli/commands/what-if.ts";
 import { cliOf, printed } from "./cli-of-world.ts";
 import { FakeCli } from "./fake-cli.ts";
 

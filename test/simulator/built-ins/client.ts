@@ -1,7 +1,7 @@
 /** A user of one built-in framework. */
 import type { BuiltInName } from "../../../worker/api/built-ins.ts";
 import { BUILT_IN_CHANGE } from "../../../worker/api/master-endpoints.ts";
-import type { Cluster } from "../../../worker/ports.ts";
+import type { Cluster } from "../../../worker/ports/ports.ts";
 import { withParameters } from "../../../worker/sdk/parameters.ts";
 import { Violation, type World } from "../world.ts";
 

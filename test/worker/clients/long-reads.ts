@@ -3,7 +3,7 @@ import { reset, runInDurableObject } from "cloudflare:test";
 import { afterEach, expect, test } from "vitest";
 import { LongReads } from "../../../worker/durable/long-reads.ts";
 import { Slices } from "../../../worker/durable/slices.ts";
-import { systemRuntime } from "../../../worker/runtime.ts";
+import { systemRuntime } from "../../../worker/runtime/runtime.ts";
 import { masterStub, sleep } from "../cluster.ts";
 
 afterEach(reset);

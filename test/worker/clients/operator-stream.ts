@@ -10,7 +10,7 @@ import type { StreamId } from "../../../worker/protocol/ids.ts";
 import type * as master from "../../../worker/protocol/v1/master.ts";
 import { decodeProtobuf } from "../../../worker/protocol/wire/protobuf.ts";
 import { RecordDecoder } from "../../../worker/protocol/wire/record-io.ts";
-import { systemRuntime } from "../../../worker/runtime.ts";
+import { systemRuntime } from "../../../worker/runtime/runtime.ts";
 import { masterStub, post, request, sleep, TestAgent, TestFramework } from "../cluster.ts";
 
 afterEach(reset);

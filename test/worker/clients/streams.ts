@@ -3,10 +3,10 @@ import { reset, runInDurableObject } from "cloudflare:test";
 import { afterEach, expect, test } from "vitest";
 import { Slices } from "../../../worker/durable/slices.ts";
 import { ALL_STREAMS_QUEUED_BYTES, Streams } from "../../../worker/durable/streams.ts";
-import { EVENTS_STALLED_MS, type StreamEnd } from "../../../worker/event-reader.ts";
 import type { StreamId } from "../../../worker/protocol/ids.ts";
 import type * as scheduler from "../../../worker/protocol/v1/scheduler.ts";
-import { systemRuntime } from "../../../worker/runtime.ts";
+import { EVENTS_STALLED_MS, type StreamEnd } from "../../../worker/runtime/event-reader.ts";
+import { systemRuntime } from "../../../worker/runtime/runtime.ts";
 import { masterStub, request, scalar, sleep, TestAgent, TestFramework } from "../cluster.ts";
 
 afterEach(reset);

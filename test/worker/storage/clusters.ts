@@ -3,10 +3,10 @@ import { abortAllDurableObjects, reset, runInDurableObject } from "cloudflare:te
 import { env } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
 import { realms } from "../../../worker/api/realms.ts";
-import { clusterOfObject, directoryOf, type Env, stubsOf } from "../../../worker/env.ts";
 import { createApp } from "../../../worker/http/app.ts";
-import { clusterOf } from "../../../worker/objects.ts";
-import { ClusterDeleted } from "../../../worker/ports.ts";
+import { clusterOfObject, directoryOf, type Env, stubsOf } from "../../../worker/objects/env.ts";
+import { clusterOf } from "../../../worker/objects/stubs.ts";
+import { ClusterDeleted } from "../../../worker/ports/ports.ts";
 import type { RelayId } from "../../../worker/protocol/ids.ts";
 import { masterStub } from "../cluster.ts";
 

@@ -1,6 +1,6 @@
 /** The local platform ignores locations and has no jurisdictions, so the namespaces are fakes. */
 import { expect, test } from "vitest";
-import { directoryOf, stubsOf } from "../../../worker/env.ts";
+import { directoryOf, stubsOf } from "../../../worker/objects/env.ts";
 import type { RelayId } from "../../../worker/protocol/ids.ts";
 
 test.each([

@@ -5,7 +5,7 @@
 import { reset, runDurableObjectAlarm, runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import type { Env } from "../../../worker/env.ts";
+import type { Env } from "../../../worker/objects/env.ts";
 import type { RelayId } from "../../../worker/protocol/ids.ts";
 import { RelayObject } from "../../../worker/relay/relay-object.ts";
 import { masterStub, relayStub, request, sleep, TestAgent, TestFramework } from "../cluster.ts";

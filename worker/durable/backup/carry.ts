@@ -1,7 +1,7 @@
 /** Takes the tables that must not go back in time through a restore, by way of the directory. */
 
-import type { StoreLife } from "../../backup-ports.ts";
 import type { TableName } from "../../core/state/rows.ts";
+import type { StoreLife } from "../../ports/backup.ts";
 import { isReadable, putRecords, recordsOf, seqAbove, type WholeStore } from "./records.ts";
 
 const CARRIED: readonly TableName[] = [

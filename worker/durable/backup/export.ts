@@ -1,6 +1,5 @@
 /** The state of one moment as lines of records. The edge makes a backup file of them. */
 
-import { EXPORT_END, type ExportCall } from "../../backup-ports.ts";
 import { staleSession } from "../../core/facts/stale.ts";
 import { storedRows } from "../../core/invariants.ts";
 import type { ColdView } from "../../core/state/cold.ts";
@@ -8,6 +7,7 @@ import { COMPLETED_TASKS_PER_FRAMEWORK_MAX } from "../../core/state/constants.ts
 import type { MasterState, StoredRows } from "../../core/state/state.ts";
 import { tableNames } from "../../core/state/tables.ts";
 import { ringOf } from "../../core/task/complete.ts";
+import { EXPORT_END, type ExportCall } from "../../ports/backup.ts";
 import { withoutUriPasswords } from "../../protocol/secrets.ts";
 import type { LongRead } from "../long-reads.ts";
 import { recordsOf, type StoreRecord } from "./records.ts";

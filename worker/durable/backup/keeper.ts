@@ -5,16 +5,16 @@
 
 import { backupErrors } from "../../api/backup-errors.ts";
 import type { Checked } from "../../api/request.ts";
+import type { Principal } from "../../core/state/input.ts";
 import {
   CLUSTER_DELETED,
   type KeeperPort,
   type Renewal,
   type StagedPart,
-} from "../../backup-ports.ts";
-import type { Principal } from "../../core/state/input.ts";
+} from "../../ports/backup.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
-import { type ObjectPorts, stackOf } from "../../runtime.ts";
+import { type ObjectPorts, stackOf } from "../../runtime/runtime.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import type { MasterHost } from "../master-host.ts";
 import { checkBegun, currentLife, enterLife, type LivesPorts, leaveLife } from "./lives.ts";

@@ -10,18 +10,18 @@
 
 import { backupErrors } from "../../api/backup-errors.ts";
 import type { Checked } from "../../api/request.ts";
-import {
-  CLUSTER_DELETED,
-  type LivesPort,
-  type Renewal,
-  type StoreLife,
-} from "../../backup-ports.ts";
 import { loadState } from "../../core/load.ts";
 import { step } from "../../core/master.ts";
 import { callerOf } from "../../core/state/audit-log.ts";
 import type { Principal } from "../../core/state/input.ts";
 import type { MasterSettings } from "../../core/state/settings.ts";
-import { type Runtime, stackOf } from "../../runtime.ts";
+import {
+  CLUSTER_DELETED,
+  type LivesPort,
+  type Renewal,
+  type StoreLife,
+} from "../../ports/backup.ts";
+import { type Runtime, stackOf } from "../../runtime/runtime.ts";
 import { err, ok } from "../../std/result.ts";
 import { sendCarried, takeCarried } from "./carry.ts";
 import { importStaged } from "./import.ts";

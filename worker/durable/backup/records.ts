@@ -1,9 +1,9 @@
 /** The store as a sequence of records: how they are read from it and written to it. */
 
-import type { Values } from "../../backup-ports.ts";
 import type { ColdTableName } from "../../core/state/cold-tables.ts";
 import type { Rows, TableName } from "../../core/state/rows.ts";
 import { keyOf } from "../../core/state/tables.ts";
+import type { Values } from "../../ports/backup.ts";
 import type { MasterStore } from "../store/master-store.ts";
 
 /** What imports and restores need of a store. None of it loads the state. */

@@ -7,13 +7,13 @@
  * 4. An imported hook is disabled, so that a copy of a cluster alerts nobody.
  */
 
-import type { StoreLife } from "../../backup-ports.ts";
 import { staleSession } from "../../core/facts/stale.ts";
 import { recoveredConnection } from "../../core/framework/connection.ts";
 import type { AgentConnection } from "../../core/state/rows.ts";
 import { counterNames } from "../../core/state/state.ts";
+import type { StoreLife } from "../../ports/backup.ts";
 import type { ClusterId } from "../../protocol/ids.ts";
-import type { Runtime } from "../../runtime.ts";
+import type { Runtime } from "../../runtime/runtime.ts";
 import { putRecords, type RowRecord, recordsOf, type WholeStore } from "./records.ts";
 
 export interface Revival {

@@ -2,7 +2,7 @@
 
 import { backupErrors } from "../../api/backup-errors.ts";
 import type { Checked } from "../../api/request.ts";
-import { deleteValues, type StagedPart, type Values } from "../../backup-ports.ts";
+import { deleteValues, type StagedPart, type Values } from "../../ports/backup.ts";
 import { ALWAYS_FITTING_LENGTH } from "../../protocol/limits.ts";
 import { defined } from "../../std/assert.ts";
 import { err, ok } from "../../std/result.ts";

@@ -9,10 +9,10 @@ import { hasExpired } from "../../api/identity.ts";
 import { withAcls } from "../../core/access/acls.ts";
 import { admitCaller } from "../../core/access/credentials.ts";
 import type { Principal } from "../../core/state/input.ts";
-import { streamHeaders } from "../../event-reader.ts";
-import type { StreamRequest } from "../../ports.ts";
+import type { StreamRequest } from "../../ports/ports.ts";
 import { type EventFilter, typesOf } from "../../protocol/records/event-filter.ts";
 import { cursorHeaders, cursorText, eventTypes } from "../../protocol/records/events.ts";
+import { streamHeaders } from "../../runtime/event-reader.ts";
 import { type Chooser, chooserOf, gapError, readerOf } from "./event-reads.ts";
 import type { FollowedTurn, Follower, FollowerContext } from "./follower.ts";
 

@@ -13,7 +13,7 @@ import type { MasterState } from "../../core/state/state.ts";
 import type { HistoryPort } from "../../history/database.ts";
 import type { SenderPorts } from "../../hooks/send.ts";
 import type { EventBody } from "../../protocol/records/events.ts";
-import type { Runtime } from "../../runtime.ts";
+import type { Runtime } from "../../runtime/runtime.ts";
 import type { EventLog, LogBounds } from "../store/event-log.ts";
 import type { MasterStore } from "../store/master-store.ts";
 

@@ -8,7 +8,7 @@
 import { Keys } from "../../auth/keys.ts";
 import { ownerOf } from "../../core/access/hooks.ts";
 import { NO_NETWORK, type SenderPorts, sendMessage } from "../../hooks/send.ts";
-import type { CancelTimer } from "../../runtime.ts";
+import type { CancelTimer } from "../../runtime/runtime.ts";
 import { least } from "../../std/least.ts";
 import type { EventLog, LogLine } from "../store/event-log.ts";
 import type { FollowedTurn, Follower, FollowerContext } from "./follower.ts";

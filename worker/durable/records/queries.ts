@@ -2,7 +2,7 @@
 
 import { WHOLE_STATE } from "../../api/master-calls.ts";
 import { masterEndpoints } from "../../api/master-endpoints.ts";
-import type { Queried } from "../../ports.ts";
+import type { Queried } from "../../ports/ports.ts";
 import { ok } from "../../std/result.ts";
 import { listShards, scrape } from "../metrics/scrape.ts";
 import { searchArchive } from "./archive/history.ts";

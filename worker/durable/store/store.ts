@@ -3,7 +3,7 @@
 import { drizzle } from "drizzle-orm/durable-sqlite";
 import { migrate } from "drizzle-orm/durable-sqlite/migrator";
 import migrations from "../../../migrations/master/migrations.js";
-import type { Values } from "../../backup-ports.ts";
+import type { Values } from "../../ports/backup.ts";
 import type { WholeStore } from "../backup/records.ts";
 import { STORE_BOUNDS } from "./bounds.ts";
 import { LogStore } from "./log-store.ts";

@@ -2,7 +2,7 @@
 
 import { decoded } from "../../api/request.ts";
 import { validateSchedulerCall } from "../../api/validate.ts";
-import type { AuthoredCall } from "../../built-in-ports.ts";
+import type { AuthoredCall } from "../../ports/built-in.ts";
 import { builtInPrincipal } from "../../protocol/built-in-principal.ts";
 import { OPERATIONS_PER_CALL, ROLES_PER_FRAMEWORK } from "../../protocol/limits.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";

@@ -10,12 +10,12 @@
 
 import type { BuiltInName } from "../../api/built-ins.ts";
 import { may } from "../../api/permission.ts";
-import type { Collected, Delivered, FrameworkRequest, FrameworkRpc } from "../../built-in-ports.ts";
-import { streamHeaders } from "../../event-reader.ts";
-import { type MasterApi, masterApiOf } from "../../master-api.ts";
-import type { Cluster, Served } from "../../ports.ts";
+import { type MasterApi, masterApiOf } from "../../http/framework-api.ts";
+import type { Collected, Delivered, FrameworkRequest, FrameworkRpc } from "../../ports/built-in.ts";
+import type { Cluster, Served } from "../../ports/ports.ts";
 import { traceFields } from "../../protocol/trace.ts";
-import { type ObjectPorts, stackOf } from "../../runtime.ts";
+import { streamHeaders } from "../../runtime/event-reader.ts";
+import { type ObjectPorts, stackOf } from "../../runtime/runtime.ts";
 import { Operator } from "../../sdk/operator.ts";
 import { inProcessTransport } from "../../sdk/transport.ts";
 import { least } from "../../std/least.ts";

@@ -1,6 +1,6 @@
 /** Keeps the records of a backup beside the live ones, until they replace them. */
 
-import type { FrameworkRecord, FrameworkRpc } from "../../built-in-ports.ts";
+import type { FrameworkRecord, FrameworkRpc } from "../../ports/built-in.ts";
 import { assert, defined } from "../../std/assert.ts";
 import { isExported } from "./export.ts";
 import { allKeys, lastKey, nextKey, type Texts } from "./texts.ts";

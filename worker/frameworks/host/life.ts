@@ -3,9 +3,9 @@
  * one transaction. If one throws, nothing was written, and the life is over.
  */
 
-import type { AuthoredCall, Collected, Delivered } from "../../built-in-ports.ts";
+import type { AuthoredCall, Collected, Delivered } from "../../ports/built-in.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
-import type { Runtime } from "../../runtime.ts";
+import type { Runtime } from "../../runtime/runtime.ts";
 import { fromWire } from "../../sdk/event.ts";
 import type { BuiltIn } from "../built-in.ts";
 import type { Demand, Input, Kinds, MasterEvent, Outcome, StampedInput } from "../core/contract.ts";

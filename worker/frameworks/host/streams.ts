@@ -4,9 +4,9 @@
  */
 
 import { hasExpired } from "../../api/identity.ts";
-import type { Visitor } from "../../built-in-ports.ts";
-import { cutLargest, EventReader, streamHeaders } from "../../event-reader.ts";
-import { type CancelTimer, type Runtime, stackOf, within } from "../../runtime.ts";
+import type { Visitor } from "../../ports/built-in.ts";
+import { cutLargest, EventReader, streamHeaders } from "../../runtime/event-reader.ts";
+import { type CancelTimer, type Runtime, stackOf, within } from "../../runtime/runtime.ts";
 
 /** One client of Marathon gives up after 15 s of silence. */
 const SIGN_OF_LIFE_MS = 10_000;

@@ -5,7 +5,7 @@
  * that loses calls loses the subscription too. Once collected, they are the master's concern.
  */
 
-import type { AuthoredCall, Collected } from "../../built-in-ports.ts";
+import type { AuthoredCall, Collected } from "../../ports/built-in.ts";
 import { firstPortion } from "../../std/rough-length.ts";
 import type { ColdTable, Demand } from "../core/contract.ts";
 import { boundedDemand, frameworkRequest } from "./calls.ts";

@@ -4,7 +4,7 @@
  * pending alarm stays unless it is too late.
  */
 
-import type { CancelTimer, ObjectPorts } from "../../runtime.ts";
+import type { CancelTimer, ObjectPorts } from "../../runtime/runtime.ts";
 
 /** Also the longest delay that a crash adds. */
 const NEAR_MS = 3_000;

@@ -11,7 +11,7 @@ import { relayErrors } from "../../api/edge-errors.ts";
 import { refusedCall } from "../../api/master-errors.ts";
 import { JSON_ONLY, readPost } from "../../api/request.ts";
 import { fieldMissing, invalidCall } from "../../api/request-errors.ts";
-import type { RelayedCall } from "../../ports.ts";
+import type { RelayedCall } from "../../ports/ports.ts";
 import { upgradeProblem } from "../../protocol/agent-upgrade.ts";
 import type { AgentId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";

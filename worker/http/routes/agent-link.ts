@@ -16,8 +16,8 @@ import {
   relayAnswer,
   underKey,
   unreadable,
-} from "../../link-api.ts";
-import type { RelayPort, SocketGrant } from "../../ports.ts";
+} from "../../ports/link-api.ts";
+import type { RelayPort, SocketGrant } from "../../ports/ports.ts";
 import type { Messages } from "../../protocol/descriptors.ts";
 import type { RelayId } from "../../protocol/ids.ts";
 import { POLL_HOLD_MS } from "../../protocol/link/polls.ts";

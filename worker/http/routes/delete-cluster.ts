@@ -9,7 +9,7 @@ import { backupErrors } from "../../api/backup-errors.ts";
 import { builtInNames } from "../../api/built-ins.ts";
 import type { Checked } from "../../api/request.ts";
 import { type ClusterEntry, clusterNamed } from "../../directory/listing.ts";
-import { ClusterDeleted } from "../../ports.ts";
+import { ClusterDeleted } from "../../ports/ports.ts";
 import { DEFAULT_CLUSTER } from "../../protocol/deployment.ts";
 import { err } from "../../std/result.ts";
 import { type EdgeContext, pathArgument } from "../context.ts";

@@ -13,7 +13,7 @@ import {
   readLoggingToggle,
 } from "../../api/request.ts";
 import { asLine, requestErrors } from "../../api/request-errors.ts";
-import type { DocumentPath } from "../../ports.ts";
+import type { DocumentPath } from "../../ports/ports.ts";
 import { type EdgeAnswer, type EdgeContext, type Route, readOnly } from "../context.ts";
 import { targetOf } from "../target.ts";
 import { longAnswer, notServed, readShort, setLoggingLevel } from "./master-api.ts";

@@ -2,7 +2,7 @@
 import { ACCEPTED, answerOf } from "../../api/answer.ts";
 import { edgeErrors } from "../../api/edge-errors.ts";
 import { requestErrors } from "../../api/request-errors.ts";
-import { CALL_NAME_HEADER } from "../../ports.ts";
+import { CALL_NAME_HEADER } from "../../ports/ports.ts";
 import { DOOR_KEY_HEADER, HANG_UP_PATH, UNSEEN_PATH } from "../../protocol/front-door.ts";
 import type { RelayId, StreamId } from "../../protocol/ids.ts";
 import { type EdgeAnswer, type EdgeContext, type Route, readOnly } from "../context.ts";

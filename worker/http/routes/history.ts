@@ -4,7 +4,7 @@ import { masterEndpoints } from "../../api/master-endpoints.ts";
 import type { Checked } from "../../api/request.ts";
 import type { HistoryDatabase } from "../../history/database.ts";
 import { readPage } from "../../history/page.ts";
-import type { Queried } from "../../ports.ts";
+import type { Queried } from "../../ports/ports.ts";
 import {
   type FoundHistory,
   type HistoryKind,

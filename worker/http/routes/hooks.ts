@@ -15,7 +15,7 @@ import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { encodeBase64 } from "../../protocol/wire/base64.ts";
 import { decodeJsonValue } from "../../protocol/wire/json.ts";
 import { parseJson } from "../../protocol/wire/json-text.ts";
-import { systemRuntime } from "../../runtime.ts";
+import { systemRuntime } from "../../runtime/runtime.ts";
 import { err } from "../../std/result.ts";
 import { byMethod, type EdgeContext, pathArgument, type Route, readText } from "../context.ts";
 import { queriedAnswer, queryMaster } from "../query.ts";

@@ -5,7 +5,7 @@ import { DEFAULT_PAGE_SIZE, readParameters } from "../../api/parameters.ts";
 import type { Checked } from "../../api/request.ts";
 import { requestErrors } from "../../api/request-errors.ts";
 import type { FoundList, ListQuery, ListSort } from "../../durable/records/lists/list.ts";
-import type { Queried } from "../../ports.ts";
+import type { Queried } from "../../ports/ports.ts";
 import { cursorHeaders } from "../../protocol/records/events.ts";
 import type { ListKind } from "../../protocol/records/lists.ts";
 import { type EdgeContext, type Route, readOnly } from "../context.ts";

@@ -14,8 +14,8 @@ import {
   PUBLIC_KEY_BYTES,
 } from "../../auth/machines.ts";
 import { signToken } from "../../auth/tokens.ts";
-import { linkError, unreadable } from "../../link-api.ts";
-import type { Applied } from "../../ports.ts";
+import { linkError, unreadable } from "../../ports/link-api.ts";
+import type { Applied } from "../../ports/ports.ts";
 import { TokenBuckets } from "../../std/token-buckets.ts";
 import { type EdgeContext, requestOf } from "../context.ts";
 

@@ -19,7 +19,7 @@ import {
 import { invalidCall } from "../../api/request-errors.ts";
 import { checkBytes, validateOperatorCall } from "../../api/validate.ts";
 import type { RimrockFacts } from "../../core/operator/rimrock/reads.ts";
-import type { Applied, RefusedRead } from "../../ports.ts";
+import type { Applied, RefusedRead } from "../../ports/ports.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import type * as master from "../../protocol/v1/master.ts";
 import type { MessageEncoding } from "../../protocol/wire/encoding.ts";

@@ -18,7 +18,7 @@ import {
 import { invalidCall } from "../../api/request-errors.ts";
 import { validateSchedulerCall } from "../../api/validate.ts";
 import type { Principal } from "../../core/state/input.ts";
-import type { SizedCall } from "../../ports.ts";
+import type { SizedCall } from "../../ports/ports.ts";
 import { BATCH_BYTES, BATCH_CALLS, BATCH_TYPE } from "../../protocol/call-batch.ts";
 import type { StreamId } from "../../protocol/ids.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";

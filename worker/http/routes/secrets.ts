@@ -7,7 +7,7 @@ import { refusedCall } from "../../api/master-errors.ts";
 import { JSON_ONLY, readPost } from "../../api/request.ts";
 import { secretErrors } from "../../api/secret-errors.ts";
 import { openSecret, sealSecret } from "../../auth/sealing.ts";
-import { linkError, unreadable } from "../../link-api.ts";
+import { linkError, unreadable } from "../../ports/link-api.ts";
 import type * as link from "../../protocol/link/messages.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { SECRET_BYTES, SECRETS_PER_CLUSTER } from "../../protocol/secrets.ts";

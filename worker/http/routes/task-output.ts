@@ -9,7 +9,7 @@ import { anyText, oneOf, readParameters } from "../../api/parameters.ts";
 import type { Permission } from "../../api/permission.ts";
 import { type Checked, JSON_ONLY, readPost } from "../../api/request.ts";
 import { requestErrors } from "../../api/request-errors.ts";
-import { linkError, unreadable } from "../../link-api.ts";
+import { linkError, unreadable } from "../../ports/link-api.ts";
 import type * as link from "../../protocol/link/messages.ts";
 import {
   OUTPUT_FILES_MAX,

@@ -1,6 +1,6 @@
 /** Deletes what is older than the retention. It runs after a batch, so it wakes no database. */
 import type { HistoryPort } from "../../../history/database.ts";
-import type { Runtime } from "../../../runtime.ts";
+import type { Runtime } from "../../../runtime/runtime.ts";
 
 const INTERVAL_MS = 3_600_000;
 const PAUSE_MS = 200;

@@ -1,0 +1,57 @@
+import { AGENT_LOG_PATH } from "../../../../worker/protocol/task-output.ts";
+import type { AgentPlace } from "../../../../worker/sdk/agent-files.ts";
+import { SchedulerError } from "../../../../worker/sdk/error.ts";
+import type { Operator } from "../../../../worker/sdk/operator.ts";
+import { defineCommand, fail, oneOperand } from "../../toolkit/command.ts";
+import { findAgent } from "../../toolkit/known-agents.ts";
+import { findTail, printLog, untilInterrupted } from "../../toolkit/log-view.ts";
+import { warn } from "../../toolkit/print.ts";
+import { eventSink, textSink } from "../../toolkit/task-place.ts";
+
+export const agentLogs = defineCommand({
+  name: "agent logs",
+  summary: "Show an agent's own recent log",
+  description: `An agent keeps the last 1 to 2 MB of its log, also across restarts. AGENT is an id,
+its last part (S1), an id prefix, or a host name.`,
+  flags: {
+    follow: { kind: "switch", short: "f", help: "follow the log until Ctrl-C" },
+    tail: { kind: "integer", placeholder: "N", help: "begin with the last N lines", minimum: 0 },
+  },
+  operands: { kind: "words", placeholder: "AGENT" },
+  examples: ["rimrock agent logs S1", "rimrock agent logs -f --tail 20 node-7.example"],
+  run: async ({ follow, tail }, context) => {
+    const { operator, terminal, json } = context;
+    const { id: agentId } = await findAgent(operator, oneOperand(context, "name one agent"));
+    const newer = { agentId, path: AGENT_LOG_PATH };
+    const older = { agentId, path: `${AGENT_LOG_PATH}.1` };
+    if (!(await exists(operator, newer))) {
+      fail(`agent ${agentId} has no log to show: it needs an update, or its disk is full`);
+    }
+    const sink = json
+      ? eventSink((text) =>
+          terminal.out(`${JSON.stringify({ event: "LOG", agent: agentId, text })}\n`),
+        )
+      : textSink(terminal, "stdout", undefined);
+    const onGap = (): void => warn(context, "the agent had already removed a part of its log");
+    return await untilInterrupted(context, async (signal) => {
+      const view = { sink, signal, onGap, ended: new Promise<void>(() => {}) };
+      if (await exists(operator, older)) {
+        const missing = tail && (await findTail(operator, newer, tail)).missing;
+        await printLog(operator, older, { ...view, follow: false, tail: missing });
+      }
+      await printLog(operator, newer, { ...view, follow, tail });
+      sink.end();
+      return 0;
+    });
+  },
+});
+
+async function exists(operator: Operator, { agentId, path }: AgentPlace): Promise<boolean> {
+  try {
+    await operator.readFile(agentId, { path, offset: 0, length: 0 });
+    return true;
+  } catch (error) {
+    if (SchedulerError.is(error, "NOT_FOUND")) return false;
+    throw error;
+  }
+}

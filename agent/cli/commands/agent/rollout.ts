@@ -1,0 +1,105 @@
+/**
+ * Paces the upgrade of many agents. It keeps no state: each machine finishes or goes back by
+ * itself, so an interrupted rollout continues when the command is run again.
+ */
+import { UPGRADE_STEP_MS } from "../../../../worker/protocol/agent-upgrade.ts";
+import type * as link from "../../../../worker/protocol/link/messages.ts";
+import { SchedulerError } from "../../../../worker/sdk/error.ts";
+import type { Operator } from "../../../../worker/sdk/operator.ts";
+import type { KnownAgent } from "../../toolkit/known-agents.ts";
+
+type Agent = Pick<KnownAgent, "id" | "hostname" | "state">;
+
+interface Verdict {
+  readonly result: "UPGRADED" | "CURRENT" | "OUTDATED" | "SKIPPED" | "FAILED" | "UNTRIED";
+  readonly why?: string;
+}
+
+export type Outcome = Omit<Agent, "state"> & Verdict;
+
+export interface Rollout {
+  readonly operator: Pick<Operator, "upgradeStatus" | "upgradeAgent">;
+  readonly upgrade: Required<link.Upgrade>;
+  readonly parallel: number;
+  readonly isDryRun: boolean;
+  readonly clock: { nowMs(): number; sleep(ms: number): Promise<void> };
+  onStart(agent: Agent): void;
+  onOutcome(outcome: Outcome): void;
+}
+
+const POLL_MS = 500;
+/** For the two restarts around the trial. */
+const RESTARTS_MS = 60_000;
+
+/** Rejects if the caller lacks the right. */
+export async function rollOut(agents: readonly Agent[], rollout: Rollout): Promise<Outcome[]> {
+  const waiting = agents.toReversed();
+  const outcomes: Outcome[] = [];
+  const results = new Set<Verdict["result"]>();
+  const work = async (isEnough: () => boolean): Promise<void> => {
+    while (!results.has("FAILED") && !isEnough()) {
+      const agent = waiting.pop();
+      if (agent === undefined) return;
+      const verdict =
+        (await survey(agent, rollout)) ??
+        (results.has("FAILED") ? { result: "UNTRIED" } : await upgradeOne(agent, rollout));
+      const outcome = { id: agent.id, hostname: agent.hostname, ...verdict };
+      results.add(verdict.result);
+      outcomes.push(outcome);
+      rollout.onOutcome(outcome);
+    }
+  };
+  // A release that works nowhere should disturb only one machine.
+  await work(() => rollout.isDryRun || results.has("UPGRADED"));
+  await Promise.all(Array.from({ length: rollout.parallel }, () => work(() => false)));
+  for (const { id, hostname } of waiting.reverse())
+    outcomes.push({ id, hostname, result: "UNTRIED" });
+  return outcomes;
+}
+
+/** Undefined if the agent is to be upgraded. */
+async function survey({ id, state }: Agent, rollout: Rollout): Promise<Verdict | undefined> {
+  if (state === "UNREACHABLE" || state === "LEFT")
+    return { result: "SKIPPED", why: `it is away (${state})` };
+  try {
+    const { sha256, upgrading_to, obstacle } = await rollout.operator.upgradeStatus(id);
+    if (sha256 === rollout.upgrade.sha256 && !upgrading_to) return { result: "CURRENT" };
+    if (obstacle !== undefined) return { result: "SKIPPED", why: obstacle };
+    return rollout.isDryRun ? { result: "OUTDATED" } : undefined;
+  } catch (error) {
+    if (!SchedulerError.is(error) || error.status === 401 || error.status === 403) throw error;
+    // Without a status, the control plane itself is out of reach.
+    return { result: error.status === undefined ? "FAILED" : "SKIPPED", why: error.message };
+  }
+}
+
+async function upgradeOne(agent: Agent, rollout: Rollout): Promise<Verdict> {
+  try {
+    await rollout.operator.upgradeAgent(agent.id, rollout.upgrade);
+    rollout.onStart(agent);
+    return await awaitVerdict(agent, rollout);
+  } catch (error) {
+    if (!SchedulerError.is(error)) throw error;
+    return { result: "FAILED", why: error.message };
+  }
+}
+
+async function awaitVerdict(
+  { id }: Agent,
+  { operator, upgrade, clock }: Rollout,
+): Promise<Verdict> {
+  const longestMs = 2 * (UPGRADE_STEP_MS + upgrade.timeout_ms) + upgrade.trial_ms + RESTARTS_MS;
+  for (const deadlineMs = clock.nowMs() + longestMs; clock.nowMs() < deadlineMs; ) {
+    await clock.sleep(POLL_MS);
+    const status = await operator.upgradeStatus(id).catch(async (error) => {
+      if (!SchedulerError.is(error) || !error.retryable) throw error;
+      await clock.sleep(error.retryAfterMs ?? 0);
+    });
+    if (!status || status.upgrading_to !== undefined) continue;
+    if (status.sha256 === upgrade.sha256) return { result: "UPGRADED" };
+    const why = status.failure ?? "the agent was restarted before the trial";
+    return { result: "FAILED", why: `${why}; the old agent runs` };
+  }
+  const advice = "on its machine, see: journalctl -eu rimrock-agent";
+  return { result: "FAILED", why: `it has not come back; ${advice}` };
+}

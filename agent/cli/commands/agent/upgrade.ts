@@ -1,0 +1,107 @@
+import { createHash } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import {
+  AGENT_FILE_PATH,
+  shortDigest,
+  UPGRADE_TIMEOUT_MS,
+  UPGRADE_TRIAL_MS,
+} from "../../../../worker/protocol/agent-upgrade.ts";
+import { shortId } from "../../../../worker/protocol/ids.ts";
+import {
+  type CommandContext,
+  defineCommand,
+  EXIT_FAILED,
+  failUsage,
+} from "../../toolkit/command.ts";
+import { agentAmong, type KnownAgent } from "../../toolkit/known-agents.ts";
+import { printable, printJson, warn } from "../../toolkit/print.ts";
+import { type Outcome, rollOut } from "./rollout.ts";
+import { listAgents } from "./search.ts";
+
+const WORDS: { readonly [R in Outcome["result"]]: string } = {
+  UPGRADED: "upgraded",
+  CURRENT: "up to date",
+  OUTDATED: "would be upgraded",
+  SKIPPED: "skipped",
+  FAILED: "failed",
+  UNTRIED: "not tried",
+};
+const SUCCESSES: readonly Outcome["result"][] = ["UPGRADED", "CURRENT", "OUTDATED"];
+
+export const agentUpgrade = defineCommand({
+  name: "agent upgrade",
+  summary: "Make machines run the agent that the control plane serves",
+  description: `Upgrades one agent, then a few at a time, and stops at the first failure. Tasks keep
+running. A machine goes back by itself if the new agent crashes, hangs or does not
+register. Exits with 1 if an agent failed or was skipped.`,
+  flags: {
+    all: { kind: "switch", help: "upgrade every agent" },
+    parallel: {
+      kind: "integer",
+      placeholder: "N",
+      help: "how many at a time, after the first",
+      minimum: 1,
+      maximum: 500,
+      fallback: 3,
+    },
+    timeout: {
+      kind: "duration",
+      placeholder: "TIME",
+      help: "how long a new agent may take to register",
+      ...UPGRADE_TIMEOUT_MS,
+    },
+    trial: {
+      kind: "duration",
+      placeholder: "TIME",
+      help: "how long it must then run before it is installed",
+      ...UPGRADE_TRIAL_MS,
+    },
+    "dry-run": { kind: "switch", help: "only show which agents would be upgraded" },
+  },
+  operands: { kind: "words", placeholder: "[AGENT...]" },
+  examples: ["rimrock agent upgrade S1 --trial 5m", "rimrock agent upgrade --all --parallel 10"],
+  run: async ({ all, parallel, timeout, trial, "dry-run": isDryRun }, context) => {
+    const { operator, terminal, json, operands } = context;
+    if (all === operands.words.length > 0) failUsage("either name agents or give --all");
+    const agents = await chosenAgents(context);
+    const { data } = await operator.bytes(AGENT_FILE_PATH);
+    const sha256 = createHash("sha256").update(data).digest("hex");
+    const say = (line: string): void => {
+      if (!json) terminal.out(`${printable(line)}\n`);
+    };
+    say(`the control plane serves the agent ${shortDigest(sha256)}`);
+    const outcomes = await rollOut(agents, {
+      operator,
+      upgrade: { sha256, timeout_ms: Math.round(timeout), trial_ms: Math.round(trial) },
+      parallel,
+      isDryRun,
+      clock: { nowMs: () => performance.now(), sleep },
+      onStart: (agent) => say(`${nameOf(agent)}: upgrading`),
+      onOutcome: ({ result, why, ...agent }) =>
+        say(`${nameOf(agent)}: ${WORDS[result]}${why === undefined ? "" : `: ${why}`}`),
+    });
+    if (json) printJson(context, { sha256, agents: outcomes });
+    const isDone = outcomes.every(({ result }) => SUCCESSES.includes(result));
+    if (isDone) say(summaryOf(outcomes));
+    else warn(context, summaryOf(outcomes));
+    return isDone ? 0 : EXIT_FAILED;
+  },
+});
+
+async function chosenAgents(context: CommandContext): Promise<readonly KnownAgent[]> {
+  const known = await listAgents(context, undefined);
+  const { words } = context.operands;
+  return words.length === 0 ? known : [...new Set(words.map((word) => agentAmong(known, word)))];
+}
+
+function nameOf({ id, hostname }: Pick<KnownAgent, "id" | "hostname">): string {
+  return `${shortId(id)} on ${hostname}`;
+}
+
+function summaryOf(outcomes: readonly Outcome[]): string {
+  const parts = Object.entries(WORDS).flatMap(([kind, words]) => {
+    const { length } = outcomes.filter(({ result }) => result === kind);
+    return length === 0 ? [] : [`${length} ${words}`];
+  });
+  return parts.join(", ") || "the cluster has no agents";
+}

@@ -1,0 +1,222 @@
+/** `rimrock cluster export`, `import`, `restore` and `delete`: see docs/backup.md. */
+
+import { randomBytes } from "node:crypto";
+import { createReadStream, statSync } from "node:fs";
+import type * as rimrock from "../../../../worker/protocol/rimrock/operator.ts";
+import { SchedulerError } from "../../../../worker/sdk/error.ts";
+import { MasterClient } from "../../../../worker/sdk/master-client.ts";
+import { defined } from "../../../../worker/std/assert.ts";
+import { parseDurationMs } from "../../../../worker/std/duration.ts";
+import { confirmOrFail, printDone, yesFlag } from "../../toolkit/change.ts";
+import { clusterUrl, deploymentUrl } from "../../toolkit/cluster-url.ts";
+import {
+  type CommandContext,
+  defineCommand,
+  fail,
+  failUsage,
+  oneOperand,
+} from "../../toolkit/command.ts";
+import { counted, warn } from "../../toolkit/print.ts";
+import { type BackupSource, checkedLines, summarize, writeWhole } from "./file.ts";
+import { backupKey, passphraseFlag, readNewPassphrase, readPassphrase } from "./key.ts";
+
+/** A call may wait for a large master to restart. An export may stall for as long. */
+const CALL_TIMEOUT_MS = 120_000;
+const CENSUS = "rimrock.operator.Census";
+
+const exportFile = defineCommand({
+  name: "cluster export",
+  summary: "Write the cluster's state to a file",
+  description: `The file shows one moment; the cluster keeps working meanwhile. With --secrets, which only the
+administrator may ask for, it also holds task secrets and password hashes, and is encrypted.`,
+  flags: {
+    secrets: { kind: "switch", help: "include secrets, under a passphrase" },
+    ...passphraseFlag,
+  },
+  operands: { kind: "words", placeholder: "FILE" },
+  examples: [
+    "rimrock cluster export today.backup",
+    "rimrock cluster export --cluster blue --secrets blue.backup",
+  ],
+  run: async ({ secrets, "passphrase-file": passphraseFile }, context) => {
+    const file = fileOperand(context);
+    if (!secrets && passphraseFile !== undefined) failUsage("--passphrase-file needs --secrets");
+    const salt = randomBytes(16).toString("hex");
+    const message = secrets
+      ? { salt, key: backupKey(await readNewPassphrase(context, passphraseFile), salt) }
+      : {};
+    const refuse = (why: string) => fail(`the export broke off, and ${file} is unchanged: ${why}`);
+    const { records, unopened } = await writeWhole(context, file, (write, signal) =>
+      summarize(
+        {
+          bytes: download(context, message, { signal, refuse }),
+          keyOf: async () => message.key,
+          refuse,
+        },
+        write,
+      ),
+    );
+    for (const name of unopened)
+      warn(context, `the secret ${name} is left out: no valid root secret opens it`);
+    const sentence = `${file} holds ${counted(records, "record")}, ${secrets ? "with" : "without"} secrets`;
+    return printDone(context, sentence, { file, records, secrets, unopened });
+  },
+});
+
+const importFile = defineCommand({
+  name: "cluster import",
+  summary: "Replace the cluster's state by that of a file",
+  description: `Only the administrator can. The file may come from any cluster or deployment. Running tasks and
+valid credentials stay; agents register again, and frameworks subscribe again.`,
+  flags: { check: { kind: "switch", help: "only verify the file" }, ...passphraseFlag, ...yesFlag },
+  operands: { kind: "words", placeholder: "FILE" },
+  examples: [
+    "rimrock cluster import --cluster green blue.backup",
+    "rimrock cluster import --check today.backup",
+  ],
+  run: async ({ check, yes, "passphrase-file": passphraseFile }, context) => {
+    const file = fileOperand(context);
+    if (!statSync(file, { throwIfNoEntry: false })?.isFile()) fail(`there is no file ${file}`);
+    let key: Uint8Array | undefined;
+    const open = (): BackupSource => ({
+      bytes: createReadStream(file),
+      keyOf: async (salt) => {
+        key ??= backupKey(await readPassphrase(context, passphraseFile), salt);
+        return key;
+      },
+      refuse: (why) => fail(`${file} is refused: ${why}`),
+    });
+    const { header, records } = await summarize(open());
+    const { cluster, created } = defined(header, "a verified file has its header");
+    const origin = `the cluster ${cluster} as of ${created}`;
+    if (check)
+      return printDone(context, `${file} is intact: ${origin}`, {
+        file,
+        cluster,
+        created,
+        records,
+      });
+    if (!yes)
+      await confirmOrFail(context, `Replace the state of ${context.master.url} by ${origin}?`);
+    return printCensus(context, `imported ${origin}`, await upload(context, open()));
+  },
+});
+
+const restore = defineCommand({
+  name: "cluster restore",
+  summary: "Take the cluster back to a time in the last 30 days",
+  description: `Only the administrator can, and only on Cloudflare. Running tasks, valid credentials and the
+audit log stay; agents register again, and frameworks subscribe again.`,
+  flags: {
+    to: { kind: "text", placeholder: "TIME", help: "a time with its zone, or how long ago" },
+    undo: { kind: "switch", help: "return to the moment before the last restore" },
+    ...yesFlag,
+  },
+  examples: [
+    "rimrock cluster restore --to 2026-12-24T18:00Z",
+    "rimrock cluster restore --to 15m",
+    "rimrock cluster restore --undo",
+  ],
+  run: async ({ to, undo, yes }, context) => {
+    if (undo === (to !== undefined)) failUsage("give either --to TIME or --undo");
+    const toMs = to === undefined ? undefined : parseTime(to);
+    const when =
+      toMs === undefined ? "the moment before the last restore" : new Date(toMs).toISOString();
+    if (!yes) await confirmOrFail(context, `Take ${context.master.url} back to ${when}?`);
+    const message = toMs === undefined ? { undo } : { to: toMs / 1_000 };
+    const census = await clientOf(context).ask(
+      { path: "/restore", name: "rimrock.operator.Restore", message, answer: CENSUS },
+      {},
+    );
+    return printCensus(context, `restored to ${when}`, census);
+  },
+});
+
+const remove = defineCommand({
+  name: "cluster delete",
+  summary: "Delete a cluster for good",
+  description: `Only the administrator can. Its state, credentials, secrets, host names and issuer rules go. If
+the command is interrupted, run it again.`,
+  flags: {
+    force: { kind: "switch", help: "even while tasks run; they stay on their machines" },
+    ...yesFlag,
+  },
+  operands: { kind: "words", placeholder: "NAME" },
+  examples: ["rimrock cluster delete blue"],
+  run: async ({ force, yes }, context) => {
+    const name = oneOperand(context, "name one cluster");
+    const url = clusterUrl(context.master.url, name);
+    if (!yes) await confirmOrFail(context, `Delete ${url} and all that it stores, for good?`);
+    // The cluster's own address stops working half way.
+    await clientOf(context, deploymentUrl(url)).delete(`/clusters/${name}?force=${force}`, {});
+    return printDone(context, `${name} is deleted`, { name });
+  },
+});
+
+function clientOf({ transport, master }: CommandContext, url = master.url): MasterClient {
+  return new MasterClient({ master: url, transport, callTimeoutMs: CALL_TIMEOUT_MS });
+}
+
+function fileOperand(context: CommandContext): string {
+  const file = oneOperand(context, "name one file");
+  return file === "-" || file === "" ? failUsage("name a file: a backup is not piped") : file;
+}
+
+async function* download(
+  context: CommandContext,
+  message: rimrock.Export,
+  { signal, refuse }: { readonly signal: AbortSignal } & Pick<BackupSource, "refuse">,
+): AsyncGenerator<Uint8Array, void> {
+  const stop = new AbortController();
+  signal.addEventListener("abort", () => stop.abort(signal.reason));
+  const stall = setTimeout(() => stop.abort(new Error("the master stalls")), CALL_TIMEOUT_MS);
+  try {
+    const { body } = await clientOf(context).open(
+      { path: "/export", name: "rimrock.operator.Export", message },
+      stop.signal,
+    );
+    for await (const piece of body ?? []) {
+      stall.refresh();
+      yield piece;
+    }
+  } catch (error) {
+    if (SchedulerError.is(error) || !(error instanceof Error)) throw error;
+    refuse(error.message);
+  } finally {
+    clearTimeout(stall);
+  }
+}
+
+async function upload(context: CommandContext, source: BackupSource): Promise<rimrock.Census> {
+  const client = clientOf(context);
+  let census: rimrock.Census | undefined;
+  for await (const { part, ...message } of checkedLines(source)) {
+    const post = { path: "/import", name: "rimrock.operator.Import", message } as const;
+    if (part.type === "END") census = await client.ask({ ...post, answer: CENSUS }, {});
+    else await client.post(post, {});
+  }
+  return defined(census, "a verified file has its end");
+}
+
+function printCensus(context: CommandContext, done: string, census: rimrock.Census): number {
+  const counts = (["agent", "framework", "task", "credential"] as const).map((noun) =>
+    counted(census[`${noun}s`], noun),
+  );
+  return printDone(context, `${done}: ${counts.join(", ")}`, census);
+}
+
+/** Demands a zone: a guess would take the cluster to the wrong hour. */
+function parseTime(text: string): number {
+  const ago = parseDurationMs(text.replace(/\s+ago$/, ""));
+  const [, day] =
+    /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:?\d\d)$/i.exec(text) ?? [];
+  // `Date` would take February 30 for a day in March.
+  const isDay = day !== undefined && new Date(day).toJSON()?.startsWith(day);
+  const ms = ago.ok ? Date.now() - ago.value : Date.parse(isDay ? text : "");
+  if (ms > 0) return ms;
+  failUsage(
+    `--to takes a time with its zone, like 2026-12-24T18:00Z, or an age, like 15m; not "${text}"`,
+  );
+}
+
+export const backupCommands = [remove, exportFile, importFile, restore];

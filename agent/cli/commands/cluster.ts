@@ -1,0 +1,97 @@
+/** `rimrock cluster`: the clusters of a deployment, and the host names that lead to them. */
+
+import { printDone } from "../toolkit/change.ts";
+import { clusterUrl } from "../toolkit/cluster-url.ts";
+import {
+  type CommandContext,
+  defineCommand,
+  fail,
+  failUsage,
+  oneOperand,
+  someOperands,
+} from "../toolkit/command.ts";
+import { defineList } from "../toolkit/list/list-command.ts";
+import { printListing } from "../toolkit/list/listing.ts";
+import { timeOf, warn } from "../toolkit/print.ts";
+
+const ENDPOINT = { path: "/clusters", name: "rimrock.operator.Cluster" } as const;
+
+const create = defineCommand({
+  name: "cluster create",
+  summary: "Create a cluster in this deployment",
+  description: "Only the administrator can. Clusters share no machines, tokens or state.",
+  flags: {
+    host: {
+      kind: "texts",
+      placeholder: "HOST",
+      help: "host name that leads to it without /c/NAME",
+    },
+  },
+  operands: { kind: "words", placeholder: "NAME" },
+  examples: ["rimrock cluster create blue", "rimrock cluster create blue --host blue.example.com"],
+  run: async ({ host: hosts }, context) => {
+    const name = oneOperand(context, "name one cluster");
+    const url = clusterUrl(context.master.url, name);
+    await context.operator.act({ ...ENDPOINT, message: { name, hosts } });
+    const next = `add a machine with: rimrock token create --cluster ${name} --kind join`;
+    return printDone(context, `${name} is at ${url}\n${next}`, { name, url, hosts });
+  },
+});
+
+const list = defineList({
+  name: "cluster list",
+  changedBy: [],
+  summary: "List the clusters of this deployment",
+  examples: ["rimrock cluster list"],
+  run: async (_values, context) =>
+    printListing(context, {
+      items: await listClusters(context),
+      columns: {
+        NAME: ({ name }) => name,
+        URL: ({ url }) => url,
+        CREATED: ({ created }) => created ?? "-",
+        HOSTS: ({ hosts }) => hosts.join(" ") || "-",
+      },
+      empty: "this deployment has no cluster",
+    }),
+});
+
+const hostNames = defineCommand({
+  name: "cluster hosts",
+  summary: "Show or replace the host names that lead to a cluster",
+  description: `For clients that cannot put /c/NAME into the master's address. Each name must already lead to
+this deployment.`,
+  flags: { none: { kind: "switch", help: "remove all its host names" } },
+  operands: { kind: "words", placeholder: "NAME [HOST...]" },
+  examples: ["rimrock cluster hosts blue blue.example.com", "rimrock cluster hosts blue --none"],
+  run: async ({ none }, context) => {
+    const [name = "", ...hosts] = someOperands(context, "cluster");
+    if (none && hosts.length > 0) failUsage("give host names or --none, not both");
+    if (none || hosts.length > 0)
+      await context.operator.put({ ...ENDPOINT, message: { name, hosts } });
+    const cluster = (await listClusters(context)).find((listed) => listed.name === name);
+    if (cluster === undefined) fail(`there is no cluster "${name}": see: rimrock cluster list`);
+    return printListing(context, {
+      items: cluster.hosts,
+      columns: { HOST: (host) => host },
+      empty: `no host name leads to ${name}`,
+    });
+  },
+});
+
+async function listClusters({ operator, master, terminal }: CommandContext) {
+  const { clusters = [], deleting = [] } = await operator.get({
+    path: ENDPOINT.path,
+    answer: "rimrock.operator.Clusters",
+  });
+  for (const name of deleting)
+    warn({ terminal }, `a deletion is not finished: rimrock cluster delete ${name}`);
+  return clusters.map(({ name, hosts = [], created }) => ({
+    name,
+    url: clusterUrl(master.url, name),
+    hosts,
+    created: timeOf(created) ?? null,
+  }));
+}
+
+export const clusterCommands = [create, list, hostNames];

@@ -1,0 +1,253 @@
+/** `rimrock demo`: runs 20 tasks on a temporary cluster, then shows and checks the results. */
+
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { realms } from "../../../worker/api/realms.ts";
+import { commandExitCode } from "../../../worker/protocol/exit-code.ts";
+import { isTerminal } from "../../../worker/protocol/task-state.ts";
+import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
+import { longLived } from "../../../worker/sdk/long-lived.ts";
+import { Operator } from "../../../worker/sdk/operator.ts";
+import { followFile, outputPath } from "../../../worker/sdk/sandbox.ts";
+import type { Cluster } from "../../dev/cluster.ts";
+import { type CommandContext, defineCommand, fail } from "../toolkit/command.ts";
+import { EXIT_INTERRUPTED } from "../toolkit/exit-code.ts";
+import { type Colour, paint, printJson, tableLines, warn } from "../toolkit/print.ts";
+import { textSink } from "../toolkit/task-place.ts";
+import { RunFramework, type RunListener } from "./run/tasks.ts";
+import { activeAgents, waitForAgents } from "./start/start.ts";
+
+const AGENTS = 2;
+const TASKS = 20;
+/** The demo takes a few seconds, so after this long it is stuck. */
+const LIMIT_MS = 60_000;
+const POLL_MS = { initial: 50, max: 500 };
+/** How long to wait for an agent that stops answering after its task has ended. */
+const GRACE_MS = 5_000;
+const TAIL_LENGTH = 40;
+const PROBLEMS_SHOWN = 3;
+
+const FAILS = { id: "task-07-fails", command: "echo 'no such luck' >&2; exit 3" };
+const KILLED = { id: "task-13-killed", command: "echo waiting; sleep 60" };
+const PRINTS = {
+  id: "task-20-prints",
+  command: "for n in 5 4 3 2 1; do echo $n...; sleep 0.6; done; echo lift-off",
+};
+
+interface DemoEnd {
+  readonly task: string;
+  readonly status: mesos.TaskStatus;
+  readonly agentId: string;
+  /** The task's stdout, or its stderr if stdout is empty. */
+  readonly output: string;
+}
+
+export const demo = defineCommand({
+  name: "demo",
+  summary: `Run ${TASKS} example tasks on a temporary cluster`,
+  description: `Starts a cluster in a temporary folder, launches ${TASKS} tasks spread over its agents (one
+fails, one is killed, one prints for a while), shows how each ended, and removes everything.
+With --master, --context or --cluster it uses an existing cluster.`,
+  examples: ["rimrock demo", "rimrock demo --master http://127.0.0.1:5050 --json"],
+  run: async (_values, context) => {
+    const abort = new AbortController();
+    const offInterrupt = context.onInterrupt(() => abort.abort("INTERRUPTED"));
+    context.onReaderGone(() => abort.abort("INTERRUPTED"));
+    const timer = setTimeout(() => abort.abort("TIME_UP"), LIMIT_MS);
+    try {
+      if (isClusterNamed(context)) {
+        return await onCluster(context.master.url, context, abort.signal);
+      }
+      return await withCluster(context, (url) => onCluster(url, context, abort.signal));
+    } catch (error) {
+      // Ignore errors of calls that were in flight when the user interrupted.
+      if (abort.signal.reason === "INTERRUPTED") return EXIT_INTERRUPTED;
+      throw error;
+    } finally {
+      clearTimeout(timer);
+      offInterrupt();
+    }
+  },
+});
+
+/** The current context does not count: a demo must not reach production by surprise. */
+function isClusterNamed({ master }: CommandContext): boolean {
+  return master.source === "flag" || master.source === "environment";
+}
+
+async function withCluster(
+  context: CommandContext,
+  use: (url: string) => Promise<number>,
+): Promise<number> {
+  say(context, `starting a cluster with ${AGENTS} agents`);
+  const dataDir = await mkdtemp(join(tmpdir(), "rimrock-demo-"));
+  let cluster: Cluster | undefined;
+  try {
+    const options = { port: 0, agents: AGENTS, dataDir, containerizer: "process" };
+    const { startCluster } = await import("../../dev/cluster.ts");
+    cluster = await startCluster({ ...options, openRealms: realms, report: () => {} });
+    return await use(cluster.url);
+  } finally {
+    await cluster?.stop();
+    await rm(dataDir, { recursive: true, force: true });
+  }
+}
+
+async function onCluster(
+  url: string,
+  context: CommandContext,
+  signal: AbortSignal,
+): Promise<number> {
+  const { terminal, transport, json } = context;
+  const startMs = Date.now();
+  const wanted = isClusterNamed(context) ? 1 : AGENTS;
+  if (signal.aborted) return stopped(signal);
+  const operator = new Operator({ master: url, transport });
+  const agents = await waitForAgents(wanted, () => activeAgents(operator, signal));
+  if (signal.aborted) return stopped(signal);
+  if (agents.length < wanted) {
+    const hint = `see: rimrock agent list --master ${url}`;
+    fail(`only ${agents.length} of ${wanted} agents joined ${url}: ${hint}`);
+  }
+  say(context, `${agents.length} agents at ${url}`);
+  const ends = await runTasks({ ...context, operator }, { url, agents: agents.length, signal });
+  if (signal.aborted) return stopped(signal);
+  if (json) printJson(context, ends.map(plainEnd));
+  else terminal.out(`\n${table(ends, context).join("\n")}\n\n`);
+  const problems = problemsOf(ends, agents.length);
+  for (const problem of problems.slice(0, PROBLEMS_SHOWN)) {
+    warn(context, `not as expected: ${problem}`);
+  }
+  const hidden = problems.length - PROBLEMS_SHOWN;
+  if (hidden > 0) warn(context, `and ${hidden} more not as expected`);
+  const seconds = ((Date.now() - startMs) / 1_000).toFixed(1);
+  if (problems.length === 0)
+    say(context, `all ${TASKS} tasks ended as they should, in ${seconds} s`);
+  return problems.length === 0 ? 0 : 1;
+}
+
+/** Spreads the tasks evenly over the agents, kills one, and prints the progress. */
+async function runTasks(
+  context: CommandContext,
+  { url, agents, signal }: { url: string; agents: number; signal: AbortSignal },
+): Promise<readonly DemoEnd[]> {
+  const { terminal, transport, operator } = context;
+  const outputs = { stdout: new Map<string, string>(), stderr: new Map<string, string>() };
+  let done = 0;
+  const listener: RunListener = {
+    launched: (count, agentId) => say(context, `${count} tasks launched on ${agentId}`),
+    status: (task, { state, task_id, agent_id }) => {
+      const isDue = task === KILLED.id && state === "TASK_RUNNING";
+      if (isDue) framework.kill(task_id.value, agent_id?.value);
+      if (!isTerminal(state)) return;
+      done += 1;
+      const place = `[${String(done).padStart(2)}/${TASKS}]`;
+      say(context, `${place} ${task} ${paint(terminal, colourOf(state), state)}`);
+    },
+    output: async ({ instance, agentId, frameworkId, executorId }, stream, until) => {
+      const isShown = instance === PRINTS.id && stream === "stdout" && !context.json;
+      if (!isShown) await until.ended;
+      const sink = textSink(terminal, stream, instance);
+      const path = outputPath(frameworkId, executorId, stream);
+      const follow = { agentId, path, pollMs: POLL_MS, graceMs: GRACE_MS, ...until };
+      const pieces: Uint8Array[] = [];
+      for await (const bytes of followFile(operator, follow)) {
+        pieces.push(bytes);
+        if (isShown) sink.write(bytes);
+      }
+      outputs[stream].set(instance, Buffer.concat(pieces).toString());
+    },
+  };
+  const framework = new RunFramework({
+    master: url,
+    transport,
+    framework: longLived({ user: "", name: "rimrock demo", roles: ["*"], failover_timeout: 30 }),
+    instances: demoTasks().map(({ id, command }) => ({ name: id, command: { value: command } })),
+    idSuffix: "",
+    tasksPerAgentMax: Math.ceil(TASKS / agents),
+    demand: { wanted: { cpus: 0.04, mem: 16 }, attributes: new Map() },
+    listener,
+  });
+  signal.addEventListener("abort", () => void framework.leaveNow(), { once: true });
+  return (await framework.run()).flatMap(({ instance: task, status }) => {
+    const output = outputs.stdout.get(task) || outputs.stderr.get(task) || "";
+    return status ? [{ task, status, agentId: status.agent_id?.value ?? "", output }] : [];
+  });
+}
+
+function demoTasks() {
+  return Array.from({ length: TASKS }, (_, at) => {
+    const number = at + 1;
+    const special = [FAILS, KILLED, PRINTS].find(({ id }) => Number(id.slice(5, 7)) === number);
+    const id = `task-${String(number).padStart(2, "0")}`;
+    return special ?? { id, command: `echo hello from ${id}; sleep 0.${number % 5}` };
+  });
+}
+
+function stopped({ reason }: AbortSignal): number {
+  if (reason === "INTERRUPTED") return EXIT_INTERRUPTED;
+  fail(`the ${TASKS} tasks had not all ended after ${LIMIT_MS / 1_000} s`);
+}
+
+/** One sentence for each task that did not end as expected. */
+function problemsOf(ends: readonly DemoEnd[], agentCount: number): readonly string[] {
+  const problems: string[] = [];
+  for (const { task, status, output } of ends) {
+    const is = (state: string, code: number | undefined, text: string): void => {
+      const exitCode = commandExitCode(status.message ?? "");
+      const isRight = status.state === state && (code === undefined || exitCode === code);
+      if (isRight && output.includes(text)) return;
+      const found = `${status.state} (${status.message ?? ""}), output "${output.trim()}"`;
+      problems.push(`${task} should be ${state} and print "${text}", but it is ${found}`);
+    };
+    if (task === FAILS.id) is("TASK_FAILED", 3, "no such luck");
+    else if (task === KILLED.id) is("TASK_KILLED", undefined, "");
+    else if (task === PRINTS.id) is("TASK_FINISHED", undefined, "lift-off");
+    else is("TASK_FINISHED", undefined, `hello from ${task}`);
+  }
+  const used = new Set(ends.map(({ agentId }) => agentId)).size;
+  if (ends.length !== TASKS) problems.push(`${ends.length} tasks ended instead of ${TASKS}`);
+  if (agentCount >= AGENTS && used < AGENTS) problems.push("all tasks ran on one agent");
+  return problems;
+}
+
+function plainEnd({ task, status, agentId, output }: DemoEnd) {
+  return {
+    task,
+    state: status.state,
+    agent: agentId,
+    exit_code: exitCode(status.message),
+    message: status.message ?? null,
+    output,
+  };
+}
+
+function table(ends: readonly DemoEnd[], { terminal }: CommandContext): string[] {
+  const heads = ["TASK", "STATE", "AGENT", "EXIT CODE", "OUTPUT"];
+  const rows = ends.map(({ task, status, agentId, output }) => {
+    const state = paint(terminal, colourOf(status.state), status.state);
+    return [task, state, agentId, String(exitCode(status.message) ?? "-"), tail(output)];
+  });
+  return tableLines(terminal, heads, rows);
+}
+
+function colourOf(state: string): Colour {
+  return state === "TASK_FINISHED" ? "green" : "yellow";
+}
+
+/** Null when the cluster does not say. */
+function exitCode(message: string | undefined): number | null {
+  return commandExitCode(message ?? "") ?? null;
+}
+
+/** The end of the last line. */
+function tail(output: string): string {
+  const last = output.trimEnd().split("\n").at(-1) ?? "";
+  return last.length > TAIL_LENGTH ? `…${last.slice(-TAIL_LENGTH)}` : last;
+}
+
+/** Prints progress, except with `--json`. */
+function say({ terminal, json }: CommandContext, line: string): void {
+  if (!json) terminal.out(`${line}\n`);
+}

@@ -1,0 +1,306 @@
+import { randomUUID } from "node:crypto";
+import { constants } from "node:os";
+import { isTerminal } from "../../../worker/protocol/task-state.ts";
+import type * as agent from "../../../worker/protocol/v1/agent.ts";
+import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
+import { pause } from "../../../worker/sdk/back-off.ts";
+import { SchedulerError } from "../../../worker/sdk/error.ts";
+import { Inbox } from "../../../worker/sdk/inbox.ts";
+import {
+  type CommandContext,
+  defineCommand,
+  fail,
+  type Keyboard,
+  orFail,
+  type WindowSize,
+} from "../toolkit/command.ts";
+import { EXIT_INTERRUPTED, EXIT_NO_STATUS } from "../toolkit/exit-code.ts";
+import { warn } from "../toolkit/print.ts";
+import { pairs } from "../toolkit/run-command.ts";
+import { containerOf, findTask } from "../toolkit/task-place.ts";
+
+export const exec = defineCommand({
+  name: "exec",
+  summary: "Run a command beside a task, in its sandbox, limits and namespaces",
+  description: `Shows the command's output and exits with its exit code (128 + n after
+signal n, 125 if the code is unknown). With -i the command reads this program's standard
+input; with -t it gets a terminal, which follows the size of this window. It ends with this program,
+and with the task at the latest. TASK is a task's id, its name, or an id prefix.`,
+  flags: {
+    interactive: { kind: "switch", short: "i", help: "pass standard input to the command" },
+    tty: { kind: "switch", short: "t", help: "give it a terminal" },
+    env: {
+      kind: "texts",
+      placeholder: "NAME=VALUE",
+      help: "environment variable to add to the task's",
+    },
+    user: { kind: "text", placeholder: "NAME", help: "run it as this account, not the task's" },
+  },
+  operands: { kind: "targetArgv", placeholder: "TASK -- COMMAND [ARGUMENT...]" },
+  examples: [
+    "rimrock exec web -- cat /proc/self/limits",
+    "rimrock exec -it web -- bash",
+    "rimrock exec -i web -- tar x < config.tar",
+  ],
+  run: async ({ interactive, tty, env, user }, context) => {
+    const { operands, keyboard } = context;
+    if (interactive && tty && !keyboard.isTerminal) {
+      fail("-it needs a terminal to type at; leave -t out to pass on a file or a pipe");
+    }
+    const place = placeOf(await findTask(context, operands.words[0] ?? ""));
+    const { TERM } = context.environment;
+    const texts = tty && TERM !== undefined ? [`TERM=${TERM}`, ...env] : env;
+    const variables = orFail(pairs("env", texts)).map(([name, value]) => ({ name, value }));
+    const argv = operands.argv ?? [];
+    return await new ExecSession(context, {
+      ...place,
+      isInteractive: interactive,
+      size: tty ? (keyboard.size() ?? { rows: 24, columns: 80 }) : undefined,
+      command: {
+        shell: false,
+        value: argv[0] ?? "",
+        arguments: [...argv],
+        ...(user !== undefined && { user }),
+        ...(variables.length > 0 && { environment: { variables } }),
+      },
+    }).run();
+  },
+});
+
+interface Place {
+  readonly agentId: string;
+  /** The task's container. */
+  readonly container: mesos.ContainerID;
+}
+
+function placeOf(task: mesos.Task): Place {
+  const { task_id, state, agent_id } = task;
+  const id = task_id.value;
+  if (isTerminal(state)) {
+    fail(`the task ${id} is over (${state}); what it left: rimrock files ls ${id}`);
+  }
+  const container = containerOf(task);
+  if (container === undefined) {
+    fail(`the task ${id} does not run yet (${state}); try again when it does`);
+  }
+  return { agentId: agent_id.value, container };
+}
+
+interface ExecRequest extends Place {
+  readonly command: mesos.CommandInfo;
+  readonly isInteractive: boolean;
+  /** The terminal's size; undefined for no terminal. */
+  readonly size: WindowSize | undefined;
+}
+
+/** How long to wait for the output to end once the command refuses input. */
+const OUTPUT_ENDS_MS = 3_000;
+
+class ExecSession {
+  readonly #context: CommandContext;
+  readonly #request: ExecRequest;
+  readonly #id: mesos.ContainerID;
+  readonly #leave = new AbortController();
+  /** Stops sending input when the output ends. */
+  readonly #outputEnded = new AbortController();
+  #interrupts = 0;
+  /** Why sending the input failed. */
+  #inputError: unknown;
+
+  constructor(context: CommandContext, request: ExecRequest) {
+    this.#context = context;
+    this.#request = request;
+    this.#id = { value: randomUUID(), parent: request.container };
+  }
+
+  /** The exit code. */
+  async run(): Promise<number> {
+    const { keyboard } = this.#context;
+    const { isInteractive, size } = this.#request;
+    const offInterrupt = this.#context.onInterrupt(() => this.#interrupt());
+    let offRaw = (): void => {};
+    try {
+      const output = await this.#open();
+      if (isInteractive && size !== undefined) offRaw = keyboard.raw();
+      const typing = this.#type();
+      for await (const io of output) this.#show(io);
+      this.#outputEnded.abort();
+      await typing;
+      return await this.#exitCode();
+    } catch (error) {
+      if (this.#inputError !== undefined) throw this.#inputError;
+      if (this.#leave.signal.aborted) return EXIT_INTERRUPTED;
+      throw error;
+    } finally {
+      this.#outputEnded.abort();
+      offRaw();
+      offInterrupt();
+    }
+  }
+
+  #open(): Promise<AsyncGenerator<agent.ProcessIO, void>> {
+    const { agentId, command, size } = this.#request;
+    const container: mesos.ContainerInfo = { type: "MESOS", tty_info: { window_size: size } };
+    const call: agent.Call = {
+      type: "LAUNCH_NESTED_CONTAINER_SESSION",
+      launch_nested_container_session: {
+        container_id: this.#id,
+        command,
+        ...(size !== undefined && { container }),
+      },
+    };
+    return this.#context.operator.openAgentStream(agentId, call, this.#leave.signal);
+  }
+
+  /** Resolves when the output ends. A failure to send input does not end the session. */
+  async #type(): Promise<void> {
+    const { agentId, isInteractive, size } = this.#request;
+    const { signal } = this.#outputEnded;
+    const input = typedInput(this.#context.keyboard, {
+      container: this.#id,
+      isInteractive,
+      hasTerminal: size !== undefined,
+      signal,
+    });
+    try {
+      await this.#context.operator.sendAgentInput(agentId, input, signal);
+    } catch (error) {
+      if (signal.aborted) return;
+      // A command that has closed its input, or is just ending, takes no more of it.
+      const isClosed = SchedulerError.is(error) && (error.status === 404 || error.status === 500);
+      if (isClosed) return;
+      // An agent that closes the connection during an upload may lose its own response, so wait for
+      // the output to show whether the command has ended.
+      await pause(OUTPUT_ENDS_MS, signal);
+      if (signal.aborted) return;
+      this.#inputError = error;
+      this.#leave.abort(error);
+    }
+  }
+
+  #show({ type, data }: agent.ProcessIO): void {
+    if (type !== "DATA" || data?.data === undefined) return;
+    const { terminal } = this.#context;
+    if (data.type === "STDERR") terminal.err(data.data);
+    else terminal.out(data.data);
+  }
+
+  /** Without a terminal, the first Ctrl-C goes to the command and the second exits. */
+  #interrupt(): void {
+    this.#interrupts++;
+    if (this.#interrupts > 1) {
+      this.#leave.abort();
+      return;
+    }
+    const signal = constants.signals.SIGINT;
+    const kill_container = { container_id: this.#id, signal };
+    const call: agent.Call = { type: "KILL_CONTAINER", kill_container };
+    this.#context.operator.askAgent(this.#request.agentId, call).catch(() => {
+      // The command has not started yet, or has already ended.
+    });
+  }
+
+  async #exitCode(): Promise<number> {
+    const wait_container = { container_id: this.#id };
+    const call: agent.Call = { type: "WAIT_CONTAINER", wait_container };
+    const { agentId } = this.#request;
+    const { wait_container: ended } = await this.#context.operator
+      .askAgent(agentId, call)
+      .catch((error: unknown): agent.Response => {
+        if (!SchedulerError.is(error) || error.code !== "NOT_FOUND") throw error;
+        const message = `agent ${agentId} was restarted or lost, and what it ran here with it`;
+        return { wait_container: { message } };
+      });
+    if (ended?.exit_status !== undefined) {
+      const signal = ended.exit_status & 127;
+      return signal === 0 ? ended.exit_status >> 8 : 128 + signal;
+    }
+    const why = ended?.message ?? "the cause is unknown";
+    warn(this.#context, `the command ended without an exit status: ${why}`);
+    return EXIT_NO_STATUS;
+  }
+}
+
+/** Proxies may close an idle connection. */
+const HEARTBEAT_MS = 15_000;
+
+/** Turns the user's input into the records of one ATTACH_CONTAINER_INPUT. */
+interface TypedInputOptions {
+  readonly container: mesos.ContainerID;
+  /** False: the command reads the end of its input at once. */
+  readonly isInteractive: boolean;
+  /** If true, window size changes are sent too. */
+  readonly hasTerminal: boolean;
+  /** Aborts when the records are no longer read. */
+  readonly signal: AbortSignal;
+}
+
+type Part = agent.CallAttachContainerInput;
+
+async function* typedInput(
+  keyboard: Keyboard,
+  { container, isInteractive, hasTerminal, signal }: TypedInputOptions,
+): AsyncGenerator<Part, void> {
+  yield { type: "CONTAINER_ID", container_id: container };
+  const parts = new Inbox<Part>(1);
+  const offResize = hasTerminal ? keyboard.onResize(() => putSize(keyboard, parts)) : () => {};
+  const heartbeat = setInterval(() => parts.put(HEARTBEAT), HEARTBEAT_MS);
+  const end = (): void => parts.end();
+  signal.addEventListener("abort", end, { once: true });
+  if (isInteractive) void readKeys(keyboard, parts, { staysOpen: hasTerminal });
+  else if (!hasTerminal) {
+    parts.put(END_OF_INPUT);
+    end();
+  }
+  try {
+    while (!signal.aborted) {
+      const part = await parts.take();
+      if (part === undefined) return;
+      yield part;
+    }
+  } finally {
+    offResize();
+    clearInterval(heartbeat);
+    signal.removeEventListener("abort", end);
+  }
+}
+
+const HEARTBEAT: Part = {
+  type: "PROCESS_IO",
+  process_io: { type: "CONTROL", control: { type: "HEARTBEAT", heartbeat: {} } },
+};
+const END_OF_INPUT = dataPart(new Uint8Array());
+
+/** Bytes per record. One read from a file can exceed a pipe's capacity. */
+const PIECE_BYTES = 64 * 1024;
+
+/** `staysOpen`: at a terminal the size of the window still matters after the last key. */
+async function readKeys(
+  keyboard: Keyboard,
+  parts: Inbox<Part>,
+  { staysOpen }: { readonly staysOpen: boolean },
+): Promise<void> {
+  try {
+    for await (const bytes of keyboard.bytes()) {
+      for (let at = 0; at < bytes.length; at += PIECE_BYTES) {
+        parts.put(dataPart(bytes.subarray(at, at + PIECE_BYTES)));
+        await parts.room();
+      }
+    }
+  } catch {
+    // Treat a read error as the end of the input.
+  }
+  parts.put(END_OF_INPUT);
+  if (!staysOpen) parts.end();
+}
+
+function dataPart(data: Uint8Array): Part {
+  return { type: "PROCESS_IO", process_io: { type: "DATA", data: { type: "STDIN", data } } };
+}
+
+function putSize(keyboard: Keyboard, parts: Inbox<Part>): void {
+  const window_size = keyboard.size();
+  if (window_size === undefined) return;
+  const control = { type: "TTY_INFO", tty_info: { window_size } } as const;
+  parts.put({ type: "PROCESS_IO", process_io: { type: "CONTROL", control } });
+}

@@ -1,0 +1,267 @@
+import { posix } from "node:path";
+import { kindOf, modeText } from "../../../../worker/protocol/file-mode.ts";
+import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
+import { type AgentPlace, listFolder } from "../../../../worker/sdk/agent-files.ts";
+import { SchedulerError } from "../../../../worker/sdk/error.ts";
+import type { Operator } from "../../../../worker/sdk/operator.ts";
+import { nearest } from "../../../../worker/std/nearest.ts";
+import { err } from "../../../../worker/std/result.ts";
+import { type CommandContext, defineCommand, fail, orFail } from "../../toolkit/command.ts";
+import { agentIdOf } from "../../toolkit/known-agents.ts";
+import { defineList } from "../../toolkit/list/list-command.ts";
+import { printListing } from "../../toolkit/list/listing.ts";
+import { counted, plainTime, printable, printJson, warn } from "../../toolkit/print.ts";
+import { readPieces } from "../../toolkit/read-pieces.ts";
+import { findTask, sandboxOf } from "../../toolkit/task-place.ts";
+import { fetchFile, makeFolder, pathIn } from "./download.ts";
+
+const filesLs = defineList({
+  name: "files ls",
+  changedBy: [],
+  summary: "List the files in a task's sandbox",
+  description: `TASK is a task's id, its name, or an id prefix; the task may have ended. A
+path on an agent begins with a slash: /frameworks/F/executors/E/runs/latest.`,
+  operands: { kind: "words", placeholder: "TASK [PATH] | AGENT /PATH" },
+  examples: ["rimrock files ls web", "rimrock files ls web logs --json"],
+  run: async (_values, context) => {
+    const { operator } = context;
+    const place = await findFile(context, "ls");
+    const files = await listFolder(operator, place).catch(explainMissing(operator, place));
+    return printListing(context, {
+      items: files.map(plainFile),
+      columns: {
+        MODE: ({ mode }) => mode,
+        OWNER: ({ owner, group }) => `${owner}:${group}`,
+        BYTES: ({ bytes }) => String(bytes),
+        CHANGED: ({ changed }) => changed ?? "",
+        NAME: ({ name }) => name,
+      },
+      empty: "nothing is there",
+    });
+  },
+});
+
+function plainFile({ path, mode, uid, gid, size, mtime }: mesos.FileInfo) {
+  return {
+    name: path.slice(path.lastIndexOf("/") + 1),
+    path,
+    mode: modeText(mode ?? 0),
+    owner: uid ?? "",
+    group: gid ?? "",
+    bytes: Number(size ?? 0n),
+    changed: plainTime(mtime),
+  };
+}
+
+const filesCat = defineCommand({
+  name: "files cat",
+  summary: "Write a file of a task's sandbox to stdout, as it is",
+  description: `TASK is a task's id, its name, or an id prefix; the task may have ended. A
+path on an agent begins with a slash: /frameworks/F/executors/E/runs/latest/stdout.`,
+  operands: { kind: "words", placeholder: "TASK PATH | AGENT /PATH" },
+  examples: ["rimrock files cat web result.json | jq ."],
+  run: async (_values, context) => {
+    const { terminal, operator } = context;
+    const place = await findFile(context, "cat");
+    const copy = async () => {
+      for await (const { data } of readPieces(operator, place, { from: 0 })) terminal.out(data);
+    };
+    await copy().catch(explainMissing(operator, place));
+    return 0;
+  },
+});
+
+const filesGet = defineCommand({
+  name: "files get",
+  summary: "Download a file or a whole folder from a task's sandbox",
+  description: `TARGET defaults to the same name in the current folder. Run the command
+again to resume an interrupted download. An existing local file with a different
+size or time is replaced only with --force. Links, pipes and devices are left out. Nothing
+is written outside of TARGET. TASK is a task's id, its name, or an id prefix.`,
+  flags: {
+    force: { kind: "switch", help: "replace local files that differ" },
+  },
+  operands: { kind: "words", placeholder: "TASK PATH [TARGET] | AGENT /PATH [TARGET]" },
+  examples: ["rimrock files get web result.json", "rimrock files get web logs ./web-logs"],
+  run: async ({ force }, context) => {
+    const { operator, operands, json } = context;
+    const [task = "", path, target, extra] = operands.words;
+    if (path === undefined) fail("which file? rimrock files get TASK PATH [TARGET]");
+    if (extra !== undefined) fail(`"${extra}" is one word too many`);
+    const place = await findFile(context, "get", [task, path]);
+    const to = target || orFail(pathIn(".", posix.basename(place.path)));
+    const download = new Download(context, { agentId: place.agentId, force });
+    await download.get(place, to).catch(explainMissing(operator, place));
+    download.done();
+    if (json) printJson(context, download.summary);
+    return download.summary.problems.length === 0 ? 0 : 1;
+  },
+});
+
+const PROGRESS_MS = 200;
+/** Bounds the recursion: a sandbox may be bind-mounted into itself. */
+const DEPTH_MAX = 64;
+
+interface Summary {
+  files: number;
+  bytes: number;
+  /** Files that were already up to date. */
+  same: number;
+  readonly skipped: string[];
+  readonly problems: string[];
+}
+
+class Download {
+  readonly summary: Summary = { files: 0, bytes: 0, same: 0, skipped: [], problems: [] };
+  readonly #context: CommandContext;
+  readonly #options: { readonly agentId: string; readonly force: boolean };
+  #shownMs = 0;
+  #hasProgress = false;
+
+  constructor(
+    context: CommandContext,
+    options: { readonly agentId: string; readonly force: boolean },
+  ) {
+    this.#context = context;
+    this.#options = options;
+  }
+
+  async get({ path }: AgentPlace, to: string): Promise<void> {
+    const listed = await this.#list(path);
+    if (listed !== undefined) return this.#getFolder(listed, to, 0);
+    const folder = posix.dirname(path);
+    const siblings = (await this.#list(folder).catch(() => undefined)) ?? [];
+    const found = siblings.find((file) => file.path === path);
+    // A link's metadata does not describe its target.
+    const isRegular = found !== undefined && kindOf(found.mode ?? 0) === "-";
+    await this.#getFile(isRegular ? found : { path }, to);
+  }
+
+  /** Prints the summary. */
+  done(): void {
+    const { files, bytes, same, skipped } = this.summary;
+    this.#clearProgress();
+    if (this.#context.json) return;
+    const parts = [`${counted(files, "file")}, ${bytes} bytes`];
+    if (same > 0) parts.push(`${same} were here already`);
+    if (skipped.length > 0) parts.push(`${skipped.length} skipped (not regular files)`);
+    warn(this.#context, parts.join("; "));
+  }
+
+  /** Undefined if the path is not a folder. */
+  async #list(path: string): Promise<readonly mesos.FileInfo[] | undefined> {
+    try {
+      return await listFolder(this.#context.operator, { agentId: this.#options.agentId, path });
+    } catch (error) {
+      if (SchedulerError.is(error) && error.code === "INVALID_CALL") return undefined;
+      throw error;
+    }
+  }
+
+  async #getFolder(files: readonly mesos.FileInfo[], to: string, depth: number): Promise<void> {
+    const tooDeep = err(`${to} is ${DEPTH_MAX} folders deep; fetch it by itself`);
+    const made = depth > DEPTH_MAX ? tooDeep : makeFolder(to);
+    if (!made.ok) return this.#problem(made.error);
+    for (const file of files) {
+      const local = pathIn(to, posix.basename(file.path));
+      if (!local.ok) {
+        this.#problem(local.error);
+        continue;
+      }
+      const kind = kindOf(file.mode ?? 0);
+      if (kind === "d") {
+        const inner = await this.#list(file.path).catch((error: unknown) => this.#failed(error));
+        if (inner !== undefined) await this.#getFolder(inner, local.value, depth + 1);
+      } else if (kind === "-") {
+        await this.#getFile(file, local.value);
+      } else {
+        this.summary.skipped.push(file.path);
+      }
+    }
+  }
+
+  async #getFile(file: mesos.FileInfo, to: string): Promise<void> {
+    const request = { ...this.#options, file, to };
+    const onProgress = (bytes: number, size: number) => this.#progress(file.path, bytes, size);
+    try {
+      const fetched = await fetchFile(this.#context.operator, request, onProgress);
+      if (!fetched.ok) return this.#problem(fetched.error);
+      this.summary[fetched.value.wasHere ? "same" : "files"]++;
+      this.summary.bytes += fetched.value.bytes;
+    } catch (error) {
+      this.#failed(error);
+    }
+  }
+
+  /** Records one file's failure; the other downloads continue. */
+  #failed(error: unknown): undefined {
+    const isOurs = error instanceof Error && ("code" in error || SchedulerError.is(error));
+    if (!isOurs) throw error;
+    this.#problem(error.message);
+    return undefined;
+  }
+
+  #problem(sentence: string): void {
+    this.#clearProgress();
+    this.summary.problems.push(sentence);
+    warn(this.#context, printable(sentence));
+  }
+
+  /** Updates a single progress line, at a terminal only. */
+  #progress(path: string, bytes: number, size: number): void {
+    const { terminal, keyboard } = this.#context;
+    const width = keyboard.size()?.columns;
+    if (!terminal.colour || width === undefined || Date.now() - this.#shownMs < PROGRESS_MS) return;
+    this.#shownMs = Date.now();
+    const share = size === 0 ? 100 : Math.floor((100 * bytes) / size);
+    const text = `${printable(posix.basename(path))} ${share} % of ${size} bytes`;
+    terminal.err(`\r\u001b[K${text.slice(0, width - 1)}`);
+    this.#hasProgress = true;
+  }
+
+  #clearProgress(): void {
+    if (this.#hasProgress) this.#context.terminal.err("\r\u001b[K");
+    this.#hasProgress = false;
+  }
+}
+
+/** A path on an agent starts with a slash, as in the agent's API. */
+async function findFile(
+  context: CommandContext,
+  verb: string,
+  [word, path = "", extra] = context.operands.words,
+): Promise<AgentPlace> {
+  const usage = `rimrock files ${verb} TASK PATH`;
+  if (word === undefined) fail(`of which task? ${usage}`);
+  if (extra !== undefined) fail(`"${extra}" is one word too many: ${usage}`);
+  if (path.startsWith("/")) {
+    return { agentId: await agentIdOf(context.operator, word), path: trimmed(path) };
+  }
+  const task = await findTask(context, word);
+  const inside = posix.normalize(path);
+  if (inside === ".." || inside.startsWith("../")) {
+    fail(`"${path}" leads out of the task's sandbox; name something in it`);
+  }
+  const suffix = inside === "." ? "" : `/${inside}`;
+  return { agentId: task.agent_id.value, path: trimmed(sandboxOf(task) + suffix) };
+}
+
+/** Adds a suggestion to the error for a missing file. Other errors pass unchanged. */
+function explainMissing(operator: Operator, { agentId, path }: AgentPlace) {
+  return async (error: unknown): Promise<never> => {
+    if (!SchedulerError.is(error, "NOT_FOUND")) throw error;
+    const [folder, name] = [posix.dirname(path), posix.basename(path)];
+    const files = await listFolder(operator, { agentId, path: folder }).catch(() => undefined);
+    if (files === undefined) fail(`there is no folder ${folder} on agent ${agentId}`);
+    const others = files.map((file) => posix.basename(file.path)).filter((other) => other !== name);
+    const near = nearest(name, others);
+    const hint = near === undefined ? "rimrock files ls shows what is" : `did you mean "${near}"?`;
+    fail(`"${name}" is not in ${folder} on agent ${agentId}, or leads out of it: ${hint}`);
+  };
+}
+
+function trimmed(path: string): string {
+  return path.length > 1 ? path.replace(/\/+$/, "") : path;
+}
+
+export const filesCommands = [filesLs, filesCat, filesGet];

@@ -1,0 +1,250 @@
+import { isBuiltIn } from "../../../worker/protocol/built-in-principal.ts";
+import { idPrefix, shortId } from "../../../worker/protocol/ids.ts";
+import { isTerminal } from "../../../worker/protocol/task-state.ts";
+import type * as master from "../../../worker/protocol/v1/master.ts";
+import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
+import type { Operator } from "../../../worker/sdk/operator.ts";
+import { confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
+import { defineCommand, fail, oneOperand, orFail } from "../toolkit/command.ts";
+import { defineList } from "../toolkit/list/list-command.ts";
+import { printListing } from "../toolkit/list/listing.ts";
+import { searchAll, searchFlags, searchIn } from "../toolkit/list/search.ts";
+import { matching, type Noun, onlyOne } from "../toolkit/names.ts";
+import {
+  firstRows,
+  type Next,
+  type Page,
+  plainResources,
+  plainTime,
+  printable,
+  printPage,
+  resourcesText,
+  scalarIn,
+} from "../toolkit/print.ts";
+import { allTasks, longName } from "../toolkit/task-place.ts";
+
+const frameworkList = defineList({
+  name: "framework list",
+  changedBy: ["framework", "task"],
+  summary: "List the frameworks and what they use",
+  flags: {
+    all: { kind: "switch", short: "a", help: "also completed frameworks" },
+    ...searchFlags.frameworks,
+  },
+  examples: ["rimrock framework list", "rimrock framework list --all --json"],
+  run: async (values, context) => {
+    const { all } = values;
+    const search = searchIn("frameworks", values);
+    const known = (await knownFrameworks(context.operator)).filter(
+      ({ isCompleted }) => all || search?.state || !isCompleted,
+    );
+    const byId = new Map(known.map((each) => [frameworkId(each), each]));
+    const found =
+      search &&
+      (await searchAll(context.operator, "frameworks", {
+        state: all ? undefined : "live",
+        ...search,
+        fields: ["id"],
+      }));
+    return printListing(context, {
+      items: (found?.flatMap(({ id }) => byId.get(id) ?? []) ?? known).map(plainFramework),
+      columns: {
+        ID: ({ id }) => id,
+        NAME: ({ name }) => name,
+        STATE: ({ state }) => state,
+        ROLES: ({ roles }) => roles.join(","),
+        CPUS: ({ allocated }) => String(scalarIn(allocated, "cpus")),
+        "MEM MB": ({ allocated }) => String(scalarIn(allocated, "mem")),
+      },
+      short: { ID: (framework) => (isBuiltIn(framework) ? idPrefix(framework.id) : framework.id) },
+      wide: {
+        USER: ({ user }) => user || "-",
+        PRINCIPAL: ({ principal }) => principal ?? "-",
+        OFFERED: ({ offered }) => resourcesText(offered),
+        REGISTERED: ({ registered_at }) => registered_at ?? "-",
+      },
+      empty: search
+        ? "no framework matches"
+        : all
+          ? "no framework has subscribed: run a task with: rimrock run -- echo hello"
+          : "no framework is subscribed (completed ones: --all)",
+    });
+  },
+});
+
+function stateOf({ framework, isCompleted }: KnownFramework): string {
+  if (isCompleted) return "COMPLETED";
+  if (framework.recovered) return "RECOVERED";
+  if (!framework.connected) return "DISCONNECTED";
+  return framework.active ? "ACTIVE" : "INACTIVE";
+}
+
+function plainFramework(known: KnownFramework) {
+  const { framework } = known;
+  const { framework_info: info } = framework;
+  return {
+    id: info.id?.value ?? "",
+    name: info.name,
+    state: stateOf(known),
+    roles: info.roles ?? [info.role ?? "*"],
+    user: info.user,
+    principal: info.principal ?? null,
+    failover_timeout: info.failover_timeout ?? 0,
+    allocated: plainResources(framework.allocated_resources),
+    offered: plainResources(framework.offered_resources),
+    registered_at: plainTime(framework.registered_time),
+  };
+}
+
+const frameworkTeardown = defineCommand({
+  name: "framework teardown",
+  summary: "End a framework and all its tasks; this cannot be undone",
+  description: `Its tasks are killed, its executors too, and its id is refused from now on: its scheduler has to
+subscribe as a new framework. FRAMEWORK is an id, its last part (0003), an id prefix, or a name.`,
+  flags: yesFlag,
+  operands: { kind: "words", placeholder: "FRAMEWORK" },
+  examples: ["rimrock framework teardown marathon", "rimrock framework teardown 0003 --yes"],
+  run: async ({ yes }, context) => {
+    const word = oneOperand(context, "name one framework: its id or its name");
+    const { operator } = context;
+    const found = await findFramework(operator, word);
+    const value = frameworkId(found);
+    const { name } = found.framework.framework_info;
+    if (found.isCompleted) fail(`the framework ${value} (${name}) is completed already`);
+    const tasks = (await allTasks(operator)).filter(
+      ({ framework_id, state }) => framework_id.value === value && !isTerminal(state),
+    );
+    const killed = tasks.length === 1 ? "its task" : `its ${tasks.length} tasks`;
+    const question = `Tear down the framework ${name} (${value}) and kill ${killed}?`;
+    if (!yes) await confirmOrFail(context, question);
+    await operator.change({ type: "TEARDOWN", teardown: { framework_id: { value } } });
+    return printDone(context, `${value} (${printable(name)}) is torn down`, [value]);
+  },
+});
+
+interface KnownFramework {
+  readonly framework: master.ResponseGetFrameworksFramework;
+  readonly isCompleted: boolean;
+}
+
+const frameworks: Noun<KnownFramework> = {
+  noun: "framework",
+  list: "rimrock framework list --all",
+  idsOf: (known) => [frameworkId(known), shortId(frameworkId(known))],
+  namesOf: ({ framework }) => [framework.framework_info.name],
+  textOf: (known) => `${frameworkId(known)} (${known.framework.framework_info.name})`,
+};
+
+function frameworkId({ framework }: KnownFramework): string {
+  return framework.framework_info.id?.value ?? "";
+}
+
+function shortIdOf(known: KnownFramework): string {
+  return (isBuiltIn(known.framework.framework_info) ? idPrefix : shortId)(frameworkId(known));
+}
+
+/** Finds a framework by id or name, and prefers active ones to completed ones. */
+async function findFramework(operator: Operator, word: string): Promise<KnownFramework> {
+  const all = orFail(matching(word, await knownFrameworks(operator), frameworks));
+  const shown = all.filter((known) => shortIdOf(known) === word);
+  const found = shown.length > 0 ? shown : all;
+  const alive = found.filter(({ isCompleted }) => !isCompleted);
+  return orFail(onlyOne(word, alive.length > 0 ? alive : found, frameworks));
+}
+
+async function knownFrameworks(operator: Operator): Promise<readonly KnownFramework[]> {
+  const { get_frameworks: answer = {} } = await operator.ask({ type: "GET_FRAMEWORKS" });
+  return [
+    ...(answer.frameworks ?? []).map((framework) => ({ framework, isCompleted: false })),
+    ...(answer.completed_frameworks ?? []).map((framework) => ({ framework, isCompleted: true })),
+  ];
+}
+
+/** Accepts a full id even if the master no longer knows it. */
+export async function frameworkIdOf(operator: Operator, word: string): Promise<string> {
+  return /.-\d{4,}$/.test(word) ? word : frameworkId(await findFramework(operator, word));
+}
+
+const frameworkShow = defineCommand({
+  name: "framework show",
+  summary: "Show one framework: its state, resources and tasks",
+  description: `FRAMEWORK is an id, its last part (0003), an id prefix, or a name.`,
+  operands: { kind: "words", placeholder: "FRAMEWORK" },
+  examples: ["rimrock framework show marathon", "rimrock framework show 0003 --json"],
+  run: async (_values, context) => {
+    const word = oneOperand(context, "name one framework: its id or its name");
+    const { operator } = context;
+    const found = await findFramework(operator, word);
+    const id = frameworkId(found);
+    const tasks = (await allTasks(operator)).filter((task) => task.framework_id.value === id);
+    return printPage(pageOf(found, tasks), context);
+  },
+});
+
+function pageOf(known: KnownFramework, tasks: readonly mesos.Task[]): Page {
+  const { framework } = known;
+  const { framework_info: info, reregistered_time, unregistered_time } = framework;
+  const plain = plainFramework(known);
+  const alive = tasks.filter(({ state }) => !isTerminal(state));
+  const ended = tasks.length - alive.length;
+  const capabilities = (info.capabilities ?? []).map(({ type }) => type);
+  const times = {
+    reregistered_at: timeAfter(reregistered_time),
+    unregistered_at: timeAfter(unregistered_time),
+  };
+  return {
+    title: `${shortIdOf(known)}, called ${plain.name}`,
+    facts: {
+      state: plain.state,
+      id: plain.id,
+      roles: plain.roles.join(", "),
+      used: resourcesText(plain.allocated),
+      offered: resourcesText(plain.offered),
+      "may be away": `${plain.failover_timeout} s`,
+      user: plain.user,
+      principal: plain.principal ?? undefined,
+      capabilities: capabilities.join(", "),
+      page: info.webui_url,
+      registered: plain.registered_at ?? undefined,
+      "came back":
+        times.reregistered_at === plain.registered_at ? undefined : times.reregistered_at,
+      removed: times.unregistered_at,
+    },
+    tables: [
+      {
+        title: ended === 0 ? "tasks" : `tasks (and ${ended} that are over)`,
+        rows: firstRows(
+          alive.map((task) => [longName(task), task.name, task.state, task.agent_id.value]),
+        ),
+      },
+    ],
+    next: nextOf(known),
+    json: {
+      ...plain,
+      ...times,
+      capabilities,
+      webui_url: info.webui_url,
+      tasks: tasks.map(({ task_id, agent_id, name, state }) => {
+        return { id: task_id.value, agent_id: agent_id.value, name, state };
+      }),
+    },
+  };
+}
+
+/** Mesos writes 0 for never. */
+function timeAfter(time: mesos.TimeInfo | undefined): string | undefined {
+  return time === undefined || time.nanoseconds === 0n ? undefined : (plainTime(time) ?? undefined);
+}
+
+function nextOf(known: KnownFramework): readonly Next[] {
+  const id = shortIdOf(known);
+  const list: Next = [`task list --all --framework ${id}`, "its tasks, also ended ones"];
+  if (known.isCompleted) return [list];
+  return [
+    [`why framework ${id}`, "what it is offered, and why nothing else"],
+    list,
+    [`framework teardown ${id}`, "end it, with all its tasks"],
+  ];
+}
+
+export const frameworkCommands = [frameworkList, frameworkShow, frameworkTeardown];

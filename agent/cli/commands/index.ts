@@ -1,0 +1,76 @@
+/** Every command, in the order in which the help shows them. */
+
+import type { Command } from "../toolkit/command.ts";
+import { help } from "../toolkit/help.ts";
+import { aclCommands } from "./acl.ts";
+import { agentCommands } from "./agent/agent.ts";
+import { audit } from "./audit.ts";
+import { backupCommands } from "./backup/backup.ts";
+import { clusterCommands } from "./cluster.ts";
+import { completion } from "./completion.ts";
+import { databaseMigrate } from "./database.ts";
+import { demo } from "./demo.ts";
+import { events } from "./events.ts";
+import { exec } from "./exec.ts";
+import { filesCommands } from "./files/files.ts";
+import { frameworkCommands } from "./framework.ts";
+import { historyCommands } from "./history/history.ts";
+import { hookCommands } from "./hook.ts";
+import { issuerCommands } from "./issuer.ts";
+import { jobCommands } from "./job/index.ts";
+import { loginCommands } from "./login.ts";
+import { logs } from "./logs.ts";
+import { maintenanceCommands } from "./maintenance.ts";
+import { roleCommands } from "./role.ts";
+import { run } from "./run/run.ts";
+import { runsCommands } from "./runs.ts";
+import { secretCommands } from "./secret.ts";
+import { serviceCommands } from "./service/index.ts";
+import { start } from "./start/start.ts";
+import { status } from "./status.ts";
+import { taskCommands } from "./task/task.ts";
+import { tokenCommands } from "./token.ts";
+import { top } from "./top/top.ts";
+import { ui } from "./ui.ts";
+import { usage } from "./usage/usage.ts";
+import { version } from "./version.ts";
+import { whatIf } from "./what-if.ts";
+import { whyCommands } from "./why.ts";
+
+export const commands: readonly Command[] = [
+  start,
+  demo,
+  run,
+  ...runsCommands,
+  status,
+  top,
+  ui,
+  ...serviceCommands,
+  ...jobCommands,
+  ...agentCommands,
+  ...taskCommands,
+  logs,
+  exec,
+  ...filesCommands,
+  ...secretCommands,
+  ...frameworkCommands,
+  ...roleCommands,
+  usage,
+  audit,
+  events,
+  ...historyCommands,
+  ...whyCommands,
+  whatIf,
+  ...maintenanceCommands,
+  ...hookCommands,
+  ...loginCommands,
+  ...tokenCommands,
+  ...aclCommands,
+  ...clusterCommands,
+  ...backupCommands,
+  databaseMigrate,
+  ...issuerCommands,
+  completion,
+  version,
+  help,
+];

@@ -1,0 +1,71 @@
+import { existsSync } from "node:fs";
+import { scheduleOf } from "../../../../worker/protocol/jobs/job.ts";
+import { defineCommand, failUsage, oneOperand } from "../../toolkit/command.ts";
+import { readDefinitions } from "../../toolkit/definition-file.ts";
+import { printJson } from "../../toolkit/print.ts";
+import { definitionFlags, definitionOf, zoneFlag } from "./definition.ts";
+import { wordsBeforeDashes } from "./operands.ts";
+import { previewLines, saveFlags, saveJobs } from "./save.ts";
+
+const USAGE =
+  "write: rimrock job add NAME --schedule '30 2 * * *' -- COMMAND, or: rimrock job add FILE...";
+
+export const add = defineCommand({
+  name: "job add",
+  summary: "Create or replace jobs, from flags or from files",
+  description: `A job runs on a --schedule, --after other jobs, or else by hand. The next five due times are
+shown first; at a terminal, more than sixty an hour need a yes.
+
+A file holds a job or a list of jobs: as JSON, as YAML, or as the default export of a
+TypeScript or JavaScript module, which is run. - reads standard input. All are saved, or
+none. A definition replaces the stored one; the history stays, and so does a pause.`,
+  flags: { ...definitionFlags, ...saveFlags },
+  operands: { kind: "words", placeholder: "NAME -- COMMAND... | FILE..." },
+  examples: [
+    "rimrock job add backup --schedule '30 2 * * *' --zone Europe/Paris -- /opt/backup --all",
+    "rimrock job add report --after backup --retries 3 --cmd 'df -h | mail ops'",
+    "rimrock job add nightly.yaml --plan",
+  ],
+  run: async (values, context) => {
+    const words = wordsBeforeDashes(context);
+    const { argv: args = [] } = context.operands;
+    const [name = failUsage(USAGE), extra] = words;
+    if (args.length === 0 && (values.cmd ?? values.image) === undefined) {
+      const [flag] =
+        Object.entries(values).find(
+          ([key, value]) => key in definitionFlags && [value ?? []].flat().length > 0,
+        ) ?? [];
+      if (flag) failUsage(`--${flag} needs a command after --, or --cmd; ${USAGE}`);
+      if (/^\w[\w-]*$/.test(name) && !existsSync(name))
+        failUsage(`"${name}" is not a file; ${USAGE}`);
+      return await saveJobs(context, values, await readDefinitions(context, words));
+    }
+    if (extra !== undefined) failUsage(`"${extra}" is one word too many; ${USAGE}`);
+    if (args.length > 0 && values.cmd !== undefined)
+      failUsage("give --cmd or -- COMMAND, not both");
+    if (args.length === 1 && /\s/.test(args.join()) && !values.image)
+      failUsage("the words after -- run without a shell; give a whole line with --cmd");
+    const json = JSON.stringify({ name, args, ...definitionOf(values) });
+    return await saveJobs(context, values, json, (updated) =>
+      updated.map((each) => `This replaces the job ${each}.`),
+    );
+  },
+});
+
+export const preview = defineCommand({
+  name: "job preview",
+  summary: "Show a schedule in words, and its next due times",
+  flags: zoneFlag,
+  operands: { kind: "words", placeholder: "SCHEDULE" },
+  examples: [
+    "rimrock job preview '30 2 * * SUN' --zone Europe/Paris",
+    "rimrock job preview R//PT90M",
+  ],
+  run: async ({ zone }, context) => {
+    const text = oneOperand(context, "give one schedule in quotes, like '30 2 * * *'");
+    const found = await context.operator.jobs.preview({ ...scheduleOf(text), zone });
+    if (context.json) return printJson(context, found);
+    context.terminal.out(`${[found.words, ...previewLines(found)].join("\n  ")}\n`);
+    return 0;
+  },
+});

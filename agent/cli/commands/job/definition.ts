@@ -1,0 +1,143 @@
+/** The flags that describe a job. What they leave out gets the cluster's defaults. */
+
+import {
+  type JobDefinition,
+  missedPolicies,
+  overlapPolicies,
+  parentRules,
+  scheduleOf,
+} from "../../../../worker/protocol/jobs/job.ts";
+import { type Flags, type FlagValues, failUsage, orFail } from "../../toolkit/command.ts";
+import { parseEach } from "../../toolkit/parse.ts";
+import { imageOf, pairs, readFiles, taskFlags, volumeOf } from "../../toolkit/run-command.ts";
+import { runSecrets } from "../../toolkit/run-secrets.ts";
+
+type Fields = Omit<JobDefinition, "name">;
+
+function duration(help: string) {
+  return { kind: "duration", placeholder: "TIME", minimum: 1, help } as const;
+}
+
+function choice(choices: readonly string[], help: string) {
+  return { kind: "text", placeholder: "RULE", choices, help } as const;
+}
+
+export const zoneFlag = {
+  zone: { kind: "text", placeholder: "ZONE", help: "time zone, like Europe/Paris (default: UTC)" },
+} as const satisfies Flags;
+
+/** Also for the jobs of a crontab. */
+export const settingFlags = {
+  cpus: { kind: "number", placeholder: "N", help: "cpus of each run", minimum: 0.01 },
+  mem: { kind: "size", placeholder: "SIZE", help: "memory, such as 512M", minimum: 1 },
+  disk: { kind: "size", placeholder: "SIZE", help: "disk of each run", minimum: 0 },
+  role: { kind: "text", placeholder: "ROLE", help: "role whose share is used" },
+  ...taskFlags,
+  agent: { kind: "text", placeholder: "HOST", help: "only on the agent with this host name" },
+  "agent-attribute": {
+    kind: "texts",
+    placeholder: "NAME=VALUE",
+    help: "only on agents with this attribute",
+  },
+  missed: choice(missedPolicies, "which missed due times still run"),
+  overlap: choice(overlapPolicies, "if the last run is still going on"),
+  retries: { kind: "integer", placeholder: "N", help: "attempts after a failure", minimum: 0 },
+  backoff: duration("pause before the first retry; it doubles"),
+  "time-limit": duration("end an attempt after this long"),
+  "start-deadline": duration("skip a run that has not started by then"),
+} as const satisfies Flags;
+
+export const definitionFlags = {
+  schedule: { kind: "text", placeholder: "WHEN", help: "cron expression or ISO 8601 interval" },
+  ...zoneFlag,
+  after: { kind: "texts", placeholder: "JOB", help: "run after this job has succeeded" },
+  when: choice(parentRules, "which of those jobs must succeed"),
+  hours: { kind: "text", placeholder: "HH:MM-HH:MM", help: "start only within these hours" },
+  cmd: { kind: "text", placeholder: "LINE", help: "a line for sh -c, instead of -- COMMAND" },
+  param: {
+    kind: "texts",
+    short: "p",
+    placeholder: "K[=DEFAULT]",
+    help: "variable that job run may set",
+  },
+  description: { kind: "text", placeholder: "TEXT", help: "what the job is for" },
+  ...settingFlags,
+} as const satisfies Flags;
+
+export function definitionOf(values: FlagValues<typeof definitionFlags>): Fields {
+  const { schedule, zone, after, hours, cmd, description } = values;
+  if (zone !== undefined && (schedule ?? hours) === undefined)
+    failUsage("--zone needs --schedule or --hours");
+  if (values.when && after.length === 0) failUsage("--when needs --after");
+  const [from, to] = hours?.split(/-(.*)/) ?? [];
+  const parameters = values.param.map((text) => text.split(/=(.*)/s));
+  return {
+    description,
+    cmd,
+    schedule: schedule === undefined ? undefined : { ...scheduleOf(schedule), zone },
+    parents: after.length > 0 ? after.flatMap((names) => names.split(",")) : undefined,
+    when: parentRules.find((rule) => rule === values.when),
+    allowedHours: hours === undefined ? undefined : { from, to, zone },
+    parameters: Object.fromEntries(parameters.map(([name, value]) => [name, { default: value }])),
+    ...settingsOf(values),
+  };
+}
+
+export function settingsOf(values: FlagValues<typeof settingFlags>): Fields {
+  const { cpus, mem, disk, role, user, agent, retries, backoff } = values;
+  const seconds = (ms: number | undefined) => ms && ms / 1_000;
+  const places = [
+    ...(agent === undefined ? [] : [["hostname", agent]]),
+    ...orFail(pairs("agent-attribute", values["agent-attribute"]), failUsage),
+  ];
+  return {
+    cpus,
+    mem,
+    disk,
+    role,
+    user,
+    ...surroundingsOf(values),
+    constraints: places.map(([field, value]) => [field, "IS", value]),
+    missed: missedPolicies.find((policy) => policy === values.missed),
+    overlap: overlapPolicies.find((policy) => policy === values.overlap),
+    retries,
+    backoff: backoff ? { seconds: seconds(backoff) } : undefined,
+    timeLimitSeconds: seconds(values["time-limit"]),
+    startDeadlineSeconds: seconds(values["start-deadline"]),
+  };
+}
+
+function surroundingsOf(values: FlagValues<typeof taskFlags>): Fields {
+  const { secrets = {}, secretFiles = {}, imageSecret } = orFail(runSecrets(values), failUsage);
+  const sources: Record<string, { source: string }> = {};
+  const refer = (source: string) => {
+    const secret = `secret${Object.keys(sources).length}`;
+    sources[secret] = { source };
+    return { secret };
+  };
+  const image = orFail(imageOf(values.image, imageSecret), failUsage);
+  const docker = image
+    ? { image, ...(imageSecret && { pullConfig: refer(imageSecret) }) }
+    : undefined;
+  const volumes = [
+    ...orFail(parseEach(values.volume, volumeOf), failUsage),
+    ...Object.entries(secretFiles).map(([containerPath, source]) => ({
+      containerPath,
+      ...refer(source),
+    })),
+  ];
+  return {
+    env: Object.fromEntries([
+      ...orFail(pairs("env", values.env), failUsage),
+      ...Object.entries(secrets).map(([name, source]) => [name, refer(source)]),
+    ]),
+    secrets: sources,
+    container: docker || volumes.length > 0 ? { type: "MESOS", docker, volumes } : undefined,
+    fetch: orFail(readFiles(values.file), failUsage).map(({ name, base64, executable }) => ({
+      uri: `data:;base64,${base64}`,
+      destPath: name,
+      extract: false,
+      executable,
+    })),
+  };
+}

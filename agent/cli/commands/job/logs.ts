@@ -1,0 +1,105 @@
+import type { JobAttempt, JobRun } from "../../../../worker/protocol/jobs/answers.ts";
+import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
+import { type CommandContext, defineCommand, fail, failUsage } from "../../toolkit/command.ts";
+import { printable, warn } from "../../toolkit/print.ts";
+import { type LogChoice, logChoice, logFlags, showLogs } from "../logs.ts";
+import { runIn, runOperands } from "./operands.ts";
+import { pollRun, type Waiting, waitFor } from "./wait.ts";
+
+export const logs = defineCommand({
+  name: "job logs",
+  summary: "Show the output of a job's run",
+  description: `Without DUE, that is the newest run that has started. A failed attempt shows both streams.
+With -f it follows the run to its end, through its retries.`,
+  flags: {
+    ...logFlags,
+    failed: { kind: "switch", help: "the newest run that has failed" },
+    attempt: {
+      kind: "integer",
+      placeholder: "N",
+      help: "this attempt, from 0, instead of the last",
+      minimum: 0,
+    },
+  },
+  operands: runOperands,
+  examples: ["rimrock job logs backup --failed", "rimrock job logs backup 2027-01-31T01:30Z --all"],
+  run: async (values, context) => {
+    const choice = logChoice(values);
+    const run = await chosenRun(context, values);
+    return await waitFor(context, undefined, async (waiting) => {
+      if (values.follow && !run.ended && values.attempt === undefined)
+        return await followOutput(waiting, run, choice);
+      if (run.attempts.length === 0)
+        fail(printable(`the run of ${run.due} has no output. ${run.why ?? ""}`));
+      const attempt =
+        run.attempts.findLast(({ number }) => number === (values.attempt ?? number)) ??
+        fail(
+          `that run has only the attempts ${run.attempts.map(({ number }) => number).join(", ")}`,
+        );
+      const hasFailed = attempt.ended !== undefined && attempt.state !== "TASK_FINISHED";
+      if (hasFailed) warn(context, failureOf(run, attempt));
+      const shown = hasFailed && !values.stderr ? logChoice({ ...values, all: true }) : choice;
+      return await showLogs(context, { ...shown, task: taskOf(attempt) }, waiting.signal);
+    });
+  },
+});
+
+async function chosenRun(
+  context: CommandContext,
+  { failed, follow }: { failed: boolean; follow: boolean },
+): Promise<JobRun> {
+  const { jobs } = context.operator;
+  const { name, due } = runIn(context);
+  if (due && failed) failUsage("give a due time or --failed, not both");
+  if (due) return await jobs.getRun(name, due);
+  const state = failed ? ["failed"] : ["waiting", "running", "succeeded", "failed", "killed"];
+  const { runs } = await jobs.history(name, { state, limit: 1_000 });
+  const live = follow ? runs.findLast(({ ended }) => !ended) : undefined;
+  return (
+    live ??
+    runs.find(({ attempts }) => attempts.length > 0) ??
+    runs[0] ??
+    fail(`no run of ${name} has ${failed ? "failed" : "started"}`)
+  );
+}
+
+/** Shows the present attempt and all later ones. Returns 1 if some output could not be shown. */
+export async function followOutput(
+  waiting: Waiting,
+  run: JobRun,
+  choice: LogChoice,
+): Promise<number> {
+  let code = 0;
+  let shown = run.attempts.findLast(({ ended }) => ended)?.number ?? -1;
+  const nextOf = ({ attempts }: JobRun) =>
+    attempts.find(({ number, state }) => number > shown && state !== "TASK_STAGING");
+  for (;;) {
+    const attempt = nextOf(await pollRun(waiting, run, (now) => nextOf(now) !== undefined));
+    if (attempt === undefined) return code;
+    const same = ({ attempts }: JobRun) => attempts.find(({ number }) => number === attempt.number);
+    const end = pollRun(waiting, run, (now) => !same(now) || same(now)?.ended !== undefined);
+    const ended = Promise.allSettled([end]).then(() => {});
+    code |= await showLogs(waiting, { ...choice, task: taskOf(attempt), ended }, waiting.signal);
+    const after = await end;
+    if (after.state === "waiting") warn(waiting, failureOf(run, same(after) ?? attempt));
+    shown = attempt.number;
+  }
+}
+
+function failureOf(
+  { due }: JobRun,
+  { number, hostname, state, message = state }: JobAttempt,
+): string {
+  return printable(`attempt ${number} for ${due} ended on ${hostname}: ${message}`);
+}
+
+/** The history outlasts the master's list of tasks, and says enough to find a sandbox. */
+function taskOf({ task_id, framework_id = "", agent_id, state }: JobAttempt): mesos.Task {
+  return {
+    name: task_id,
+    task_id: { value: task_id },
+    framework_id: { value: framework_id },
+    agent_id: { value: agent_id },
+    state,
+  };
+}

@@ -1,0 +1,88 @@
+/** Saving jobs: first the plan with the coming due times, then perhaps a question. */
+
+import type { SavedJob, SavedJobs } from "../../../../worker/protocol/jobs/answers.ts";
+import type { SchedulePreview } from "../../../../worker/protocol/jobs/job.ts";
+import { formatCount, formatNumber } from "../../../../worker/std/readable.ts";
+import { confirmOrFail, yesFlag } from "../../toolkit/change.ts";
+import { fieldText, MARKS } from "../../toolkit/change-text.ts";
+import {
+  type CommandContext,
+  type Flags,
+  type FlagValues,
+  fail,
+  type Terminal,
+} from "../../toolkit/command.ts";
+import { paint, printable, printJson } from "../../toolkit/print.ts";
+
+export const saveFlags = {
+  plan: { kind: "switch", help: "only show what would happen" },
+  paused: { kind: "switch", help: "new jobs begin paused" },
+  anyway: { kind: "switch", help: "save even if a parent is missing or no agent is large enough" },
+  ...yesFlag,
+} as const satisfies Flags;
+
+/** `review` may end the command, or return further sentences for the question. */
+export async function saveJobs(
+  context: CommandContext,
+  { plan, paused, anyway, yes }: FlagValues<typeof saveFlags>,
+  json: string,
+  review: (updated: readonly string[]) => readonly string[] = () => [],
+): Promise<number> {
+  const { terminal, operator } = context;
+  const planned = await operator.jobs.save(json, { plan: true, paused });
+  if (!context.json) printPlan(terminal, planned);
+  else if (plan) printJson(context, planned);
+  const unfit = planned.jobs.find(({ misfit }) => misfit);
+  if (unfit && !anyway)
+    fail(
+      printable(
+        `${unfit.name} cannot run. ${unfit.misfit} Nothing was saved; --anyway lets it wait.`,
+      ),
+    );
+  const doubts = [
+    ...review(planned.jobs.flatMap(({ action, name }) => (action === "update" ? name : []))),
+    ...planned.jobs
+      .filter(isRescheduled)
+      .flatMap(({ name, preview }) => (preview?.frequent ? `${name} ${rateOf(preview)}` : [])),
+  ];
+  if (plan) return 0;
+  if (doubts.length > 0 && !yes) await confirmOrFail(context, `${doubts.join(" ")} Save?`);
+  const saved = await operator.jobs.save(json, { paused, anyway });
+  if (context.json) return printJson(context, saved);
+  const count = saved.jobs.filter(({ action }) => action !== "none").length;
+  terminal.out(count === 0 ? "Nothing has changed.\n" : `Saved ${formatCount(count, "job")}.\n`);
+  return 0;
+}
+
+export function previewLines(preview: SchedulePreview): readonly string[] {
+  return [
+    ...preview.next.map(({ local, clockChange }) =>
+      clockChange ? `${local}  ! ${clockChange}` : local,
+    ),
+    ...(preview.frequent ? [`! It ${rateOf(preview)}`] : []),
+    ...preview.warnings.map((warning) => `! ${warning}`),
+  ];
+}
+
+function rateOf({ perHour }: SchedulePreview): string {
+  return `is due up to ${formatNumber(perHour)} times an hour.`;
+}
+
+function isRescheduled({ action, fields }: SavedJob): boolean {
+  return action === "create" || fields.some(({ field }) => field.startsWith("schedule"));
+}
+
+function printPlan(terminal: Terminal, { jobs, unchecked }: SavedJobs): void {
+  for (const { name, action, words, paused, fields, preview, misfit } of jobs) {
+    const lines = [
+      ...fields.map(fieldText),
+      ...(preview && action !== "none" ? previewLines(preview) : []),
+      ...(misfit ? [`! ${misfit}`] : []),
+    ];
+    terminal.out(
+      `${paint(terminal, ...MARKS[action])} ${name}  ${words}${paused ? "; paused" : ""}\n`,
+    );
+    for (const line of lines) terminal.out(`    ${printable(line)}\n`);
+  }
+  if (unchecked !== undefined) terminal.out(`${printable(unchecked)}\n`);
+}

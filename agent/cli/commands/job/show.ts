@@ -1,0 +1,83 @@
+import type { ShownJob } from "../../../../worker/protocol/jobs/answers.ts";
+import { formatAmounts, formatSpan } from "../../../../worker/std/readable.ts";
+import { shellLine } from "../../../../worker/std/shell-words.ts";
+import { defineCommand } from "../../toolkit/command.ts";
+import { lastOf } from "../../toolkit/names.ts";
+import { applicable, type Next, printJson, printPage } from "../../toolkit/print.ts";
+import { runColumns } from "./list.ts";
+import { jobIn, jobOperand } from "./operands.ts";
+import { previewLines } from "./save.ts";
+
+const LISTED = 10;
+
+export const show = defineCommand({
+  name: "job show",
+  summary: "Show a job: its next due times, its last runs, and why it waits",
+  flags: {
+    definition: { kind: "switch", help: "print only the definition, which job add accepts" },
+  },
+  operands: jobOperand,
+  examples: ["rimrock job show backup", "rimrock job show backup --definition"],
+  run: async ({ definition }, context) => {
+    const job = await context.operator.jobs.get(jobIn(context));
+    if (definition) return printJson(context, job.definition);
+    const runs = job.runs
+      .slice(0, LISTED)
+      .map((run) => Object.values(runColumns).map((cell) => cell(run)));
+    const tables = Object.entries({
+      parameters: Object.entries(job.definition.parameters).map(([name, it]) => [
+        name,
+        it.default ?? "(required)",
+        it.choices?.join(" | ") ?? "",
+        it.description ?? "",
+      ]),
+      "due times":
+        job.preview && !job.paused ? previewLines(job.preview).map((line) => [line]) : [],
+      history: runs.length > 0 ? [Object.keys(runColumns), ...runs] : [],
+    }).map(([title, rows]) => ({ title, rows }));
+    const title = `job ${job.name} is ${job.state}`;
+    return printPage(
+      { title, facts: factsOf(job), tables, next: nextSteps(job), json: job },
+      context,
+    );
+  },
+});
+
+function factsOf({
+  definition: job,
+  counts,
+  ...shown
+}: ShownJob): Record<string, string | undefined> {
+  const { cpus, mem, disk, gpus, allowedHours: hours } = job;
+  const spanOf = (seconds: number | undefined) => (seconds ? formatSpan(seconds * 1_000) : "");
+  const joined = (...parts: readonly (string | undefined)[]) => parts.filter(Boolean).join(" ");
+  return {
+    why: shown.why,
+    description: job.description,
+    when: shown.words + (shown.paused ? "; paused" : ""),
+    hours: hours && joined(`${hours.from}-${hours.to}`, hours.days, hours.zone),
+    runs: joined(job.container?.docker?.image, job.cmd, shellLine(job.args)),
+    with: formatAmounts({ cpus, mem, ...(disk && { disk }), ...(gpus && { gpus }) }),
+    on: job.constraints.map((parts) => parts.join(" ")).join(", "),
+    role: job.role,
+    user: job.user,
+    owner: job.owner,
+    policies: `missed: ${job.missed}, overlap: ${job.overlap}, retries: ${job.retries}`,
+    "time limit": spanOf(job.timeLimitSeconds),
+    "start deadline": spanOf(job.startDeadlineSeconds),
+    children: lastOf(shown.children, LISTED),
+    results: `${counts.succeeded} succeeded, ${counts.failed} failed`,
+    "last success": shown.last_success,
+    saved: joined(shown.saved, shown.author && `by ${shown.author}`),
+  };
+}
+
+function nextSteps({ name, paused, last_run, runs, parents, children }: ShownJob): readonly Next[] {
+  return applicable([
+    [paused, `job resume ${name}`, "let it run again"],
+    [runs.some(({ started }) => started), `job logs ${name}`, "the output of the last run"],
+    [last_run?.state === "failed", `job retry ${name}`, "run that due time again"],
+    [parents ?? children[0], `job graph ${name}`, "its parents and children"],
+    [true, `job run ${name} -f`, "run it now, and follow the output"],
+  ]);
+}

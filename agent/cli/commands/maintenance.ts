@@ -1,0 +1,242 @@
+/** Maintenance commands. A machine is named by HOSTNAME/IP, or by any name of an agent on it. */
+
+import { shortId } from "../../../worker/protocol/ids.ts";
+import type * as maintenance from "../../../worker/protocol/v1/maintenance.ts";
+import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
+import {
+  machineText,
+  readSchedule,
+  sameMachine,
+  scheduleMachines,
+  unscheduleMachines,
+} from "../../../worker/sdk/maintenance.ts";
+import type { Operator } from "../../../worker/sdk/operator.ts";
+import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { printDone } from "../toolkit/change.ts";
+import {
+  type CommandContext,
+  defineCommand,
+  failUsage,
+  orFail,
+  someOperands,
+} from "../toolkit/command.ts";
+import { type KnownAgent, knownAgents } from "../toolkit/known-agents.ts";
+import { defineList } from "../toolkit/list/list-command.ts";
+import { printListing } from "../toolkit/list/listing.ts";
+import { matching, type Noun, onlyOne } from "../toolkit/names.ts";
+import { plainTime, warn } from "../toolkit/print.ts";
+
+/** What MACHINE is, for the help. */
+const MACHINE_HELP = `MACHINE is a host name, an agent on it (S1), or HOSTNAME/IP as "rimrock agent show" has it.`;
+
+const maintenanceStatus = defineList({
+  name: "maintenance status",
+  changedBy: ["maintenance", "inverse_offer"],
+  summary: "List the machines scheduled for maintenance, and the frameworks' responses",
+  examples: ["rimrock maintenance status", "rimrock maintenance status --json"],
+  run: async (_values, context) => {
+    const { operator } = context;
+    const windows = await readSchedule(operator);
+    const { get_maintenance_status } = await operator.ask({ type: "GET_MAINTENANCE_STATUS" });
+    const status = get_maintenance_status?.status ?? {};
+    return printListing(context, {
+      items: windows.flatMap((window) => plainMachines(window, status)),
+      columns: {
+        MACHINE: ({ machine }) => machine,
+        STATE: ({ state }) => state,
+        FROM: ({ from }) => from ?? "",
+        FOR: ({ seconds }) => (seconds === null ? "ever" : `${seconds}secs`),
+        ACCEPTED: ({ accepted }) => accepted.join(" "),
+        DECLINED: ({ declined }) => declined.join(" "),
+      },
+      empty: "no maintenance is scheduled; see: rimrock maintenance schedule --help",
+    });
+  },
+});
+
+function plainMachines(window: maintenance.Window, status: maintenance.ClusterStatus) {
+  const { start, duration } = window.unavailability;
+  return (window.machine_ids ?? []).map((id) => {
+    const draining = status.draining_machines?.find((entry) => sameMachine(entry.id, id));
+    const answers = (wanted: string): readonly string[] =>
+      (draining?.statuses ?? [])
+        .filter((answer) => answer.status === wanted)
+        .map(({ framework_id }) => framework_id.value);
+    return {
+      machine: machineText(id),
+      state: draining === undefined ? "DOWN" : "DRAINING",
+      from: plainTime(start),
+      seconds: duration === undefined ? null : Number(duration.nanoseconds) / 1e9,
+      accepted: answers("ACCEPT"),
+      declined: answers("DECLINE"),
+    };
+  });
+}
+
+const maintenanceSchedule = defineCommand({
+  name: "maintenance schedule",
+  summary: "Announce that machines will be away, and ask frameworks to leave them",
+  description: `Machines that are scheduled already get the new window. Nothing is enforced until
+"rimrock maintenance start". ${MACHINE_HELP}
+A machine without an agent is named in full.`,
+  flags: {
+    in: {
+      kind: "duration",
+      placeholder: "TIME",
+      help: "when it begins, from now, such as 1h",
+      // A negative value means that the window has already begun.
+      minimum: Number.NEGATIVE_INFINITY,
+      fallback: 0,
+    },
+    for: {
+      kind: "duration",
+      placeholder: "TIME",
+      help: "how long it lasts, such as 30m; else for ever",
+      minimum: 0,
+    },
+    force: {
+      kind: "switch",
+      help: "accept a machine that shares its host name or IP with another",
+    },
+  },
+  operands: { kind: "words", placeholder: "MACHINE..." },
+  examples: ["rimrock maintenance schedule m1.example --in 1h --for 30m"],
+  run: async (values, context) => {
+    const { operator } = context;
+    const { machines, unknown } = await findMachines(context, values);
+    for (const machine of unknown) {
+      warn(context, `no agent is known on ${machineText(machine)}; is it spelled right?`);
+    }
+    await scheduleMachines(operator, machines, {
+      startMs: Date.now() + values.in,
+      durationMs: values.for,
+    });
+    return printMachines(context, "scheduled", machines);
+  },
+});
+
+const maintenanceCancel = defineCommand({
+  name: "maintenance cancel",
+  summary: "Take machines out of the maintenance schedule",
+  description: MACHINE_HELP,
+  operands: { kind: "words", placeholder: "MACHINE..." },
+  examples: ["rimrock maintenance cancel m1.example"],
+  run: async (_values, context) => {
+    const { machines } = await findMachines(context);
+    const before = await unscheduleMachines(context.operator, machines);
+    const scheduled = before.flatMap(({ machine_ids = [] }) => machine_ids);
+    const isAnyScheduled = scheduled.some((id) => machines.some((one) => sameMachine(one, id)));
+    const said = isAnyScheduled ? "not scheduled any more" : "was not scheduled";
+    return printMachines(context, said, machines);
+  },
+});
+
+const maintenanceStart = defineCommand({
+  name: "maintenance start",
+  summary: "Take scheduled machines down: their agents end, and their tasks are lost",
+  description: MACHINE_HELP,
+  operands: { kind: "words", placeholder: "MACHINE..." },
+  examples: ["rimrock maintenance start m1.example"],
+  run: async (_values, context) => {
+    const { machines } = await findMachines(context);
+    await context.operator.change({ type: "START_MAINTENANCE", start_maintenance: { machines } });
+    return printMachines(context, "down", machines);
+  },
+});
+
+const maintenanceStop = defineCommand({
+  name: "maintenance stop",
+  summary: "Bring machines up again: agents may register there",
+  description: MACHINE_HELP,
+  operands: { kind: "words", placeholder: "MACHINE..." },
+  examples: ["rimrock maintenance stop m1.example"],
+  run: async (_values, context) => {
+    const { machines } = await findMachines(context);
+    await context.operator.change({ type: "STOP_MAINTENANCE", stop_maintenance: { machines } });
+    return printMachines(context, "up", machines);
+  },
+});
+
+interface KnownMachine {
+  readonly machine: mesos.MachineID;
+  readonly agents: readonly KnownAgent[];
+}
+
+const machines: Noun<KnownMachine> = {
+  noun: "machine",
+  list: "rimrock agent list, or name it as HOSTNAME/IP",
+  idsOf: ({ machine, agents }) => [
+    machineText(machine),
+    ...agents.flatMap(({ id }) => [id, shortId(id)]),
+  ],
+  namesOf: ({ machine: { hostname = "", ip = "" } }) => [hostname, ip],
+  textOf: ({ machine }) => machineText(machine),
+};
+
+/**
+ * Resolves words to machines. An unknown machine must be named in full, and needs `force` if it
+ * shares its host name or IP with a known one.
+ */
+async function findMachines(context: CommandContext, { force } = { force: false }) {
+  const words = someOperands(context, "machine: its host name, or an agent on it");
+  const known = await knownMachines(context.operator);
+  const machines: mesos.MachineID[] = [];
+  for (const word of words) {
+    const machine = orFail(pickMachine(known, word, force), failUsage);
+    if (!machines.some((other) => sameMachine(other, machine))) machines.push(machine);
+  }
+  const unknown = machines.filter((id) => !known.some(({ machine }) => sameMachine(machine, id)));
+  return { machines, unknown };
+}
+
+function printMachines(context: CommandContext, state: string, ids: mesos.MachineID[]): number {
+  const names = ids.map(machineText);
+  return printDone(context, `${state}: ${names.join(" ")}`, names);
+}
+
+function pickMachine(
+  known: readonly KnownMachine[],
+  word: string,
+  force: boolean,
+): Result<mesos.MachineID, string> {
+  const [, hostname = "", ip = ""] = /^([^/]+)\/([^/]+)$/.exec(word) ?? [];
+  if (hostname === "") {
+    const found = matching(word, known, machines);
+    const one = found.ok ? onlyOne(word, found.value, machines) : found;
+    return one.ok ? ok(one.value.machine) : one;
+  }
+  const machine = { hostname, ip };
+  if (force || known.some((other) => sameMachine(other.machine, machine))) return ok(machine);
+  const half = known.find((other) => {
+    const isNamesake = other.machine.hostname?.toLowerCase() === hostname.toLowerCase();
+    return isNamesake || other.machine.ip === ip;
+  });
+  if (half === undefined) return ok(machine);
+  return err(`there is no machine "${word}": did you mean "${machineText(half.machine)}"?`);
+}
+
+async function knownMachines(operator: Operator): Promise<readonly KnownMachine[]> {
+  const known = new Map<string, { machine: mesos.MachineID; agents: KnownAgent[] }>();
+  const note = (machine: mesos.MachineID, agents: readonly KnownAgent[]): void => {
+    const key = machineText(machine).toLowerCase();
+    const before = known.get(key);
+    if (before === undefined) known.set(key, { machine, agents: [...agents] });
+    else before.agents.push(...agents);
+  };
+  for (const window of await readSchedule(operator)) {
+    for (const machine of window.machine_ids ?? []) note(machine, []);
+  }
+  for (const agent of await knownAgents(operator)) {
+    const { hostname, ip } = agent;
+    if (ip !== undefined) note({ hostname, ip }, [agent]);
+  }
+  return [...known.values()];
+}
+
+export const maintenanceCommands = [
+  maintenanceStatus,
+  maintenanceSchedule,
+  maintenanceCancel,
+  maintenanceStart,
+  maintenanceStop,
+];

@@ -1,0 +1,296 @@
+/** What operators set for roles: quota, weight, priority, and the policy that compares them. */
+
+import type * as master from "../../../worker/protocol/v1/master.ts";
+import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
+import { parseAmount } from "../../../worker/resources/amount.ts";
+import { changeEach, printDone } from "../toolkit/change.ts";
+import {
+  type CommandContext,
+  defineCommand,
+  failUsage,
+  oneOperand,
+  someOperands,
+} from "../toolkit/command.ts";
+import { defineList } from "../toolkit/list/list-command.ts";
+import { printListing } from "../toolkit/list/listing.ts";
+import {
+  type Amounts,
+  amountsText,
+  paint,
+  plainResources,
+  printJson,
+  scalarIn,
+} from "../toolkit/print.ts";
+
+const roleList = defineList({
+  name: "role list",
+  changedBy: ["audit", "framework", "task"],
+  summary: "List the roles: their weights, priorities, quotas and shares, and what they have",
+  description: `A share is the largest part that the role and those below it have of any one resource, divided
+by the role's weight: under the policy drf, the smallest share is offered resources first. --json
+also separates allocated from offered resources, and shows what each framework has.`,
+  examples: ["rimrock role list", "rimrock role list --json"],
+  run: async (_values, context) => {
+    const { get_roles } = await context.operator.ask({ type: "GET_ROLES" });
+    return printListing(context, {
+      items: (get_roles?.roles ?? []).map(plainRole),
+      columns: {
+        ROLE: ({ name }) => name,
+        WEIGHT: ({ weight }) => String(weight),
+        PRIORITY: ({ priority }) => String(priority ?? 0),
+        FRAMEWORKS: ({ frameworks }) => String(frameworks.length),
+        SHARE: shareText,
+        CPUS: ({ resources }) => String(scalarIn(resources, "cpus")),
+        "MEM MB": ({ resources }) => String(scalarIn(resources, "mem")),
+        GUARANTEED: ({ guarantees }) => amountsText(guarantees),
+        LIMIT: ({ limits }) => amountsText(limits),
+      },
+      empty: "no role is used: a framework brings its roles along when it subscribes",
+    });
+  },
+});
+
+type Roles = NonNullable<master.ResponseGetRoles["roles"]>;
+
+/** Resources include allocated and offered ones. A Mesos master omits Rimrock's fields. */
+function plainRole({ name, weight, frameworks, resources, rimrock }: Roles[number]) {
+  const { frameworks: parts, share, dominant, priority } = rimrock ?? {};
+  return {
+    name,
+    weight,
+    frameworks: (frameworks ?? []).map(({ value }) => value),
+    resources: plainResources(resources),
+    ...(rimrock !== undefined && {
+      priority,
+      share,
+      dominant: dominant ?? null,
+      guarantees: rimrock.guarantees ?? {},
+      limits: rimrock.limits ?? {},
+      consumed: rimrock.consumed ?? {},
+      allocated: rimrock.allocated ?? {},
+      offered: rimrock.offered ?? {},
+      reserved: rimrock.reserved ?? {},
+      framework_shares: (parts ?? []).map((part) => ({
+        framework_id: part.framework_id,
+        share: part.share,
+        dominant: part.dominant ?? null,
+        allocated: part.allocated ?? {},
+        offered: part.offered ?? {},
+        offers: part.offers,
+      })),
+    }),
+  };
+}
+
+type PlainRole = ReturnType<typeof plainRole>;
+
+/** "37.5% of cpus" */
+function shareText({ share, dominant }: PlainRole): string {
+  if (share === undefined) return "-";
+  const percent = `${Math.round(share * 1_000) / 10}%`;
+  return dominant === undefined || dominant === null ? percent : `${percent} of ${dominant}`;
+}
+
+const rolePriority = defineCommand({
+  name: "role priority",
+  summary: "Set priorities of roles: under the policy priority, higher ones come first",
+  description: `A role is offered only the resources that its siblings with a higher priority pass up. Every
+role has the priority 0 until it is set. Under another policy priorities are kept, and mean
+nothing: see "rimrock policy show".`,
+  operands: { kind: "words", placeholder: "ROLE=PRIORITY..." },
+  examples: ["rimrock role priority prod=10", "rimrock role priority prod=10 batch=-5"],
+  run: async (_values, context) => {
+    const { terminal, operator, json } = context;
+    const pairs = roleNumbers(context, "priority");
+    const priorities = pairs.map(([role, priority]) => ({ role, priority }));
+    const name = "rimrock.operator.Priorities";
+    await operator.put({ path: "/priorities", name, message: { priorities } });
+    const lines = pairs.map(([role, priority]) => `${role} has priority ${priority}`);
+    printDone(context, lines.join("\n"), priorities);
+    if (json) return 0;
+    const { policy } = await operator.get({ path: "/policy", answer: "rimrock.operator.Policy" });
+    if (policy === "priority") return 0;
+    terminal.err(
+      `the policy is ${policy}, which does not look at priorities; rimrock policy set priority\n`,
+    );
+    return 0;
+  },
+});
+
+const quotaList = defineList({
+  name: "quota list",
+  changedBy: ["quota"],
+  summary: "List the roles that have a quota: what they are guaranteed and limited to",
+  examples: ["rimrock quota list", "rimrock quota list --json"],
+  run: async (_values, context) => {
+    const { get_quota } = await context.operator.ask({ type: "GET_QUOTA" });
+    const configs = get_quota?.status.configs ?? [];
+    return printListing(context, {
+      items: configs.map(({ role, guarantees, limits }) => ({
+        role,
+        guarantees: plainAmounts(guarantees),
+        limits: plainAmounts(limits),
+      })),
+      columns: {
+        ROLE: ({ role }) => role,
+        GUARANTEES: ({ guarantees }) => amountsText(guarantees),
+        LIMITS: ({ limits }) => amountsText(limits),
+      },
+      empty: "no role has a quota; give one with: rimrock quota set ROLE --limit cpus=4",
+    });
+  },
+});
+
+function plainAmounts(amounts: Readonly<Record<string, mesos.ValueScalar>> = {}): Amounts {
+  return Object.fromEntries(Object.entries(amounts).map(([kind, { value }]) => [kind, value]));
+}
+
+const quotaRemove = defineCommand({
+  name: "quota remove",
+  summary: "Remove the quota of roles: nothing is guaranteed or limited any more",
+  operands: { kind: "words", placeholder: "ROLE..." },
+  examples: ["rimrock quota remove eng"],
+  run: (_values, context) =>
+    changeEach(context, {
+      noun: "role",
+      done: "has no quota any more",
+      call: (role) => ({ type: "REMOVE_QUOTA", remove_quota: { role } }),
+    }),
+});
+
+const weightList = defineList({
+  name: "weight list",
+  changedBy: ["weight"],
+  summary: "List the roles that have a weight of their own",
+  examples: ["rimrock weight list"],
+  run: async (_values, context) => {
+    const { get_weights } = await context.operator.ask({ type: "GET_WEIGHTS" });
+    const infos = get_weights?.weight_infos ?? [];
+    return printListing(context, {
+      items: infos.map(({ role = "", weight }) => ({ role, weight })),
+      columns: { ROLE: ({ role }) => role, WEIGHT: ({ weight }) => String(weight) },
+      empty: "every role has the weight 1; change one with: rimrock weight set ROLE=WEIGHT",
+    });
+  },
+});
+
+const weightSet = defineCommand({
+  name: "weight set",
+  summary: "Set weights: a role with weight 2 is due twice as much as one with 1",
+  operands: { kind: "words", placeholder: "ROLE=WEIGHT..." },
+  examples: ["rimrock weight set eng=2", "rimrock weight set eng=2 batch=0.5"],
+  run: async (_values, context) => {
+    const infos = roleNumbers(context, "weight").map(([role, weight]) => ({ role, weight }));
+    const sentence = infos.map(({ role, weight }) => `${role} has weight ${weight}`).join("\n");
+    const call = { type: "UPDATE_WEIGHTS", update_weights: { weight_infos: infos } } as const;
+    await context.operator.change(call);
+    return printDone(context, sentence, infos);
+  },
+});
+
+const policyShow = defineCommand({
+  name: "policy show",
+  summary: "Show the current allocation policy and the available ones",
+  examples: ["rimrock policy show", "rimrock policy show --json"],
+  run: async (_values, context) => {
+    const { terminal, json } = context;
+    const { policy, policies = [] } = await context.operator.get({
+      path: "/policy",
+      answer: "rimrock.operator.Policy",
+    });
+    if (json) return printJson(context, { policy, policies });
+    const others = policies.filter((name) => name !== policy).join(", ");
+    terminal.out(`${policy}\n${paint(terminal, "dim", `others: ${others}`)}\n`);
+    return 0;
+  },
+});
+
+const policySet = defineCommand({
+  name: "policy set",
+  summary: "Change the allocation policy",
+  description: `The change is immediate and survives restarts: all offers are rescinded and made again by the
+new policy. Running tasks stay. "rimrock policy show" lists the policies.`,
+  operands: { kind: "words", placeholder: "NAME" },
+  examples: ["rimrock policy set priority"],
+  run: async (_values, context) => {
+    const policy = oneOperand(context, "name one policy; rimrock policy show lists them");
+    const name = "rimrock.operator.SetPolicy";
+    await context.operator.put({ path: "/policy", name, message: { policy } });
+    return printDone(context, `the policy is ${policy}`, { policy });
+  },
+});
+
+const quotaSet = defineCommand({
+  name: "quota set",
+  summary: "Set the guarantees and limits of a role, including its subroles",
+  description: `Replaces the role's current quota. A resource that is not named has no guarantee and
+no limit.`,
+  flags: {
+    guarantee: {
+      kind: "texts",
+      placeholder: "KIND=AMOUNT",
+      help: "amount to keep available for the role",
+    },
+    limit: { kind: "texts", placeholder: "KIND=AMOUNT", help: "most that the role may use" },
+    force: { kind: "switch", help: "set the quota even if the cluster cannot meet it now" },
+  },
+  operands: { kind: "words", placeholder: "ROLE" },
+  examples: [
+    "rimrock quota set eng --guarantee cpus=2 --limit cpus=8 --limit mem=4096",
+    "rimrock quota set batch --limit cpus=0 --force",
+  ],
+  run: async ({ guarantee, limit, force }, context) => {
+    const [, extra] = context.operands.words;
+    if (extra?.includes("=")) failUsage(`did you mean --limit ${extra}?`);
+    const role = oneOperand(context, "name one role");
+    const guarantees = amountsOf("--guarantee", guarantee);
+    const limits = amountsOf("--limit", limit);
+    if (guarantee.length + limit.length === 0) {
+      failUsage("give a --guarantee or a --limit; to have none: quota remove");
+    }
+    const config = { role, guarantees, limits };
+    const update_quota = { force, quota_configs: [config] };
+    await context.operator.change({ type: "UPDATE_QUOTA", update_quota });
+    return printDone(context, `the quota of ${role} is set`, config);
+  },
+});
+
+/** `cpus=2` and the like; the error continues the flag's name. */
+function amountsOf(flag: string, texts: readonly string[]): Record<string, mesos.ValueScalar> {
+  const amounts: Record<string, mesos.ValueScalar> = {};
+  for (const text of texts) {
+    const [, kind = "", amount = ""] = /^([^=]+)=(.+)$/.exec(text) ?? [];
+    if (kind === "") failUsage(`${flag} is given as KIND=AMOUNT, such as cpus=2, not "${text}"`);
+    const value = parseAmount(kind, amount);
+    if (!value.ok) failUsage(`${flag} ${text}: ${value.error}`);
+    amounts[kind] = { value: value.value };
+  }
+  return amounts;
+}
+
+/** Parses operands such as `eng=2`. */
+function roleNumbers(context: CommandContext, what: "weight" | "priority"): [string, number][] {
+  const form = `ROLE=${what.toUpperCase()}`;
+  const words = someOperands(context, form);
+  const isValid = what === "priority" ? Number.isInteger : Number.isFinite;
+  return words.map((word) => {
+    const [, role = "", text = ""] = /^(.+)=(.+)$/.exec(word) ?? [];
+    if (role !== "" && isValid(Number(text))) return [role, Number(text)];
+    const rule = what === "priority" ? `${form} with a whole number` : form;
+    const lacksEquals = words.length === 2 && words[1] !== "" && Number.isFinite(Number(words[1]));
+    const hint = lacksEquals ? `: did you mean "${words.join("=")}"?` : "";
+    return failUsage(`a ${what} is given as ${rule}, not "${word}"${hint}`);
+  });
+}
+
+export const roleCommands = [
+  roleList,
+  rolePriority,
+  quotaList,
+  quotaSet,
+  quotaRemove,
+  weightList,
+  weightSet,
+  policyShow,
+  policySet,
+];

@@ -1,0 +1,57 @@
+/**
+ * Which offers a task of `rimrock run` can use, and a sentence about those that it cannot. Pure.
+ */
+import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
+import { comparedText, hasValue } from "../../../../worker/sdk/placement/site.ts";
+import { takeResources, type Wanted } from "../../../../worker/sdk/resources.ts";
+import { err, ok, type Result } from "../../../../worker/std/result.ts";
+import { attributeText } from "../../toolkit/print.ts";
+
+/** What a task asks of the agent that runs it. */
+export interface Demand {
+  readonly wanted: Wanted;
+  /** Name → value, all of which the agent has to have. */
+  readonly attributes: ReadonlyMap<string, string>;
+}
+
+export interface Misfit {
+  /** True if waiting for resources cannot help. */
+  readonly isPermanent: boolean;
+  readonly sentence: string;
+}
+
+/** Resources for up to `count` tasks from the offer, or the reason why none fits. */
+export function fitTasks(
+  offer: mesos.Offer,
+  demand: Demand,
+  count: number,
+): Result<readonly (readonly mesos.Resource[])[], Misfit> {
+  const where = `${offer.hostname} (${offer.agent_id.value})`;
+  for (const [name, value] of demand.attributes) {
+    const attribute = offer.attributes?.find((it) => it.name === name);
+    if (attribute === undefined) {
+      return err({ isPermanent: true, sentence: `${where} has no attribute ${name}` });
+    }
+    if (!hasValue(comparedText(attribute), value)) {
+      const sentence = `${where} has ${name}=${attributeText(attribute)}, not ${value}`;
+      return err({ isPermanent: true, sentence });
+    }
+  }
+  const fitting: (readonly mesos.Resource[])[] = [];
+  let rest = offer.resources ?? [];
+  while (fitting.length < count) {
+    const result = takeResources(rest, demand.wanted);
+    if (result.ok) {
+      fitting.push(result.taken);
+      rest = result.rest;
+      continue;
+    }
+    if (fitting.length > 0) break;
+    const lacks = result.shortages.map(({ name, wanted, available }) => {
+      return `${available} of ${wanted} ${name}${name === "mem" || name === "disk" ? " (MB)" : ""}`;
+    });
+    const sentence = `${where} offers only ${lacks.join(" and ")}`;
+    return err({ isPermanent: false, sentence });
+  }
+  return ok(fitting);
+}

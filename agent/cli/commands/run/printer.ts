@@ -1,0 +1,115 @@
+/**
+ * What `rimrock run` shows: the tasks' output, and on stderr a few notes; or everything as JSON
+ * lines.
+ */
+
+import { commandExitCode } from "../../../../worker/protocol/exit-code.ts";
+import { isTerminal } from "../../../../worker/protocol/task-state.ts";
+import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
+import { SchedulerError } from "../../../../worker/sdk/error.ts";
+import { isFromOldAgent } from "../../../../worker/sdk/run-task.ts";
+import { followFile, outputPath } from "../../../../worker/sdk/sandbox.ts";
+import type { CommandContext } from "../../toolkit/command.ts";
+import { paint } from "../../toolkit/print.ts";
+import { outputSink } from "../../toolkit/task-place.ts";
+import { FAILOVER_SECONDS, type RunListener, type WaitState } from "./tasks.ts";
+
+const POLL_MS = { initial: 50, max: 1_000 };
+/** How long to wait for the remaining output of an ended task whose agent is unreachable. */
+const DRAIN_GRACE_MS = 15_000;
+/** Misfits that one note names. */
+const MISFITS_SHOWN = 3;
+
+export interface RunPrinter extends RunListener {
+  note(sentence: string): void;
+  waiting(state: WaitState): void;
+  /** Prints the final event. */
+  exit(code: number): void;
+}
+
+export function runPrinter(
+  context: CommandContext,
+  { areMany }: { readonly areMany: boolean },
+): RunPrinter {
+  const { terminal, json, master, operator } = context;
+  const event = (fields: Readonly<Record<string, unknown>>): void =>
+    terminal.out(`${JSON.stringify(fields)}\n`);
+  const note = (sentence: string): void =>
+    terminal.err(`${paint(terminal, "dim", `rimrock: ${sentence}`)}\n`);
+
+  const output: RunListener["output"] = async (place, stream, until) => {
+    const { agentId, frameworkId, executorId, taskId, instance } = place;
+    const sink = outputSink(context, taskId, stream, areMany ? instance : undefined);
+    const path = outputPath(frameworkId, executorId, stream);
+    const onGap = () =>
+      note(`part of the ${stream} of ${taskId} was removed before it could be read`);
+    const follow = { agentId, path, pollMs: POLL_MS, graceMs: DRAIN_GRACE_MS, onGap, ...until };
+    try {
+      for await (const bytes of followFile(operator, follow)) sink.write(bytes);
+      sink.end();
+    } catch (error) {
+      sink.end();
+      if (!SchedulerError.is(error)) throw error;
+      note(`the ${stream} of ${taskId} on agent ${agentId} is not complete: ${error.message}`);
+    }
+  };
+  return {
+    note,
+    output,
+    status: (instance, status) => {
+      if (json) event(stateEvent(instance, status));
+      else if (isWorthANote(status)) note(stateSentence(instance, status));
+    },
+    left: (isTornDown) => {
+      if (isTornDown) return;
+      note(`the master does not answer: it kills what still runs ${FAILOVER_SECONDS} s later`);
+    },
+    disconnected: (error) =>
+      note(`lost the master, the tasks go on; trying again: ${error.message}`),
+    reconnected: () => note(`connected to ${master.url} again`),
+    waiting: (state) => {
+      if (state.pending > 0) note(waitSentence(state));
+    },
+    exit: (code) => {
+      if (json) event({ event: "EXIT", exit_code: code });
+    },
+  };
+}
+
+/** Normal progress is silent, as for a local command, which also reports its own failure. */
+function isWorthANote({ state, message }: mesos.TaskStatus): boolean {
+  if (state === "TASK_FINISHED" || state === "TASK_KILLED") return false;
+  if (state === "TASK_FAILED") return commandExitCode(message ?? "") === undefined;
+  return isTerminal(state) || state === "TASK_UNREACHABLE" || state === "TASK_UNKNOWN";
+}
+
+function stateSentence(instance: string, { state, reason, message }: mesos.TaskStatus): string {
+  const why = [reason, message].filter((part) => part !== undefined && part !== "").join(": ");
+  if (isFromOldAgent(message ?? "")) {
+    return `${instance} is ${state}: its agent is too old to take a --file; upgrade it`;
+  }
+  const next = state === "TASK_UNREACHABLE" ? "; waiting for its agent to come back" : "";
+  return `${instance} is ${state}${why === "" ? "" : ` (${why})`}${next}`;
+}
+
+function stateEvent(instance: string, status: mesos.TaskStatus) {
+  return {
+    event: "STATE",
+    task: status.task_id.value,
+    instance,
+    state: status.state,
+    agent: status.agent_id?.value ?? null,
+    reason: status.reason ?? null,
+    message: status.message ?? null,
+  };
+}
+
+function waitSentence({ pending, misfits }: WaitState): string {
+  const what = pending === 1 ? "an offer" : `offers for ${pending} tasks`;
+  if (misfits.size === 0) {
+    return `waiting for ${what}; none came yet: is an agent free? see: rimrock agent list`;
+  }
+  const shown = [...misfits.values()].slice(0, MISFITS_SHOWN).join("; ");
+  const more = misfits.size > MISFITS_SHOWN ? `; and ${misfits.size - MISFITS_SHOWN} more` : "";
+  return `waiting for ${what}: ${shown}${more}`;
+}

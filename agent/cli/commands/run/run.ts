@@ -1,0 +1,226 @@
+import {
+  RUN_DEFAULTS,
+  RUN_FILES_BYTES,
+  RUN_INSTANCES_MAX,
+  type RunSettings,
+  type RunTask,
+} from "../../../../worker/protocol/runs.ts";
+import { longLived } from "../../../../worker/sdk/long-lived.ts";
+import { commandInfo, containerInfo, nameOf } from "../../../../worker/sdk/run-task.ts";
+import { formatBytes } from "../../../../worker/std/bytes.ts";
+import { type CommandContext, defineCommand, failUsage, orFail } from "../../toolkit/command.ts";
+import {
+  EXIT_INTERRUPTED,
+  EXIT_NO_STATUS,
+  EXIT_TIMEOUT,
+  exitCodeOf,
+} from "../../toolkit/exit-code.ts";
+import { parseEach } from "../../toolkit/parse.ts";
+import {
+  imageOf,
+  pairs,
+  readFiles,
+  taskFlags,
+  taskName,
+  volumeOf,
+} from "../../toolkit/run-command.ts";
+import { runSecrets } from "../../toolkit/run-secrets.ts";
+import { submitRun } from "../runs.ts";
+import { type RunPrinter, runPrinter } from "./printer.ts";
+import { FAILOVER_SECONDS, type InstanceEnd, RunFramework } from "./tasks.ts";
+
+/** When to first explain a wait, and how often to repeat it. */
+const FIRST_WAIT_MS = 2_000;
+const NEXT_WAIT_MS = 10_000;
+/** The longest delay that a timer supports. */
+const TIMEOUT_MAX_MS = 24 * 86_400_000;
+/** How long to wait for killed tasks; longer than an agent's grace period. */
+const STOP_MS = 10_000;
+/** Hex digits that distinguish the task ids of runs with the same name. */
+const SUFFIX_LENGTH = 6;
+
+export const run = defineCommand({
+  name: "run",
+  summary: "Run a command on the cluster, show its output and exit with its exit code",
+  description: `The command is run as it is, without a shell: rimrock run -- ls -l /tmp
+One single word without -- is a line for sh -c: rimrock run 'echo hi; exit 3'
+
+Exit code: the command's own; 128 + n when signal n ended it; 125 when the task ended without one
+(refused, lost); 124 after --timeout; 130 after Ctrl-C. With several instances: the first that is
+not 0. Ctrl-C and --timeout kill the tasks and wait up to ${STOP_MS / 1_000} s for their end; a second Ctrl-C
+leaves at once.
+
+A --file travels within the task, ${formatBytes(RUN_FILES_BYTES)} in all, and keeps its executable bit. It lies in the
+folder that the command starts in; with an --image that sets another one, in $MESOS_SANDBOX.
+--image and --volume need agents whose containerizer is cgroups.
+
+With --json every line of stdout is one event: STATE, OUTPUT and, last, EXIT.
+
+With --detach the cluster takes the run over, and the command prints its id and returns. See
+rimrock runs for following it, and for groups of tasks.`,
+  flags: {
+    detach: { kind: "switch", short: "d", help: "leave the run to the cluster, and print its id" },
+    cpus: {
+      kind: "number",
+      placeholder: "N",
+      help: "cpus of each task",
+      minimum: 0.01,
+      fallback: RUN_DEFAULTS.cpus,
+    },
+    mem: {
+      kind: "size",
+      placeholder: "SIZE",
+      help: "memory of each task, such as 512M; a bare number is MB",
+      minimum: 1,
+      fallback: RUN_DEFAULTS.mem,
+    },
+    disk: { kind: "size", placeholder: "SIZE", help: "disk of each task", minimum: 0, fallback: 0 },
+    name: { kind: "text", placeholder: "NAME", help: "name of the task (default: the command's)" },
+    role: { kind: "text", placeholder: "ROLE", help: "role whose share is used", fallback: "*" },
+    ...taskFlags,
+    workdir: { kind: "text", short: "w", placeholder: "DIR", help: "folder to start in" },
+    instances: {
+      kind: "integer",
+      placeholder: "N",
+      help: "how many tasks to run",
+      minimum: 1,
+      maximum: RUN_INSTANCES_MAX,
+      fallback: 1,
+    },
+    "agent-attribute": {
+      kind: "texts",
+      placeholder: "NAME=VALUE",
+      help: "only on agents with this attribute",
+    },
+    timeout: {
+      kind: "duration",
+      placeholder: "TIME",
+      help: "kill what still runs after this time, such as 90s or 2h; a bare number is seconds",
+      minimum: 1,
+      maximum: TIMEOUT_MAX_MS,
+      bareUnit: "secs",
+    },
+  },
+  operands: { kind: "argv", placeholder: "COMMAND [ARGUMENT...]" },
+  examples: [
+    "rimrock run --cpus 0.5 --mem 64 -- sh -c 'echo hi; exit 3'",
+    "rimrock run --instances 4 --env LEVEL=debug --file worker -- ./worker --once",
+    "rimrock run --image python:3 --file job.py --mem 512M --timeout 10m -- python job.py",
+    "rimrock run --secret PGPASSWORD=db-password --secret-file key.pem=tls-key -- ./serve",
+    "rimrock run --agent-attribute rack=r1 'hostname; nproc'",
+    "rimrock run --detach --name backup --timeout 2h --file backup.sh -- ./backup.sh",
+  ],
+  run: async (values, context) => {
+    const refuse = (problem: string) => failUsage(`${problem}\n(more: rimrock run --help)`);
+    const { cpus, mem, disk, instances, role, timeout, user, workdir } = values;
+    const { words, afterDashes } = context.operands;
+    const attributes = new Map(orFail(pairs("agent-attribute", values["agent-attribute"]), refuse));
+    const task: RunTask = {
+      name: orFail(taskName(values.name), refuse),
+      command: afterDashes ? words : (words[0] ?? ""),
+      cpus,
+      mem,
+      disk,
+      workdir,
+      env: Object.fromEntries(orFail(pairs("env", values.env), refuse)),
+      ...orFail(runSecrets(values), refuse),
+      image: orFail(imageOf(values.image, values["image-secret"]), refuse),
+      volumes: orFail(parseEach(values.volume, volumeOf), refuse),
+      files: orFail(readFiles(values.file), refuse),
+    };
+    if (values.detach) {
+      const timeoutSeconds = timeout && timeout / 1_000;
+      const settings: RunSettings = { role, user, instances, timeoutSeconds };
+      return submitRun(context, {
+        ...task,
+        ...settings,
+        attributes: Object.fromEntries(attributes),
+      });
+    }
+    const name = nameOf(task);
+    const names = Array.from({ length: instances }, (_, at) =>
+      instances === 1 ? name : `${name}-${at + 1}`,
+    );
+    const [command, container] = [commandInfo(task, user), containerInfo(task)];
+    const printer = runPrinter(context, { areMany: instances > 1 });
+    const framework = new RunFramework({
+      master: context.master.url,
+      transport: context.transport,
+      framework: longLived({
+        // An empty user means the agent's own.
+        user: user ?? "",
+        name: `rimrock run ${name}`,
+        roles: [role],
+        failover_timeout: FAILOVER_SECONDS,
+        checkpoint: true,
+      }),
+      instances: names.map((name) => ({ name, command, container })),
+      idSuffix: `-${crypto.randomUUID().slice(0, SUFFIX_LENGTH)}`,
+      demand: { wanted: { cpus, mem, disk }, attributes },
+      listener: printer,
+    });
+    const code = await watched(framework, printer, { context, timeoutMs: timeout });
+    printer.exit(code);
+    return code;
+  },
+});
+
+/** Runs to the end, explains waits, and stops on Ctrl-C or at the time limit. */
+async function watched(
+  framework: RunFramework,
+  printer: RunPrinter,
+  options: { readonly context: CommandContext; readonly timeoutMs: number | undefined },
+): Promise<number> {
+  const { context, timeoutMs } = options;
+  let stoppedWith: number | undefined;
+  let stopTimer: NodeJS.Timeout | undefined;
+  const leave = (why: string): void => {
+    printer.note(`${why}: the master will kill the remaining tasks`);
+    void framework.leaveNow();
+  };
+  const stop = (code: number): void => {
+    stoppedWith = code;
+    framework.stop();
+    // An unreachable agent or master would never report that the tasks ended.
+    stopTimer = setTimeout(() => leave("leaving, as the tasks have not ended in time"), STOP_MS);
+  };
+  const offInterrupt = context.onInterrupt(() => {
+    if (stoppedWith !== undefined || framework.isOver) {
+      stoppedWith ??= EXIT_INTERRUPTED;
+      return leave("leaving");
+    }
+    printer.note("killing the tasks; again to leave at once");
+    stop(EXIT_INTERRUPTED);
+  });
+  context.onReaderGone(() => {
+    // The remaining output may be endless, and has no reader.
+    stoppedWith ??= EXIT_INTERRUPTED;
+    void framework.leaveNow();
+  });
+  const explain = (): void => {
+    if (stoppedWith === undefined) printer.waiting(framework.waiting);
+    waitTimer = setTimeout(explain, NEXT_WAIT_MS);
+  };
+  let waitTimer = setTimeout(explain, FIRST_WAIT_MS);
+  const timeUp = (): void => {
+    // Once all tasks have ended, the remaining steps have their own timeouts.
+    if (stoppedWith !== undefined || framework.isOver) return;
+    printer.note(`killing the tasks: ${Number(timeoutMs) / 1_000} s are over`);
+    stop(EXIT_TIMEOUT);
+  };
+  const timeoutTimer = timeoutMs === undefined ? undefined : setTimeout(timeUp, timeoutMs);
+  try {
+    const ends = await framework.run();
+    return stoppedWith ?? firstFailure(ends);
+  } finally {
+    offInterrupt();
+    clearTimeout(waitTimer);
+    clearTimeout(timeoutTimer);
+    clearTimeout(stopTimer);
+  }
+}
+
+function firstFailure(ends: readonly InstanceEnd[]): number {
+  const codes = ends.map(({ status }) => (status ? exitCodeOf(status) : EXIT_NO_STATUS));
+  return codes.find((code) => code !== 0) ?? 0;
+}

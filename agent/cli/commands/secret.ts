@@ -1,0 +1,223 @@
+/** `rimrock secret`. A value never stands on the command line, and no command shows one. */
+
+import { createReadStream } from "node:fs";
+import { buffer } from "node:stream/consumers";
+import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
+import type { Resealed } from "../../../worker/protocol/rimrock/operator.ts";
+import { SECRET_BYTES, SECRET_NAME, SECRET_NAME_RULE } from "../../../worker/protocol/secrets.ts";
+import type { Operator } from "../../../worker/sdk/operator.ts";
+import { errnoOf } from "../../containerizer/host/files.ts";
+import { confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
+import {
+  type CommandContext,
+  defineCommand,
+  type Flags,
+  type FlagValues,
+  fail,
+  failUsage,
+  oneOperand,
+} from "../toolkit/command.ts";
+import { readHidden } from "../toolkit/hidden-input.ts";
+import { defineList } from "../toolkit/list/list-command.ts";
+import { printListing } from "../toolkit/list/listing.ts";
+import { counted, timeOf, warn } from "../toolkit/print.ts";
+
+const operands = { kind: "words", placeholder: "NAME" } as const;
+const userFlags = {
+  role: {
+    kind: "texts",
+    placeholder: "ROLE",
+    help: "the tasks in this role; a/% covers the roles below a",
+  },
+  principal: {
+    kind: "texts",
+    placeholder: "NAME",
+    help: "the tasks that this principal launches; * is a wildcard",
+  },
+} as const satisfies Flags;
+
+const set = defineCommand({
+  name: "secret set",
+  summary: "Store a secret for tasks, or replace its value",
+  description: `The value comes from a hidden prompt, standard input or --from-file. Its bytes stay exact, so
+a final line break is part of it. Running tasks keep the value that they started with.
+
+Operators' tasks may use every secret. --role and --principal allow it to others as well.`,
+  flags: {
+    "from-file": { kind: "text", placeholder: "FILE", help: "read the value from this file" },
+    ...userFlags,
+  },
+  operands,
+  examples: [
+    "rimrock secret set db-password --principal marathon",
+    "rimrock secret set tls-key --from-file key.pem --role web",
+  ],
+  run: async (values, context) => {
+    const name = nameIn(
+      context,
+      "name one secret; its value comes from a prompt, standard input or --from-file",
+    );
+    const value = await readValue(context, name, values["from-file"]);
+    return await change(context, name, { value, allow: usersIn(values) });
+  },
+});
+
+async function readValue(context: CommandContext, name: string, file = "-"): Promise<Uint8Array> {
+  const prompt = `Value of ${name} (one line): `;
+  const value =
+    file === "-"
+      ? await readHidden(context, { prompt, bytesMax: SECRET_BYTES })
+      : await readFrom(file);
+  if (value.length === 0) fail("the value is empty; nothing was stored");
+  const text = Buffer.from(value).toString("latin1");
+  if (/^(?:\xef\xbb\xbf|\xff\xfe|\xfe\xff)/.test(text)) {
+    warn(
+      context,
+      "the value begins with a byte order mark, which is kept; save it as plain UTF-8 to use it in a variable",
+    );
+  } else if (text.indexOf("\n") === text.length - 1) {
+    warn(context, "the value ends with a line break, which is kept; printf %s adds none");
+  }
+  return value;
+}
+
+/** Reads one byte more than fits, because the file may be a pipe without an end. */
+async function readFrom(file: string): Promise<Uint8Array> {
+  const value = await buffer(createReadStream(file, { end: SECRET_BYTES })).catch((cause) =>
+    fail(`--from-file ${file} cannot be read (${errnoOf(cause)})`),
+  );
+  return value.length <= SECRET_BYTES ? value : fail(`${file} has more than ${SECRET_BYTES} bytes`);
+}
+
+function grantCommand(verb: "allow" | "deny", summary: string) {
+  return defineCommand({
+    name: `secret ${verb}`,
+    summary,
+    flags: userFlags,
+    operands,
+    examples: [`rimrock secret ${verb} db-password --role web --principal marathon`],
+    run: async (values, context) => {
+      const name = nameIn(context);
+      const users = usersIn(values) ?? failUsage("name a --role or a --principal");
+      return await change(context, name, { [verb]: users });
+    },
+  });
+}
+
+const list = defineList({
+  name: "secret list",
+  changedBy: ["audit"],
+  summary: "List the secrets and who may use them, without their values",
+  examples: ["rimrock secret list", "rimrock secret list --json"],
+  run: async (_values, context) =>
+    printListing(context, {
+      items: await secretsOf(context),
+      columns: {
+        NAME: ({ name }) => name,
+        VERSION: ({ version }) => String(version),
+        UPDATED: ({ updated = "-" }) => updated,
+        BY: ({ updated_by }) => updated_by ?? "-",
+        "USABLE BY": usersText,
+      },
+      empty: "there are no secrets: rimrock secret set NAME",
+    }),
+});
+
+const remove = defineCommand({
+  name: "secret remove",
+  summary: "Remove a secret; running tasks keep its value",
+  flags: yesFlag,
+  operands,
+  examples: ["rimrock secret remove db-password"],
+  run: async ({ yes }, context) => {
+    const name = nameIn(context);
+    if (!yes)
+      await confirmOrFail(context, `Remove ${name}? Tasks that need it will no longer start.`);
+    await context.operator.delete({ path: pathOf(name) });
+    return printDone(context, `${name} is removed`, { name });
+  },
+});
+
+const reseal = defineCommand({
+  name: "secret reseal",
+  summary: "Encrypt all secrets under the newest root secret, after a rotation",
+  examples: ["rimrock secret reseal"],
+  run: async (_values, context) => {
+    const { resealed, unopened = [] } = await resealSecrets(context.operator);
+    printDone(context, `resealed ${counted(resealed, "secret")}`, { resealed, unopened });
+    return unopened.length === 0
+      ? 0
+      : fail(`no valid root secret opens these; set them again: ${unopened.join(", ")}`);
+  },
+});
+
+export function resealSecrets(operator: Operator): Promise<Resealed> {
+  return operator.post({
+    path: "/secrets/reseal",
+    name: "rimrock.operator.Secrets",
+    message: {},
+    answer: "rimrock.operator.Resealed",
+  });
+}
+
+export const secretCommands = [
+  set,
+  list,
+  grantCommand("allow", "Let the tasks of a role or a principal use a secret"),
+  grantCommand("deny", "Take back what secret allow has granted"),
+  remove,
+  reseal,
+];
+
+/** A bad name is not quoted: it may be NAME=VALUE. */
+function nameIn(context: CommandContext, usage = "name one secret"): string {
+  const name = oneOperand(context, usage);
+  return SECRET_NAME.test(name) ? name : failUsage(SECRET_NAME_RULE);
+}
+
+function usersIn({
+  role,
+  principal,
+}: FlagValues<typeof userFlags>): rimrock.SecretUsers | undefined {
+  return role.length + principal.length === 0 ? undefined : { roles: role, principals: principal };
+}
+
+function pathOf(name: string): string {
+  return `/secrets/${encodeURIComponent(name)}`;
+}
+
+/** Prints who may use the secret afterwards. */
+async function change(
+  context: CommandContext,
+  name: string,
+  message: rimrock.PutSecret,
+): Promise<number> {
+  await context.operator.put({ path: pathOf(name), name: "rimrock.operator.PutSecret", message });
+  const secret =
+    (await secretsOf(context)).find((each) => each.name === name) ??
+    fail(`${name} was removed meanwhile`);
+  return printDone(
+    context,
+    `${name}: version ${secret.version}, usable by ${usersText(secret)}`,
+    secret,
+  );
+}
+
+async function secretsOf({ operator }: CommandContext) {
+  const { secrets = [] } = await operator.get({
+    path: "/secrets",
+    answer: "rimrock.operator.Secrets",
+  });
+  return secrets.map(({ name, version, updated, updated_by = null, users }) => {
+    const { roles = [], principals = [] } = users;
+    return { name, version, updated: timeOf(updated), updated_by, roles, principals };
+  });
+}
+
+function usersText({ roles = [], principals = [] }: rimrock.SecretUsers): string {
+  return [
+    "operators",
+    ...roles.map((role) => `role ${role}`),
+    ...principals.map((name) => `principal ${name}`),
+  ].join(", ");
+}

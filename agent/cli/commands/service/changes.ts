@@ -1,0 +1,160 @@
+/** The commands that change definitions. Each prints its plan, and begins a deployment. */
+
+import type {
+  Changed,
+  ChangeParameters,
+  Plan,
+} from "../../../../worker/protocol/services/answers.ts";
+import { canAsk, confirmOrFail, yesFlag } from "../../toolkit/change.ts";
+import {
+  type CommandContext,
+  defineCommand,
+  type Flags,
+  type FlagValues,
+  fail,
+  failUsage,
+  someOperands,
+} from "../../toolkit/command.ts";
+import { readDefinitions } from "../../toolkit/definition-file.ts";
+import { lastOf } from "../../toolkit/names.ts";
+import { printJson } from "../../toolkit/print.ts";
+import { serviceIn, serviceOperand } from "./operands.ts";
+import { printPlan } from "./plan-text.ts";
+import { conclude, WAIT_HELP, waitFlags } from "./wait.ts";
+
+export const changeFlags = {
+  plan: {
+    kind: "switch",
+    help: "only show what would happen; exits with 1 if it would be refused",
+  },
+  force: { kind: "switch", help: "supersede a deployment that is under way" },
+  ...waitFlags,
+} as const satisfies Flags;
+
+export const anywayFlag = {
+  anyway: { kind: "switch", help: "go ahead even if the present agents cannot hold it" },
+} as const satisfies Flags;
+
+/** Only the commands that can delete have `yes`. */
+type Values = FlagValues<typeof changeFlags> & { anyway?: boolean; yes?: boolean };
+
+export async function change(
+  context: CommandContext,
+  values: Values,
+  send: (parameters: ChangeParameters) => Promise<Changed>,
+): Promise<number> {
+  const { plan, force, anyway, yes = true } = values;
+  if (plan && (values.wait || values.timeout)) failUsage("--plan starts nothing to wait for");
+  if (!plan && !yes && canAsk(context))
+    await confirmDeletion(context, await send({ plan: true }), values);
+  const changed = await send({ plan, force, anyway });
+  if (!context.json) printPlan(context.terminal, changed.plan);
+  if (!plan) return await conclude(context, changed, values);
+  if (context.json) printJson(context, changed);
+  return judgePlan(changed.plan, values);
+}
+
+function judgePlan({ services, locked_by }: Plan, { force, anyway }: Values): number {
+  const unfit = services.find(({ misfit }) => misfit?.impossible);
+  if (unfit && !anyway)
+    fail(`this would be refused, since ${unfit.id} cannot fit; --anyway lets it wait`);
+  if (!force && locked_by.length > 0)
+    fail(`this would be refused while deployment ${locked_by[0]} runs; --force supersedes that`);
+  return 0;
+}
+
+async function confirmDeletion(
+  context: CommandContext,
+  { plan }: Changed,
+  values: Values,
+): Promise<void> {
+  const deleted = plan.services.filter(({ action }) => action === "delete");
+  if (deleted.length === 0) return;
+  judgePlan(plan, values);
+  const ids = deleted.map(({ id }) => id);
+  const data = deleted.some((service) => service.destroys_data) ? " and persistent volumes" : "";
+  await confirmOrFail(context, `Delete ${lastOf(ids, 10)} for good, with all versions${data}?`);
+}
+
+export const deploy = defineCommand({
+  name: "service deploy",
+  summary: "Create or update services from files",
+  description: `A file holds a Marathon app, pod or group, or a list of them: as JSON, as YAML, or as the
+default export of a TypeScript or JavaScript module, which is run. - reads standard input.
+A definition replaces the stored one, and a group loses the apps that it no longer lists.
+
+${WAIT_HELP}`,
+  flags: { ...changeFlags, ...anywayFlag, ...yesFlag },
+  operands: { kind: "words", placeholder: "FILE..." },
+  examples: [
+    "rimrock service deploy web.json --plan",
+    "rimrock service deploy db.yaml web.ts --wait",
+  ],
+  run: async (values, context) => {
+    const text = await readDefinitions(
+      context,
+      someOperands(context, "file, or - for standard input"),
+    );
+    return await change(context, values, (how) => context.operator.services.deploy(text, how));
+  },
+});
+
+export const scale = defineCommand({
+  name: "service scale",
+  summary: "Set the number of a service's instances",
+  description: "0 suspends the service. Instances that stop keep their persistent volumes.",
+  flags: { ...changeFlags, ...anywayFlag },
+  operands: { kind: "words", placeholder: "SERVICE COUNT" },
+  examples: ["rimrock service scale web 5 --wait"],
+  run: (values, context) => {
+    const [, id = "", count] =
+      /^([^\s=]+)[ =](\d+)$/.exec(context.operands.words.join(" ")) ??
+      failUsage("name a service and a whole number, like: rimrock service scale web 5");
+    return change(context, values, (how) =>
+      context.operator.services.scale(id, Number(count), how),
+    );
+  },
+});
+
+export const restart = defineCommand({
+  name: "service restart",
+  summary: "Replace all instances of a service, as an update would",
+  description: "This also resumes a service that has stopped after crashing.",
+  flags: { ...changeFlags, ...anywayFlag },
+  operands: serviceOperand,
+  examples: ["rimrock service restart web --wait"],
+  run: (values, context) =>
+    change(context, values, (how) => context.operator.services.restart(serviceIn(context), how)),
+});
+
+export const rollback = defineCommand({
+  name: "service rollback",
+  summary: "Deploy an earlier definition of a service",
+  description: `By default that is the definition before the last change, with today's number of instances.
+It skips definitions that were taken back. To take back a deployment that is still under
+way, use "rimrock service cancel".`,
+  flags: {
+    to: { kind: "text", placeholder: "VERSION", help: "this version, as service show lists it" },
+    ...changeFlags,
+    ...anywayFlag,
+  },
+  operands: serviceOperand,
+  examples: [
+    "rimrock service rollback web --plan",
+    "rimrock service rollback web --to 2026-01-31T10:11:12.345Z",
+  ],
+  run: (values, context) =>
+    change(context, values, (how) =>
+      context.operator.services.rollback(serviceIn(context), { ...how, version: values.to }),
+    ),
+});
+
+export const remove = defineCommand({
+  name: "service delete",
+  summary: "Delete a service or a group, with its versions and volumes",
+  flags: { ...changeFlags, ...yesFlag },
+  operands: serviceOperand,
+  examples: ["rimrock service delete web", "rimrock service delete /shop --plan"],
+  run: (values, context) =>
+    change(context, values, (how) => context.operator.services.delete(serviceIn(context), how)),
+});

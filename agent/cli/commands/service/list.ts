@@ -1,0 +1,113 @@
+import {
+  type ListedService,
+  type ServiceInstance,
+  serviceStates,
+} from "../../../../worker/protocol/services/answers.ts";
+import { instanceName } from "../../../../worker/protocol/services/instance-name.ts";
+import { type CommandContext, failUsage } from "../../toolkit/command.ts";
+import { defineList } from "../../toolkit/list/list-command.ts";
+import { type Columns, printListing } from "../../toolkit/list/listing.ts";
+import { allPages } from "../../toolkit/list/pages.ts";
+import { warn } from "../../toolkit/print.ts";
+import { serviceIn, serviceOperand } from "./operands.ts";
+
+const filters = {
+  state: { kind: "texts", placeholder: "STATE", help: "only in this state" },
+  group: { kind: "text", placeholder: "GROUP", help: "only those below this group" },
+  text: { kind: "text", placeholder: "WORDS", help: "only with these words in the id" },
+  role: { kind: "text", placeholder: "ROLE", help: "only of this role and those below it" },
+  label: { kind: "texts", placeholder: "KEY[=VALUE]", help: "only with this label" },
+} as const;
+
+export const list = defineList({
+  name: "service list",
+  changedBy: ["service", "task"],
+  summary: "List the services, and why any of them is not running in full",
+  description: `The states are: ${serviceStates.join(", ")}.`,
+  flags: filters,
+  examples: ["rimrock service list", "rimrock service list --group /shop --state waiting,failing"],
+  run: async ({ state, group, text, role, label }, context) => {
+    const filter = { state, group, text, role, label };
+    const given = Object.values(filter).flatMap((value) => value ?? []);
+    // A script with an unset variable would otherwise act on every service.
+    if (given.includes("")) failUsage("a filter is empty");
+    const items = await allPages<"services", ListedService>("services", async (page) => {
+      const found = await context.operator.services.list({ ...filter, ...page });
+      if (found.strays && !found.next)
+        warn(context, "some tasks or volumes belong to no instance: rimrock service strays");
+      return found;
+    });
+    return printListing(context, {
+      items,
+      columns: {
+        ID: ({ id }) => id,
+        STATE: (service) => service.state,
+        READY: ({ counts }) => `${counts.ready}/${counts.wanted}`,
+        CPUS: ({ resources }) => String(resources.cpus),
+        MEM: ({ resources }) => String(resources.mem),
+        CHANGED: ({ version }) => version,
+        WHY: ({ why = "" }) => why,
+      },
+      wide: {
+        KIND: ({ kind }) => kind,
+        ROLE: (service) => service.role,
+        DEPLOYMENT: ({ deployment = "-" }) => deployment,
+      },
+      empty:
+        given.length > 0
+          ? "no service matches"
+          : "there are no services: rimrock service deploy FILE",
+    });
+  },
+});
+
+export const instanceColumns: Columns<ServiceInstance> = {
+  NAME: instanceName,
+  STATE: ({ state, outdated }) => (outdated ? `${state} (outdated)` : state),
+  HOST: ({ hostname = "-" }) => hostname,
+  PORTS: ({ ports }) => ports.join(",") || "-",
+  SINCE: ({ since }) => since,
+  WHY: ({ why = "" }) => why,
+};
+
+export const instances = defineList({
+  name: "service instances",
+  changedBy: ["service", "task"],
+  summary: "List all instances of a service",
+  operands: serviceOperand,
+  examples: ["rimrock service instances web -o wide"],
+  run: async (_values, context) =>
+    printListing(context, {
+      items: await allInstances(context, serviceIn(context)),
+      columns: instanceColumns,
+      wide: { VERSION: ({ version }) => version, ID: ({ id }) => id },
+      empty: "it has no instances",
+    }),
+});
+
+export const strays = defineList({
+  name: "service strays",
+  changedBy: ["service"],
+  summary: "List tasks and volumes that belong to no instance, as after a restore",
+  description: "They stay until you remove them: rimrock service kill SERVICE ID --wipe.",
+  examples: ["rimrock service strays"],
+  run: async (_values, context) =>
+    printListing(context, {
+      items: (await context.operator.services.strays()).strays,
+      columns: {
+        SERVICE: ({ service }) => service,
+        ID: ({ id }) => id,
+        KIND: ({ kind }) => kind,
+        AGENT: ({ agent_id }) => agent_id,
+        SINCE: ({ since }) => since,
+      },
+      empty: "there are no strays",
+    }),
+});
+
+export function allInstances(
+  { operator }: CommandContext,
+  id: string,
+): Promise<readonly ServiceInstance[]> {
+  return allPages("instances", (page) => operator.services.instances(id, page));
+}

@@ -1,0 +1,115 @@
+import type { ServiceInstance } from "../../../../worker/protocol/services/answers.ts";
+import { instanceName, isNamed } from "../../../../worker/protocol/services/instance-name.ts";
+import { SchedulerError } from "../../../../worker/sdk/error.ts";
+import { type CommandContext, defineCommand, fail, failUsage } from "../../toolkit/command.ts";
+import { changes } from "../../toolkit/list/changes.ts";
+import { untilInterrupted } from "../../toolkit/log-view.ts";
+import { printable, warn } from "../../toolkit/print.ts";
+import { lookUpTask } from "../../toolkit/task-lookup.ts";
+import { type LogChoice, logChoice, logFlags, showLogs } from "../logs.ts";
+import { allInstances } from "./list.ts";
+
+/** Each task that is followed costs a request a second. */
+const TASKS_MAX = 20;
+
+/** Task id → the prefix of its lines. */
+type Tasks = readonly (readonly [string, string])[];
+
+export const logs = defineCommand({
+  name: "service logs",
+  summary: "Show the output of a service's instances",
+  description: `Each line begins with its instance's name. If no instance runs, shows both streams of the
+last failure. With -f it also follows the instances that start later, until Ctrl-C.`,
+  flags: {
+    ...logFlags,
+    follow: { ...logFlags.follow, help: "follow the output" },
+    failed: { kind: "switch", help: "show the task that failed last" },
+  },
+  operands: { kind: "words", placeholder: "SERVICE [INSTANCE...]" },
+  examples: ["rimrock service logs web -f --tail 10", "rimrock service logs db 0 --stderr"],
+  run: async (values, context) => {
+    const [id, ...names] = context.operands.words;
+    if (!id) failUsage("name a service; rimrock service list shows them");
+    const choice = logChoice(values);
+    const instances = await allInstances(context, id);
+    const unknown = names.find((name) => !instances.some((instance) => isNamed(instance, name)));
+    if (unknown !== undefined)
+      fail(`${id} has no instance "${unknown}": rimrock service show ${id}`);
+    const tasks = tasksOf(instances, names);
+    return await untilInterrupted(context, async (signal) => {
+      if (values.failed || (tasks.length === 0 && !values.follow))
+        return await showFailure(context, id, { ...choice, signal, failed: values.failed });
+      if (tasks.length > TASKS_MAX)
+        warn(
+          context,
+          `showing ${TASKS_MAX} of ${tasks.length} tasks; name instances to see others`,
+        );
+      const current = async () => tasksOf(await allInstances(context, id), names);
+      if (values.follow) return await followAll(context, current, { ...choice, signal });
+      let code = 0;
+      for (const [taskId, prefix] of tasks.slice(0, TASKS_MAX)) {
+        const task = await lookUpTask(context, taskId);
+        code |= await showLogs(context, { ...choice, task, prefix }, signal);
+      }
+      return code;
+    });
+  },
+});
+
+type Choice = LogChoice & { readonly signal: AbortSignal };
+
+function tasksOf(instances: readonly ServiceInstance[], names: readonly string[]): Tasks {
+  return instances
+    .filter((instance) => names.length === 0 || names.some((name) => isNamed(instance, name)))
+    .flatMap((instance) =>
+      instance.tasks
+        .filter(({ state }) => state !== "TASK_STAGING")
+        .map(
+          ({ id, container }) =>
+            [id, instanceName(instance) + (container ? `/${container}` : "")] as const,
+        ),
+    );
+}
+
+async function showFailure(
+  context: CommandContext,
+  id: string,
+  choice: Choice & { readonly failed: boolean },
+): Promise<number> {
+  const { last_failure: failure, why = "" } = await context.operator.services.get(id);
+  if (failure === undefined)
+    fail(`no task of ${id} ${choice.failed ? "" : "runs or "}has failed. ${why}`.trim());
+  warn(context, printable(`this task failed at ${failure.at}: ${failure.message}`));
+  const task = await lookUpTask(context, failure.task_id);
+  return await showLogs(context, { ...choice, task, streams: ["stdout", "stderr"] }, choice.signal);
+}
+
+async function followAll(
+  context: CommandContext,
+  current: () => Promise<Tasks>,
+  { signal, ...choice }: Choice,
+): Promise<number> {
+  const seen = new Set<string>();
+  // Tasks that start later are shown from their first line.
+  let first: ReadonlyMap<string, string> | undefined;
+  for await (const _ of changes(context.operator, ["service", "task"], signal)) {
+    try {
+      const tasks = await current();
+      first ??= new Map(tasks);
+      const fresh = tasks.filter(([taskId]) => !seen.has(taskId));
+      const room = Math.max(0, TASKS_MAX - (tasks.length - fresh.length));
+      for (const [taskId, prefix] of fresh.slice(0, room)) {
+        const task = await lookUpTask(context, taskId);
+        seen.add(taskId);
+        const tail = first.has(taskId) ? choice.tail : undefined;
+        // A task whose agent or master did not answer is tried again in the next round.
+        void showLogs(context, { ...choice, tail, task, prefix }, signal).then(
+          (code) => code === 0 || seen.delete(taskId),
+        );
+      }
+    } catch (error) {
+      if (!SchedulerError.is(error) || !error.retryable) throw error;
+    }
+  }
+  return 0;
+}

@@ -1,0 +1,8 @@
+import { type CommandContext, failUsage, oneOperand } from "../../toolkit/command.ts";
+
+export const serviceOperand = { kind: "words", placeholder: "SERVICE" } as const;
+
+export function serviceIn(context: CommandContext): string {
+  const usage = "name one service; rimrock service list shows them";
+  return oneOperand(context, usage) || failUsage(usage);
+}

@@ -1,0 +1,31 @@
+/** Prints what a change does to each service. */
+
+import type { Plan, PlannedService } from "../../../../worker/protocol/services/answers.ts";
+import { fieldText, MARKS } from "../../toolkit/change-text.ts";
+import type { Terminal } from "../../toolkit/command.ts";
+import { counted, paint, printable } from "../../toolkit/print.ts";
+
+const UNCHANGED_SHOWN = 10;
+
+export function printPlan(terminal: Terminal, { services, unchecked }: Plan): void {
+  const changed = services.filter(({ action }) => action !== "none");
+  const unchanged = services.length - changed.length;
+  const shown = unchanged > UNCHANGED_SHOWN ? changed : services;
+  const lines = shown.flatMap((service) => serviceLines(terminal, service));
+  if (shown === changed) lines.push(`= ${counted(unchanged, "service")} stay as they are.`);
+  if (unchecked !== undefined) lines.push(printable(unchecked));
+  terminal.out(`${lines.join("\n") || "No service changes."}\n`);
+}
+
+function serviceLines(terminal: Terminal, service: PlannedService): readonly string[] {
+  const { id, action, summary, fields, misfit } = service;
+  const lines = fields.map((field) => printable(fieldText(field)));
+  if (misfit !== undefined) {
+    const verdict = misfit.impossible
+      ? paint(terminal, "red", "cannot fit:")
+      : paint(terminal, "yellow", "may have to wait:");
+    lines.push(`${verdict} ${printable(misfit.why)}`);
+  }
+  const head = `${paint(terminal, ...MARKS[action])} ${id}  ${summary}`;
+  return [head, ...lines.map((line) => `    ${line}`)];
+}

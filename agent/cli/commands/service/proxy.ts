@@ -1,0 +1,119 @@
+/** `rimrock service proxy`: a load balancer's configuration, once or kept current. */
+
+import { isIP } from "node:net";
+import { setTimeout as pause } from "node:timers/promises";
+import type { ServiceEndpoints } from "../../../../worker/protocol/services/endpoints.ts";
+import {
+  type CommandContext,
+  defineCommand,
+  type FlagValues,
+  failUsage,
+  orFail,
+} from "../../toolkit/command.ts";
+import { printable, warn } from "../../toolkit/print.ts";
+import { namedEndpoints, servicesOperand, watchNamedEndpoints } from "./endpoints.ts";
+import { caddy } from "./proxy/caddy.ts";
+import { FileKeeper, install, type ProxyFile } from "./proxy/file.ts";
+import { haproxy } from "./proxy/haproxy.ts";
+import { nginx } from "./proxy/nginx.ts";
+import { proxyConfiguration } from "./proxy/routes.ts";
+
+const flags = {
+  haproxy: { kind: "switch", help: "for HAProxy: HTTP and TCP" },
+  nginx: { kind: "switch", help: "for nginx: HTTP" },
+  caddy: { kind: "switch", help: "for Caddy: HTTP" },
+  file: { kind: "text", placeholder: "PATH", help: "replace this file instead of printing" },
+  reload: { kind: "text", placeholder: "COMMAND", help: "run this after each write of the file" },
+  watch: { kind: "switch", short: "w", help: "keep the file current until Ctrl-C" },
+  bind: { kind: "text", placeholder: "IP", fallback: "0.0.0.0", help: "where the proxy listens" },
+  ports: {
+    kind: "text",
+    placeholder: "FROM-TO",
+    fallback: "1024-65535",
+    help: "the ports that services may claim",
+  },
+  "http-port": {
+    kind: "integer",
+    placeholder: "N",
+    minimum: 1,
+    maximum: 65_535,
+    fallback: 80,
+    help: "the port of virtual hosts",
+  },
+  group: { kind: "text", placeholder: "NAME", help: "only services with this HAPROXY_GROUP label" },
+  fragment: { kind: "switch", help: "omit global settings, to be included in your own file" },
+} as const;
+
+export const serviceProxy = defineCommand({
+  name: "service proxy",
+  summary: "Write the configuration of HAProxy, nginx or Caddy for services",
+  description: `The proxy serves each service on its service ports, and under the host names in its
+label HAPROXY_0_VHOST. Without operands it serves all services. The file stays as it is
+while the control plane is away, and gets its former content back if a reload fails.`,
+  flags,
+  operands: servicesOperand,
+  examples: [
+    "rimrock service proxy --haproxy",
+    "rimrock service proxy --nginx --watch --file nginx.conf --reload ./reload.sh",
+  ],
+  run: async (values, context) => {
+    const { file: path, reload, watch } = values;
+    if (!path && (watch || reload !== undefined)) failUsage("--watch and --reload need --file");
+    const render = renderer(values, context);
+    if (!path) context.terminal.out(render(await namedEndpoints(context)));
+    else if (watch) await keepCurrent(context, { path, reload }, render);
+    else orFail(await install({ path, reload }, render(await namedEndpoints(context))));
+    return 0;
+  },
+});
+
+type Render = (services: readonly ServiceEndpoints[]) => string;
+
+/** Warns once of each thing that it leaves out. */
+function renderer(values: FlagValues<typeof flags>, context: CommandContext): Render {
+  const { bind, group } = values;
+  const [program, second] = [
+    values.haproxy && haproxy,
+    values.nginx && nginx,
+    values.caddy && caddy,
+  ].filter((each) => each !== false);
+  if (!program || second) return failUsage("choose one of --haproxy, --nginx and --caddy");
+  if (isIP(bind) === 0) failUsage("--bind takes an IP address, like 127.0.0.1");
+  const [, from = 0, to = 0] = /^(\d+)-(\d+)$/.exec(values.ports)?.map(Number) ?? [];
+  if (from < 1 || to < from || to > 65_535) failUsage("--ports takes a range, like 10000-19999");
+  const options = {
+    bind,
+    group,
+    ports: { from, to },
+    httpPort: values["http-port"],
+    isFragment: values.fragment,
+  };
+  let known = new Set<string>();
+  return (services) => {
+    const { text, problems } = proxyConfiguration(program, services, options);
+    for (const problem of problems)
+      if (!known.has(problem)) warn(context, `left out: ${printable(problem)}`);
+    known = new Set(problems);
+    return text;
+  };
+}
+
+async function keepCurrent(
+  context: CommandContext,
+  file: ProxyFile,
+  render: Render,
+): Promise<void> {
+  const keeper = new FileKeeper({
+    install: (text) => install(file, text),
+    pause,
+    report: (outcome) => {
+      if (outcome.ok) context.terminal.out(`${new Date().toISOString()} wrote ${file.path}\n`);
+      else warn(context, `${outcome.error}; trying again`);
+    },
+  });
+  try {
+    await watchNamedEndpoints(context, (services) => void keeper.want(render(services)));
+  } finally {
+    await keeper.want(undefined);
+  }
+}

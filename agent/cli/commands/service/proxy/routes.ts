@@ -1,0 +1,121 @@
+/**
+ * Decides what a proxy serves. Every text that reaches a configuration is checked here, and a
+ * service's mistake costs only that service its route.
+ */
+
+import { isIP } from "node:net";
+import {
+  addressText,
+  type ServiceEndpoints,
+} from "../../../../../worker/protocol/services/endpoints.ts";
+import { cutText } from "../../../../../worker/std/cut-text.ts";
+
+const VIRTUAL_HOST = /^(?=.{1,253}$)[a-z\d][a-z\d-]*(?:\.[a-z\d][a-z\d-]*)*$/;
+const PLAIN_ID = /^\/[a-z\d][a-z\d./-]{0,200}$/;
+
+export interface ProxyOptions {
+  /** An IP address. */
+  readonly bind: string;
+  /** Where virtual hosts are served. */
+  readonly httpPort: number;
+  /** The ports that services may claim. */
+  readonly ports: { readonly from: number; readonly to: number };
+  readonly group?: string | undefined;
+  /** Omits the global settings. */
+  readonly isFragment: boolean;
+}
+
+export interface ProxyProgram {
+  readonly passesTcp: boolean;
+  lines(routes: readonly Route[], options: ProxyOptions): readonly string[];
+}
+
+/** One port of a service. */
+export interface Route {
+  readonly name: string;
+  readonly mode: "http" | "tcp";
+  readonly port: number | undefined;
+  readonly hosts: readonly string[];
+  /** Like `10.0.0.1:31000`, sorted. */
+  readonly servers: readonly string[];
+}
+
+interface Routing extends ProxyOptions, Pick<ProxyProgram, "passesTcp"> {
+  /** By port or virtual host: the service that has it. */
+  readonly owners: Map<number | string, string>;
+  readonly problems: string[];
+}
+
+/** `services`: oldest first. `problems` are sentences that may hold users' text. */
+export function proxyConfiguration(
+  program: ProxyProgram,
+  services: readonly ServiceEndpoints[],
+  options: ProxyOptions,
+): { readonly text: string; readonly problems: readonly string[] } {
+  const owners = new Map([[options.httpPort, "the virtual hosts"]]);
+  const routing: Routing = { ...options, passesTcp: program.passesTcp, owners, problems: [] };
+  const routes = services.flatMap((service) =>
+    service.ports.flatMap((_, index) => routeOf(service, index, routing) ?? []),
+  );
+  const lines = ["# Written by rimrock service proxy.", ...program.lines(routes, options), ""];
+  return { text: lines.join("\n"), problems: routing.problems };
+}
+
+function routeOf(service: ServiceEndpoints, index: number, routing: Routing): Route | undefined {
+  const { id, labels } = service;
+  const { protocols = [], servicePort, isHttp } = service.ports[index] ?? {};
+  const label = (name: string) => labels[`HAPROXY_${index}_${name}`];
+  const groups = listOf(label("GROUP") ?? labels.HAPROXY_GROUP);
+  if (!protocols.includes("tcp") || (routing.group && !groups.includes(routing.group)))
+    return undefined;
+  const omit = (why: string): undefined =>
+    void routing.problems.push(`${id}, port ${index}: ${why}`);
+  const claim = (what: number | string): boolean => {
+    const owner = routing.owners.get(what);
+    if (owner === undefined) routing.owners.set(what, id);
+    else omit(`${what} already belongs to ${owner}`);
+    return owner === undefined;
+  };
+  const names = listOf(label("VHOST")?.toLowerCase());
+  const mode = label("MODE") ?? (isHttp || names.length > 0 || !routing.passesTcp ? "http" : "tcp");
+  if (mode !== "http" && mode !== "tcp")
+    return omit(`the mode ${quoted(mode)} is neither http nor tcp`);
+  if (mode === "tcp" && !routing.passesTcp) return omit("the mode tcp needs --haproxy");
+  const hosts = names.filter((name) => {
+    if (mode === "tcp") return omit("a virtual host needs the mode http");
+    return VIRTUAL_HOST.test(name) ? claim(name) : omit(`${quoted(name)} is not a host name`);
+  });
+  const asked = label("PORT") ?? servicePort?.toString();
+  const { from, to } = routing.ports;
+  const isAllowed = /^\d+$/.test(asked ?? "") && Number(asked) >= from && Number(asked) <= to;
+  if (asked !== undefined && !isAllowed) omit(`${quoted(asked)} is outside --ports ${from}-${to}`);
+  if (asked === undefined && names.length === 0) omit(`it needs the label HAPROXY_${index}_PORT`);
+  const port = isAllowed && claim(Number(asked)) ? Number(asked) : undefined;
+  if (port === undefined && hosts.length === 0) return undefined;
+  const name = PLAIN_ID.test(id) ? id.slice(1).replaceAll("/", "_") : `service__${service.number}`;
+  return { name: `${name}_${index}`, mode, port, hosts, servers: serversOf(service, index, omit) };
+}
+
+/** An agent reports its own address, so that is checked too. */
+function serversOf(
+  { instances }: ServiceEndpoints,
+  index: number,
+  omit: (why: string) => undefined,
+): readonly string[] {
+  const addresses = instances
+    .flatMap((instance) => instance.addresses[index] ?? [])
+    .filter((address) => {
+      const { ip, port } = address;
+      const isValid = isIP(ip) !== 0 && !ip.includes("%") && port >= 1 && port <= 65_535;
+      return isValid || omit(`${quoted(addressText(address))} is not an address`);
+    });
+  return [...new Set(addresses.map(addressText))].sort();
+}
+
+function listOf(text = ""): readonly string[] {
+  return [...new Set(text.split(",").map((word) => word.trim()))].filter((word) => word !== "");
+}
+
+function quoted(text: string): string {
+  return JSON.stringify(cutText(text, 80));
+}

@@ -1,0 +1,106 @@
+import type { Deployment, Service } from "../../../../worker/protocol/services/answers.ts";
+import { isPod, type RunSpec } from "../../../../worker/protocol/services/run-spec.ts";
+import { formatAmounts } from "../../../../worker/std/readable.ts";
+import { defineCommand } from "../../toolkit/command.ts";
+import {
+  applicable,
+  counted,
+  firstRows,
+  type Next,
+  printJson,
+  printPage,
+} from "../../toolkit/print.ts";
+import { instanceColumns } from "./list.ts";
+import { serviceIn, serviceOperand } from "./operands.ts";
+
+export const show = defineCommand({
+  name: "service show",
+  summary: "Show a service: its instances, what it waits for, and its history",
+  flags: {
+    definition: { kind: "switch", help: "print only the definition, which can be deployed again" },
+    at: { kind: "text", placeholder: "VERSION", help: "print the definition of this version" },
+    history: {
+      kind: "integer",
+      placeholder: "N",
+      help: "how many versions and deployments to list",
+      minimum: 1,
+      maximum: 1_000,
+      fallback: 5,
+    },
+  },
+  operands: serviceOperand,
+  examples: ["rimrock service show web", "rimrock service show web --definition"],
+  run: async ({ definition, at, history: limit }, context) => {
+    const { services } = context.operator;
+    const id = serviceIn(context);
+    if (definition || at !== undefined)
+      return printJson(context, await services.definition(id, { version: at }));
+    const [service, { versions }, { deployments }] = await Promise.all([
+      services.get(id),
+      services.versions(id, { limit }),
+      services.history(id, { limit }),
+    ]);
+    const cells = Object.values(instanceColumns);
+    const instances = service.instances.map((it) =>
+      it.why === service.why ? { ...it, why: undefined } : it,
+    );
+    const tables = Object.entries({
+      instances: firstRows(instances.map((instance) => cells.map((cell) => cell(instance)))),
+      obstacles: service.obstacles.map(({ agents, reason, hostnames }) => [
+        counted(agents, "agent"),
+        reason,
+        hostnames.join(", "),
+      ]),
+      deployments: deployments.map((deployment) => deploymentRow(deployment, service.id)),
+      versions: versions.map(({ version, author = "", changed }) => [
+        version,
+        author,
+        changed.join(", "),
+      ]),
+    }).map(([title, rows]) => ({ title, rows }));
+    const title = `${service.kind} ${service.id} is ${service.state}`;
+    const json = { ...service, versions, deployments };
+    return printPage(
+      { title, facts: factsOf(service), tables, next: nextSteps(service), json },
+      context,
+    );
+  },
+});
+
+function factsOf(service: Service): Record<string, string | undefined> {
+  const { why, counts, resources, role, labels, last_failure: failure } = service;
+  return {
+    why,
+    ready: `${counts.ready} of ${counts.wanted}`,
+    runs: programOf(service.definition),
+    each: formatAmounts(Object.fromEntries(Object.entries(resources).filter(([, it]) => it > 0))),
+    role,
+    labels: Object.entries(labels)
+      .map((pair) => pair.join("="))
+      .join(" "),
+    "last failure":
+      failure && `${failure.at} on ${failure.hostname}: ${failure.message || failure.state}`,
+  };
+}
+
+function programOf(spec: RunSpec): string {
+  if (isPod(spec)) return spec.containers.map(({ name }) => name).join(", ");
+  return [spec.container?.docker?.image, spec.cmd, ...spec.args].filter(Boolean).join(" ");
+}
+
+function deploymentRow(deployment: Deployment, serviceId: string): readonly string[] {
+  const { started, services, state, rolls_back, why = "" } = deployment;
+  const action = services.find(({ id }) => id === serviceId)?.action ?? "";
+  return [started, rolls_back ? "roll back" : action, state, state === "running" ? "" : why];
+}
+
+function nextSteps({ id, state, deployment, last_failure, instances }: Service): readonly Next[] {
+  return applicable([
+    [state === "paused", `service promote ${id}`, "go on beyond the canaries"],
+    [deployment, `service cancel ${id}`, "take the deployment back"],
+    [state === "stopped", `service restart ${id}`, "try again"],
+    [last_failure, `service logs ${id} --failed`, "the output of the last failure"],
+    [instances.length > 0, `service logs ${id} -f`, "follow the output"],
+    [instances.length > 0, `service instances ${id} -w`, "watch all instances"],
+  ]);
+}

@@ -1,0 +1,142 @@
+/** `--wait`: follows a deployment, and the roll-back after it. Progress goes to stderr. */
+
+import type { Deployment, InstanceCounts } from "../../../../worker/protocol/services/answers.ts";
+import { formatSpan } from "../../../../worker/std/readable.ts";
+import {
+  type CommandContext,
+  EXIT_FAILED,
+  type Flags,
+  type FlagValues,
+} from "../../toolkit/command.ts";
+import { EXIT_TIMEOUT } from "../../toolkit/exit-code.ts";
+import { untilInterrupted } from "../../toolkit/log-view.ts";
+import { counted, printable, printJson, warn } from "../../toolkit/print.ts";
+
+const EXIT_PAUSED = 3;
+/** The stream lacks the master's reasons, so they are asked for this long after a change. */
+const STALL_MS = 3_000;
+
+export const timeoutFlag = {
+  timeout: {
+    kind: "duration",
+    placeholder: "TIME",
+    help: "wait, for at most this long; the deployment goes on",
+    minimum: 1,
+    // The longest delay of a timer.
+    maximum: 24 * 86_400_000,
+  },
+} as const satisfies Flags;
+
+export const waitFlags = {
+  wait: { kind: "switch", help: "show the progress until the deployment ends" },
+  ...timeoutFlag,
+} as const satisfies Flags;
+
+export const WAIT_HELP = `Waiting exits with 0 if the deployment succeeds, 1 if it does not, ${EXIT_PAUSED} when canaries wait
+for promote, and ${EXIT_TIMEOUT} after --timeout. Ctrl-C ends only the waiting.`;
+
+/** Ends a command that may have begun a deployment. With --json, prints the answer. */
+export async function conclude(
+  context: CommandContext,
+  answer: { readonly deployment?: Deployment | undefined },
+  { wait, timeout }: FlagValues<typeof waitFlags>,
+): Promise<number> {
+  const { deployment } = answer;
+  if (deployment === undefined || (!wait && timeout === undefined)) {
+    if (context.json) return printJson(context, answer);
+    if (deployment && !deployment.ended) context.terminal.out(`${verdictOf(deployment)}\n`);
+    return 0;
+  }
+  return await untilInterrupted(context, async (interrupt) => {
+    const limit = new AbortController();
+    const timer = timeout && setTimeout(() => limit.abort(), timeout);
+    const signal = AbortSignal.any([interrupt, limit.signal]);
+    try {
+      const last = await follow(context, deployment, signal);
+      const back = last.rolled_back_by;
+      const roll_back = back && (await follow(context, { id: back }, signal));
+      if (context.json) printJson(context, { ...answer, deployment: last, roll_back });
+      return exitCodeOf(last);
+    } finally {
+      clearTimeout(timer);
+    }
+  });
+}
+
+function exitCodeOf({ state }: Partial<Deployment>): number {
+  if (state === "succeeded") return 0;
+  if (state === "paused") return EXIT_PAUSED;
+  return state === "running" ? EXIT_TIMEOUT : EXIT_FAILED;
+}
+
+type Known = Pick<Deployment, "id"> & Partial<Deployment>;
+
+/** Returns the last that was heard of it. */
+async function follow(context: CommandContext, first: Known, signal: AbortSignal): Promise<Known> {
+  const { services } = context.operator;
+  const say = narrator(context);
+  let last = first;
+  let stall: NodeJS.Timeout | undefined;
+  const explain = async (): Promise<void> => {
+    // The stream reports a cluster that does not answer.
+    const now = await services.deployment(first.id, { signal }).catch(() => undefined);
+    if (now?.why && now.state === "running" && last.state === "running") say("why", now.why);
+  };
+  const onDisconnected = () => say("progress", "The cluster does not answer; trying again.");
+  try {
+    for await (const now of services.follow(first.id, { signal, onDisconnected })) {
+      last = now;
+      if (now.state !== "running") break;
+      say("progress", progressOf(now));
+      stall ??= setTimeout(() => {
+        stall = undefined;
+        void explain();
+      }, STALL_MS);
+    }
+  } finally {
+    clearTimeout(stall);
+  }
+  const verdict = printable(verdictOf(last));
+  if (last.state !== "succeeded") warn(context, verdict);
+  else if (!context.json) context.terminal.out(`${verdict}\n`);
+  return last;
+}
+
+/** Prints a line unless it repeats the last of its kind. */
+function narrator({ terminal }: CommandContext): (kind: "progress" | "why", line: string) => void {
+  const said = { progress: "", why: "" };
+  return (kind, line) => {
+    if (said[kind] !== line) terminal.err(`  ${printable(line)}\n`);
+    said[kind] = line;
+  };
+}
+
+function progressOf({ services }: Deployment): string {
+  const sum = (name: keyof InstanceCounts) =>
+    services.reduce((total, { counts }) => total + (counts?.[name] ?? 0), 0);
+  const subject = services.length === 1 ? services[0]?.id : counted(services.length, "service");
+  if (sum("wanted") === 0) return `${subject}: going to 0 instances`;
+  const others = (["outdated", "unhealthy"] as const)
+    .filter((name) => sum(name) > 0)
+    .map((name) => `, ${sum(name)} ${name}`);
+  return `${subject}: ${sum("ready")} of ${sum("wanted")} ready${others.join("")}`;
+}
+
+function verdictOf({ id, state, why, started = "", ended = "", ...rest }: Known): string {
+  const subject = rest.rolls_back ? "The roll-back" : "The deployment";
+  const name = rest.services?.length === 1 ? rest.services[0]?.id : id;
+  switch (state) {
+    case undefined:
+    case "running":
+      return `${subject} is under way; follow it with: rimrock service wait ${name}`;
+    case "paused":
+      return `The canaries are ready. Go on with "rimrock service promote ${name}", or back with "rimrock service cancel ${name}".`;
+    case "succeeded":
+      return `${subject} succeeded in ${formatSpan(Date.parse(ended) - Date.parse(started))}.`;
+    case "failed":
+      return `${subject} failed. ${why}`;
+    case "cancelled":
+    case "superseded":
+      return `${subject} was ${state}.`;
+  }
+}

@@ -1,0 +1,111 @@
+/** Applies the access flags of `rimrock start`, and reports who may call the cluster. */
+
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { isWhollyOpen } from "../../../../worker/api/realms.ts";
+import { rulingOf } from "../../../../worker/api/rights/acls.ts";
+import type { Operator } from "../../../../worker/sdk/operator.ts";
+import { httpTransport } from "../../../../worker/sdk/transport.ts";
+import { ok } from "../../../../worker/std/result.ts";
+import { Secret } from "../../../../worker/std/secret.ts";
+import type { ClusterOptions } from "../../../dev/cluster.ts";
+import { adminTokenPath } from "../../../dev/root-secret.ts";
+import { writeWholeFile } from "../../../shell/whole-file.ts";
+import { checkedAcls, putAcls, readAcls } from "../../toolkit/acl-file.ts";
+import { isLoopbackHost } from "../../toolkit/cluster-url.ts";
+import type { CommandContext, Environment } from "../../toolkit/command.ts";
+import { fail } from "../../toolkit/command.ts";
+import { readContexts } from "../../toolkit/contexts.ts";
+import { importPasswords, readPasswords } from "../../toolkit/passwords.ts";
+import { warn } from "../../toolkit/print.ts";
+import { connect, contextFor } from "../../toolkit/target.ts";
+import { requestToken } from "../../toolkit/token-calls.ts";
+import { type AccessValues, chooseRealms, type Openness } from "./realms.ts";
+
+/** Long enough for the most agents to start on a slow machine. */
+const JOIN_SECONDS = 600;
+
+type Values = AccessValues & {
+  readonly host: string;
+  readonly data: string;
+  readonly agents: number;
+};
+
+export type AccessPlan = Openness & Pick<ClusterOptions, "prepare">;
+
+/** Reads the files, and ends the command before anything has started if one is bad. */
+export function planAccess(values: Values, context: CommandContext): AccessPlan {
+  const { host, data, agents } = values;
+  const mark = join(data, "closed");
+  const openness = chooseRealms(values, {
+    host,
+    variable: context.environment.RIMROCK_OPEN,
+    wasClosed: existsSync(mark),
+  });
+  const credentials =
+    values.credentials === undefined ? undefined : readPasswords(values.credentials);
+  const acls = values.acls === undefined ? undefined : readAcls(values.acls);
+  const isOpen = isWhollyOpen(openness.open);
+  if (isOpen && credentials === undefined && acls === undefined) return openness;
+  const prepare = async (url: string) => {
+    const operator = administratorAt(url, data);
+    if (!isOpen)
+      writeWholeFile(mark, "While this file exists, a start without flags needs credentials.\n");
+    if (acls !== undefined) await putAcls(operator, acls);
+    if (credentials !== undefined) {
+      const revoked = await importPasswords(operator, { credentials, replace: true });
+      for (const principal of revoked)
+        warn(context, `the password of ${principal} is revoked: the credentials file lacks it`);
+    }
+    if (isOpen || agents === 0) return undefined;
+    const terms = {
+      kind: "join",
+      principal: await agentsPrincipal(operator),
+      uses: agents,
+      lifetime_seconds: JOIN_SECONDS,
+      description: "local agents",
+    };
+    return new Secret((await requestToken(operator, terms)).token);
+  };
+  return { ...openness, prepare };
+}
+
+/** A Mesos operator's lists often admit only one principal for agents, so local agents take it. */
+async function agentsPrincipal(operator: Operator): Promise<string> {
+  const acls = checkedAcls(ok(await operator.json({ path: "/acls" })), "the stored access lists");
+  const list = "register_agents";
+  const named = (acls.lists[list] ?? []).flatMap(({ principals }) =>
+    typeof principals === "string" ? [] : principals,
+  );
+  const admitted = ["agent", ...named].find((name) => rulingOf(acls, name, { list }).isAllowed);
+  return admitted ?? fail(`the access lists admit no agent: add to ${list}, or give --agents 0`);
+}
+
+/** Calls directly, so that no proxy of the environment sees the token. */
+export function administratorAt(url: string, dataDir: string): Operator {
+  return connect({ url, tokenFile: adminTokenPath(dataDir) }, () => httpTransport()).operator;
+}
+
+export function reportAccess(
+  { open, cause }: Openness,
+  host: string,
+  context: CommandContext,
+): void {
+  if (cause === "LOOPBACK") return;
+  if (isWhollyOpen(open)) {
+    warn(context, `OPEN: everyone who reaches ${host} can run anything, without credentials`);
+    return;
+  }
+  if (cause === "EARLIER_START")
+    warn(context, "an earlier start closed this cluster, so it stays closed; --open opens it");
+  if (open.length > 0) warn(context, `OPEN without credentials: ${open.join(", ")}`);
+  if (!isLoopbackHost(host))
+    warn(context, "credentials cross the network in plain http: put a TLS proxy or a VPN in front");
+}
+
+/** Even an open cluster refuses the token of another one, which commands might send here. */
+export function hasOtherLogin(url: string, environment: Environment): boolean {
+  const stored = readContexts(environment);
+  const isStored = stored.ok && contextFor(url, stored.value) !== undefined;
+  return isStored || Boolean(environment.RIMROCK_TOKEN || environment.RIMROCK_TOKEN_FILE);
+}

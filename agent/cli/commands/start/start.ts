@@ -1,0 +1,210 @@
+/** `rimrock start`: a cluster on this machine, kept up until Ctrl-C. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { isWhollyOpen, type Realm } from "../../../../worker/api/realms.ts";
+import { SchedulerError } from "../../../../worker/sdk/error.ts";
+import type { Operator } from "../../../../worker/sdk/operator.ts";
+import type { Cluster } from "../../../dev/cluster.ts";
+import { adminTokenPath } from "../../../dev/root-secret.ts";
+import { type CommandContext, defineCommand } from "../../toolkit/command.ts";
+import { plainResources, scalarIn } from "../../toolkit/print.ts";
+import { administratorAt, hasOtherLogin, planAccess, reportAccess } from "./access.ts";
+import { accessFlags, respellMesosSwitch } from "./realms.ts";
+
+const DEFAULT_PORT = 5050;
+const MAX_PORT = 65_535;
+/** More agents would share too little of one machine to be of use. */
+const MAX_AGENTS = 64;
+const AGENTS_JOIN_MS = 10_000;
+const ASK_EVERY_MS = 50;
+const WATCH_NPM_MS = 500;
+
+export const start = defineCommand({
+  name: "start",
+  summary: "Start a cluster on this machine: control plane and agents",
+  description: `Runs until Ctrl-C, which ends everything, tasks included. The state stays in the data
+folder, and the next start goes on from it. The administrator's token is in its admin-token.
+
+On loopback the cluster is open. --credentials or RIMROCK_OPEN=no closes all of it; with
+--authenticate_http_* flags, only their realms are closed, as in Mesos. On another address,
+nothing is open unless you ask for that. A later start without these flags stays closed.`,
+  flags: {
+    port: {
+      kind: "integer",
+      placeholder: "N",
+      help: "port of the URL; 0: any free one",
+      minimum: 0,
+      maximum: MAX_PORT,
+      fallback: DEFAULT_PORT,
+    },
+    host: {
+      kind: "text",
+      placeholder: "ADDRESS",
+      help: "address to listen on; 0.0.0.0 lets other machines in, and needs --credentials or --open",
+      fallback: "127.0.0.1",
+    },
+    agents: {
+      kind: "integer",
+      placeholder: "N",
+      help: "agents to run here; each offers its share of this machine",
+      minimum: 0,
+      maximum: MAX_AGENTS,
+      fallback: 2,
+    },
+    data: {
+      kind: "text",
+      placeholder: "FOLDER",
+      help: "where the state lives",
+      fallback: ".rimrock",
+    },
+    containerizer: {
+      kind: "text",
+      placeholder: "NAME",
+      help: "how agents run tasks: process (no isolation) or cgroups (limits; needs root)",
+      fallback: "process",
+    },
+    cpus: {
+      kind: "number",
+      placeholder: "N",
+      help: "processors that each agent offers",
+      minimum: 0.001,
+    },
+    mem: {
+      kind: "size",
+      placeholder: "SIZE",
+      help: "memory that each agent offers, such as 2GB; a bare number is MB",
+      minimum: 1,
+    },
+    ...accessFlags,
+  },
+  respell: respellMesosSwitch,
+  examples: [
+    "rimrock start",
+    "rimrock start --agents 4 --cpus 1 --mem 512 --port 0",
+    "rimrock start --host 0.0.0.0 --credentials credentials.json --acls acls.json",
+  ],
+  isLocal: true,
+  run: async (values, context) => {
+    // Loaded here, so that the other commands start sooner.
+    const { mesosContainerizerKinds } = await import("../../../containerizer/index.ts");
+    const { startCluster } = await import("../../../dev/cluster.ts");
+    const kinds: readonly string[] = mesosContainerizerKinds;
+    if (!kinds.includes(values.containerizer)) {
+      context.terminal.err(
+        `rimrock start: no containerizer "${values.containerizer}": choose one of ${kinds.join(", ")}\n`,
+      );
+      return 2;
+    }
+    const access = planAccess(values, context);
+    // Starting removes the credentials from this process's environment.
+    const environment = { ...context.environment };
+    const interrupted = untilInterrupted(context);
+    const starting = startCluster({
+      ...values,
+      openRealms: access.open,
+      prepare: access.prepare,
+      dataDir: values.data,
+      report: (line) => context.terminal.err(`${line}\n`),
+    });
+    const cluster = await Promise.race([starting, interrupted]);
+    // Children that have already started end with this process.
+    if (cluster === undefined) return 0;
+    reportAccess(access, values.host, context);
+    await Promise.race([
+      announce(cluster, { ...values, open: access.open }, { ...context, environment }),
+      interrupted,
+    ]);
+    await interrupted;
+    await cluster.stop();
+    return 0;
+  },
+});
+
+/** Resolves on the first Ctrl-C, or when npm exits: it does not forward every signal. */
+function untilInterrupted(context: CommandContext): Promise<void> {
+  const { environment, onInterrupt, onReaderGone } = context;
+  return new Promise((resolve) => {
+    let asked = false;
+    onReaderGone(resolve);
+    onInterrupt(() => {
+      // No child outlives this process, so a second Ctrl-C can simply exit.
+      if (asked) process.exit(1);
+      asked = true;
+      resolve();
+    });
+    if (environment.npm_command === undefined) return;
+    const parent = process.ppid;
+    setInterval(() => {
+      if (process.ppid !== parent) resolve();
+    }, WATCH_NPM_MS).unref();
+  });
+}
+
+async function announce(
+  { url }: Cluster,
+  { agents, data, open }: { agents: number; data: string; open: readonly Realm[] },
+  { terminal, json, environment }: CommandContext,
+): Promise<void> {
+  const operator = administratorAt(url, data);
+  if (!json) terminal.out(`Rimrock runs at ${url}, its state in ${data}\nIts web UI: ${url}/ui/\n`);
+  const joined = await waitForAgents(agents, () =>
+    activeAgents(operator).catch((error: unknown) => {
+      // The control plane is restarting; ask again.
+      if (SchedulerError.is(error)) return [];
+      throw error;
+    }),
+  );
+  if (json) {
+    terminal.out(`${JSON.stringify({ url, data, agents: joined, open })}\n`);
+    return;
+  }
+  for (const { id, resources } of joined) {
+    const [cpus, mem] = [scalarIn(resources, "cpus"), scalarIn(resources, "mem")];
+    terminal.out(`  agent ${id}: ${cpus} cpus, ${mem} MB\n`);
+  }
+  if (joined.length < agents) {
+    terminal.err(
+      `${agents - joined.length} of ${agents} agents have not joined: see ${data}/logs\n`,
+    );
+  }
+  const needsToken = !isWhollyOpen(open) || hasOtherLogin(url, environment);
+  const lines = nextSteps(url, open, needsToken ? adminTokenPath(data) : undefined);
+  terminal.out(`\n${lines.join("\n")}\nCtrl-C ends everything here.\n`);
+}
+
+/** Every command names the master, because it would otherwise reach the current context. */
+function nextSteps(url: string, open: readonly Realm[], tokenFile: string | undefined): string[] {
+  const master = `--master ${url}`;
+  const token = tokenFile && ` --token-file '${tokenFile.replaceAll("'", "'\\''")}'`;
+  const flags = `${master}${token ?? ""}`;
+  const join = open.includes("agents")
+    ? ""
+    : ` --join "$(npx rimrock token create --kind join ${flags})"`;
+  return [
+    "In another terminal:",
+    `  npx rimrock run ${flags} --cpus 0.1 --mem 32 -- sh -c 'echo hello; sleep 1; exit 3'`,
+    `  npx rimrock agent list ${flags}`,
+    ...(token ? ["To do without these two flags:", `  npx rimrock login ${url}${token}`] : []),
+    "Another agent, which keeps its tasks when this ends:",
+    `  npx rimrock-agent ${master}${join}`,
+  ];
+}
+
+/** Waits until all agents have joined or time runs out, and returns those that joined. */
+export async function waitForAgents<T>(count: number, list: () => Promise<T[]>): Promise<T[]> {
+  const deadlineMs = performance.now() + AGENTS_JOIN_MS;
+  for (;;) {
+    const joined = await list();
+    if (joined.length >= count || performance.now() > deadlineMs) return joined;
+    await sleep(ASK_EVERY_MS);
+  }
+}
+
+export async function activeAgents(operator: Operator, signal?: AbortSignal) {
+  const { get_agents } = await operator.ask({ type: "GET_AGENTS" }, { signal });
+  const active = get_agents?.agents?.filter((agent) => agent.active) ?? [];
+  return active.map(({ agent_info: { id, resources } }) => ({
+    id: id?.value ?? "",
+    resources: plainResources(resources),
+  }));
+}

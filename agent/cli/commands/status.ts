@@ -1,0 +1,75 @@
+/** `rimrock status`: the overview in ten lines. */
+import { survey, verdictOf } from "../../../worker/sdk/attention/survey.ts";
+import { formatAmount, formatNumber } from "../../../worker/std/readable.ts";
+import { shellLine } from "../../../worker/std/shell-words.ts";
+import { type CommandContext, defineCommand } from "../toolkit/command.ts";
+import { watchFlag, watchOutput } from "../toolkit/list/watch.ts";
+import { alignColumns, paint, printable, printJson, warn } from "../toolkit/print.ts";
+
+const CONCERNS_SHOWN = 4;
+
+export const status = defineCommand({
+  name: "status",
+  summary: "Show what needs attention, and how full the cluster is",
+  description: `It prints the ${CONCERNS_SHOWN} worst concerns with the command for the next step; --json has all.`,
+  flags: watchFlag,
+  examples: ["rimrock status", "rimrock status --watch"],
+  run: ({ watch }, context) =>
+    watch
+      ? watchOutput(context, ["task", "agent", "framework", "quota", "service", "job"], printStatus)
+      : printStatus(context),
+});
+
+async function printStatus(context: CommandContext): Promise<number> {
+  const {
+    terminal,
+    operator: { records },
+  } = context;
+  const [found, series] = await Promise.all([
+    survey((path, parameters) => records.get(path, parameters)),
+    records.resourceSeries({ since: "1m" }),
+  ]);
+  const resources = Object.entries(series.resources).map(
+    ([name, { total, allocated, offered, free }]) => {
+      return {
+        name,
+        total: total.at(-1),
+        allocated: allocated.at(-1),
+        offered: offered.at(-1),
+        free: free.at(-1),
+      };
+    },
+  );
+  if (context.json) return printJson(context, { verdict: verdictOf(found), ...found, resources });
+  const concerns = found.concerns
+    .slice(0, CONCERNS_SHOWN)
+    .map(({ severity, what, why, command }) => {
+      // On its own, 0000 would mean the first framework, even if this is a built-in one.
+      const words = command.map((word) => word.replace(/^[0-9a-f-]{36}-(?!0000$)/, ""));
+      const next = printable(shellLine(["rimrock", ...words]));
+      return `  ${paint(terminal, severity === "waiting" ? "yellow" : "red", printable(what))}: ${printable(why)}  ${paint(terminal, "dim", next)}`;
+    });
+  const counts = Object.entries(found.counts).map(([kind, states]) => [
+    kind,
+    Object.entries(states)
+      .map(
+        ([state, count = 0]) =>
+          `${formatNumber(count)} ${state.replace("TASK_", "").toLowerCase()}`,
+      )
+      .join(", ") || "none",
+  ]);
+  const levels = resources
+    .filter(({ name }) => name === "cpus" || name === "mem")
+    .map(({ name, total, allocated, offered, free }) => {
+      const text = (value?: number): string => formatAmount(name, value);
+      return [
+        name,
+        `${text(allocated)} of ${text(total)} in use, ${text(offered)} offered, ${text(free)} free`,
+      ];
+    });
+  terminal.out(
+    `${[paint(terminal, "bold", verdictOf(found)), ...concerns, ...alignColumns([...counts, ...levels])].join("\n")}\n`,
+  );
+  for (const sentence of found.unchecked) warn(context, printable(sentence));
+  return 0;
+}

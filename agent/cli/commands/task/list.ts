@@ -1,0 +1,118 @@
+/** `rimrock task list` */
+
+import { idPrefix } from "../../../../worker/protocol/ids.ts";
+import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
+import type { Operator } from "../../../../worker/sdk/operator.ts";
+import type { AnyFlagValues } from "../../toolkit/command.ts";
+import { defineList } from "../../toolkit/list/list-command.ts";
+import { printListing } from "../../toolkit/list/listing.ts";
+import { searchAll, searchFlags, searchIn } from "../../toolkit/list/search.ts";
+import { plainResources, scalarIn } from "../../toolkit/print.ts";
+import { frameworkIdOf } from "../framework.ts";
+
+export const taskList = defineList({
+  name: "task list",
+  changedBy: ["task"],
+  summary: "List the tasks and their states",
+  description: `Shows the tasks that are alive, those on unreachable agents included; with --all also
+the completed ones that the master still remembers.`,
+  flags: {
+    all: { kind: "switch", short: "a", help: "also completed tasks" },
+    framework: {
+      kind: "text",
+      placeholder: "FRAMEWORK",
+      help: "only tasks of this framework: its id or its name",
+    },
+    ...searchFlags.tasks,
+  },
+  examples: [
+    "rimrock task list --watch",
+    "rimrock task list --state faulty --since 1h -o wide",
+    "rimrock task list --all --json",
+  ],
+  run: async (values, context) => {
+    const { operator } = context;
+    const { all, framework } = values;
+    const search = searchIn("tasks", values);
+    return printListing(context, {
+      items: await (search
+        ? foundTasks(operator, { state: all ? undefined : "live", ...search, framework })
+        : knownTasks(operator, values)),
+      columns: {
+        ID: ({ id }) => id,
+        NAME: ({ name }) => name,
+        STATE: ({ state }) => state,
+        CPUS: ({ resources }) => String(scalarIn(resources, "cpus")),
+        "MEM MB": ({ resources }) => String(scalarIn(resources, "mem")),
+        AGENT: ({ agent_id }) => agent_id,
+        FRAMEWORK: ({ framework_id }) => framework_id,
+      },
+      short: { FRAMEWORK: frameworkOf },
+      wide: { REASON: ({ reason }) => reason ?? "-", MESSAGE: ({ message }) => message ?? "-" },
+      empty: search
+        ? "no task matches"
+        : all
+          ? "no tasks: run one with: rimrock run -- echo hello"
+          : "no tasks are alive (completed ones: --all)",
+    });
+  },
+});
+
+type PlainTask = ReturnType<typeof plainTask>;
+
+/** A task does not name its framework's principal, but a built-in one has a UUID of its own. */
+function frameworkOf({ framework_id: id, agent_id }: PlainTask): string {
+  return /^[0-9a-f-]{36}-0000$/.test(id) && !agent_id.startsWith(idPrefix(id)) ? idPrefix(id) : id;
+}
+
+async function knownTasks(
+  operator: Operator,
+  { all, framework }: { all: boolean; framework: string | undefined },
+): Promise<readonly PlainTask[]> {
+  const { get_tasks: answer = {} } = await operator.ask({ type: "GET_TASKS" });
+  const tasks = [
+    ...(answer.pending_tasks ?? []),
+    ...(answer.tasks ?? []),
+    ...(answer.unreachable_tasks ?? []),
+    ...(all ? (answer.completed_tasks ?? []) : []),
+  ];
+  const isId = tasks.some(({ framework_id }) => framework_id.value === framework);
+  const only =
+    framework === undefined || isId ? framework : await frameworkIdOf(operator, framework);
+  return tasks
+    .filter((task) => only === undefined || task.framework_id.value === only)
+    .map(plainTask);
+}
+
+async function foundTasks(
+  operator: Operator,
+  search: AnyFlagValues,
+): Promise<readonly PlainTask[]> {
+  const tasks = await searchAll(operator, "tasks", search);
+  return tasks.map(({ id, name, state, executor_id = "", resources, status, ...task }) => ({
+    id,
+    name,
+    state,
+    framework_id: task.framework.id,
+    agent_id: task.agent.id,
+    executor_id,
+    resources,
+    reason: status?.reason ?? null,
+    message: status?.message ?? null,
+  }));
+}
+
+function plainTask(task: mesos.Task) {
+  const last = task.statuses?.at(-1);
+  return {
+    id: task.task_id.value,
+    name: task.name,
+    state: task.state,
+    framework_id: task.framework_id.value,
+    agent_id: task.agent_id.value,
+    executor_id: task.executor_id?.value ?? "",
+    resources: plainResources(task.resources),
+    reason: last?.reason ?? null,
+    message: last?.message ?? null,
+  };
+}

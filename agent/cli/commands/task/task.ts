@@ -1,0 +1,276 @@
+import type * as rimrock from "../../../../worker/protocol/rimrock/operator.ts";
+import { isTerminal } from "../../../../worker/protocol/task-state.ts";
+import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
+import { pause } from "../../../../worker/sdk/back-off.ts";
+import { SchedulerError } from "../../../../worker/sdk/error.ts";
+import type { Operator } from "../../../../worker/sdk/operator.ts";
+import { confirmOrFail, yesFlag } from "../../toolkit/change.ts";
+import {
+  type CommandContext,
+  defineCommand,
+  oneOperand,
+  orFail,
+  someOperands,
+} from "../../toolkit/command.ts";
+import { EXIT_INTERRUPTED } from "../../toolkit/exit-code.ts";
+import { unavailableAgents } from "../../toolkit/known-agents.ts";
+import {
+  type Next,
+  type Page,
+  plainResources,
+  printPage,
+  resourcesText,
+  span,
+  timeOf,
+} from "../../toolkit/print.ts";
+import {
+  allTasks,
+  findTask,
+  isSame,
+  longName,
+  pickTask,
+  sandboxOf,
+} from "../../toolkit/task-place.ts";
+import { failIfWaiting } from "../../toolkit/waiting-run.ts";
+import { taskList } from "./list.ts";
+
+const taskShow = defineCommand({
+  name: "task show",
+  summary: "Show one task: its history, agent and command",
+  description: `TASK is a task's id, its name, or an id prefix. A shared name means the newest task.
+The command is known while the task lives.`,
+  operands: { kind: "words", placeholder: "TASK" },
+  examples: ["rimrock task show web", "rimrock task show 0003/web --json"],
+  run: async (_values, context) => {
+    const { operator } = context;
+    const task = await findTask(context, oneOperand(context, "name one task"));
+    const [command, all] = await Promise.all([commandOf(operator, task), allTasks(operator)]);
+    const namesakes = all.filter(({ task_id }) => task_id.value === task.task_id.value);
+    const name = namesakes.length > 1 ? longName(task) : task.task_id.value;
+    return printPage(pageOf(task, { command, name }), context);
+  },
+});
+
+/** Undefined if the task has ended, or if the master (such as Mesos') lacks the call. */
+async function commandOf(
+  operator: Operator,
+  { framework_id, task_id, state }: mesos.Task,
+): Promise<string | undefined> {
+  if (isTerminal(state)) return undefined;
+  const query = new URLSearchParams({ framework: framework_id.value, task: task_id.value });
+  const answer = "rimrock.operator.TaskCommand";
+  try {
+    return commandLine(await operator.get({ path: `/task-command?${query}`, answer }));
+  } catch (error) {
+    if (SchedulerError.is(error) && error.status !== undefined) return undefined;
+    throw error;
+  }
+}
+
+function commandLine({
+  shell,
+  value,
+  arguments: words = [],
+}: rimrock.TaskCommand): string | undefined {
+  if (shell || words.length === 0) return value;
+  return words.map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : quoted(word))).join(" ");
+}
+
+function quoted(word: string): string {
+  return `'${word.replaceAll("'", "'\\''")}'`;
+}
+
+function pageOf(
+  task: mesos.Task,
+  { command, name }: { readonly command: string | undefined; readonly name: string },
+): Page {
+  const { state, statuses = [], container, user } = task;
+  const resources = plainResources(task.resources);
+  const image = container?.docker?.image ?? container?.mesos?.image?.docker?.name;
+  const healthy = statuses.at(-1)?.healthy;
+  const role = task.resources?.[0]?.allocation_info?.role;
+  const facts = { role, image, command, user, sandbox: sandboxOf(task) };
+  return {
+    title: `${longName(task)}, called ${task.name}`,
+    facts: {
+      state: `${state}${sinceText(task)}`,
+      healthy: healthy === undefined ? undefined : healthy ? "yes" : "no",
+      framework: task.framework_id.value,
+      agent: task.agent_id.value,
+      resources: resourcesText(resources),
+      ...facts,
+    },
+    tables: [
+      {
+        title: "history",
+        rows: statuses.map(({ timestamp, state: was, reason = "", message = "" }) => [
+          timeOf(timestamp) ?? "",
+          was,
+          [reason, message].filter((text) => text !== "").join(": "),
+        ]),
+      },
+    ],
+    next: nextOf(task, name),
+    json: {
+      id: task.task_id.value,
+      name: task.name,
+      state,
+      healthy,
+      framework_id: task.framework_id.value,
+      agent_id: task.agent_id.value,
+      ...facts,
+      resources,
+      statuses: statuses.map(({ timestamp, state: was, reason, message }) => {
+        return { state: was, time: timeOf(timestamp), reason, message };
+      }),
+    },
+  };
+}
+
+/** " for 3 min", or " 3 min ago" for an ended task. */
+function sinceText({ state, statuses = [] }: mesos.Task): string {
+  const since = statuses.findLast((status) => status.state === state)?.timestamp;
+  if (since === undefined) return "";
+  const age = span(Math.max(0, Date.now() / 1_000 - since));
+  return isTerminal(state) ? `, ${age} ago` : ` for ${age}`;
+}
+
+function nextOf({ state, agent_id }: mesos.Task, name: string): readonly Next[] {
+  const agent = agent_id.value;
+  if (isTerminal(state)) {
+    return [
+      [`logs --all ${name}`, "what it wrote"],
+      [`files ls ${name}`, "what it left"],
+    ];
+  }
+  if (state === "TASK_UNREACHABLE") return [[`agent show ${agent}`, "since when it is away"]];
+  if (state === "TASK_STAGING") return [[`agent show ${agent}`, "whether its agent is there"]];
+  return [
+    [`logs -f ${name}`, "its output, as it comes"],
+    [`exec -it ${name} -- sh`, "a shell beside it"],
+    [`task kill ${name}`, "end it"],
+  ];
+}
+
+/** How often to ask the master whether the tasks have ended. */
+const POLL_MS = 500;
+
+const taskKill = defineCommand({
+  name: "task kill",
+  summary: "Kill tasks, of any framework",
+  description: `The framework learns that an operator killed the task, and may launch it again. Killing one task
+kills its whole group. On an agent that is away a task is killed when the agent comes back. TASK is
+a task's id, its name, or an id prefix.`,
+  flags: {
+    grace: {
+      kind: "duration",
+      placeholder: "TIME",
+      help: "grace period, such as 30s (default: the task's own)",
+      minimum: 0,
+    },
+    wait: { kind: "switch", help: "wait for the tasks to end, and report how they ended" },
+    ...yesFlag,
+  },
+  operands: { kind: "words", placeholder: "TASK..." },
+  examples: ["rimrock task kill web", "rimrock task kill web-1 web-2 --wait --yes"],
+  run: async ({ grace, wait, yes }, context) => {
+    const { terminal, operator } = context;
+    const words = someOperands(context, "task");
+    const all = await allTasks(operator);
+    for (const word of words)
+      if (!pickTask(all, word, "REFUSED").ok) await failIfWaiting(context, word);
+    const picked = words.map((word) => orFail(pickTask(all, word, "REFUSED")));
+    const named = picked.filter((task, at) => picked.findIndex((it) => isSame(it, task)) === at);
+    const alive = named.filter(({ state }) => !isTerminal(state));
+    const names = alive.map(({ task_id }) => task_id.value).join(", ");
+    const question = `Kill ${alive.length} tasks: ${names}?`;
+    if (alive.length > 1 && !yes) await confirmOrFail(context, question);
+    const nanoseconds = grace === undefined ? undefined : BigInt(Math.round(grace * 1e6));
+    const kill_policy = nanoseconds === undefined ? undefined : { grace_period: { nanoseconds } };
+    const { agents = [] } = await unavailableAgents(operator, () => {});
+    const away = new Map(
+      agents.flatMap(({ id, hostname, state }) =>
+        state === "OBSTRUCTED" ? [] : [[id, hostname] as const],
+      ),
+    );
+    for (const task of named) {
+      if (!isTerminal(task.state)) await kill(operator, task, kill_policy);
+      const outcome = killOutcome(task, away.get(task.agent_id.value));
+      if (!context.json) terminal.out(`${task.task_id.value} ${outcome}\n`);
+    }
+    return wait ? await waitForAll(named, context) : printKilled(named, context);
+  },
+});
+
+async function kill(
+  operator: Operator,
+  task: mesos.Task,
+  kill_policy: mesos.KillPolicy | undefined,
+): Promise<void> {
+  const message = {
+    framework_id: task.framework_id.value,
+    task_id: task.task_id.value,
+    kill_policy,
+  };
+  await operator
+    .act({ path: "/kill-task", name: "rimrock.operator.KillTask", message })
+    .catch(async (error: unknown) => {
+      // The task may have ended since the look-up.
+      const now = (await allTasks(operator)).findLast((other) => isSame(other, task));
+      if (now === undefined || !isTerminal(now.state)) throw error;
+    });
+}
+
+/** `awayHost`: the agent's host name, if the agent is unavailable. */
+function killOutcome({ state, agent_id }: mesos.Task, awayHost: string | undefined): string {
+  if (isTerminal(state)) return `was over already (${state})`;
+  if (awayHost !== undefined || state === "TASK_UNREACHABLE") {
+    const agent = awayHost === undefined ? agent_id.value : `${agent_id.value} (${awayHost})`;
+    return `is killed when its agent ${agent} comes back; until then it may run on`;
+  }
+  return state === "TASK_STAGING" ? "has not started yet, and will not" : "is being killed";
+}
+
+async function waitForAll(named: readonly mesos.Task[], context: CommandContext): Promise<number> {
+  const leave = new AbortController();
+  const offInterrupt = context.onInterrupt(() => leave.abort());
+  try {
+    for (;;) {
+      const all = await allTasks(context.operator);
+      // A task that the master has forgotten has ended too.
+      const now = named.map((task) => all.findLast((other) => isSame(other, task)) ?? task);
+      const isOver = now.every((task) => isTerminal(task.state) || !all.includes(task));
+      if (isOver) return printKilled(now, context, { ends: true });
+      await pause(POLL_MS, leave.signal);
+      if (leave.signal.aborted) return EXIT_INTERRUPTED;
+    }
+  } finally {
+    offInterrupt();
+  }
+}
+
+function printKilled(
+  tasks: readonly mesos.Task[],
+  { terminal, json }: CommandContext,
+  { ends }: { readonly ends: boolean } = { ends: false },
+): number {
+  if (json) {
+    const plain = tasks.map((task) => ({
+      id: task.task_id.value,
+      framework_id: task.framework_id.value,
+      agent_id: task.agent_id.value,
+      state: task.state,
+      message: task.statuses?.at(-1)?.message ?? null,
+    }));
+    terminal.out(`${JSON.stringify(plain, null, 2)}\n`);
+  } else if (ends) {
+    for (const task of tasks) {
+      const message = task.statuses?.at(-1)?.message;
+      const how = message === undefined ? "" : `: ${message}`;
+      terminal.out(`${task.task_id.value} ${task.state}${how}\n`);
+    }
+  }
+  return 0;
+}
+
+export const taskCommands = [taskList, taskShow, taskKill];

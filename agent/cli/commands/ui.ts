@@ -1,0 +1,30 @@
+/** `rimrock ui`: opens the web UI, signed in as this command is. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { defineCommand } from "../toolkit/command.ts";
+import { printJson, warn } from "../toolkit/print.ts";
+
+export const ui = defineCommand({
+  name: "ui",
+  summary: "Open the web UI in a browser, signed in",
+  description: `The address carries a code that signs a browser in with your credentials for one minute.
+Other users of this machine can read it in the browser's command line; --print avoids that.`,
+  flags: { print: { kind: "switch", help: "only print the address" } },
+  examples: ["rimrock ui", "rimrock ui --print"],
+  run: async ({ print }, context) => {
+    const { operator, master, terminal, environment, json } = context;
+    const { kind } = await operator.get({ path: "/whoami", answer: "rimrock.operator.Caller" });
+    const code =
+      kind !== "anonymous" &&
+      JSON.parse(await operator.json({ path: "/session/code", method: "POST" })).code;
+    const url = `${master.url.replace(/\/+$/, "")}/ui/${code ? `#code=${code}` : ""}`;
+    if (json) return printJson(context, { url });
+    terminal.out(`${url}\n`);
+    if (print) return 0;
+    const browser = environment.BROWSER || (process.platform === "darwin" ? "open" : "xdg-open");
+    await once(spawn(browser, [url], { detached: true, stdio: "ignore" }), "spawn").catch(() =>
+      warn(context, `cannot run ${browser}: open the address yourself, or set BROWSER`),
+    );
+    return 0;
+  },
+});

@@ -1,0 +1,246 @@
+import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
+import { parseAmount } from "../../../worker/resources/amount.ts";
+import { err, ok, type Result } from "../../../worker/std/result.ts";
+import {
+  defineCommand,
+  type Flags,
+  type FlagValues,
+  failUsage,
+  orFail,
+  type Terminal,
+} from "../toolkit/command.ts";
+import { parseEach } from "../toolkit/parse.ts";
+import { counted, paint, tableLines } from "../toolkit/print.ts";
+import { agentText, percent, reasonLines } from "../toolkit/reasons.ts";
+
+const trialFlags = {
+  quota: {
+    kind: "texts",
+    placeholder: "ROLE=RESOURCES",
+    help: "a role's guarantee and limit: batch=cpus:10;mem:4096",
+  },
+  guarantee: { kind: "texts", placeholder: "ROLE=RESOURCES", help: "its guarantee alone" },
+  limit: { kind: "texts", placeholder: "ROLE=RESOURCES", help: "its limit alone" },
+  weight: { kind: "texts", placeholder: "ROLE=WEIGHT", help: "a role's weight" },
+  priority: { kind: "texts", placeholder: "ROLE=PRIORITY", help: "a role's priority" },
+  agents: { kind: "texts", placeholder: "N@AGENT", help: "add N agents like this one" },
+  gone: { kind: "texts", placeholder: "AGENT", help: "this agent is gone for good" },
+  drained: { kind: "texts", placeholder: "AGENT", help: "this agent is being drained" },
+  tasks: {
+    kind: "texts",
+    placeholder: "NxRESOURCES@ROLE",
+    help: "launch N tasks of this size: 20xcpus:1;mem:128@batch",
+  },
+  framework: {
+    kind: "text",
+    placeholder: "FRAMEWORK",
+    help: "whose tasks they are: its id or its name",
+  },
+} as const satisfies Flags;
+
+export const whatIf = defineCommand({
+  name: "what-if",
+  summary: "Simulate a change: who would be offered what, and what would run",
+  description: `Several changes are tried together, in a copy of the cluster as it is now: nothing really changes.
+A new framework is made up for tasks, unless --framework names a connected one. Agents are
+visited in random order, so with several agents the result is one of the possible outcomes.
+A quota replaces the role's current one.`,
+  flags: trialFlags,
+  examples: [
+    'rimrock what-if --quota "batch=cpus:10;mem:4096" --weight web=2',
+    'rimrock what-if --agents 5@S1 --tasks "20xcpus:1;mem:128@batch" --json',
+  ],
+  run: async (values, context) => {
+    const { terminal, json } = context;
+    const answer = await context.operator.post({
+      path: "/what-if",
+      name: "rimrock.operator.WhatIf",
+      message: orFail(trialOf(values), failUsage),
+      answer: "rimrock.operator.WhatIfAnswer",
+    });
+    const lists = { roles: [], frameworks: [], tasks: [], ...answer };
+    terminal.out(json ? `${JSON.stringify(lists, null, 2)}\n` : outcomeText(answer, terminal));
+    return 0;
+  },
+});
+
+type TrialFlags = FlagValues<typeof trialFlags>;
+
+/** The error names the invalid flag and shows its form. */
+export function trialOf(flags: TrialFlags): Result<rimrock.WhatIf, string> {
+  const quotas = quotasOf(flags);
+  if (!quotas.ok) return quotas;
+  const weights = numbersOf("weight", flags.weight);
+  if (!weights.ok) return weights;
+  const priorities = numbersOf("priority", flags.priority);
+  if (!priorities.ok) return priorities;
+  const agents = parseEach(flags.agents, agentsOf);
+  if (!agents.ok) return agents;
+  const tasks = parseEach(flags.tasks, (text) => tasksOf(text, flags.framework));
+  if (!tasks.ok) return tasks;
+  if (flags.framework !== undefined && tasks.value.length === 0) {
+    return err("--framework says whose --tasks are tried; give some");
+  }
+  const trial: rimrock.WhatIf = {
+    quotas: quotas.value,
+    weights: weights.value.map(([role, weight]) => ({ role, weight })),
+    priorities: priorities.value.map(([role, priority]) => ({ role, priority })),
+    agents: agents.value,
+    tasks: tasks.value,
+    gone: flags.gone,
+    drained: flags.drained,
+  };
+  const isEmpty = Object.values(trial).every((list) => list.length === 0);
+  return isEmpty
+    ? err("name a change to simulate, such as --quota, --agents or --tasks")
+    : ok(trial);
+}
+
+type Amounts = Record<string, number>;
+
+/** Merges the flags that name the same role. */
+function quotasOf(flags: TrialFlags): Result<rimrock.WhatIfQuota[], string> {
+  const roles = new Map<string, { guarantees?: Amounts; limits?: Amounts }>();
+  for (const flag of ["quota", "guarantee", "limit"] as const) {
+    for (const text of flags[flag]) {
+      const [role, resources] = parted(text, "=");
+      const amounts = amountsOf(resources);
+      if (role === "" || amounts === undefined) {
+        return err(`--${flag} is given as ROLE=RESOURCES, such as batch=cpus:10, not "${text}"`);
+      }
+      if (!amounts.ok) return err(`--${flag} ${text}: ${amounts.error}`);
+      const quota = roles.get(role) ?? {};
+      if (flag !== "limit") quota.guarantees = amounts.value;
+      if (flag !== "guarantee") quota.limits = amounts.value;
+      roles.set(role, quota);
+    }
+  }
+  return ok([...roles].map(([role, quota]) => ({ role, ...quota })));
+}
+
+/** Parses "cpus:10;mem:4GB"; undefined if malformed. */
+function amountsOf(text: string): Result<Amounts, string> | undefined {
+  const amounts: Amounts = {};
+  for (const part of text.split(";")) {
+    const [kind, amount] = parted(part, ":");
+    if (kind === "" || amount === "") return undefined;
+    const value = parseAmount(kind, amount);
+    if (!value.ok) return value;
+    amounts[kind] = value.value;
+  }
+  return ok(amounts);
+}
+
+function numbersOf(
+  flag: string,
+  texts: readonly string[],
+): Result<readonly (readonly [string, number])[], string> {
+  return parseEach(texts, (text) => {
+    const [role, number] = parted(text, "=");
+    if (role !== "" && isNumber(number)) return ok([role, Number(number)] as const);
+    return err(`--${flag} is given as ROLE=NUMBER, not "${text}"`);
+  });
+}
+
+/** Parses "5@S1"; a bare "S1" means one agent. */
+function agentsOf(text: string): Result<rimrock.WhatIfAgents, string> {
+  const [, count = "1", like = ""] = /^(?:(\d+)@)?(.+)$/.exec(text) ?? [];
+  const number = Number(count);
+  if (like !== "" && number >= 1 && Number.isSafeInteger(number))
+    return ok({ like, count: number });
+  return err(`--agents is given as N@AGENT, such as 5@S1, not "${text}"`);
+}
+
+/** "20xcpus:1;mem:128@batch"; one task without "20x", and in the framework's role without "@". */
+function tasksOf(text: string, framework: string | undefined): Result<rimrock.WhatIfTasks, string> {
+  const [, count = "1", rest = ""] = /^(?:(\d+)x)?(.+)$/.exec(text) ?? [];
+  const at = rest.lastIndexOf("@");
+  const resources = at < 0 ? rest : rest.slice(0, at);
+  const role = at < 0 ? undefined : rest.slice(at + 1);
+  const number = Number(count);
+  const isCount = number >= 1 && Number.isSafeInteger(number);
+  if (isCount && resources.includes(":") && role !== "") {
+    return ok({ resources, count: number, role, framework });
+  }
+  return err(
+    `--tasks is given as NxRESOURCES@ROLE, such as 20xcpus:1;mem:128@batch, not "${text}"`,
+  );
+}
+
+/** Splits at the first separator. Without one, the first part is empty. */
+function parted(text: string, separator: string): readonly [string, string] {
+  const at = text.indexOf(separator);
+  return at < 0 ? ["", text] : [text.slice(0, at).trim(), text.slice(at + 1).trim()];
+}
+
+function isNumber(text: string): boolean {
+  return text !== "" && Number.isFinite(Number(text));
+}
+
+function outcomeText(answer: rimrock.WhatIfAnswer, terminal: Terminal): string {
+  const { roles = [], frameworks = [], tasks = [] } = answer;
+  const lines = [...tasks.flatMap((one) => tasksLines(one, terminal)), summary(answer)];
+  if (roles.length > 0) {
+    const rows = roles.map((row) => [row.role, ...cells(row), lacks(row)]);
+    lines.push("", ...tableLines(terminal, ["ROLE", "USED", "OFFERED", "SHARE", "LACKS"], rows));
+  }
+  if (frameworks.length > 0) {
+    const rows = frameworks.map((row) => [nameOf(row), row.client.role, ...cells(row)]);
+    lines.push(
+      "",
+      ...tableLines(terminal, ["FRAMEWORK", "ROLE", "USED", "OFFERED", "SHARE"], rows),
+    );
+  }
+  if (roles.length === 0 && frameworks.length === 0) lines.push("nothing else would change");
+  if (answer.is_one_of_many) lines.push("", paint(terminal, "dim", ONE_OF_MANY));
+  return `${lines.join("\n")}\n`;
+}
+
+const ONE_OF_MANY = "one possible outcome: agents are visited in random order";
+
+function summary(answer: rimrock.WhatIfAnswer): string {
+  const { offers_made: made, offers_rescinded: rescinded, tasks_lost: lost } = answer;
+  const ended = lost === 0 ? "" : `; ${counted(lost, "task")} would end with its agent`;
+  const more = answer.is_complete ? "" : " so far: there is more than one trial computes";
+  return `${counted(made, "offer")} would be made, ${rescinded} taken back${more}${ended}`;
+}
+
+function tasksLines(tasks: rimrock.WhatIfPlaced, terminal: Terminal): string[] {
+  const { placed, count, resources, role, agents = [], groups = [], if_declined: more } = tasks;
+  const where = agents.map(({ agent, count: number }) => `${number} on ${agentText(agent)}`);
+  const head = `${placed} of ${counted(count, "task")} of ${resources} in ${role} would run`;
+  const lines = [paint(terminal, placed === count ? "green" : "yellow", head)];
+  if (where.length > 0) lines.push(`  ${where.join(", ")}`);
+  if (more > 0) lines.push(`  ${more} more if what others have been offered came back`);
+  return [...lines, ...reasonLines(groups, { terminal, namesClients: false }), ""];
+}
+
+interface Row {
+  readonly before: rimrock.WhatIfHoldings;
+  readonly after: rimrock.WhatIfHoldings;
+}
+
+function cells({ before, after }: Row): string[] {
+  return [
+    changed(amountsText(before.used), amountsText(after.used)),
+    changed(amountsText(before.offered), amountsText(after.offered)),
+    changed(percent(before.share), percent(after.share)),
+  ];
+}
+
+function lacks({ before, after }: Row): string {
+  return changed(amountsText(before.unmet), amountsText(after.unmet));
+}
+
+function changed(before: string, after: string): string {
+  return before === after ? before : `${before} → ${after}`;
+}
+
+function nameOf({ client, is_new }: rimrock.WhatIfFramework): string {
+  return is_new ? `${client.framework_name} (new)` : client.framework_name;
+}
+
+function amountsText(amounts: Readonly<Record<string, number>> = {}): string {
+  const parts = Object.entries(amounts).map(([kind, amount]) => `${kind}:${amount}`);
+  return parts.length === 0 ? "-" : parts.join(";");
+}

@@ -1,8 +1,0 @@
-import { type CommandContext, failUsage, oneOperand } from "../command.ts";
-
-export const serviceOperand = { kind: "words", placeholder: "SERVICE" } as const;
-
-export function serviceIn(context: CommandContext): string {
-  const usage = "name one service; rimrock service list shows them";
-  return oneOperand(context, usage) || failUsage(usage);
-}

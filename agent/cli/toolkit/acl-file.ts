@@ -1,0 +1,34 @@
+/** Reads a file of access lists, and sends it to a cluster. */
+
+import { aclsJson, parseAcls } from "../../../worker/api/rights/acl-json.ts";
+import type { Acls } from "../../../worker/api/rights/acls.ts";
+import { REQUEST_JSON } from "../../../worker/protocol/limits.ts";
+import { parseJson } from "../../../worker/protocol/wire/json-text.ts";
+import type { Operator } from "../../../worker/sdk/operator.ts";
+import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { jsonMistake, readTextFile } from "../../options/text-files.ts";
+import { fail } from "./command.ts";
+import { printable } from "./print.ts";
+
+/** `place`: a path, with or without `file://`, or the JSON itself. Ends the command if bad. */
+export function readAcls(place: string): Acls {
+  if (/^\s*\{/.test(place)) return checkedAcls(ok(place), "the access lists");
+  const path = place.replace(/^file:\/\//, "");
+  return checkedAcls(readTextFile(path), `the access lists in ${path}`);
+}
+
+export function checkedAcls(text: Result<string, string>, name: string): Acls {
+  const acls = text.ok ? parseFile(text.value) : text;
+  return acls.ok ? acls.value : fail(printable(`${name}: ${acls.error}`));
+}
+
+function parseFile(text: string): Result<Acls, string> {
+  if (text.includes("\ufffd")) return err("it is not in UTF-8; save it in that encoding");
+  if (text.trim() === "") return err("it is empty; write {} to remove all lists");
+  const json = parseJson(text, REQUEST_JSON);
+  return json.ok ? parseAcls(text) : err(jsonMistake(text, json.error));
+}
+
+export async function putAcls(operator: Operator, acls: Acls): Promise<void> {
+  await operator.json({ path: "/acls", method: "PUT", body: aclsJson(acls) });
+}

@@ -1,0 +1,27 @@
+/** How a change of a definition is printed. */
+
+import type { FieldChange, ServiceAction } from "../../../worker/protocol/services/answers.ts";
+import type { Colour } from "./print.ts";
+
+export const MARKS: { readonly [A in ServiceAction]: readonly [Colour, string] } = {
+  create: ["green", "+"],
+  restart: ["yellow", "!"],
+  scale: ["cyan", "~"],
+  update: ["cyan", "~"],
+  delete: ["red", "-"],
+  none: ["dim", "="],
+};
+const VALUE_COLUMNS = 60;
+
+/** Long values are shown around their first difference. */
+export function fieldText({ field, before, after, restarts }: Partial<FieldChange>): string {
+  const [old = "", fresh = ""] = [before, after].map((value) => JSON.stringify(value) ?? "(none)");
+  let same = 0;
+  while (same < old.length && old[same] === fresh[same]) same++;
+  const from = same < VALUE_COLUMNS - 10 ? 0 : same - 20;
+  const excerpt = (text: string): string => {
+    const end = from + VALUE_COLUMNS;
+    return `${from > 0 ? "…" : ""}${text.slice(from, end)}${end < text.length ? "…" : ""}`;
+  };
+  return `${field}: ${excerpt(old)} → ${excerpt(fresh)}${restarts ? "  (restarts)" : ""}`;
+}

@@ -1,0 +1,76 @@
+/** Shared by the commands that change the cluster: resolve names, confirm, and report. */
+import type * as master from "../../../worker/protocol/v1/master.ts";
+import type { Operator } from "../../../worker/sdk/operator.ts";
+import type { CommandContext, Flags } from "./command.ts";
+import { fail, someOperands } from "./command.ts";
+import { printable } from "./print.ts";
+
+interface NamedChange {
+  /** The kind of thing that the operands name, such as "agent". */
+  readonly noun: string;
+  readonly call: (id: string) => master.Call;
+  /** Resolves a name to an id. Without it, the operands are ids. */
+  readonly idOf?: (operator: Operator, name: string) => Promise<string>;
+  /** The confirmation prompt, if the change needs one. */
+  readonly question?: (ids: readonly string[]) => string;
+  /** Skips the prompt. */
+  readonly yes?: boolean;
+  /** Printed after each id: "is being drained". */
+  readonly done: string;
+}
+
+/**
+ * Resolves all operands, then makes one call for each, in order. A refusal ends the command;
+ * earlier changes stay and have been reported.
+ */
+export async function changeEach(context: CommandContext, change: NamedChange): Promise<number> {
+  const { noun, call, idOf, question, yes, done } = change;
+  const { operator, terminal, json } = context;
+  const ids = new Set<string>();
+  for (const name of someOperands(context, noun)) ids.add(idOf ? await idOf(operator, name) : name);
+  if (question !== undefined && !yes) await confirmOrFail(context, question([...ids]));
+  for (const id of ids) {
+    await operator.change(call(id));
+    if (!json) terminal.out(`${id} ${done}\n`);
+  }
+  if (json) terminal.out(`${JSON.stringify([...ids])}\n`);
+  return 0;
+}
+
+/** Reports a completed change as a sentence, or as one line of JSON. */
+export function printDone(context: CommandContext, sentence: string, value: unknown): number {
+  context.terminal.out(`${context.json ? JSON.stringify(value) : sentence}\n`);
+  return 0;
+}
+
+/** For every command that asks for confirmation. */
+export const yesFlag = {
+  yes: { kind: "switch", short: "y", help: "do it without asking" },
+} as const satisfies Flags;
+
+/** Asks for confirmation at a terminal, and ends the command on a no. Scripts are not asked. */
+export async function confirmOrFail(context: CommandContext, question: string): Promise<void> {
+  const { terminal, keyboard } = context;
+  if (!canAsk(context)) return;
+  terminal.err(`${printable(question)} [y/N] `);
+  const answer = await firstLine(keyboard.bytes());
+  if (answer === undefined) terminal.err("\n");
+  if (!/^\s*y(es)?\s*$/i.test(answer ?? "")) fail("nothing was done");
+}
+
+/** Without a window, a script is reading the output, even if a user started it. */
+export function canAsk({ keyboard }: CommandContext): boolean {
+  return keyboard.isTerminal && keyboard.size() !== undefined;
+}
+
+/** Undefined: the input ended before the line did. */
+async function firstLine(bytes: AsyncIterable<Uint8Array>): Promise<string | undefined> {
+  const decoder = new TextDecoder();
+  let text = "";
+  for await (const piece of bytes) {
+    text += decoder.decode(piece, { stream: true });
+    const end = text.search(/[\r\n]/);
+    if (end >= 0) return text.slice(0, end);
+  }
+  return undefined;
+}

@@ -1,0 +1,162 @@
+/**
+ * Turns a command line into an exit code. All access to the process goes through `host`. An error
+ * is one line: what happened, where, and what to do next.
+ */
+
+import { version } from "../../../package.json";
+import { SchedulerError, type SchedulerErrorCode } from "../../../worker/sdk/error.ts";
+import { expandAliases, suggestCommand } from "./aliases.ts";
+import type { Command, CommandContext, Terminal } from "./command.ts";
+import { CommandExit, type Environment, EXIT_FAILED, EXIT_USAGE } from "./command.ts";
+import { helpOf, helpOfAll } from "./help.ts";
+import { parseCommandLine } from "./parse.ts";
+import { printable, warn } from "./print.ts";
+import { type ChosenTarget, chooseTarget, connect, withTrace } from "./target.ts";
+
+export interface CliHost {
+  readonly terminal: Terminal;
+  readonly keyboard: CommandContext["keyboard"];
+  readonly environment: Environment;
+  transport: CommandContext["openTransport"];
+  onInterrupt: CommandContext["onInterrupt"];
+  onReaderGone: CommandContext["onReaderGone"];
+}
+
+export async function runCli(
+  argv: readonly string[],
+  commands: readonly Command[],
+  host: CliHost,
+): Promise<number> {
+  const { terminal, environment } = host;
+  const names = commands.map(({ name }) => name);
+  const line = parseCommandLine(expandAliases(argv, names), commands, environment);
+  if (!line.ok) {
+    const { command } = line.error;
+    const ending = command === undefined ? suggestCommand(argv, names) : undefined;
+    const message = ending === undefined ? line.error.message : `did you mean "${ending}"?`;
+    const more = command === undefined ? "rimrock help" : `rimrock ${command.name} --help`;
+    terminal.err(`rimrock: ${message}\n(more: ${more})\n`);
+    return EXIT_USAGE;
+  }
+  if (line.value.kind === "VERSION") {
+    terminal.out(`rimrock ${version}\n`);
+    return 0;
+  }
+  if (line.value.kind === "HELP") {
+    const { shown } = line.value;
+    terminal.out("name" in shown ? helpOf(shown) : helpOfAll(shown));
+    return 0;
+  }
+  const { command, values, operands, json, master, globals } = line.value;
+  let context: CommandContext | undefined;
+  try {
+    const { target, source, contextName }: ChosenTarget = command.isLocal
+      ? { target: { url: master.url }, source: master.source }
+      : chooseTarget({ master, globals, environment });
+    const reached = {
+      ...connect(withTrace(target, environment), host.transport),
+      master: { url: target.url, source },
+      contextName,
+    };
+    context = {
+      ...host,
+      ...reached,
+      openTransport: host.transport,
+      commands,
+      operands,
+      json,
+      globals,
+    };
+    return await command.run(values, context);
+  } catch (error) {
+    if (error instanceof CommandExit) {
+      // A failure may quote names that tasks chose.
+      warn(host, error.exitCode === EXIT_FAILED ? printable(error.message) : error.message);
+      return error.exitCode;
+    }
+    const login = SchedulerError.is(error, "UNAUTHENTICATED") && context?.contextName;
+    const advice = login ? ` (context "${login}": log in again, or log out)` : "";
+    terminal.err(`${errorLine(error)}${advice}\n`);
+    // Print a stack trace for bugs, but not for expected failures.
+    const isBug =
+      error instanceof TypeError || (error instanceof Error && error.name === "AssertionError");
+    if (isBug) terminal.err(`${error.stack}\n`);
+    return EXIT_FAILED;
+  }
+}
+
+/** The next step for each code. The error's message says what happened and where. */
+const HINTS: { readonly [C in SchedulerErrorCode]: string } = {
+  INVALID_CALL: "",
+  UNAUTHENTICATED: "this cluster requires credentials",
+  FORBIDDEN: "ask the cluster's operator for permission",
+  NOT_SUBSCRIBED: "",
+  FRAMEWORK_UNKNOWN: "it may have been torn down; start again",
+  REFUSED: "",
+  FAILED_OVER: "another program took this framework over",
+  FRAMEWORK_REMOVED: "an operator tore it down, or it was away for too long; start again",
+  NOT_FOUND: "is it a Mesos v1 master? check --master",
+  UNSUPPORTED: "is it a Mesos v1 master of a version that serves this? check --master",
+  UNAVAILABLE: "is it running? start one with: rimrock start",
+  HEARTBEAT_LOST: "is the master, or a proxy in front of it, hanging?",
+  STREAM_ENDED: "does a proxy in front of the master cut off long responses?",
+  PROTOCOL: "is it a Mesos v1 master? check --master",
+  ABORTED: "",
+};
+
+/** Translates the API calls named in the master's advice into commands. */
+const COMMANDS: readonly (readonly [advice: RegExp, command: string])[] = [
+  [/'(rimrock [a-z ]+)' \([A-Z_]+\)/g, "$1"],
+  [/\bset '(force|anyway)'/g, "give --$1"],
+  [
+    /\broll it back, or force the change/g,
+    "take it back (rimrock service cancel), or give --force",
+  ],
+  [/\bGET_QUOTA\b/g, "rimrock quota list"],
+  [/\bUPDATE_QUOTA\b/g, "rimrock quota set"],
+  [/\bGET_AGENTS\b/g, "rimrock agent list"],
+  [/\bGET_MAINTENANCE_STATUS\b/g, "rimrock maintenance status"],
+  [/\bUPDATE_MAINTENANCE_SCHEDULE\b/g, "rimrock maintenance schedule"],
+  [/\bSTOP_MAINTENANCE\b/g, "rimrock maintenance stop"],
+];
+
+/** Has no trailing newline. */
+export function errorLine(error: unknown): string {
+  const message = (error instanceof Error ? error.message : String(error)).trim();
+  const oneLine = message.replaceAll(/\s*\n\s*/g, " ");
+  if (!SchedulerError.is(error)) return `rimrock: ${oneLine}`;
+  const refusal = refusalIn(error, oneLine);
+  if (refusal !== undefined) return `rimrock: ${refusal}`;
+  const hint = hintFor(error);
+  const request = error.status === 500 && error.requestId ? ` (request ${error.requestId})` : "";
+  return `rimrock: ${oneLine}${hint && `: ${hint}`}${request}`;
+}
+
+/** The master's own message, if it sent one. A bare 404 may come from any server. */
+function refusalIn({ status }: SchedulerError, line: string): string | undefined {
+  const [, sentence = ""] = /^\S+ answered 4\d\d: (.+)$/.exec(line) ?? [];
+  const isNothing = sentence === "" || sentence.startsWith("There is nothing at ");
+  if (isNothing || status === 401 || (status !== 400 && !isSentence(sentence))) return undefined;
+  return COMMANDS.reduce((text, [advice, command]) => text.replace(advice, command), sentence);
+}
+
+/** Masters answer with a sentence; other servers send a page or a few words. */
+function isSentence(text: string): boolean {
+  return /^['A-Z][^<]*[.?]$/.test(text);
+}
+
+/** A master that answers with a sentence is running and gives its own advice. */
+function hintFor({ code, status, message }: SchedulerError): string {
+  const isOurs =
+    /\/(kill-task|policy|priorities|audit|why|what-if|whoami|tokens|credentials|clusters|issuers)\b\S* answered (404|501)/.test(
+      message,
+    );
+  if (isOurs) return "a master of Mesos has no such call, and one of an older Rimrock may not";
+  if (code === "REFUSED" && message.includes("Not authorized")) {
+    return "rimrock whoami shows your roles, and rimrock run takes --role";
+  }
+  const [, said = ""] = / answered \d+: (.+)$/.exec(message.trim()) ?? [];
+  if (status === 429 || message.startsWith("cannot get a token")) return "";
+  const mayAdvise = code === "UNAVAILABLE" || code === "UNAUTHENTICATED";
+  return mayAdvise && status !== undefined && isSentence(said) ? "" : HINTS[code];
+}

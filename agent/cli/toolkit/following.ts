@@ -1,0 +1,23 @@
+import type { FollowEventsOptions } from "../../../worker/sdk/follow-events.ts";
+import type { CommandContext } from "./command.ts";
+import { warn } from "./print.ts";
+
+/** Follows a stream until Ctrl-C, and reports each loss and return of its connection once. */
+export async function untilInterrupted(
+  context: CommandContext,
+  follow: (options: FollowEventsOptions) => Promise<void>,
+): Promise<void> {
+  const stop = new AbortController();
+  const forget = context.onInterrupt(() => stop.abort());
+  let isLost = false;
+  const report = (error?: Error): void => {
+    if (isLost === (error !== undefined)) return;
+    isLost = !isLost;
+    warn(context, error ? `${error.message}; reconnecting` : "connected again");
+  };
+  try {
+    await follow({ signal: stop.signal, onConnected: report, onDisconnected: report });
+  } finally {
+    forget();
+  }
+}

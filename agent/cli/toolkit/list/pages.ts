@@ -1,0 +1,14 @@
+import type { Page, PageRequest } from "../../../../worker/protocol/services/answers.ts";
+
+export async function allPages<Name extends string, Item>(
+  name: Name,
+  read: (page: PageRequest) => Promise<Page<Name, Item>>,
+): Promise<readonly Item[]> {
+  const items: Item[] = [];
+  for (let cursor: string | undefined; ; ) {
+    const page = await read({ limit: 1_000, cursor });
+    items.push(...page[name]);
+    cursor = page.next;
+    if (cursor === undefined) return items;
+  }
+}

@@ -1,0 +1,116 @@
+/** The master's searches as flags. Without them the lists use Mesos' calls, and work with Mesos. */
+
+import { isBuiltIn } from "../../../../worker/protocol/built-in-principal.ts";
+import { idPrefix, shortId } from "../../../../worker/protocol/ids.ts";
+import type {
+  Listed,
+  ListField,
+  ListKind,
+  ListPage,
+  WholePage,
+} from "../../../../worker/protocol/records/lists.ts";
+import { SchedulerError } from "../../../../worker/sdk/error.ts";
+import type { Operator } from "../../../../worker/sdk/operator.ts";
+import type { AnyFlagValues } from "../command.ts";
+import { fail, failUsage } from "../command.ts";
+
+const text = (placeholder: string, help: string) => ({ kind: "text", placeholder, help }) as const;
+const texts = (placeholder: string, help: string) =>
+  ({ kind: "texts", placeholder, help }) as const;
+
+const common = {
+  state: texts("STATE", "only in this state, or live or ended"),
+  text: text("WORDS", "only with these words in an id, name or message"),
+  name: text("NAME", "only with this name"),
+  role: text("ROLE", "only of this role and those below it"),
+  since: text("TIME", "only if changed since an age like 2h, or a time"),
+  until: text("TIME", "only if unchanged since then"),
+  sort: text("KEY", "such as name, state or since; -KEY reverses"),
+  limit: { kind: "integer", placeholder: "N", minimum: 1, help: "at most so many" },
+} as const;
+const label = texts("KEY[=VALUE]", "only with this label");
+const attribute = texts("KEY[=VALUE]", "only with this attribute of the agent");
+const agent = text("AGENT", "only on this agent: its id or host name");
+
+export const searchFlags = {
+  tasks: {
+    ...common,
+    agent,
+    label,
+    attribute,
+    healthy: { ...text("BOOLEAN", "only with this health"), choices: ["true", "false"] },
+  },
+  agents: {
+    ...common,
+    attribute,
+    framework: text("FRAMEWORK", "only with a task of this framework: its id or name"),
+  },
+  frameworks: { ...common, agent, label },
+} as const;
+
+/** Undefined if no such flag is given. */
+export function searchIn(kind: ListKind, values: AnyFlagValues): AnyFlagValues | undefined {
+  const given = Object.keys(searchFlags[kind]).filter(
+    (name) => [values[name] ?? []].flat().length > 0,
+  );
+  return given.length === 0
+    ? undefined
+    : Object.fromEntries(given.map((name) => [name, values[name]]));
+}
+
+export async function searchAll<K extends ListKind, F extends ListField<K> = ListField<K>>(
+  operator: Operator,
+  kind: K,
+  parameters: AnyFlagValues & { readonly fields?: readonly F[] },
+): Promise<readonly Pick<Listed[K], F>[]> {
+  // The master would ignore it, and a script with an unset variable would act on every row.
+  for (const [name, value] of Object.entries(parameters))
+    if ([value].flat().includes("")) failUsage(`--${name} is empty`);
+  const wanted = Number(parameters.limit ?? Number.POSITIVE_INFINITY);
+  const rows: Pick<Listed[K], F>[] = [];
+  for (let cursor: string | undefined; ; ) {
+    const limit = Math.min(wanted - rows.length, kind === "agents" ? 10_000 : 1_000);
+    const page = await operator.records.get<ListPage<K, F>>(`/${kind}/search`, {
+      ...parameters,
+      limit,
+      cursor,
+    });
+    rows.push(...page[kind]);
+    cursor = page.next;
+    if (cursor === undefined || rows.length >= wanted) return rows;
+  }
+}
+
+/** The master's filters take names and whole ids, but a terminal prints short ones. */
+export async function withWholeIds(
+  operator: Operator,
+  values: AnyFlagValues,
+): Promise<AnyFlagValues> {
+  const { agent, framework } = values;
+  const whole = { ...values };
+  if (typeof agent === "string" && /^S\d+$/.test(agent))
+    whole.agent = await wholeId(operator, "agents", agent);
+  if (typeof framework === "string" && /^(?:\d{4,}|[0-9a-f]{8})$/.test(framework))
+    whole.framework = await wholeId(operator, "frameworks", framework);
+  return whole;
+}
+
+async function wholeId(
+  { records }: Operator,
+  kind: "agents" | "frameworks",
+  word: string,
+): Promise<string> {
+  const isMeant = (row: Listed[typeof kind]): boolean =>
+    word === ("roles" in row && isBuiltIn(row) ? idPrefix : shortId)(row.id);
+  const page = await records
+    .get<WholePage<typeof kind>>(`/${kind}/search`, { text: word, sort: "id" })
+    .catch((error: unknown) => {
+      // Mesos and older releases have no search, and the list reports any other failure.
+      if (!SchedulerError.is(error)) throw error;
+    });
+  const found = page?.[kind]?.filter(isMeant) ?? [];
+  const live = found.filter(({ state }) => state !== "REMOVED" && state !== "GONE");
+  const ids = (live.length > 0 ? live : found).map(({ id }) => id);
+  if (ids.length > 1) fail(`"${word}" may be one of ${ids.length} ${kind}: ${ids.join(", ")}`);
+  return ids[0] ?? word;
+}

@@ -1,0 +1,98 @@
+/** Finds a task with small reads, also one that only history remembers. */
+import type { TaskRecord } from "../../../worker/protocol/records/records.ts";
+import { isTerminal } from "../../../worker/protocol/task-state.ts";
+import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
+import { SchedulerError } from "../../../worker/sdk/error.ts";
+import type { Operator } from "../../../worker/sdk/operator.ts";
+import type { CommandContext } from "./command.ts";
+import { warn } from "./print.ts";
+import { allTasks, chooseTask, findTask, isSame, longName } from "./task-place.ts";
+
+/** Bounds the search among namesakes, and through pages that hide everything from the caller. */
+const PAGES_MAX = 10;
+
+/** The parameters of each endpoint that take an id or a name, in the order in which they count. */
+const NAMING = { "/tasks/search": ["id", "name"], "/history/tasks": ["task"] } as const;
+
+/** An id prefix or a misspelt name needs the master's whole list. */
+export async function lookUpTask(context: CommandContext, word: string): Promise<mesos.Task> {
+  for (const path of ["/tasks/search", "/history/tasks"] as const) {
+    const found = await named(context.operator, path, word).catch((error) => {
+      // The database may be away, or the master older than its edge.
+      if (!SchedulerError.is(error, "UNAVAILABLE") || error.status === undefined) throw error;
+      warn(context, `older tasks cannot be searched now: ${error.message}`);
+      return undefined;
+    });
+    if (found === undefined) break;
+    if (found.length > 0) return chooseTask(context, found, word);
+  }
+  return await findTask(context, word);
+}
+
+export async function isAlive(operator: Operator, task: mesos.Task): Promise<boolean> {
+  const filter = { id: task.task_id.value, framework: task.framework_id.value, state: "live" };
+  const runs = (await search(operator, "/tasks/search", filter)) ?? (await allTasks(operator));
+  return runs.some((run) => isSame(run, task) && !isTerminal(run.state));
+}
+
+/** The tasks with this id or name, or else those that it names as FRAMEWORK/TASK. */
+async function named(
+  operator: Operator,
+  path: keyof typeof NAMING,
+  word: string,
+): Promise<readonly mesos.Task[]> {
+  for (const parameter of word === "" ? [] : NAMING[path]) {
+    const found = await search(operator, path, { [parameter]: word });
+    if (found?.length !== 0) return found ?? [];
+  }
+  const [framework, id] = word.split("/");
+  if (!id) return [];
+  return ((await search(operator, path, { [NAMING[path][0]]: id })) ?? []).filter(
+    (task) => longName(task) === word || task.framework_id.value === framework,
+  );
+}
+
+/** Oldest first. Undefined if the master lacks the endpoint. */
+async function search(
+  operator: Operator,
+  path: string,
+  filter: object,
+): Promise<readonly mesos.Task[] | undefined> {
+  const found: TaskRecord[] = [];
+  let cursor: string | undefined;
+  for (let pages = 0; pages < PAGES_MAX; pages++) {
+    const page = await operator.records
+      .get<{ tasks: readonly TaskRecord[]; next?: string }>(path, { ...filter, cursor })
+      .catch(unknownEndpoint);
+    // Mesos' `/tasks` also answers for the paths below it, with tasks in another form.
+    if (page === undefined || page.tasks.some((task) => task.framework === undefined))
+      return undefined;
+    found.push(...page.tasks);
+    cursor = page.next;
+    if (cursor === undefined) break;
+  }
+  return found.map(taskOf).reverse();
+}
+
+function unknownEndpoint(error: unknown): undefined {
+  const codes = ["NOT_FOUND", "UNSUPPORTED", "INVALID_CALL"] as const;
+  if (codes.some((code) => SchedulerError.is(error, code))) return undefined;
+  throw error;
+}
+
+/** As much of the task as choosing it and finding its sandbox take. */
+function taskOf(record: TaskRecord): mesos.Task {
+  const { name, state, executor_id, container_id, parent_container_id, launched = "" } = record;
+  const task_id = { value: record.id };
+  const parent = parent_container_id ? { value: parent_container_id } : undefined;
+  const container_status = container_id ? { container_id: { value: container_id, parent } } : {};
+  return {
+    name,
+    task_id,
+    state,
+    framework_id: { value: record.framework.id },
+    agent_id: { value: record.agent.id },
+    executor_id: executor_id ? { value: executor_id } : undefined,
+    statuses: [{ task_id, state, timestamp: Date.parse(launched) / 1_000 || 0, container_status }],
+  };
+}

@@ -1,0 +1,82 @@
+/** The front door's process. The supervisor starts it; it cleans up and exits when that dies. */
+import type { AddressInfo } from "node:net";
+import { REQUEST_BYTES } from "../../worker/protocol/limits.ts";
+import { unreachable } from "../../worker/std/assert.ts";
+import { cleanUpWard, type Ward } from "../dev/supervised-process.ts";
+import { createFrontDoor } from "./proxy.ts";
+import { createUpstream } from "./upstream.ts";
+
+/** Messages between the supervisor and this process, over Node's IPC channel. */
+export type ToFrontDoor =
+  /** First of all: where to listen. */
+  | { readonly kind: "LISTEN"; readonly host: string; readonly port: number }
+  /** workerd's loopback port, and the key to the Worker's front-door route. */
+  | { readonly kind: "UPSTREAM"; readonly port: number; readonly key: string }
+  /** The processes to clean up if the supervisor dies. Replaces the previous list. */
+  | { readonly kind: "WARDS"; readonly wards: readonly Ward[] };
+
+export type FromFrontDoor =
+  | { readonly kind: "LISTENING"; readonly port: number }
+  | { readonly kind: "FAILED"; readonly errno: string };
+
+/**
+ * After a restart all agents connect at once, and those beyond the backlog wait seconds for TCP to
+ * try again. Node's default is 511. The kernel lowers this to `net.core.somaxconn`.
+ */
+const BACKLOG = 65_535;
+
+const upstream = createUpstream();
+const server = createFrontDoor({
+  upstream,
+  maxRequestBytes: REQUEST_BYTES,
+  // Events and log records are far smaller; a large state snapshot passes through in pieces.
+  maxRecordBytes: 8 * 1024 * 1024,
+  // workerd restarts in a fraction of this time.
+  unavailableWaitMs: 1_500,
+  // Node's own defaults: a slow uplink needs minutes for the largest body.
+  headTimeoutMs: 60_000,
+  requestTimeoutMs: 300_000,
+  // Long enough for a client that sends 100 MB before it reads the response.
+  lingerMs: 30_000,
+});
+let wards: readonly Ward[] = [];
+
+server.on("listening", () => {
+  // A server that listens on TCP has an AddressInfo.
+  const { port } = server.address() as AddressInfo;
+  send({ kind: "LISTENING", port });
+});
+server.on("error", (error: NodeJS.ErrnoException) => {
+  send({ kind: "FAILED", errno: error.code ?? error.message });
+  process.exitCode = 1;
+  process.disconnect();
+});
+
+process.on("message", (message) => {
+  // The other end of this channel is our own supervisor.
+  const order = message as ToFrontDoor;
+  switch (order.kind) {
+    case "LISTEN":
+      server.listen(order.port, order.host, BACKLOG);
+      return;
+    case "UPSTREAM":
+      upstream.moveTo(order.port, order.key);
+      return;
+    case "WARDS":
+      wards = order.wards;
+      return;
+    default:
+      unreachable(order);
+  }
+});
+
+process.on("disconnect", () => {
+  upstream.close();
+  server.close();
+  server.closeAllConnections();
+  void Promise.all(wards.map(cleanUpWard)).then(() => process.exit());
+});
+
+function send(message: FromFrontDoor): void {
+  process.send?.(message);
+}

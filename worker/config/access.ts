@@ -1,0 +1,94 @@
+/** The variables that decide who may call a deployment, how much, and where its objects live. */
+
+import { type HookReach, PUBLIC_HTTPS, parseHookReach } from "../api/hook-reach.ts";
+import { parseOpenRealms, type Realm } from "../api/realms.ts";
+import {
+  defaultSettings,
+  type MasterSettings,
+  type PrincipalLimits,
+} from "../core/state/settings.ts";
+import { JURISDICTIONS, LOCATIONS, rootSecretNames } from "../protocol/deployment.ts";
+import { Secret } from "../std/secret.ts";
+
+export interface AccessVariables {
+  /** The root secret. A rotation adds RIMROCK_SECRET_2, _3, …; the newest two are valid. */
+  readonly RIMROCK_SECRET?: string;
+  /** "yes", "no", or a list of realms that need no credentials, such as "readonly,agents". */
+  readonly RIMROCK_OPEN?: string;
+  /** Overrides limits per principal: "calls:2000;bytes:16777216;registrations:50;streams:500". */
+  readonly RIMROCK_PRINCIPAL_LIMITS?: string;
+  /** Where webhooks may point besides public https: "http,private,loopback,10.1.0.0/16". */
+  readonly RIMROCK_HOOK_ALLOW?: string;
+  /** Where new objects are created. */
+  readonly RIMROCK_LOCATION?: string;
+  /** Changing it hides every existing object. */
+  readonly RIMROCK_JURISDICTION?: string;
+}
+
+interface Access extends Pick<MasterSettings, "openRealms" | "principalLimits"> {
+  readonly secrets: readonly Secret[];
+}
+
+type Complain = (variable: string, message: string) => void;
+
+const SECRET_LENGTH_MIN = 32;
+
+export function readAccess(env: AccessVariables, complain: Complain): Access {
+  const places = [
+    ["RIMROCK_LOCATION", LOCATIONS],
+    ["RIMROCK_JURISDICTION", JURISDICTIONS],
+  ] as const;
+  for (const [variable, known] of places) {
+    const text = env[variable];
+    if (text && !known.includes(text)) complain(variable, `must be one of ${known.join(", ")}.`);
+  }
+  return {
+    secrets: readSecrets(env, complain),
+    openRealms: readOpenRealms(env, complain),
+    principalLimits: readLimits(env, complain),
+  };
+}
+
+export function readHookReach(env: AccessVariables, complain: Complain): HookReach {
+  const reach = parseHookReach(String(env.RIMROCK_HOOK_ALLOW ?? ""));
+  if (!reach.ok) complain("RIMROCK_HOOK_ALLOW", reach.error);
+  return reach.ok ? reach.value : PUBLIC_HTTPS;
+}
+
+function readSecrets(env: AccessVariables, complain: Complain): readonly Secret[] {
+  const given = new Map<string, unknown>(Object.entries(env).filter(([, value]) => value !== ""));
+  return rootSecretNames([...given.keys()])
+    .slice(0, 2)
+    .map((variable) => {
+      const text = String(given.get(variable));
+      if (text.length < SECRET_LENGTH_MIN) {
+        complain(
+          variable,
+          `needs ${SECRET_LENGTH_MIN} random characters or more: openssl rand -hex 32`,
+        );
+      }
+      return new Secret(text);
+    });
+}
+
+function readOpenRealms(
+  { RIMROCK_OPEN = "" }: AccessVariables,
+  complain: Complain,
+): readonly Realm[] {
+  const open = parseOpenRealms(String(RIMROCK_OPEN));
+  if (!open.ok) complain("RIMROCK_OPEN", open.error);
+  return open.ok ? open.value : [];
+}
+
+function readLimits(env: AccessVariables, complain: Complain): PrincipalLimits {
+  const limits = { ...defaultSettings.principalLimits };
+  for (const part of String(env.RIMROCK_PRINCIPAL_LIMITS ?? "").split(/[;,]/)) {
+    const [, name = "", value] = /^\s*(\w+)\s*[:=]\s*([1-9]\d{0,14})\s*$/.exec(part) ?? [];
+    if (Object.hasOwn(limits, name)) Object.assign(limits, { [name]: Number(value) });
+    else if (part.trim() !== "") {
+      const names = Object.keys(limits).join(", ");
+      complain("RIMROCK_PRINCIPAL_LIMITS", `has '${part}'; set NAME:NUMBER for any of ${names}.`);
+    }
+  }
+  return limits;
+}

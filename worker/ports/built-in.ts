@@ -1,0 +1,77 @@
+/** What the edge, the master and the object of a built-in framework say to each other. */
+
+import type { BuiltInName } from "../api/built-ins.ts";
+import type { Author, Identity } from "../api/identity.ts";
+import type { Announcement } from "../protocol/records/events.ts";
+import type { Traced } from "../protocol/trace.ts";
+import type * as scheduler from "../protocol/v1/scheduler.ts";
+
+/** The master's half of an exchange. It is never repeated: a failure ends the subscription. */
+export interface Delivered {
+  /** Names the subscription that the master has, or has just refused. */
+  readonly subscription: string | undefined;
+  readonly events: readonly scheduler.Event[];
+  /** The key of the last announcement that the master has stored. */
+  readonly announced: string | undefined;
+}
+
+export interface AuthoredCall {
+  readonly call: scheduler.Call;
+  /** One for each operation of an ACCEPT. */
+  readonly authors?: readonly Author[] | undefined;
+}
+
+/** The framework's half. */
+export type Collected =
+  | {
+      readonly type: "CALLS";
+      readonly calls: readonly AuthoredCall[];
+      readonly hasMore: boolean;
+      readonly announcements: readonly (readonly [key: string, Announcement])[];
+    }
+  | { readonly type: "SUBSCRIBE"; readonly subscription: string; readonly call: scheduler.Call }
+  /** The framework has no use for a subscription. */
+  | { readonly type: "UNUSED" }
+  | { readonly type: "FAILED" };
+
+/** A caller that the master has admitted. */
+export type Visitor = Identity & Traced & { readonly source?: string };
+
+/** The first line of a `fetch` to the object. The body of a visit follows it. */
+export type FrameworkRequest =
+  | {
+      readonly type: "VISIT";
+      readonly caller: Visitor;
+      readonly clusterUrl: string;
+      readonly method: string;
+      /** Relative to the cluster, with the query. */
+      readonly path: string;
+      readonly headers: Readonly<Record<string, string>>;
+    }
+  /** Answered with one `FrameworkRecord` a line, and then `EXPORT_END`. */
+  | { readonly type: "EXPORT"; readonly hasSecrets: boolean };
+
+/** In a backup. A later record replaces an earlier one of the same key, or continues its text. */
+export interface FrameworkRecord {
+  readonly builtIn: BuiltInName;
+  readonly space: string;
+  readonly key: string;
+  /** Absent: the key is deleted. */
+  readonly text?: string | undefined;
+  readonly continues?: true;
+}
+
+export interface FrameworkRpc {
+  exchange(delivered: Delivered): Promise<Collected>;
+  /** Keeps a line's records for an import. Without a line, drops all that it keeps. */
+  stage(line?: { readonly digest: string; readonly records: string }): Promise<void>;
+  /** Whether the framework could start with the staged records. */
+  checkStaged(): Promise<boolean>;
+  /** The master has begun a new life. */
+  renewed(cause: "IMPORT" | "RESTORE"): Promise<void>;
+  wipe(): Promise<void>;
+}
+
+export interface FrameworkPort extends Omit<FrameworkRpc, "exchange"> {
+  request(request: FrameworkRequest, body?: Uint8Array): Promise<Response>;
+}
