@@ -60,7 +60,9 @@ function source(path: string): Source {
 }
 
 function roomOf(path: string): Room | undefined {
-  const matches = rooms.filter((room) => path.startsWith(room.endsWith("/") ? room : `${room}/`));
+  const matches = rooms.filter((room) =>
+    room.endsWith("/") ? `${dirname(path)}/` === room : path.startsWith(`${room}/`),
+  );
   return matches.sort((a, b) => b.length - a.length)[0];
 }
 
@@ -71,8 +73,11 @@ function codeOf(text: string): string {
     .replace(/(["'])(?:\\.|(?!\1)[^\\\n])*\1/g, '""');
 }
 
+const RELATIVE_IMPORT = /(?:^\s*(?:import|export)\b[^;]*?from\s+|\bimport[ (]\s*)"(\.[^"]+)"/gm;
+
+/** Includes dynamic imports and those of types. */
 function importsOf({ path, text }: Source): string[] {
-  const specifiers = [...text.matchAll(/^\s*(?:import|export)\b[^;]*?from\s+"(\.[^"]+)"/gm)];
+  const specifiers = [...text.matchAll(RELATIVE_IMPORT)];
   return specifiers.map(([, to = ""]) => normalize(join(dirname(path), to)));
 }
 
@@ -99,25 +104,72 @@ test("the top level has the agreed entries and dotfiles, and nothing else", () =
   expect(entries.sort()).toEqual(TOP_LEVEL.toSorted());
 });
 
-test("every source file is in a room, and imports only from rooms it may", () => {
+const product = all.filter(({ path }) => !path.startsWith("test/"));
+
+test("every source file is in a module, and imports only from modules it may", () => {
   const offences: string[] = [];
-  for (const file of all) {
-    if (file.path.startsWith("test/")) continue;
-    if (file.room === undefined) offences.push(`${file.path} is in no room`);
+  for (const file of product) {
+    if (file.room === undefined) offences.push(`${file.path} is in no module`);
     for (const target of importsOf(file)) {
       const room = roomOf(target);
       if (room === undefined || room === file.room || file.room === undefined) continue;
-      if (!mayImport[file.room].includes(room)) offences.push(`${file.path} imports ${target}`);
+      if (!mayImport[file.room].some((allowed) => allowed === room))
+        offences.push(`${file.path} imports ${target}`);
     }
   }
   expect(offences).toEqual([]);
 });
 
+const allowances = rooms.flatMap((from) => mayImport[from].map((to) => ({ from, to })));
+
+test("a module may import only modules listed before it, so they form no cycle", () => {
+  const outwards = allowances.filter(
+    ({ from, to }) => !rooms.slice(0, rooms.indexOf(from)).includes(to),
+  );
+  expect(outwards).toEqual([]);
+});
+
+test("every allowed import between modules is used", () => {
+  const used = new Set(
+    product.flatMap((file) => importsOf(file).map((target) => `${file.room} ${roomOf(target)}`)),
+  );
+  expect(allowances.filter(({ from, to }) => !used.has(`${from} ${to}`))).toEqual([]);
+});
+
+test("the only source file directly in worker/ is its entry point", () => {
+  const loose = product.filter(({ room }) => room === "worker/");
+  expect(loose.map(({ path }) => path)).toEqual(["worker/index.ts"]);
+});
+
+/** The first chain of imports from `folder` into each file that it reaches, as "a > b > c". */
+function chainsFrom(folder: string): Map<string, string> {
+  const files = new Map(product.map((file) => [file.path, file]));
+  const starts = [...files.keys()].filter((path) => path.startsWith(folder));
+  const chains = new Map(starts.map((path) => [path, path]));
+  // A map's iterator also visits the entries that are added meanwhile.
+  for (const [path, chain] of chains) {
+    const file = files.get(path);
+    for (const target of file ? importsOf(file) : [])
+      if (!chains.has(target)) chains.set(target, `${chain} > ${target}`);
+  }
+  return chains;
+}
+
+test("a built-in framework imports nothing of the master, not even indirectly or for types", () => {
+  const toMaster = (folder: string): string[] =>
+    [...chainsFrom(folder)]
+      .filter(([path]) => /^worker\/(?:core|durable|relay|http)\//.test(path))
+      .map(([, chain]) => chain);
+  expect(toMaster("worker/frameworks/")).toEqual([]);
+  // The entry point reaches the core only through other files.
+  expect(toMaster("worker/index.ts")).toContainEqual(expect.stringContaining("> worker/core/"));
+});
+
 type Import = readonly [from: string, to: string];
 
 /** Includes type imports. Generated files mirror wire messages, which may refer to each other. */
-const imports: readonly Import[] = all
-  .filter((file) => !file.path.startsWith("test/") && !isGenerated(file))
+const imports: readonly Import[] = product
+  .filter((file) => !isGenerated(file))
   .flatMap((file) => importsOf(file).map((target) => [file.path, target] as const));
 
 function importsWithin(folder: string): Import[] {
@@ -179,15 +231,14 @@ test.each(Object.keys(layers))("no folders of %s import each other in a circle",
 });
 
 test("only the Durable Object classes import the platform", () => {
-  const importers = all
-    .filter(({ path }) => !path.startsWith("test/"))
+  const importers = product
     .filter(({ text }) => /\b(?:from|import)[ (]"cloudflare:/.test(text))
     .map(({ path }) => path);
   expect(importers).toEqual([
-    "worker/directory/directory-object.ts",
-    "worker/durable/master-object.ts",
-    "worker/frameworks/framework-object.ts",
-    "worker/relay/relay-object.ts",
+    "worker/objects/directory-object.ts",
+    "worker/objects/framework-object.ts",
+    "worker/objects/master-object.ts",
+    "worker/objects/relay-object.ts",
   ]);
 });
 

@@ -16,10 +16,10 @@ import { clusterOf } from "./objects/stubs.ts";
 import type { Deployment } from "./ports/ports.ts";
 import { writeLog } from "./runtime/log.ts";
 
-export { DirectoryObject } from "./directory/directory-object.ts";
-export { MasterObject } from "./durable/master-object.ts";
-export { FrameworkObject } from "./frameworks/framework-object.ts";
-export { RelayObject } from "./relay/relay-object.ts";
+export { DirectoryObject } from "./objects/directory-object.ts";
+export { FrameworkObject } from "./objects/framework-object.ts";
+export { MasterObject } from "./objects/master-object.ts";
+export { RelayObject } from "./objects/relay-object.ts";
 
 /** One per set of bindings, which the platform keeps for the life of an isolate. */
 const edges = new WeakMap<Env, Hono<EdgeEnv> | ErrorAnswer>();

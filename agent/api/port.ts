@@ -5,8 +5,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import type { Config } from "../config.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
+import type { Config } from "../options/config.ts";
 import { type Listener, listen } from "./server.ts";
 
 /** The error is a sentence. */

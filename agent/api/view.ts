@@ -4,11 +4,11 @@
  */
 import type { Sight } from "../../worker/api/rights/actions.ts";
 import type { VersionFacts } from "../../worker/protocol/build-facts.ts";
-import type { Config } from "../config.ts";
 import type { ComposingContainerizer } from "../containerizer/composing.ts";
 import type { Containerizer } from "../containerizer/containerizer.ts";
 import type { Isolator } from "../containerizer/isolators.ts";
 import type { AgentState } from "../core/state.ts";
+import type { Config } from "../options/config.ts";
 import type { ClientContainers } from "../shell/containers/client-containers.ts";
 import type { ContainerInputs } from "../shell/containers/container-input.ts";
 import type { FetchCache } from "../shell/fetcher/cache.ts";

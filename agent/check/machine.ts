@@ -2,9 +2,9 @@
 
 import { existsSync, mkdtempSync, rmdirSync, statfsSync } from "node:fs";
 import { dirname, join } from "node:path";
-import type { Config } from "../config.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
 import { findHostTools, findProgram } from "../containerizer/supervisor/host-tools.ts";
+import type { Config } from "../options/config.ts";
 import { describeRedirect, revealHeaders } from "../outward/headers.ts";
 import { proxyFor, proxyShown } from "../outward/proxy.ts";
 import { outwardTransport } from "../outward/transport.ts";

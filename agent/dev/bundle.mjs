@@ -32,7 +32,7 @@ const KEEP_MS = 7 * 24 * 3_600_000;
 const COMMAND_ENTRIES = { rimrock: "agent/cli/main.ts" };
 const NODE_ENTRIES = {
   "rimrock-agent": "agent/main.ts",
-  "front-door": "agent/proxy/main.ts",
+  "front-door": "agent/dev/proxy-process.ts",
 };
 const WORKER_ENTRIES = { worker: "worker/index.ts" };
 const SDK_ENTRIES = { sdk: "worker/sdk/index.ts" };

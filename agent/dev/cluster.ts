@@ -16,10 +16,10 @@ import type { Secret } from "../../worker/std/secret.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
 import type { Bridge } from "../database/bridge.ts";
 import { outwardAddress } from "../discovery/machine.ts";
-import type { FromFrontDoor, ToFrontDoor } from "../proxy/main.ts";
 import { type ControlPlane, startControlPlane } from "./control-plane.ts";
 import { type DataFolder, openDataFolder } from "./data-folder.ts";
 import { bridgeHistory } from "./history-bridge.ts";
+import type { FromFrontDoor, ToFrontDoor } from "./proxy-process.ts";
 import { takeRootSecrets, writeAdminToken } from "./root-secret.ts";
 import {
   runSweep,

@@ -5,7 +5,6 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { unreachable } from "../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import type { Config } from "../config.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
 import { TICKS_PER_SECOND } from "../containerizer/supervisor/process-table.ts";
 import { REMOVED_BY_MASTER, RESTART_WANTED } from "./exit-codes.ts";
@@ -27,7 +26,11 @@ const REPORTED_DEADLINE_MS = 120_000;
  * SIGUSR1 also ends the tasks. The other signals leave them for the next agent process, except with
  * --die-with-parent: Ctrl-C also ends the parent, so no later agent would recover them.
  */
-export function handleSignals(host: AgentHost, { dieWithParent }: Config, log: Log): void {
+export function handleSignals(
+  host: AgentHost,
+  { dieWithParent }: { readonly dieWithParent: boolean },
+  log: Log,
+): void {
   let ending = false;
   const endWithParent = (): void => {
     if (ending) return;

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { readCommandLine } from "../../agent/config.ts";
+import { readCommandLine } from "../../agent/options/config.ts";
 import { readHeaders, revealHeaders } from "../../agent/outward/headers.ts";
 import { logIn } from "../../agent/shell/link/login.ts";
 import { keyFile, newMachineKey } from "../../agent/shell/link/machine-key.ts";

@@ -15,6 +15,7 @@ import { MasterHost, type MasterPorts } from "../../worker/durable/master-host.t
 import { STORE_BOUNDS, type StoreBounds } from "../../worker/durable/store/bounds.ts";
 import { FrameworkHost, type FrameworkPorts } from "../../worker/frameworks/host/framework-host.ts";
 import { builtIns } from "../../worker/frameworks/index.ts";
+import { masterAccessOf } from "../../worker/objects/master-access.ts";
 import { clusterOf, type Stubs } from "../../worker/objects/stubs.ts";
 import { CLUSTER_DELETED } from "../../worker/ports/backup.ts";
 import type { Cluster } from "../../worker/ports/ports.ts";
@@ -232,7 +233,7 @@ export class ControlPlane {
         ...objectPorts,
         name,
         texts,
-        cluster: this.cluster,
+        master: masterAccessOf(this.cluster),
         requestExchange: () =>
           this.#send(instance, () => this.#stubs.master().collect(name), frameworkNetwork),
         observe: observeFramework?.(name, instance),

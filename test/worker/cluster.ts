@@ -3,9 +3,9 @@
  * Worker.
  */
 import { env, exports } from "cloudflare:workers";
-import type { MasterObject } from "../../worker/durable/master-object.ts";
+import type { MasterObject } from "../../worker/objects/master-object.ts";
+import type { RelayObject } from "../../worker/objects/relay-object.ts";
 import { RecordDecoder } from "../../worker/protocol/wire/record-io.ts";
-import type { RelayObject } from "../../worker/relay/relay-object.ts";
 
 export function masterStub(): DurableObjectStub<MasterObject> {
   const stub = env.MASTER.get(env.MASTER.idFromName("default"));

@@ -1,8 +1,8 @@
 /** An edge's copy of the directory, so that a request costs no call to the directory object. */
 
 import type { Checked } from "../api/request.ts";
-import type { DirectoryPort } from "../ports/ports.ts";
-import { firstListing, type Listing, type ListingChange } from "./listing.ts";
+import type { DirectoryPort, Listing, ListingChange } from "../ports/ports.ts";
+import { firstListing } from "./listing.ts";
 
 /** After this time one request refreshes the copy, while the others still use it. */
 const REFRESH_MS = 15_000;

@@ -2,10 +2,11 @@
 
 import type { Checked } from "../api/request.ts";
 import { deleteValues, type StoreLife, type Values } from "../ports/backup.ts";
-import type { DirectoryPort, Served } from "../ports/ports.ts";
+import type { DirectoryPort, Listing, ListingChange } from "../ports/ports.ts";
 import type { RelayId } from "../protocol/ids.ts";
+import type { Served } from "../runtime/runtime.ts";
 import { defined } from "../std/assert.ts";
-import { changeListing, firstListing, type Listing, type ListingChange } from "./listing.ts";
+import { changeListing, firstListing } from "./listing.ts";
 
 export class Directory implements Served<DirectoryPort> {
   readonly #values: Values;

@@ -1,41 +1,15 @@
-/** The directory's content, and the rules for changing it. Every edge holds a copy of all of it. */
+/** The rules for reading and changing the directory's content. */
 
 import { directoryErrors } from "../api/access-errors.ts";
 import { parseGrant } from "../api/identity.ts";
 import type { Checked } from "../api/request.ts";
 import { ISSUER_KINDS, isSafeUrl } from "../auth/issuers.ts";
+import type { ClusterEntry, Listing, ListingChange } from "../ports/ports.ts";
 import { CLUSTER_NAME, DEFAULT_CLUSTER } from "../protocol/deployment.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import { utf8Length } from "../protocol/wire/utf8.ts";
 import { unreachable } from "../std/assert.ts";
 import { err, ok } from "../std/result.ts";
-
-export interface Listing {
-  /** Rises with every change. */
-  readonly version: number;
-  readonly clusters: readonly ClusterEntry[];
-  readonly issuers: readonly rimrock.Issuer[];
-  /** Deleted clusters whose objects may still hold data. */
-  readonly deleting?: readonly ClusterEntry[] | undefined;
-}
-
-export interface ClusterEntry {
-  readonly name: string;
-  /** Names its objects and keys. A later cluster with the same name has another id. */
-  readonly id: string;
-  /** Host names that lead to it without `/c/NAME`. */
-  readonly hosts: readonly string[];
-  /** Absent for the default cluster. */
-  readonly createdMs?: number;
-}
-
-export type ListingChange =
-  | { readonly type: "CREATE_CLUSTER"; readonly cluster: ClusterEntry }
-  /** The beginning and the end of a deletion. Both may be repeated. */
-  | { readonly type: "DELETE_CLUSTER" | "FORGET_CLUSTER"; readonly id: string }
-  | { readonly type: "SET_HOSTS"; readonly name: string; readonly hosts: readonly string[] }
-  | { readonly type: "SET_ISSUER"; readonly issuer: rimrock.Issuer }
-  | { readonly type: "REMOVE_ISSUER"; readonly name: string };
 
 export const defaultEntry: ClusterEntry = { name: DEFAULT_CLUSTER, id: DEFAULT_CLUSTER, hosts: [] };
 export const firstListing: Listing = { version: 0, clusters: [defaultEntry], issuers: [] };

@@ -28,7 +28,6 @@ import type { Input, MachineInput, Principal } from "../core/state/input.ts";
 import type { MasterSettings } from "../core/state/settings.ts";
 import { secretsForAgent } from "../core/task/secrets.ts";
 import { Unfinished } from "../core/what-if.ts";
-import type { MasterRpc, ObjectRequest } from "../objects/stubs.ts";
 import type {
   Applied,
   EdgeInput,
@@ -36,15 +35,16 @@ import type {
   RefusedRead,
   RestrictedRelay,
   RimrockAnswer,
-  Served,
   ShortRead,
   SizedCall,
 } from "../ports/ports.ts";
+import type { MasterRpc, ObjectRequest } from "../ports/rpc.ts";
 import type { AgentId, RelayId, StreamId } from "../protocol/ids.ts";
 import type * as link from "../protocol/link/messages.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import { traceFields } from "../protocol/trace.ts";
 import type * as master from "../protocol/v1/master.ts";
+import type { Served } from "../runtime/runtime.ts";
 import { type ObjectPorts, type Runtime, stackOf } from "../runtime/runtime.ts";
 import { assert, defined, unreachable } from "../std/assert.ts";
 import { least } from "../std/least.ts";

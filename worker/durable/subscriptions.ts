@@ -1,8 +1,8 @@
 /** Answers the SUBSCRIBE of a framework or an operator with a stream, if the core accepts it. */
 
 import type { Input, Principal } from "../core/state/input.ts";
-import { NO_STREAM_HEADER, type RequestOf } from "../objects/stubs.ts";
 import type { Applied } from "../ports/ports.ts";
+import { NO_STREAM_HEADER, type RequestOf } from "../ports/rpc.ts";
 import { BATCH_CALLS, BATCH_HEADER } from "../protocol/call-batch.ts";
 import type { StreamId } from "../protocol/ids.ts";
 import { ANSWER_JSON } from "../protocol/limits.ts";

@@ -3,7 +3,8 @@
 import { directoryErrors } from "../api/access-errors.ts";
 import { type Answer, DONE } from "../api/answer.ts";
 import { issuerId } from "../api/identity.ts";
-import { clusterNamed, issuerFor, type Listing, type ListingChange } from "../directory/listing.ts";
+import { clusterNamed, issuerFor } from "../directory/listing.ts";
+import type { Listing, ListingChange } from "../ports/ports.ts";
 import type { EdgeContext } from "./context.ts";
 import { appliedAnswer } from "./routes/master-api.ts";
 

@@ -1,11 +1,9 @@
 /** Implements the ports of a cluster on the stubs of its objects. */
 
 import type { BuiltInName } from "../api/built-ins.ts";
-import type { Proof } from "../api/identity.ts";
 import { addressIn } from "../config/config.ts";
-import type { MasterCall, RelayBatch, RelayBatchAnswer } from "../core/relay/exchange.ts";
 import type { Principal } from "../core/state/input.ts";
-import { CLUSTER_DELETED, type ExportCall, type KeeperPort } from "../ports/backup.ts";
+import { CLUSTER_DELETED, type KeeperPort } from "../ports/backup.ts";
 import type { FrameworkPort, FrameworkRpc } from "../ports/built-in.ts";
 import {
   type Applied,
@@ -14,48 +12,30 @@ import {
   ClusterDeleted,
   type DirectoryPort,
   DiskFull,
-  type DocumentPath,
   type EdgeInput,
   type MasterPort,
   ObjectOlder,
   ObjectUnreached,
   type RefusedRead,
   type RelayPort,
-  type SocketGrant,
-  type StreamRequest,
   type WholeDocument,
 } from "../ports/ports.ts";
-import type { AgentId, RelayId } from "../protocol/ids.ts";
+import {
+  CALL_HEADER,
+  CALL_REFUSAL_HEADER,
+  type MasterRpc,
+  NO_STREAM_HEADER,
+  type ObjectRequest,
+  type RelayObjectCall,
+  type RelayRpc,
+  SOCKET_HEADER,
+  type SocketRequest,
+  WHOLE_HEADER,
+} from "../ports/rpc.ts";
+import type { RelayId } from "../protocol/ids.ts";
 import { cursorIn } from "../protocol/records/events.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
-import type { MessageEncoding } from "../protocol/wire/encoding.ts";
 import { encodeJson } from "../protocol/wire/json.ts";
-
-/** The RPC methods of the master's host. It serves the other methods of its port by `fetch`. */
-export interface MasterRpc
-  extends Omit<
-    MasterPort,
-    | "subscribe"
-    | "subscribeOperator"
-    | "readLong"
-    | "document"
-    | "readExport"
-    | "events"
-    | keyof KeeperPort
-  > {
-  /** The edge asks this before it makes a call that objects of the first release do not know. */
-  serves(type: rimrock.CallType): Promise<boolean>;
-  /** Like `apply`, but answers only when the relays have received the turn's messages. */
-  applyEverywhere: MasterPort["apply"];
-  /** A built-in framework asks for an exchange. */
-  collect(name: BuiltInName): Promise<void>;
-  /** Undefined: the turn failed, and no part of the batch was applied. */
-  relayBatch(batch: RelayBatch): Promise<RelayBatchAnswer | undefined>;
-}
-
-export interface RelayRpc extends Omit<RelayPort, "call" | "openSocket" | "wipe"> {
-  fromMaster(call: MasterCall): Promise<void>;
-}
 
 /**
  * Serves streamed responses. RPC could return a stream too, but only with `fetch` does the object
@@ -254,56 +234,8 @@ async function assertServed(master: MasterStub, { type }: rimrock.Call): Promise
   throw new Error(`the object does not implement the method of ${type}`);
 }
 
-/** On the answer of a relay object's `fetch`: nothing came from the agent, and why. */
-export const CALL_REFUSAL_HEADER = "Rimrock-Call-Refusal";
-
 /** The host name is only a label: a stub sends every request to its object. */
 const OBJECT_URL = "https://object/";
-
-/** The body of a request to the master's object. Calls are JSON text. */
-export type ObjectRequest = { readonly principal: Principal } & (
-  | { readonly type: "SUBSCRIBE"; readonly call: string; readonly encoding: MessageEncoding }
-  | { readonly type: "OPERATOR_SUBSCRIBE"; readonly encoding: MessageEncoding }
-  | { readonly type: "EVENTS"; readonly request: StreamRequest }
-  | { readonly type: "EXPORT"; readonly call: ExportCall }
-  | { readonly type: "READ"; readonly call: string; readonly encoding: MessageEncoding }
-  | {
-      readonly type: "DOCUMENT";
-      readonly path: DocumentPath;
-      readonly query: Readonly<Record<string, string>>;
-    }
-);
-
-export type RequestOf<T extends ObjectRequest["type"]> = Extract<
-  ObjectRequest,
-  { readonly type: T }
->;
-
-/** On the answer of the master's object: the body is not a stream but an `Applied`. */
-export const NO_STREAM_HEADER = "Rimrock-No-Stream";
-
-/** On the answer of the master's object: the document is there already, as one piece. */
-export const WHOLE_HEADER = "Rimrock-Whole";
-
-/** Carries the `RelayObjectCall` when the request's body is the operator's stream. */
-export const CALL_HEADER = "Rimrock-Call";
-
-/** Carries the `SocketRequest` of an upgrade. */
-export const SOCKET_HEADER = "Rimrock-Socket";
-
-export interface SocketRequest {
-  readonly relayId: RelayId;
-  readonly grant: SocketGrant;
-}
-
-/** A `fetch` request to a relay's object. */
-export interface RelayObjectCall {
-  readonly relayId: RelayId;
-  readonly agentId: AgentId;
-  readonly proof?: Proof | undefined;
-  /** A Command.Call as JSON text. */
-  readonly call: string;
-}
 
 /** With a streamed body the call travels in a header. Such calls are short. */
 function callRequest(asked: RelayObjectCall, body?: ReadableStream<Uint8Array>): RequestInit {

@@ -10,8 +10,6 @@ import type * as rimrock from "../protocol/rimrock/operator.ts";
 export const CLUSTER_DELETED = "this object's cluster is deleted";
 
 export type ExportCall = Extract<rimrock.CallType, "EXPORT" | "EXPORT_SECRETS">;
-/** The line after the master's last record. Between objects, a broken stream may look complete. */
-export const EXPORT_END = "end";
 
 /** Every import and restore begins a life. The directory holds it, where no restore reaches it. */
 export interface StoreLife {

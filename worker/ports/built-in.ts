@@ -37,6 +37,14 @@ export type Collected =
 /** A caller that the master has admitted. */
 export type Visitor = Identity & Traced & { readonly source?: string };
 
+/** What a built-in framework may ask of the master in the name of a caller. */
+export interface MasterAccess {
+  /** Serves the master's public API. */
+  request(request: Request, caller: Visitor): Response | Promise<Response>;
+  /** The caller with its current rights. Undefined: it may no longer follow events. */
+  readmit(caller: Visitor): Promise<Visitor | undefined>;
+}
+
 /** The first line of a `fetch` to the object. The body of a visit follows it. */
 export type FrameworkRequest =
   | {
@@ -50,6 +58,9 @@ export type FrameworkRequest =
     }
   /** Answered with one `FrameworkRecord` a line, and then `EXPORT_END`. */
   | { readonly type: "EXPORT"; readonly hasSecrets: boolean };
+
+/** The line after an object's last record. Between objects, a broken stream may look complete. */
+export const EXPORT_END = "end";
 
 /** In a backup. A later record replaces an earlier one of the same key, or continues its text. */
 export interface FrameworkRecord {

@@ -12,7 +12,6 @@ import type { DocumentPath as StateDocumentPath } from "../core/operator/documen
 import type { RimrockFacts } from "../core/operator/rimrock/reads.ts";
 import type { Reply } from "../core/state/effect.ts";
 import type { Input, MachineInput, Principal } from "../core/state/input.ts";
-import type { Listing, ListingChange } from "../directory/listing.ts";
 import type { AgentId, RelayId, StreamId } from "../protocol/ids.ts";
 import type * as link from "../protocol/link/messages.ts";
 import type { EventFilter } from "../protocol/records/event-filter.ts";
@@ -293,6 +292,34 @@ export interface Cluster {
   framework(name: BuiltInName): FrameworkPort;
 }
 
+/** The directory's content. Every edge holds a copy of all of it. */
+export interface Listing {
+  /** Rises with every change. */
+  readonly version: number;
+  readonly clusters: readonly ClusterEntry[];
+  readonly issuers: readonly rimrock.Issuer[];
+  /** Deleted clusters whose objects may still hold data. */
+  readonly deleting?: readonly ClusterEntry[] | undefined;
+}
+
+export interface ClusterEntry {
+  readonly name: string;
+  /** Names its objects and keys. A later cluster with the same name has another id. */
+  readonly id: string;
+  /** Host names that lead to it without `/c/NAME`. */
+  readonly hosts: readonly string[];
+  /** Absent for the default cluster. */
+  readonly createdMs?: number;
+}
+
+export type ListingChange =
+  | { readonly type: "CREATE_CLUSTER"; readonly cluster: ClusterEntry }
+  /** The beginning and the end of a deletion. Both may be repeated. */
+  | { readonly type: "DELETE_CLUSTER" | "FORGET_CLUSTER"; readonly id: string }
+  | { readonly type: "SET_HOSTS"; readonly name: string; readonly hosts: readonly string[] }
+  | { readonly type: "SET_ISSUER"; readonly issuer: rimrock.Issuer }
+  | { readonly type: "REMOVE_ISSUER"; readonly name: string };
+
 export interface DirectoryPort extends LivesPort {
   listing(): Promise<Listing>;
   change(change: ListingChange): Promise<Checked<Listing>>;
@@ -304,10 +331,3 @@ export interface Deployment {
   /** `id` must come from the directory: the first call to an object creates it. */
   cluster(id: string): Cluster;
 }
-
-/** A port as its object implements it: callers always wait, the object need not. */
-export type Served<Port> = {
-  [M in keyof Port]: Port[M] extends (...parameters: infer P) => Promise<infer R>
-    ? (...parameters: P) => R | Promise<R>
-    : never;
-};

@@ -9,15 +9,6 @@
 
 import type { MasterCall } from "../core/relay/exchange.ts";
 import type { MasterSettings } from "../core/state/settings.ts";
-import {
-  CALL_HEADER,
-  CALL_REFUSAL_HEADER,
-  type MasterRpc,
-  type RelayObjectCall,
-  type RelayRpc,
-  SOCKET_HEADER,
-  type SocketRequest,
-} from "../objects/stubs.ts";
 import type { RelayAnswer } from "../ports/link-api.ts";
 import {
   type AgentAnswers,
@@ -26,12 +17,21 @@ import {
   type LinkAnswer,
   type LinkRefusal,
   type PollAnswer,
-  type Served,
 } from "../ports/ports.ts";
+import {
+  CALL_HEADER,
+  CALL_REFUSAL_HEADER,
+  type MasterRpc,
+  type RelayObjectCall,
+  type RelayRpc,
+  SOCKET_HEADER,
+  type SocketRequest,
+} from "../ports/rpc.ts";
 import type { AgentId, RelayId } from "../protocol/ids.ts";
 import { ANSWER_JSON } from "../protocol/limits.ts";
 import type * as link from "../protocol/link/messages.ts";
 import { decodeJsonWithin } from "../protocol/wire/json.ts";
+import type { Served } from "../runtime/runtime.ts";
 import { type CancelTimer, type ObjectPorts, stackOf } from "../runtime/runtime.ts";
 import { assert, defined, unreachable } from "../std/assert.ts";
 import { AgentGate } from "./agent-gate.ts";

@@ -85,3 +85,10 @@ export function within<T>(
     work.finally(cancel).then(resolve, reject);
   });
 }
+
+/** A port as its object implements it: callers always wait, the object need not. */
+export type Served<Port> = {
+  [M in keyof Port]: Port[M] extends (...parameters: infer P) => Promise<infer R>
+    ? (...parameters: P) => R | Promise<R>
+    : never;
+};

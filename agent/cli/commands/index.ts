@@ -1,7 +1,6 @@
 /** Every command, in the order in which the help shows them. */
 
 import type { Command } from "../toolkit/command.ts";
-import { help } from "../toolkit/help.ts";
 import { aclCommands } from "./acl.ts";
 import { agentCommands } from "./agent/agent.ts";
 import { audit } from "./audit.ts";
@@ -14,6 +13,7 @@ import { events } from "./events.ts";
 import { exec } from "./exec.ts";
 import { filesCommands } from "./files/files.ts";
 import { frameworkCommands } from "./framework.ts";
+import { help } from "./help.ts";
 import { historyCommands } from "./history/history.ts";
 import { hookCommands } from "./hook.ts";
 import { issuerCommands } from "./issuer.ts";

@@ -2,8 +2,8 @@ import { expect, test, vi } from "vitest";
 import { seccompCheck } from "../../../agent/check/isolation.ts";
 import { linkCheck, optionsCheck, workDirectoryCheck } from "../../../agent/check/machine.ts";
 import { checks, runChecks } from "../../../agent/check/run-checks.ts";
-import { readCommandLine } from "../../../agent/config.ts";
 import { whyNoFilters } from "../../../agent/containerizer/cgroups/seccomp/filters.ts";
+import { readCommandLine } from "../../../agent/options/config.ts";
 import { assert } from "../../../worker/std/assert.ts";
 import { err } from "../../../worker/std/result.ts";
 

@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeEach, describe, expect, test } from "vitest";
-import { readCommandLine } from "../../../agent/config.ts";
+import { readCommandLine } from "../../../agent/options/config.ts";
 import { readTextFile } from "../../../agent/options/text-files.ts";
 import { cleanUp, temporaryDirectory } from "./agent-process.ts";
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { readCommandLine as readSources } from "../../../agent/config.ts";
 import { withDiscovered } from "../../../agent/discovery/machine.ts";
+import { readCommandLine as readSources } from "../../../agent/options/config.ts";
 import { backoffMs } from "../../../agent/shell/link/session.ts";
 import { formatResources, parseResourcesText } from "../../../worker/resources/text.ts";
 import { assert } from "../../../worker/std/assert.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { type CommandLine, readCommandLine } from "../../../agent/config.ts";
+import { type CommandLine, readCommandLine } from "../../../agent/options/config.ts";
 import type { Result } from "../../../worker/std/result.ts";
 
 function read(...args: string[]): Result<CommandLine, readonly string[]> {

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, describe, expect, test } from "vitest";
-import { readCommandLine } from "../../../agent/config.ts";
+import { readCommandLine } from "../../../agent/options/config.ts";
 import { assert } from "../../../worker/std/assert.ts";
 import { err, ok } from "../../../worker/std/result.ts";
 import { endMasters, joined } from "./agent-lab.ts";

@@ -1,6 +1,6 @@
 import { mkdirSync } from "node:fs";
 import { expect, test } from "vitest";
-import { readCommandLine } from "../../../agent/config.ts";
+import { readCommandLine } from "../../../agent/options/config.ts";
 import { upgradeContext } from "../../../agent/upgrade/context.ts";
 import { digestOf } from "../../../agent/upgrade/installation.ts";
 import { assert } from "../../../worker/std/assert.ts";

@@ -2,7 +2,7 @@
 import { reset, runInDurableObject } from "cloudflare:test";
 import { exports } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
-import { store } from "../../../worker/durable/master-object.ts";
+import { store } from "../../../worker/objects/master-object.ts";
 import type { StreamId } from "../../../worker/protocol/ids.ts";
 import {
   inProcessTransport,

@@ -1,8 +1,8 @@
 /** Persist before send: the fault hook holds durability back, and nothing may leave meanwhile. */
 import { reset, runInDurableObject } from "cloudflare:test";
 import { afterEach, expect, test, vi } from "vitest";
-import { store } from "../../../worker/durable/master-object.ts";
 import { parseReproduction } from "../../../worker/durable/turn-log.ts";
+import { store } from "../../../worker/objects/master-object.ts";
 import { masterStub, request, sleep, TestAgent, TestFramework } from "../cluster.ts";
 
 afterEach(async () => {

@@ -1,7 +1,7 @@
 /** One task's life through the Worker, the master object and the relay object. */
 import { reset, runInDurableObject } from "cloudflare:test";
 import { afterEach, expect, test } from "vitest";
-import { store } from "../../../worker/durable/master-object.ts";
+import { store } from "../../../worker/objects/master-object.ts";
 import { masterStub, request, TestAgent, TestFramework } from "../cluster.ts";
 
 afterEach(reset);

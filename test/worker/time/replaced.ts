@@ -6,8 +6,8 @@ import { reset, runDurableObjectAlarm, runInDurableObject } from "cloudflare:tes
 import { env } from "cloudflare:workers";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import type { Env } from "../../../worker/objects/env.ts";
+import { RelayObject } from "../../../worker/objects/relay-object.ts";
 import type { RelayId } from "../../../worker/protocol/ids.ts";
-import { RelayObject } from "../../../worker/relay/relay-object.ts";
 import { masterStub, relayStub, request, sleep, TestAgent, TestFramework } from "../cluster.ts";
 
 beforeEach(() => {

@@ -7,7 +7,8 @@ import { COMPLETED_TASKS_PER_FRAMEWORK_MAX } from "../../core/state/constants.ts
 import type { MasterState, StoredRows } from "../../core/state/state.ts";
 import { tableNames } from "../../core/state/tables.ts";
 import { ringOf } from "../../core/task/complete.ts";
-import { EXPORT_END, type ExportCall } from "../../ports/backup.ts";
+import type { ExportCall } from "../../ports/backup.ts";
+import { EXPORT_END } from "../../ports/built-in.ts";
 import { withoutUriPasswords } from "../../protocol/secrets.ts";
 import type { LongRead } from "../long-reads.ts";
 import { recordsOf, type StoreRecord } from "./records.ts";

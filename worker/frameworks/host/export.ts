@@ -4,8 +4,8 @@
  */
 
 import type { BuiltInName } from "../../api/built-ins.ts";
-import { EXPORT_END } from "../../ports/backup.ts";
 import type { FrameworkRecord } from "../../ports/built-in.ts";
+import { EXPORT_END } from "../../ports/built-in.ts";
 import { withoutUriPasswords } from "../../protocol/secrets.ts";
 import { splitText } from "../../std/split-text.ts";
 import type { Store } from "./store.ts";

@@ -9,12 +9,16 @@
  */
 
 import type { BuiltInName } from "../../api/built-ins.ts";
-import { may } from "../../api/permission.ts";
-import { type MasterApi, masterApiOf } from "../../http/framework-api.ts";
-import type { Collected, Delivered, FrameworkRequest, FrameworkRpc } from "../../ports/built-in.ts";
-import type { Cluster, Served } from "../../ports/ports.ts";
+import type {
+  Collected,
+  Delivered,
+  FrameworkRequest,
+  FrameworkRpc,
+  MasterAccess,
+} from "../../ports/built-in.ts";
 import { traceFields } from "../../protocol/trace.ts";
 import { streamHeaders } from "../../runtime/event-reader.ts";
+import type { Served } from "../../runtime/runtime.ts";
 import { type ObjectPorts, stackOf } from "../../runtime/runtime.ts";
 import { Operator } from "../../sdk/operator.ts";
 import { inProcessTransport } from "../../sdk/transport.ts";
@@ -36,7 +40,7 @@ const LINE_FEED = 10;
 export interface FrameworkPorts<K extends Kinds = Kinds> extends ObjectPorts, LifePorts<K> {
   readonly name: BuiltInName;
   readonly texts: Texts;
-  readonly cluster: Cluster;
+  readonly master: MasterAccess;
   requestExchange(): Promise<void>;
 }
 
@@ -49,7 +53,6 @@ export class FrameworkHost<K extends Kinds = Kinds> implements Served<Omit<Frame
   readonly #streams: Streams<K["notice"]>;
   readonly #wakeUp: WakeUp;
   #life: Life<K> | undefined;
-  #masterApi: MasterApi | undefined;
   /** Set while an exchange is expected. */
   #requestAgainMs: number | undefined;
 
@@ -58,17 +61,7 @@ export class FrameworkHost<K extends Kinds = Kinds> implements Served<Omit<Frame
     this.#ports = ports;
     this.#store = new Store(ports.texts);
     this.#wakeUp = new WakeUp(ports, () => this.#wake());
-    this.#streams = new Streams({
-      runtime: ports.runtime,
-      readmit: async (caller) => {
-        const admitted = await ports.cluster.master.admit(
-          caller,
-          "FOLLOW_EVENTS",
-          may("READ_ENDPOINTS"),
-        );
-        return admitted.ok ? admitted.value : undefined;
-      },
-    });
+    this.#streams = new Streams({ runtime: ports.runtime, readmit: ports.master.readmit });
   }
 
   /** Must finish before any other method is called. */
@@ -152,11 +145,8 @@ export class FrameworkHost<K extends Kinds = Kinds> implements Served<Omit<Frame
   }
 
   #visit({ caller, clusterUrl, method }: Visited): Visit<K> {
-    const { runtime, cluster } = this.#ports;
-    const transport = inProcessTransport((request) => {
-      this.#masterApi ??= masterApiOf(cluster);
-      return this.#masterApi(request, caller);
-    });
+    const { runtime, master } = this.#ports;
+    const transport = inProcessTransport((request) => master.request(request, caller));
     return {
       caller,
       source: caller.source ?? "",

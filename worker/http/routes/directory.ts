@@ -2,7 +2,7 @@
 
 import { type Answer, messageAnswer } from "../../api/answer.ts";
 import { randomHex } from "../../auth/keys.ts";
-import type { ListingChange } from "../../directory/listing.ts";
+import type { ListingChange } from "../../ports/ports.ts";
 import type { MessageName, Messages } from "../../protocol/descriptors.ts";
 import { changeDirectory } from "../change-directory.ts";
 import { byMethod, type EdgeContext, pathArgument, type Route, readJson } from "../context.ts";

@@ -8,7 +8,7 @@ import { BACKUP_VERSION, type Header, KEY_BYTES, type Part, writeLine } from "..
 import { linesOf } from "../../backup/lines.ts";
 import type { Rows } from "../../core/state/rows.ts";
 import { type SealedTable, sealedName, sealedTables } from "../../core/state/secret-rows.ts";
-import { EXPORT_END } from "../../ports/backup.ts";
+import { EXPORT_END } from "../../ports/built-in.ts";
 import { encodeBase64 } from "../../protocol/wire/base64.ts";
 import { type EdgeAnswer, type EdgeContext, readJson } from "../context.ts";
 import { changeRimrock, longAnswer } from "./master-api.ts";

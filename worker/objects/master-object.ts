@@ -3,7 +3,14 @@
 import { DurableObject } from "cloudflare:workers";
 import { Keys } from "../auth/keys.ts";
 import { configOf } from "../config/config.ts";
+import { Keeper } from "../durable/backup/keeper.ts";
+import { MasterHost, type MasterPorts } from "../durable/master-host.ts";
+import { Store } from "../durable/store/store.ts";
 import { historyOf } from "../history/postgres.ts";
+import type { KeeperPort } from "../ports/backup.ts";
+import type { MasterRpc } from "../ports/rpc.ts";
+import type { Served } from "../runtime/runtime.ts";
+import { objectRuntime } from "../runtime/runtime.ts";
 import {
   clusterOfObject,
   directoryOf,
@@ -11,14 +18,7 @@ import {
   hookNetworkOf,
   rememberCluster,
   stubsOf,
-} from "../objects/env.ts";
-import type { MasterRpc } from "../objects/stubs.ts";
-import type { KeeperPort } from "../ports/backup.ts";
-import type { Served } from "../ports/ports.ts";
-import { objectRuntime } from "../runtime/runtime.ts";
-import { Keeper } from "./backup/keeper.ts";
-import { MasterHost, type MasterPorts } from "./master-host.ts";
-import { Store } from "./store/store.ts";
+} from "./env.ts";
 
 /** Gives tests the object's store. RPC cannot reach a symbol. */
 export const store = Symbol("store");

@@ -1,10 +1,10 @@
-/** The front door's process. The supervisor starts it; it cleans up and exits when that dies. */
+/** The local proxy's process. The supervisor starts it; it cleans up and exits when that dies. */
 import type { AddressInfo } from "node:net";
 import { REQUEST_BYTES } from "../../worker/protocol/limits.ts";
 import { unreachable } from "../../worker/std/assert.ts";
-import { cleanUpWard, type Ward } from "../dev/supervised-process.ts";
-import { createFrontDoor } from "./proxy.ts";
-import { createUpstream } from "./upstream.ts";
+import { createFrontDoor } from "../proxy/proxy.ts";
+import { createUpstream } from "../proxy/upstream.ts";
+import { cleanUpWard, type Ward } from "./supervised-process.ts";
 
 /** Messages between the supervisor and this process, over Node's IPC channel. */
 export type ToFrontDoor =

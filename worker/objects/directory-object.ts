@@ -1,8 +1,9 @@
 /** The deployment's one directory object. Every method with a string name is open to RPC. */
 
 import { DurableObject } from "cloudflare:workers";
-import type { DirectoryPort, Served } from "../ports/ports.ts";
-import { Directory } from "./directory.ts";
+import { Directory } from "../directory/directory.ts";
+import type { DirectoryPort } from "../ports/ports.ts";
+import type { Served } from "../runtime/runtime.ts";
 
 export class DirectoryObject extends DurableObject implements Served<DirectoryPort> {
   readonly #directory = new Directory(this.ctx.storage.kv);

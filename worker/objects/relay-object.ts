@@ -2,14 +2,14 @@
 
 import { DurableObject } from "cloudflare:workers";
 import { settingsOf } from "../config/config.ts";
-import { clusterOfObject, type Env, enlistRelay, stubsOf, wipeObject } from "../objects/env.ts";
-import type { RelayRpc } from "../objects/stubs.ts";
 import { CLUSTER_DELETED } from "../ports/backup.ts";
-import type { Served } from "../ports/ports.ts";
+import type { RelayRpc } from "../ports/rpc.ts";
 import { PING, PONG } from "../protocol/link/frames.ts";
+import { RelayHost, type RelayPorts } from "../relay/relay-host.ts";
+import type { SocketPorts } from "../relay/sockets.ts";
+import type { Served } from "../runtime/runtime.ts";
 import { objectRuntime } from "../runtime/runtime.ts";
-import { RelayHost, type RelayPorts } from "./relay-host.ts";
-import type { SocketPorts } from "./sockets.ts";
+import { clusterOfObject, type Env, enlistRelay, stubsOf, wipeObject } from "./env.ts";
 
 export class RelayObject extends DurableObject<Env> implements Served<RelayRpc> {
   readonly #host: RelayHost;

@@ -5,21 +5,21 @@
 
 import { homedir, hostname } from "node:os";
 import { isAbsolute, join } from "node:path";
-import type { Resources } from "../worker/resources/resource.ts";
-import { describeTextError, parseResourcesText } from "../worker/resources/text.ts";
-import { err, ok, type Result } from "../worker/std/result.ts";
-import type { DockerOptions } from "./containerizer/containerizer.ts";
-import { DOCKER_DEFAULTS } from "./containerizer/docker/docker.ts";
-import { outwardAddress } from "./discovery/machine.ts";
+import type { Resources } from "../../worker/resources/resource.ts";
+import { describeTextError, parseResourcesText } from "../../worker/resources/text.ts";
+import { err, ok, type Result } from "../../worker/std/result.ts";
+import type { DockerOptions } from "../containerizer/containerizer.ts";
+import { DOCKER_DEFAULTS } from "../containerizer/docker/docker.ts";
+import { outwardAddress } from "../discovery/machine.ts";
+import { type ExtraHeaders, readHeaders } from "../outward/headers.ts";
 import {
   readContainerizer,
   readImageOptions,
   readIsolationOptions,
   unboundedOption,
-} from "./options/containers.ts";
-import { type GivenOptions, type OptionSources, readOptions } from "./options/sources.ts";
-import { agentOptions } from "./options/table.ts";
-import { type ExtraHeaders, readHeaders } from "./outward/headers.ts";
+} from "./containers.ts";
+import { type GivenOptions, type OptionSources, readOptions } from "./sources.ts";
+import { agentOptions } from "./table.ts";
 
 /** `options/table.ts` documents each option and its default. Paths are absolute. */
 export type Config = Readonly<ReturnType<typeof readConfig>>;

@@ -3,16 +3,17 @@
 import { DurableObject } from "cloudflare:workers";
 import { builtInNames } from "../api/built-ins.ts";
 import { hasAddress } from "../config/config.ts";
-import { type Env, stubsOf, wipeObject } from "../objects/env.ts";
-import { clusterOf } from "../objects/stubs.ts";
+import { FrameworkHost } from "../frameworks/host/framework-host.ts";
+import { SqlTexts } from "../frameworks/host/sql-texts.ts";
+import { builtIns } from "../frameworks/index.ts";
 import { CLUSTER_DELETED } from "../ports/backup.ts";
 import type { FrameworkRpc } from "../ports/built-in.ts";
-import type { Served } from "../ports/ports.ts";
+import type { Served } from "../runtime/runtime.ts";
 import { objectRuntime } from "../runtime/runtime.ts";
 import { defined } from "../std/assert.ts";
-import { FrameworkHost } from "./host/framework-host.ts";
-import { SqlTexts } from "./host/sql-texts.ts";
-import { builtIns } from "./index.ts";
+import { type Env, stubsOf, wipeObject } from "./env.ts";
+import { masterAccessOf } from "./master-access.ts";
+import { clusterOf } from "./stubs.ts";
 
 export class FrameworkObject extends DurableObject<Env> implements Served<FrameworkRpc> {
   readonly #host: FrameworkHost;
@@ -33,7 +34,7 @@ export class FrameworkObject extends DurableObject<Env> implements Served<Framew
       texts: new SqlTexts(ctx.storage, () => ctx.storage.kv.put("name", objectName)),
       alarm: ctx.storage,
       abort: (reason) => ctx.abort(reason),
-      cluster: clusterOf(stubs, { hasAddress: hasAddress(env) }),
+      master: masterAccessOf(clusterOf(stubs, { hasAddress: hasAddress(env) })),
       // A request that was admitted before its cluster was deleted may write after the wipe.
       requestExchange: () =>
         stubs
