@@ -1,7 +1,7 @@
 /** The overview's survey of a cluster in this process. */
 import { expect } from "vitest";
 import { survey } from "../../worker/sdk/attention/survey.ts";
-import { withParameters } from "../../worker/sdk/parameters.ts";
+import { withParameters } from "../../worker/sdk/paths.ts";
 import type { TestCluster } from "../frameworks/support/cluster.ts";
 
 /** `paths` are those that it has read. */

@@ -1,22 +1,17 @@
 /** Follows `/events` across lost connections, so that each event arrives once and in order. */
 
 import { createParser } from "eventsource-parser";
-import type { EventFilter } from "../protocol/records/event-filter.ts";
+import type { EventParameters } from "../protocol/http/records.ts";
 import type { ClusterEvent } from "../protocol/records/events.ts";
 import { type BackOffOptions, backOffMs } from "../std/back-off.ts";
 import { pause } from "./back-off.ts";
 import { SchedulerError } from "./error.ts";
-import { withParameters } from "./parameters.ts";
+import { pathOf } from "./paths.ts";
 import { abortable } from "./transport.ts";
 
 /** Three missed heartbeats. */
 const SILENCE_MS = 45_000;
 const BACK_OFF = { initialMs: 500, maxMs: 5_000 };
-
-export interface EventParameters extends EventFilter {
-  /** An event's number, or the `readAt` of a list. Absent: from now on. */
-  readonly after?: string | number | undefined;
-}
 
 export interface FollowEventsOptions {
   /** Aborting ends the events without an error. */
@@ -36,7 +31,7 @@ export async function* followEvents(
 ): AsyncGenerator<ClusterEvent, void> {
   let { after } = parameters;
   const resume = (signal: AbortSignal) =>
-    open(withParameters("/events", { ...parameters, after }), signal);
+    open(pathOf("GET /events", { ...parameters, after }), signal);
   // After a `gap` message the next attempt gets the 410.
   for await (const { event, id, data } of followMessages(resume, options)) {
     after = id ?? after;

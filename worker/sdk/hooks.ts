@@ -1,55 +1,43 @@
 /** Manages a cluster's webhooks. Use it as `operator.hooks`. */
+
 import type { AddedHook, HookAttempt, HookList, ListedHook } from "../protocol/records/hooks.ts";
 import type { NewHook } from "../protocol/rimrock/operator.ts";
-import type { CallOptions, MasterClient } from "./master-client.ts";
+import type { CallOptions } from "./master-client.ts";
+import { RouteGroup } from "./routes.ts";
 
 /** Every method rejects with a `SchedulerError` on failure. */
-export class Hooks {
-  readonly #client: MasterClient;
-
-  constructor(client: MasterClient) {
-    this.#client = client;
+export class Hooks extends RouteGroup {
+  add(hook: NewHook, { signal }: CallOptions = {}): Promise<AddedHook> {
+    // As text, because the codec would drop a misspelled filter that the server reports.
+    return this.routes.call("POST /hooks", { signal }, JSON.stringify(hook));
   }
 
-  async add(hook: NewHook, options: CallOptions = {}): Promise<AddedHook> {
-    const body = JSON.stringify(hook);
-    return JSON.parse(await this.#client.json({ path: "/hooks", method: "POST", body }, options));
+  list({ signal }: CallOptions = {}): Promise<HookList> {
+    return this.routes.call("GET /hooks", { signal });
   }
 
-  async list(options: CallOptions = {}): Promise<HookList> {
-    return JSON.parse(await this.#client.json({ path: "/hooks" }, options));
+  get(name: string, { signal }: CallOptions = {}): Promise<ListedHook> {
+    return this.routes.call("GET /hooks/:name", { name, signal });
   }
 
-  async get(name: string, options: CallOptions = {}): Promise<ListedHook> {
-    return JSON.parse(await this.#client.json({ path: pathOf(name) }, options));
-  }
-
-  remove(name: string, options: CallOptions = {}): Promise<void> {
-    return this.#client.delete(pathOf(name), options);
+  remove(name: string, { signal }: CallOptions = {}): Promise<void> {
+    return this.routes.call("DELETE /hooks/:name", { name, signal });
   }
 
   /** Resumes where the hook has stopped or, with `skip`, at the next new event. */
-  async enable(
+  enable(
     name: string,
-    { skip = false, ...options }: CallOptions & { readonly skip?: boolean } = {},
+    { skip = false, signal }: CallOptions & { readonly skip?: boolean } = {},
   ): Promise<void> {
-    await this.#post(`${pathOf(name)}/enable?skip=${skip}`, options);
+    return this.routes.call("POST /hooks/:name/enable", { name, skip, signal });
   }
 
-  async disable(name: string, options: CallOptions = {}): Promise<void> {
-    await this.#post(`${pathOf(name)}/disable`, options);
+  disable(name: string, { signal }: CallOptions = {}): Promise<void> {
+    return this.routes.call("POST /hooks/:name/disable", { name, signal });
   }
 
   /** Sends one `hook.test` message. Resolves even if the receiver does not take it. */
-  async test(name: string, options: CallOptions = {}): Promise<HookAttempt> {
-    return JSON.parse(await this.#post(`${pathOf(name)}/test`, options));
+  test(name: string, { signal }: CallOptions = {}): Promise<HookAttempt> {
+    return this.routes.call("POST /hooks/:name/test", { name, signal });
   }
-
-  #post(path: string, options: CallOptions): Promise<string> {
-    return this.#client.json({ path, method: "POST", body: "{}" }, options);
-  }
-}
-
-function pathOf(name: string): string {
-  return `/hooks/${encodeURIComponent(name)}`;
 }

@@ -1,10 +1,12 @@
 /** The SDK's one entry, `rimrock/sdk`: what authors of frameworks import. */
 
+export type { BodyOf, ParametersOf, ResponseOf, RouteName } from "../protocol/http/contract.ts";
 export type * as jobs from "../protocol/jobs/answers.ts";
 export type { Job, JobDefinition } from "../protocol/jobs/job.ts";
 export type { ClusterEvent } from "../protocol/records/events.ts";
 export type * as hooks from "../protocol/records/hooks.ts";
 export type * as records from "../protocol/records/records.ts";
+export type * as rimrock from "../protocol/rimrock/operator.ts";
 export type * as runs from "../protocol/runs.ts";
 export type * as services from "../protocol/services/answers.ts";
 export type { App, AppFile } from "../protocol/services/app.ts";

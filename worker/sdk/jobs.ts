@@ -14,8 +14,8 @@ import type {
   ShownJob,
 } from "../protocol/jobs/answers.ts";
 import type { JobDefinition, RunInput, Schedule, SchedulePreview } from "../protocol/jobs/job.ts";
-import type { CallOptions, MasterClient } from "./master-client.ts";
-import { type KeyedOptions, Routes } from "./routes.ts";
+import type { CallOptions } from "./master-client.ts";
+import { type KeyedOptions, RouteGroup } from "./routes.ts";
 
 interface DueOptions extends CallOptions {
   /** The `due` of a run. */
@@ -23,23 +23,17 @@ interface DueOptions extends CallOptions {
 }
 
 /** Every method rejects with a `SchedulerError` on failure. */
-export class Jobs {
-  readonly #routes: Routes;
-
-  constructor(client: MasterClient) {
-    this.#routes = new Routes(client, "/jobs");
-  }
-
+export class Jobs extends RouteGroup {
   list(options: JobFilter & CallOptions = {}): Promise<JobPage> {
-    return this.#routes.get("", options);
+    return this.routes.call("GET /jobs", options);
   }
 
   get(name: string, options: CallOptions = {}): Promise<ShownJob> {
-    return this.#routes.get("/job", { ...options, name });
+    return this.routes.call("GET /jobs/job", { ...options, name });
   }
 
   preview(schedule: Schedule | string, options: CallOptions = {}): Promise<SchedulePreview> {
-    return this.#routes.post("/preview", options, JSON.stringify(schedule));
+    return this.routes.call("POST /jobs/preview", options, JSON.stringify(schedule));
   }
 
   /** Creates or replaces jobs: all of them, or none. A string is their JSON. */
@@ -47,47 +41,47 @@ export class Jobs {
     jobs: JobDefinition | readonly JobDefinition[] | string,
     options: SaveParameters & CallOptions = {},
   ): Promise<SavedJobs> {
-    return this.#routes.post("", options, jobs);
+    return this.routes.call("POST /jobs", options, jobs);
   }
 
   history(name: string, options: HistoryFilter & CallOptions = {}): Promise<HistoryPage> {
-    return this.#routes.get("/history", { ...options, name });
+    return this.routes.call("GET /jobs/history", { ...options, name });
   }
 
   getRun(name: string, due: string, options: CallOptions = {}): Promise<JobRun> {
-    return this.#routes.get("/run", { ...options, name, due });
+    return this.routes.call("GET /jobs/run", { ...options, name, due });
   }
 
   /** Default: the job's newest due time. */
   graph(name: string, options: DueOptions = {}): Promise<JobGraph> {
-    return this.#routes.get("/graph", { ...options, name });
+    return this.routes.call("GET /jobs/graph", { ...options, name });
   }
 
   /** Adds a run now, even to a paused job. Repeats the request if it gets no answer. */
   run(name: string, input: RunInput = {}, options: KeyedOptions = {}): Promise<JobRun> {
-    return this.#routes.postKeyed("/run", { ...options, name }, input);
+    return this.routes.callKeyed("POST /jobs/run", { ...options, name }, input);
   }
 
   /** Restarts a due time, by default the newest, from where its graph has failed. */
   retry(name: string, options: DueOptions = {}): Promise<AffectedRuns> {
-    return this.#routes.post("/retry", { ...options, name });
+    return this.routes.call("POST /jobs/retry", { ...options, name });
   }
 
   pause(name: string, options: CallOptions = {}): Promise<ListedJob> {
-    return this.#routes.post("/pause", { ...options, name });
+    return this.routes.call("POST /jobs/pause", { ...options, name });
   }
 
   resume(name: string, options: CallOptions = {}): Promise<ListedJob> {
-    return this.#routes.post("/resume", { ...options, name });
+    return this.routes.call("POST /jobs/resume", { ...options, name });
   }
 
   /** Default: all of the job's runs that have not ended. */
   kill(name: string, options: DueOptions = {}): Promise<AffectedRuns> {
-    return this.#routes.post("/kill", { ...options, name });
+    return this.routes.call("POST /jobs/kill", { ...options, name });
   }
 
   /** Kills the job's runs, and deletes it with its history. */
   delete(name: string, options: CallOptions = {}): Promise<AffectedRuns> {
-    return this.#routes.post("/delete", { ...options, name });
+    return this.routes.call("POST /jobs/delete", { ...options, name });
   }
 }

@@ -39,13 +39,6 @@ export interface GetOptions<A extends MessageName> {
   readonly answer: A;
 }
 
-/** A request whose JSON is not a message of the wire tables. */
-export interface JsonOptions {
-  readonly path: string;
-  readonly method?: "PUT" | "POST";
-  readonly body?: string;
-}
-
 export interface UploadOptions {
   /** Below the base URL. */
   readonly path: string;
@@ -106,10 +99,12 @@ export class MasterClient {
   /** Sends any request, and passes the 2xx response to `use` within the time limit. */
   exchange<T>(
     path: string,
-    init: RequestInit,
+    { signal: caller, ...init }: RequestInit,
     use: (response: Response) => Promise<T>,
   ): Promise<T> {
-    return this.#timed(undefined, async (signal) => use(await this.#follow(path, init, signal)));
+    return this.#timed(caller ?? undefined, async (signal) =>
+      use(await this.follow(path, init, signal)),
+    );
   }
 
   /** Sends and decodes the answer as `answer`. Rejects with a `SchedulerError`. */
@@ -119,41 +114,7 @@ export class MasterClient {
   ): Promise<Messages[A]> {
     return this.#timed(options.signal, async (signal) => {
       const headers = { ...post.headers, Accept: "application/json" };
-      return this.#decoded(post, await this.open({ ...post, headers }, signal));
-    });
-  }
-
-  /** Returns the answer's text. Rejects with a `SchedulerError`. */
-  async json({ path, ...init }: JsonOptions, options: CallOptions): Promise<string> {
-    const headers = { "Content-Type": "application/json" };
-    return this.#timed(options.signal, async (signal) =>
-      (await this.#follow(path, { ...init, headers }, signal)).text(),
-    );
-  }
-
-  /** Asks with GET, and passes the 2xx response to `use` within the time limit. */
-  read<T>(path: string, use: (response: Response) => Promise<T>, options: CallOptions): Promise<T> {
-    return this.#timed(options.signal, async (signal) => use(await this.stream(path, signal)));
-  }
-
-  /** Asks with GET, and leaves the body unread. The caller bounds the wait. */
-  stream(path: string, signal: AbortSignal): Promise<Response> {
-    return this.#follow(path, {}, signal);
-  }
-
-  /** Asks with GET and decodes the answer as `answer`. Rejects with a `SchedulerError`. */
-  async get<A extends MessageName>(get: GetOptions<A>, options: CallOptions): Promise<Messages[A]> {
-    return this.#timed(options.signal, async (signal) => {
-      const headers = { Accept: "application/json" };
-      return this.#decoded(get, await this.#follow(get.path, { headers }, signal));
-    });
-  }
-
-  /** Rejects with a `SchedulerError` unless the status is 2xx. */
-  async delete(path: string, options: CallOptions): Promise<void> {
-    await this.#timed(options.signal, async (signal) => {
-      const response = await this.#follow(path, { method: "DELETE" }, signal);
-      await response.body?.cancel();
+      return this.decoded(post, await (await this.open({ ...post, headers }, signal)).text());
     });
   }
 
@@ -161,7 +122,7 @@ export class MasterClient {
   async open<N extends MessageName>(post: PostOptions<N>, signal: AbortSignal): Promise<Response> {
     const body = encodeJson(post.name, post.message);
     const headers = { "Content-Type": "application/json", ...post.headers };
-    return this.#follow(post.path, { method: post.method ?? "POST", headers, body }, signal);
+    return this.follow(post.path, { method: post.method ?? "POST", headers, body }, signal);
   }
 
   /**
@@ -175,11 +136,9 @@ export class MasterClient {
     return this.#checked(await this.#send(url, init, signal), url);
   }
 
-  async #decoded<A extends MessageName>(
-    { path, answer }: GetOptions<A>,
-    response: Response,
-  ): Promise<Messages[A]> {
-    const decoded = decodeJsonWithin(answer, await response.text(), ANSWER_JSON);
+  /** Throws a `SchedulerError` unless the text is that message. */
+  decoded<A extends MessageName>({ path, answer }: GetOptions<A>, text: string): Messages[A] {
+    const decoded = decodeJsonWithin(answer, text, ANSWER_JSON);
     if (decoded.ok) return decoded.value;
     const problem = describeDecodeError(decoded.error);
     throw new SchedulerError(
@@ -188,7 +147,8 @@ export class MasterClient {
     );
   }
 
-  async #follow(path: string, init: RequestInit, signal: AbortSignal): Promise<Response> {
+  /** Resolves with the 2xx response, its body unread. The caller bounds the wait. */
+  async follow(path: string, init: RequestInit, signal: AbortSignal): Promise<Response> {
     for (let hop = 0; hop <= REDIRECTS_MAX; hop++) {
       const url = `${this.#leader}${path}`;
       const response = await this.#patiently(url, () => this.#send(url, init, signal), signal);

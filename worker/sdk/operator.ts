@@ -3,26 +3,26 @@
  * master, because agents only dial out.
  */
 
-import type { MessageName, Messages } from "../protocol/descriptors.ts";
+import type { OfTask, OutputParameters } from "../protocol/http/cluster.ts";
+import type { ResponseOf } from "../protocol/http/contract.ts";
 import type * as link from "../protocol/link/messages.ts";
+import type * as rimrock from "../protocol/rimrock/operator.ts";
 import type * as agent from "../protocol/v1/agent.ts";
 import type * as master from "../protocol/v1/master.ts";
+import { Acls, Issuers, Secrets, Sessions, Tokens } from "./access.ts";
+import { Allocation, Backups, Clusters } from "./cluster.ts";
 import type { AccessOptions } from "./credentials.ts";
 import { SchedulerError } from "./error.ts";
 import { Hooks } from "./hooks.ts";
 import { Jobs } from "./jobs.ts";
-import {
-  type CallOptions,
-  type GetOptions,
-  type JsonOptions,
-  MasterClient,
-  type PostOptions,
-} from "./master-client.ts";
+import { type CallOptions, MasterClient } from "./master-client.ts";
 import { inputRecords, processOutput } from "./process-stream.ts";
 import { Records } from "./records.ts";
+import { type CallArguments, type CalledRoute, type Download, Routes } from "./routes.ts";
 import { Runs } from "./runs.ts";
 import { Services } from "./services.ts";
 import { httpTransport, type Transport } from "./transport.ts";
+import { UntypedCalls } from "./untyped-calls.ts";
 
 /** Longer than for the master: a call may have to wait for the agent's next poll. */
 const CALL_TIMEOUT_MS = 30_000;
@@ -34,28 +34,52 @@ export interface OperatorOptions extends AccessOptions {
   readonly callTimeoutMs?: number;
 }
 
-export type PutOptions<N extends MessageName> = Pick<PostOptions<N>, "path" | "name" | "message">;
-
 /** Every method rejects with a `SchedulerError` on failure. */
-export class Operator {
+export class Operator extends UntypedCalls {
   readonly records: Records;
   readonly hooks: Hooks;
   readonly runs: Runs;
   readonly jobs: Jobs;
   readonly services: Services;
+  readonly allocation: Allocation;
+  readonly tokens: Tokens;
+  readonly secrets: Secrets;
+  readonly acls: Acls;
+  readonly issuers: Issuers;
+  readonly sessions: Sessions;
+  readonly clusters: Clusters;
+  readonly backups: Backups;
   readonly #client: MasterClient;
+  readonly #routes: Routes;
 
   constructor(options: OperatorOptions) {
-    this.#client = new MasterClient({
+    const client = new MasterClient({
       transport: httpTransport(),
       callTimeoutMs: CALL_TIMEOUT_MS,
       ...options,
     });
-    this.records = new Records(this.#client);
-    this.hooks = new Hooks(this.#client);
-    this.runs = new Runs(this.#client);
-    this.jobs = new Jobs(this.#client);
-    this.services = new Services(this.#client);
+    super(client);
+    const routes = new Routes(client);
+    this.#client = client;
+    this.#routes = routes;
+    this.records = new Records(routes, client);
+    this.hooks = new Hooks(routes);
+    this.runs = new Runs(routes);
+    this.jobs = new Jobs(routes);
+    this.services = new Services(routes);
+    this.allocation = new Allocation(routes);
+    this.tokens = new Tokens(routes);
+    this.secrets = new Secrets(routes);
+    this.acls = new Acls(routes);
+    this.issuers = new Issuers(routes);
+    this.sessions = new Sessions(routes);
+    this.clusters = new Clusters(routes);
+    this.backups = new Backups(routes);
+  }
+
+  /** Calls a JSON route of the contract by its name: `call("GET /jobs/job", { name })`. */
+  call<R extends CalledRoute>(route: R, ...args: CallArguments<R>): Promise<ResponseOf<R>> {
+    return this.#routes.call(route, ...args);
   }
 
   ask(call: master.Call, options: CallOptions = {}): Promise<master.Response> {
@@ -67,46 +91,40 @@ export class Operator {
     return this.#client.post(operatorCall(call), options);
   }
 
-  /** Reads one of Rimrock's endpoints: "/policy", "/audit?limit=5". */
-  get<A extends MessageName>(get: GetOptions<A>, options: CallOptions = {}): Promise<Messages[A]> {
-    return this.#client.get(get, options);
+  whoami(options: CallOptions = {}): Promise<rimrock.Caller> {
+    return this.#routes.call("GET /whoami", options);
   }
 
-  /** Reads or replaces a document as JSON text: "/acls". */
-  json(request: JsonOptions, options: CallOptions = {}): Promise<string> {
-    return this.#client.json(request, options);
+  openApi(options: CallOptions = {}): Promise<ResponseOf<"GET /openapi.json">> {
+    return this.#routes.call("GET /openapi.json", options);
   }
 
-  /** Reads an endpoint that answers with a file: "/task-output". */
-  bytes(path: string, options: CallOptions = {}): Promise<{ headers: Headers; data: Uint8Array }> {
-    const read = async (response: Response) => ({
-      headers: response.headers,
-      data: new Uint8Array(await response.arrayBuffer()),
-    });
-    return this.#client.read(path, read, options);
+  /** Kills a task of any framework. */
+  killTask(kill: rimrock.KillTask, options: CallOptions = {}): Promise<void> {
+    return this.#routes.call("POST /kill-task", options, kill);
   }
 
-  /** Queries an endpoint that takes a message: "/what-if". */
-  post<N extends MessageName, A extends MessageName>(
-    post: PutOptions<N> & { readonly answer: A },
-    options: CallOptions = {},
-  ): Promise<Messages[A]> {
-    return this.#client.ask(post, options);
+  /** The command of a live task, without its environment. */
+  taskCommand(task: OfTask, options: CallOptions = {}): Promise<rimrock.TaskCommand> {
+    return this.#routes.call("GET /task-command", { ...task, ...options });
   }
 
-  /** Changes one of Rimrock's settings, and resolves once it has taken effect. */
-  put<N extends MessageName>(put: PutOptions<N>, options: CallOptions = {}): Promise<void> {
-    return this.#client.post({ ...put, method: "PUT" }, options);
+  /** The stored tail of an ended task's output. `findOutput` also looks in the sandbox. */
+  taskOutput(output: OutputParameters, options: CallOptions = {}): Promise<Download> {
+    return this.#routes.bytes("GET /task-output", { ...output, ...options });
   }
 
-  /** Performs an action, such as "/kill-task". The response has no body. */
-  act<N extends MessageName>(post: PutOptions<N>, options: CallOptions = {}): Promise<void> {
-    return this.#client.post(post, options);
+  unavailableAgents(options: CallOptions = {}): Promise<rimrock.UnavailableAgents> {
+    return this.#routes.call("GET /unavailable-agents", options);
   }
 
-  /** Removes what the path names, such as "/tokens/ID". */
-  delete({ path }: { readonly path: string }, options: CallOptions = {}): Promise<void> {
-    return this.#client.delete(path, options);
+  /** The agent's program, as this deployment serves it. */
+  agentFile(options: CallOptions = {}): Promise<Download> {
+    return this.#routes.bytes("GET /agent/rimrock-agent.mjs", options);
+  }
+
+  agentInstallScript(options: CallOptions = {}): Promise<Download> {
+    return this.#routes.bytes("GET /agent/install", options);
   }
 
   askAgent(agentId: string, call: agent.Call, options: CallOptions = {}): Promise<agent.Response> {
@@ -115,7 +133,7 @@ export class Operator {
 
   /** Which file an agent runs, and how its upgrade stands. */
   upgradeStatus(agentId: string, options: CallOptions = {}): Promise<link.UpgradeStatus> {
-    return this.#client.get(upgradeEndpoint(agentId), options);
+    return this.#routes.call("GET /agent/:agent/upgrade", { ...options, agent: agentId });
   }
 
   /** Resolves when the agent has begun. Poll `upgradeStatus` then, or it goes back. */
@@ -124,8 +142,7 @@ export class Operator {
     message: link.Upgrade,
     options: CallOptions = {},
   ): Promise<link.UpgradeStatus> {
-    const name = "rimrock.link.Upgrade";
-    return this.#client.ask({ ...upgradeEndpoint(agentId), name, message }, options);
+    return this.#routes.call("POST /agent/:agent/upgrade", { ...options, agent: agentId }, message);
   }
 
   /** The agent's answer with its body unread; the caller bounds the wait. */
@@ -187,11 +204,6 @@ export class Operator {
 
 function agentPath(agentId: string): string {
   return `/agent/${encodeURIComponent(agentId)}/api/v1`;
-}
-
-function upgradeEndpoint(agentId: string) {
-  const path = `/agent/${encodeURIComponent(agentId)}/upgrade`;
-  return { path, answer: "rimrock.link.UpgradeStatus" } as const;
 }
 
 export function operatorCall(message: master.Call) {

@@ -1,103 +1,56 @@
-/** Reads a cluster's events, lists and history. Use it as `operator.records`. */
+/** Reads a cluster's events, lists, history and metrics. Use it as `operator.records`. */
 
+import type { ParametersOf, ResponseOf } from "../protocol/http/contract.ts";
+import type {
+  EventParameters,
+  HistoryParameters,
+  MetricsTarget,
+  PageParameters,
+  SearchParameters,
+  SeriesParameters,
+  TaskSeriesParameters,
+  UsageParameters,
+} from "../protocol/http/records.ts";
 import type { EventFilter } from "../protocol/records/event-filter.ts";
-import {
-  type ClusterEvent,
-  cursorIn,
-  cursorText,
-  type EventPage,
-} from "../protocol/records/events.ts";
-import type {
-  HistoryKind,
-  HistoryPage,
-  HistoryReach,
-  historyParameters,
-} from "../protocol/records/history.ts";
-import type {
-  ListField,
-  ListFilter,
-  ListKind,
-  ListPage,
-  SortKey,
-  SortMap,
-} from "../protocol/records/lists.ts";
-import type { ResourceSeries, SeriesStep, TaskSeries } from "../protocol/records/series.ts";
-import type { UsageDimension, UsageFilter } from "../protocol/records/usage.ts";
+import type { ClusterEvent, EventPage } from "../protocol/records/events.ts";
+import type { HistoryKind, HistoryPage } from "../protocol/records/history.ts";
+import type { ListField, ListKind, ListPage } from "../protocol/records/lists.ts";
+import type { ResourceSeries, TaskSeries } from "../protocol/records/series.ts";
 import type { UsageReport } from "../protocol/records/usage-report.ts";
-import {
-  type EventParameters,
-  type FollowEventsOptions,
-  followEvents,
-  type OpenEvents,
-} from "./follow-events.ts";
+import type { Audit, GetAudit } from "../protocol/rimrock/operator.ts";
+import { type FollowEventsOptions, followEvents } from "./follow-events.ts";
+import { type ReadRoute, searchList } from "./get.ts";
 import type { CallOptions, MasterClient } from "./master-client.ts";
-import { withParameters } from "./parameters.ts";
-
-/** Times are ages like "7d" or ISO 8601. Pass a page's `next` as `cursor` for the one after it. */
-export interface PageParameters {
-  readonly since?: string | undefined;
-  readonly until?: string | undefined;
-  readonly limit?: number | undefined;
-  readonly cursor?: string | undefined;
-}
-
-export interface SearchParameters<K extends ListKind, F extends ListField<K>>
-  extends ListFilter,
-    PageParameters {
-  readonly sort?: `${"" | "-"}${SortKey<K> | `${SortMap<K>}.${string}`}` | undefined;
-  readonly offset?: number | undefined;
-  readonly fields?: readonly F[] | undefined;
-}
-
-export interface UsageParameters extends UsageFilter, PageParameters {
-  /** Default: role. */
-  readonly by?: readonly UsageDimension[] | undefined;
-  /** `database` or `object`. */
-  readonly source?: string | undefined;
-}
-
-export interface SeriesParameters extends Pick<PageParameters, "since" | "until"> {
-  readonly step?: SeriesStep | undefined;
-  readonly resources?: readonly string[] | undefined;
-}
-
-/** Names the task and its framework by their ids. */
-export interface TaskSeriesParameters extends Pick<PageParameters, "since"> {
-  readonly framework: string;
-  readonly task: string;
-  readonly run?: number | undefined;
-}
-
-/** `state`, `types` and `label` may have several values. */
-export type HistoryParameters<K extends HistoryKind> = PageParameters &
-  Partial<Pick<HistoryReach, "source">> & {
-    readonly [P in (typeof historyParameters)[K][number]]?: string | readonly string[] | undefined;
-  };
-
-/** `readAt` is the cursor after which `events` reports every change to the answer. */
-export type Read<Answer> = Answer & { readonly readAt?: string | undefined };
+import { withParameters } from "./paths.ts";
+import { type Read, RouteGroup, type Routes, withReadAt } from "./routes.ts";
 
 /** Every method rejects with a `SchedulerError` on failure. */
-export class Records {
+export class Records extends RouteGroup {
   readonly #client: MasterClient;
 
-  constructor(client: MasterClient) {
+  constructor(routes: Routes, client: MasterClient) {
+    super(routes);
     this.#client = client;
   }
 
-  /** Reads an endpoint that answers with a JSON object. The caller knows its type. */
+  /** Reads a JSON route of the contract by its name, and adds `readAt`. */
+  read<R extends ReadRoute>(
+    route: R,
+    parameters: ParametersOf<R>,
+    options: CallOptions = {},
+  ): Promise<Read<ResponseOf<R>>> {
+    return this.routes.read(route, parameters, options);
+  }
+
+  /** @deprecated Nothing checks the path or the type. Use `read`. */
   get<Answer extends object>(
     path: string,
     parameters: object = {},
-    options: CallOptions = {},
+    { signal }: CallOptions = {},
   ): Promise<Read<Answer>> {
-    const read = async (response: Response): Promise<Read<Answer>> => {
-      const cursor = cursorIn(response.headers);
-      const value = cursor && cursorText(cursor);
-      // Not enumerable, so that the answer prints as the master sent it.
-      return Object.defineProperty(JSON.parse(await response.text()), "readAt", { value });
-    };
-    return this.#client.read(withParameters(path, parameters), read, options);
+    return this.#client.exchange(withParameters(path, parameters), { signal }, async (response) =>
+      withReadAt(JSON.parse(await response.text()), response),
+    );
   }
 
   /** One page of tasks, agents or frameworks, live and ended. */
@@ -106,18 +59,18 @@ export class Records {
     parameters: SearchParameters<K, F> = {},
     options: CallOptions = {},
   ): Promise<Read<ListPage<K, F>>> {
-    return this.get(`/${kind}/search`, parameters, options);
+    return searchList((route, query) => this.read(route, query, options), kind, parameters);
   }
 
   usage(parameters: UsageParameters = {}, options: CallOptions = {}): Promise<Read<UsageReport>> {
-    return this.get("/history/usage", parameters, options);
+    return this.read("GET /history/usage", parameters, options);
   }
 
   resourceSeries(
     parameters: SeriesParameters = {},
     options: CallOptions = {},
   ): Promise<Read<ResourceSeries>> {
-    return this.get("/series/resources", parameters, options);
+    return this.read("GET /series/resources", parameters, options);
   }
 
   /** Also makes the task's agent send a sample every few seconds for a while. */
@@ -125,7 +78,7 @@ export class Records {
     parameters: TaskSeriesParameters,
     options: CallOptions = {},
   ): Promise<Read<TaskSeries>> {
-    return this.get("/series/task", parameters, options);
+    return this.read("GET /series/task", parameters, options);
   }
 
   /** One page of what has happened, newest first. */
@@ -134,7 +87,15 @@ export class Records {
     parameters?: HistoryParameters<K>,
     options: CallOptions = {},
   ): Promise<Read<HistoryPage<K>>> {
-    return this.get(`/history/${kind}`, parameters, options);
+    const route: `GET /history/${HistoryKind}` = `GET /history/${kind}`;
+    const page: Promise<unknown> = this.read(route, parameters ?? {}, options);
+    // The compiler cannot pair a generic kind with its route.
+    return page as Promise<HistoryPage<K>>;
+  }
+
+  /** The newest entries of the audit log. `history` can search it. */
+  audit(options: GetAudit & CallOptions = {}): Promise<Audit> {
+    return this.routes.call("GET /audit", options);
   }
 
   /** Follows the events, and resumes after a lost connection. A gap rejects with status 410. */
@@ -142,7 +103,7 @@ export class Records {
     parameters: EventParameters = {},
     options: FollowEventsOptions = {},
   ): AsyncGenerator<ClusterEvent, void> {
-    const open: OpenEvents = async (path, signal) => this.#client.stream(path, signal);
+    const open = (path: string, signal: AbortSignal) => this.#client.follow(path, {}, signal);
     return followEvents(open, parameters, options);
   }
 
@@ -150,6 +111,15 @@ export class Records {
     parameters: EventFilter & PageParameters = {},
     options: CallOptions = {},
   ): Promise<Read<EventPage>> {
-    return this.get("/events/search", parameters, options);
+    return this.read("GET /events/search", parameters, options);
+  }
+
+  /** In Prometheus' text format. `metricsTargets` names the shards of a large cluster. */
+  async metrics(options: { readonly shard?: string } & CallOptions = {}): Promise<string> {
+    return new TextDecoder().decode((await this.routes.bytes("GET /metrics", options)).data);
+  }
+
+  metricsTargets(options: CallOptions = {}): Promise<readonly MetricsTarget[]> {
+    return this.routes.call("GET /metrics/targets", options);
   }
 }

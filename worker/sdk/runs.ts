@@ -8,41 +8,31 @@ import type {
   RunFit,
   RunPage,
 } from "../protocol/runs.ts";
-import type { CallOptions, MasterClient } from "./master-client.ts";
-import { type KeyedOptions, Routes } from "./routes.ts";
+import type { CallOptions } from "./master-client.ts";
+import { type KeyedOptions, RouteGroup } from "./routes.ts";
 
 /** Every method rejects with a `SchedulerError` on failure. A definition may be JSON text. */
-export class Runs {
-  readonly #routes: Routes;
-
-  constructor(client: MasterClient) {
-    this.#routes = new Routes(client, "/runs");
-  }
-
+export class Runs extends RouteGroup {
   /** Repeats the request a few times if it gets no answer. */
   create(definition: RunDefinition | string, options: KeyedOptions = {}): Promise<ListedRun> {
-    return this.#routes.postKeyed("", options, definition);
+    return this.routes.callKeyed("POST /runs", options, definition);
   }
 
   /** Checks a definition and says where it would run. Creates nothing. */
   plan(definition: RunDefinition | string, { signal }: CallOptions = {}): Promise<RunFit> {
-    return this.#routes.post("/plan", { signal }, definition);
+    return this.routes.call("POST /runs/plan", { signal }, definition);
   }
 
   list(options: RunFilter & CallOptions = {}): Promise<RunPage> {
-    return this.#routes.get("", options);
+    return this.routes.call("GET /runs", options);
   }
 
   get(id: string, { signal }: CallOptions = {}): Promise<Run> {
-    return this.#routes.get(pathOf(id), { signal });
+    return this.routes.call("GET /runs/:id", { id, signal });
   }
 
   /** Cancels the instances that wait, and kills the others. */
   kill(id: string, { signal }: CallOptions = {}): Promise<ListedRun> {
-    return this.#routes.post(`${pathOf(id)}/kill`, { signal });
+    return this.routes.call("POST /runs/:id/kill", { id, signal });
   }
-}
-
-function pathOf(id: string): string {
-  return `/${encodeURIComponent(id)}`;
 }

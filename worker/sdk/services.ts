@@ -25,53 +25,49 @@ import type {
 } from "../protocol/services/endpoints.ts";
 import type { RunSpec, ServiceFile } from "../protocol/services/run-spec.ts";
 import { type FollowEventsOptions, followMessages } from "./follow-events.ts";
-import type { CallOptions, MasterClient } from "./master-client.ts";
-import { withParameters } from "./parameters.ts";
-import { Routes } from "./routes.ts";
+import type { CallOptions } from "./master-client.ts";
+import { RouteGroup } from "./routes.ts";
 import { watchEndpoints } from "./watch-endpoints.ts";
 
 export type ChangeOptions = ChangeParameters & CallOptions;
 type PageOptions = PageRequest & CallOptions;
 
 /** Every method rejects with a `SchedulerError` on failure. */
-export class Services {
-  readonly #client: MasterClient;
-  readonly #routes: Routes;
-
-  constructor(client: MasterClient) {
-    this.#client = client;
-    this.#routes = new Routes(client, "/services");
-  }
-
+export class Services extends RouteGroup {
   list(options: ServiceFilter & CallOptions = {}): Promise<ServicePage> {
-    return this.#routes.get("", options);
+    return this.routes.call("GET /services", options);
   }
 
   get(id: string, options: CallOptions = {}): Promise<Service> {
-    return this.#routes.get("/service", { ...options, id });
+    return this.routes.call("GET /services/service", { ...options, id });
   }
 
   instances(id: string, options: PageOptions = {}): Promise<Page<"instances", ServiceInstance>> {
-    return this.#routes.get("/instances", { ...options, id });
+    return this.routes.call("GET /services/instances", { ...options, id });
   }
 
   /** `kill` takes their ids. */
   strays(options: CallOptions = {}): Promise<{ readonly strays: readonly Stray[] }> {
-    return this.#routes.get("/strays", options);
+    return this.routes.call("GET /services/strays", options);
   }
 
   /** Newest first. */
   versions(id: string, options: PageOptions = {}): Promise<Page<"versions", ServiceVersion>> {
-    return this.#routes.get("/versions", { ...options, id });
+    return this.routes.call("GET /services/versions", { ...options, id });
   }
 
   definition(id: string, options: { version?: string } & CallOptions = {}): Promise<RunSpec> {
-    return this.#routes.get("/definition", { ...options, id });
+    return this.routes.call("GET /services/definition", { ...options, id });
+  }
+
+  /** The deployments of all services, newest first. */
+  deployments(options: PageOptions = {}): Promise<Page<"deployments", Deployment>> {
+    return this.routes.call("GET /services/deployments", options);
   }
 
   /** A service's deployments, newest first. */
   history(id: string, options: PageOptions = {}): Promise<Page<"deployments", Deployment>> {
-    return this.#routes.get("/deployments", { ...options, id });
+    return this.routes.call("GET /services/deployments", { ...options, id });
   }
 
   /** Creates or replaces apps, pods and groups, in one deployment. A string is their JSON. */
@@ -79,30 +75,30 @@ export class Services {
     file: ServiceFile | readonly ServiceFile[] | string,
     options: ChangeOptions = {},
   ): Promise<Changed> {
-    return this.#routes.post("", options, file);
+    return this.routes.call("POST /services", options, file);
   }
 
   /** Deploys what it can of a Marathon's definitions, and reports the rest. */
   import(found: MarathonExport, options: ImportParameters & CallOptions = {}): Promise<Imported> {
-    return this.#routes.post("/import", options, found);
+    return this.routes.call("POST /services/import", options, found);
   }
 
   scale(id: string, instances: number, options: ChangeOptions = {}): Promise<Changed> {
-    return this.#routes.post("/scale", { ...options, id, instances });
+    return this.routes.call("POST /services/scale", { ...options, id, instances });
   }
 
   restart(id: string, options: ChangeOptions = {}): Promise<Changed> {
-    return this.#routes.post("/restart", { ...options, id });
+    return this.routes.call("POST /services/restart", { ...options, id });
   }
 
   /** Deploys an older version: by default the last that differs in more than its count. */
   rollback(id: string, options: { version?: string } & ChangeOptions = {}): Promise<Changed> {
-    return this.#routes.post("/rollback", { ...options, id });
+    return this.routes.call("POST /services/rollback", { ...options, id });
   }
 
   /** Deletes a service or a whole group, with versions and persistent volumes. */
   delete(id: string, options: ChangeOptions = {}): Promise<Changed> {
-    return this.#routes.post("/delete", { ...options, id });
+    return this.routes.call("POST /services/delete", { ...options, id });
   }
 
   /** An instance is named by its id, a task's id, or its `instanceName`. */
@@ -111,38 +107,41 @@ export class Services {
     instances: readonly string[],
     options: { mode?: KillMode } & Omit<ChangeOptions, "anyway"> = {},
   ): Promise<Killed> {
-    return this.#routes.post("/kill", { ...options, id, instance: instances });
+    return this.routes.call("POST /services/kill", { ...options, id, instance: instances });
   }
 
-  deployment(deploymentId: string, options: CallOptions = {}): Promise<Deployment> {
-    return this.#routes.get(pathOf(deploymentId), options);
+  deployment(deployment: string, options: CallOptions = {}): Promise<Deployment> {
+    return this.routes.call("GET /services/deployments/:deployment", { ...options, deployment });
   }
 
   /** Lets a deployment go on beyond its canaries. */
-  promote(deploymentId: string, options: CallOptions = {}): Promise<Deployment> {
-    return this.#routes.post(`${pathOf(deploymentId)}/promote`, options);
+  promote(deployment: string, options: CallOptions = {}): Promise<Deployment> {
+    return this.routes.call("POST /services/deployments/:deployment/promote", {
+      ...options,
+      deployment,
+    });
   }
 
   /** Ends a deployment and takes it back or, with `keep`, leaves things as they are. */
-  cancel(
-    deploymentId: string,
-    options: { keep?: boolean } & CallOptions = {},
-  ): Promise<Deployment> {
-    return this.#routes.post(`${pathOf(deploymentId)}/cancel`, options);
+  cancel(deployment: string, options: { keep?: boolean } & CallOptions = {}): Promise<Deployment> {
+    return this.routes.call("POST /services/deployments/:deployment/cancel", {
+      ...options,
+      deployment,
+    });
   }
 
   /** Yields the deployment now and after each change, until it ends. Reconnects by itself. */
   async *follow(
-    deploymentId: string,
+    deployment: string,
     options: FollowEventsOptions = {},
   ): AsyncGenerator<Deployment, void> {
     const open = (signal: AbortSignal) =>
-      this.#client.stream(`/services${pathOf(deploymentId)}/events`, signal);
+      this.routes.open("GET /services/deployments/:deployment/events", { deployment, signal });
     for await (const { event, data } of followMessages(open, { ...options, isPatient: true })) {
       if (event !== undefined) continue;
-      const deployment: Deployment = JSON.parse(data);
-      yield deployment;
-      if (deployment.ended !== undefined) return;
+      const current: Deployment = JSON.parse(data);
+      yield current;
+      if (current.ended !== undefined) return;
     }
   }
 
@@ -151,7 +150,10 @@ export class Services {
     const all: ServiceEndpoints[] = [];
     let cursor: string | undefined;
     do {
-      const page: EndpointPage = await this.#routes.get("/endpoints", { ...options, cursor });
+      const page: EndpointPage = await this.routes.call("GET /services/endpoints", {
+        ...options,
+        cursor,
+      });
       all.push(...page.services);
       cursor = page.next;
     } while (cursor !== undefined);
@@ -163,17 +165,12 @@ export class Services {
     id,
     ...options
   }: EndpointFilter & FollowEventsOptions = {}): AsyncGenerator<readonly ServiceEndpoints[], void> {
-    const path = withParameters("/services/endpoints/events", { id });
     return watchEndpoints(
       {
-        open: (signal) => this.#client.stream(path, signal),
+        open: (signal) => this.routes.open("GET /services/endpoints/events", { id, signal }),
         read: (changed, signal) => this.endpoints({ id: changed ?? id, signal }),
       },
       options,
     );
   }
-}
-
-function pathOf(deploymentId: string): string {
-  return `/deployments/${encodeURIComponent(deploymentId)}`;
 }

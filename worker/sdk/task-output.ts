@@ -6,7 +6,6 @@ import { pause } from "./back-off.ts";
 import { SchedulerError } from "./error.ts";
 import type { CallOptions } from "./master-client.ts";
 import type { Operator } from "./operator.ts";
-import { withParameters } from "./parameters.ts";
 
 /** The part of a `TaskRecord` that says where the task ran. */
 export interface TaskIds
@@ -54,7 +53,7 @@ export async function keptOutput(
 ): Promise<KeptOutput | undefined> {
   const ids = { agent: agent.id, framework: framework.id, task, container, stream };
   try {
-    const { headers, data } = await operator.bytes(withParameters("/task-output", ids), options);
+    const { headers, data } = await operator.taskOutput(ids, options);
     return { source: "BUCKET", data, skippedBytes: Number(headers.get(SKIPPED_HEADER)) };
   } catch (error) {
     if (SchedulerError.is(error, "NOT_FOUND") || SchedulerError.is(error, "FORBIDDEN"))

@@ -1,11 +1,10 @@
 /** `rimrock events`: the latest events, and new ones as they happen. */
 
+import type { EventParameters, PageParameters } from "../../../worker/protocol/http/records.ts";
 import type { EventFilter } from "../../../worker/protocol/records/event-filter.ts";
 import { describeEvent } from "../../../worker/protocol/records/event-text.ts";
 import type { ClusterEvent } from "../../../worker/protocol/records/events.ts";
 import { newsTypes } from "../../../worker/protocol/records/events.ts";
-import type { EventParameters } from "../../../worker/sdk/follow-events.ts";
-import type { PageParameters } from "../../../worker/sdk/records.ts";
 import { type CommandContext, defineCommand, failUsage } from "../toolkit/command.ts";
 import { concernFlags } from "../toolkit/concern-flags.ts";
 import { untilInterrupted } from "../toolkit/following.ts";

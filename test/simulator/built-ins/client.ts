@@ -2,7 +2,7 @@
 import type { BuiltInName } from "../../../worker/api/built-ins.ts";
 import { BUILT_IN_CHANGE } from "../../../worker/api/master-endpoints.ts";
 import type { Cluster } from "../../../worker/ports/ports.ts";
-import { withParameters } from "../../../worker/sdk/parameters.ts";
+import { withParameters } from "../../../worker/sdk/paths.ts";
 import { Violation, type World } from "../world.ts";
 
 /** Users race with each other and with faults. A 500 that no fault explains fails by its log. */

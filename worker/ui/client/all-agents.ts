@@ -1,6 +1,7 @@
 /** Every agent that matches, for views that compute over all of them. Ask for few fields. */
+
+import type { SearchParameters } from "../../protocol/http/records.ts";
 import type { ListedAgent, ListField } from "../../protocol/records/lists.ts";
-import type { SearchParameters } from "../../sdk/records.ts";
 import { search } from "./api.ts";
 
 /** Leaves out gone agents unless `state` asks for them. */

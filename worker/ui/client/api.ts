@@ -1,8 +1,9 @@
 /** The public API as plain JSON. The SDK's codecs would take a third of the first view's bytes. */
+
+import type { SearchParameters } from "../../protocol/http/records.ts";
 import type { ListField, ListKind, ListPage } from "../../protocol/records/lists.ts";
 import type * as master from "../../protocol/v1/master.ts";
-import { withParameters } from "../../sdk/parameters.ts";
-import type { SearchParameters } from "../../sdk/records.ts";
+import { withParameters } from "../../sdk/paths.ts";
 import { parseAnswer } from "../text/answers.ts";
 import { PREFIX } from "./links.ts";
 import { request } from "./request.ts";

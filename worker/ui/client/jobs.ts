@@ -1,6 +1,6 @@
 /** Reads and changes below `<cluster>/jobs`. */
 import { JOBS_FRAMEWORK, taskNameOf } from "../../protocol/jobs/framework.ts";
-import { withParameters } from "../../sdk/parameters.ts";
+import { withParameters } from "../../sdk/paths.ts";
 import { get, send } from "./api.ts";
 import { type Read, useRead } from "./read.ts";
 import { Store, useStore } from "./store.ts";

@@ -1,6 +1,6 @@
 /** The addresses of pages. Every view is its URL. */
 import type { TaskRecord } from "../../protocol/records/records.ts";
-import { withParameters } from "../../sdk/parameters.ts";
+import { withParameters } from "../../sdk/paths.ts";
 
 /** `/c/NAME`, or nothing for the cluster of this host name. Tests have no location. */
 export const PREFIX = /^\/c\/[a-z0-9-]+(?=\/)/.exec(globalThis.location?.pathname ?? "")?.[0] ?? "";

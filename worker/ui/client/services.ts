@@ -1,6 +1,6 @@
 /** Reads and changes below `<cluster>/services`. */
 import { SERVICES_FRAMEWORK } from "../../protocol/services/framework.ts";
-import { withParameters } from "../../sdk/parameters.ts";
+import { withParameters } from "../../sdk/paths.ts";
 import { get, send } from "./api.ts";
 import { type Read, useRead } from "./read.ts";
 

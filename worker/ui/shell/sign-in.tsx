@@ -1,6 +1,6 @@
 /** Signs in, and leaves the URL as it is. */
 import { useState } from "hono/jsx/dom";
-import { withParameters } from "../../sdk/parameters.ts";
+import { withParameters } from "../../sdk/paths.ts";
 import { get } from "../client/api.ts";
 import { HOME, PREFIX } from "../client/links.ts";
 import { errorOf, useRead } from "../client/read.ts";

@@ -3,8 +3,10 @@
 import { randomBytes } from "node:crypto";
 import { createReadStream, statSync } from "node:fs";
 import type * as rimrock from "../../../../worker/protocol/rimrock/operator.ts";
+import { Clusters } from "../../../../worker/sdk/cluster.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { MasterClient } from "../../../../worker/sdk/master-client.ts";
+import { Routes } from "../../../../worker/sdk/routes.ts";
 import { defined } from "../../../../worker/std/assert.ts";
 import { parseDurationMs } from "../../../../worker/std/duration.ts";
 import { confirmOrFail, printDone, yesFlag } from "../../toolkit/change.ts";
@@ -148,7 +150,7 @@ the command is interrupted, run it again.`,
     const url = clusterUrl(context.master.url, name);
     if (!yes) await confirmOrFail(context, `Delete ${url} and all that it stores, for good?`);
     // The cluster's own address stops working half way.
-    await clientOf(context, deploymentUrl(url)).delete(`/clusters/${name}?force=${force}`, {});
+    await new Clusters(new Routes(clientOf(context, deploymentUrl(url)))).delete(name, { force });
     return printDone(context, `${name} is deleted`, { name });
   },
 });

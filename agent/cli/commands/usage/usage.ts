@@ -1,3 +1,4 @@
+import type { UsageParameters } from "../../../../worker/protocol/http/records.ts";
 import { historySources } from "../../../../worker/protocol/records/history.ts";
 import { timeOf } from "../../../../worker/protocol/records/records.ts";
 import { type UsageDimension, usageDimensions } from "../../../../worker/protocol/records/usage.ts";
@@ -5,7 +6,6 @@ import {
   USAGE_PAGE_MAX,
   type UsageReport,
 } from "../../../../worker/protocol/records/usage-report.ts";
-import type { UsageParameters } from "../../../../worker/sdk/records.ts";
 import { MOMENT_FORM, parseMomentMs } from "../../../../worker/std/moment.ts";
 import { type CommandContext, failUsage } from "../../toolkit/command.ts";
 import { csvText } from "../../toolkit/csv.ts";

@@ -1,0 +1,82 @@
+/** The routes that operate a cluster. `contract.ts` explains the entries. */
+
+import type * as link from "../link/messages.ts";
+import type { AddedHook, HookAttempt, HookList, ListedHook } from "../records/hooks.ts";
+import type * as rimrock from "../rimrock/operator.ts";
+import type { OutputStream } from "../task-output.ts";
+
+/** Names a task and its framework by their ids. */
+export interface OfTask {
+  readonly framework: string;
+  readonly task: string;
+}
+
+export interface OutputParameters extends OfTask {
+  readonly agent: string;
+  readonly container?: string | undefined;
+  /** Default: stdout. */
+  readonly stream?: OutputStream | undefined;
+}
+
+export interface ClusterRoutes {
+  /** Get this API's OpenAPI document */
+  "GET /openapi.json": { response: { readonly openapi: string } };
+  /** Explain why a framework or a role is or is not offered resources */
+  "GET /why": { query: rimrock.Why; response: rimrock.WhyAnswer };
+  /** Explain offers, with the question in the body */
+  "POST /why": { body: rimrock.Why; response: rimrock.WhyAnswer };
+  /** Simulate a change of quotas, weights, agents or tasks */
+  "POST /what-if": { body: rimrock.WhatIf; response: rimrock.WhatIfAnswer };
+  /** Get the allocation policy */
+  "GET /policy": { response: rimrock.Policy };
+  /** Set the allocation policy */
+  "PUT /policy": { body: rimrock.SetPolicy };
+  /** List the priorities of roles */
+  "GET /priorities": { response: rimrock.Priorities };
+  /** Set the priorities of roles */
+  "PUT /priorities": { body: rimrock.Priorities };
+  /** Get the command of a live task */
+  "GET /task-command": { query: OfTask; response: rimrock.TaskCommand };
+  /** Get the stored tail of an ended task's output */
+  "GET /task-output": { query: OutputParameters; file: "text/plain" };
+  /** Kill a task of any framework */
+  "POST /kill-task": { body: rimrock.KillTask };
+  /** List the agents that are unreachable, stopped or unable to start tasks */
+  "GET /unavailable-agents": { response: rimrock.UnavailableAgents };
+  /** Get the agent's install script */
+  "GET /agent/install": { file: "text/x-shellscript" };
+  /** Download the agent */
+  "GET /agent/rimrock-agent.mjs": { file: "text/javascript" };
+  /** Get the status of an agent's upgrade */
+  "GET /agent/:agent/upgrade": { response: link.UpgradeStatus };
+  /** Start an agent's upgrade */
+  "POST /agent/:agent/upgrade": { body: link.Upgrade; response: link.UpgradeStatus };
+  /** List webhooks */
+  "GET /hooks": { response: HookList };
+  /** Add a webhook */
+  "POST /hooks": { body: rimrock.NewHook; response: AddedHook };
+  /** Get a webhook */
+  "GET /hooks/:name": { response: ListedHook };
+  /** Remove a webhook */
+  "DELETE /hooks/:name": { response: undefined };
+  /** Enable a webhook; `skip` drops the events that it has missed */
+  "POST /hooks/:name/enable": { query: { readonly skip?: boolean } };
+  /** Disable a webhook */
+  "POST /hooks/:name/disable": { response: undefined };
+  /** Send a test message to a webhook */
+  "POST /hooks/:name/test": { response: HookAttempt };
+  /** List clusters */
+  "GET /clusters": { response: rimrock.Clusters };
+  /** Create a cluster */
+  "POST /clusters": { body: rimrock.Cluster };
+  /** Set a cluster's host names */
+  "PUT /clusters": { body: rimrock.Cluster };
+  /** Delete a cluster; `force` deletes it even while tasks run */
+  "DELETE /clusters/:name": { query: { readonly force?: boolean } };
+  /** Download a backup, with the secrets if the body has a key and a salt */
+  "POST /export": { body: rimrock.Export; file: "application/x-ndjson" };
+  /** Upload one line of a backup; only the last line's response has a body */
+  "POST /import": { body: rimrock.Import; response?: rimrock.Census };
+  /** Restore the cluster to a point in time, or undo that */
+  "POST /restore": { body: rimrock.Restore; response: rimrock.Census };
+}

@@ -1,0 +1,123 @@
+/** The routes of lists, events, history, usage and metrics. `contract.ts` explains the entries. */
+
+import type { EventFilter } from "../records/event-filter.ts";
+import type { ClusterEvent, EventPage } from "../records/events.ts";
+import type {
+  HistoryKind,
+  HistoryPage,
+  HistoryReach,
+  historyParameters,
+} from "../records/history.ts";
+import type {
+  ListCounts,
+  Listed,
+  ListField,
+  ListFilter,
+  ListKind,
+  SortKey,
+  SortMap,
+} from "../records/lists.ts";
+import type { ResourceSeries, SeriesStep, TaskSeries } from "../records/series.ts";
+import type { UsageDimension, UsageFilter } from "../records/usage.ts";
+import type { UsageReport } from "../records/usage-report.ts";
+import type * as rimrock from "../rimrock/operator.ts";
+
+/** Times are ages like "7d" or ISO 8601. Pass a page's `next` as `cursor` for the one after it. */
+export interface PageParameters {
+  readonly since?: string | undefined;
+  readonly until?: string | undefined;
+  readonly limit?: number | undefined;
+  readonly cursor?: string | undefined;
+}
+
+export interface SearchParameters<K extends ListKind, F extends ListField<K>>
+  extends ListFilter,
+    PageParameters {
+  readonly sort?: `${"" | "-"}${SortKey<K> | `${SortMap<K>}.${string}`}` | undefined;
+  readonly offset?: number | undefined;
+  readonly fields?: readonly F[] | undefined;
+}
+
+export interface UsageParameters extends UsageFilter, PageParameters {
+  /** Default: role. */
+  readonly by?: readonly UsageDimension[] | undefined;
+  /** `database` or `object`. */
+  readonly source?: string | undefined;
+}
+
+export interface SeriesParameters extends Pick<PageParameters, "since" | "until"> {
+  readonly step?: SeriesStep | undefined;
+  readonly resources?: readonly string[] | undefined;
+}
+
+/** Names the task and its framework by their ids. */
+export interface TaskSeriesParameters extends Pick<PageParameters, "since"> {
+  readonly framework: string;
+  readonly task: string;
+  readonly run?: number | undefined;
+}
+
+/** `state`, `types` and `label` may have several values. */
+export type HistoryParameters<K extends HistoryKind> = PageParameters &
+  Partial<Pick<HistoryReach, "source">> & {
+    readonly [P in (typeof historyParameters)[K][number]]?: string | readonly string[] | undefined;
+  };
+
+export interface EventParameters extends EventFilter {
+  /** An event's number, or the `readAt` of a list. Absent: from now on. */
+  readonly after?: string | number | undefined;
+}
+
+/** `Foreign` names the filters that this list lacks. A row has only the `fields` that are asked. */
+interface Search<K extends ListKind, Foreign extends keyof ListFilter> {
+  query: Omit<SearchParameters<K, ListField<K>>, Foreign>;
+  response: ListCounts & { readonly next?: string | undefined } & {
+    readonly [P in K]: readonly Partial<Listed[K]>[];
+  };
+}
+
+interface History<K extends HistoryKind> {
+  query: HistoryParameters<K>;
+  response: HistoryPage<K>;
+}
+
+/** A target group of Prometheus' HTTP service discovery. */
+export interface MetricsTarget {
+  readonly targets: readonly string[];
+  readonly labels: Readonly<Record<string, string>>;
+}
+
+export interface RecordRoutes {
+  /** Search live and recently ended tasks */
+  "GET /tasks/search": Search<"tasks", never>;
+  /** Search agents */
+  "GET /agents/search": Search<"agents", "label" | "run" | "healthy">;
+  /** Search frameworks */
+  "GET /frameworks/search": Search<"frameworks", "attribute" | "run" | "healthy">;
+  /** Follow events; `Last-Event-ID` overrides `after` */
+  "GET /events": { query: EventParameters; events: ClusterEvent };
+  /** Search recent events, newest first */
+  "GET /events/search": { query: EventFilter & PageParameters; response: EventPage };
+  /** Search the history of tasks */
+  "GET /history/tasks": History<"tasks">;
+  /** Search the history of frameworks */
+  "GET /history/frameworks": History<"frameworks">;
+  /** Search the history of agents */
+  "GET /history/agents": History<"agents">;
+  /** Search the history of offer operations */
+  "GET /history/operations": History<"operations">;
+  /** Search the audit log */
+  "GET /history/audit": History<"audit">;
+  /** List the newest entries of the audit log */
+  "GET /audit": { query: rimrock.GetAudit; response: rimrock.Audit };
+  /** Report allocated and used resource-seconds */
+  "GET /history/usage": { query: UsageParameters; response: UsageReport };
+  /** Get the cluster's resources over time */
+  "GET /series/resources": { query: SeriesParameters; response: ResourceSeries };
+  /** Get a task's CPU and memory use over time */
+  "GET /series/task": { query: TaskSeriesParameters; response: TaskSeries };
+  /** Get metrics in Prometheus' text format */
+  "GET /metrics": { query: { readonly shard?: string }; file: "text/plain" };
+  /** List the shards of the metrics, for Prometheus' service discovery */
+  "GET /metrics/targets": { response: readonly MetricsTarget[] };
+}

@@ -1,0 +1,165 @@
+/** The routes of the built-in frameworks. `contract.ts` explains the entries. */
+
+import type * as jobs from "../jobs/answers.ts";
+import type { JobDefinition, RunInput, Schedule, SchedulePreview } from "../jobs/job.ts";
+import type * as runs from "../runs.ts";
+import type * as services from "../services/answers.ts";
+import type { EndpointFilter, EndpointPage } from "../services/endpoints.ts";
+import type { RunSpec, ServiceFile } from "../services/run-spec.ts";
+
+export interface Keyed {
+  /** Requests with the same key create one run. */
+  readonly key?: string | undefined;
+}
+
+interface OfService {
+  /** The service's id. It contains slashes, so it cannot be part of the path. */
+  readonly id: string;
+}
+
+type ServiceChange = OfService & services.ChangeParameters;
+
+export interface ServiceRoutes {
+  /** List services */
+  "GET /services": { query: services.ServiceFilter; response: services.ServicePage };
+  /** Create or replace apps, pods and groups in one deployment */
+  "POST /services": {
+    query: services.ChangeParameters;
+    body: ServiceFile | readonly ServiceFile[];
+    response: services.Changed;
+  };
+  /** Get a service */
+  "GET /services/service": { query: OfService; response: services.Service };
+  /** List a service's instances */
+  "GET /services/instances": {
+    query: OfService & services.PageRequest;
+    response: services.Page<"instances", services.ServiceInstance>;
+  };
+  /** List a service's versions, newest first */
+  "GET /services/versions": {
+    query: OfService & services.PageRequest;
+    response: services.Page<"versions", services.ServiceVersion>;
+  };
+  /** Get a version of a service's definition, by default the current one */
+  "GET /services/definition": {
+    query: OfService & { readonly version?: string };
+    response: RunSpec;
+  };
+  /** List orphaned tasks and volumes */
+  "GET /services/strays": { response: { readonly strays: readonly services.Stray[] } };
+  /** List the addresses of services, by id or by DNS label */
+  "GET /services/endpoints": {
+    query: EndpointFilter & { readonly name?: string; readonly cursor?: string };
+    response: EndpointPage;
+  };
+  /** Follow which services' addresses change */
+  "GET /services/endpoints/events": {
+    query: EndpointFilter;
+    events: { readonly changed: readonly string[] };
+  };
+  /** Set a service's number of instances */
+  "POST /services/scale": {
+    query: ServiceChange & { readonly instances: number };
+    response: services.Changed;
+  };
+  /** Replace a service's instances */
+  "POST /services/restart": { query: ServiceChange; response: services.Changed };
+  /** Deploy an older version of a service */
+  "POST /services/rollback": {
+    query: ServiceChange & { readonly version?: string };
+    response: services.Changed;
+  };
+  /** Delete a service or a group, with its versions and volumes */
+  "POST /services/delete": { query: ServiceChange; response: services.Changed };
+  /** Kill instances, orphaned tasks or orphaned volumes */
+  "POST /services/kill": {
+    query: Omit<ServiceChange, "anyway"> & {
+      readonly instance: readonly string[];
+      readonly mode?: services.KillMode;
+    };
+    response: services.Killed;
+  };
+  /** Import the definitions of a Marathon */
+  "POST /services/import": {
+    query: services.ImportParameters;
+    body: services.MarathonExport;
+    response: services.Imported;
+  };
+  /** List the deployments of one service or of all, newest first */
+  "GET /services/deployments": {
+    query: Partial<OfService> & services.PageRequest;
+    response: services.Page<"deployments", services.Deployment>;
+  };
+  /** Get a deployment */
+  "GET /services/deployments/:deployment": { response: services.Deployment };
+  /** Follow a deployment */
+  "GET /services/deployments/:deployment/events": { events: services.Deployment };
+  /** Promote a canary deployment */
+  "POST /services/deployments/:deployment/promote": { response: services.Deployment };
+  /** Cancel a deployment, and roll it back unless `keep` is set */
+  "POST /services/deployments/:deployment/cancel": {
+    query: { readonly keep?: boolean };
+    response: services.Deployment;
+  };
+}
+
+interface OfJob {
+  /** The job's name. */
+  readonly name: string;
+}
+
+interface OfJobRun extends OfJob {
+  /** The `due` of a run: its scheduled time. */
+  readonly due?: string | undefined;
+}
+
+export interface JobRoutes {
+  /** List jobs */
+  "GET /jobs": { query: jobs.JobFilter; response: jobs.JobPage };
+  /** Create or replace jobs, all or none */
+  "POST /jobs": {
+    query: jobs.SaveParameters;
+    body: JobDefinition | readonly JobDefinition[];
+    response: jobs.SavedJobs;
+  };
+  /** Show the next times of a schedule */
+  "POST /jobs/preview": { body: Schedule | string; response: SchedulePreview };
+  /** Get a job */
+  "GET /jobs/job": { query: OfJob; response: jobs.ShownJob };
+  /** List a job's runs, newest first */
+  "GET /jobs/history": { query: OfJob & jobs.HistoryFilter; response: jobs.HistoryPage };
+  /** Get the jobs that are connected to a job, with their runs of one scheduled time */
+  "GET /jobs/graph": { query: OfJobRun; response: jobs.JobGraph };
+  /** Get a run of a job */
+  "GET /jobs/run": { query: OfJob & { readonly due: string }; response: jobs.JobRun };
+  /** Run a job now */
+  "POST /jobs/run": {
+    query: OfJob & Keyed;
+    body?: RunInput;
+    response: jobs.JobRun;
+    status: 201;
+  };
+  /** Retry a run, by default the newest, from where its graph failed */
+  "POST /jobs/retry": { query: OfJobRun; response: jobs.AffectedRuns };
+  /** Pause a job */
+  "POST /jobs/pause": { query: OfJob; response: jobs.ListedJob };
+  /** Resume a job */
+  "POST /jobs/resume": { query: OfJob; response: jobs.ListedJob };
+  /** Kill a run of a job, by default all that have not ended */
+  "POST /jobs/kill": { query: OfJobRun; response: jobs.AffectedRuns };
+  /** Kill a job's runs, and delete it with its history */
+  "POST /jobs/delete": { query: OfJob; response: jobs.AffectedRuns };
+}
+
+export interface RunRoutes {
+  /** List runs, newest first */
+  "GET /runs": { query: runs.RunFilter; response: runs.RunPage };
+  /** Start a run */
+  "POST /runs": { query: Keyed; body: runs.RunDefinition; response: runs.ListedRun; status: 201 };
+  /** Check where a run would be placed, without starting it */
+  "POST /runs/plan": { body: runs.RunDefinition; response: runs.RunFit };
+  /** Get a run */
+  "GET /runs/:id": { response: runs.Run };
+  /** Kill a run */
+  "POST /runs/:id/kill": { response: runs.ListedRun };
+}
