@@ -23,3 +23,13 @@ const TERMINAL: { readonly [S in mesos.TaskState]: boolean } = {
 export function isTerminal(state: mesos.TaskState): boolean {
   return TERMINAL[state];
 }
+
+/** TASK_UNKNOWN is not terminal, but the master sends no further update after it. */
+export function isFinal(state: mesos.TaskState): boolean {
+  return TERMINAL[state] || state === "TASK_UNKNOWN";
+}
+
+/** The master cannot reach the task's agent, or has forgotten it. The task may still run. */
+export function isAway(state: mesos.TaskState): boolean {
+  return state === "TASK_UNREACHABLE" || state === "TASK_UNKNOWN";
+}

@@ -6,7 +6,7 @@
  */
 
 import { TASKS_PER_RECONCILE } from "../protocol/limits.ts";
-import { isTerminal } from "../protocol/task-state.ts";
+import { isAway, isTerminal } from "../protocol/task-state.ts";
 import type * as mesos from "../protocol/v1/mesos.ts";
 import type * as scheduler from "../protocol/v1/scheduler.ts";
 import { type BackOffOptions, backOffMs } from "../std/back-off.ts";
@@ -60,7 +60,7 @@ export class TaskLedger {
     }
     this.#tasks.update(taskId, { isTerminal: false, agentId: agent_id?.value });
     if (!this.#kills.has(taskId)) return;
-    if (state === "TASK_UNREACHABLE" || state === "TASK_UNKNOWN") {
+    if (isAway(state)) {
       this.#away.add(taskId);
       this.#killTimes.delete(taskId);
     } else if (this.#away.delete(taskId)) this.#killTimes.set(taskId, AT_ONCE);

@@ -182,6 +182,20 @@ test("a task that was dropped before it ran is launched again, but not after it 
   expect(cli.err).toContain("true is TASK_GONE (REASON_RECONCILIATION)");
 });
 
+test.each(["TASK_UNKNOWN", "TASK_LOST"] as const)(
+  "a task that the master reconciles as %s may have run, and is not launched again",
+  async (state) => {
+    const { cli, done } = await running("--", "true");
+    const answer = { reason: "REASON_RECONCILIATION", source: "SOURCE_MASTER" } as const;
+    cli.master.update("true-5e1f00", "TASK_UNREACHABLE", answer);
+    cli.master.update("true-5e1f00", state, answer);
+    await cli.master.until(() => ["REVIVE", "TEARDOWN"].some((it) => cli.master.callsOf(it)[0]));
+    expect(cli.master.callsOf("REVIVE")).toEqual([]);
+    expect(await done.exitCode).toBe(125);
+    expect(cli.err).toContain(`true is ${state} (REASON_RECONCILIATION)`);
+  },
+);
+
 test("a launch that is always refused is given up", async () => {
   const { cli, done } = await running("--", "true");
   for (let launch = 1; launch < 5; launch++) {

@@ -3,18 +3,18 @@
  * first offer that fits, watched to its end.
  *
  * Invariants:
- * 1. An instance is launched again only when its last task provably never ran: the cluster said
- *    that it was dropped, or does not know it, before any sign of life.
+ * 1. An instance is launched again only when its last task provably never ran (`neverRan`).
  * 2. A task that is not (or no longer) an instance's own is killed when an update mentions it.
  * 3. The framework is torn down when all instances have ended and `output` has drained them.
  */
 import { setMaxListeners } from "node:events";
 import { REQUEST_BYTES } from "../../../../worker/protocol/limits.ts";
 import type { OutputStream } from "../../../../worker/protocol/task-output.ts";
-import { isTerminal } from "../../../../worker/protocol/task-state.ts";
+import { isFinal } from "../../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { SchedulerEvent } from "../../../../worker/sdk/event.ts";
+import { neverRan } from "../../../../worker/sdk/never-ran.ts";
 import type { FollowOptions } from "../../../../worker/sdk/sandbox.ts";
 import { Scheduler } from "../../../../worker/sdk/scheduler.ts";
 import type { Transport } from "../../../../worker/sdk/transport.ts";
@@ -256,9 +256,8 @@ export class RunFramework {
     const taskId = status.task_id.value;
     const instance = this.#instances.find((it) => it.taskId === taskId);
     if (instance === undefined || instance.end !== undefined) {
-      if (instance === undefined && !isTerminal(status.state) && status.state !== "TASK_UNKNOWN") {
+      if (instance === undefined && !isFinal(status.state))
         this.kill(taskId, status.agent_id?.value);
-      }
       return;
     }
     instance.agentId = status.agent_id?.value ?? instance.agentId;
@@ -266,11 +265,10 @@ export class RunFramework {
       instance.hasRun = true;
       this.#beginOutput(instance, status);
     }
-    if (neverRan(instance, status)) return this.#tryAgain(instance, status);
+    if (neverRan(status, { mayHaveRun: instance.hasRun, countsEveryDrop: true }))
+      return this.#tryAgain(instance, status);
     this.#request.listener.status(instance.task.name, status);
-    // UNKNOWN is not terminal, but no further update comes for a task that has run.
-    const isOver = isTerminal(status.state) || status.state === "TASK_UNKNOWN";
-    if (isOver) this.#ended(instance, status);
+    if (isFinal(status.state)) this.#ended(instance, status);
     this.#finishIfDone();
   }
 
@@ -358,12 +356,4 @@ export class RunFramework {
 function tasksPerCall({ command }: InstanceTask): number {
   const length = (command?.uris ?? []).reduce((sum, { value }) => sum + value.length, 0);
   return Math.max(1, Math.floor(CALL_LENGTH / Math.max(1, length)));
-}
-
-/** The cluster never started this task: it says that it dropped it, or does not know it. */
-function neverRan(instance: Instance, { state, reason }: mesos.TaskStatus): boolean {
-  if (instance.hasRun) return false;
-  if (state === "TASK_DROPPED") return true;
-  const isUnknown = state === "TASK_GONE" || state === "TASK_LOST" || state === "TASK_UNKNOWN";
-  return isUnknown && (reason === "REASON_RECONCILIATION" || reason === "REASON_INVALID_OFFERS");
 }
