@@ -1,28 +1,47 @@
-/** What the cores share that launch each piece of work once. */
+/**
+ * Tracks launches for the frameworks that run each piece of work once. An update may arrive twice,
+ * or after the reconciliation that reported the same state.
+ */
 
-import { REQUEST_BYTES } from "../../protocol/limits.ts";
+import { commandExitCode } from "../../protocol/exit-code.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
-import type { Verdict } from "../../sdk/placement/reasons.ts";
+import { neverRan } from "../../sdk/never-ran.ts";
+import { cutText } from "../../std/cut-text.ts";
+import type { Session } from "./session.ts";
 
-/** What one step launches: each task carries its own copy of its files. */
-export const STEP_BYTES = REQUEST_BYTES / 2;
-/** A task's ids and resources, roughly. This also keeps a step below TASKS_PER_CALL. */
-export const TASK_BYTES = 1_000;
+const MESSAGE_LENGTH = 400;
 
-/** A sentence, if the master's list of agents does not show why this one was declined. */
-export function obstacleOf({ misfit }: Verdict): string | undefined {
-  return misfit?.isOnlyInOffers ? `It has declined an agent ${misfit.phrase}.` : undefined;
+interface StoredLaunch {
+  readonly frameworkId: string;
+  /** Set by the first update, which is stored before it is acknowledged. */
+  readonly mayHaveRun: boolean;
+}
+
+/** Whether the update shows that the launch reached no agent, so that it may be repeated. */
+export function neverArrived(
+  session: Session,
+  launch: StoredLaunch,
+  status: mesos.TaskStatus,
+): boolean {
+  // Under another framework id, the master does not know even the tasks that have run.
+  const mayHaveRun = launch.mayHaveRun || launch.frameworkId !== session.frameworkId;
+  return neverRan(status, { mayHaveRun, countsEveryDrop: false });
 }
 
 /**
- * The master keeps a task until its end is acknowledged, and we store an update before that. So a
- * task without updates that it does not know on a connected agent was never launched.
+ * Whether this is the agent's own update for a state that is already known. A reconciliation may
+ * overtake that update, but lacks its reason and exit code.
  */
-export function neverArrived({ state, reason }: mesos.TaskStatus): boolean {
-  return (
-    (state === "TASK_DROPPED" && reason === "REASON_INVALID_OFFERS") ||
-    (state === "TASK_GONE" && reason === "REASON_RECONCILIATION")
-  );
+export function wasOvertaken({ state, reason }: mesos.TaskStatus, known: mesos.TaskState): boolean {
+  return state === known && reason !== "REASON_RECONCILIATION";
+}
+
+export function storedMessage({ message }: mesos.TaskStatus): string | undefined {
+  return message && cutText(message, MESSAGE_LENGTH);
+}
+
+export function exitCodeOf(task: Pick<mesos.TaskStatus, "state" | "message">): number | undefined {
+  return task.state === "TASK_FINISHED" ? 0 : commandExitCode(task.message ?? "");
 }
 
 /**

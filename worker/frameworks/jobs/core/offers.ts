@@ -1,13 +1,9 @@
-/** Launches waiting runs by priority, then by due time. One that does not fit holds up no other. */
+/** Launches waiting runs by priority, then by due time. */
 
-import type { Needs } from "../../../sdk/placement/needs.ts";
 import type { OfferPool } from "../../../sdk/placement/offer-pool.ts";
-import type { Placement, Placer } from "../../../sdk/placement/placer.ts";
-import type { Verdict } from "../../../sdk/placement/reasons.ts";
-import { Spread } from "../../../sdk/placement/spread.ts";
-import { defined } from "../../../std/assert.ts";
+import type { Placement } from "../../../sdk/placement/placer.ts";
 import type { Author } from "../../core/contract.ts";
-import { obstacleOf, STEP_BYTES, TASK_BYTES } from "../../core/launches.ts";
+import { launchQueue, type PreparedLaunch } from "../../core/queue.ts";
 import { inTrace } from "../../core/rights.ts";
 import { parseTaskId, taskOf } from "../model/launch.ts";
 import { after } from "./alarms.ts";
@@ -19,26 +15,22 @@ import type { Attempt, WaitingRun } from "./rows.ts";
 import type { State } from "./state.ts";
 import { notedIfLate } from "./timers.ts";
 
-/** Shared by the runs with equal needs. The pool only shrinks, so what is unmet stays so. */
-interface Search {
-  readonly placer: Placer;
-  isUnmet?: boolean;
-  obstacle?: string | undefined;
-}
-
 export function launchWaiting(turn: JobsTurn, pool: OfferPool<Author>): void {
-  let bytes = STEP_BYTES;
-  const searches = new Map<string, Search>();
-  for (const { run, wait } of queueOf(turn.state, pool.roles())) {
-    const size = JSON.stringify(wait.needs);
-    const search = searches.get(size) ?? newSearch(pool, wait.needs);
-    searches.set(size, search);
-    if (bytes <= 0) turn.state.session.revive(run.role);
-    else if (search.isUnmet || clearForLaunch(turn, run)) {
-      const placement = place(turn.state, run, search);
-      if (placement) bytes -= launch(turn, notedIfLate(turn, run), placement, pool);
-    }
-  }
+  const { state } = turn;
+  launchQueue(state.session, pool, {
+    items: queueOf(state, pool.roles()),
+    needsOf: ({ wait }) => wait.needs,
+    request({ run }) {
+      if (!clearForLaunch(turn, run)) return undefined;
+      return {
+        count: 1,
+        launch: (placement, id) => launch(turn, notedIfLate(turn, run), placement, id),
+      };
+    },
+    recordReason({ run }, obstacle) {
+      if (obstacle !== run.obstacle) state.runs.put({ ...run, obstacle });
+    },
+  });
 }
 
 function queueOf({ queues, runs }: State, roles: readonly string[]) {
@@ -55,35 +47,14 @@ function queueOf({ queues, runs }: State, roles: readonly string[]) {
     );
 }
 
-function newSearch(pool: OfferPool<Author>, needs: Needs): Search {
-  const record = (verdict: Verdict) => {
-    search.obstacle = obstacleOf(verdict) ?? search.obstacle;
-  };
-  const search: Search = {
-    placer: pool.placer({ needs, instances: 1, spread: new Spread([]), rejections: { record } }),
-  };
-  return search;
-}
-
-function place({ runs }: State, run: WaitingRun, search: Search): Placement | undefined {
-  const placement = search.isUnmet ? undefined : search.placer.next();
-  if (placement) return placement;
-  search.isUnmet = true;
-  const { obstacle = run.obstacle } = search;
-  if (obstacle !== run.obstacle) runs.put({ ...run, obstacle });
-  return undefined;
-}
-
-/** Returns the size of the task in bytes, roughly. */
 function launch(
   turn: JobsTurn,
   run: WaitingRun,
   placement: Placement,
-  pool: OfferPool<Author>,
-): number {
+  frameworkId: string,
+): PreparedLaunch {
   const { state, nowMs } = turn;
   const { name, dueMs, input } = run;
-  const frameworkId = defined(state.session.frameworkId, "offers come with a subscription");
   const { author, bytes } = state.job(name);
   const job = state.definitionOf(name);
   const namesakes = state.straysOf(name).filter((stray) => stray.dueMs === dueMs);
@@ -109,7 +80,10 @@ function launch(
     reportsResult: job.chronos?.reportsResult,
     timeLimitMs: after(0, job.timeLimitSeconds),
   });
-  const operation = { type: "LAUNCH", launch: { task_infos: [task] } } as const;
-  pool.launch(placement, operation, inTrace(author, run.traceparent));
-  return bytes + JSON.stringify(input ?? "").length + TASK_BYTES;
+  return {
+    operation: { type: "LAUNCH", launch: { task_infos: [task] } },
+    author: inTrace(author, run.traceparent),
+    tasks: 1,
+    bytes: bytes + JSON.stringify(input ?? "").length,
+  };
 }

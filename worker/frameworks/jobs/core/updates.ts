@@ -1,10 +1,8 @@
-/** Follows tasks. An update may arrive twice, or after a reconciliation's answer. */
+/** Follows the tasks of jobs. */
 
-import { commandExitCode } from "../../../protocol/exit-code.ts";
-import { isTerminal } from "../../../protocol/task-state.ts";
+import { isFinal, isTerminal } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
-import { cutText } from "../../../std/cut-text.ts";
-import { neverArrived } from "../../core/launches.ts";
+import { exitCodeOf, neverArrived, storedMessage, wasOvertaken } from "../../core/launches.ts";
 import { parseTaskId } from "../model/launch.ts";
 import { concludeAttempt, withAttempt } from "./attempts.ts";
 import { stopRun } from "./endings.ts";
@@ -23,7 +21,6 @@ import {
 } from "./rows.ts";
 import { liveTaskOf, type State } from "./state.ts";
 
-const MESSAGE_LENGTH = 400;
 /** Only an agent that has seen the end reports these. */
 const CERTAIN_ENDS: readonly mesos.TaskState[] = ["TASK_FINISHED", "TASK_FAILED", "TASK_KILLED"];
 
@@ -38,10 +35,7 @@ export function applyUpdate(turn: JobsTurn, status: mesos.TaskStatus): void {
   }
   const attempt = line?.attempts.find((each) => each.taskId === taskId);
   if (line && attempt) amend(state, line, attempt, status);
-  const isOver =
-    isTerminal(status.state) ||
-    status.state === "TASK_UNKNOWN" ||
-    CERTAIN_ENDS.some((end) => end === attempt?.state);
+  const isOver = isFinal(status.state) || CERTAIN_ENDS.some((end) => end === attempt?.state);
   if (named === undefined || isOver) {
     state.session.ledger.forget(taskId);
     state.strays.delete(taskId);
@@ -63,9 +57,9 @@ export function addStray({ strays, tables }: State, stray: Omit<StrayRow, "seq">
   if (!strays.has(stray.taskId)) strays.put({ ...stray, seq: tables.newSeq() });
 }
 
-function isAwaited(run: RunningRun, { task_id, state, reason }: mesos.TaskStatus): boolean {
-  if (lastAttemptOf(run).taskId !== task_id.value) return false;
-  if (awaitsReason(run)) return state === "TASK_KILLED" && reason !== "REASON_RECONCILIATION";
+function isAwaited(run: RunningRun, status: mesos.TaskStatus): boolean {
+  if (lastAttemptOf(run).taskId !== status.task_id.value) return false;
+  if (awaitsReason(run)) return wasOvertaken(status, "TASK_KILLED");
   return liveTaskOf(run) !== undefined;
 }
 
@@ -73,11 +67,9 @@ function follow(turn: JobsTurn, before: RunningRun, status: mesos.TaskStatus): v
   const { nowMs } = turn;
   const { state, reason } = status;
   const last = lastAttemptOf(before);
-  // Under another framework id, the master does not know even the tasks that have run.
-  const isUnheardOf = !before.mayHaveRun && last.frameworkId === turn.state.session.frameworkId;
+  const launch = { frameworkId: last.frameworkId, mayHaveRun: before.mayHaveRun };
   if (
-    isUnheardOf &&
-    neverArrived(status) &&
+    neverArrived(turn.state.session, launch, status) &&
     (before.stop?.cause ?? "TIME_LIMIT") === "TIME_LIMIT"
   ) {
     enqueue(turn, { ...before, attempts: before.attempts.slice(0, -1) });
@@ -94,9 +86,8 @@ function follow(turn: JobsTurn, before: RunningRun, status: mesos.TaskStatus): v
   else putRun(turn, run);
 }
 
-/** Only the agent's own update has the exit code, and a reconciliation's answer may overtake it. */
 function amend(state: State, line: Run, attempt: Attempt, status: mesos.TaskStatus): void {
-  if (status.state !== attempt.state || status.reason === "REASON_RECONCILIATION") return;
+  if (!wasOvertaken(status, attempt.state)) return;
   const result = resultOf(status);
   const attempts = line.attempts.map((each) => (each === attempt ? { ...each, ...result } : each));
   if (isLive(line)) {
@@ -107,9 +98,6 @@ function amend(state: State, line: Run, attempt: Attempt, status: mesos.TaskStat
   state.history.put(runKey(line), { ...line, attempts, ...(message && { message }) });
 }
 
-function resultOf({ state, message }: mesos.TaskStatus): Pick<Attempt, "exitCode" | "message"> {
-  return {
-    exitCode: state === "TASK_FINISHED" ? 0 : commandExitCode(message ?? ""),
-    message: message ? cutText(message, MESSAGE_LENGTH) : undefined,
-  };
+function resultOf(status: mesos.TaskStatus): Pick<Attempt, "exitCode" | "message"> {
+  return { exitCode: exitCodeOf(status), message: storedMessage(status) || undefined };
 }

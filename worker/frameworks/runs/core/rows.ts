@@ -1,7 +1,7 @@
 /** What is stored about runs. Their definitions stay on disk. */
 
 import type { InstanceState } from "../../../protocol/runs.ts";
-import { isTerminal } from "../../../protocol/task-state.ts";
+import { isFinal } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import type { Needs } from "../../../sdk/placement/needs.ts";
 import type { Site } from "../../../sdk/placement/site.ts";
@@ -66,9 +66,8 @@ export function instanceKey({ runId, number }: Pick<InstanceRow, "runId" | "numb
   return `${runId}/${number}`;
 }
 
-/** TASK_UNKNOWN is not terminal, but no further update follows it. */
 export function isOver({ state }: Pick<TaskEntry, "state">): boolean {
-  return isTerminal(state) || state === "TASK_UNKNOWN";
+  return isFinal(state);
 }
 
 export function hasFailed(task: TaskEntry): boolean {

@@ -1,11 +1,11 @@
 /** Runs as a caller may see them. */
 
 import type { Identity } from "../../../api/identity.ts";
-import { commandExitCode } from "../../../protocol/exit-code.ts";
 import { QUOTED_LENGTH } from "../../../protocol/limits.ts";
 import type { ListedRun, Run, RunFilter, RunPage, RunState } from "../../../protocol/runs.ts";
 import { cutText } from "../../../std/cut-text.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
+import { exitCodeOf } from "../../core/launches.ts";
 import { mayChange, maySee } from "../../core/rights.ts";
 import { withoutContents } from "../launch.ts";
 import type { RunRefusal } from "./kinds.ts";
@@ -64,7 +64,7 @@ export function shownRun(state: State, caller: Identity, run: RunRow): Run {
       tasks.map((task) => ({
         ...task,
         agent: { id: site.agentId, hostname: site.hostname },
-        exitCode: task.state === "TASK_FINISHED" ? 0 : commandExitCode(task.message ?? ""),
+        exitCode: exitCodeOf(task),
       })),
     ),
     definition: mayChange(caller, run) ? withoutContents(state.definitionOf(run)) : undefined,

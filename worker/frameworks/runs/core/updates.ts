@@ -1,15 +1,13 @@
-/** Follows the tasks of runs. An update may arrive twice, or after a reconciliation's answer. */
+/** Follows the tasks of runs. */
 
 import type { InstanceState } from "../../../protocol/runs.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
-import { cutText } from "../../../std/cut-text.ts";
-import { askAgainAtMs, neverArrived } from "../../core/launches.ts";
+import { askAgainAtMs, neverArrived, storedMessage, wasOvertaken } from "../../core/launches.ts";
 import { endIfDone } from "./endings.ts";
 import type { RunsTurn } from "./kinds.ts";
 import { hasFailed, type InstanceRow, isOver, type Launch, type TaskEntry } from "./rows.ts";
 
 const LAUNCHES_MAX = 10;
-const MESSAGE_LENGTH = 400;
 
 export function applyUpdate(turn: RunsTurn, status: mesos.TaskStatus): void {
   const { state } = turn;
@@ -20,10 +18,7 @@ export function applyUpdate(turn: RunsTurn, status: mesos.TaskStatus): void {
     return;
   }
   const run = state.run(instance.runId);
-  // Under another framework id, the master does not know even the tasks that have run.
-  const isUnheardOf =
-    !instance.launch.mayHaveRun && instance.launch.frameworkId === state.session.frameworkId;
-  if (isUnheardOf && neverArrived(status) && instance.launches < LAUNCHES_MAX) {
+  if (neverArrived(state.session, instance.launch, status) && instance.launches < LAUNCHES_MAX) {
     state.instances.put({ ...instance, state: run.stop ? "KILLED" : "WAITING", launch: undefined });
     if (!run.stop) state.session.revive(run.role);
   } else record(turn, instance, instance.launch, status);
@@ -63,12 +58,9 @@ function record(
   state.instances.put({ ...instance, state: stateOf(tasks), launch });
 }
 
-/** Only the agent's own update has the exit code, so it replaces an answer with the same state. */
-function updated(task: TaskEntry, { state, reason, message }: mesos.TaskStatus): TaskEntry {
-  const isStale = state === task.state ? reason === "REASON_RECONCILIATION" : isOver(task);
-  return isStale
-    ? task
-    : { id: task.id, state, message: message && cutText(message, MESSAGE_LENGTH) };
+function updated(task: TaskEntry, status: mesos.TaskStatus): TaskEntry {
+  const isNews = wasOvertaken(status, task.state) || (status.state !== task.state && !isOver(task));
+  return isNews ? { id: task.id, state: status.state, message: storedMessage(status) } : task;
 }
 
 function stateOf(tasks: readonly TaskEntry[]): InstanceState {

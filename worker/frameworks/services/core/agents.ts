@@ -1,10 +1,10 @@
 /** Agents come into view by their offers, and leave it when the master reports their loss. */
 
 import { TASKS_PER_RECONCILE } from "../../../protocol/limits.ts";
+import { isAway } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import type { Site } from "../../../sdk/placement/site.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
-import { isAway } from "./instance-facts.ts";
 import { forgetLostAgent, hasVolumes, putInstance } from "./instances.ts";
 import { definitionOf, rowsOf } from "./selectors.ts";
 import { announce, type Turn } from "./turn.ts";
@@ -76,5 +76,6 @@ export function isAboutAgent({ task_id }: mesos.TaskStatus): boolean {
 
 /** TASK_GONE means that the agent is connected, and has no such task. */
 export function hearOfAgent(turn: Turn, { task_id, state }: mesos.TaskStatus): void {
+  turn.state.session.ledger.forget(task_id.value);
   if (state !== "TASK_GONE") loseAgent(turn, task_id.value.slice(QUESTION_PREFIX.length));
 }

@@ -5,11 +5,8 @@
 
 import { ANY_ROLE } from "../../../resources/roles.ts";
 import { unreachable } from "../../../std/assert.ts";
-import { least } from "../../../std/least.ts";
-import type { Core, Input, MasterEvent } from "../../core/contract.ts";
-import { beginTurn } from "../../core/turn.ts";
+import { type OtherEvent, scheduler } from "../../core/scheduler.ts";
 import { askAboutAgents, hearOfAgent, isAboutAgent, loseAgent } from "./agents.ts";
-import type { Reply } from "./commands.ts";
 import { converge } from "./converge.ts";
 import { hearMaster, nextProbeMs, probeMaster } from "./deadlines.ts";
 import { execute } from "./execute.ts";
@@ -34,34 +31,13 @@ const TIMERS_PER_TURN = 250;
 /** Enough for a load balancer to reconnect and reload. */
 const RECONNECT_MS = 5_000;
 
-export const servicesCore: Core<ServicesKinds> = {
+export const servicesCore = scheduler<ServicesKinds, Turn>({
   load: loadState,
-  step(state, stamped) {
-    const { input } = stamped;
-    const hasRescind =
-      input.type === "EVENTS" && input.events.some(({ type }) => type === "RESCIND");
-    const turn: Turn = {
-      ...beginTurn(state, stamped),
-      dirty: new Set(),
-      offeredKeys: new Set(),
-      reviving: new Set(),
-      hasRescind,
-    };
-    const reply = handleInput(turn, input);
-    followSchedule(turn);
-    answerForVacated(turn);
-    convergeDirty(turn);
-    probeMaster(turn);
-    state.session.finish(turn);
-    return { changes: state.tables.takeChanges(), effects: turn.effects, reply };
-  },
-  nextDueMs: (state) =>
-    least([
-      state.index.timers.nextDueMs(),
-      state.index.maintenanceTimers.nextDueMs(),
-      state.session.ledger.nextDueMs(),
-      nextProbeMs(state),
-    ]),
+  dueTimes: (state) => [
+    state.index.timers.nextDueMs(),
+    state.index.maintenanceTimers.nextDueMs(),
+    nextProbeMs(state),
+  ],
   demand({ index }) {
     const wanting = new Set([
       ...index.wantingOfRole.headings(),
@@ -70,39 +46,36 @@ export const servicesCore: Core<ServicesKinds> = {
     const roles = new Set([...index.servicesOfRole.headings(), ...wanting]);
     return { roles: [...roles].sort(), wanting: [...wanting].sort() };
   },
-};
+  begin: (turn, input) => ({
+    ...turn,
+    dirty: new Set(),
+    offeredKeys: new Set(),
+    reviving: new Set(),
+    hasRescind: input.type === "EVENTS" && input.events.some(({ type }) => type === "RESCIND"),
+    wasInformed: isInformed(turn.state),
+  }),
+  onCommand: execute,
+  onTimer: takeTimers,
+  onRestart: (turn) => prolongDrains(turn, "ONCE"),
+  onDisconnect: (turn) => notify(turn, [], { type: "DISCONNECTED" }),
+  onUpdate: (turn, status) =>
+    isAboutAgent(status) ? hearOfAgent(turn, status) : handleUpdate(turn, status),
+  onEvent: handleEvent,
+  usesOffers: "IN_ORDER",
+  // A successor can use the offer that comes with the end of the task before it.
+  beforeOffers: convergeDirty,
+  onOffers: handleOffers,
+  afterEvents: hearMaster,
+  finish(turn, reply) {
+    followSchedule(turn);
+    answerForVacated(turn);
+    convergeDirty(turn);
+    probeMaster(turn);
+    return reply;
+  },
+});
 
-function handleInput(turn: Turn, input: Input<ServicesKinds>): Reply | undefined {
-  turn.state.session.hear(turn, input);
-  switch (input.type) {
-    case "COMMAND":
-      return execute(turn, input.caller, input.command);
-    case "EVENTS": {
-      const wasInformed = isInformed(turn.state);
-      for (const event of input.events) handleEvent(turn, event);
-      hearMaster(turn, { wasInformed });
-      return undefined;
-    }
-    case "TIMER_DUE":
-      takeTimers(turn);
-      return undefined;
-    case "DISCONNECTED":
-      notify(turn, [], { type: "DISCONNECTED" });
-      return undefined;
-    case "RESTARTED":
-      prolongDrains(turn, "ONCE");
-      return undefined;
-    default:
-      return unreachable(input);
-  }
-}
-
-function handleEvent(turn: Turn, event: MasterEvent): void {
-  if (event.type === "UPDATE" && isAboutAgent(event.status)) {
-    hearOfAgent(turn, event.status);
-    return;
-  }
-  turn.state.session.hear(turn, event);
+function handleEvent(turn: Turn, event: OtherEvent): void {
   switch (event.type) {
     case "SUBSCRIBED": {
       const frameworkId = event.framework_id.value;
@@ -113,14 +86,6 @@ function handleEvent(turn: Turn, event: MasterEvent): void {
       for (const { id } of turn.state.maintenance.rows()) dropInverseOffer(turn, id);
       break;
     }
-    case "OFFERS":
-      // A successor can use the offer that comes with the end of the task before it.
-      convergeDirty(turn);
-      handleOffers(turn, event.offers);
-      break;
-    case "UPDATE":
-      handleUpdate(turn, event.status);
-      break;
     case "FAILURE":
       if (event.agent_id && !event.executor_id) loseAgent(turn, event.agent_id.value);
       break;

@@ -23,8 +23,8 @@ export function hasPassed({ contact }: State, deadlineMs: number = Infinity): bo
 }
 
 /** Call this after each batch of events. */
-export function hearMaster(turn: Turn, { wasInformed }: { readonly wasInformed: boolean }): void {
-  const { state, nowMs } = turn;
+export function hearMaster(turn: Turn): void {
+  const { state, nowMs, wasInformed } = turn;
   const contact = state.contact.get(CONTACT_KEY);
   if (contact === undefined || !isInformed(state)) return;
   const { heardMs, isAsking } = contact;

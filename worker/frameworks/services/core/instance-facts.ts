@@ -1,16 +1,12 @@
 /** What an instance's row says about it. */
 
-import { isTerminal } from "../../../protocol/task-state.ts";
+import { isAway, isTerminal } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import type { InstanceRow, Task } from "./rows.ts";
 
 /** A task that drains shows as TASK_KILLING, so that load balancers drop it before its signal. */
 export function shownState({ launch }: InstanceRow, { state }: Task): mesos.TaskState {
   return launch?.stop && !isTerminal(state) && !isAway(state) ? "TASK_KILLING" : state;
-}
-
-export function isAway(state: mesos.TaskState): boolean {
-  return state === "TASK_UNREACHABLE" || state === "TASK_UNKNOWN";
 }
 
 /** It should run, and has no launch. */

@@ -1,9 +1,11 @@
-/** Answers a batch of offers. */
+/** Places services on a batch of offers. */
 
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { ANY_ROLE } from "../../../resources/roles.ts";
 import { closureOf } from "../../../sdk/placement/maintenance.ts";
+import type { OfferPool } from "../../../sdk/placement/offer-pool.ts";
 import { textHash } from "../../../std/text-hash.ts";
+import type { Author } from "../../core/contract.ts";
 import { meetAgent } from "./agents.ts";
 import { placeService } from "./launch.ts";
 import { reviewHoldings } from "./reservations.ts";
@@ -13,21 +15,23 @@ import type { Turn } from "./turn.ts";
 const WORK_PER_TURN = 5_000;
 const WORK_PER_SERVICE = 10;
 
-export function handleOffers(turn: Turn, offers: readonly mesos.Offer[]): void {
+export function handleOffers(
+  turn: Turn,
+  pool: OfferPool<Author>,
+  offers: readonly mesos.Offer[],
+): void {
   const { session, index } = turn.state;
-  session.answer(turn, offers, (pool) => {
-    for (const site of pool.roles().flatMap((role) => pool.sites(role))) meetAgent(turn, site);
-    reviewHoldings(turn, pool);
-    for (const role of pool.roles()) {
-      let left = WORK_PER_TURN;
-      const isServed = index.line.serve(role, fingerprintsOf(turn, offers, role), (id) => {
-        if (left <= 0) return false;
-        left -= WORK_PER_SERVICE + placeService(turn, pool, { id, role });
-        return true;
-      });
-      if (!isServed) session.revive(role);
-    }
-  });
+  for (const site of pool.roles().flatMap((role) => pool.sites(role))) meetAgent(turn, site);
+  reviewHoldings(turn, pool);
+  for (const role of pool.roles()) {
+    let left = WORK_PER_TURN;
+    const isServed = index.line.serve(role, fingerprintsOf(turn, offers, role), (id) => {
+      if (left <= 0) return false;
+      left -= WORK_PER_SERVICE + placeService(turn, pool, { id, role });
+      return true;
+    });
+    if (!isServed) session.revive(role);
+  }
 }
 
 /** By agent id, a hash of all that decides whether an offer fits. */

@@ -4,14 +4,13 @@
  * decision.
  */
 
-import { isTerminal } from "../../../protocol/task-state.ts";
+import { isAway, isTerminal } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { ANY_ROLE } from "../../../resources/roles.ts";
 import type { Author } from "../../core/contract.ts";
 import type { Owned } from "../../core/rights.ts";
 import { parseTaskId, ROOT } from "../model/ids.ts";
 import { recordAbandoned, recordWiped } from "./given-up.ts";
-import { isAway } from "./instance-facts.ts";
 import { askForRelease } from "./instances.ts";
 import type { InstanceRow, StrayRow } from "./rows.ts";
 import { ownedOf, straysOf } from "./selectors.ts";

@@ -16,6 +16,8 @@ export interface Turn extends CoreTurn<ServicesKinds> {
   /** The services for which this step revives offers, which come only in a later step. */
   readonly reviving: Set<string>;
   readonly hasRescind: boolean;
+  /** `isInformed`, before this step's events. */
+  readonly wasInformed: boolean;
 }
 
 export function notify(turn: Turn, scopes: readonly Owned[], body: NoticeBody): void {

@@ -1,11 +1,12 @@
 /** Status updates. Handling one twice changes nothing. */
 
-import { isTerminal } from "../../../protocol/task-state.ts";
+import { isAway, isTerminal } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
+import { neverRan } from "../../../sdk/never-ran.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
 import { parseTaskId } from "../model/ids.ts";
 import { backOff, countUnhealthy, recordFailure } from "./backoff.ts";
-import { isAway, shownState, taskHealth } from "./instance-facts.ts";
+import { shownState, taskHealth } from "./instance-facts.ts";
 import {
   hasVolumes,
   putInstance,
@@ -122,12 +123,10 @@ function wasKilledUnhealthy({ tasks, stop }: Launch, status: mesos.TaskStatus): 
 
 /** The task that ended the launch by itself. Kills and lost launches do not count. */
 function failedTask({ tasks, stop }: Launch, status: mesos.TaskStatus): Task | undefined {
-  const { state, reason } = status;
-  const hasRun = tasks.some(({ startedMs }) => startedMs !== undefined);
-  const wasLost =
-    reason === "REASON_INVALID_OFFERS" ||
-    (reason === "REASON_RECONCILIATION" && state === "TASK_GONE" && !hasRun);
-  if (stop || wasLost || takesAgentAway(status) || state === "TASK_GONE_BY_OPERATOR")
+  const mayHaveRun = tasks.some(({ startedMs }) => startedMs !== undefined);
+  // A launch that an agent drops is a failure, so that the next one waits for the back-off.
+  const wasLost = neverRan(status, { mayHaveRun, countsEveryDrop: false });
+  if (stop || wasLost || takesAgentAway(status) || status.state === "TASK_GONE_BY_OPERATOR")
     return undefined;
   if (tasks.every((task) => task.state === "TASK_FINISHED")) return tasks[0];
   return tasks.find((task) => task.state !== "TASK_KILLED" && task.state !== "TASK_FINISHED");

@@ -1,0 +1,106 @@
+/**
+ * Launches pending work on a batch of offers, in order and within a budget of bytes. Work that does
+ * not fit holds up no other.
+ */
+
+import { REQUEST_BYTES } from "../../protocol/limits.ts";
+import type * as mesos from "../../protocol/v1/mesos.ts";
+import type { Peers } from "../../sdk/placement/constraints.ts";
+import type { Needs } from "../../sdk/placement/needs.ts";
+import type { OfferPool } from "../../sdk/placement/offer-pool.ts";
+import type { Placement, Placer } from "../../sdk/placement/placer.ts";
+import type { Verdict } from "../../sdk/placement/reasons.ts";
+import { Spread } from "../../sdk/placement/spread.ts";
+import { defined } from "../../std/assert.ts";
+import type { Author } from "./contract.ts";
+import type { Session } from "./session.ts";
+
+/** What one step launches: each task carries its own copy of its files. */
+const STEP_BYTES = REQUEST_BYTES / 2;
+/** A task's ids and resources, roughly. This also keeps a step below TASKS_PER_CALL. */
+const TASK_BYTES = 1_000;
+
+/** A framework's pending work. */
+export interface Queue<Item> {
+  /** In launch order. */
+  readonly items: Iterable<Item>;
+  needsOf(item: Item): Needs;
+  /** Called only if the item may fit. Undefined: it is no longer pending. */
+  request(item: Item): LaunchRequest | undefined;
+  /** The item stays pending, for a reason that the master's list of agents does not show. */
+  recordReason(item: Item, reason: string): void;
+}
+
+export interface LaunchRequest {
+  /** How many instances are pending. */
+  readonly count: number;
+  /** The item's own instances, to spread over. Without it, items of equal needs spread together. */
+  readonly peers?: Peers;
+  /** Stores the launch of the next instance. */
+  launch(placement: Placement, frameworkId: string): PreparedLaunch;
+}
+
+export interface PreparedLaunch {
+  readonly operation: mesos.OfferOperation;
+  readonly author: Author;
+  readonly tasks: number;
+  /** Of the definition and the input that the operation carries. */
+  readonly bytes: number;
+}
+
+/** One for each size. The pool only shrinks, so a size that is unmet stays so. */
+interface Search {
+  readonly placer: Placer;
+  readonly isShared: boolean;
+  isUnmet: boolean;
+  reason: string | undefined;
+}
+
+export function launchQueue<Item>(
+  session: Session,
+  pool: OfferPool<Author>,
+  queue: Queue<Item>,
+): void {
+  const searches = new Map<string, Search>();
+  let bytesLeft = STEP_BYTES;
+
+  /** False if the budget was spent first. The offers that are left must then come again. */
+  function serve(item: Item, needs: Needs): boolean {
+    if (bytesLeft <= 0) return false;
+    const size = JSON.stringify(needs);
+    let search = searches.get(size);
+    if (!search?.isUnmet) {
+      const request = queue.request(item);
+      if (request === undefined) return true;
+      if (request.peers || !search?.isShared) search = newSearch(pool, needs, request.peers);
+      searches.set(size, search);
+      const frameworkId = defined(session.frameworkId, "offers come with a subscription");
+      for (let left = request.count; left > 0 && !search.isUnmet; left--) {
+        if (bytesLeft <= 0) return false;
+        const placement = search.placer.next();
+        if (placement) {
+          const { operation, author, tasks, bytes } = request.launch(placement, frameworkId);
+          pool.launch(placement, operation, author);
+          bytesLeft -= bytes + tasks * TASK_BYTES;
+        } else search.isUnmet = true;
+      }
+    }
+    if (search.isUnmet && search.reason !== undefined) queue.recordReason(item, search.reason);
+    return true;
+  }
+
+  for (const item of queue.items) {
+    const needs = queue.needsOf(item);
+    if (!serve(item, needs)) session.revive(needs.role);
+  }
+}
+
+function newSearch(pool: OfferPool<Author>, needs: Needs, peers: Peers | undefined): Search {
+  const record = ({ misfit }: Verdict) => {
+    if (misfit?.isOnlyInOffers) search.reason = `It has declined an agent ${misfit.phrase}.`;
+  };
+  const { instances, spread } = peers ?? { instances: 1, spread: new Spread() };
+  const placer = pool.placer({ needs, instances, spread, rejections: { record } });
+  const search: Search = { placer, isShared: !peers, isUnmet: false, reason: undefined };
+  return search;
+}

@@ -1,0 +1,103 @@
+/**
+ * The step that all built-in frameworks share. It keeps the session informed, passes each input to
+ * the framework's hook for it, and accepts or declines every offer.
+ */
+
+import type * as mesos from "../../protocol/v1/mesos.ts";
+import type { OfferPool } from "../../sdk/placement/offer-pool.ts";
+import { unreachable } from "../../std/assert.ts";
+import { least } from "../../std/least.ts";
+import type { Author, Caller, Core, Input, Kinds, MasterEvent } from "./contract.ts";
+import type { Session } from "./session.ts";
+import type { Tables } from "./tables.ts";
+import { beginTurn, type Turn } from "./turn.ts";
+
+interface SchedulerKinds extends Kinds {
+  readonly state: { readonly tables: Tables; readonly session: Session };
+}
+
+export type OtherEvent = Exclude<MasterEvent, { readonly type: "UPDATE" | "OFFERS" }>;
+
+/** A framework's part. A step calls `begin`, then the hooks for its input, then `finish`. */
+export interface Hooks<K extends SchedulerKinds, T extends Turn<K>>
+  extends Pick<Core<K>, "load" | "demand"> {
+  /** When the framework's own timers are due next. */
+  dueTimes(state: K["state"]): readonly (number | undefined)[];
+  /** May add to the turn what the other hooks share. */
+  begin(turn: Turn<K>, input: Input<K>): T;
+  onCommand(turn: T, caller: Caller, command: K["command"]): K["reply"];
+  onTimer(turn: T): void;
+  onRestart(turn: T, restart: { readonly isImported?: boolean | undefined }): void;
+  onDisconnect?(turn: T): void;
+  onUpdate(turn: T, status: mesos.TaskStatus): void;
+  onEvent?(turn: T, event: OtherEvent): void;
+  /** Whether offers are used as they come, or all together after the batch's other events. */
+  readonly usesOffers: "IN_ORDER" | "LAST";
+  /** What it leaves in the pool is declined. With "LAST", it follows every batch of events. */
+  onOffers(turn: T, pool: OfferPool<Author>, offers: readonly mesos.Offer[]): void;
+  /** Brings the pending work up to date, before `onOffers`. */
+  beforeOffers?(turn: T, offers: readonly mesos.Offer[]): void;
+  afterEvents?(turn: T): void;
+  /** Returns the reply to send, which may show what this hook has changed. */
+  finish?(turn: T, reply: K["reply"] | undefined): K["reply"] | undefined;
+}
+
+export function scheduler<K extends SchedulerKinds, T extends Turn<K> = Turn<K>>(
+  hooks: Hooks<K, T>,
+): Core<K> {
+  function handle(turn: T, input: Input<K>): K["reply"] | undefined {
+    switch (input.type) {
+      case "COMMAND":
+        return hooks.onCommand(turn, input.caller, input.command);
+      case "EVENTS":
+        handleEvents(turn, input.events);
+        break;
+      case "TIMER_DUE":
+        hooks.onTimer(turn);
+        break;
+      case "RESTARTED":
+        hooks.onRestart(turn, input);
+        break;
+      case "DISCONNECTED":
+        hooks.onDisconnect?.(turn);
+        break;
+      default:
+        return unreachable(input);
+    }
+    return undefined;
+  }
+
+  function handleEvents(turn: T, events: readonly MasterEvent[]): void {
+    const held: (readonly mesos.Offer[])[] = [];
+    for (const event of events) {
+      turn.state.session.hear(turn, event);
+      if (event.type === "UPDATE") hooks.onUpdate(turn, event.status);
+      else if (event.type !== "OFFERS") hooks.onEvent?.(turn, event);
+      else if (hooks.usesOffers === "IN_ORDER") handleOffers(turn, event.offers);
+      else held.push(event.offers);
+    }
+    if (hooks.usesOffers === "LAST") handleOffers(turn, held.flat());
+    hooks.afterEvents?.(turn);
+  }
+
+  function handleOffers(turn: T, offers: readonly mesos.Offer[]): void {
+    hooks.beforeOffers?.(turn, offers);
+    turn.state.session.answer(turn, offers, (pool) => hooks.onOffers(turn, pool, offers));
+  }
+
+  return {
+    load: hooks.load,
+    demand: hooks.demand,
+    nextDueMs: (state) => least([...hooks.dueTimes(state), state.session.ledger.nextDueMs()]),
+    step(state, stamped) {
+      const { input } = stamped;
+      const begun = beginTurn(state, stamped);
+      state.session.hear(begun, input);
+      const turn = hooks.begin(begun, input);
+      const handled = handle(turn, input);
+      const reply = hooks.finish ? hooks.finish(turn, handled) : handled;
+      state.session.finish(turn);
+      return { changes: state.tables.takeChanges(), effects: turn.effects, reply };
+    },
+  };
+}
