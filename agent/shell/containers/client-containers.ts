@@ -125,7 +125,8 @@ export class ClientContainers {
 
   /** Nested if the chain has a parent; otherwise standalone, with its own resources. */
   launch(chain: ContainerChain, request: ContainerRequest): Promise<LaunchOutcome> {
-    return this.#launch(chain, request, (facts) => planNested(facts, this.#options.inputs));
+    const { inputs, taskDefaults } = this.#options;
+    return this.#launch(chain, request, (facts) => planNested(facts, inputs, taskDefaults));
   }
 
   /** A session lasts until its command ends or `endSession` is called. */
@@ -385,6 +386,7 @@ function launchFailed(error: LaunchError | string): ContainerCallError {
   if (typeof error === "string") return { code: "LAUNCH_FAILED", why: error, fault: "AGENT" };
   const ofClient = ["COMMAND_INVALID", "NOT_SUPPORTED", "VOLUME_REFUSED", "IMAGE_FAILED"];
   ofClient.push("USER_UNKNOWN", "USER_SWITCH_FORBIDDEN");
-  const fault = ofClient.includes(error.code) ? "CLIENT" : "AGENT";
+  const isTooLong = error.code === "SPAWN_FAILED" && error.errno === "E2BIG";
+  const fault = isTooLong || ofClient.includes(error.code) ? "CLIENT" : "AGENT";
   return { code: "LAUNCH_FAILED", why: describeLaunchError(error), fault };
 }

@@ -1,4 +1,4 @@
-/** KeyedQueue a client's request into a container spec, with the files and pipes that it needs. */
+/** Turns a client's request into a container spec, with the files and pipes that it needs. */
 import {
   closeSync,
   constants,
@@ -22,6 +22,8 @@ import { findUser, ownerOf } from "../../containerizer/supervisor/users.ts";
 import { amountOf } from "../../core/amount.ts";
 import { DEFAULT_PATH } from "../../core/container-spec.ts";
 import { imageParts } from "../../core/mesos-image.ts";
+import { checkUris } from "../fetcher/fetcher.ts";
+import type { FetchPlaces } from "../fetcher/plan.ts";
 import type { ContainerCallError, SessionPipes } from "./client-container.ts";
 import { openPipes, type TerminalInputs } from "./input.ts";
 import { PipedOutput } from "./output.ts";
@@ -84,7 +86,11 @@ export async function planSession(facts: LaunchFacts, directory: string): Promis
 }
 
 /** Any other container has a sandbox of its own, and writes there. */
-export async function planNested(facts: LaunchFacts, inputs: TerminalInputs): Promise<Plan> {
+export async function planNested(
+  facts: LaunchFacts,
+  inputs: TerminalInputs,
+  fetchPlaces: FetchPlaces | undefined,
+): Promise<Plan> {
   const { id, value, request, around } = facts;
   const refused = obstacle(facts);
   if (refused !== undefined) return clientFails(refused);
@@ -94,6 +100,8 @@ export async function planNested(facts: LaunchFacts, inputs: TerminalInputs): Pr
   await findUser(user);
   const account = isKnownLater ? ok(undefined) : ownerOf(user, around.users);
   if (!account.ok) return clientFails(describeLaunchError(account.error));
+  const malformed = checkUris(request.uris, fetchPlaces);
+  if (malformed !== undefined) return clientFails(malformed);
   const sandbox = makeNestedSandbox(around.sandboxDirectory, value, account.value);
   if (!sandbox.ok) return agentFails(sandbox.error);
   const { path, stdout, stderr } = sandbox.value;

@@ -53,15 +53,27 @@ export async function fetchUris(
 ): Promise<Result<void, string>> {
   for (const info of request.uris) {
     const plan = planFetch(info, request.places);
-    const uri = shownUri(info.value);
-    if (!plan.ok) return err(`Failed to fetch '${uri}': ${plan.error}`);
+    if (!plan.ok) return err(fetchFailure(info, plan.error));
     const { names } = plan.value;
     const place = { path: join(request.directory, ...names), inside: `./${names.join("/")}` };
     const fetch = { plan: plan.value, request, limits, ...place };
     const fetched = await fetchOne(fetch).catch((cause) => err(describeException(cause)));
-    if (!fetched.ok) return err(`Failed to fetch '${uri}': ${fetched.error}`);
+    if (!fetched.ok) return err(fetchFailure(info, fetched.error));
   }
   return ok(undefined);
+}
+
+/** The error of `fetchUris` for the first malformed URI, without fetching anything. */
+export function checkUris(uris: FetchRequest["uris"], places?: FetchPlaces): string | undefined {
+  for (const info of uris) {
+    const plan = planFetch(info, places);
+    if (!plan.ok) return fetchFailure(info, plan.error);
+  }
+  return undefined;
+}
+
+function fetchFailure({ value }: mesos.CommandInfoURI, reason: string): string {
+  return `Failed to fetch '${shownUri(value)}': ${reason}`;
 }
 
 interface Fetch {

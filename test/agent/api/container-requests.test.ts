@@ -328,6 +328,39 @@ describe("of the process containerizer", () => {
     await cleanUp();
   });
 
+  test("a malformed URI is the client's error, and nothing is fetched before it", async () => {
+    const { uri, held } = await silentServer();
+    const port = await portOf((await joined("--insecure-local")).agent);
+    const malformed: [mesos.CommandInfoURI, string][] = [
+      [{ value: "" }, "it is a relative path"],
+      [{ value: "/a\0b" }, "it has a NUL byte"],
+      [{ value: "http://" }, "it is not a URL"],
+      [{ value: "file://elsewhere/a" }, "it is a file of another host"],
+      [{ value: "data:x", output_file: "a" }, "it is malformed"],
+      [{ value: "/etc/" }, "it has no file name"],
+      [{ value: uri, output_file: "../a" }, "is not a path inside the sandbox"],
+    ];
+    for (const before of [[], [{ value: uri }]]) {
+      for (const [info, reason] of malformed) {
+        const asked = { command: { value: "true", uris: [...before, info] }, resources: little };
+        const { status, text } = await callAgent(port, launch({ value: "c" }, asked));
+        expect([status, text]).toEqual([400, expect.stringContaining(reason)]);
+      }
+    }
+    expect(held).toEqual([]);
+  });
+
+  test("a command or variable too long for the kernel is the client's error", async () => {
+    const port = await portOf((await joined("--insecure-local")).agent);
+    const value = "x".repeat(200_000);
+    const environment = { variables: [{ name: "LONG", value }] };
+    for (const command of [{ value }, { value: "true", environment }]) {
+      const call = launch({ value: "c" }, { command, resources: little });
+      const { status, text } = await callAgent(port, call);
+      expect([status, text]).toEqual([400, expect.stringContaining("not launched")]);
+    }
+  });
+
   test("a container whose agent died during the fetch is reported, and can be removed", async () => {
     const { uri, held } = await silentServer();
     const { agent, args } = await joined("--insecure-local");

@@ -1,5 +1,5 @@
 /**
- * KeyedQueue a container's capabilities(7) into setpriv(1) options. The names are Mesos'; setpriv
+ * Turns a container's capabilities(7) into setpriv(1) options. The names are Mesos'; setpriv
  * gets numbers, because old versions lack some names.
  */
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
