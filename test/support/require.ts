@@ -19,6 +19,8 @@ export type RequirementName =
   | "debian-packages"
   | "curl"
   | "dig"
+  | "openssl"
+  | "perl"
   | "proxies"
   | "minio"
   | "chromium"
@@ -81,6 +83,8 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
       : "mesos-go or Go missing; apt-get install golang-go golang-github-mesos-mesos-go-dev",
   curl: () => (onPath("curl") ? undefined : "curl missing; apt-get install curl"),
   dig: () => (onPath("dig") ? undefined : "dig missing; apt-get install bind9-dnsutils"),
+  openssl: () => (onPath("openssl") ? undefined : "openssl missing; apt-get install openssl"),
+  perl: () => (onPath("perl") ? undefined : "perl missing; apt-get install perl-base"),
   proxies: () => {
     const absent = ["haproxy", "nginx", "caddy"].filter((name) => !onPath(name));
     return absent.length === 0 ? undefined : `${absent.join(", ")} missing; apt-get install them`;

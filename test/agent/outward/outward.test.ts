@@ -19,6 +19,9 @@ import { outwardTransport } from "../../../agent/outward/transport.ts";
 import { createPoster } from "../../../agent/shell/link/poster.ts";
 import { type Authority, makeAuthority } from "../../support/authority.ts";
 import { startProxy, type TestProxy } from "../../support/http-proxy.ts";
+import { requirement } from "../../support/require.ts";
+
+const openssl = requirement("openssl");
 
 /** An unresolvable name, reachable only through the proxy. */
 const HOST = "control-plane.invalid";
@@ -28,11 +31,12 @@ let proxy: TestProxy;
 const servers: Server[] = [];
 
 beforeAll(() => {
-  authority = makeAuthority(folder, HOST);
+  if (!openssl.missing) authority = makeAuthority(folder, HOST);
 });
 afterAll(() => rmSync(folder, { recursive: true }));
-beforeEach(async () => {
+beforeEach(async ({ skip }) => {
   proxy = await startProxy();
+  skip(openssl.missing, openssl.title("certificates"));
   for (const name of ["HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "ALL_PROXY"]) {
     vi.stubEnv(name, "");
     vi.stubEnv(name.toLowerCase(), "");

@@ -8,6 +8,9 @@ import {
   describeWorkDirectoryError,
   takeWorkDirectory,
 } from "../../../agent/shell/work-directory.ts";
+import { requirement } from "../../support/require.ts";
+
+const perl = requirement("perl");
 
 function folder(): string {
   const path = mkdtempSync(join(tmpdir(), "rimrock-work-"));
@@ -67,7 +70,7 @@ describe("the lock's name, which some versions of Node fill up with NULs and oth
     return holder;
   }
 
-  test("keeps an agent out in either form", async () => {
+  test.skipIf(perl.missing)(perl.title("keeps an agent out in either form"), async () => {
     for (const form of ["BARE", "FILLED"] as const) {
       const path = folder();
       const holder = await hold(path, form);

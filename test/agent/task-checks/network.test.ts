@@ -11,6 +11,8 @@ import { makeAuthority } from "../../support/authority.ts";
 import { requirement } from "../../support/require.ts";
 import { agentBundle, cleanUp, temporaryDirectory } from "../shell/agent-process.ts";
 
+const openssl = requirement("openssl");
+
 const servers: { close(): unknown }[] = [];
 afterEach(() => {
   for (const server of servers.splice(0)) server.close();
@@ -64,17 +66,20 @@ describe("an HTTP check", () => {
     expect(asked).toEqual(["GET /healthz?a=b"]);
   });
 
-  test("over HTTPS does not verify the server's identity", async () => {
-    const folder = temporaryDirectory();
-    const { key, cert } = makeAuthority(folder, "somewhere.else");
-    const server = createTlsServer({ key, cert }, (_request, response) => {
-      response.writeHead(204).end();
-    });
-    const check = { ...http(await listening(server)), scheme: "https" } as const;
-    expect(await checkNetwork(check, here, never)).toEqual({ kind: "STATUS_CODE", code: 204 });
-    const plain = { ...check, scheme: "http" } as const;
-    expect(await checkNetwork(plain, here, never)).toMatchObject({ kind: "NONE" });
-  });
+  test.skipIf(openssl.missing)(
+    openssl.title("over HTTPS does not verify the server's identity"),
+    async () => {
+      const folder = temporaryDirectory();
+      const { key, cert } = makeAuthority(folder, "somewhere.else");
+      const server = createTlsServer({ key, cert }, (_request, response) => {
+        response.writeHead(204).end();
+      });
+      const check = { ...http(await listening(server)), scheme: "https" } as const;
+      expect(await checkNetwork(check, here, never)).toEqual({ kind: "STATUS_CODE", code: 204 });
+      const plain = { ...check, scheme: "http" } as const;
+      expect(await checkNetwork(plain, here, never)).toMatchObject({ kind: "NONE" });
+    },
+  );
 
   test("over IPv6 reaches an IPv6-only listener", async () => {
     const server = createServer((_request, response) => void response.writeHead(200).end());

@@ -6,7 +6,10 @@ import { createServer as createTlsServer } from "node:tls";
 import { afterAll, afterEach, describe, expect, test } from "vitest";
 import { checkHttp } from "../../../agent/task-checks/network.ts";
 import { makeAuthority } from "../../support/authority.ts";
+import { requirement } from "../../support/require.ts";
 import { cleanUp, temporaryDirectory } from "../shell/agent-process.ts";
+
+const openssl = requirement("openssl");
 
 const ended: (() => void)[] = [];
 afterEach(() => {
@@ -107,14 +110,21 @@ describe("a check gets no status from", () => {
   });
 });
 
-test("a server limited to TLS 1.0 is still checked", async () => {
-  const sockets = new Set<Socket>();
-  const { key, cert } = makeAuthority(temporaryDirectory(), "old.example");
-  const old = { minVersion: "TLSv1", maxVersion: "TLSv1", ciphers: "DEFAULT:@SECLEVEL=0" } as const;
-  const server = createTlsServer({ key, cert, ...old }, (socket) => {
-    sockets.add(socket);
-    socket.once("data", () => socket.end("HTTP/1.1 200 OK\r\n\r\n"));
-  });
-  const port = await listening(server, sockets);
-  expect(await check(port, { scheme: "https" })).toEqual({ kind: "STATUS_CODE", code: 200 });
-});
+test.skipIf(openssl.missing)(
+  openssl.title("a server limited to TLS 1.0 is still checked"),
+  async () => {
+    const sockets = new Set<Socket>();
+    const { key, cert } = makeAuthority(temporaryDirectory(), "old.example");
+    const old = {
+      minVersion: "TLSv1",
+      maxVersion: "TLSv1",
+      ciphers: "DEFAULT:@SECLEVEL=0",
+    } as const;
+    const server = createTlsServer({ key, cert, ...old }, (socket) => {
+      sockets.add(socket);
+      socket.once("data", () => socket.end("HTTP/1.1 200 OK\r\n\r\n"));
+    });
+    const port = await listening(server, sockets);
+    expect(await check(port, { scheme: "https" })).toEqual({ kind: "STATUS_CODE", code: 200 });
+  },
+);
