@@ -15,8 +15,7 @@ import { happen } from "./allocator/happenings.ts";
 import { History } from "./allocator/history.ts";
 import { filtersIn } from "./allocator/reference.ts";
 
-/** In the last history, a trial changes the masks and thereby which walks are skipped. */
-const HISTORIES = [...seeds(2), 163_262_452];
+const HISTORIES = seeds(2);
 const STEPS = 60;
 
 test.each(["drf", "priority", "random"])("the policy %s", { timeout: 600_000 }, (policy) => {

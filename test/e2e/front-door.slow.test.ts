@@ -3,6 +3,7 @@ import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import { RecordChunks } from "../../agent/proxy/records.ts";
 import { createUpstream } from "../../agent/proxy/upstream.ts";
 import { prng } from "../../worker/std/prng.ts";
+import { seeds } from "../support/search.ts";
 import {
   bodyOf,
   closeDoors,
@@ -181,31 +182,34 @@ test("a script of another page cannot read with JSONP, whatever its browser leav
 });
 
 describe("streams", () => {
-  test("each record is one chunk, however the upstream cuts and joins them", async () => {
-    const seed = Date.now() % 100_000;
-    console.log(`seed ${seed}`);
-    const random = prng(seed);
-    const records = Array.from({ length: 300 }, (_, index) =>
-      record(String.fromCharCode(97 + (index % 26)).repeat(random.below(index % 9 ? 300 : 20_000))),
-    );
-    const bytes = Buffer.from(records.join(""));
-    const port = await doorBefore(async (_request, response) => {
-      for (let at = 0; at < bytes.length; ) {
-        const end = at + 1 + random.below(9_000);
-        response.write(bytes.subarray(at, end));
-        at = end;
-        if (random.below(4) === 0) await sleep(0);
+  test.each(seeds(1))(
+    "each record is one chunk, however the upstream cuts and joins them (seed %i)",
+    async (seed) => {
+      const random = prng(seed);
+      const records = Array.from({ length: 300 }, (_, index) =>
+        record(
+          String.fromCharCode(97 + (index % 26)).repeat(random.below(index % 9 ? 300 : 20_000)),
+        ),
+      );
+      const bytes = Buffer.from(records.join(""));
+      const port = await doorBefore(async (_request, response) => {
+        for (let at = 0; at < bytes.length; ) {
+          const end = at + 1 + random.below(9_000);
+          response.write(bytes.subarray(at, end));
+          at = end;
+          if (random.below(4) === 0) await sleep(0);
+        }
+        response.end();
+      });
+      const connection = await connect(port);
+      connection.send(POST_SUBSCRIBE);
+      await connection.readHead();
+      for (const expected of records) {
+        expect((await connection.readChunk()).toString()).toBe(expected);
       }
-      response.end();
-    });
-    const connection = await connect(port);
-    connection.send(POST_SUBSCRIBE);
-    await connection.readHead();
-    for (const expected of records) {
-      expect((await connection.readChunk()).toString()).toBe(expected);
-    }
-    expect((await connection.readChunk()).length).toBe(0);
-  });
+      expect((await connection.readChunk()).length).toBe(0);
+    },
+  );
 
   test("a response that ends mid-record is aborted, not completed", async () => {
     const headers = { "Content-Type": "application/recordio" };
@@ -219,28 +223,29 @@ describe("streams", () => {
     await expect(connection.readChunk()).rejects.toThrow();
   });
 
-  test("regrouping preserves the bytes of records, large records and non-RecordIO data", () => {
-    const seed = Date.now() % 100_000;
-    console.log(`seed ${seed}`);
-    const random = prng(seed);
-    const starts = ["", "{}", "12", "5\nab", "\n", "0\n", "99999999999999999999\n", "7 \n"];
-    for (let round = 0; round < 500; round++) {
-      const text =
-        Array.from({ length: random.below(8) }, () => record("r".repeat(random.below(60)))).join(
-          "",
-        ) + (starts[random.below(starts.length)] ?? "");
-      const chunks = new RecordChunks(40);
-      const out: Buffer[] = [];
-      for (let at = 0; at < text.length; ) {
-        const end = at + 1 + random.below(30);
-        out.push(...chunks.push(Buffer.from(text.slice(at, end))));
-        at = end;
+  test.each(seeds(1))(
+    "regrouping preserves the bytes of records, large records and non-RecordIO data (seed %i)",
+    (seed) => {
+      const random = prng(seed);
+      const starts = ["", "{}", "12", "5\nab", "\n", "0\n", "99999999999999999999\n", "7 \n"];
+      for (let round = 0; round < 500; round++) {
+        const text =
+          Array.from({ length: random.below(8) }, () => record("r".repeat(random.below(60)))).join(
+            "",
+          ) + (starts[random.below(starts.length)] ?? "");
+        const chunks = new RecordChunks(40);
+        const out: Buffer[] = [];
+        for (let at = 0; at < text.length; ) {
+          const end = at + 1 + random.below(30);
+          out.push(...chunks.push(Buffer.from(text.slice(at, end))));
+          at = end;
+        }
+        out.push(...chunks.end());
+        expect(Buffer.concat(out).toString(), `seed ${seed} round ${round}`).toBe(text);
+        expect(out.every((chunk) => chunk.length > 0)).toBe(true);
       }
-      out.push(...chunks.end());
-      expect(Buffer.concat(out).toString(), `seed ${seed} round ${round}`).toBe(text);
-      expect(out.every((chunk) => chunk.length > 0)).toBe(true);
-    }
-  });
+    },
+  );
 
   test("a chunked response that is not RecordIO passes unchanged", async () => {
     const port = await doorBefore((_request, response) => {

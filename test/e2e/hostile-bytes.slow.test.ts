@@ -5,6 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, describe, expect, test } from "vitest";
 import { prng } from "../../worker/std/prng.ts";
+import { seeds } from "../support/search.ts";
 import { bodyOf, closeDoors, connect, doorBefore, MAX_REQUEST_BYTES } from "./door.ts";
 import { ConnectionEnded, type RawConnection } from "./raw-connection.ts";
 
@@ -189,23 +190,24 @@ describe("framing", () => {
     expect(found).toBe("1");
   });
 
-  test("the door survives arbitrary bytes, and forwards only complete requests", async () => {
-    const seed = Date.now() % 100_000;
-    console.log(`seed ${seed}`);
-    const random = prng(seed);
-    const { port } = await noting({ lingerMs: 100 });
-    const parts = Object.values(refused).concat(get("/"), post("Content-Length: 2", "ab"));
-    for (let round = 0; round < 300; round++) {
-      const bytes = Buffer.from(parts[random.below(parts.length)] ?? "", "latin1");
-      for (let flips = random.below(4); flips >= 0; flips--) {
-        bytes[random.below(bytes.length)] = random.below(256);
+  test.each(seeds(1))(
+    "the door survives arbitrary bytes, and forwards only complete requests (seed %i)",
+    async (seed) => {
+      const random = prng(seed);
+      const { port } = await noting({ lingerMs: 100 });
+      const parts = Object.values(refused).concat(get("/"), post("Content-Length: 2", "ab"));
+      for (let round = 0; round < 300; round++) {
+        const bytes = Buffer.from(parts[random.below(parts.length)] ?? "", "latin1");
+        for (let flips = random.below(4); flips >= 0; flips--) {
+          bytes[random.below(bytes.length)] = random.below(256);
+        }
+        const connection = await connect(port);
+        connection.send(bytes.subarray(0, random.below(bytes.length) + 1));
+        if (random.below(2) === 0) connection.close();
       }
-      const connection = await connect(port);
-      connection.send(bytes.subarray(0, random.below(bytes.length) + 1));
-      if (random.below(2) === 0) connection.close();
-    }
-    expect(await isServed(port)).toBe(true);
-  });
+      expect(await isServed(port)).toBe(true);
+    },
+  );
 });
 
 describe("bodies that are too large", () => {

@@ -1,8 +1,9 @@
 /** The event log against a plain list, with any batches, restarts and bounds. */
-import fc from "fast-check";
+
 import { expect, test } from "vitest";
 import { EventLog, eventIn, type TimedEvent } from "../../worker/durable/store/event-log.ts";
 import { MemoryStore } from "../control-plane/store.ts";
+import { fc, searched } from "../support/search.ts";
 
 const NOTHING_NEEDED = Number.POSITIVE_INFINITY;
 const batch = (count: number, text = "x"): TimedEvent[] =>
@@ -35,7 +36,7 @@ test("every kept event is found from every cursor, in both directions", () => {
       );
     }
   });
-  fc.assert(holds, { numRuns: 25, seed: 1 });
+  fc.assert(holds, { numRuns: searched(25) });
 });
 
 test("the last 100,000 events stay, and a turn costs little more than one row", () => {

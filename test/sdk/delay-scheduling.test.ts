@@ -7,6 +7,7 @@ import {
   type Preference,
 } from "../../worker/sdk/delay-scheduling.ts";
 import { type Prng, prng } from "../../worker/std/prng.ts";
+import { seeds } from "../support/search.ts";
 
 const policy: DelayPolicy = { agentWaitMs: 1_000, rackWaitMs: 500 };
 const prefers: Preference = { agents: new Set(["a1"]), racks: new Set(["r1"]) };
@@ -110,14 +111,15 @@ function simulate(random: Prng, agentWaitMs: number) {
   return { locality: local / launched.length, longestWaitMs: waits.at(-1) ?? 0 };
 }
 
-test("on a busy cluster a wait of one task length makes at least 95 % of the tasks local, without it under 20 %", () => {
-  const seed = Number(process.env.RIMROCK_SEED ?? Math.floor(Math.random() * 2 ** 31));
-  const without = simulate(prng(seed), 0);
-  const withWait = simulate(prng(seed), 4_000);
-  const figures = `RIMROCK_SEED=${seed} ${JSON.stringify({ without, withWait })}`;
-  console.log(figures);
-  expect(without.locality, figures).toBeLessThan(0.2);
-  expect(withWait.locality, figures).toBeGreaterThanOrEqual(0.95);
-  // Bounded: the wait itself, and at most the time to the next free slot.
-  expect(withWait.longestWaitMs, figures).toBeLessThan(4_000 + 2_000);
-});
+test.each(seeds(1))(
+  "on a busy cluster a wait of one task length makes at least 95 % of the tasks local, without it under 20 % (seed %i)",
+  (seed) => {
+    const without = simulate(prng(seed), 0);
+    const withWait = simulate(prng(seed), 4_000);
+    const figures = JSON.stringify({ without, withWait });
+    expect(without.locality, figures).toBeLessThan(0.2);
+    expect(withWait.locality, figures).toBeGreaterThanOrEqual(0.95);
+    // Bounded: the wait itself, and at most the time to the next free slot.
+    expect(withWait.longestWaitMs, figures).toBeLessThan(4_000 + 2_000);
+  },
+);

@@ -13,6 +13,9 @@ const USAGE = `npm run search -- [--minutes N] [--seed S] [--real-jobs | TEXT ..
   --real-jobs  instead, check jobs on a real cluster while its processes are killed
   TEXT         only test files whose path contains it
 `;
+const KEEP_SEED = `With the fix, add the failed test's seed under FILE in test/support/found-seeds.ts.
+For a property of fast-check, add the counterexample to its \`examples\` instead.
+`;
 /** Of one round, in seconds: long enough that starting the tests costs little beside it. */
 const ROUND = 60;
 const CONFIG = "test/vitest.config.ts";
@@ -64,6 +67,7 @@ function search(seconds: number, from: number): number {
     if (status !== 0) {
       const set = `RIMROCK_SEED=${seed} RIMROCK_SEARCH=${factor}`;
       process.stdout.write(`again: ${set} npx vitest run --config ${CONFIG} FILE\n`);
+      process.stdout.write(KEEP_SEED);
       return 1;
     }
     const took = (performance.now() - startMs) / 1_000;

@@ -96,6 +96,7 @@ async function runAll({ seeds, from, long, builtIns, without }: Arguments): Prom
       const smaller = await shrink(simulated.failure, { long, builtIns, without });
       process.stdout.write(failureText(smaller.failure, { long, without: smaller.without }));
       process.stdout.write(`failed at seed ${seed}, after ${seed - from} seeds in order\n`);
+      process.stdout.write("With the fix, add the seed to test/support/found-seeds.ts.\n");
       return 1;
     }
     turns += simulated.value.turns;

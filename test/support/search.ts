@@ -1,27 +1,48 @@
 /**
  * Searches look at many worlds, each made from a seed. `npm test` looks at a few, the same ones at
- * every run; `npm run search` looks at many more, with new seeds each time.
+ * every run, and those of `found-seeds.ts`; `npm run search` looks at many more, with new seeds
+ * each time.
  *
  * RIMROCK_SEED: the first seed. RIMROCK_SEARCH: how many times as many seeds as in `npm test`.
  */
 import fc from "fast-check";
+import { expect } from "vitest";
+import { FOUND_SEEDS, type FoundSeed } from "./found-seeds.ts";
 
 export const firstSeed = Number(process.env.RIMROCK_SEED ?? 1);
 const factor = Number(process.env.RIMROCK_SEARCH ?? 1);
+const isFixed = process.env.RIMROCK_SEED === undefined;
 
 /**
  * Whether a test may demand that its seeds reached the interesting cases. A few new seeds can miss
  * them by chance; the fixed seeds and large samples must not.
  */
-export const demandsCoverage = process.env.RIMROCK_SEED === undefined || factor >= 10;
+export const demandsCoverage = isFixed || factor >= 10;
 
 /** `few`: how many `npm test` looks at. */
 export function searched(few: number): number {
   return Math.ceil(few * factor);
 }
 
+/** For a search that makes one case of each seed. */
 export function seeds(few: number): readonly number[] {
-  return Array.from({ length: searched(few) }, (_, index) => firstSeed + index);
+  const consecutive = Array.from({ length: searched(few) }, (_, index) => firstSeed + index);
+  return [...new Set([...consecutive, ...foundSeeds().map(({ seed }) => seed)])];
+}
+
+/** For a search that draws `count` cases from one seed. */
+export function sequences(few: number): readonly { seed: number; count: number }[] {
+  return [
+    { seed: firstSeed, count: searched(few) },
+    ...foundSeeds().map(({ seed, factor = 1 }) => ({ seed, count: Math.ceil(few * factor) })),
+  ];
+}
+
+/** Those of the running test file. A search with new seeds has no use for them. */
+function foundSeeds(): readonly FoundSeed[] {
+  if (!isFixed) return [];
+  const { testPath = "" } = expect.getState();
+  return Object.entries(FOUND_SEEDS).find(([file]) => testPath.endsWith(`/${file}`))?.[1] ?? [];
 }
 
 // Properties are searches too.

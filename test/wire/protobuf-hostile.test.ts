@@ -4,7 +4,7 @@ import { type MessageName, messageRows } from "../../worker/protocol/descriptors
 import { decodeJson, describeDecodeError, encodeJson } from "../../worker/protocol/wire/json.ts";
 import { decodeProtobuf, encodeProtobuf } from "../../worker/protocol/wire/protobuf.ts";
 import { type Prng, prng } from "../../worker/std/prng.ts";
-import { firstSeed, searched } from "../support/search.ts";
+import { sequences } from "../support/search.ts";
 
 interface Recorded {
   readonly name: MessageName;
@@ -113,23 +113,24 @@ function check(name: MessageName, bytes: Uint8Array): boolean {
   return true;
 }
 
-const MUTATIONS = searched(4_000);
-
-test("mutations of calls and events never throw, and what is read can be sent on", () => {
-  const random = prng(firstSeed);
-  let read = 0;
-  for (let run = 0; run < MUTATIONS; run++) {
-    const { name, bytes } = seeds[random.below(seeds.length)] ?? {
-      name: "mesos.v1.TaskID",
-      bytes: accept,
-    };
-    let mutant = bytes;
-    for (let left = 1 + random.below(3); left > 0 && mutant.length > 0; left--) {
-      mutant = mutated(mutant, random);
+test.each(sequences(4_000))(
+  "mutations of calls and events never throw, and what is read can be sent on (seed $seed)",
+  ({ seed, count }) => {
+    const random = prng(seed);
+    let read = 0;
+    for (let run = 0; run < count; run++) {
+      const { name, bytes } = seeds[random.below(seeds.length)] ?? {
+        name: "mesos.v1.TaskID",
+        bytes: accept,
+      };
+      let mutant = bytes;
+      for (let left = 1 + random.below(3); left > 0 && mutant.length > 0; left--) {
+        mutant = mutated(mutant, random);
+      }
+      if (check(name, mutant)) read++;
     }
-    if (check(name, mutant)) read++;
-  }
-  // Both ways are gone through often.
-  expect(read).toBeGreaterThan(MUTATIONS / 20);
-  expect(read).toBeLessThan(MUTATIONS * 0.95);
-});
+    // Both ways are gone through often.
+    expect(read).toBeGreaterThan(count / 20);
+    expect(read).toBeLessThan(count * 0.95);
+  },
+);

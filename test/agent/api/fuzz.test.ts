@@ -5,7 +5,7 @@
  */
 import { readFileSync } from "node:fs";
 import { Agent, request } from "node:http";
-import { afterAll, expect, test } from "vitest";
+import { afterEach, expect, test } from "vitest";
 import { encodeJson } from "../../../worker/protocol/wire/json.ts";
 import { encodeProtobuf } from "../../../worker/protocol/wire/protobuf.ts";
 import { encodeRecord } from "../../../worker/protocol/wire/record-io.ts";
@@ -14,16 +14,14 @@ import { prng } from "../../../worker/std/prng.ts";
 import { Dice } from "../../fuzz/dice.ts";
 import { type Fields, MessageMaker } from "../../fuzz/make-message.ts";
 import { mutateBytes, mutateJson } from "../../fuzz/mutate.ts";
-import { demandsCoverage, searched, firstSeed as seed } from "../../support/search.ts";
+import { demandsCoverage, sequences } from "../../support/search.ts";
 import { endMasters, joined } from "../shell/agent-lab.ts";
 import { cleanUp } from "../shell/agent-process.ts";
 
-afterAll(async () => {
+afterEach(async () => {
   await endMasters();
   await cleanUp();
 });
-
-const count = searched(500);
 
 /** Growth below this is noise from the JavaScript engine. */
 const GROWTH_MOST = 64 * 1024 * 1024;
@@ -133,17 +131,26 @@ class Requests {
 
 const connections = new Agent({ keepAlive: true, maxSockets: 8 });
 
-/** Returns the status without waiting for a stream to end. */
-function ask(port: number, { method, path, headers, body }: Sent): Promise<number> {
+interface Received {
+  readonly status: number;
+  readonly text: string;
+}
+
+/** Does not wait for a stream to end. */
+function ask(port: number, { method, path, headers, body }: Sent): Promise<Received> {
   return new Promise((resolve, reject) => {
     const options = { host: "127.0.0.1", port, method, path, agent: connections };
     const sent = request({ ...options, headers, timeout: PATIENCE_MS }, (answer) => {
       const status = answer.statusCode ?? 0;
-      answer.on("data", () => {});
-      answer.on("error", () => {});
-      answer.once("end", () => resolve(status));
+      let text = "";
+      answer.on("data", (chunk) => {
+        if (status >= 500) text += chunk;
+      });
+      answer.on("error", status >= 500 ? reject : () => {});
+      answer.once("end", () => resolve({ status, text }));
+      if (status >= 500) return;
       setTimeout(() => {
-        resolve(status);
+        resolve({ status, text });
         if (!answer.complete) answer.destroy();
       }, 50);
     });
@@ -158,47 +165,50 @@ function residentBytes(pid: number): number {
   return Number(/^VmRSS:\s+(\d+) kB$/m.exec(status)?.[1]) * 1024;
 }
 
-test(`an agent answers whatever it is asked, and fails at nothing (seed ${seed})`, {
-  timeout: 600_000,
-}, async () => {
-  const { master, agent } = await joined("--insecure-local");
-  const port = Number(/API at http:\/\/127\.0\.0\.1:(\d+)/.exec(agent.log())?.[1]);
-  master.run("t1", "exec sleep 1000");
-  await master.state("t1", "TASK_RUNNING");
-  const command = { value: "exec sleep 1000" };
-  const ids = { executor_id: { value: "e" }, framework_id: { value: "f1" } };
-  const task = { name: "t2", task_id: { value: "t2" }, agent_id: { value: "test-S0" } };
-  const framework = { id: { value: "f1" }, user: "root", name: "f1" };
-  const run_task = { framework, task: { ...task, executor: { ...ids, command } } };
-  master.send({ type: "RUN_TASK", run_task });
-  const pid = defined(agent.child.pid, "it was started");
-  const requests = new Requests(new Dice(prng(seed)), ["t1"]);
-  const statuses = new Map<number, number>();
-  let quarter = 0;
-  for (let done = 0; done < count; done++) {
-    const sent = requests.next();
-    const status = await ask(port, sent).catch((error: unknown) => String(error));
-    const isFailure =
-      typeof status !== "number" || (status >= 500 && status !== 501 && status !== 503);
-    if (isFailure)
-      expect.fail(`request ${done} of seed ${seed}: ${status}\n${textOf(sent)}\n${agent.log()}`);
-    statuses.set(status, (statuses.get(status) ?? 0) + 1);
-    if (done === Math.floor(count / 4)) quarter = residentBytes(pid);
-  }
-  console.log(
-    [...statuses]
-      .sort()
-      .map(([status, times]) => `${status}: ${times}`)
-      .join(", "),
-  );
-  expect(agent.child.exitCode).toBe(null);
-  expect(agent.log()).not.toMatch(/failed at/);
-  expect(residentBytes(pid) - quarter).toBeLessThan(GROWTH_MOST);
-  if (!demandsCoverage) return;
-  // The fuzzer proves nothing if validation rejects every call.
-  for (const status of [200, 202, 400])
-    expect(statuses.get(status) ?? 0).toBeGreaterThan(count / 50);
-});
+test.each(sequences(500))(
+  "an agent answers whatever it is asked, and fails at nothing (seed $seed)",
+  {
+    timeout: 600_000,
+  },
+  async ({ seed, count }) => {
+    const { master, agent } = await joined("--insecure-local");
+    const port = Number(/API at http:\/\/127\.0\.0\.1:(\d+)/.exec(agent.log())?.[1]);
+    master.run("t1", "exec sleep 1000");
+    await master.state("t1", "TASK_RUNNING");
+    const command = { value: "exec sleep 1000" };
+    const ids = { executor_id: { value: "e" }, framework_id: { value: "f1" } };
+    const task = { name: "t2", task_id: { value: "t2" }, agent_id: { value: "test-S0" } };
+    const framework = { id: { value: "f1" }, user: "root", name: "f1" };
+    const run_task = { framework, task: { ...task, executor: { ...ids, command } } };
+    master.send({ type: "RUN_TASK", run_task });
+    const pid = defined(agent.child.pid, "it was started");
+    const requests = new Requests(new Dice(prng(seed)), ["t1"]);
+    const statuses = new Map<number, number>();
+    let quarter = 0;
+    for (let done = 0; done < count; done++) {
+      const sent = requests.next();
+      const fail = (why: unknown): never =>
+        expect.fail(`request ${done} of seed ${seed}: ${why}\n${textOf(sent)}\n${agent.log()}`);
+      const { status, text } = await ask(port, sent).catch(fail);
+      if (status >= 500 && status !== 501 && status !== 503) fail(`${status} ${text}`);
+      statuses.set(status, (statuses.get(status) ?? 0) + 1);
+      if (done === Math.floor(count / 4)) quarter = residentBytes(pid);
+    }
+    console.log(
+      [...statuses]
+        .sort()
+        .map(([status, times]) => `${status}: ${times}`)
+        .join(", "),
+    );
+    expect(agent.child.exitCode).toBe(null);
+    expect(agent.log()).not.toMatch(/failed at/);
+    expect(residentBytes(pid) - quarter).toBeLessThan(GROWTH_MOST);
+    if (!demandsCoverage) return;
+    // The fuzzer proves nothing if validation rejects every call.
+    for (const status of [200, 202, 400])
+      expect(statuses.get(status) ?? 0).toBeGreaterThan(count / 50);
+  },
+);
 
 function textOf({ method, path, headers, body }: Sent): string {
   const shown = Buffer.from(body).toString("latin1").slice(0, 3_000);

@@ -1,0 +1,34 @@
+/**
+ * Every seed that once found a bug, by the test file of its search. `seeds` and `sequences` of
+ * `search.ts` add them to the fixed seeds, so CI runs them all.
+ *
+ * A seed means another case once its generator changes, so each bug also needs a test of its own.
+ */
+export interface FoundSeed {
+  readonly seed: number;
+  /** For `sequences`: the RIMROCK_SEARCH of the run that failed, if a shorter one passes. */
+  readonly factor?: number;
+  readonly bug: string;
+}
+
+export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
+  "test/agent/api/fuzz.test.ts": [
+    { seed: 425242, bug: "LAUNCH_CONTAINER returned 500 for a malformed URI" },
+  ],
+  "test/core/what-if-history.test.ts": [
+    { seed: 163262452, bug: "a what-if changed the next offer of the random policy" },
+  ],
+  "test/simulator/built-ins.slow.test.ts": [
+    { seed: 600009, bug: "an instance waited forever for an agent whose FAILURE was lost" },
+    { seed: 600027, bug: "the checker did not count a deleted job's task as an earlier run" },
+  ],
+  "test/simulator/jobs.slow.test.ts": [
+    { seed: 7100027, bug: "a reload reordered the runs of a job" },
+    { seed: 7100142, bug: "the checker reported a late launch on a machine marked gone" },
+  ],
+  "test/simulator/services.slow.test.ts": [
+    { seed: 2, bug: "repeated updates erased an instance's health" },
+    { seed: 384198390, bug: "reconciliation reported a task that had ended as running" },
+    { seed: 901628479, bug: "the checker misjudged a stop in the step of a rollback" },
+  ],
+};
