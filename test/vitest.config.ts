@@ -4,12 +4,16 @@ import { fileURLToPath } from "node:url";
 import { cloudflareTest } from "@cloudflare/vitest-pool-workers";
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
+import { resultsReporter } from "./ci/results.ts";
 
 // wrangler.toml names this folder, and refuses to do without it; the tests need nothing inside.
 mkdirSync(fileURLToPath(new URL("../dist/public", import.meta.url)), { recursive: true });
 
 // A search may try many times as many seeds as usual (support/search.ts).
 const patience = Number(process.env.RIMROCK_SEARCH ?? 1);
+
+// CI reads the results from this file (ci/run-tests.ts).
+const results = process.env.RIMROCK_RESULTS;
 
 /** The default of one second would make every `expect.poll` a timed test. */
 const expect = { poll: { timeout: 30_000 } };
@@ -46,7 +50,7 @@ const inWorkerd = (files: { name: string; include: string[]; exclude?: string[] 
 
 /** Vitest starts large files first. These are small, but the run would end waiting for them. */
 const LONG =
-  /\/(?:clients|storage|containerizer|docker-contract|suspended|mesos-go|package|journeys)\.[\w.]+$/;
+  /\/(?:built-ins|clients|storage|containerizer|docker-contract|suspended|mesos-go|package|journeys)\.[\w.]+$/;
 
 class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -61,6 +65,7 @@ export default defineConfig({
     // Many tests wait for processes and timers; one file a core would leave the cores idle.
     maxWorkers: availableParallelism() + 2,
     sequence: { sequencer: LongFirst },
+    ...(results && { reporters: ["default", resultsReporter(results)] }),
     projects: [
       {
         // In one process, without workerd.
@@ -94,7 +99,7 @@ export default defineConfig({
         test: {
           ...sharedModules,
           name: "e2e",
-          include: ["test/{e2e,compat}/**/*.test.ts"],
+          include: ["test/{e2e,compat,ci}/**/*.test.ts"],
           exclude: slow,
           ...realPrograms,
           testTimeout: 120_000,

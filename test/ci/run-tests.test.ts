@@ -1,0 +1,108 @@
+/** Each test plants files in a folder, and runs a real vitest on them. */
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { afterEach, expect, test } from "vitest";
+import { endEverything, newFolder, ROOT } from "../e2e/harness.ts";
+import { RETRIED_FILES_MAX, runTests, type TestPlan } from "./run-tests.ts";
+
+afterEach(endEverything);
+
+const VITEST = join(ROOT, "node_modules/.bin/vitest");
+const CONFIG = `
+  import { resultsReporter } from ${JSON.stringify(join(ROOT, "test/ci/results.ts"))};
+  const project = (name) => ({ test: { name, globals: true, include: [name + "/*.test.js"] } });
+  const reporters = [resultsReporter(process.env.RIMROCK_RESULTS)];
+  export default { test: { reporters, projects: ["fast", "e2e"].map(project) } };`;
+const PRELUDE = `
+  import { appendFileSync, readFileSync } from "node:fs";
+  appendFileSync(import.meta.filename + ".runs", "x");
+  const isFirst = readFileSync(import.meta.filename + ".runs", "utf8") === "x";
+  const fail = (message) => { throw new Error(message); };`;
+const PASSES = `test("passes", () => {});`;
+const FLAKY = `test("flaky", () => isFirst && fail("once"));`;
+
+function run(planted: Record<string, string>, commands: TestPlan["commands"] = [[VITEST, "run"]]) {
+  const cwd = newFolder();
+  writeFileSync(join(cwd, "vitest.config.mjs"), CONFIG);
+  const pathOf = (name: string) => `${name}.test.js`;
+  for (const [name, text] of Object.entries(planted)) {
+    mkdirSync(join(cwd, dirname(name)), { recursive: true });
+    writeFileSync(join(cwd, pathOf(name)), PRELUDE + text);
+  }
+  const files = Object.keys(planted).map(pathOf);
+  const summary = runTests({ commands, vitest: [VITEST, "run"], files, cwd, stdio: "ignore" });
+  const runsOf = (name: string) => readFileSync(join(cwd, `${pathOf(name)}.runs`), "utf8").length;
+  return { ...summary, failed: summary.failed.sort(), flaky: summary.flaky.sort(), runsOf };
+}
+
+test("only a failed file with real processes runs again, and only once", () => {
+  const { passed, failed, flaky, runsOf } = run({
+    "e2e/good": PASSES,
+    "e2e/mixed": `
+      let isPrepared = false;
+      test("prepares", () => { isPrepared = true; });
+      test("a (b+ [c", () => (isFirst || !isPrepared) && fail("once"));
+      test("twin", () => {});
+      test("twin", () => fail("always"));
+      test("later", () => isFirst || fail("alone"));`,
+    "e2e/skips": `test.skipIf(true)("static", () => {}); test("dynamic", (t) => t.skip(isFirst));`,
+    "fast/flaky": FLAKY,
+  });
+  expect(flaky).toEqual(["e2e/mixed.test.js > a (b+ [c: once", "e2e/mixed.test.js > later: alone"]);
+  expect(failed).toEqual([
+    "e2e/mixed.test.js > twin: always",
+    "e2e/skips.test.js > dynamic: skipped",
+    "e2e/skips.test.js > static: skipped",
+    "fast/flaky.test.js > flaky: once",
+  ]);
+  expect(passed).toBe(5);
+  expect(["e2e/good", "e2e/mixed", "e2e/skips", "fast/flaky"].map(runsOf)).toEqual([1, 2, 1, 1]);
+});
+
+test("an error at load, in a hook or unhandled is flaky if the second run has none", () => {
+  const { passed, failed, flaky } = run({
+    "e2e/load": `isFirst && fail("load"); ${PASSES}`,
+    "e2e/before": `describe("s", () => { beforeAll(() => { isFirst && fail("before"); }); ${PASSES} });`,
+    "e2e/after": `afterAll(() => fail("always")); ${PASSES}`,
+    "e2e/unhandled": `test("leaks", async () => {
+      if (isFirst) Promise.reject(new Error("leak"));
+      await new Promise((resolve) => setImmediate(resolve));
+    });`,
+  });
+  expect(flaky).toEqual([
+    "e2e/before.test.js: before",
+    "e2e/load.test.js: load",
+    "e2e/unhandled.test.js: leak",
+  ]);
+  expect([passed, failed]).toEqual([4, ["e2e/after.test.js: always"]]);
+});
+
+test("if too many files fail, none runs again", () => {
+  const names = Array.from({ length: RETRIED_FILES_MAX + 1 }, (_, at) => `e2e/${at}`);
+  const { failed, flaky } = run(Object.fromEntries(names.map((name) => [name, FLAKY])));
+  expect([failed.length, flaky]).toEqual([names.length, []]);
+});
+
+test("a flaky test does not hide the rest of a chain that it stopped", () => {
+  const chain = `"$0" run --project e2e && "$0" run --project fast`;
+  const { failed } = run({ "e2e/a": FLAKY, "fast/b": PASSES }, [["sh", "-c", chain, VITEST]]);
+  expect(failed).toEqual(["no results for 1 test files, such as fast/b.test.js"]);
+});
+
+test("a command that fails although its tests pass is a failure", () => {
+  const { passed, failed } = run({ "e2e/a": PASSES }, [["sh", "-c", `"$0" run; exit 1`, VITEST]]);
+  expect([passed, failed]).toEqual([1, [expect.stringContaining("ended with 1")]]);
+});
+
+test("a crash of vitest is a failure", () => {
+  const crash = `process.kill(process.ppid, "SIGKILL"); process.kill(process.pid, "SIGKILL");`;
+  expect(run({ "e2e/a": crash }).failed).toEqual([
+    expect.stringContaining("ended with SIGKILL"),
+    "no results for 1 test files, such as e2e/a.test.js",
+  ]);
+});
+
+test("a crash of the process that runs a file is a failure", () => {
+  const { failed } = run({ "e2e/a": `test("dies", () => process.kill(process.pid, "SIGKILL"));` });
+  expect(failed).toContainEqual(expect.stringContaining("Worker forks emitted error"));
+});
