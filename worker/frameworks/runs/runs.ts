@@ -6,7 +6,8 @@ import { RUN_DEFAULTS, type RunDefinition, runStates } from "../../protocol/runs
 import { SchedulerError } from "../../sdk/error.ts";
 import { textHash } from "../../std/text-hash.ts";
 import type { BuiltIn, Visit } from "../built-in.ts";
-import { fitOf, whyWaiting } from "../fit.ts";
+import { Explainer } from "../fit/explainer.ts";
+import { fitOf } from "../fit/fit.ts";
 import { bodyOf, granted, parametersOf, Refused, refuse, requestKey, valid } from "../route.ts";
 import { runRefusal } from "./core/commands.ts";
 import { runsCore } from "./core/core.ts";
@@ -51,7 +52,10 @@ const app = new Hono<Environment>({ strict: false })
   .get("/runs/:id", async (c) => {
     const run = granted(findRun(c.env.state(), c.env.caller, c.req.param("id")));
     const shown = shownRun(c.env.state(), c.env.caller, run);
-    const why = shown.state === "WAITING" ? await whyWaiting(c.env, run) : undefined;
+    const why =
+      shown.state === "WAITING"
+        ? await new Explainer(c.env).queued(run.needs, run.obstacle)
+        : undefined;
     return c.json({ ...shown, why });
   })
   .post("/runs/:id/kill", (c) => {

@@ -8,10 +8,11 @@ import {
   jobStateFilters,
 } from "../../../protocol/jobs/answers.ts";
 import { maySee } from "../../core/rights.ts";
+import { Explainer } from "../../fit/explainer.ts";
 import { parametersOf } from "../../route.ts";
 import { isTroubled, type JobRow } from "../core/rows.ts";
 import { type Asking, giveWay, type JobsVisit } from "./asking.ts";
-import { Explainer } from "./explainer.ts";
+import { explainJob } from "./explain.ts";
 import { stateOf } from "./shapes.ts";
 
 /** Also the most jobs that are counted. */
@@ -54,7 +55,7 @@ export async function list(asking: Asking): Promise<JobPage> {
   const page = firstPage(rest, filter.limit ?? DEFAULT_PAGE_SIZE);
   const explainer = new Explainer(visit);
   return {
-    jobs: await Promise.all(page.map((job) => explainer.job(job))),
+    jobs: await Promise.all(page.map((job) => explainJob(explainer, job))),
     next: page.length < rest.length ? page.at(-1)?.name : batch.next && batch.jobs.at(-1)?.name,
     ...(isCounted && { count: matches.length, states: wantsTroubled(filter) ? undefined : states }),
   };

@@ -3,7 +3,7 @@
 import type { Job } from "../../../protocol/jobs/job.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
-import { fitChecker } from "../../fit.ts";
+import { FitCheck } from "../../fit/fit.ts";
 import { findJob } from "../core/selectors.ts";
 import { needsOf } from "../model/launch.ts";
 import type { JobsVisit } from "./asking.ts";
@@ -31,8 +31,9 @@ export async function misfitsOf(visit: JobsVisit, jobs: readonly Job[]): Promise
   const resized = jobs.filter((job) => !isSameJson(needsOf(job), state.jobs.get(job.name)?.needs));
   if (resized.length === 0) return { misfits };
   try {
-    const whyNever = await fitChecker(visit);
-    if (!whyNever) return { misfits, unchecked: "The cluster has no agents; runs will wait." };
+    let check = await FitCheck.read(visit, "first");
+    if (check.survey.machines.length === 0)
+      return { misfits, unchecked: "The cluster has no agents; runs will wait." };
     const verdicts = new Map<string, string | undefined>();
     for (const job of resized) {
       const needs = needsOf(job);
@@ -42,8 +43,12 @@ export async function misfitsOf(visit: JobsVisit, jobs: readonly Job[]): Promise
           misfits,
           unchecked: `The fit was checked only for the jobs before '${job.name}'.`,
         };
-      const verdict = verdicts.has(key) ? verdicts.get(key) : await whyNever(needs);
-      verdicts.set(key, verdict);
+      if (!verdicts.has(key)) {
+        if (check.isPartial && check.overCapacity(needs, 1))
+          check = await FitCheck.read(visit, "all");
+        verdicts.set(key, check.overQuota(needs, 1) ?? check.overCapacity(needs, 1));
+      }
+      const verdict = verdicts.get(key);
       if (verdict) misfits.set(job.name, verdict);
     }
     return { misfits };

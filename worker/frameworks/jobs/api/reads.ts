@@ -16,13 +16,14 @@ import {
   jobRunStates,
   type ShownJob,
 } from "../../../protocol/jobs/answers.ts";
+import { Explainer } from "../../fit/explainer.ts";
 import { granted, parametersOf, required } from "../../route.ts";
 import { GRAPH_MAX, HISTORY_MAX, JOB_LIVE_MAX } from "../core/limits.ts";
 import type { JobRow } from "../core/rows.ts";
 import { findJob, findRun, graphOf, historyOf } from "../core/selectors.ts";
 import { previewOf } from "../model/preview.ts";
 import { type Asking, type JobsVisit, jobIn, jobNamed, runIn } from "./asking.ts";
-import { Explainer } from "./explainer.ts";
+import { explainJob, explainRun } from "./explain.ts";
 import { RUN_STATES, timeOf } from "./shapes.ts";
 
 export async function oneJob(asking: Asking): Promise<ShownJob> {
@@ -40,7 +41,7 @@ export async function oneJob(asking: Asking): Promise<ShownJob> {
   };
   const explainer = new Explainer(visit);
   const [listed, { runs, next }] = await Promise.all([
-    explainer.job(job),
+    explainJob(explainer, job),
     historyPage(visit, explainer, job, {}),
   ]);
   return { ...listed, ...details, runs, next_runs: next };
@@ -59,7 +60,7 @@ export function history(asking: Asking): Promise<HistoryPage> {
 
 async function historyPage(
   visit: JobsVisit,
-  explainer: Explainer,
+  explainer: Explainer<JobsVisit>,
   job: JobRow,
   filter: { state?: readonly JobRunState[]; cursor?: number; limit?: number },
 ): Promise<HistoryPage> {
@@ -69,7 +70,7 @@ async function historyPage(
     (run) => state?.includes(RUN_STATES[run.state]) ?? true,
   );
   return {
-    runs: await Promise.all(rest.slice(0, limit).map((run) => explainer.run(run))),
+    runs: await Promise.all(rest.slice(0, limit).map((run) => explainRun(explainer, run))),
     next: rest.length > limit ? String(rest[limit - 1]?.dueMs) : undefined,
   };
 }
@@ -77,7 +78,7 @@ async function historyPage(
 export function oneRun(asking: Asking): Promise<JobRun> {
   const { job, dueMs } = runIn(asking);
   const run = granted(findRun(asking.env.state(), job, required(dueMs, "due")));
-  return new Explainer(asking.env).run(run);
+  return explainRun(new Explainer(asking.env), run);
 }
 
 export async function graph(asking: Asking): Promise<JobGraph> {
@@ -92,7 +93,7 @@ export async function graph(asking: Asking): Promise<JobGraph> {
   const nodes = await Promise.all(
     jobs.map(async ({ name, rules: { parents = [], when }, paused }) => {
       const line = dueMs === undefined ? undefined : state.line({ name, dueMs });
-      const run = line && (await explainer.run(line));
+      const run = line && (await explainRun(explainer, line));
       return { name, parents, when, paused: paused !== undefined, depth: depthOf(name), run };
     }),
   );

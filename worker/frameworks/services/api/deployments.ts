@@ -4,6 +4,7 @@ import { anyText, DEFAULT_PAGE_SIZE, pageSize, truth } from "../../../api/parame
 import type { Deployment, Page, ServiceAction } from "../../../protocol/services/answers.ts";
 import { instancesOf } from "../../../protocol/services/run-spec.ts";
 import { cutText } from "../../../std/cut-text.ts";
+import { Explainer } from "../../fit/explainer.ts";
 import { parametersOf, refuse } from "../../route.ts";
 import { findDeployment, pastDeployments } from "../core/history.ts";
 import { isServing } from "../core/instance-facts.ts";
@@ -19,7 +20,7 @@ import {
 import type { State } from "../core/state.ts";
 import { entryBefore } from "../core/versions.ts";
 import { type Asking, accepted, idOf, type ServicesVisit, serviceNamed } from "./asking.ts";
-import { Explainer, engineWhy } from "./explainer.ts";
+import { engineWhy, explain } from "./explain.ts";
 import { countsOf, timeOf } from "./shapes.ts";
 
 const ENDINGS = {
@@ -74,7 +75,7 @@ export async function oneDeployment(asking: Asking): Promise<Deployment> {
   const deployment = currentDeployment(visit, askedId(asking));
   const slowest = slowestOf(visit.state(), deployment.id);
   if (slowest === undefined) return deployment;
-  const { why } = await new Explainer(visit).explain(slowest);
+  const { why } = await explain(new Explainer(visit), slowest);
   return { ...deployment, why: why && `${slowest}: ${why}` };
 }
 

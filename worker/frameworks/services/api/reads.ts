@@ -21,6 +21,7 @@ import {
 import type { RunSpec } from "../../../protocol/services/run-spec.ts";
 import { cutText } from "../../../std/cut-text.ts";
 import { maySee } from "../../core/rights.ts";
+import { Explainer, type Explanation } from "../../fit/explainer.ts";
 import { parametersOf, refuse } from "../../route.ts";
 import type { Definition, ServiceRow } from "../core/rows.ts";
 import { instancesOfService, listServices, ownedOf } from "../core/selectors.ts";
@@ -30,7 +31,7 @@ import { differences } from "../model/difference.ts";
 import { absoluteId, isBelow } from "../model/ids.ts";
 import { type Asking, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
 import { listedDeployment, recentDeployments } from "./deployments.ts";
-import { Explainer, type Explanation } from "./explainer.ts";
+import { explain } from "./explain.ts";
 import { seenStrays } from "./kill.ts";
 import { listedService, shownFailure, shownInstance, stateOf } from "./shapes.ts";
 
@@ -67,7 +68,7 @@ export async function list(asking: Asking): Promise<ServicePage> {
       const listed = listedService(state, service, visit.nowMs());
       return isSettled(listed.state)
         ? listed
-        : { ...listed, why: (await explainer.explain(service.id)).why };
+        : { ...listed, why: (await explain(explainer, service.id)).why };
     }),
   );
   const next = rest.length > limit ? services.at(-1)?.id : undefined;
@@ -127,7 +128,7 @@ async function explainedInstances(
   const page = rest.slice(0, limit).sort((a, b) => (a.member ?? 0) - (b.member ?? 0));
   const whys = whyInstancesWait(state, page, visit.nowMs());
   const shown = page.map((it, at) => ({ ...shownInstance(state, it), why: whys[at] }));
-  const explanation = await new Explainer(visit).explain(id);
+  const explanation = await explain(new Explainer(visit), id);
   return {
     ...explanation,
     instances: shown.map((it) =>

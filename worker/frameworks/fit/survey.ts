@@ -1,12 +1,13 @@
 /** The agents and quota limits, as the master's public reads show them to the caller. */
 
-import type { ListedAgent } from "../protocol/records/lists.ts";
-import type { Amounts } from "../protocol/records/records.ts";
-import type { RoleDocument, RolesDocument } from "../protocol/records/roles.ts";
-import type * as mesos from "../protocol/v1/mesos.ts";
-import type { Operator } from "../sdk/operator.ts";
-import { scalar } from "../sdk/resources.ts";
-import { formatAmount } from "../std/readable.ts";
+import type { ListedAgent } from "../../protocol/records/lists.ts";
+import type { Amounts } from "../../protocol/records/records.ts";
+import type { RoleDocument, RolesDocument } from "../../protocol/records/roles.ts";
+import type { WhyAnswer } from "../../protocol/rimrock/operator.ts";
+import type * as mesos from "../../protocol/v1/mesos.ts";
+import type { Operator } from "../../sdk/operator.ts";
+import { type Needs, totalScalars } from "../../sdk/placement/needs.ts";
+import { scalar } from "../../sdk/resources.ts";
 
 const FIELDS = [
   "id",
@@ -61,6 +62,12 @@ export async function surveyMachines(
   return { machines, isComplete: agents.length === count, hasDetails, roles };
 }
 
+/** Why the master makes no offer. It names no framework, whose filters would hide all else. */
+export function askWhy(operator: Operator, needs: Needs, named?: number): Promise<WhyAnswer> {
+  const resources = Array.from(totalScalars(needs), (pair) => pair.join(":")).join(";");
+  return operator.records.get<WhyAnswer>("/why", { role: needs.role, resources, named });
+}
+
 /** The machine with nothing running on it. */
 export function emptied(machine: Machine): mesos.AgentInfo {
   const reserved = Object.entries(machine.reserved).flatMap(([role, amounts]) =>
@@ -76,15 +83,11 @@ export function withRoom(machine: Machine, room: Amounts): mesos.AgentInfo {
   return agentInfo(machine, scalars(room));
 }
 
-/** A sentence, if `wanted` alone exceeds a limit of the role. */
-export function quotaProblem(role: string, wanted: Amounts, { roles }: Survey): string | undefined {
-  for (const { name, quota } of roles.filter((each) => `${role}/`.startsWith(`${each.name}/`))) {
-    const [kind, most] =
-      Object.entries(quota.limit).find(([it, limit]) => (wanted[it] ?? 0) > limit) ?? [];
-    if (kind !== undefined)
-      return `It needs ${formatAmount(kind, wanted[kind])} ${kind}, and the quota of the role '${name}' allows ${formatAmount(kind, most)}.`;
-  }
-  return undefined;
+/** Negative counts give negative amounts. */
+export function times(amounts: Amounts, count: number): Amounts {
+  return Object.fromEntries(
+    Object.entries(amounts).map(([name, it]) => [name, Math.round(it * count * 1_000) / 1_000]),
+  );
 }
 
 export function minus(from: Amounts, taken: Amounts): Amounts {

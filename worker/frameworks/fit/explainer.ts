@@ -1,0 +1,123 @@
+/**
+ * Says why work is pending. A framework knows why offers were of no use; only the master knows why
+ * an agent made none.
+ */
+
+import type { WhyAnswer, WhyGroup } from "../../protocol/rimrock/operator.ts";
+import type { Obstacle } from "../../protocol/services/answers.ts";
+import { SchedulerError } from "../../sdk/error.ts";
+import type { Needs } from "../../sdk/placement/needs.ts";
+import type { Verdict } from "../../sdk/placement/reasons.ts";
+import { formatCount } from "../../std/readable.ts";
+import { type FitContext, fitOf, mastersReasons } from "./fit.ts";
+import { askWhy } from "./survey.ts";
+
+/** Each question makes the master look at every agent. */
+const QUESTIONS_MAX = 5;
+const HOSTS_NAMED = 5;
+const OBSTACLES_SAID = 3;
+
+export interface Explanation {
+  readonly why: string | undefined;
+  readonly obstacles: readonly Obstacle[];
+}
+
+/** Lasts for one request, and asks the master once for equal needs. */
+export class Explainer<Context extends FitContext> {
+  readonly context: Context;
+  readonly #messages = new Map<string, Promise<string>>();
+  readonly #responses = new Map<string, Promise<WhyAnswer>>();
+
+  constructor(context: Context) {
+    this.context = context;
+  }
+
+  /** For work in a launch queue, with the reason that the queue has recorded. */
+  queued(needs: Needs, recorded: string | undefined): Promise<string> | undefined {
+    return askOnce(this.#messages, [needs, recorded], () => this.#whyQueued(needs, recorded));
+  }
+
+  /** For work that keeps each agent's latest verdict. `summary` is what those alone say. */
+  async declined(needs: Needs, latest: readonly Verdict[], summary: string): Promise<Explanation> {
+    const named = latest.length > 0 ? 10_000 : undefined;
+    const ask = () => askWhy(this.context.operator, needs, named);
+    try {
+      const response = await askOnce(this.#responses, [needs, named], ask);
+      if (response === undefined) return { why: summary, obstacles: rejected(latest) };
+      if (response.agents === 0) return { why: "The cluster has no agents.", obstacles: [] };
+      const obstacles = obstaclesOf(response, latest);
+      const said = obstacles
+        .slice(0, OBSTACLES_SAID)
+        .map(({ agents, reason }) => `${formatCount(agents, "agent")} ${reason}`);
+      const why = said.length === 0 ? summary : `No agent takes it: ${said.join("; ")}.`;
+      return { why, obstacles };
+    } catch (error) {
+      if (!SchedulerError.is(error)) throw error;
+      const why = `${summary} The master gave no reason: ${error.message}`;
+      return { why, obstacles: rejected(latest) };
+    }
+  }
+
+  async #whyQueued(needs: Needs, recorded: string | undefined): Promise<string> {
+    if (this.context.state().session.frameworkId === undefined)
+      return "The framework is connecting to the master.";
+    try {
+      const { starts, sentence } = await fitOf(this.context, needs, 1);
+      if (starts !== "NOW") return sentence;
+      return (
+        recorded ??
+        (await mastersReasons(this.context, needs))[0]?.text ??
+        "There is room, and it waits for the master's offer."
+      );
+    } catch (error) {
+      if (!SchedulerError.is(error)) throw error;
+      return `It waits for an offer, and the master does not say why: ${error.message}`;
+    }
+  }
+}
+
+/** Undefined for a new question once too many have been asked. */
+function askOnce<T>(asked: Map<string, T>, question: unknown, ask: () => T): T | undefined {
+  const key = JSON.stringify(question);
+  if (!asked.has(key) && asked.size < QUESTIONS_MAX) asked.set(key, ask());
+  return asked.get(key);
+}
+
+/** A constraint rules an agent out for good. Otherwise the master's reason is the deeper one. */
+function obstaclesOf({ groups = [] }: WhyAnswer, latest: readonly Verdict[]): readonly Obstacle[] {
+  const isRuledOut = ({ misfit }: Verdict) => misfit?.reason === "UnfulfilledConstraint";
+  const ruledOut = new Set(latest.filter(isRuledOut).map(({ site }) => site.agentId));
+  const barriers = groups.filter(({ reason }) => reason !== "AVAILABLE" && reason !== "OFFERED");
+  const barred = new Set(barriers.flatMap(({ agents = [] }) => agents.map(({ id }) => id)));
+  return [
+    ...barriers.map((group) => withheld(group, ruledOut)).filter(({ agents }) => agents > 0),
+    ...rejected(latest.filter((it) => isRuledOut(it) || !barred.has(it.site.agentId))),
+  ].sort((a, b) => b.agents - a.agents);
+}
+
+function withheld(group: WhyGroup, ruledOut: ReadonlySet<string>): Obstacle {
+  const { agents = [], agent_count, text = group.reason } = group;
+  const others = agents.filter(({ id }) => !ruledOut.has(id));
+  return {
+    reason: `not available (${clauseOf(text)})`,
+    agents: agent_count - (agents.length - others.length),
+    hostnames: others.slice(0, HOSTS_NAMED).map(({ hostname }) => hostname),
+  };
+}
+
+/** Drops the ids of frameworks, which follow their names. */
+function clauseOf(sentence: string): string {
+  return sentence
+    .replace(/^./, (first) => first.toLowerCase())
+    .replace(/ \([0-9a-f-]{41,}\)|\.$/g, "");
+}
+
+function rejected(verdicts: readonly Verdict[]): readonly Obstacle[] {
+  const phrases = new Set(verdicts.flatMap(({ misfit }) => misfit?.phrase ?? []));
+  return Array.from(phrases, (reason) => {
+    const hosts = verdicts.flatMap(({ misfit, site }) =>
+      misfit?.phrase === reason ? site.hostname : [],
+    );
+    return { reason, agents: hosts.length, hostnames: hosts.slice(0, HOSTS_NAMED) };
+  });
+}

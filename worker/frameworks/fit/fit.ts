@@ -1,0 +1,132 @@
+/**
+ * Places needs on paper, to find what can never run and what would have to wait. It reads the
+ * agents from the master, so it is current after any sleep.
+ */
+
+import type { Amounts } from "../../protocol/records/records.ts";
+import type { WhyGroup } from "../../protocol/rimrock/operator.ts";
+import type { RunFit } from "../../protocol/runs.ts";
+import type * as mesos from "../../protocol/v1/mesos.ts";
+import type { Operator } from "../../sdk/operator.ts";
+import { type Capacity, capacityFor } from "../../sdk/placement/capacity.ts";
+import { type Needs, totalScalars } from "../../sdk/placement/needs.ts";
+import { formatCount } from "../../std/readable.ts";
+import type { Session } from "../core/session.ts";
+import { Quota } from "./quota.ts";
+import {
+  askWhy,
+  emptied,
+  type Machine,
+  minus,
+  type Survey,
+  surveyMachines,
+  times,
+  withRoom,
+} from "./survey.ts";
+
+/** Most work fits on the emptiest few agents, so the others are rarely read. */
+const AGENTS_READ = { first: 100, all: 10_000 };
+const AGENTS_NAMED = 10;
+
+export interface FitContext {
+  readonly operator: Operator;
+  state(): { readonly session: Session };
+}
+
+/** The agents and quotas at one moment. `allocate` lets several definitions compete for them. */
+export class FitCheck {
+  readonly survey: Survey;
+  readonly quota: Quota;
+  /** There are agents that it has not read, and that a check with `agents: "all"` would. */
+  readonly isPartial: boolean;
+  readonly #homeRegion: string | undefined;
+  readonly #empty: readonly mesos.AgentInfo[];
+  /** By the id of each active agent. */
+  readonly #active = new Map<string, { readonly machine: Machine; free: Amounts }>();
+
+  static async read(
+    context: FitContext,
+    agents: keyof typeof AGENTS_READ,
+    { wantsDetails } = { wantsDetails: false },
+  ): Promise<FitCheck> {
+    const limit = AGENTS_READ[agents];
+    const survey = await surveyMachines(context.operator, { limit, wantsDetails });
+    return new FitCheck(survey, context.state().session, limit);
+  }
+
+  private constructor(survey: Survey, { homeRegion }: Session, limit: number) {
+    this.survey = survey;
+    this.quota = new Quota(survey.roles);
+    this.isPartial = !survey.isComplete && limit < AGENTS_READ.all;
+    this.#homeRegion = homeRegion;
+    this.#empty = survey.machines.map(emptied);
+    for (const machine of survey.machines.filter(({ state }) => state === "ACTIVE"))
+      this.#active.set(machine.id, { machine, free: minus(machine.total, machine.allocated) });
+  }
+
+  /** A message, if the instances together exceed a quota limit. */
+  overQuota(needs: Needs, instances: number): string | undefined {
+    return this.quota.excess(needs.role, times(Object.fromEntries(totalScalars(needs)), instances));
+  }
+
+  /** A message, if the instances would not fit even with nothing else running. */
+  overCapacity(needs: Needs, instances: number): string | undefined {
+    return capacityFor(this.#empty, { needs, instances, homeRegion: this.#homeRegion }).sentence;
+  }
+
+  /** Where the instances would start now, apart from the agents in `excluded`. */
+  place(needs: Needs, instances: number, excluded?: ReadonlySet<string | undefined>): Capacity {
+    if (this.#active.size === 0) return { sites: [], sentence: "No agent takes tasks now." };
+    const free = [...this.#active.values()]
+      .filter(({ machine }) => !excluded?.has(machine.id))
+      .map((it) => withRoom(it.machine, it.free));
+    const { sites, sentence } = capacityFor(free, {
+      needs,
+      instances,
+      homeRegion: this.#homeRegion,
+    });
+    return { sites, sentence: sentence && `Too little is free now. ${sentence}` };
+  }
+
+  /** Negative amounts are freed. */
+  allocate(agentId: string, amounts: Amounts): void {
+    const agent = this.#active.get(agentId);
+    if (agent !== undefined) agent.free = minus(agent.free, amounts);
+  }
+}
+
+/** When and where instances would start that may run one after the other. */
+export async function fitOf(context: FitContext, needs: Needs, instances: number): Promise<RunFit> {
+  const check = await FitCheck.read(context, "first");
+  const never = check.overQuota(needs, 1);
+  if (never !== undefined) return { starts: "NEVER", sentence: never, agents: [] };
+  let fit = fitOn(check, needs, instances);
+  if (fit.starts !== "NOW" && check.isPartial)
+    fit = fitOn(await FitCheck.read(context, "all"), needs, instances);
+  if (fit.starts !== "NOW") return fit;
+  // Other frameworks' offers pass in a moment, so only quota counts here.
+  const reasons = await mastersReasons(context, needs);
+  const quota = reasons.find(({ reason }) => reason.startsWith("QUOTA"));
+  const sentence = check.overQuota(needs, instances) ?? quota?.text;
+  return sentence === undefined ? fit : { starts: "LATER", sentence, agents: [] };
+}
+
+/** Why the master would not offer the role these resources now. None if it would. */
+export async function mastersReasons(
+  { operator }: FitContext,
+  needs: Needs,
+): Promise<readonly WhyGroup[]> {
+  const { groups = [] } = await askWhy(operator, needs);
+  return groups.some(({ reason }) => reason === "AVAILABLE") ? [] : groups;
+}
+
+function fitOn(check: FitCheck, needs: Needs, instances: number): RunFit {
+  const never = check.overCapacity(needs, 1);
+  if (never !== undefined) return { starts: "NEVER", sentence: never, agents: [] };
+  const { sites, sentence } = check.place(needs, instances);
+  const used = [...new Set(sites)];
+  const agents = used.slice(0, AGENTS_NAMED).map(({ agentId: id, hostname }) => ({ id, hostname }));
+  if (sentence !== undefined) return { starts: "LATER", sentence, agents };
+  const where = formatCount(used.length, "agent");
+  return { starts: "NOW", sentence: `It can start now, on ${where}.`, agents };
+}

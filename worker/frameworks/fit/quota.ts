@@ -1,0 +1,56 @@
+/** The roles' quota limits, and what is left of them while a fit check allocates on paper. */
+
+import type { Amounts } from "../../protocol/records/records.ts";
+import type { RoleDocument } from "../../protocol/records/roles.ts";
+import { formatAmount } from "../../std/readable.ts";
+import { minus } from "./survey.ts";
+
+/** Half of the smallest amount, so that rounding errors are not a shortage. */
+const TOLERANCE = 0.0005;
+
+export class Quota {
+  /** Only the limited kinds are listed. */
+  readonly #roles: { readonly name: string; readonly limit: Amounts; left: Amounts }[];
+
+  constructor(roles: readonly RoleDocument[]) {
+    this.#roles = roles
+      .filter(({ quota }) => Object.keys(quota.limit).length > 0)
+      .map(({ name, quota }) => ({
+        name,
+        limit: quota.limit,
+        left: minus(quota.limit, quota.consumed),
+      }));
+  }
+
+  /** A message, if `wanted` alone exceeds a limit of the role or of one above it. */
+  excess(role: string, wanted: Amounts): string | undefined {
+    for (const { name, limit } of this.#above(role)) {
+      const [kind, most] = Object.entries(limit).find(([it, max]) => (wanted[it] ?? 0) > max) ?? [];
+      if (kind !== undefined)
+        return `It needs ${formatAmount(kind, wanted[kind])} ${kind}, and the quota of the role '${name}' allows ${formatAmount(kind, most)}.`;
+    }
+    return undefined;
+  }
+
+  /** A message, if `wanted` is more than the role or one above it has left. */
+  shortage(role: string, wanted: Amounts): string | undefined {
+    for (const { name, left } of this.#above(role)) {
+      for (const [kind, amount] of Object.entries(left)) {
+        const has = Math.max(0, amount);
+        if ((wanted[kind] ?? 0) <= has + TOLERANCE) continue;
+        const shown = formatAmount(kind, Math.round(has * 1_000) / 1_000);
+        return `The quota of the role '${name}' has ${shown} ${kind} left for it.`;
+      }
+    }
+    return undefined;
+  }
+
+  /** Negative amounts give back. */
+  take(role: string, amounts: Amounts): void {
+    for (const each of this.#above(role)) each.left = minus(each.left, amounts);
+  }
+
+  #above(role: string) {
+    return this.#roles.filter(({ name }) => `${role}/`.startsWith(`${name}/`));
+  }
+}

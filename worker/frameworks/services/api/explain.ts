@@ -1,0 +1,37 @@
+/** Says why a service waits: for a delay of its own, or for an offer. */
+
+import { sizesOf } from "../../../protocol/services/run-spec.ts";
+import type { Explainer, Explanation } from "../../fit/explainer.ts";
+import { offerStatisticsOf } from "../core/queue.ts";
+import { whyWaiting } from "../core/why.ts";
+import type { ServicesVisit } from "./asking.ts";
+
+const NO_OFFER = "It waits for an offer.";
+
+/** Without asking the master. */
+export function engineWhy(visit: ServicesVisit, id: string): string | undefined {
+  const state = visit.state();
+  const own = whyWaiting(state, id, visit.nowMs());
+  if (own !== undefined || !waitsForOffers(visit, id)) return own;
+  return offerStatisticsOf(state, id).sentence ?? NO_OFFER;
+}
+
+/** Reads the state before it first awaits. */
+export async function explain(
+  explainer: Explainer<ServicesVisit>,
+  id: string,
+): Promise<Explanation> {
+  const visit = explainer.context;
+  const state = visit.state();
+  const spec = state.services.get(id)?.spec;
+  const own = whyWaiting(state, id, visit.nowMs());
+  if (own !== undefined || !spec || !waitsForOffers(visit, id)) return { why: own, obstacles: [] };
+  const { latest, sentence = NO_OFFER } = offerStatisticsOf(state, id);
+  // Services of one role and size share a question.
+  const needs = { role: spec.role, parts: [{ scalars: { ...sizesOf(spec) } }] };
+  return explainer.declined(needs, latest, sentence);
+}
+
+function waitsForOffers(visit: ServicesVisit, id: string): boolean {
+  return visit.state().targets.get(id)?.queuedMs !== undefined;
+}
