@@ -278,7 +278,7 @@ export const pureRooms: readonly Room[] = [
   "agent/core",
 ];
 
-/** Pure beyond their room: the relay's decisions, which the simulator drives too. */
+/** Pure beyond their room, such as the relay's decisions, which the simulator drives too. */
 export const pureFiles = [
   "relay-core",
   "state",
@@ -289,7 +289,9 @@ export const pureFiles = [
   "master-queue",
   "revocation",
   "rest",
-].map((name) => `worker/relay/${name}.ts`);
+]
+  .map((name) => `worker/relay/${name}.ts`)
+  .concat("worker/sdk/never-ran.ts", "worker/frameworks/fit/quota.ts");
 
 export const pureFolders =
   /^worker\/(?:frameworks\/(?:\w+\/)?(?:core|model|task)|sdk\/placement)\//;

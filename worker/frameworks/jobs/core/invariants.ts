@@ -1,6 +1,6 @@
 /** What holds between any two steps. Tests and the simulator check it; it reads every job. */
 
-import { isTerminal } from "../../../protocol/task-state.ts";
+import { isFinal } from "../../../protocol/task-state.ts";
 import { assert } from "../../../std/assert.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
 import { cycleAbove, isExpected, parentOf } from "./graph.ts";
@@ -69,9 +69,7 @@ function checkRun(state: State, run: LiveRun): void {
   const [key, job, task] = [runKey(run), state.job(run.name), liveTaskOf(run)];
   assert(state.history.get(key) === undefined, `${key} has one line`);
   assert(
-    run.attempts.every(
-      (each) => each === task || isTerminal(each.state) || each.state === "TASK_UNKNOWN",
-    ),
+    run.attempts.every((each) => each === task || isFinal(each.state)),
     `${key} has one task at a time`,
   );
   if (task) assert(state.session.ledger.has(task.taskId), `the ledger has the task of ${key}`);

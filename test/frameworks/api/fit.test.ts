@@ -1,0 +1,36 @@
+import { expect, test } from "vitest";
+import { app, openShell } from "./shell.ts";
+
+test("every framework looks beyond the hundred emptiest agents before it says that nothing fits", async () => {
+  const small = { resources: "cpus:1;mem:4096", attributes: "rack:far" };
+  const { cluster, operator } = await openShell({ agents: [...Array(100).fill({}), small] });
+  const fitsIn = async (rack: string) => {
+    const service = app("web", { constraints: [["rack", "IS", rack]] });
+    const job = { name: rack, cmd: "true", constraints: [["rack", "LIKE", rack]] };
+    return [
+      (await operator.runs.plan({ command: "true", attributes: { rack } })).sentence,
+      await cluster.request("POST", "/jobs?plan=true", job).then(({ text }) => text),
+      await cluster.request("POST", "/services?plan=true", service).then(({ text }) => text),
+    ].map((text) => /No agent fits: \d+ agents/.exec(text)?.[0] ?? "fits");
+  };
+  expect(await fitsIn("far")).toEqual(Array(3).fill("fits"));
+  expect(await fitsIn("none")).toEqual(Array(3).fill("No agent fits: 101 agents"));
+});
+
+test("a list asks the master about five sizes, and equal sizes share a question", async () => {
+  const { cluster, operator, deploy } = await openShell();
+  const sizes = [11, 12, 13, 14, 15, 16, 11];
+  await deploy(
+    sizes.map((cpus, at) => app(`s${at}`, { cpus })),
+    "--anyway",
+  );
+  for (const [at, cpus] of sizes.entries()) {
+    await operator.jobs.save({ name: `j${at}`, cmd: "true", cpus }, { anyway: true });
+    await operator.jobs.run(`j${at}`);
+  }
+  await cluster.advance(10_000);
+  const [{ services }, { jobs }] = [await operator.services.list(), await operator.jobs.list()];
+  const explained = [true, true, true, true, true, false, true];
+  expect(services.map(({ why }) => why?.startsWith("No agent takes it"))).toEqual(explained);
+  expect(jobs.map(({ why }) => why?.startsWith("No agent fits"))).toEqual(explained);
+});
