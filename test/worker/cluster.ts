@@ -5,16 +5,22 @@
 import { env, exports } from "cloudflare:workers";
 import type { MasterObject } from "../../worker/objects/master-object.ts";
 import type { RelayObject } from "../../worker/objects/relay-object.ts";
+import type { KeeperPort } from "../../worker/ports/backup.ts";
+import type { MasterRpc, RelayRpc } from "../../worker/ports/rpc.ts";
 import { RecordDecoder } from "../../worker/protocol/wire/record-io.ts";
 
-export function masterStub(): DurableObjectStub<MasterObject> {
+/** The classes get their RPC methods at run time. */
+type Master = MasterObject & Pick<MasterRpc, "hungUp"> & KeeperPort;
+export type Relay = RelayObject & Pick<RelayRpc, "report">;
+
+export function masterStub(): DurableObjectStub<Master> {
   const stub = env.MASTER.get(env.MASTER.idFromName("default"));
-  return stub as unknown as DurableObjectStub<MasterObject>;
+  return stub as unknown as DurableObjectStub<Master>;
 }
 
-export function relayStub(relayId = "relay-1"): DurableObjectStub<RelayObject> {
+export function relayStub(relayId = "relay-1"): DurableObjectStub<Relay> {
   const stub = env.RELAY.get(env.RELAY.idFromName(`default/${relayId}`));
-  return stub as unknown as DurableObjectStub<RelayObject>;
+  return stub as unknown as DurableObjectStub<Relay>;
 }
 
 export function request(path: string, init?: RequestInit): Promise<Response> {

@@ -312,6 +312,19 @@ export class MasterHost implements Served<MasterRpc> {
     return secretsForAgent(this.#current().state, caller.value, request);
   }
 
+  applyIfServed(
+    principal: Principal,
+    input: EdgeInput,
+    { everywhere }: { readonly everywhere: boolean },
+  ): Promise<Applied> | undefined {
+    if (input.type === "OWN_CALL" && !this.serves(input.call.type)) return undefined;
+    return everywhere ? this.applyEverywhere(principal, input) : this.apply(principal, input);
+  }
+
+  askIfServed(principal: Principal, call: rimrock.Call): Promise<RimrockAnswer> | undefined {
+    return this.serves(call.type) ? this.ask(principal, call) : undefined;
+  }
+
   serves(type: rimrock.CallType): boolean {
     // A newer edge may ask about a type that this release does not know.
     return Object.hasOwn(rimrockCalls, type) && rimrockCalls[type].kind !== "NOT_SERVED";

@@ -1,4 +1,4 @@
-/** Runs a framework's host in a Durable Object. Every method with a string name is open to RPC. */
+/** Runs a framework's host in a Durable Object. Its whole prototype is open to RPC. */
 
 import { DurableObject } from "cloudflare:workers";
 import { builtInNames } from "../api/built-ins.ts";
@@ -8,15 +8,19 @@ import { SqlTexts } from "../frameworks/host/sql-texts.ts";
 import { builtIns } from "../frameworks/index.ts";
 import { CLUSTER_DELETED } from "../ports/backup.ts";
 import type { FrameworkRpc } from "../ports/built-in.ts";
-import type { Served } from "../runtime/runtime.ts";
 import { objectRuntime } from "../runtime/runtime.ts";
 import { defined } from "../std/assert.ts";
 import { type Env, stubsOf, wipeObject } from "./env.ts";
 import { masterAccessOf } from "./master-access.ts";
+import { expose, FRAMEWORK_METHODS } from "./methods.ts";
 import { clusterOf } from "./stubs.ts";
 
-export class FrameworkObject extends DurableObject<Env> implements Served<FrameworkRpc> {
+export class FrameworkObject extends DurableObject<Env> implements Pick<FrameworkRpc, "wipe"> {
   readonly #host: FrameworkHost;
+
+  static {
+    expose(FrameworkObject.prototype, FRAMEWORK_METHODS, (self, call) => call(self.#host));
+  }
 
   constructor(ctx: DurableObjectState, env: Env) {
     super(ctx, env);
@@ -45,22 +49,6 @@ export class FrameworkObject extends DurableObject<Env> implements Served<Framew
           ),
     });
     ctx.blockConcurrencyWhile(() => this.#host.start());
-  }
-
-  exchange(...args: Parameters<FrameworkHost["exchange"]>) {
-    return this.#host.exchange(...args);
-  }
-
-  stage(...args: Parameters<FrameworkHost["stage"]>) {
-    return this.#host.stage(...args);
-  }
-
-  checkStaged() {
-    return this.#host.checkStaged();
-  }
-
-  renewed(...args: Parameters<FrameworkHost["renewed"]>) {
-    return this.#host.renewed(...args);
   }
 
   wipe(): Promise<void> {

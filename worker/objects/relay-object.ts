@@ -1,18 +1,22 @@
-/** Runs a relay's host in a Durable Object. Every method with a string name is open to RPC. */
+/** Runs a relay's host in a Durable Object. Its whole prototype is open to RPC. */
 
 import { DurableObject } from "cloudflare:workers";
 import { settingsOf } from "../config/config.ts";
 import { CLUSTER_DELETED } from "../ports/backup.ts";
-import type { RelayRpc } from "../ports/rpc.ts";
+import type { RelayPort } from "../ports/ports.ts";
 import { PING, PONG } from "../protocol/link/frames.ts";
 import { RelayHost, type RelayPorts } from "../relay/relay-host.ts";
 import type { SocketPorts } from "../relay/sockets.ts";
-import type { Served } from "../runtime/runtime.ts";
 import { objectRuntime } from "../runtime/runtime.ts";
 import { clusterOfObject, type Env, enlistRelay, stubsOf, wipeObject } from "./env.ts";
+import { expose, RELAY_METHODS } from "./methods.ts";
 
-export class RelayObject extends DurableObject<Env> implements Served<RelayRpc> {
+export class RelayObject extends DurableObject<Env> implements Pick<RelayPort, "wipe"> {
   readonly #host: RelayHost;
+
+  static {
+    expose(RelayObject.prototype, RELAY_METHODS, (self, call) => call(self.#host));
+  }
 
   constructor(ctx: DurableObjectState, env: Env) {
     super(ctx, env);
@@ -35,34 +39,6 @@ export class RelayObject extends DurableObject<Env> implements Served<RelayRpc> 
 
   wipe(): Promise<void> {
     return wipeObject(this.ctx);
-  }
-
-  poll(...args: Parameters<RelayHost["poll"]>) {
-    return this.#host.poll(...args);
-  }
-
-  report(...args: Parameters<RelayHost["report"]>) {
-    return this.#host.report(...args);
-  }
-
-  callReply(...args: Parameters<RelayHost["callReply"]>) {
-    return this.#host.callReply(...args);
-  }
-
-  callInput(...args: Parameters<RelayHost["callInput"]>) {
-    return this.#host.callInput(...args);
-  }
-
-  agentMetrics(...args: Parameters<RelayHost["agentMetrics"]>) {
-    return this.#host.agentMetrics(...args);
-  }
-
-  fromMaster(...args: Parameters<RelayHost["fromMaster"]>) {
-    return this.#host.fromMaster(...args);
-  }
-
-  callerHungUp(...args: Parameters<RelayHost["callerHungUp"]>) {
-    return this.#host.callerHungUp(...args);
   }
 
   /** RPC could return a stream too, but would not cancel it when the client has gone. */

@@ -36,6 +36,13 @@ import type { RelayId } from "../protocol/ids.ts";
 import { cursorIn } from "../protocol/records/events.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import { encodeJson } from "../protocol/wire/json.ts";
+import {
+  DIRECTORY_METHODS,
+  FRAMEWORK_METHODS,
+  KEEPER_METHODS,
+  MASTER_METHODS,
+  RELAY_METHODS,
+} from "./methods.ts";
 
 /**
  * Serves streamed responses. RPC could return a stream too, but only with `fetch` does the object
@@ -57,80 +64,114 @@ export interface Stubs {
 
 /** `hasAddress`: the deployment configures the address at which clients reach it. */
 export function clusterOf(stubs: Stubs, { hasAddress }: { readonly hasAddress: boolean }): Cluster {
+  const master = masterPort(stubs);
   const cluster = {
-    master: masterPort(stubs),
+    master,
     relay: (id: RelayId) => relayPort(stubs, id),
     framework: (name: BuiltInName) => frameworkPort(stubs, name),
   };
   if (hasAddress) return cluster;
-  return { ...cluster, reachedAt: (url) => ({ ...cluster, master: masterPort(stubs, url) }) };
+  return { ...cluster, reachedAt: (url) => ({ ...cluster, master: addressed(master, url) }) };
 }
 
-/** If `url` is given, answers name it as the master's address. */
-function masterPort(stubs: Stubs, url?: string): MasterPort {
-  const reader = (principal: Principal): Principal => {
-    const address = url === undefined ? undefined : addressIn(url);
-    return address === undefined ? principal : { ...principal, address };
-  };
-  const reached = <T>(use: (master: MasterStub) => Promise<T>): Promise<T> =>
-    reach("master", () => use(stubs.master()));
+function masterPort(stubs: Stubs): MasterPort {
+  const rpc = forwarders("master", () => stubs.master(), [...MASTER_METHODS, ...KEEPER_METHODS]);
   const post = <T>(request: ObjectRequest, read: (response: Response) => Promise<T>): Promise<T> =>
-    reached((master) =>
-      master.fetch(OBJECT_URL, { method: "POST", body: JSON.stringify(request) }).then(read),
+    reach("master", () =>
+      stubs
+        .master()
+        .fetch(OBJECT_URL, { method: "POST", body: JSON.stringify(request) })
+        .then(read),
     );
   return {
-    apply: (principal, input) =>
-      reached(async (master) => {
-        if (input.type === "OWN_CALL") await assertServed(master, input.call);
-        // Both came with the same release.
-        if (input.type === "DIRECTORY_CHANGED") await assertServed(master, { type: "WHOAMI" });
-        return await master[revokes(input) ? "applyEverywhere" : "apply"](principal, input);
-      }),
-    applyCalls: (...asked) => reached((master) => master.applyCalls(...asked)),
-    admitMachine: (...asked) => reached((master) => master.admitMachine(...asked)),
-    hasRelay: (relayId) => reached((master) => master.hasRelay(relayId)).catch(trueIfOlder),
-    read: (principal, call) => reached((master) => master.read(reader(principal), call)),
+    ...rpc,
+    apply: (principal, input) => {
+      const type = callTypeOf(input);
+      if (type === undefined || ALWAYS_SERVED.has(type)) return rpc.apply(principal, input);
+      const everywhere = revokes(input);
+      return ifServed(stubs, type, {
+        checked: () => rpc.applyIfServed(principal, input, { everywhere }),
+        unchecked: (master) => master[everywhere ? "applyEverywhere" : "apply"](principal, input),
+      });
+    },
     ask: (principal, call) =>
-      reached(async (master) => {
-        await assertServed(master, call);
-        return await master.ask(principal, call);
-      }),
+      ALWAYS_SERVED.has(call.type)
+        ? rpc.ask(principal, call)
+        : ifServed(stubs, call.type, {
+            checked: () => rpc.askIfServed(principal, call),
+            unchecked: (master) => master.ask(principal, call),
+          }),
+    hasRelay: (relayId) => rpc.hasRelay(relayId).catch(trueIfOlder),
     readLong: (principal, sent, encoding) => {
       const call = encodeJson("mesos.v1.master.Call", sent);
-      return post({ type: "READ", principal: reader(principal), call, encoding }, readOf);
+      return post({ type: "READ", principal, call, encoding }, readOf);
     },
     document: (principal, path, query) =>
-      post({ type: "DOCUMENT", principal: reader(principal), path, query }, documentOf),
-    setLoggingLevel: (...asked) => reached((master) => master.setLoggingLevel(...asked)),
-    authorize: (...asked) => reached((master) => master.authorize(...asked)),
-    admit: (...asked) => reached((master) => master.admit(...asked)),
-    passwordOf: (...asked) => reached((master) => master.passwordOf(...asked)),
-    passwords: (...asked) => reached((master) => master.passwords(...asked)),
-    loginFailed: (...asked) => reached((master) => master.loginFailed(...asked)),
+      post({ type: "DOCUMENT", principal, path, query }, documentOf),
     readExport: (principal, call) => post({ type: "EXPORT", principal, call }, readOf),
     events: (principal, request) => post({ type: "EVENTS", principal, request }, readOf),
-    query: (...asked) => reached((master) => master.query(...asked)),
-    stage: (...asked) => reached((master) => master.stage(...asked)),
-    renew: (...asked) => reached((master) => master.renew(...asked)),
-    census: (...asked) => reached((master) => master.census(...asked)),
-    wipe: () => reached((master) => master.wipe()),
-    hungUp: (streamId) => reached((master) => master.hungUp(streamId)),
-    agentRefused: (...asked) => reached((master) => master.agentRefused(...asked)),
-    mayUpload: (...asked) => reached((master) => master.mayUpload(...asked)),
-    sealedSecrets: (...asked) => reached((master) => master.sealedSecrets(...asked)),
-    relayOf: (...asked) => reached((master) => master.relayOf(...asked)),
     subscribe: (principal, sent, encoding) => {
       const call = encodeJson("mesos.v1.scheduler.Call", sent);
-      return post({ type: "SUBSCRIBE", principal: reader(principal), call, encoding }, streamOf);
+      return post({ type: "SUBSCRIBE", principal, call, encoding }, streamOf);
     },
     subscribeOperator: (principal, encoding) =>
       post({ type: "OPERATOR_SUBSCRIBE", principal, encoding }, streamOf),
   };
 }
 
+/** The same master, with responses that name `url` as its address. */
+function addressed(master: MasterPort, url: string): MasterPort {
+  const reader = (principal: Principal): Principal => {
+    const address = addressIn(url);
+    return address === undefined ? principal : { ...principal, address };
+  };
+  return {
+    ...master,
+    read: (principal, call) => master.read(reader(principal), call),
+    readLong: (principal, ...rest) => master.readLong(reader(principal), ...rest),
+    document: (principal, ...rest) => master.document(reader(principal), ...rest),
+    subscribe: (principal, ...rest) => master.subscribe(reader(principal), ...rest),
+  };
+}
+
+/** The Rimrock call that a master must serve in order to know the input, if any. */
+function callTypeOf(input: EdgeInput): rimrock.CallType | undefined {
+  if (input.type === "OWN_CALL") return input.call.type;
+  // Both came with the same release.
+  return input.type === "DIRECTORY_CHANGED" ? "WHOAMI" : undefined;
+}
+
 function revokes(input: EdgeInput): boolean {
   if (input.type === "DIRECTORY_CHANGED") return input.issuer !== undefined;
   return input.type === "OWN_CALL" && ["REVOKE_TOKEN", "SET_PASSWORDS"].includes(input.call.type);
+}
+
+/** Calls of Rimrock's own that every released object knows. */
+const ALWAYS_SERVED: ReadonlySet<rimrock.CallType> = new Set<rimrock.CallType>([
+  ...(["WHY", "WHAT_IF", "GET_POLICY", "SET_POLICY"] as const),
+  ...(["GET_PRIORITIES", "SET_PRIORITIES", "GET_AUDIT"] as const),
+]);
+
+/**
+ * Makes a call that the master may not know: that would fail its turn and drop every stream. A
+ * master checks this itself, in the same round trip. One that lacks the `checked` method has not
+ * seen the call, and is asked first. The first release lacks `serves` too, and so gets no call.
+ */
+async function ifServed<T>(
+  stubs: Stubs,
+  type: rimrock.CallType,
+  call: { checked(): Promise<T | undefined>; unchecked(master: MasterStub): Promise<T> },
+): Promise<T> {
+  const response = await call.checked().catch((error: unknown) => {
+    if (!(error instanceof ObjectOlder)) throw error;
+    return reach("master", async () => {
+      // With one stub for both steps, the instance that is asked also gets the call.
+      const master = stubs.master();
+      return (await master.serves(type)) ? await call.unchecked(master) : undefined;
+    });
+  });
+  if (response === undefined) throw new ObjectOlder(`master: the object does not serve ${type}`);
+  return response;
 }
 
 /** An older master cannot confirm its relays, and its agents must not be cut off. */
@@ -142,7 +183,9 @@ function trueIfOlder(error: unknown): true {
 function relayPort(stubs: Stubs, relayId: RelayId): RelayPort {
   const reached = <T>(use: (relay: RelayStub) => Promise<T>): Promise<T> =>
     reach(relayId, () => use(stubs.relay(relayId)));
+  const rpc = forwarders(relayId, () => stubs.relay(relayId), RELAY_METHODS);
   return {
+    ...rpc,
     openSocket: (id, grant) => {
       const asked: SocketRequest = { relayId: id, grant };
       const headers = {
@@ -151,12 +194,6 @@ function relayPort(stubs: Stubs, relayId: RelayId): RelayPort {
       };
       return reached((relay) => relay.fetch(OBJECT_URL, { headers }));
     },
-    poll: (...asked) => reached((relay) => relay.poll(...asked)),
-    report: (...asked) => reached((relay) => relay.report(...asked)),
-    callReply: (...asked) => reached((relay) => relay.callReply(...asked)),
-    callInput: (...asked) => reached((relay) => relay.callInput(...asked)),
-    agentMetrics: (...asked) => reached((relay) => relay.agentMetrics(...asked)),
-    callerHungUp: (...asked) => reached((relay) => relay.callerHungUp(...asked)),
     wipe: () => reached((relay) => relay.wipe()),
     call: (id, agentId, { proof, ...call }, body) =>
       reached(async (relay) => {
@@ -173,6 +210,7 @@ function relayPort(stubs: Stubs, relayId: RelayId): RelayPort {
 function frameworkPort(stubs: Stubs, name: BuiltInName): FrameworkPort {
   const stub = () => stubs.framework(name);
   return {
+    ...forwarders(name, stub, FRAMEWORK_METHODS),
     request: (request, rest = new Uint8Array()) => {
       const head = new TextEncoder().encode(`${JSON.stringify(request)}\n`);
       const body = new Uint8Array(head.length + rest.length);
@@ -183,25 +221,24 @@ function frameworkPort(stubs: Stubs, name: BuiltInName): FrameworkPort {
         stub().fetch(OBJECT_URL, { method: "POST", body, redirect: "manual" }),
       );
     },
-    stage: (line) => reach(name, () => stub().stage(line)),
-    checkStaged: () => reach(name, () => stub().checkStaged()),
-    renewed: (cause) => reach(name, () => stub().renewed(cause)),
     wipe: () => reach(name, () => stub().wipe()),
   };
 }
 
 export function directoryPort(stub: () => DirectoryPort): DirectoryPort {
-  return {
-    listing: () => reach("directory", () => stub().listing()),
-    change: (change) => reach("directory", () => stub().change(change)),
-    lifeOf: (...asked) => reach("directory", () => stub().lifeOf(...asked)),
-    setLife: (...asked) => reach("directory", () => stub().setLife(...asked)),
-    carry: (...asked) => reach("directory", () => stub().carry(...asked)),
-    carried: (...asked) => reach("directory", () => stub().carried(...asked)),
-    addRelay: (...asked) => reach("directory", () => stub().addRelay(...asked)),
-    relaysOf: (...asked) => reach("directory", () => stub().relaysOf(...asked)),
-    removeRelay: (...asked) => reach("directory", () => stub().removeRelay(...asked)),
-  };
+  return forwarders("directory", stub, DIRECTORY_METHODS);
+}
+
+/** One function for each method, which calls it on a new stub. */
+function forwarders<
+  Stub extends Record<Name, (...args: never) => Promise<unknown>>,
+  Name extends string,
+>(objectName: string, stub: () => Stub, methods: readonly Name[]): Pick<Stub, Name> {
+  const port: Record<string, unknown> = {};
+  for (const method of methods)
+    port[method] = (...args: never) => reach(objectName, () => stub()[method](...args));
+  // The compiler cannot see that the loop has set every name.
+  return port as Pick<Stub, Name>;
 }
 
 /** Objects return errors as values, so an exception means that the call or its answer was lost. */
@@ -220,18 +257,6 @@ function failureClass(message: string): typeof ObjectUnreached {
   if (message.includes("SQLITE_FULL")) return DiskFull;
   if (message.includes(CLUSTER_DELETED)) return ClusterDeleted;
   return message.includes("does not implement the method") ? ObjectOlder : ObjectUnreached;
-}
-
-/** Calls of Rimrock's own that every released object knows. */
-const ALWAYS_SERVED: ReadonlySet<rimrock.CallType> = new Set<rimrock.CallType>([
-  ...(["WHY", "WHAT_IF", "GET_POLICY", "SET_POLICY"] as const),
-  ...(["GET_PRIORITIES", "SET_PRIORITIES", "GET_AUDIT"] as const),
-]);
-
-/** Objects of the first release fail on calls that they do not know, and drop every stream. */
-async function assertServed(master: MasterStub, { type }: rimrock.Call): Promise<void> {
-  if (ALWAYS_SERVED.has(type) || (await master.serves(type))) return;
-  throw new Error(`the object does not implement the method of ${type}`);
 }
 
 /** The host name is only a label: a stub sends every request to its object. */

@@ -8,7 +8,16 @@ import type { AgentId, RelayId } from "../protocol/ids.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import type { MessageEncoding } from "../protocol/wire/encoding.ts";
 import type { ExportCall, KeeperPort } from "./backup.ts";
-import type { DocumentPath, MasterPort, RelayPort, SocketGrant, StreamRequest } from "./ports.ts";
+import type {
+  Applied,
+  DocumentPath,
+  EdgeInput,
+  MasterPort,
+  RelayPort,
+  RimrockAnswer,
+  SocketGrant,
+  StreamRequest,
+} from "./ports.ts";
 
 /** The RPC methods of the master's host. It serves the other methods of its port by `fetch`. */
 export interface MasterRpc
@@ -22,10 +31,18 @@ export interface MasterRpc
     | "events"
     | keyof KeeperPort
   > {
-  /** The edge asks this before it makes a call that objects of the first release do not know. */
-  serves(type: rimrock.CallType): Promise<boolean>;
   /** Like `apply`, but answers only when the relays have received the turn's messages. */
   applyEverywhere: MasterPort["apply"];
+  /** `apply` or `applyEverywhere`. Undefined: this release does not serve the Rimrock call. */
+  applyIfServed(
+    principal: Principal,
+    input: EdgeInput,
+    options: { readonly everywhere: boolean },
+  ): Promise<Applied | undefined>;
+  /** Likewise for `ask`. */
+  askIfServed(principal: Principal, call: rimrock.Call): Promise<RimrockAnswer | undefined>;
+  /** Asked before a Rimrock call if the edge or the master is older than the two methods above. */
+  serves(type: rimrock.CallType): Promise<boolean>;
   /** A built-in framework asks for an exchange. */
   collect(name: BuiltInName): Promise<void>;
   /** Undefined: the turn failed, and no part of the batch was applied. */

@@ -8,7 +8,15 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import type { Env } from "../../../worker/objects/env.ts";
 import { RelayObject } from "../../../worker/objects/relay-object.ts";
 import type { RelayId } from "../../../worker/protocol/ids.ts";
-import { masterStub, relayStub, request, sleep, TestAgent, TestFramework } from "../cluster.ts";
+import {
+  masterStub,
+  type Relay,
+  relayStub,
+  request,
+  sleep,
+  TestAgent,
+  TestFramework,
+} from "../cluster.ts";
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ["Date"] });
@@ -27,7 +35,7 @@ test("a replaced relay does not declare the agents of its successor unreachable"
   const agent = await TestAgent.register();
   await agent.holdPoll();
   await runInDurableObject(relayStub(), async (_old, state) => {
-    const next = new RelayObject(state, env as unknown as Env);
+    const next = new RelayObject(state, env as unknown as Env) as Relay;
     await sleep(50);
     const report = {
       agent_id: { value: agent.id },
