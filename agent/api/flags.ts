@@ -3,7 +3,7 @@
  * real value; the others have Mesos' notation for off, none, no wait or forever.
  */
 import { encodeJson } from "../../worker/protocol/wire/json.ts";
-import { formatBytes } from "../../worker/std/bytes.ts";
+import { formatExactBytes } from "../../worker/std/bytes.ts";
 import { formatDuration } from "../../worker/std/duration.ts";
 import { DOCKER_SANDBOX } from "../containerizer/docker/spec.ts";
 import { DEFAULT_REGISTRY, type ImageSource } from "../containerizer/images/options.ts";
@@ -103,7 +103,7 @@ const flags: Readonly<Record<string, string | ((view: AgentView) => string | und
   executor_shutdown_grace_period: ({ config }) =>
     formatDuration(config.executors.times.shutdownGraceMs),
   fetcher_cache_dir: ({ config }) => `${config.workDirectory}/fetch`,
-  fetcher_cache_size: ({ config }) => formatBytes(config.fetchCacheBytes),
+  fetcher_cache_size: ({ config }) => formatExactBytes(config.fetchCacheBytes),
   fetcher_stall_timeout: formatDuration(FETCH_LIMITS.stallMs),
   frameworks_home: ({ config }) => config.tasks.frameworksHome ?? "",
   gc_delay: ({ config }) => formatDuration(config.collection.delayMs),

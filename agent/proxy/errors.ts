@@ -1,4 +1,4 @@
-/** The front door's own error responses, with all their status codes and messages. */
+/** The local proxy's own error responses, with all their status codes and messages. */
 
 import { randomUUID } from "node:crypto";
 import { type ServerResponse, STATUS_CODES } from "node:http";

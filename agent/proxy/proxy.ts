@@ -1,5 +1,6 @@
 /**
- * The front door: a reverse proxy between Mesos clients and workerd on the same machine.
+ * The local proxy, a reverse proxy between Mesos clients and workerd on the same machine. Its
+ * process, log and routes are named "front-door".
  *
  * workerd closes a connection that was idle for 5 s, cuts event streams at buffer edges, and is not
  * there for a moment while it restarts; clients written for Mesos survive none of that. What a

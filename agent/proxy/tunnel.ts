@@ -1,5 +1,5 @@
 /**
- * Passes the agents' WebSockets through the front door. After a restart of workerd all agents come
+ * Passes the agents' WebSockets through the local proxy. After a restart of workerd all agents come
  * at once. They wait here in line, so that they neither retry nor hold up other requests.
  */
 import { once } from "node:events";

@@ -75,7 +75,7 @@ export function createUpstream(port?: number): Upstream {
   });
   let current = port;
   let currentKey: string | undefined;
-  // The Worker may remember the tickets of an earlier front door.
+  // The Worker may remember the tickets of an earlier local proxy.
   const life = randomBytes(9).toString("base64url");
   let lastSent = 0;
   let lastAnswered = 0;
@@ -120,7 +120,7 @@ export function createUpstream(port?: number): Upstream {
       currentKey = key;
     },
     close: () => {
-      // Streams that end with the front door must not be reported as hang-ups.
+      // Streams that end with the local proxy must not be reported as hang-ups.
       currentKey = undefined;
       agent.destroy();
     },

@@ -12,7 +12,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { CALL_REPLY_BYTES } from "../../worker/protocol/limits.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
-import { backoffMs, REQUEST_TIMEOUT_MS, type Session } from "./link/session.ts";
+import { linkRetryMs, REQUEST_TIMEOUT_MS, type Session } from "./link/session.ts";
 import type { LinkAnswer, LinkError, LinkRequest, Verb } from "./ports.ts";
 
 /** A complete answer. */
@@ -225,7 +225,7 @@ class LinkedCall {
   async #wait(failure: Failure, failures: number): Promise<boolean> {
     if (failure.type === "GONE" || performance.now() - this.#lastAnswerMs > LOST_MS) this.close();
     const { signal } = this;
-    const delayMs = (failure.waitMs ?? 0) + backoffMs(failures, BACKOFF_CAP_MS, Math.random());
+    const delayMs = (failure.waitMs ?? 0) + linkRetryMs(failures, BACKOFF_CAP_MS, Math.random());
     return await sleep(delayMs, true, { signal }).catch(() => false);
   }
 }

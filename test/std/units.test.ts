@@ -1,6 +1,6 @@
 /** Durations and sizes as people type them, and as Mesos writes them. */
 import { expect, test } from "vitest";
-import { formatBytes, parseBytes } from "../../worker/std/bytes.ts";
+import { formatExactBytes, parseBytes } from "../../worker/std/bytes.ts";
 import { formatDuration, parseDurationMs } from "../../worker/std/duration.ts";
 
 test.each([
@@ -64,6 +64,6 @@ test("what is printed is read as it was", () => {
     expect(parseDurationMs(formatDuration(ms))).toEqual({ ok: true, value: ms });
   }
   for (const bytes of [0, 1, 1024, 1536 * 1024]) {
-    expect(parseBytes(formatBytes(bytes))).toEqual({ ok: true, value: bytes });
+    expect(parseBytes(formatExactBytes(bytes))).toEqual({ ok: true, value: bytes });
   }
 });

@@ -1,5 +1,5 @@
 /** The bucket that keeps the last output of tasks. No message quotes the URL or the key. */
-import { formatBytes, parseBytes } from "../std/bytes.ts";
+import { formatExactBytes, parseBytes } from "../std/bytes.ts";
 import { Secret } from "../std/secret.ts";
 
 export interface OutputVariables {
@@ -65,7 +65,7 @@ function readTailBytes(text: string, complain: Complain): number {
   if (text === "") return usual;
   const bytes = parseBytes(text);
   if (bytes.ok && bytes.value >= least && bytes.value <= most) return bytes.value;
-  const range = `${formatBytes(least)} to ${formatBytes(most)}`;
+  const range = `${formatExactBytes(least)} to ${formatExactBytes(most)}`;
   complain("RIMROCK_OUTPUT_TAIL", `is '${text}'; set a size from ${range}, or leave it out.`);
   return usual;
 }

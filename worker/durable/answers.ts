@@ -1,4 +1,4 @@
-/** The forms in which the master's host answers the edge. `objects.ts` reads them. */
+/** The forms in which the master's host answers the edge. `objects/stubs.ts` reads them. */
 
 import type { CallError } from "../api/master-errors.ts";
 import type { Applied, RefusedRead } from "../ports/ports.ts";

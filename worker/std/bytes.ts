@@ -27,8 +27,8 @@ export function parseBytes(
   return ok(Math.floor(Number(match[1]) * UNIT_BYTES[unit]));
 }
 
-/** "64MB": in the largest unit that keeps a whole number. */
-export function formatBytes(bytes: number): string {
+/** "64MB": in the largest unit that keeps a whole number, so `parseBytes` reads it back. */
+export function formatExactBytes(bytes: number): string {
   for (const [unit, unitBytes] of Object.entries(UNIT_BYTES).toReversed()) {
     if (bytes !== 0 && Number.isInteger(bytes / unitBytes)) return `${bytes / unitBytes}${unit}`;
   }

@@ -1,9 +1,9 @@
 /**
  * A `rimrock` command: one function, plus the data that drives routing, parsing and help.
  *
- * `defineCommand` makes a command, and `index.ts` lists them all. A command writes through its
- * context only, so that a test can run it without a process, and it returns an exit code: 0 done, 1
- * failed (one line on stderr says what to do), 2 wrong usage.
+ * `defineCommand` makes a command, and `commands/index.ts` lists them all. A command writes through
+ * its context only, so that a test can run it without a process, and it returns an exit code:
+ * 0 done, 1 failed (one line on stderr says what to do), 2 wrong usage.
  */
 
 import type { Operator } from "../../../worker/sdk/operator.ts";

@@ -1,6 +1,6 @@
 /** Formats the help text from the commands' definitions. */
 
-import { formatBytes } from "../../../worker/std/bytes.ts";
+import { formatExactBytes } from "../../../worker/std/bytes.ts";
 import { formatDuration } from "../../../worker/std/duration.ts";
 import type { Command, Flag, Flags } from "./command.ts";
 import { GLOBAL_FLAGS } from "./parse.ts";
@@ -67,5 +67,5 @@ function helpText(flag: Flag): string {
 function fallbackText({ kind, fallback }: Exclude<Flag, { kind: "switch" | "texts" }>): string {
   if (typeof fallback !== "number") return String(fallback);
   if (kind === "duration") return formatDuration(fallback);
-  return kind === "size" ? formatBytes(fallback * 1024 ** 2) : String(fallback);
+  return kind === "size" ? formatExactBytes(fallback * 1024 ** 2) : String(fallback);
 }

@@ -4,7 +4,7 @@ import { readFileSync, statSync } from "node:fs";
 import { basename } from "node:path";
 import { RUN_FILES_BYTES, type RunFile, type RunVolume } from "../../../worker/protocol/runs.ts";
 import { isInSandbox, isOutputFile, isTaskName, NAME_RULE } from "../../../worker/sdk/run-task.ts";
-import { formatBytes } from "../../../worker/std/bytes.ts";
+import { formatExactBytes } from "../../../worker/std/bytes.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { Flags } from "./command.ts";
 import { parseEach } from "./parse.ts";
@@ -92,7 +92,7 @@ export function readFiles(texts: readonly string[]): Result<readonly RunFile[], 
 }
 
 function tooLarge(local: string, sum: number): string {
-  const most = formatBytes(RUN_FILES_BYTES);
+  const most = formatExactBytes(RUN_FILES_BYTES);
   const size = `${(sum / 1024 ** 2).toFixed(1)}MB`;
   return (
     `with ${local} the files have ${size}, and a task carries at most ${most}: ` +

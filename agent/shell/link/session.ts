@@ -238,7 +238,7 @@ export class Session {
 
   #backOff(failures: number, then: () => void, waitMs = 0): void {
     const epoch = this.#epoch;
-    const delayMs = backoffMs(failures, this.transport.backoffCapMs, this.#runtime.random());
+    const delayMs = linkRetryMs(failures, this.transport.backoffCapMs, this.#runtime.random());
     this.#runtime.after(waitMs + delayMs, () => {
       if (epoch === this.#epoch) then();
     });
@@ -281,7 +281,7 @@ export function malformed(error: DecodeError): Result<never, LinkError> {
  * ride out a restart of the control plane. Later ones are random in [0, 1 s · 2ⁿ) up to `capMs`, as
  * in Mesos (semantics.md#registration), so that a big cluster does not return all at once.
  */
-export function backoffMs(failures: number, capMs: number, random: number): number {
+export function linkRetryMs(failures: number, capMs: number, random: number): number {
   const quick = QUICK_MIN_MS + random * (QUICK_MAX_MS - QUICK_MIN_MS);
   if (failures <= QUICK_ATTEMPTS) return quick;
   const bound = Math.min(SLOW_BASE_MS * 2 ** (failures - QUICK_ATTEMPTS - 1), capMs);

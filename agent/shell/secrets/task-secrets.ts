@@ -13,7 +13,7 @@ import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { ContainerId } from "../../containerizer/containerizer.ts";
 import type { Launch } from "../../core/effect.ts";
-import { backoffMs, REQUEST_TIMEOUT_MS, type Session } from "../link/session.ts";
+import { linkRetryMs, REQUEST_TIMEOUT_MS, type Session } from "../link/session.ts";
 import type { LinkAnswer } from "../ports.ts";
 import { Semaphore } from "../semaphore.ts";
 import { SecretValues } from "./secret-values.ts";
@@ -88,7 +88,7 @@ export class TaskSecrets {
       const { error } = answer;
       if (error.code === "REFUSED" && !isRunning)
         return err(`the master sends no secrets: ${error.why}`);
-      const delayMs = backoffMs(failures, this.#session.transport.backoffCapMs, Math.random());
+      const delayMs = linkRetryMs(failures, this.#session.transport.backoffCapMs, Math.random());
       const waitMs = ("waitMs" in error && error.waitMs) || 0;
       await sleep(delayMs + waitMs, undefined, { signal }).catch(() => {});
     }

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { withDiscovered } from "../../../agent/discovery/machine.ts";
 import { readCommandLine as readSources } from "../../../agent/options/config.ts";
-import { backoffMs } from "../../../agent/shell/link/session.ts";
+import { linkRetryMs } from "../../../agent/shell/link/session.ts";
 import { formatResources, parseResourcesText } from "../../../worker/resources/text.ts";
 import { assert } from "../../../worker/std/assert.ts";
 import { err, ok } from "../../../worker/std/result.ts";
@@ -359,15 +359,15 @@ describe("discovered resources", () => {
 describe("back-off", () => {
   test("the first eight attempts come after 50 to 250 ms", () => {
     for (let attempt = 1; attempt <= 8; attempt++) {
-      expect(backoffMs(attempt, 60_000, 0)).toBe(50);
-      expect(backoffMs(attempt, 60_000, 0.999)).toBeLessThan(250);
+      expect(linkRetryMs(attempt, 60_000, 0)).toBe(50);
+      expect(linkRetryMs(attempt, 60_000, 0.999)).toBeLessThan(250);
     }
   });
 
   test("later ones are spread over 1 s, doubling to the cap", () => {
-    expect(backoffMs(9, 60_000, 0.5)).toBe(500);
-    expect(backoffMs(10, 60_000, 0.5)).toBe(1_000);
-    expect(backoffMs(100, 60_000, 0.5)).toBe(30_000);
-    expect(backoffMs(100, 2_000, 0.5)).toBe(1_000);
+    expect(linkRetryMs(9, 60_000, 0.5)).toBe(500);
+    expect(linkRetryMs(10, 60_000, 0.5)).toBe(1_000);
+    expect(linkRetryMs(100, 60_000, 0.5)).toBe(30_000);
+    expect(linkRetryMs(100, 2_000, 0.5)).toBe(1_000);
   });
 });

@@ -1,7 +1,7 @@
 /** An agent on paper: it speaks the link protocol, and runs nothing. */
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { backoffMs } from "../../../agent/shell/link/session.ts";
+import { linkRetryMs } from "../../../agent/shell/link/session.ts";
 import type { LinkAnswer, LinkRequest, Transport, Verb } from "../../../agent/shell/ports.ts";
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import { withoutTaskText } from "../../../worker/protocol/link/task-text.ts";
@@ -161,7 +161,7 @@ export class PaperAgent {
       if (answer.ok) return answer.value;
       const { code } = answer.error;
       if (code === "GONE") this.#shutDown();
-      await sleep(backoffMs(failures, this.#transport.backoffCapMs, Math.random()));
+      await sleep(linkRetryMs(failures, this.#transport.backoffCapMs, Math.random()));
       if (code !== "FAILED") break;
     }
     return undefined;

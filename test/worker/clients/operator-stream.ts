@@ -12,6 +12,7 @@ import { decodeProtobuf } from "../../../worker/protocol/wire/protobuf.ts";
 import { RecordDecoder } from "../../../worker/protocol/wire/record-io.ts";
 import { systemRuntime } from "../../../worker/runtime/runtime.ts";
 import { masterStub, post, request, sleep, TestAgent, TestFramework } from "../cluster.ts";
+import { delayDurability } from "../store-faults.ts";
 
 afterEach(reset);
 
@@ -83,7 +84,7 @@ test("no byte leaves before its rows are durable, and what came after the state 
   });
   await request("/state");
   await runInDurableObject(masterStub(), (object) => {
-    object[store].durabilityGate = gate;
+    delayDurability(object[store], gate);
   });
   const operator = new TestFramework(await subscribe());
   await TestAgent.register();

@@ -13,6 +13,7 @@ import {
   type SchedulerOptions,
 } from "../../../worker/sdk/index.ts";
 import { masterStub, scalar, sleep, TestAgent } from "../cluster.ts";
+import { failNextTransaction } from "../store-faults.ts";
 
 const controllers: AbortController[] = [];
 afterEach(async () => {
@@ -28,7 +29,7 @@ const capabilities = ["MULTI_ROLE", "RESOURCE_PROVIDER", "AGENT_OPERATION_FEEDBA
 /** The master's memory is dropped and read again: every stream ends. */
 async function restartMaster(): Promise<void> {
   await runInDurableObject(masterStub(), (object) => {
-    object[store].failsNext = true;
+    failNextTransaction(object[store]);
   });
   const headers = { "Content-Type": "application/json" };
   const body = JSON.stringify([{ role: "nobody", weight: 2 }]);

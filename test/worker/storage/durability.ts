@@ -4,6 +4,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import { parseReproduction } from "../../../worker/durable/turn-log.ts";
 import { store } from "../../../worker/objects/master-object.ts";
 import { masterStub, request, sleep, TestAgent, TestFramework } from "../cluster.ts";
+import { delayDurability, failNextTransaction } from "../store-faults.ts";
 
 afterEach(async () => {
   vi.restoreAllMocks();
@@ -17,7 +18,7 @@ async function holdDurability(): Promise<() => void> {
     release = resolve;
   });
   await runInDurableObject(masterStub(), (master) => {
-    master[store].durabilityGate = gate;
+    delayDurability(master[store], gate);
   });
   return release;
 }
@@ -73,7 +74,7 @@ test("a turn whose transaction fails changes nothing, is logged, and the master 
   await agent.report([]);
   const logged = vi.spyOn(console, "error").mockImplementation(() => {});
   await runInDurableObject(masterStub(), (master) => {
-    master[store].failsNext = true;
+    failNextTransaction(master[store]);
   });
 
   const failed = await framework.launch(offer, "t1");

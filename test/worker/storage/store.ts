@@ -12,6 +12,7 @@ import { LongTexts } from "../../../worker/durable/store/long-texts.ts";
 import { Store } from "../../../worker/durable/store/store.ts";
 import type { Change } from "../../../worker/std/table.ts";
 import { smallBounds } from "../../control-plane/cells.ts";
+import { failNextTransaction } from "../store-faults.ts";
 
 afterEach(reset);
 
@@ -226,7 +227,7 @@ test("what a failed save did to long texts is undone with it", async () => {
   const text = (after: string) => [{ table: "taskBody", number: 5, after }] as const;
   const kept = await inStore((store) => {
     store.save([], text(long));
-    store.failsNext = true;
+    failNextTransaction(store);
     expect(() => store.save([], text("short"))).toThrow();
     return store.cold.get("taskBody", 5) === long;
   });
@@ -235,7 +236,7 @@ test("what a failed save did to long texts is undone with it", async () => {
 
 test("a save that fails writes nothing of the turn", async () => {
   const loaded = await inStore((store) => {
-    store.failsNext = true;
+    failNextTransaction(store);
     expect(() => store.save([change(undefined, role(1, 1))], [])).toThrow();
     return store.load().role;
   });

@@ -12,10 +12,6 @@ import { SqlCells } from "./sql-cells.ts";
 export class Store extends LogStore implements WholeStore {
   readonly #storage: DurableObjectStorage;
   readonly #cells: SqlCells;
-  /** Test only: the next transaction fails after its last write. */
-  failsNext = false;
-  /** Test only: nothing counts as durable until this resolves. */
-  durabilityGate: Promise<void> | undefined;
 
   constructor(storage: DurableObjectStorage, bounds = STORE_BOUNDS) {
     const cells = new SqlCells(storage);
@@ -36,9 +32,8 @@ export class Store extends LogStore implements WholeStore {
     return this.#storage.kv;
   }
 
-  async sync(): Promise<void> {
-    await this.#storage.sync();
-    await this.durabilityGate;
+  sync(): Promise<void> {
+    return this.#storage.sync();
   }
 
   /** Refuses a later format: its log may hold tables that a checkpoint here could not write. */
@@ -48,14 +43,5 @@ export class Store extends LogStore implements WholeStore {
     const { applied } = this.#storage.sql.exec<{ applied: number }>(query).one();
     if (applied > migrations.journal.entries.length)
       throw new Error("a newer release of Rimrock has stored this cluster; run that release again");
-  }
-
-  override transaction(run: () => void): void {
-    super.transaction(() => {
-      run();
-      if (!this.failsNext) return;
-      this.failsNext = false;
-      throw new Error("this transaction was told to fail");
-    });
   }
 }

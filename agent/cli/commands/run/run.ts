@@ -7,7 +7,7 @@ import {
 } from "../../../../worker/protocol/runs.ts";
 import { longLived } from "../../../../worker/sdk/long-lived.ts";
 import { commandInfo, containerInfo, nameOf } from "../../../../worker/sdk/run-task.ts";
-import { formatBytes } from "../../../../worker/std/bytes.ts";
+import { formatExactBytes } from "../../../../worker/std/bytes.ts";
 import { type CommandContext, defineCommand, failUsage, orFail } from "../../toolkit/command.ts";
 import {
   EXIT_INTERRUPTED,
@@ -50,7 +50,7 @@ Exit code: the command's own; 128 + n when signal n ended it; 125 when the task 
 not 0. Ctrl-C and --timeout kill the tasks and wait up to ${STOP_MS / 1_000} s for their end; a second Ctrl-C
 leaves at once.
 
-A --file travels within the task, ${formatBytes(RUN_FILES_BYTES)} in all, and keeps its executable bit. It lies in the
+A --file travels within the task, ${formatExactBytes(RUN_FILES_BYTES)} in all, and keeps its executable bit. It lies in the
 folder that the command starts in; with an --image that sets another one, in $MESOS_SANDBOX.
 --image and --volume need agents whose containerizer is cgroups.
 
