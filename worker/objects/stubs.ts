@@ -36,6 +36,7 @@ import type { RelayId } from "../protocol/ids.ts";
 import { cursorIn } from "../protocol/records/events.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import { encodeJson } from "../protocol/wire/json.ts";
+import { Recent } from "../std/recent.ts";
 import {
   DIRECTORY_METHODS,
   FRAMEWORK_METHODS,
@@ -62,13 +63,18 @@ export interface Stubs {
   framework(name: BuiltInName): FrameworkRpc & Fetchable;
 }
 
+/** Building a port costs more than a call through it. Relay names come from requests. */
+const CACHED_PORTS = 1_000;
+
 /** `hasAddress`: the deployment configures the address at which clients reach it. */
 export function clusterOf(stubs: Stubs, { hasAddress }: { readonly hasAddress: boolean }): Cluster {
   const master = masterPort(stubs);
+  const relays = new Recent<RelayId, RelayPort>(CACHED_PORTS);
+  const frameworks = new Recent<BuiltInName, FrameworkPort>(CACHED_PORTS);
   const cluster = {
     master,
-    relay: (id: RelayId) => relayPort(stubs, id),
-    framework: (name: BuiltInName) => frameworkPort(stubs, name),
+    relay: (id: RelayId) => relays.of(id, () => relayPort(stubs, id)),
+    framework: (name: BuiltInName) => frameworks.of(name, () => frameworkPort(stubs, name)),
   };
   if (hasAddress) return cluster;
   return { ...cluster, reachedAt: (url) => ({ ...cluster, master: addressed(master, url) }) };
