@@ -24,6 +24,7 @@ test("only probes, help, whoami, the UI's files and the agent's installer need n
     // Always a 404.
     "/agent-link/*",
     "/ui/*",
+    "/openapi.json",
     "/health/*",
     "/redirect/*",
     "/version/*",

@@ -1,8 +1,10 @@
 /**
- * Every path that the edge serves, in the order in which the router tries them. A pattern that ends
- * in a star also matches the path without it.
+ * Every path that the edge serves and who may call it, in the order in which the router tries them.
+ * A pattern that ends in a star also matches the path without it. `protocol/http/` has the methods
+ * and types of Rimrock's own routes.
  */
 
+import type { OwnRoutes } from "../protocol/http/contract.ts";
 import { credentialErrors, directoryErrors, machineErrors } from "./access-errors.ts";
 import { relayedCalls } from "./agent-calls.ts";
 import { upgradeErrors } from "./agent-errors.ts";
@@ -42,7 +44,8 @@ export interface BuiltInEndpoint extends EndpointEntry {
 export const BUILT_IN_CHANGE = { kind: "CHANGE", permission: mayWith("RUN_TASK") } as const;
 
 export type Endpoint =
-  | (EndpointEntry & { readonly isAtEdge?: true })
+  /** `isExact`: below its star, only the paths of the contract exist. */
+  | (EndpointEntry & { readonly isAtEdge?: true; readonly isExact?: true })
   | BuiltInEndpoint
   /** Each method stands for a call, with that call's permission and errors. */
   | { readonly methods: Readonly<Record<string, CallName>> }
@@ -113,6 +116,7 @@ export const masterEndpoints = {
   "/agent-link/v1/secrets": { ...bySession, kind: "READ", permission: mayWith("REGISTER_AGENT") },
   "/agent-link/*": open,
   "/ui/*": open,
+  "/openapi.json": open,
   "/session/code": session,
   "/session/begin": session,
   "/session/callback": session,
@@ -204,6 +208,7 @@ export const masterEndpoints = {
     kind: "CHANGE",
     permission: may("MANAGE_HOOKS"),
     errors: [hookErrors],
+    isExact: true,
     calls: ["ADD_HOOK", "REMOVE_HOOK", "ENABLE_HOOK", "DISABLE_HOOK"],
   },
   "/whoami/*": { calls: ["WHOAMI"] },
@@ -222,11 +227,15 @@ type CallsOf<E> = E extends { readonly methods: infer Methods } ? Methods[keyof 
 export type MasterPath = keyof Endpoints;
 export type EndpointCall = CallsOf<Endpoints[MasterPath]>;
 
-/** The paths that need a route of their own. */
+type OwnPath = keyof OwnRoutes extends `${string} ${infer Path}` ? Path : never;
+
+/** The paths that are outside the contract, and whose route reads the method itself. */
 export type RoutedPath = {
   [P in MasterPath]: Endpoints[P] extends { readonly methods: object } | BuiltInEndpoint
     ? never
-    : P;
+    : P extends OwnPath | `${OwnPath}/*`
+      ? never
+      : P;
 }[MasterPath];
 
 /** The paths that `/help` and the docs list: all but those for agents, front door and UI. */

@@ -1,5 +1,6 @@
 /** Reads a request's query parameters by a table of their forms. */
 
+import type { QueryOf, RouteName } from "../protocol/http/contract.ts";
 import { MOMENT_FORM, parseMomentMs } from "../std/moment.ts";
 import { nearest } from "../std/nearest.ts";
 import { err, ok } from "../std/result.ts";
@@ -17,6 +18,20 @@ export interface Parameter<T> {
 export type ParameterValues<Table> = {
   readonly [N in keyof Table]?: Table[N] extends Parameter<infer T> ? T : never;
 };
+
+/** A text may be parsed into a number or an object, such as a time or a cursor. */
+type Parsed<Sent> = [Sent] extends [boolean]
+  ? boolean
+  : [Sent] extends [number]
+    ? number
+    : [Sent] extends [readonly unknown[]]
+      ? readonly unknown[]
+      : string | number | object;
+
+/** Holds a table to the contract: it must read the route's query parameters, and no others. */
+export type TableOf<R extends RouteName, Table> = Table & {
+  readonly [N in keyof QueryOf<R>]-?: Parameter<Parsed<NonNullable<QueryOf<R>[N]>>>;
+} & Record<Exclude<keyof Table, keyof QueryOf<R>>, never>;
 
 /** Rejects parameters that the table lacks. An empty value counts as absent. */
 export function readParameters<Table extends Record<string, Parameter<unknown>>>(

@@ -13,6 +13,7 @@ export type EndpointRealm = Realm | "PUBLIC" | "OWN_PROOF";
 
 const exceptions: { readonly [P in MasterPath]?: EndpointRealm } = {
   "/ui/*": "PUBLIC",
+  "/openapi.json": "PUBLIC",
   "/health/*": "PUBLIC",
   "/ping": "PUBLIC",
   "/marathon/ping": "PUBLIC",

@@ -1,60 +1,104 @@
-/** What the routes of every built-in framework need: parameters, a body, and a way to refuse. */
+/** What the routes of every built-in framework need: a router, parameters, a body and errors. */
 
 import { type Context, Hono } from "hono";
 import { PLAIN_TEXT } from "../api/answer.ts";
-import { type Parameter, type ParameterValues, readParameters, single } from "../api/parameters.ts";
+import {
+  type Parameter,
+  type ParameterValues,
+  readParameters,
+  single,
+  type TableOf,
+} from "../api/parameters.ts";
 import { type Checked, decoded, decodeText } from "../api/request.ts";
 import { requestErrors } from "../api/request-errors.ts";
+import { addPath, byPath, type Methods, type Routed } from "../api/router.ts";
+import type { RawRoute, ResponseOf, RouteName } from "../protocol/http/contract.ts";
 import { REQUEST_JSON } from "../protocol/limits.ts";
 import { parseJson } from "../protocol/wire/json-text.ts";
+import { SchedulerError } from "../sdk/error.ts";
 import type { Result } from "../std/result.ts";
 import { type Refusal, refusalText } from "./task/refusal.ts";
 
-/** Returns a response, or the JSON of one. */
-type Route<V extends object> = (asking: Context<{ Bindings: V }>) => object | Promise<object>;
+type FrameworkContext<V extends object> = Context<{ Bindings: V }>;
+type Serve<V extends object> = (asking: FrameworkContext<V>) => Response | Promise<Response>;
+export type Paths<V extends object> = Readonly<Record<string, Methods<Serve<V>>>>;
 
-export type RouteTable<V extends object> = Readonly<
-  Record<string, { readonly GET?: Route<V>; readonly POST?: Route<V> }>
->;
+/** How an API reports what its routes do not handle. */
+export interface Dialect {
+  failure(status: number, message: string, headers?: Readonly<Record<string, string>>): Response;
+  readonly notFound: string;
+  /** Without it, a wrong method gets the 404. */
+  notAllowed?(method: string, allowed: string): string;
+  readonly servesHead: boolean;
+  /** For a failed call to the master. Without it, the request fails. */
+  masterFailed?(error: SchedulerError): Refused;
+}
 
-/** `advice` is a sentence for unknown paths. */
-export function serveRoutes<V extends object>(root: string, table: RouteTable<V>, advice: string) {
+/** The router of every built-in framework's API but Marathon's, whose paths contain ids. */
+export function routerOf<V extends object>(paths: Paths<V>, dialect: Dialect) {
   let app: Hono<{ Bindings: V }> | undefined;
   return (request: Request, visit: V): Response | Promise<Response> => {
-    app ??= createApp(root, table).notFound(() =>
-      refuse(404, `There is nothing at this path. ${advice}`),
-    );
+    app ??= createApp(paths, dialect);
     return app.fetch(request, visit);
   };
 }
 
-function createApp<V extends object>(root: string, table: RouteTable<V>) {
+function createApp<V extends object>(paths: Paths<V>, dialect: Dialect): Hono<{ Bindings: V }> {
+  const { failure, notAllowed, servesHead } = dialect;
   const app = new Hono<{ Bindings: V }>({ strict: false });
-  for (const [path, methods] of Object.entries(table)) {
-    app.all(root + path, async (asking) => {
-      const { method } = asking.req;
-      const route = method === "GET" || method === "POST" ? methods[method] : undefined;
-      if (route === undefined) {
-        const refusal = requestErrors.METHOD_NOT_ALLOWED(method, Object.keys(methods).join(", "));
-        return new Response(refusal.body, refusal);
-      }
-      const answer = await route(asking);
-      return answer instanceof Response ? answer : Response.json(answer);
+  for (const [path, methods] of Object.entries(paths)) {
+    const Allow = Object.keys(methods).join(", ");
+    addPath(app, path, methods, {
+      servesHead,
+      refuse: notAllowed && (({ req }) => failure(405, notAllowed(req.method, Allow), { Allow })),
     });
   }
-  return app.onError((error) => {
-    if (error instanceof Refused) return error.response;
-    throw error;
+  return app
+    .notFound(() => failure(404, dialect.notFound))
+    .onError((thrown) => {
+      const error = (SchedulerError.is(thrown) && dialect.masterFailed?.(thrown)) || thrown;
+      if (error instanceof Refused) return failure(error.status, error.message);
+      throw error;
+    });
+}
+
+export function textFailure(status: number, message: string, headers: object = {}): Response {
+  return new Response(message, { status, headers: { "Content-Type": PLAIN_TEXT, ...headers } });
+}
+
+/** The dialect of services and jobs. `advice` is for unknown paths. */
+export function ownDialect(advice: string): Dialect {
+  return {
+    failure: textFailure,
+    notFound: `There is nothing at this path. ${advice}`,
+    notAllowed: (method, allowed) => requestErrors.METHOD_NOT_ALLOWED(method, allowed).body,
+    servesHead: false,
+  };
+}
+
+type Reply<R extends RouteName> = R extends RawRoute ? Response : ResponseOf<R>;
+
+/** A handler for each of the routes `R`. It returns the response's JSON, or a stream. */
+export type Handlers<V extends object, R extends RouteName> = {
+  readonly [K in R]: (asking: Routed<FrameworkContext<V>, K>) => Reply<K> | Promise<Reply<K>>;
+};
+
+export function pathsOf<V extends object>(
+  handlers: Readonly<Record<string, (asking: Routed<FrameworkContext<V>, never>) => object>>,
+): Paths<V> {
+  return byPath(handlers, async (handled, asking) => {
+    const reply = await handled;
+    return reply instanceof Response ? reply : asking.json(reply);
   });
 }
 
 /** Ends a route with a sentence. */
 export class Refused extends Error {
-  readonly response: Response;
+  readonly status: number;
 
   constructor(status: number, sentence: string) {
     super(sentence);
-    this.response = new Response(sentence, { status, headers: { "Content-Type": PLAIN_TEXT } });
+    this.status = status;
   }
 }
 
@@ -83,14 +127,14 @@ export const requestKey = single(
   (text) => /^[!-~]{1,128}$/.exec(text)?.[0],
 );
 
-export function parametersOf<Table extends Record<string, Parameter<unknown>>>(
-  asking: Pick<Context, "req">,
-  table: Table,
+export function parametersOf<R extends RouteName, Table extends Record<string, Parameter<unknown>>>(
+  asking: Routed<Pick<Context, "req">, R>,
+  table: TableOf<R, Table>,
 ): ParameterValues<Table> {
   // An empty value counts as absent, but `?plan` must not make the change.
   if (asking.req.queries("plan")?.includes(""))
     refuse(400, "The parameter 'plan' needs true or false.");
-  return checked(readParameters(asking, table));
+  return checked(readParameters<Table>(asking, table));
 }
 
 export async function bodyOf({ req }: Pick<Context, "req">): Promise<unknown> {

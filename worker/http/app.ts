@@ -9,7 +9,7 @@ import { Hono } from "hono";
 import { directoryErrors } from "../api/access-errors.ts";
 import type { Answer } from "../api/answer.ts";
 import { edgeErrors, linkErrors } from "../api/edge-errors.ts";
-import { masterEndpoints, type RoutedPath } from "../api/master-endpoints.ts";
+import { type Endpoint, masterEndpoints, type RoutedPath } from "../api/master-endpoints.ts";
 import { realmOf } from "../api/realms.ts";
 import type { HistoryDatabase } from "../history/database.ts";
 import { type HookNetwork, NO_NETWORK } from "../hooks/send.ts";
@@ -34,31 +34,34 @@ import {
   withReadAt,
 } from "./context.ts";
 import { Entrance, type EntranceOptions } from "./entrance.ts";
+import type { Handlers } from "./handler.ts";
 import { beginTrace, logIfUnavailable, logRequest } from "./request-log.ts";
+import { addEndpoint, byEndpoint, type Guard } from "./router.ts";
 import { aclRoutes } from "./routes/acls.ts";
-import { agentApiRoute, agentUpgradeRoute } from "./routes/agent-api.ts";
+import { agentApiRoute, agentUpgradeRoutes } from "./routes/agent-api.ts";
 import { type Assets, agentFileRoute, installRoute } from "./routes/agent-install.ts";
 import { linkRoutes } from "./routes/agent-link.ts";
 import { backupRoutes } from "./routes/backup.ts";
 import { builtInRoute } from "./routes/built-in.ts";
-import { callRoute } from "./routes/call-endpoints.ts";
+import { mesosCallRoutes } from "./routes/call-endpoints.ts";
+import { callRoutes } from "./routes/calls.ts";
 import { credentialRoutes } from "./routes/credentials.ts";
 import { directoryRoutes } from "./routes/directory.ts";
 import { documentRoutes } from "./routes/documents.ts";
 import { eventRoutes } from "./routes/events.ts";
 import { foreignApi, pingRoute } from "./routes/foreign-api.ts";
 import { frontDoorRoutes } from "./routes/front-door.ts";
-import { helpRoute } from "./routes/help.ts";
+import { helpRoute, openApiRoute } from "./routes/help.ts";
 import { historyRoutes } from "./routes/history.ts";
-import { hookRoute } from "./routes/hooks.ts";
+import { hookRoutes } from "./routes/hooks.ts";
 import { listRoutes } from "./routes/lists.ts";
 import { machineRoutes } from "./routes/machines.ts";
 import { checkAtEdge, operatorRoute } from "./routes/master-api.ts";
 import { metricsRoutes } from "./routes/metrics.ts";
 import { schedulerRoute } from "./routes/scheduler-api.ts";
-import { secretRoutes } from "./routes/secrets.ts";
+import { deliverSecrets, secretRoutes } from "./routes/secrets.ts";
 import { sessionRoutes } from "./routes/session.ts";
-import { outputRoutes } from "./routes/task-output.ts";
+import { readOutput, signUploads } from "./routes/task-output.ts";
 import { uiRoute, wayToUi } from "./routes/ui.ts";
 import { usageRoutes } from "./routes/usage.ts";
 import { targetOf } from "./target.ts";
@@ -89,34 +92,12 @@ export function createApp(deployment: Deployment, options: AppOptions): Hono<Edg
     if (context.req.method === "HEAD") context.res = await headOnly(context.res);
   });
   const routes: Readonly<Record<string, Route>> = routesOf(options, tickets);
-  for (const [path, endpoint] of Object.entries(masterEndpoints)) {
-    if ("builtIn" in endpoint) {
-      const route = builtInRoute(endpoint);
-      const entered: Route = (context) =>
-        entrance.serve(context, realmOf(path), route).catch((error) => failed(error, context));
-      const served = "foreignRoot" in endpoint ? foreignApi(entered) : entered;
-      app.all(path, async (context) =>
-        respond(context, withReadAt(context, await served(context))),
-      );
-      continue;
-    }
-    const route =
-      "methods" in endpoint
-        ? callRoute(endpoint.methods)
-        : defined(routes[path], `${path} is routed`);
-    // The master authorizes what reaches it, and the edge what it answers alone.
-    const guarded: Route =
-      "isAtEdge" in endpoint
-        ? async (context) =>
-            (await checkAtEdge(context, context.req.path, endpoint.permission)) ?? route(context)
-        : route;
-    const realm = realmOf(path);
-    app.all(path, async (context) => {
-      const answer = await entrance.serve(context, realm, guarded);
-      // Agents retry by the thousand, and keep logs of their own.
-      if (realm !== "agents") logIfUnavailable(context, answer);
-      return respond(context, withReadAt(context, answer));
-    });
+  const rows = { ...mesosCallRoutes, ...byEndpoint(handlersOf(options)) };
+  for (const [key, endpoint] of Object.entries<Endpoint>(masterEndpoints)) {
+    const [guard, paths] = [guardOf(entrance, key, endpoint), rows[key]];
+    if (paths) addEndpoint(app, { key, endpoint, paths }, guard);
+    else if ("builtIn" in endpoint) app.all(key, guard(builtInRoute(endpoint)));
+    else app.all(key, guard(defined(routes[key], `${key} is routed`)));
   }
   app.notFound((context) =>
     respond(context, wayToUi(context) ?? edgeErrors.NOT_FOUND(context.req.path)),
@@ -125,41 +106,74 @@ export function createApp(deployment: Deployment, options: AppOptions): Hono<Edg
   return app;
 }
 
+function guardOf(entrance: Entrance, key: string, endpoint: Endpoint): Guard {
+  const realm = realmOf(key);
+  return (route) => {
+    if ("builtIn" in endpoint) {
+      const entered: Route = (context) =>
+        entrance.serve(context, realm, route).catch((error) => failed(error, context));
+      const served = "foreignRoot" in endpoint ? foreignApi(entered) : entered;
+      return async (context) => respond(context, withReadAt(context, await served(context)));
+    }
+    // The master authorizes what reaches it, and the edge what it answers alone.
+    const guarded: Route =
+      "isAtEdge" in endpoint
+        ? async (context) =>
+            (await checkAtEdge(context, context.req.path, endpoint.permission)) ?? route(context)
+        : route;
+    return async (context) => {
+      const answer = await entrance.serve(context, realm, guarded);
+      // Agents retry by the thousand, and keep logs of their own.
+      if (realm !== "agents") logIfUnavailable(context, answer);
+      return respond(context, withReadAt(context, answer));
+    };
+  };
+}
+
+/** The routes of the contract. */
+function handlersOf({ hookNetwork = NO_NETWORK, assets }: AppOptions): Handlers {
+  return {
+    "GET /openapi.json": openApiRoute,
+    "GET /agent/install": installRoute(assets),
+    "GET /agent/rimrock-agent.mjs": agentFileRoute(assets),
+    "GET /task-output": readOutput,
+    ...aclRoutes,
+    ...agentUpgradeRoutes,
+    ...backupRoutes,
+    ...callRoutes,
+    ...credentialRoutes,
+    ...directoryRoutes,
+    ...eventRoutes,
+    ...historyRoutes,
+    ...hookRoutes(hookNetwork),
+    ...listRoutes,
+    ...metricsRoutes,
+    ...secretRoutes,
+    ...sessionRoutes,
+    ...usageRoutes,
+  };
+}
+
+/** Mesos' APIs and documents, the agents' link, and the files of the UI. */
 function routesOf(
-  { hookNetwork = NO_NETWORK, frontDoorKey, assets }: AppOptions,
+  { frontDoorKey, assets }: AppOptions,
   tickets: Tickets,
-): {
-  readonly [P in RoutedPath]: Route;
-} {
+): { readonly [P in RoutedPath]: Route } {
   return {
     "/api/v1/scheduler/*": schedulerRoute,
     "/api/v1/*": operatorRoute,
-    "/agent/install": installRoute(assets),
-    "/agent/rimrock-agent.mjs": agentFileRoute(assets),
     "/agent/:agent/api/v1/*": agentApiRoute,
-    "/agent/:agent/upgrade": agentUpgradeRoute,
+    "/agent-link/v1/output": signUploads,
+    "/agent-link/v1/secrets": deliverSecrets,
     "/ui/*": uiRoute(assets),
     "/help/*": helpRoute,
     "/ping": pingRoute,
     "/marathon/ping": pingRoute,
     "/chronos/ping": pingRoute,
-    "/hooks/*": hookRoute(hookNetwork),
-    ...aclRoutes,
-    ...backupRoutes,
-    ...credentialRoutes,
-    ...directoryRoutes,
-    ...usageRoutes,
-    ...eventRoutes,
+    ...documentRoutes,
     ...frontDoorRoutes(frontDoorKey, tickets),
     ...linkRoutes,
-    ...listRoutes,
     ...machineRoutes,
-    ...metricsRoutes,
-    ...historyRoutes,
-    ...outputRoutes,
-    ...documentRoutes,
-    ...secretRoutes,
-    ...sessionRoutes,
   };
 }
 

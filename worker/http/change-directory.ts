@@ -1,17 +1,18 @@
 /** Changes the directory, and then informs the masters that the change concerns. */
 
 import { directoryErrors } from "../api/access-errors.ts";
-import { type Answer, DONE } from "../api/answer.ts";
+import { DONE } from "../api/answer.ts";
 import { issuerId } from "../api/identity.ts";
 import { clusterNamed, issuerFor } from "../directory/listing.ts";
 import type { Listing, ListingChange } from "../ports/ports.ts";
 import type { EdgeContext } from "./context.ts";
+import { EMPTY, type Outcome } from "./handler.ts";
 import { appliedAnswer } from "./routes/master-api.ts";
 
 export async function changeDirectory(
   context: EdgeContext,
   change: ListingChange,
-): Promise<Answer> {
+): Promise<Outcome<undefined>> {
   const { directory, deployment, principal } = context.var;
   const old = await directory.fresh();
   const changed = await directory.change(change);
@@ -39,7 +40,7 @@ export async function changeDirectory(
   const failed = (await Promise.allSettled(notices)).filter(
     (notice) => notice.status === "rejected" || appliedAnswer(notice.value) !== DONE,
   );
-  return failed.length === 0 ? DONE : directoryErrors.MASTERS_UNINFORMED(failed.length);
+  return failed.length === 0 ? EMPTY : directoryErrors.MASTERS_UNINFORMED(failed.length);
 }
 
 interface Fact {

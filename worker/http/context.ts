@@ -3,14 +3,7 @@
 import type { Context } from "hono";
 import type { Answer } from "../api/answer.ts";
 import { edgeErrors } from "../api/edge-errors.ts";
-import {
-  type ApiRequest,
-  type Checked,
-  decoded,
-  decodePath,
-  decodeText,
-  readBounded,
-} from "../api/request.ts";
+import { type ApiRequest, type Checked, decoded, decodeText, readBounded } from "../api/request.ts";
 import { requestErrors } from "../api/request-errors.ts";
 import type { Keys } from "../auth/keys.ts";
 import type { Principal } from "../core/state/input.ts";
@@ -79,31 +72,13 @@ function withHeaders(answer: Response, headers: Readonly<Record<string, string>>
   return response;
 }
 
-/** Restricts a route to GET and HEAD. `allowed` is the `Allow` header of its 405. */
+/** Restricts a route outside the contract to GET and HEAD. `allowed` is its 405's `Allow`. */
 export function readOnly(allowed: string, route: Route): Route {
   return (context) => {
     const { method } = context.req;
     if (method === "GET" || method === "HEAD") return route(context);
     return requestErrors.METHOD_NOT_ALLOWED(method, allowed);
   };
-}
-
-/** Chooses a route by the request's method. */
-export function byMethod(routes: Readonly<Record<string, Route>>): Route {
-  const known = new Map(Object.entries(routes));
-  return (context) => {
-    const { method } = context.req;
-    const route = known.get(method);
-    return (
-      route?.(context) ?? requestErrors.METHOD_NOT_ALLOWED(method, [...known.keys()].join(", "))
-    );
-  };
-}
-
-/** What follows the endpoint's name in the path, such as the id in `/tokens/ID`. */
-export function pathArgument({ req }: EdgeContext): string {
-  const encoded = req.path.split("/").slice(2).join("/");
-  return decodePath(encoded) ?? encoded;
 }
 
 export async function readJson<N extends MessageName>(

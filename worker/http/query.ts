@@ -1,6 +1,5 @@
 /** Runs the master's queries for a route. */
 
-import type { Answer } from "../api/answer.ts";
 import { refusedCall } from "../api/master-errors.ts";
 import type { Checked } from "../api/request.ts";
 import type { Asked, Found, QueryName } from "../durable/records/queries.ts";
@@ -8,6 +7,7 @@ import type { Queried } from "../ports/ports.ts";
 import { cursorHeaders } from "../protocol/records/events.ts";
 import { err } from "../std/result.ts";
 import type { EdgeContext } from "./context.ts";
+import { encodedAs, type Outcome } from "./handler.ts";
 
 export async function queryMaster<N extends QueryName>(
   {
@@ -24,12 +24,12 @@ export async function queryMaster<N extends QueryName>(
 }
 
 /** What the query has found, as JSON, with the number of the event at which it was read. */
-export function queriedAnswer(queried: Checked<Queried<unknown>>): Answer {
+export function queriedAnswer<T>(queried: Checked<Queried<T>>): Outcome<T> {
   if (!queried.ok) return queried.error;
   const { found, cursor } = queried.value;
-  return {
+  return encodedAs({
     status: 200,
     headers: { "Content-Type": "application/json", ...cursorHeaders(cursor) },
     body: JSON.stringify(found),
-  };
+  });
 }

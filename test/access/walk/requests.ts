@@ -115,7 +115,7 @@ const PLAIN = `/agent/install /agent/rimrock-agent.mjs /agent-link /health /redi
   /files/debug /profiler/start /profiler/stop /memory-profiler/start /memory-profiler/stop
   /memory-profiler/statistics /memory-profiler/state /memory-profiler/download /unavailable-agents
   /history/tasks /history/frameworks /history/agents /history/operations /history/audit
-  /audit /whoami`.split(/\s+/);
+  /audit /whoami /openapi.json`.split(/\s+/);
 
 type Requests = Readonly<Record<string, readonly Asked[]>>;
 

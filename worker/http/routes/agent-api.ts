@@ -15,7 +15,8 @@ import type { RelayedCall } from "../../ports/ports.ts";
 import { upgradeProblem } from "../../protocol/agent-upgrade.ts";
 import type { AgentId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
-import { byMethod, type EdgeAnswer, type EdgeContext, readJson, requestOf } from "../context.ts";
+import { type EdgeAnswer, type EdgeContext, requestOf } from "../context.ts";
+import { type Handlers, withBody } from "../handler.ts";
 import { notServed } from "./master-api.ts";
 
 export async function agentApiRoute(context: EdgeContext): Promise<EdgeAnswer> {
@@ -35,17 +36,15 @@ export async function agentApiRoute(context: EdgeContext): Promise<EdgeAnswer> {
   return missing ? invalidCall("agent", missing) : await relayed(context, { call });
 }
 
-/** `/agent/<agent_id>/upgrade`. Both methods answer with the agent's status. */
-export const agentUpgradeRoute = byMethod({
-  GET: (context) => relayedUpgrade(context, {}),
-  POST: async (context) => {
-    const start = await readJson(context, "rimrock.link.Upgrade");
-    if (!start.ok) return start.error;
-    const problem = upgradeProblem(start.value);
+/** Both answer with the agent's status. */
+export const agentUpgradeRoutes = {
+  "GET /agent/:agent/upgrade": (context) => relayedUpgrade(context, {}),
+  "POST /agent/:agent/upgrade": withBody(async (context, start) => {
+    const problem = upgradeProblem(start);
     if (problem !== undefined) return upgradeErrors.UPGRADE_INVALID(problem);
-    return await relayedUpgrade(context, { start: start.value });
-  },
-});
+    return await relayedUpgrade(context, { start });
+  }),
+} satisfies Partial<Handlers>;
 
 /** An older agent sees only the UNKNOWN call, and answers 501. */
 async function relayedUpgrade(

@@ -1,7 +1,7 @@
 /** Serves the agent's install script, and the agent's bundle, a static asset of the deployment. */
 
 import { edgeErrors } from "../../api/edge-errors.ts";
-import { type Route, readOnly } from "../context.ts";
+import type { Route } from "../context.ts";
 import { installScript } from "../install-script.ts";
 import { targetOf } from "../target.ts";
 
@@ -10,15 +10,15 @@ export interface Assets {
 }
 
 export function agentFileRoute(assets: Assets | undefined): Route {
-  return readOnly("GET", async () => {
+  return async () => {
     const file = await agentFile(assets);
     return file === undefined ? edgeErrors.NO_AGENT_FILE() : uncached("text/javascript", file);
-  });
+  };
 }
 
 /** The script points at the address that the caller used. */
 export function installRoute(assets: Assets | undefined): Route {
-  return readOnly("GET", async ({ req }) => {
+  return async ({ req }) => {
     const { origin, host } = new URL(req.url);
     // The host ends up in a script that runs as root.
     if (!/^[A-Za-z0-9.-]+(:\d+)?$|^\[[0-9A-Fa-f:]+\](:\d+)?$/.test(host)) {
@@ -30,7 +30,7 @@ export function installRoute(assets: Assets | undefined): Route {
     const digest = [...hash].map((byte) => byte.toString(16).padStart(2, "0")).join("");
     const controlPlane = origin + targetOf(req.url).prefix;
     return uncached("text/x-shellscript", installScript({ controlPlane, digest }));
-  });
+  };
 }
 
 function uncached(type: string, body: string | ArrayBuffer): Response {

@@ -1,7 +1,7 @@
 /** The endpoints of backups. An import and a restore end in a restart of the master's object. */
 
 import { credentialErrors } from "../../api/access-errors.ts";
-import { type Answer, DONE, messageAnswer } from "../../api/answer.ts";
+import { messageAnswer } from "../../api/answer.ts";
 import { backupErrors } from "../../api/backup-errors.ts";
 import { type BuiltInName, builtInNames } from "../../api/built-ins.ts";
 import type { Checked } from "../../api/request.ts";
@@ -11,9 +11,20 @@ import { readLine } from "../../backup/file.ts";
 import { type SealedTable, sealedName, sealedTables } from "../../core/state/secret-rows.ts";
 import type { Renewal } from "../../ports/backup.ts";
 import { ObjectOlder } from "../../ports/ports.ts";
+import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { decodeBase64 } from "../../protocol/wire/base64.ts";
 import { err, ok } from "../../std/result.ts";
-import { byMethod, type EdgeContext, readJson } from "../context.ts";
+import type { EdgeContext } from "../context.ts";
+import {
+  type ContextOf,
+  EMPTY,
+  encodedAs,
+  type Handlers,
+  type Outcome,
+  type Reply,
+  readBody,
+  withBody,
+} from "../handler.ts";
 import { rescueOutbox } from "../history-database.ts";
 import { exportCluster } from "./export.ts";
 
@@ -21,14 +32,14 @@ import { exportCluster } from "./export.ts";
 const RECOVERY_DAYS = 30;
 
 export const backupRoutes = {
-  "/export/*": byMethod({ POST: exportCluster }),
-  "/import/*": byMethod({ POST: importLine }),
-  "/restore/*": byMethod({ POST: restoreCluster }),
-};
+  "POST /export": exportCluster,
+  "POST /import": importLine,
+  "POST /restore": withBody(restoreCluster),
+} satisfies Partial<Handlers>;
 
 /** One line per request, because the platform bounds a request's length and its CPU time. */
-async function importLine(context: EdgeContext): Promise<Answer> {
-  const asked = await readJson(context, "rimrock.operator.Import");
+async function importLine(context: ContextOf<"POST /import">): Promise<Reply<"POST /import">> {
+  const asked = await readBody(context);
   // The decoder's message may quote the key.
   if (!asked.ok) {
     const form = 'Send JSON like {"line":"…","previous":"…"}.';
@@ -58,7 +69,7 @@ async function importLine(context: EdgeContext): Promise<Answer> {
     if (part.type === "END" && !(await framework.checkStaged()))
       return backupErrors.BACKUP_REFUSED(`its ${name} cannot be loaded; the log says why`);
   }
-  return part.type === "END" ? renew(context, { type: "IMPORT", digest }) : DONE;
+  return part.type === "END" ? renew(context, { type: "IMPORT", digest }) : EMPTY;
 }
 
 function builtInOf(record: unknown): BuiltInName | undefined {
@@ -95,10 +106,10 @@ async function sealed(
   });
 }
 
-async function restoreCluster(context: EdgeContext): Promise<Answer> {
-  const asked = await readJson(context, "rimrock.operator.Restore");
-  if (!asked.ok) return asked.error;
-  const { to, undo = false } = asked.value;
+async function restoreCluster(
+  context: ContextOf<"POST /restore">,
+  { to, undo = false }: rimrock.Restore,
+): Promise<Reply<"POST /restore">> {
   if (undo === (to !== undefined))
     return backupErrors.BACKUP_CALL_INVALID('Send {"to":SECONDS} or {"undo":true}.');
   if (to === undefined) return renew(context, { type: "UNDO_RESTORE" });
@@ -114,7 +125,7 @@ async function restoreCluster(context: EdgeContext): Promise<Answer> {
   );
 }
 
-async function renew(context: EdgeContext, renewal: Renewal): Promise<Answer> {
+async function renew(context: EdgeContext, renewal: Renewal): Promise<Outcome<rimrock.Census>> {
   const { cluster, principal, entry } = context.var;
   const { master } = cluster;
   // An import keeps the log.
@@ -132,5 +143,5 @@ async function renew(context: EdgeContext, renewal: Renewal): Promise<Answer> {
   if (!census.ok) return census.error;
   for (const name of builtInNames)
     await cluster.framework(name).renewed(renewal.type === "IMPORT" ? "IMPORT" : "RESTORE");
-  return messageAnswer("rimrock.operator.Census", census.value);
+  return encodedAs<rimrock.Census>(messageAnswer("rimrock.operator.Census", census.value));
 }

@@ -1,7 +1,7 @@
 /** Tokens and passwords. The edge signs and hashes, so neither ever reaches the master. */
 
 import { credentialErrors } from "../../api/access-errors.ts";
-import { type Answer, DONE, messageAnswer } from "../../api/answer.ts";
+import type { ErrorAnswer } from "../../api/answer.ts";
 import { refusedCall } from "../../api/master-errors.ts";
 import { randomHex } from "../../auth/keys.ts";
 import { hashPassword, isPassword } from "../../auth/passwords.ts";
@@ -9,63 +9,64 @@ import { signToken } from "../../auth/tokens.ts";
 import { parseTokenTerms } from "../../core/access/token-terms.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { decodeJson } from "../../protocol/wire/json.ts";
-import { assert, defined } from "../../std/assert.ts";
+import { assert } from "../../std/assert.ts";
 import { Secret } from "../../std/secret.ts";
-import { byMethod, type EdgeContext, pathArgument, readJson, readText } from "../context.ts";
-import { changeRimrock, readRimrock } from "./master-api.ts";
+import { readText } from "../context.ts";
+import {
+  type ContextOf,
+  type Handlers,
+  NO_STORE,
+  type Reply,
+  readName,
+  reply,
+  withBody,
+} from "../handler.ts";
+import { changeRimrock, replyToRead } from "./master-api.ts";
 
 /** Each takes some 15 to 30 ms to hash, and a request may use 30 s. */
 const PASSWORDS_PER_CALL = 200;
 
 export const credentialRoutes = {
-  "/whoami/*": byMethod({ GET: getCaller }),
-  "/tokens/*": byMethod({
-    GET: listTokens,
-    POST: issueToken,
-    DELETE: (context) =>
-      changeRimrock(context, { type: "REVOKE_TOKEN", revoke_token: { id: pathArgument(context) } }),
-  }),
-  "/credentials/*": byMethod({ POST: importCredentials }),
-};
+  "GET /whoami": (context) =>
+    replyToRead(
+      context,
+      { type: "WHOAMI" },
+      ({ caller }) => caller && { ...caller, cluster: context.var.entry.name },
+    ),
+  "GET /tokens": (context) =>
+    replyToRead(context, { type: "GET_TOKENS" }, ({ tokens = {} }) => tokens),
+  "POST /tokens": withBody(issueToken),
+  "DELETE /tokens/:id": (context) =>
+    changeRimrock(context, { type: "REVOKE_TOKEN", revoke_token: { id: readName(context, "id") } }),
+  "POST /credentials": importCredentials,
+} satisfies Partial<Handlers>;
 
-async function getCaller(context: EdgeContext): Promise<Answer> {
-  const read = await readRimrock(context, { type: "WHOAMI" });
-  if (!read.ok) return read.error;
-  const caller = defined(read.value.caller, "WHOAMI is answered with the caller");
-  return messageAnswer("rimrock.operator.Caller", {
-    ...caller,
-    cluster: context.get("entry").name,
-  });
-}
-
-async function listTokens(context: EdgeContext): Promise<Answer> {
-  const read = await readRimrock(context, { type: "GET_TOKENS" });
-  return read.ok ? messageAnswer("rimrock.operator.Tokens", read.value.tokens ?? {}) : read.error;
-}
-
-async function issueToken(context: EdgeContext): Promise<Answer> {
-  const asked = await readJson(context, "rimrock.operator.CreateToken");
-  if (!asked.ok) return asked.error;
+async function issueToken(
+  context: ContextOf<"POST /tokens">,
+  asked: rimrock.CreateToken,
+): Promise<Reply<"POST /tokens">> {
   const { keys, entry } = context.var;
   if (!keys.hasSecret) return credentialErrors.NO_SIGNING_KEY();
   const id = randomHex(8);
   const stored = await changeRimrock(context, {
     type: "CREATE_TOKEN",
-    create_token: { ...asked.value, id },
+    create_token: { ...asked, id },
   });
-  if (stored !== DONE) return stored;
-  const terms = parseTokenTerms(asked.value, Date.now());
+  if ("code" in stored) return stored;
+  const terms = parseTokenTerms(asked, Date.now());
   assert(terms.ok, "the master has accepted the terms");
   const token = await signToken(keys, { ...terms.value, scope: entry.id, id });
   const { expiresMs } = terms.value;
   const created = { id, token: token.reveal(), expires: expiresMs && expiresMs / 1_000 };
-  const answer = messageAnswer("rimrock.operator.CreatedToken", created);
-  return { ...answer, headers: { ...answer.headers, "Cache-Control": "no-store" } };
+  return reply(context, created, NO_STORE);
 }
 
 /** The body is Mesos' credentials file, with optional fields of ours. */
-async function importCredentials(context: EdgeContext): Promise<Answer> {
-  const invalid = (problem: string): Answer => credentialErrors.CREDENTIAL_INVALID({ problem });
+async function importCredentials(
+  context: ContextOf<"POST /credentials">,
+): Promise<Reply<"POST /credentials">> {
+  const invalid = (problem: string): ErrorAnswer =>
+    credentialErrors.CREDENTIAL_INVALID({ problem });
   const text = await readText(context);
   if (!text.ok) return text.error;
   const asked = decodeJson("rimrock.operator.ImportCredentials", text.value);

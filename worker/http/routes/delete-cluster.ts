@@ -4,7 +4,6 @@
  */
 
 import { directoryErrors } from "../../api/access-errors.ts";
-import { type Answer, DONE } from "../../api/answer.ts";
 import { backupErrors } from "../../api/backup-errors.ts";
 import { builtInNames } from "../../api/built-ins.ts";
 import type { Checked } from "../../api/request.ts";
@@ -13,13 +12,16 @@ import type { ClusterEntry } from "../../ports/ports.ts";
 import { ClusterDeleted } from "../../ports/ports.ts";
 import { DEFAULT_CLUSTER } from "../../protocol/deployment.ts";
 import { err } from "../../std/result.ts";
-import { type EdgeContext, pathArgument } from "../context.ts";
+import type { EdgeContext } from "../context.ts";
+import { type ContextOf, EMPTY, type Reply, readName } from "../handler.ts";
 import { rescueOutbox } from "../history-database.ts";
 import { appliedAnswer } from "./master-api.ts";
 
-export async function deleteCluster(context: EdgeContext): Promise<Answer> {
+export async function deleteCluster(
+  context: ContextOf<"DELETE /clusters/:name">,
+): Promise<Reply<"DELETE /clusters/:name">> {
   const { directory, deployment, principal } = context.var;
-  const name = pathArgument(context);
+  const name = readName(context, "name");
   if (name === DEFAULT_CLUSTER)
     return directoryErrors.ENTRY_INVALID("The default cluster cannot be deleted.");
   const listing = await directory.fresh();
@@ -45,9 +47,9 @@ export async function deleteCluster(context: EdgeContext): Promise<Answer> {
       change: { subject: `cluster ${name}`, field: "id", before: id },
     }),
   );
-  if (audited !== DONE) return audited;
+  if ("code" in audited) return audited;
   const forgotten = await directory.change({ type: "FORGET_CLUSTER", id });
-  return forgotten.ok ? DONE : forgotten.error;
+  return forgotten.ok ? EMPTY : forgotten.error;
 }
 
 async function unlist(

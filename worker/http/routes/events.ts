@@ -1,26 +1,24 @@
 /** The numbered events: as a stream, and in pages back from the newest. */
 
-import type { Answer } from "../../api/answer.ts";
 import {
   anyText,
   DEFAULT_PAGE_SIZE,
   listOf,
   moment,
   pageSize,
-  readParameters,
   single,
 } from "../../api/parameters.ts";
 import { requestErrors } from "../../api/request-errors.ts";
 import { typesMatching } from "../../protocol/records/event-filter.ts";
 import { eventTypes, parseCursor } from "../../protocol/records/events.ts";
-import { byMethod, type EdgeAnswer, type EdgeContext, type Route, readOnly } from "../context.ts";
+import { type ContextOf, type Handlers, type Reply, readQuery } from "../handler.ts";
 import { queriedAnswer, queryMaster } from "../query.ts";
 import { longAnswer } from "./master-api.ts";
 
 export const eventRoutes = {
-  "/events/search": readOnly("GET, HEAD", search),
-  "/events": byMethod({ GET: stream }),
-} satisfies Record<string, Route>;
+  "GET /events/search": search,
+  "GET /events": stream,
+} satisfies Partial<Handlers>;
 
 const filters = {
   types: listOf(
@@ -36,8 +34,8 @@ const filters = {
 
 const eventCursor = single("an event's number, or its id like 42@1f0c55aa", parseCursor);
 
-async function stream(context: EdgeContext): Promise<EdgeAnswer> {
-  const given = readParameters(context, { ...filters, after: eventCursor });
+async function stream(context: ContextOf<"GET /events">): Promise<Reply<"GET /events">> {
+  const given = readQuery(context, { ...filters, after: eventCursor });
   if (!given.ok) return given.error;
   const { after: first, ...filter } = given.value;
   // EventSource repeats its first URL when it reconnects, so the header wins.
@@ -49,8 +47,10 @@ async function stream(context: EdgeContext): Promise<EdgeAnswer> {
   return longAnswer(await cluster.master.events(principal, { after, filter }));
 }
 
-async function search(context: EdgeContext): Promise<Answer> {
-  const given = readParameters(context, {
+async function search(
+  context: ContextOf<"GET /events/search">,
+): Promise<Reply<"GET /events/search">> {
+  const given = readQuery(context, {
     ...filters,
     since: moment,
     until: moment,

@@ -10,14 +10,15 @@ import type { Rows } from "../../core/state/rows.ts";
 import { type SealedTable, sealedName, sealedTables } from "../../core/state/secret-rows.ts";
 import { EXPORT_END } from "../../ports/built-in.ts";
 import { encodeBase64 } from "../../protocol/wire/base64.ts";
-import { type EdgeAnswer, type EdgeContext, readJson } from "../context.ts";
+import type { EdgeAnswer, EdgeContext } from "../context.ts";
+import { type ContextOf, readBody } from "../handler.ts";
 import { changeRimrock, longAnswer } from "./master-api.ts";
 
 /** In characters. An import sends one part per request. */
 const PART_LENGTH = 512 * 1024;
 
-export async function exportCluster(context: EdgeContext): Promise<EdgeAnswer> {
-  const asked = await readJson(context, "rimrock.operator.Export");
+export async function exportCluster(context: ContextOf<"POST /export">): Promise<EdgeAnswer> {
+  const asked = await readBody(context);
   const { key, salt } = asked.ok ? asked.value : {};
   // The decoder's message may quote the key.
   if (!asked.ok || key?.length !== (salt === undefined ? undefined : KEY_BYTES)) {

@@ -1,9 +1,13 @@
-/** `/help` lists the endpoint table, grouped by the actor that serves each endpoint in Mesos. */
+/**
+ * The API's descriptions of itself. `/help` lists the endpoint table, grouped by the actor that
+ * serves each endpoint in Mesos.
+ */
 
 import { type Answer, answerOf } from "../../api/answer.ts";
 import { edgeErrors } from "../../api/edge-errors.ts";
 import { listedPaths } from "../../api/master-endpoints.ts";
 import type { EdgeContext } from "../context.ts";
+import { type ContextOf, type Reply, reply } from "../handler.ts";
 import { targetOf } from "../target.ts";
 
 /** First path segments that name an actor. All other paths belong to the master. */
@@ -45,4 +49,14 @@ export function helpRoute({ req }: EdgeContext): Answer {
   const items = found.map(({ text }) => `<li><a href="${prefix}${text}">${text}</a></li>`).join("");
   const html = `<!DOCTYPE html><title>Endpoints</title><h1>Endpoints</h1><ul>${items}</ul>`;
   return answerOf("text/html", html);
+}
+
+/** Loaded on demand: the document is large, and few isolates need it. */
+export async function openApiRoute(
+  context: ContextOf<"GET /openapi.json">,
+): Promise<Reply<"GET /openapi.json">> {
+  const { default: document } = await import("../../protocol/http/openapi.json");
+  // A relative URL keeps the scheme and host, which a proxy may hide from us.
+  const served = { ...document, servers: [{ url: targetOf(context.req.url).prefix || "/" }] };
+  return reply(context, served);
 }

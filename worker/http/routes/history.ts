@@ -1,5 +1,5 @@
 /** Pages of history: from the database and the outbox, or from the master object. */
-import type { Answer } from "../../api/answer.ts";
+
 import { masterEndpoints } from "../../api/master-endpoints.ts";
 import type { Checked } from "../../api/request.ts";
 import type { HistoryDatabase } from "../../history/database.ts";
@@ -8,28 +8,30 @@ import type { Queried } from "../../ports/ports.ts";
 import {
   type FoundHistory,
   type HistoryKind,
+  type HistoryPage,
   type HistoryQuery,
   historyEntry,
 } from "../../protocol/records/history.ts";
 import { ok } from "../../std/result.ts";
-import { type EdgeContext, type Route, readOnly } from "../context.ts";
+import type { EdgeContext } from "../context.ts";
+import type { Handlers, Outcome } from "../handler.ts";
 import { databaseFor, orUnavailable } from "../history-database.ts";
 import { readHistoryQuery } from "../history-parameters.ts";
 import { queriedAnswer, queryMaster } from "../query.ts";
 import { checkAtEdge } from "./master-api.ts";
 
-const routeOf = (kind: HistoryKind): Route =>
-  readOnly("GET, HEAD", (context) => page(context, kind));
-
 export const historyRoutes = {
-  "/history/tasks": routeOf("tasks"),
-  "/history/frameworks": routeOf("frameworks"),
-  "/history/agents": routeOf("agents"),
-  "/history/operations": routeOf("operations"),
-  "/history/audit": routeOf("audit"),
-};
+  "GET /history/tasks": (context) => page(context, "tasks"),
+  "GET /history/frameworks": (context) => page(context, "frameworks"),
+  "GET /history/agents": (context) => page(context, "agents"),
+  "GET /history/operations": (context) => page(context, "operations"),
+  "GET /history/audit": (context) => page(context, "audit"),
+} satisfies Partial<Handlers>;
 
-async function page(context: EdgeContext, kind: HistoryKind): Promise<Answer> {
+async function page<K extends HistoryKind>(
+  context: EdgeContext,
+  kind: K,
+): Promise<Outcome<HistoryPage<K>>> {
   const asked = readHistoryQuery(context, kind);
   if (!asked.ok) return asked.error;
   const { source, ...query } = asked.value;
@@ -49,7 +51,9 @@ async function page(context: EdgeContext, kind: HistoryKind): Promise<Answer> {
     : queryMaster(context, "HISTORY", query));
   if (!read.ok) return read.error;
   const { events, ...rest } = read.value.found;
-  return queriedAnswer(ok({ ...read.value, found: { [kind]: events.map(historyEntry), ...rest } }));
+  // The query has chosen events of this kind.
+  const found = { [kind]: events.map(historyEntry), ...rest } as HistoryPage<K>;
+  return queriedAnswer(ok({ ...read.value, found }));
 }
 
 /** The master admits the caller before the database is asked. */

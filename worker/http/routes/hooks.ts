@@ -1,55 +1,69 @@
 /** Webhooks. The edge checks and seals a URL, so that no input of the master holds one. */
+
 import { credentialErrors } from "../../api/access-errors.ts";
-import { type Answer, DONE } from "../../api/answer.ts";
-import { edgeErrors } from "../../api/edge-errors.ts";
 import { hookErrors } from "../../api/hook-errors.ts";
 import { checkHookUrl } from "../../api/hook-reach.ts";
-import { oneOf, readParameters } from "../../api/parameters.ts";
+import { single, truth } from "../../api/parameters.ts";
 import type { Checked } from "../../api/request.ts";
+import { pathParameter } from "../../api/router.ts";
 import { randomHex } from "../../auth/keys.ts";
 import { type HookNetwork, sendMessage } from "../../hooks/send.ts";
 import { newTarget, sealTarget } from "../../hooks/target.ts";
 import { REQUEST_JSON } from "../../protocol/limits.ts";
-import type { AddedHook, HookAttempt, ListedHook } from "../../protocol/records/hooks.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { encodeBase64 } from "../../protocol/wire/base64.ts";
 import { decodeJsonValue } from "../../protocol/wire/json.ts";
 import { parseJson } from "../../protocol/wire/json-text.ts";
 import { systemRuntime } from "../../runtime/runtime.ts";
 import { err } from "../../std/result.ts";
-import { byMethod, type EdgeContext, pathArgument, type Route, readText } from "../context.ts";
+import { type EdgeContext, readText } from "../context.ts";
+import {
+  type ContextOf,
+  type EdgeRoute,
+  type Handlers,
+  NO_STORE,
+  type Reply,
+  readQuery,
+  reply,
+} from "../handler.ts";
 import { queriedAnswer, queryMaster } from "../query.ts";
 import { changeRimrock } from "./master-api.ts";
 
-export function hookRoute(network: HookNetwork): Route {
-  return (context) => {
-    const [name = "", ...rest] = pathArgument(context).split("/");
-    if (name === "") return byMethod({ GET: list, POST: () => add(context, network) })(context);
-    const change = (type: rimrock.CallType) => () =>
-      changeRimrock(context, { type, hook: { name } });
-    const methods = new Map<string, Record<string, Route>>([
-      ["", { GET: () => show(context, name), DELETE: change("REMOVE_HOOK") }],
-      ["enable", { POST: () => enable(context, name) }],
-      ["disable", { POST: change("DISABLE_HOOK") }],
-      ["test", { POST: () => test(context, network, name) }],
-    ]).get(rest.join("/"));
-    return methods ? byMethod(methods)(context) : edgeErrors.NOT_FOUND(context.req.path);
+type HookRoute = EdgeRoute & `${string} /hooks${string}`;
+
+export function hookRoutes(network: HookNetwork): Pick<Handlers, HookRoute> {
+  const change =
+    (type: rimrock.CallType) =>
+    (context: ContextOf<"DELETE /hooks/:name" | "POST /hooks/:name/disable">) =>
+      changeRimrock(context, { type, hook: { name: pathParameter(context, "name") } });
+  return {
+    "GET /hooks": list,
+    "POST /hooks": (context) => add(context, network),
+    "GET /hooks/:name": show,
+    "DELETE /hooks/:name": change("REMOVE_HOOK"),
+    "POST /hooks/:name/enable": enable,
+    "POST /hooks/:name/disable": change("DISABLE_HOOK"),
+    "POST /hooks/:name/test": (context) => test(context, network),
   };
 }
 
-async function list(context: EdgeContext): Promise<Answer> {
-  const given = readParameters(context, {});
+async function list(context: ContextOf<"GET /hooks">): Promise<Reply<"GET /hooks">> {
+  const given = readQuery(context, {});
   return given.ok ? queriedAnswer(await queryMaster(context, "GET_HOOKS", undefined)) : given.error;
 }
 
-async function show(context: EdgeContext, name: string): Promise<Answer> {
+async function show(context: ContextOf<"GET /hooks/:name">): Promise<Reply<"GET /hooks/:name">> {
+  const name = pathParameter(context, "name");
   const read = await queryMaster(context, "GET_HOOKS", undefined);
   if (!read.ok) return read.error;
   const hook = read.value.found.hooks.find((each) => each.name === name);
-  return hook ? uncached(hook) : hookErrors.HOOK_NOT_FOUND();
+  return hook ? reply(context, hook, NO_STORE) : hookErrors.HOOK_NOT_FOUND();
 }
 
-async function add(context: EdgeContext, { reach }: HookNetwork): Promise<Answer> {
+async function add(
+  context: ContextOf<"POST /hooks">,
+  { reach }: HookNetwork,
+): Promise<Reply<"POST /hooks">> {
   const asked = await readNewHook(context);
   if (!asked.ok) return asked.error;
   const { url: text, ...terms } = asked.value;
@@ -65,9 +79,8 @@ async function add(context: EdgeContext, { reach }: HookNetwork): Promise<Answer
     type: "ADD_HOOK",
     add_hook: { ...terms, name, origin, sealed },
   });
-  return added === DONE
-    ? uncached({ name, origin, secret: `whsec_${encodeBase64(target.key)}` })
-    : added;
+  if ("code" in added) return added;
+  return reply(context, { name, origin, secret: `whsec_${encodeBase64(target.key)}` }, NO_STORE);
 }
 
 /** The decoder would drop a misspelt filter, and its message may quote the URL. */
@@ -84,16 +97,25 @@ async function readNewHook(context: EdgeContext): Promise<Checked<rimrock.NewHoo
   return err(hookErrors.HOOK_INVALID({ problem }));
 }
 
-async function enable(context: EdgeContext, name: string): Promise<Answer> {
-  const given = readParameters(context, { skip: oneOf(["true", "false"]) });
+const truthInAnyCase = single("one of true, false", (text) => truth.parse([text.toLowerCase()]));
+
+async function enable(
+  context: ContextOf<"POST /hooks/:name/enable">,
+): Promise<Reply<"POST /hooks/:name/enable">> {
+  const name = pathParameter(context, "name");
+  const given = readQuery(context, { skip: truthInAnyCase });
   if (!given.ok) return given.error;
   return await changeRimrock(context, {
     type: "ENABLE_HOOK",
-    hook: { name, skip: given.value.skip === "true" },
+    hook: { name, skip: given.value.skip ?? false },
   });
 }
 
-async function test(context: EdgeContext, network: HookNetwork, name: string): Promise<Answer> {
+async function test(
+  context: ContextOf<"POST /hooks/:name/test">,
+  network: HookNetwork,
+): Promise<Reply<"POST /hooks/:name/test">> {
+  const name = pathParameter(context, "name");
   const read = await queryMaster(context, "TEST_HOOK", name);
   if (!read.ok) return read.error;
   const { keys, entry } = context.var;
@@ -104,10 +126,5 @@ async function test(context: EdgeContext, network: HookNetwork, name: string): P
     text: `This is a test of the hook ${name} of the cluster ${entry.name}`,
   };
   const ports = { keys, clusterId: entry.id, network, runtime: systemRuntime };
-  return uncached(await sendMessage(ports, read.value.found, message));
-}
-
-function uncached(value: AddedHook | ListedHook | HookAttempt): Answer {
-  const headers = { "Content-Type": "application/json", "Cache-Control": "no-store" };
-  return { status: 200, headers, body: JSON.stringify(value) };
+  return reply(context, await sendMessage(ports, read.value.found, message), NO_STORE);
 }

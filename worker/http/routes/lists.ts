@@ -1,43 +1,45 @@
 /** The searches of tasks, agents and frameworks. */
 
-import type { Answer } from "../../api/answer.ts";
-import { DEFAULT_PAGE_SIZE, readParameters } from "../../api/parameters.ts";
+import { DEFAULT_PAGE_SIZE, readParameters, type TableOf } from "../../api/parameters.ts";
 import type { Checked } from "../../api/request.ts";
 import { requestErrors } from "../../api/request-errors.ts";
 import type { FoundList, ListQuery, ListSort } from "../../durable/records/lists/list.ts";
 import type { Queried } from "../../ports/ports.ts";
 import { cursorHeaders } from "../../protocol/records/events.ts";
-import type { ListKind } from "../../protocol/records/lists.ts";
-import { type EdgeContext, type Route, readOnly } from "../context.ts";
+import type { ListKind, ListPage } from "../../protocol/records/lists.ts";
+import type { EdgeContext } from "../context.ts";
+import { encodedAs, type Handlers, type Outcome } from "../handler.ts";
 import { listCursorText, listParameters } from "../list-parameters.ts";
 import { queryMaster } from "../query.ts";
 
 export const listRoutes = {
-  "/tasks/search": listRoute(
+  "GET /tasks/search": listRoute(
     "tasks",
     { by: "launched", member: "", isDescending: true },
     (context, query) => queryMaster(context, "SEARCH_TASKS", query),
   ),
-  "/agents/search": listRoute(
+  "GET /agents/search": listRoute(
     "agents",
     { by: "name", member: "", isDescending: false },
     (context, query) => queryMaster(context, "SEARCH_AGENTS", query),
   ),
-  "/frameworks/search": listRoute(
+  "GET /frameworks/search": listRoute(
     "frameworks",
     { by: "registered", member: "", isDescending: true },
     (context, query) => queryMaster(context, "SEARCH_FRAMEWORKS", query),
   ),
-} satisfies Record<string, Route>;
+} satisfies Partial<Handlers>;
 
 function listRoute<K extends ListKind>(
   kind: K,
   defaultSort: ListSort<K>,
   search: (context: EdgeContext, query: ListQuery<K>) => Promise<Checked<Queried<FoundList>>>,
-): Route {
-  const parameters = listParameters(kind);
-  return readOnly("GET, HEAD", async (context): Promise<Answer> => {
-    const given = readParameters(context, parameters);
+): (context: EdgeContext) => Promise<Outcome<ListPage<K>>> {
+  const table = listParameters(kind);
+  // The search of tasks has every parameter; `listParameters` drops those that the others lack.
+  const parameters: TableOf<"GET /tasks/search", typeof table> = table;
+  return async (context) => {
+    const given = readParameters<typeof table>(context, parameters);
     if (!given.ok) return given.error;
     const {
       since: sinceMs,
@@ -67,10 +69,10 @@ function listRoute<K extends ListKind>(
     if (!queried.ok) return queried.error;
     const { rows, next, ...counts } = queried.value.found;
     const rest = JSON.stringify({ ...counts, next: next && listCursorText({ ...next, order }) });
-    return {
+    return encodedAs({
       status: 200,
       headers: { "Content-Type": "application/json", ...cursorHeaders(queried.value.cursor) },
       body: `{"${kind}":${rows},${rest.slice(1)}`,
-    };
-  });
+    });
+  };
 }

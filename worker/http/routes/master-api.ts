@@ -20,11 +20,21 @@ import { invalidCall } from "../../api/request-errors.ts";
 import { checkBytes, validateOperatorCall } from "../../api/validate.ts";
 import type { RimrockFacts } from "../../core/operator/rimrock/reads.ts";
 import type { Applied, RefusedRead } from "../../ports/ports.ts";
+import type { ResponseOf } from "../../protocol/http/contract.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import type * as master from "../../protocol/v1/master.ts";
 import type { MessageEncoding } from "../../protocol/wire/encoding.ts";
+import { defined } from "../../std/assert.ts";
 import { err, ok } from "../../std/result.ts";
 import { type EdgeAnswer, type EdgeContext, requestOf } from "../context.ts";
+import {
+  type ContextOf,
+  type EdgeRoute,
+  EMPTY,
+  encodedAs,
+  type Outcome,
+  reply,
+} from "../handler.ts";
 
 export async function operatorRoute(context: EdgeContext): Promise<EdgeAnswer> {
   const request = requestOf(context);
@@ -101,7 +111,10 @@ export async function change(context: EdgeContext, call: master.Call): Promise<A
   return appliedAnswer(await cluster.master.apply(principal, { type: "OPERATOR_CALL", call }));
 }
 
-export async function changeRimrock(context: EdgeContext, call: rimrock.Call): Promise<Answer> {
+export async function changeRimrock(
+  context: EdgeContext,
+  call: rimrock.Call,
+): Promise<Outcome<undefined>> {
   const { cluster, principal } = context.var;
   return appliedAnswer(await cluster.master.apply(principal, { type: "OWN_CALL", call }));
 }
@@ -120,6 +133,17 @@ export async function readRimrock(
   return err(asked.type === "BUSY" ? edgeErrors.TOO_MANY_READS() : edgeErrors.TURN_FAILED());
 }
 
+/** Replies with the part of a read's result that `pick` returns. */
+export async function replyToRead<R extends EdgeRoute>(
+  context: ContextOf<R>,
+  call: rimrock.Call,
+  pick: (facts: RimrockFacts) => NoInfer<ResponseOf<R>> | undefined,
+): Promise<Outcome<ResponseOf<R>>> {
+  const read = await readRimrock(context, call);
+  if (!read.ok) return read.error;
+  return reply(context, defined(pick(read.value), `${call.type} is answered`));
+}
+
 /** Guards what the edge answers itself. Only the master knows whether a credential is revoked. */
 export async function checkAtEdge(
   context: EdgeContext,
@@ -135,9 +159,9 @@ export async function checkAtEdge(
   return refusal && refusedCall(refusal);
 }
 
-export function appliedAnswer(applied: Applied): Answer {
-  const reply = applied.type === "REPLIED" ? applied.reply : undefined;
-  if (reply?.type === "DONE") return DONE;
-  if (reply?.type === "ACCEPTED") return ACCEPTED;
-  return reply?.type === "REFUSED" ? refusedCall(reply.error) : edgeErrors.TURN_FAILED();
+export function appliedAnswer(applied: Applied): Outcome<undefined> {
+  const replied = applied.type === "REPLIED" ? applied.reply : undefined;
+  if (replied?.type === "DONE") return EMPTY;
+  if (replied?.type === "ACCEPTED") return encodedAs(ACCEPTED);
+  return replied?.type === "REFUSED" ? refusedCall(replied.error) : edgeErrors.TURN_FAILED();
 }

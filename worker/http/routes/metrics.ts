@@ -1,23 +1,24 @@
 /** Metrics for Prometheus. A scrape makes one call to the master, and one to each relay. */
 
-import { type Answer, answerOf } from "../../api/answer.ts";
+import { answerOf } from "../../api/answer.ts";
 import { addAgentSeries } from "../../api/metrics/agent-series.ts";
 import { EXPOSITION_TYPE, Exposition } from "../../api/metrics/exposition.ts";
-import { readParameters, single } from "../../api/parameters.ts";
+import { single } from "../../api/parameters.ts";
 import type { Shard } from "../../durable/metrics/scrape.ts";
 import { type AgentAnswers, ObjectUnreached } from "../../ports/ports.ts";
 import type { AgentId, RelayId } from "../../protocol/ids.ts";
 import { decodeJson } from "../../protocol/wire/json.ts";
 import { systemRuntime, within } from "../../runtime/runtime.ts";
-import { type EdgeContext, type Route, readOnly } from "../context.ts";
+import type { EdgeContext } from "../context.ts";
+import { type ContextOf, type Handlers, type Reply, readQuery, reply } from "../handler.ts";
 import { queryMaster } from "../query.ts";
 import { logRequest } from "../request-log.ts";
 import { targetOf } from "../target.ts";
 
 export const metricsRoutes = {
-  "/metrics": readOnly("GET, HEAD", metrics),
-  "/metrics/targets": readOnly("GET, HEAD", targets),
-} satisfies Record<string, Route>;
+  "GET /metrics": metrics,
+  "GET /metrics/targets": targets,
+} satisfies Partial<Handlers>;
 
 const AGENT_WAIT_MS = 4_000;
 /** A relay needs time beyond its agents' to answer. */
@@ -28,8 +29,8 @@ const shard = single<Shard>("master, or a number from /metrics/targets", (text) 
   return /^\d{1,6}$/.test(text) ? Number(text) : undefined;
 });
 
-async function metrics(context: EdgeContext): Promise<Answer> {
-  const given = readParameters(context, { shard });
+async function metrics(context: ContextOf<"GET /metrics">): Promise<Reply<"GET /metrics">> {
+  const given = readQuery(context, { shard });
   if (!given.ok) return given.error;
   const scraped = await queryMaster(context, "SCRAPE", given.value);
   if (!scraped.ok) return scraped.error;
@@ -74,16 +75,18 @@ function metricsIn(answer = ""): readonly (readonly [string, number])[] | undefi
 }
 
 /** For Prometheus' `http_sd_configs`. The job sets the scheme, which a proxy may hide from us. */
-async function targets(context: EdgeContext): Promise<Answer> {
-  const given = readParameters(context, {});
+async function targets(
+  context: ContextOf<"GET /metrics/targets">,
+): Promise<Reply<"GET /metrics/targets">> {
+  const given = readQuery(context, {});
   if (!given.ok) return given.error;
   const shards = await queryMaster(context, "LIST_SHARDS", undefined);
   if (!shards.ok) return shards.error;
   const { url } = context.req;
   const path = `${targetOf(url).prefix}/metrics`;
   const groups = shards.value.found.map(String).map((name) => ({
-    targets: [url.split("/")[2]],
+    targets: url.split("/").slice(2, 3),
     labels: { __metrics_path__: path, __param_shard: name, shard: name },
   }));
-  return answerOf("application/json", JSON.stringify(groups));
+  return reply(context, groups);
 }

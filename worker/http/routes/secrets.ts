@@ -1,7 +1,7 @@
 /** The secrets of tasks. The edge seals and opens them, so no object ever sees a value. */
 
 import { credentialErrors } from "../../api/access-errors.ts";
-import { type Answer, DONE, messageAnswer } from "../../api/answer.ts";
+import { type Answer, type ErrorAnswer, messageAnswer } from "../../api/answer.ts";
 import { linkErrors } from "../../api/edge-errors.ts";
 import { refusedCall } from "../../api/master-errors.ts";
 import { JSON_ONLY, readPost } from "../../api/request.ts";
@@ -11,52 +11,59 @@ import { linkError, unreadable } from "../../ports/link-api.ts";
 import type * as link from "../../protocol/link/messages.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { SECRET_BYTES, SECRETS_PER_CLUSTER } from "../../protocol/secrets.ts";
-import { byMethod, type EdgeContext, pathArgument, readJson, requestOf } from "../context.ts";
-import { changeRimrock, readRimrock } from "./master-api.ts";
+import { type EdgeContext, requestOf } from "../context.ts";
+import {
+  type ContextOf,
+  type Handlers,
+  type Reply,
+  readName,
+  reply,
+  suffixOf,
+  withBody,
+} from "../handler.ts";
+import { changeRimrock, readRimrock, replyToRead } from "./master-api.ts";
 
 export const secretRoutes = {
-  "/secrets/*": byMethod({
-    GET: listSecrets,
-    PUT: putSecret,
-    POST: reseal,
-    DELETE: (context) =>
-      changeRimrock(context, {
-        type: "REMOVE_SECRET",
-        remove_secret: { name: pathArgument(context) },
-      }),
-  }),
-  "/agent-link/v1/secrets": deliverSecrets,
-};
+  "GET /secrets": listSecrets,
+  "PUT /secrets/:name": withBody(putSecret),
+  "POST /secrets/reseal": reseal,
+  "DELETE /secrets/:name": (context) =>
+    changeRimrock(context, {
+      type: "REMOVE_SECRET",
+      remove_secret: { name: readName(context, "name") },
+    }),
+} satisfies Partial<Handlers>;
 
-function invalid(problem: string): Answer {
+function invalid(problem: string): ErrorAnswer {
   return secretErrors.SECRET_INVALID({ problem });
 }
 
-async function listSecrets(context: EdgeContext): Promise<Answer> {
-  if (pathArgument(context) !== "")
+async function listSecrets(context: ContextOf<"GET /secrets">): Promise<Reply<"GET /secrets">> {
+  if (suffixOf(context) !== "")
     return invalid("A secret cannot be read. GET /secrets lists the names.");
-  const read = await readRimrock(context, { type: "GET_SECRETS" });
-  return read.ok ? messageAnswer("rimrock.operator.Secrets", read.value.secrets ?? {}) : read.error;
+  return await replyToRead(context, { type: "GET_SECRETS" }, ({ secrets = {} }) => secrets);
 }
 
-async function putSecret(context: EdgeContext): Promise<Answer> {
-  const asked = await readJson(context, "rimrock.operator.PutSecret");
-  if (!asked.ok) return asked.error;
-  const { value, allow, deny } = asked.value;
+async function putSecret(
+  context: ContextOf<"PUT /secrets/:name">,
+  { value, allow, deny }: rimrock.PutSecret,
+): Promise<Reply<"PUT /secrets/:name">> {
   if (!value && !allow && !deny) return invalid("Send 'value' in base64, 'allow' or 'deny'.");
   if (value && (value.length === 0 || value.length > SECRET_BYTES)) {
     return invalid(`A secret has 1 to ${SECRET_BYTES} bytes.`);
   }
   const { keys, entry } = context.var;
   if (!keys.hasSecret) return credentialErrors.NO_SIGNING_KEY();
-  const name = pathArgument(context);
+  const name = readName(context, "name");
   const sealed = value && (await sealSecret(keys, { clusterId: entry.id, name }, value));
   return changeRimrock(context, { type: "SET_SECRET", set_secret: { name, sealed, allow, deny } });
 }
 
 /** Moves every secret that an older root secret has sealed to the newest one. */
-async function reseal(context: EdgeContext): Promise<Answer> {
-  if (pathArgument(context) !== "reseal") return invalid("Set a secret with PUT /secrets/NAME.");
+async function reseal(
+  context: ContextOf<"POST /secrets/reseal">,
+): Promise<Reply<"POST /secrets/reseal">> {
+  if (suffixOf(context) !== "reseal") return invalid("Set a secret with PUT /secrets/NAME.");
   const read = await readRimrock(context, { type: "GET_SEALED_SECRETS" });
   if (!read.ok) return read.error;
   const { keys, entry } = context.var;
@@ -75,16 +82,16 @@ async function reseal(context: EdgeContext): Promise<Answer> {
       type: "RESEAL_SECRETS",
       reseal_secrets: { secrets },
     });
-    if (stored !== DONE) return stored;
+    if ("code" in stored) return stored;
   }
-  return messageAnswer("rimrock.operator.Resealed", { resealed: secrets.length, unopened });
+  return reply(context, { resealed: secrets.length, unopened });
 }
 
 /** Room for the longest names of all secrets. */
 const SECRETS_REQUEST_BYTES = 300 * SECRETS_PER_CLUSTER;
 
 /** Omits a secret that the agent may not have, and the value of one that cannot be opened. */
-async function deliverSecrets(context: EdgeContext): Promise<Answer> {
+export async function deliverSecrets(context: EdgeContext): Promise<Answer> {
   const posted = await readPost(requestOf(context), "rimrock.link.SecretsRequest", {
     ...JSON_ONLY,
     limit: SECRETS_REQUEST_BYTES,

@@ -4,7 +4,7 @@
  */
 
 import { admissionErrors, entranceErrors } from "../../api/access-errors.ts";
-import { type Answer, answerOf, DONE } from "../../api/answer.ts";
+import type { Answer, ErrorAnswer } from "../../api/answer.ts";
 import { refusedCall } from "../../api/master-errors.ts";
 import { PUBLIC } from "../../api/permission.ts";
 import type { Checked } from "../../api/request.ts";
@@ -15,27 +15,36 @@ import { isSafeUrl } from "../../auth/issuers.ts";
 import { issuerFor } from "../../directory/listing.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { err, ok } from "../../std/result.ts";
-import { byMethod, type EdgeContext, type Route } from "../context.ts";
+import type { EdgeContext } from "../context.ts";
 import { Cookies } from "../cookies.ts";
+import {
+  type ContextOf,
+  EMPTY,
+  type Handlers,
+  NO_STORE,
+  type Outcome,
+  type Reply,
+  reply,
+} from "../handler.ts";
 import { isCrossSite, type Shown, shownBy, shownIn } from "../shown.ts";
 import { targetOf } from "../target.ts";
 
 export const sessionRoutes = {
-  "/session/code": byMethod({ POST: fromOwnPage(issueCode) }),
-  "/session/begin": byMethod({ GET: fromOwnPage(begin) }),
-  "/session/callback": byMethod({ GET: finish }),
-  "/session": byMethod({
-    GET: listIssuers,
-    POST: fromOwnPage(signIn),
-    DELETE: fromOwnPage(signOut),
-  }),
-} satisfies Record<string, Route>;
+  "POST /session/code": fromOwnPage(issueCode),
+  "GET /session/begin": fromOwnPage(begin),
+  "GET /session/callback": finish,
+  "GET /session": async (context) =>
+    reply(context, { issuers: (await issuersOf(context)).map(({ name }) => name) }),
+  "POST /session": fromOwnPage(signIn),
+  "DELETE /session": fromOwnPage(signOut),
+} satisfies Partial<Handlers>;
 
 /** Browsers drop a larger cookie silently. */
 const COOKIE_LENGTH = 4_096;
-const UNCACHED = { "Cache-Control": "no-store" };
 
-function fromOwnPage(route: Route): Route {
+function fromOwnPage<C extends EdgeContext, T>(
+  route: (context: C) => Promise<T>,
+): (context: C) => Promise<T> | ErrorAnswer {
   return (context) => {
     if (isCrossSite(context.req.raw.headers, context.req.url)) return entranceErrors.CROSS_SITE();
     return context.var.keys.hasSecret ? route(context) : sessionErrors.NO_SESSIONS();
@@ -47,7 +56,7 @@ function cookiesOf({ var: { keys, entry }, req }: EdgeContext): Cookies {
 }
 
 /** Takes credentials in `Authorization`, or a code of `rimrock ui` in `Rimrock-Code`. */
-async function signIn(context: EdgeContext): Promise<Answer> {
+async function signIn(context: EdgeContext): Promise<Outcome<undefined>> {
   const { keys, entry } = context.var;
   const code = context.req.header("Rimrock-Code");
   if (code === undefined) return await openSession(context, shownIn(context.req.raw.headers));
@@ -57,12 +66,14 @@ async function signIn(context: EdgeContext): Promise<Answer> {
     : sessionErrors.CODE_EXPIRED();
 }
 
-async function signOut(context: EdgeContext): Promise<Answer> {
-  return { ...DONE, headers: { "Set-Cookie": await cookiesOf(context).header("session") } };
+async function signOut(context: EdgeContext): Promise<Outcome<undefined>> {
+  return { ...EMPTY, headers: { "Set-Cookie": await cookiesOf(context).header("session") } };
 }
 
 /** Only for credentials that were sent on purpose: a page must not carry a session off. */
-async function issueCode(context: EdgeContext): Promise<Answer> {
+async function issueCode(
+  context: ContextOf<"POST /session/code">,
+): Promise<Reply<"POST /session/code">> {
   const { keys, entry } = context.var;
   const { headers } = context.req.raw;
   const credential = await checked(
@@ -71,16 +82,19 @@ async function issueCode(context: EdgeContext): Promise<Answer> {
   );
   if (!credential.ok) return credential.error;
   const code = await sealEnvelope(keys, { scope: entry.id, purpose: "code" }, credential.value);
-  return answerOf("application/json", JSON.stringify({ code }));
+  return reply(context, { code });
 }
 
-async function openSession(context: EdgeContext, shown: Shown | undefined): Promise<Answer> {
+async function openSession(
+  context: EdgeContext,
+  shown: Shown | undefined,
+): Promise<Outcome<undefined>> {
   const credential = await checked(context, shown);
   if (!credential.ok) return credential.error;
   const cookie = await cookiesOf(context).header("session", credential.value);
   return cookie.length > COOKIE_LENGTH
     ? sessionErrors.SESSION_TOO_LARGE()
-    : { ...DONE, headers: { ...UNCACHED, "Set-Cookie": cookie } };
+    : { ...EMPTY, headers: { ...NO_STORE, "Set-Cookie": cookie } };
 }
 
 async function checked(
@@ -120,13 +134,6 @@ async function issuersOf({
   );
 }
 
-async function listIssuers(context: EdgeContext): Promise<Answer> {
-  return answerOf(
-    "application/json",
-    JSON.stringify({ issuers: (await issuersOf(context)).map(({ name }) => name) }),
-  );
-}
-
 function begin(context: EdgeContext): Promise<Answer> {
   const { issuer: name, to = "" } = context.req.query();
   return withIssuer(context, name, async (issuer, callback) => {
@@ -138,7 +145,7 @@ function begin(context: EdgeContext): Promise<Answer> {
       status: 303,
       body: "",
       headers: {
-        ...UNCACHED,
+        ...NO_STORE,
         Location: url,
         "Set-Cookie": await cookiesOf(context).header("flow", flow),
       },

@@ -5,7 +5,7 @@ import { linkErrors } from "../../api/edge-errors.ts";
 import { masterEndpoints } from "../../api/master-endpoints.ts";
 import { refusedCall } from "../../api/master-errors.ts";
 import { outputErrors } from "../../api/output-errors.ts";
-import { anyText, oneOf, readParameters } from "../../api/parameters.ts";
+import { anyText, oneOf } from "../../api/parameters.ts";
 import type { Permission } from "../../api/permission.ts";
 import { type Checked, JSON_ONLY, readPost } from "../../api/request.ts";
 import { requestErrors } from "../../api/request-errors.ts";
@@ -20,14 +20,10 @@ import {
 import { utf8Length } from "../../protocol/wire/utf8.ts";
 import { err, ok } from "../../std/result.ts";
 import type { Bucket, ObjectName } from "../bucket.ts";
-import { type EdgeContext, readOnly, requestOf } from "../context.ts";
+import { type EdgeContext, requestOf } from "../context.ts";
+import { type ContextOf, readQuery } from "../handler.ts";
 
-export const outputRoutes = {
-  "/task-output": readOnly("GET, HEAD", readOutput),
-  "/agent-link/v1/output": signUploads,
-};
-
-async function readOutput(context: EdgeContext): Promise<Answer> {
+export async function readOutput(context: ContextOf<"GET /task-output">): Promise<Answer> {
   const refused = await authorize(context, masterEndpoints["/task-output"].permission);
   if (refused) return refused;
   const name = readName(context);
@@ -59,8 +55,8 @@ async function authorize(
   return refusal && refusedCall(refusal);
 }
 
-function readName(context: EdgeContext): Checked<ObjectName> {
-  const given = readParameters(context, {
+function readName(context: ContextOf<"GET /task-output">): Checked<ObjectName> {
+  const given = readQuery(context, {
     agent: anyText,
     framework: anyText,
     task: anyText,
@@ -78,7 +74,7 @@ function readName(context: EdgeContext): Checked<ObjectName> {
 /** Room for the longest ids and owners, with every character escaped. */
 const UPLOADS_REQUEST_BYTES = OUTPUT_FILES_MAX * 8 * 1024;
 
-async function signUploads(context: EdgeContext): Promise<Answer> {
+export async function signUploads(context: EdgeContext): Promise<Answer> {
   const posted = await readPost(requestOf(context), "rimrock.link.OutputRequest", {
     ...JSON_ONLY,
     limit: UPLOADS_REQUEST_BYTES,

@@ -1,14 +1,6 @@
 /** Resource-seconds, and resources over time. */
 
-import type { Answer } from "../../api/answer.ts";
-import {
-  anyText,
-  listOf,
-  moment,
-  oneOf,
-  readParameters,
-  wholeNumber,
-} from "../../api/parameters.ts";
+import { anyText, listOf, moment, oneOf, wholeNumber } from "../../api/parameters.ts";
 import type { Checked } from "../../api/request.ts";
 import { usageErrors } from "../../api/usage-errors.ts";
 import { type HistoryReach, historySources } from "../../protocol/records/history.ts";
@@ -22,21 +14,24 @@ import {
 import { USAGE_PAGE_MAX } from "../../protocol/records/usage-report.ts";
 import { HOUR_MS, periodStartMs } from "../../std/periods.ts";
 import { err, ok } from "../../std/result.ts";
-import { type EdgeContext, type Route, readOnly } from "../context.ts";
+import type { EdgeContext } from "../context.ts";
+import { type ContextOf, type Handlers, type Reply, readQuery } from "../handler.ts";
 import { databaseFor, orUnavailable } from "../history-database.ts";
 import { queriedAnswer, queryMaster } from "../query.ts";
 
 export const usageRoutes = {
-  "/history/usage": readOnly("GET, HEAD", usage),
-  "/series/resources": readOnly("GET, HEAD", resourceSeries),
-  "/series/task": readOnly("GET, HEAD", taskSeries),
-} satisfies Record<string, Route>;
+  "GET /history/usage": usage,
+  "GET /series/resources": resourceSeries,
+  "GET /series/task": taskSeries,
+} satisfies Partial<Handlers>;
 
 /** A month by the hour fits. */
 const DEFAULT_GROUPS = 1_000;
 
-async function usage(context: EdgeContext): Promise<Answer> {
-  const given = readParameters(context, {
+async function usage(
+  context: ContextOf<"GET /history/usage">,
+): Promise<Reply<"GET /history/usage">> {
+  const given = readQuery(context, {
     by: listOf(oneOf(usageDimensions)),
     role: anyText,
     framework: anyText,
@@ -90,8 +85,10 @@ async function readStored(
     : stored;
 }
 
-async function resourceSeries(context: EdgeContext): Promise<Answer> {
-  const given = readParameters(context, {
+async function resourceSeries(
+  context: ContextOf<"GET /series/resources">,
+): Promise<Reply<"GET /series/resources">> {
+  const given = readQuery(context, {
     step: oneOf(seriesSteps),
     since: moment,
     until: moment,
@@ -107,8 +104,10 @@ async function resourceSeries(context: EdgeContext): Promise<Answer> {
   );
 }
 
-async function taskSeries(context: EdgeContext): Promise<Answer> {
-  const given = readParameters(context, {
+async function taskSeries(
+  context: ContextOf<"GET /series/task">,
+): Promise<Reply<"GET /series/task">> {
+  const given = readQuery(context, {
     framework: anyText,
     task: anyText,
     run: wholeNumber({ min: 0, max: Number.MAX_SAFE_INTEGER }),

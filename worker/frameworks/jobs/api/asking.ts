@@ -2,6 +2,8 @@
 
 import type { Context } from "hono";
 import { anyText, moment } from "../../../api/parameters.ts";
+import type { Routed } from "../../../api/router.ts";
+import type { JobRoutes } from "../../../protocol/http/workloads.ts";
 import { QUOTED_LENGTH } from "../../../protocol/limits.ts";
 import { nearest } from "../../../std/nearest.ts";
 import type { Visit } from "../../built-in.ts";
@@ -11,7 +13,8 @@ import type { JobRow } from "../core/rows.ts";
 import { findJob, listJobs } from "../core/selectors.ts";
 
 export type JobsVisit = Visit<JobsKinds>;
-export type Asking = Context<{ Bindings: JobsVisit }>;
+export type JobsContext = Context<{ Bindings: JobsVisit }>;
+export type Asking<R extends keyof JobRoutes> = Routed<JobsContext, R>;
 
 const NAMES_COMPARED = 200;
 
@@ -27,11 +30,15 @@ export function jobNamed(visit: JobsVisit, parameter: string | undefined): JobRo
   return refuse(404, found.error.message + (meant ? ` Did you mean '${meant}'?` : ""));
 }
 
-export function jobIn(asking: Asking): JobRow {
+export function jobIn(
+  asking: Asking<"GET /jobs/job" | `POST /jobs/${"pause" | "resume" | "delete"}`>,
+): JobRow {
   return jobNamed(asking.env, parametersOf(asking, { name: anyText }).name);
 }
 
-export function runIn(asking: Asking): {
+export function runIn(
+  asking: Asking<`GET /jobs/${"graph" | "run"}` | `POST /jobs/${"retry" | "kill"}`>,
+): {
   readonly job: JobRow;
   readonly dueMs: number | undefined;
 } {

@@ -14,27 +14,31 @@ import { parseInput } from "../model/input.ts";
 import { type Asking, type JobsVisit, jobIn, jobNamed, runIn } from "./asking.ts";
 import { listedJob, shownRun } from "./shapes.ts";
 
-export async function run(asking: Asking): Promise<Response> {
+export async function run(asking: Asking<"POST /jobs/run">): Promise<JobRun> {
   const { env: visit, req } = asking;
   const { key, ...given } = parametersOf(asking, { name: anyText, key: requestKey });
   const document = (await req.arrayBuffer()).byteLength === 0 ? {} : await bodyOf(asking);
   const { name } = jobNamed(visit, given.name);
   const input = valid(parseInput(visit.state().definitionOf(name), document), "The run");
   const [started] = affectedBy(visit, { type: "RUN", name, input, key });
-  return Response.json(defined(started, "RUN replies with its run"), { status: 201 });
+  asking.status(201);
+  return defined(started, "RUN replies with its run");
 }
 
-export function setPaused(asking: Asking, { paused }: { readonly paused: boolean }): ListedJob {
+export function setPaused(
+  asking: Asking<"POST /jobs/pause" | "POST /jobs/resume">,
+  { paused }: { readonly paused: boolean },
+): ListedJob {
   const { job } = granted(asking.env.command({ type: "PAUSE", name: jobIn(asking).name, paused }));
   return listedJob(asking.env.state(), job);
 }
 
-export function kill(asking: Asking): AffectedRuns {
+export function kill(asking: Asking<"POST /jobs/kill">): AffectedRuns {
   const { job, dueMs } = runIn(asking);
   return { runs: affectedBy(asking.env, { type: "KILL", name: job.name, dueMs }) };
 }
 
-export function remove(asking: Asking): AffectedRuns {
+export function remove(asking: Asking<"POST /jobs/delete">): AffectedRuns {
   const { name } = jobIn(asking);
   const state = asking.env.state();
   const runs = state.liveRunsOf(name).map((each) => shownRun(state, each));
@@ -42,7 +46,7 @@ export function remove(asking: Asking): AffectedRuns {
   return { runs };
 }
 
-export function retry(asking: Asking): AffectedRuns {
+export function retry(asking: Asking<"POST /jobs/retry">): AffectedRuns {
   const { env: visit } = asking;
   const { job, ...given } = runIn(asking);
   const state = visit.state();

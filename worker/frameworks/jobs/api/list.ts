@@ -28,7 +28,7 @@ const PARAMETERS = {
   limit: wholeNumber({ min: 0, max: 1_000 }),
 };
 
-export async function list(asking: Asking): Promise<JobPage> {
+export async function list(asking: Asking<"GET /jobs">): Promise<JobPage> {
   const { env: visit } = asking;
   const filter = parametersOf(asking, PARAMETERS);
   const { cursor = "", role } = filter;

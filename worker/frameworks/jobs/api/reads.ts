@@ -26,7 +26,7 @@ import { type Asking, type JobsVisit, jobIn, jobNamed, runIn } from "./asking.ts
 import { explainJob, explainRun } from "./explain.ts";
 import { RUN_STATES, timeOf } from "./shapes.ts";
 
-export async function oneJob(asking: Asking): Promise<ShownJob> {
+export async function oneJob(asking: Asking<"GET /jobs/job">): Promise<ShownJob> {
   const { env: visit } = asking;
   const job = jobIn(asking);
   const state = visit.state();
@@ -47,7 +47,7 @@ export async function oneJob(asking: Asking): Promise<ShownJob> {
   return { ...listed, ...details, runs, next_runs: next };
 }
 
-export function history(asking: Asking): Promise<HistoryPage> {
+export function history(asking: Asking<"GET /jobs/history">): Promise<HistoryPage> {
   const { env: visit } = asking;
   const { name, ...filter } = parametersOf(asking, {
     name: anyText,
@@ -75,13 +75,13 @@ async function historyPage(
   };
 }
 
-export function oneRun(asking: Asking): Promise<JobRun> {
+export function oneRun(asking: Asking<"GET /jobs/run">): Promise<JobRun> {
   const { job, dueMs } = runIn(asking);
   const run = granted(findRun(asking.env.state(), job, required(dueMs, "due")));
   return explainRun(new Explainer(asking.env), run);
 }
 
-export async function graph(asking: Asking): Promise<JobGraph> {
+export async function graph(asking: Asking<"GET /jobs/graph">): Promise<JobGraph> {
   const { env: visit } = asking;
   const named = runIn(asking);
   const state = visit.state();

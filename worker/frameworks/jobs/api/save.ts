@@ -20,14 +20,14 @@ import { whenInWords } from "./shapes.ts";
 const SAVED_MAX = 1_000;
 const PREVIEWS_AT_ONCE = 50;
 
-export async function preview(asking: Asking): Promise<SchedulePreview> {
+export async function preview(asking: Asking<"POST /jobs/preview">): Promise<SchedulePreview> {
   parametersOf(asking, {});
   const document = await bodyOf(asking);
   const nowMs = asking.env.nowMs();
   return previewOf(valid(parseSchedule(document, nowMs), "The schedule"), nowMs);
 }
 
-export async function save(asking: Asking): Promise<SavedJobs> {
+export async function save(asking: Asking<"POST /jobs">): Promise<SavedJobs> {
   const { env: visit } = asking;
   const how = parametersOf(asking, { plan: truth, anyway: truth, paused: truth });
   const documents = [await bodyOf(asking)].flat();

@@ -1,24 +1,30 @@
 /** `<cluster>/jobs`. The parameters `name` and `due` name a job and one of its runs. */
 
-import { type RouteTable, serveRoutes } from "../../route.ts";
+import type { JobRoutes } from "../../../protocol/http/workloads.ts";
+import { type Handlers, ownDialect, pathsOf, routerOf } from "../../route.ts";
 import type { JobsVisit } from "./asking.ts";
 import { kill, remove, retry, run, setPaused } from "./commands.ts";
 import { list } from "./list.ts";
 import { graph, history, oneJob, oneRun } from "./reads.ts";
 import { preview, save } from "./save.ts";
 
-const ROUTES: RouteTable<JobsVisit> = {
-  "": { GET: list, POST: save },
-  "/preview": { POST: preview },
-  "/job": { GET: oneJob },
-  "/history": { GET: history },
-  "/graph": { GET: graph },
-  "/run": { GET: oneRun, POST: run },
-  "/retry": { POST: retry },
-  "/pause": { POST: (asking) => setPaused(asking, { paused: true }) },
-  "/resume": { POST: (asking) => setPaused(asking, { paused: false }) },
-  "/kill": { POST: kill },
-  "/delete": { POST: remove },
+const ROUTES: Handlers<JobsVisit, keyof JobRoutes> = {
+  "GET /jobs": list,
+  "POST /jobs": save,
+  "POST /jobs/preview": preview,
+  "GET /jobs/job": oneJob,
+  "GET /jobs/history": history,
+  "GET /jobs/graph": graph,
+  "GET /jobs/run": oneRun,
+  "POST /jobs/run": run,
+  "POST /jobs/retry": retry,
+  "POST /jobs/pause": (asking) => setPaused(asking, { paused: true }),
+  "POST /jobs/resume": (asking) => setPaused(asking, { paused: false }),
+  "POST /jobs/kill": kill,
+  "POST /jobs/delete": remove,
 };
 
-export const serveJobs = serveRoutes("/jobs", ROUTES, "One job is at /jobs/job?name=NAME.");
+export const serveJobs = routerOf(
+  pathsOf<JobsVisit>(ROUTES),
+  ownDialect("One job is at /jobs/job?name=NAME."),
+);

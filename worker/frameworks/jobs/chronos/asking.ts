@@ -6,7 +6,7 @@ import type { Result } from "../../../std/result.ts";
 import { refuse } from "../../route.ts";
 import { type Refusal, refusalText } from "../../task/refusal.ts";
 import { inWords, parse } from "../../task/schema.ts";
-import type { Asking } from "../api/asking.ts";
+import type { JobsContext } from "../api/asking.ts";
 import type { JobRefusal, JobsKinds } from "../core/kinds.ts";
 import type { JobRow } from "../core/rows.ts";
 import { findJob } from "../core/selectors.ts";
@@ -26,12 +26,12 @@ const CHRONOS_PATHS = Object.entries({
   "/chronos": "",
 });
 
-export function jobInPath({ env, req }: Asking): JobRow {
+export function jobInPath({ env, req }: JobsContext): JobRow {
   return accepted(findJob(env.state(), env.caller, req.param("name") ?? ""));
 }
 
 /** Gives the core a command, and answers as Chronos answers every change. */
-export function change({ env }: Asking, command: JobsKinds["command"]): Response {
+export function change({ env }: JobsContext, command: JobsKinds["command"]): Response {
   accepted(env.command(command));
   return new Response(null, { status: 204 });
 }

@@ -3,7 +3,7 @@
 import * as v from "valibot";
 import { PLAIN_TEXT } from "../../../api/answer.ts";
 import { fields } from "../../task/schema.ts";
-import type { Asking } from "../api/asking.ts";
+import type { JobsContext } from "../api/asking.ts";
 import { findJob } from "../core/selectors.ts";
 import { read } from "./asking.ts";
 import { JSON_TYPE, joined, scan, streamed } from "./scan.ts";
@@ -20,17 +20,17 @@ const searchSchema = fields({
   offset: v.optional(count, 0),
 });
 
-export function list({ env }: Asking): Response {
+export function list({ env }: JobsContext): Response {
   const jobs = scan(env, (state, row) => [JSON.stringify(listedJob(state, row))]);
   return streamed(JSON_TYPE, "[", joined(jobs, ","), "]");
 }
 
-export function summary({ env }: Asking): Response {
+export function summary({ env }: JobsContext): Response {
   const jobs = scan(env, (state, row) => [JSON.stringify(summaryOf(state, row))]);
   return streamed(JSON_TYPE, '{"jobs":[', joined(jobs, ","), "]}");
 }
 
-export function search({ env, req }: Asking): Response {
+export function search({ env, req }: JobsContext): Response {
   const given = Object.entries(req.query()).filter(([, value]) => value !== "");
   const { name, command, any, limit, offset } = read(searchSchema, Object.fromEntries(given));
   const isOnlyAny = any !== "" && name === "" && command === "";
@@ -57,7 +57,7 @@ export function search({ env, req }: Asking): Response {
 }
 
 /** Names hold nothing that CSV or DOT would have to escape. */
-export function graphAsCsv({ env }: Asking): Response {
+export function graphAsCsv({ env }: JobsContext): Response {
   const nodes = scan(env, (state, row) => [
     `node,${row.name},${statusOf(row)},${activityOf(state, row)}\n`,
   ]);
@@ -69,7 +69,7 @@ export function graphAsCsv({ env }: Asking): Response {
   return streamed(PLAIN_TEXT, joined(nodes), joined(links));
 }
 
-export function graphAsDot({ env }: Asking): Response {
+export function graphAsDot({ env }: JobsContext): Response {
   const numbers = new Map<string, number>();
   let number = 0;
   const nodes = scan(env, (state, { name, rules }) => {

@@ -3,7 +3,7 @@
 import * as v from "valibot";
 import { bodyOf, refuse } from "../../route.ts";
 import { fields, whole } from "../../task/schema.ts";
-import type { Asking } from "../api/asking.ts";
+import type { JobsContext } from "../api/asking.ts";
 import { findJob } from "../core/selectors.ts";
 import { parseInput } from "../model/input.ts";
 import { parseTaskId } from "../model/launch.ts";
@@ -13,7 +13,7 @@ import { count, numeric } from "./schema.ts";
 const progressSchema = fields({ numAdditionalElementsProcessed: v.optional(count, 0) });
 const resultSchema = fields({ statusCode: numeric(whole(-(2 ** 31))) });
 
-export function run(asking: Asking): Response {
+export function run(asking: JobsContext): Response {
   const { name } = jobInPath(asking);
   const words = wordsIn(asking.req.query("arguments") ?? "");
   const job = asking.env.state().definitionOf(name);
@@ -21,7 +21,7 @@ export function run(asking: Asking): Response {
   return change(asking, { type: "RUN", name, input });
 }
 
-export function markSuccess(asking: Asking): Response {
+export function markSuccess(asking: JobsContext): Response {
   const { env, req } = asking;
   const name = req.param("name") ?? "";
   const exists = findJob(env.state(), env.caller, name).ok;
@@ -29,7 +29,7 @@ export function markSuccess(asking: Asking): Response {
   return asking.text(`marked job ${name} as successful: ${exists}`);
 }
 
-export async function reportProgress(asking: Asking): Promise<Response> {
+export async function reportProgress(asking: JobsContext): Promise<Response> {
   const body = read(progressSchema, await bodyOf(asking));
   const { name } = jobInPath(asking);
   const taskId = asking.req.param("task") ?? "";
@@ -37,7 +37,7 @@ export async function reportProgress(asking: Asking): Promise<Response> {
   return change(asking, { type: "PROGRESS", taskId, count: body.numAdditionalElementsProcessed });
 }
 
-export async function reportResult(asking: Asking): Promise<Response> {
+export async function reportResult(asking: JobsContext): Promise<Response> {
   const { statusCode } = read(resultSchema, await bodyOf(asking));
   return change(asking, { type: "REPORT", taskId: asking.req.param("task") ?? "", statusCode });
 }

@@ -6,7 +6,7 @@ import { isSameJson, withoutUndefined } from "../../../std/plain-json.ts";
 import { defaultRoleOf } from "../../core/rights.ts";
 import { bodyOf, refuse } from "../../route.ts";
 import { checked } from "../../task/refusal.ts";
-import type { Asking } from "../api/asking.ts";
+import type { JobsContext } from "../api/asking.ts";
 import type { Counters, JobRow } from "../core/rows.ts";
 import { findJob } from "../core/selectors.ts";
 import { parseJob } from "../model/definition.ts";
@@ -22,7 +22,7 @@ type TriggerReader = (given: Standing, row: JobRow | undefined) => Trigger;
 
 const ONCE_NOW = "R1//PT24H";
 
-export function saveScheduled(asking: Asking): Promise<Response> {
+export function saveScheduled(asking: JobsContext): Promise<Response> {
   return save(asking, (given, row) => {
     if (given.parents.length > 0) refuse(400, "Send a job with parents to /scheduler/dependency.");
     if (row && wasShown(row, given)) return { schedule: row.rules.schedule };
@@ -31,7 +31,7 @@ export function saveScheduled(asking: Asking): Promise<Response> {
   });
 }
 
-export function saveDependent(asking: Asking): Promise<Response> {
+export function saveDependent(asking: JobsContext): Promise<Response> {
   return save(asking, ({ parents }, row) => {
     // The status is Chronos'.
     if (parents.length === 0 && row?.rules.parents?.length !== 0) {
@@ -41,7 +41,7 @@ export function saveDependent(asking: Asking): Promise<Response> {
   });
 }
 
-async function save(asking: Asking, triggerOf: TriggerReader): Promise<Response> {
+async function save(asking: JobsContext, triggerOf: TriggerReader): Promise<Response> {
   const document = await bodyOf(asking);
   const [settings, standing] = [read(settingsSchema, document), read(standingSchema, document)];
   const { env: visit } = asking;

@@ -4,7 +4,7 @@ import { isTerminal } from "../../../protocol/task-state.ts";
 import { quantile } from "../../../std/distribution.ts";
 import { HOUR_MS, MINUTE_MS } from "../../../std/periods.ts";
 import { refuse } from "../../route.ts";
-import type { Asking } from "../api/asking.ts";
+import type { JobsContext } from "../api/asking.ts";
 import type { Attempt, JobRow } from "../core/rows.ts";
 import { durationsMsOf, historyOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
@@ -36,7 +36,7 @@ const SHARES = {
   max: 1,
 };
 
-export function jobStatistics(asking: Asking): Response {
+export function jobStatistics(asking: JobsContext): Response {
   const [state, row] = [asking.env.state(), jobInPath(asking)];
   const sorted = durationsMsOf(state, row);
   const measured = [...MEASURES].map(([name, measure]) => [name, measure(sorted)]);
@@ -49,7 +49,7 @@ export function jobStatistics(asking: Asking): Response {
   });
 }
 
-export async function ranking({ env, req }: Asking): Promise<Response> {
+export async function ranking({ env, req }: JobsContext): Promise<Response> {
   const measure =
     MEASURES.get(req.param("measure") ?? "") ??
     refuse(400, `The statistics are ${[...MEASURES.keys()].join(", ")}.`);
@@ -61,7 +61,7 @@ export async function ranking({ env, req }: Asking): Promise<Response> {
   return Response.json(times.sort((a, b) => b.time - a.time));
 }
 
-export function metrics({ env }: Asking): Response {
+export function metrics({ env }: JobsContext): Response {
   const counters = scan(env, (_, { name, counters: { successCount, errorCount } }) => [
     `"jobs.run.success.${name}":{"count":${successCount}}`,
     `"jobs.run.failure.${name}":{"count":${errorCount}}`,

@@ -2,6 +2,8 @@
 
 import type { Context } from "hono";
 import type { Parameter } from "../../../api/parameters.ts";
+import type { Routed } from "../../../api/router.ts";
+import type { ServiceRoutes } from "../../../protocol/http/workloads.ts";
 import { cutText } from "../../../std/cut-text.ts";
 import { nearest } from "../../../std/nearest.ts";
 import type { Result } from "../../../std/result.ts";
@@ -14,7 +16,7 @@ import type { ServicesKinds } from "../core/state.ts";
 import { absoluteId, isBelow } from "../model/ids.ts";
 
 export type ServicesVisit = Visit<ServicesKinds>;
-export type Asking = Context<{ Bindings: ServicesVisit }>;
+export type Asking<R extends keyof ServiceRoutes> = Routed<Context<{ Bindings: ServicesVisit }>, R>;
 
 export function accepted<T>(result: Result<T, CommandError>): T {
   return result.ok

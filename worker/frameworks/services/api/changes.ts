@@ -18,14 +18,14 @@ import { seenVersion, versionNamed } from "./reads.ts";
 
 const OF_ONE = { ...CHANGE_PARAMETERS, id: anyText };
 
-export async function deploy(asking: Asking): Promise<Changed> {
+export async function deploy(asking: Asking<"POST /services">): Promise<Changed> {
   const { env: visit } = asking;
   const how = parametersOf(asking, CHANGE_PARAMETERS);
   const document = await bodyOf(asking);
   return await apply(visit, how, () => ({ change: valid(changeFile(document, readingOf(visit))) }));
 }
 
-export function scale(asking: Asking): Promise<Changed> {
+export function scale(asking: Asking<"POST /services/scale">): Promise<Changed> {
   const { env: visit } = asking;
   const count = wholeNumber({ min: 0, max: 2 ** 31 - 1 });
   const { id, instances, ...how } = parametersOf(asking, { ...OF_ONE, instances: count });
@@ -35,7 +35,7 @@ export function scale(asking: Asking): Promise<Changed> {
   });
 }
 
-export function restart(asking: Asking): Promise<Changed> {
+export function restart(asking: Asking<"POST /services/restart">): Promise<Changed> {
   const { id, ...how } = parametersOf(asking, OF_ONE);
   return apply(asking.env, how, () => {
     const { spec } = serviceNamed(asking.env, id);
@@ -43,7 +43,7 @@ export function restart(asking: Asking): Promise<Changed> {
   });
 }
 
-export function rollback(asking: Asking): Promise<Changed> {
+export function rollback(asking: Asking<"POST /services/rollback">): Promise<Changed> {
   const { env: visit } = asking;
   const { id, version, ...how } = parametersOf(asking, { ...OF_ONE, version: anyText });
   return apply(visit, how, () => {
@@ -53,7 +53,7 @@ export function rollback(asking: Asking): Promise<Changed> {
   });
 }
 
-export function remove(asking: Asking): Promise<Changed> {
+export function remove(asking: Asking<"POST /services/delete">): Promise<Changed> {
   const { env: visit } = asking;
   const { id: given, ...how } = parametersOf(asking, OF_ONE);
   const id = idOf(given);

@@ -1,6 +1,7 @@
 /** The routes below `/services/deployments`. */
 
 import { anyText, DEFAULT_PAGE_SIZE, pageSize, truth } from "../../../api/parameters.ts";
+import { pathParameter } from "../../../api/router.ts";
 import type { Deployment, Page, ServiceAction } from "../../../protocol/services/answers.ts";
 import { instancesOf } from "../../../protocol/services/run-spec.ts";
 import { cutText } from "../../../std/cut-text.ts";
@@ -36,7 +37,9 @@ const REPORT_MS = 0.5;
 const SMALL_SIZE = 100;
 
 /** Newest first, of one service or of all. */
-export function history(asking: Asking): Page<"deployments", Deployment> {
+export function history(
+  asking: Asking<"GET /services/deployments">,
+): Page<"deployments", Deployment> {
   const { env: visit } = asking;
   const {
     id,
@@ -70,33 +73,41 @@ export function recentDeployments(
   );
 }
 
-export async function oneDeployment(asking: Asking): Promise<Deployment> {
+export async function oneDeployment(
+  asking: Asking<"GET /services/deployments/:deployment">,
+): Promise<Deployment> {
   const { env: visit } = asking;
-  const deployment = currentDeployment(visit, askedId(asking));
+  const deployment = currentDeployment(visit, pathParameter(asking, "deployment"));
   const slowest = slowestOf(visit.state(), deployment.id);
   if (slowest === undefined) return deployment;
   const { why } = await explain(new Explainer(visit), slowest);
   return { ...deployment, why: why && `${slowest}: ${why}` };
 }
 
-export function promote(asking: Asking): Deployment {
+export function promote(
+  asking: Asking<"POST /services/deployments/:deployment/promote">,
+): Deployment {
   parametersOf(asking, {});
-  const deploymentId = askedId(asking);
+  const deploymentId = pathParameter(asking, "deployment");
   accepted(asking.env.command({ type: "PROMOTE", deploymentId }));
   return currentDeployment(asking.env, deploymentId);
 }
 
-export function cancel(asking: Asking): Deployment {
+export function cancel(
+  asking: Asking<"POST /services/deployments/:deployment/cancel">,
+): Deployment {
   const { keep } = parametersOf(asking, { keep: truth });
-  const deploymentId = askedId(asking);
+  const deploymentId = pathParameter(asking, "deployment");
   accepted(asking.env.command({ type: "CANCEL", deploymentId, rollBack: !keep }));
   return currentDeployment(asking.env, deploymentId);
 }
 
 /** Sends the deployment now, and again whenever a step has changed it. */
-export function deploymentEvents(asking: Asking): Response {
+export function deploymentEvents(
+  asking: Asking<"GET /services/deployments/:deployment/events">,
+): Response {
   const { env: visit } = asking;
-  const first = currentDeployment(visit, askedId(asking));
+  const first = currentDeployment(visit, pathParameter(asking, "deployment"));
   const ids = new Set(first.services.map(({ id }) => id));
   const size = first.services.reduce((sum, { counts }) => sum + 1 + (counts?.wanted ?? 0), 0);
   const messageOf = (deployment: Deployment) => `data: ${JSON.stringify(deployment)}\n\n`;
@@ -214,8 +225,4 @@ function slowestOf(state: State, deploymentId: string): string | undefined {
   const pending = pendingTargets(state, deploymentId);
   const moving = pending.filter(({ rollout }) => !rollout?.isPaused);
   return (moving.find(({ queuedMs }) => queuedMs !== undefined) ?? moving[0] ?? pending[0])?.id;
-}
-
-function askedId({ req }: Asking): string {
-  return req.param("deployment") ?? "";
 }

@@ -15,7 +15,7 @@ import { endpointsOf } from "./endpoints-of.ts";
 /** A page ends with the service that brings it to this many services and instances. */
 const PAGE_ENTRIES = 1_000;
 
-export function endpoints(asking: Asking): EndpointPage {
+export function endpoints(asking: Asking<"GET /services/endpoints">): EndpointPage {
   const {
     id,
     name,
@@ -43,7 +43,7 @@ export function endpoints(asking: Asking): EndpointPage {
 }
 
 /** Sends only ids: a step must not cost as much as its service has instances. */
-export function endpointEvents(asking: Asking): Response {
+export function endpointEvents(asking: Asking<"GET /services/endpoints/events">): Response {
   const ids = idsOf(parametersOf(asking, { id: texts }).id);
   const visit = asking.env;
   return visit.stream("event: ready\ndata: {}\n\n", (notices) => {

@@ -27,7 +27,7 @@ const PARAMETERS = { ...CHANGE_PARAMETERS, role: anyText, suspended: truth, repl
 
 type Document = MarathonExport["services"][number];
 
-export async function importMarathon(asking: Asking): Promise<Imported> {
+export async function importMarathon(asking: Asking<"POST /services/import">): Promise<Imported> {
   const { env: visit } = asking;
   const how = parametersOf(asking, PARAMETERS);
   const found = await bodyOf(asking);

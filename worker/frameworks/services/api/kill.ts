@@ -27,7 +27,7 @@ const PARAMETERS = {
 };
 
 /** Kills nothing unless every name is known. */
-export function kill(asking: Asking): Killed {
+export function kill(asking: Asking<"POST /services/kill">): Killed {
   const { env: visit } = asking;
   const { id, instance, mode = "restart", plan, force = false } = parametersOf(asking, PARAMETERS);
   const state = visit.state();

@@ -45,7 +45,7 @@ const LIST_PARAMETERS = {
   limit: wholeNumber({ min: 0, max: 1_000 }),
 };
 
-export async function list(asking: Asking): Promise<ServicePage> {
+export async function list(asking: Asking<"GET /services">): Promise<ServicePage> {
   const { env: visit } = asking;
   const {
     cursor = "",
@@ -93,7 +93,7 @@ function matcher({ group = "/", text = "", role, label = [] }: ServiceFilter) {
     );
 }
 
-export async function oneService(asking: Asking): Promise<Service> {
+export async function oneService(asking: Asking<"GET /services/service">): Promise<Service> {
   const { env: visit } = asking;
   const service = serviceNamed(visit, parametersOf(asking, { id: anyText }).id);
   const state = visit.state();
@@ -111,7 +111,9 @@ export async function oneService(asking: Asking): Promise<Service> {
   return { ...known, why: isSettled(known.state) ? undefined : why, ...page, next_instances: next };
 }
 
-export async function instances(asking: Asking): Promise<Page<"instances", ServiceInstance>> {
+export async function instances(
+  asking: Asking<"GET /services/instances">,
+): Promise<Page<"instances", ServiceInstance>> {
   const cursor = wholeNumber({ min: 0, max: Number.MAX_SAFE_INTEGER });
   const { id, ...request } = parametersOf(asking, { id: anyText, cursor, limit: pageSize });
   const page = await explainedInstances(asking.env, serviceNamed(asking.env, id).id, request);
@@ -138,7 +140,9 @@ async function explainedInstances(
   };
 }
 
-export function versions(asking: Asking): Page<"versions", ServiceVersion> {
+export function versions(
+  asking: Asking<"GET /services/versions">,
+): Page<"versions", ServiceVersion> {
   const { env: visit } = asking;
   const {
     id,
@@ -157,7 +161,7 @@ export function versions(asking: Asking): Page<"versions", ServiceVersion> {
   return { versions: shown, next: rest.length > limit ? shown.at(-1)?.version : undefined };
 }
 
-export function definition(asking: Asking): RunSpec {
+export function definition(asking: Asking<"GET /services/definition">): RunSpec {
   const { id, version } = parametersOf(asking, { id: anyText, version: anyText });
   const service = serviceNamed(asking.env, id);
   return versionNamed(asking.env, service, version ?? service.version).spec;

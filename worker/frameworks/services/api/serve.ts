@@ -1,6 +1,7 @@
 /** `<cluster>/services`. Ids contain slashes, so they travel in the parameter `id`. */
 
-import { type RouteTable, serveRoutes } from "../../route.ts";
+import type { ServiceRoutes } from "../../../protocol/http/workloads.ts";
+import { type Handlers, ownDialect, pathsOf, routerOf } from "../../route.ts";
 import type { ServicesVisit } from "./asking.ts";
 import { deploy, remove, restart, rollback, scale } from "./changes.ts";
 import { cancel, deploymentEvents, history, oneDeployment, promote } from "./deployments.ts";
@@ -9,30 +10,30 @@ import { importMarathon } from "./import.ts";
 import { kill, seenStrays } from "./kill.ts";
 import { definition, instances, list, oneService, versions } from "./reads.ts";
 
-const ROUTES: RouteTable<ServicesVisit> = {
-  "": { GET: list, POST: deploy },
-  "/service": { GET: oneService },
-  "/instances": { GET: instances },
-  "/versions": { GET: versions },
-  "/definition": { GET: definition },
-  "/strays": { GET: ({ env }) => ({ strays: seenStrays(env) }) },
-  "/endpoints": { GET: endpoints },
-  "/endpoints/events": { GET: endpointEvents },
-  "/scale": { POST: scale },
-  "/restart": { POST: restart },
-  "/rollback": { POST: rollback },
-  "/delete": { POST: remove },
-  "/kill": { POST: kill },
-  "/import": { POST: importMarathon },
-  "/deployments": { GET: history },
-  "/deployments/:deployment": { GET: oneDeployment },
-  "/deployments/:deployment/events": { GET: deploymentEvents },
-  "/deployments/:deployment/promote": { POST: promote },
-  "/deployments/:deployment/cancel": { POST: cancel },
+const ROUTES: Handlers<ServicesVisit, keyof ServiceRoutes> = {
+  "GET /services": list,
+  "POST /services": deploy,
+  "GET /services/service": oneService,
+  "GET /services/instances": instances,
+  "GET /services/versions": versions,
+  "GET /services/definition": definition,
+  "GET /services/strays": ({ env }) => ({ strays: seenStrays(env) }),
+  "GET /services/endpoints": endpoints,
+  "GET /services/endpoints/events": endpointEvents,
+  "POST /services/scale": scale,
+  "POST /services/restart": restart,
+  "POST /services/rollback": rollback,
+  "POST /services/delete": remove,
+  "POST /services/kill": kill,
+  "POST /services/import": importMarathon,
+  "GET /services/deployments": history,
+  "GET /services/deployments/:deployment": oneDeployment,
+  "GET /services/deployments/:deployment/events": deploymentEvents,
+  "POST /services/deployments/:deployment/promote": promote,
+  "POST /services/deployments/:deployment/cancel": cancel,
 };
 
-export const serveServices = serveRoutes(
-  "/services",
-  ROUTES,
-  "One service is at /services/service?id=ID.",
+export const serveServices = routerOf(
+  pathsOf<ServicesVisit>(ROUTES),
+  ownDialect("One service is at /services/service?id=ID."),
 );
