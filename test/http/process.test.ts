@@ -1,9 +1,11 @@
 /** The endpoints about the master's process, and the operator API's calls that ask the same. */
+
 import { describe, expect, test } from "vitest";
 import { masterEndpoints } from "../../worker/api/master-endpoints.ts";
 import type * as master from "../../worker/protocol/v1/master.ts";
 import { openApp } from "../control-plane/deployment.ts";
 import { anonymous, edge, outcome } from "./edge.ts";
+import { documentedRoutes } from "./openapi-checker.ts";
 
 const text = { master: { document: async () => ({ document: '{"a":1.0}' }) } };
 
@@ -218,9 +220,19 @@ test("nothing waits in an actor's queue", async () => {
   ]);
 });
 
-test("the router knows no path that the table of endpoints lacks", () => {
-  const { cluster } = edge();
-  const middleware = ["/*", "*"];
-  const paths = openApp(cluster).routes.map(({ path }) => path);
-  expect(paths.filter((path) => !middleware.includes(path))).toEqual(Object.keys(masterEndpoints));
+test("the router knows the rows of the endpoint table in order, and the contract's routes by method", () => {
+  const routes = openApp(edge().cluster).routes.filter(({ path }) => !["/*", "*"].includes(path));
+  const keys = Object.keys(masterEndpoints);
+  const rows = routes.filter(({ method, path }) => method === "ALL" && keys.includes(path));
+  expect(rows.map(({ path }) => path)).toEqual(keys);
+  const atEdge = documentedRoutes.filter((route) => !/ \/(?:services|jobs|runs)/.test(route));
+  expect(routes.map(({ method, path }) => `${method} ${path}`)).toEqual(
+    expect.arrayContaining(atEdge),
+  );
+  const known = [
+    ...keys,
+    ...keys.map((key) => key.replace("/*", "")),
+    ...atEdge.map((route) => route.split(" ")[1]),
+  ];
+  expect(routes.filter(({ path }) => !known.includes(path))).toEqual([]);
 });

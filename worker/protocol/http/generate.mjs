@@ -30,7 +30,13 @@ function parametersOf(path, query = {}) {
   return [...inPath, ...inQuery];
 }
 
-function successOf({ response, events, file, status }) {
+function successOf({ response, events, file, status }, required) {
+  if (response && !required.includes("response"))
+    return {
+      description: "Success; the body may be empty.",
+      "x-may-be-empty": true,
+      content: json(response),
+    };
   if (response) return { description: "Success.", content: json(response) };
   if (file) return { description: "The file.", content: { [file.const]: text } };
   if (events) {
@@ -50,7 +56,7 @@ function operationOf(method, path, { description, properties: parts = {}, requir
     parameters: parametersOf(path, parts.query),
     requestBody: parts.body && { required: required.includes("body"), content: json(parts.body) },
     responses: {
-      [parts.status?.const ?? 200]: successOf(parts),
+      [parts.status?.const ?? 200]: successOf(parts, required),
       default: { $ref: "#/components/responses/Error" },
     },
   };
