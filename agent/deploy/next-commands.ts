@@ -1,3 +1,5 @@
+import { pathOf } from "../../worker/sdk/paths.ts";
+
 /** What the user types after a first `npm run deploy`, up to a first task on a joined agent. */
 export function nextCommands(
   url: string,
@@ -5,7 +7,7 @@ export function nextCommands(
   return [
     { command: "npx rimrock token create --kind join", note: "here, to get JOIN_TOKEN" },
     {
-      command: `curl -fsSL ${url}/agent/install | sudo sh -s -- --join JOIN_TOKEN`,
+      command: `curl -fsSL ${url}${pathOf("GET /agent/install", {})} | sudo sh -s -- --join JOIN_TOKEN`,
       note: "on the machine",
     },
     { command: "npx rimrock run -- echo hello", note: "here" },

@@ -6,12 +6,10 @@ import { generationOf, rootSecretNames } from "../../worker/protocol/deployment.
 import { SchedulerError } from "../../worker/sdk/error.ts";
 import type { Operator } from "../../worker/sdk/operator.ts";
 import { Secret } from "../../worker/std/secret.ts";
-import { resealSecrets } from "../cli/commands/secret.ts";
 import { clusterUrl } from "../cli/toolkit/cluster-url.ts";
 import { fail } from "../cli/toolkit/command.ts";
 import { counted, printable } from "../cli/toolkit/print.ts";
 import { connect, readToken, type Target } from "../cli/toolkit/target.ts";
-import { listCredentials } from "../cli/toolkit/token-calls.ts";
 import { urlsOf } from "./addresses.ts";
 import { administratorTarget } from "./administrator.ts";
 import { messageOf } from "./platform.ts";
@@ -133,9 +131,8 @@ async function remainingNeeds(survey: Survey, ports: Ports): Promise<readonly st
     );
   }
   for (const [cluster, operator] of clusters) {
-    for (const { id, kind, principal, form, created, expires, uses_left } of await listCredentials(
-      operator,
-    )) {
+    const { tokens = [] } = await operator.tokens.list();
+    for (const { id, kind, principal, form, created, expires, uses_left } of tokens) {
       const isSpent = uses_left === 0 || (expires !== undefined && expires * 1_000 <= Date.now());
       if (form !== "token" || isSpent || created >= rotatedSeconds) continue;
       needs.push(`The ${kind} token ${id} of ${principal} in the cluster ${cluster}.`);
@@ -149,10 +146,7 @@ type Clusters = ReadonlyMap<string, Operator>;
 async function clustersAt(target: Target, { openTransport }: Ports): Promise<Clusters> {
   const at = (name?: string) =>
     connect({ ...target, url: clusterUrl(target.url, name) }, openTransport).operator;
-  const { clusters = [] } = await at().get({
-    path: "/clusters",
-    answer: "rimrock.operator.Clusters",
-  });
+  const { clusters = [] } = await at().clusters.list();
   return new Map(clusters.map(({ name }) => [name, at(name)]));
 }
 
@@ -160,7 +154,7 @@ async function clustersAt(target: Target, { openTransport }: Ports): Promise<Clu
 async function reseal({ say, warn }: Ports, clusters: Clusters): Promise<string[]> {
   const lost: string[] = [];
   for (const [cluster, operator] of clusters) {
-    const { resealed, unopened = [] } = await resealSecrets(operator);
+    const { resealed, unopened = [] } = await operator.secrets.reseal();
     say(`${cluster}: ${counted(resealed, "secret")} resealed`);
     lost.push(
       ...unopened.map(

@@ -1,6 +1,8 @@
 /** `--dns`: serves the names of services, which it reads with the machine's own token. */
 
-import type { Address, EndpointPage } from "../../worker/protocol/services/endpoints.ts";
+import type { ResponseOf } from "../../worker/protocol/http/contract.ts";
+import type { Address } from "../../worker/protocol/services/endpoints.ts";
+import { pathOf } from "../../worker/sdk/paths.ts";
 import { err, ok } from "../../worker/std/result.ts";
 import type { PostError, Poster } from "../shell/link/poster.ts";
 import type { Log } from "../shell/log.ts";
@@ -17,11 +19,11 @@ export function serveDns(address: Address, poster: Poster, log: Log) {
 }
 
 async function readEndpoints(poster: Poster, label: string): Promise<Found> {
-  const path = `/services/endpoints?name=${encodeURIComponent(label)}`;
+  const path = pathOf("GET /services/endpoints", { name: label });
   const answer = await poster.post(path, "", { method: "GET", timeoutMs: READ_TIMEOUT_MS });
   if (!answer.ok) return err(describe(answer.error));
   try {
-    const page: EndpointPage = JSON.parse(answer.value);
+    const page: ResponseOf<"GET /services/endpoints"> = JSON.parse(answer.value);
     return ok(page.services[0]);
   } catch {
     return err("the answer is not the control plane's");

@@ -2,16 +2,17 @@
  * The first half of an upgrade, while the agent keeps working: download, compare the digest, run
  * the new file's `check`. The agent then exits, and its next start continues in `trial.ts`.
  */
+
 import { upgradeErrors } from "../../worker/api/agent-errors.ts";
 import { type Answer, messageAnswer } from "../../worker/api/answer.ts";
 import {
-  AGENT_FILE_PATH,
   shortDigest,
   UPGRADE_STEP_MS,
   UPGRADE_TIMEOUT_MS,
   UPGRADE_TRIAL_MS,
 } from "../../worker/protocol/agent-upgrade.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
+import { pathOf } from "../../worker/sdk/paths.ts";
 import { cutText } from "../../worker/std/cut-text.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
@@ -83,7 +84,7 @@ export class Upgrader {
   async #stage({ sha256, timeout_ms, trial_ms }: link.Upgrade): Promise<Result<void, string>> {
     const { installation, poster } = this.#options;
     const get = { method: "GET", timeoutMs: UPGRADE_STEP_MS } as const;
-    const file = await poster.post(AGENT_FILE_PATH, "", get);
+    const file = await poster.post(pathOf("GET /agent/rimrock-agent.mjs", {}), "", get);
     if (!file.ok) return err(`the download failed: ${causeOf(file.error)}`);
     const found = digestOf(file.value);
     if (found !== sha256) {

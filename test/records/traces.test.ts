@@ -1,6 +1,5 @@
 /** Request ids, traces, and the log lines that carry them. */
 import { afterEach, expect, test, vi } from "vitest";
-import { WHOAMI } from "../../agent/cli/commands/login.ts";
 import { errorLine } from "../../agent/cli/toolkit/cli.ts";
 import { launchOf } from "../../agent/core/container-launch.ts";
 import { containerSpec } from "../../agent/core/container-spec.ts";
@@ -80,7 +79,7 @@ test("a failure is logged under the answer's id and the caller's trace, without 
     master: "http://master.example",
     transport: { send: async () => answer },
   });
-  expect(await operator.get(WHOAMI).catch(errorLine)).toContain(`(request ${request_id})`);
+  expect(await operator.whoami().catch(errorLine)).toContain(`(request ${request_id})`);
 });
 
 test("the local log is text, in which a message cannot pose as a line or command a terminal", () => {

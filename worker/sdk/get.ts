@@ -3,6 +3,7 @@
 import type { JsonRoute, ParametersOf, ResponseOf } from "../protocol/http/contract.ts";
 import type { SearchParameters } from "../protocol/http/records.ts";
 import type { ListField, ListKind, ListPage } from "../protocol/records/lists.ts";
+import type { NoOthers } from "./paths.ts";
 
 /** `/audit` and `/unavailable-agents` are left out: the two clients decode 64-bit numbers apart. */
 export type ReadRoute = Exclude<
@@ -12,8 +13,10 @@ export type ReadRoute = Exclude<
 
 export type Get = <R extends ReadRoute>(
   route: R,
-  parameters: ParametersOf<R>,
+  parameters: ParametersOf<R> & NoOthers,
 ) => Promise<ResponseOf<R>>;
+
+export type WholeSearch<K extends ListKind> = SearchParameters<K, never> & { fields?: undefined };
 
 /** Gives the rows the type that `fields` asks for, where the contract has only partial rows. */
 export function searchList<K extends ListKind, F extends ListField<K> = ListField<K>>(

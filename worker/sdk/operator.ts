@@ -132,17 +132,17 @@ export class Operator extends UntypedCalls {
   }
 
   /** Which file an agent runs, and how its upgrade stands. */
-  upgradeStatus(agentId: string, options: CallOptions = {}): Promise<link.UpgradeStatus> {
-    return this.#routes.call("GET /agent/:agent/upgrade", { ...options, agent: agentId });
+  upgradeStatus(agentId: string, { signal }: CallOptions = {}): Promise<link.UpgradeStatus> {
+    return this.#routes.call("GET /agent/:agent/upgrade", { agent: agentId, signal });
   }
 
   /** Resolves when the agent has begun. Poll `upgradeStatus` then, or it goes back. */
   upgradeAgent(
     agentId: string,
     message: link.Upgrade,
-    options: CallOptions = {},
+    { signal }: CallOptions = {},
   ): Promise<link.UpgradeStatus> {
-    return this.#routes.call("POST /agent/:agent/upgrade", { ...options, agent: agentId }, message);
+    return this.#routes.call("POST /agent/:agent/upgrade", { agent: agentId, signal }, message);
   }
 
   /** The agent's answer with its body unread; the caller bounds the wait. */
@@ -202,7 +202,7 @@ export class Operator extends UntypedCalls {
   }
 }
 
-function agentPath(agentId: string): string {
+export function agentPath(agentId: string): string {
   return `/agent/${encodeURIComponent(agentId)}/api/v1`;
 }
 

@@ -2,8 +2,21 @@
 
 import { type ParametersOf, type RouteName, splitRoute } from "../protocol/http/contract.ts";
 
-export function pathOf<R extends RouteName>(route: R, parameters: ParametersOf<R>): string {
+/** Makes the compiler reject parameters for a route that has none: `{}` alone accepts any. */
+export interface NoOthers {
+  readonly ""?: never;
+}
+
+export function pathOf<R extends RouteName>(
+  route: R,
+  parameters: ParametersOf<R> & NoOthers,
+): string {
   return fillPath(route, parameters);
+}
+
+/** Passes a user's input as parameters of any type. The server's error says what is wrong. */
+export function asEntered(input: string | object | null | undefined): never {
+  return (input ?? undefined) as never;
 }
 
 /** As `pathOf`, for a client whose own signature has checked the parameters. */

@@ -14,14 +14,14 @@ import type {
 import type { EventFilter } from "../protocol/records/event-filter.ts";
 import type { ClusterEvent, EventPage } from "../protocol/records/events.ts";
 import type { HistoryKind, HistoryPage } from "../protocol/records/history.ts";
-import type { ListField, ListKind, ListPage } from "../protocol/records/lists.ts";
+import type { ListField, ListKind, ListPage, WholePage } from "../protocol/records/lists.ts";
 import type { ResourceSeries, TaskSeries } from "../protocol/records/series.ts";
 import type { UsageReport } from "../protocol/records/usage-report.ts";
 import type { Audit, GetAudit } from "../protocol/rimrock/operator.ts";
 import { type FollowEventsOptions, followEvents } from "./follow-events.ts";
-import { type ReadRoute, searchList } from "./get.ts";
+import { type ReadRoute, searchList, type WholeSearch } from "./get.ts";
 import type { CallOptions, MasterClient } from "./master-client.ts";
-import { withParameters } from "./paths.ts";
+import { type NoOthers, withParameters } from "./paths.ts";
 import { type Read, RouteGroup, type Routes, withReadAt } from "./routes.ts";
 
 /** Every method rejects with a `SchedulerError` on failure. */
@@ -36,7 +36,7 @@ export class Records extends RouteGroup {
   /** Reads a JSON route of the contract by its name, and adds `readAt`. */
   read<R extends ReadRoute>(
     route: R,
-    parameters: ParametersOf<R>,
+    parameters: ParametersOf<R> & NoOthers,
     options: CallOptions = {},
   ): Promise<Read<ResponseOf<R>>> {
     return this.routes.read(route, parameters, options);
@@ -54,6 +54,16 @@ export class Records extends RouteGroup {
   }
 
   /** One page of tasks, agents or frameworks, live and ended. */
+  search<K extends ListKind>(
+    kind: K,
+    parameters?: WholeSearch<K>,
+    options?: CallOptions,
+  ): Promise<Read<WholePage<K>>>;
+  search<K extends ListKind, F extends ListField<K> = ListField<K>>(
+    kind: K,
+    parameters?: SearchParameters<K, F>,
+    options?: CallOptions,
+  ): Promise<Read<ListPage<K, F>>>;
   search<K extends ListKind, F extends ListField<K> = ListField<K>>(
     kind: K,
     parameters: SearchParameters<K, F> = {},

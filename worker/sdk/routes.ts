@@ -100,13 +100,13 @@ export class Routes {
     return this.#client.follow(fillPath(route, parameters), requestOf(route, body), signal);
   }
 
-  #send<T>(
+  async #send<T>(
     route: RouteName,
     [{ signal, ...parameters } = {}, body]: readonly [CallOptions?, unknown?],
     use: (response: Response, path: string) => Promise<T>,
   ): Promise<T> {
     const path = fillPath(route, parameters);
-    return this.#client.exchange(path, { ...requestOf(route, body), signal }, (response) =>
+    return await this.#client.exchange(path, { ...requestOf(route, body), signal }, (response) =>
       use(response, path),
     );
   }

@@ -22,8 +22,7 @@ const show = defineCommand({
   name: "acl show",
   summary: "Print the access lists, in Mesos' JSON",
   examples: ["rimrock acl show"],
-  run: async (_values, context) =>
-    printJson(context, JSON.parse(await context.operator.json({ path: "/acls" }))),
+  run: async (_values, context) => printJson(context, await context.operator.acls.get()),
 });
 
 const set = defineCommand({
@@ -70,11 +69,13 @@ principal has. The exit code is 0 if one of them is allowed, and 1 otherwise.`,
     if (action === undefined || extra !== undefined)
       return failUsage("name an action and its object, such as: run_tasks root --principal batch");
     const acls = file === undefined ? undefined : { json: aclsJson(await aclsAt(context, file)) };
-    const answer = await context.operator.post({
-      path: "/acls/check",
-      name: "rimrock.operator.AccessQuestion",
-      message: { action, object, principal, kind, roles, acls },
-      answer: "rimrock.operator.AccessAnswer",
+    const answer = await context.operator.acls.check({
+      action,
+      object,
+      principal,
+      kind,
+      roles,
+      acls,
     });
     const lines = (answer.verdicts ?? []).map((verdict) => verdictLine(verdict, principal));
     printDone(context, lines.join("\n"), answer);

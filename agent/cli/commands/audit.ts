@@ -22,8 +22,7 @@ last thousand refusals.`,
   },
   examples: ["rimrock audit", "rimrock audit --limit 1000 --json"],
   run: async ({ limit }, context) => {
-    const answer = "rimrock.operator.Audit";
-    const { entries = [] } = await context.operator.get({ path: `/audit?limit=${limit}`, answer });
+    const { entries = [] } = await context.operator.records.audit({ limit });
     const plain = entries.map(plainEntry);
     const empty = "no operator has changed anything yet";
     if (context.json || context.output?.form === "template")

@@ -14,8 +14,6 @@ import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
 import { timeOf, warn } from "../toolkit/print.ts";
 
-const ENDPOINT = { path: "/clusters", name: "rimrock.operator.Cluster" } as const;
-
 const create = defineCommand({
   name: "cluster create",
   summary: "Create a cluster in this deployment",
@@ -32,7 +30,7 @@ const create = defineCommand({
   run: async ({ host: hosts }, context) => {
     const name = oneOperand(context, "name one cluster");
     const url = clusterUrl(context.master.url, name);
-    await context.operator.act({ ...ENDPOINT, message: { name, hosts } });
+    await context.operator.clusters.create({ name, hosts });
     const next = `add a machine with: rimrock token create --cluster ${name} --kind join`;
     return printDone(context, `${name} is at ${url}\n${next}`, { name, url, hosts });
   },
@@ -67,8 +65,7 @@ this deployment.`,
   run: async ({ none }, context) => {
     const [name = "", ...hosts] = someOperands(context, "cluster");
     if (none && hosts.length > 0) failUsage("give host names or --none, not both");
-    if (none || hosts.length > 0)
-      await context.operator.put({ ...ENDPOINT, message: { name, hosts } });
+    if (none || hosts.length > 0) await context.operator.clusters.setHosts(name, hosts);
     const cluster = (await listClusters(context)).find((listed) => listed.name === name);
     if (cluster === undefined) fail(`there is no cluster "${name}": see: rimrock cluster list`);
     return printListing(context, {
@@ -80,10 +77,7 @@ this deployment.`,
 });
 
 async function listClusters({ operator, master, terminal }: CommandContext) {
-  const { clusters = [], deleting = [] } = await operator.get({
-    path: ENDPOINT.path,
-    answer: "rimrock.operator.Clusters",
-  });
+  const { clusters = [], deleting = [] } = await operator.clusters.list();
   for (const name of deleting)
     warn({ terminal }, `a deletion is not finished: rimrock cluster delete ${name}`);
   return clusters.map(({ name, hosts = [], created }) => ({

@@ -10,7 +10,6 @@ import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
 import { counted, printJson } from "../toolkit/print.ts";
 import { pairs } from "../toolkit/run-command.ts";
-import { WHOAMI } from "./login.ts";
 import { roleFlag } from "./token.ts";
 
 const RULE_FIELDS = ["claims", "kind", "principal", "roles", "cluster"];
@@ -64,7 +63,7 @@ A rule may also have "roles" and "cluster". Its cluster defaults to the one that
     const hasRuleFlags = kind || principal || claim.length > 0 || roles.length > 0;
     if (file && hasRuleFlags) failUsage("give --rules or the flags of one rule, not both");
     const given = file ? readRules(file) : [ruleOf(claim, { kind, principal, roles })];
-    const { cluster } = await context.operator.get(WHOAMI);
+    const { cluster } = await context.operator.whoami();
     const rules = given.map((rule) => ({ ...rule, cluster: rule.cluster ?? cluster }));
     const message = {
       name,
@@ -74,7 +73,7 @@ A rule may also have "roles" and "cluster". Its cluster defaults to the one that
       rules,
       browser: values.browser || undefined,
     };
-    await context.operator.put({ path: "/issuers", name: "rimrock.operator.Issuer", message });
+    await context.operator.issuers.set(message);
     return printDone(context, `${name} is trusted, with ${counted(rules.length, "rule")}`, message);
   },
 });
@@ -112,10 +111,7 @@ const list = defineList({
   summary: "List the trusted issuers, one line for each rule",
   examples: ["rimrock issuer list", "rimrock issuer list --json"],
   run: async (_values, context) => {
-    const { issuers = [] } = await context.operator.get({
-      path: "/issuers",
-      answer: "rimrock.operator.Issuers",
-    });
+    const { issuers = [] } = await context.operator.issuers.list();
     if (context.json) return printJson(context, issuers);
     return printListing(context, {
       items: issuers.flatMap(({ rules = [], ...issuer }) =>
@@ -146,7 +142,7 @@ const remove = defineCommand({
   examples: ["rimrock issuer remove ci"],
   run: async (_values, context) => {
     const name = oneOperand(context, "name one issuer");
-    await context.operator.delete({ path: `/issuers/${encodeURIComponent(name)}` });
+    await context.operator.issuers.remove(name);
     return printDone(context, `${name} is no longer trusted`, { name });
   },
 });

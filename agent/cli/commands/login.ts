@@ -28,7 +28,6 @@ import { DEFAULT_MASTER } from "../toolkit/parse.ts";
 import { printable, printPage, timeOf, warn } from "../toolkit/print.ts";
 import { connect, givenHeaders, givenLogin } from "../toolkit/target.ts";
 
-export const WHOAMI = { path: "/whoami", answer: "rimrock.operator.Caller" } as const;
 /** Servers refuse longer headers. */
 const SECRET_BYTES = 32 * 1024;
 
@@ -58,7 +57,7 @@ token empty for an open cluster, or if the headers identify you. --context names
     const headers = givenHeaders(context);
     const given = await askLogin(context, principal);
     const target = { url, ...given, headers, ca: globals.ca && resolve(globals.ca) };
-    const caller = await connect(target, context.openTransport).operator.get(WHOAMI);
+    const caller = await connect(target, context.openTransport).operator.whoami();
     if (caller.kind === "join") fail("a join token is for a machine: give it to the installer");
     if (caller.principal === undefined && given !== undefined) {
       warn(context, "this cluster is open to readers, so it has not checked the credentials");
@@ -142,7 +141,7 @@ const whoami = defineCommand({
   summary: "Show which cluster the commands reach, and as whom",
   examples: ["rimrock whoami", "rimrock whoami --cluster blue --json"],
   run: async (_values, context) => {
-    const caller = await context.operator.get(WHOAMI);
+    const caller = await context.operator.whoami();
     const { kind, principal, cluster, credential, roles = [], open = [] } = caller;
     const { master, contextName } = context;
     const shared = {

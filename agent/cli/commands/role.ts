@@ -103,12 +103,11 @@ nothing: see "rimrock policy show".`,
     const { terminal, operator, json } = context;
     const pairs = roleNumbers(context, "priority");
     const priorities = pairs.map(([role, priority]) => ({ role, priority }));
-    const name = "rimrock.operator.Priorities";
-    await operator.put({ path: "/priorities", name, message: { priorities } });
+    await operator.allocation.setPriorities(priorities);
     const lines = pairs.map(([role, priority]) => `${role} has priority ${priority}`);
     printDone(context, lines.join("\n"), priorities);
     if (json) return 0;
-    const { policy } = await operator.get({ path: "/policy", answer: "rimrock.operator.Policy" });
+    const { policy } = await operator.allocation.policy();
     if (policy === "priority") return 0;
     terminal.err(
       `the policy is ${policy}, which does not look at priorities; rimrock policy set priority\n`,
@@ -194,10 +193,7 @@ const policyShow = defineCommand({
   examples: ["rimrock policy show", "rimrock policy show --json"],
   run: async (_values, context) => {
     const { terminal, json } = context;
-    const { policy, policies = [] } = await context.operator.get({
-      path: "/policy",
-      answer: "rimrock.operator.Policy",
-    });
+    const { policy, policies = [] } = await context.operator.allocation.policy();
     if (json) return printJson(context, { policy, policies });
     const others = policies.filter((name) => name !== policy).join(", ");
     terminal.out(`${policy}\n${paint(terminal, "dim", `others: ${others}`)}\n`);
@@ -214,8 +210,7 @@ new policy. Running tasks stay. "rimrock policy show" lists the policies.`,
   examples: ["rimrock policy set priority"],
   run: async (_values, context) => {
     const policy = oneOperand(context, "name one policy; rimrock policy show lists them");
-    const name = "rimrock.operator.SetPolicy";
-    await context.operator.put({ path: "/policy", name, message: { policy } });
+    await context.operator.allocation.setPolicy(policy);
     return printDone(context, `the policy is ${policy}`, { policy });
   },
 });

@@ -3,9 +3,7 @@
 import { createReadStream } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
-import type { Resealed } from "../../../worker/protocol/rimrock/operator.ts";
 import { SECRET_BYTES, SECRET_NAME, SECRET_NAME_RULE } from "../../../worker/protocol/secrets.ts";
-import type { Operator } from "../../../worker/sdk/operator.ts";
 import { errnoOf } from "../../containerizer/host/files.ts";
 import { confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
 import {
@@ -133,7 +131,7 @@ const remove = defineCommand({
     const name = nameIn(context);
     if (!yes)
       await confirmOrFail(context, `Remove ${name}? Tasks that need it will no longer start.`);
-    await context.operator.delete({ path: pathOf(name) });
+    await context.operator.secrets.remove(name);
     return printDone(context, `${name} is removed`, { name });
   },
 });
@@ -143,22 +141,13 @@ const reseal = defineCommand({
   summary: "Encrypt all secrets under the newest root secret, after a rotation",
   examples: ["rimrock secret reseal"],
   run: async (_values, context) => {
-    const { resealed, unopened = [] } = await resealSecrets(context.operator);
+    const { resealed, unopened = [] } = await context.operator.secrets.reseal();
     printDone(context, `resealed ${counted(resealed, "secret")}`, { resealed, unopened });
     return unopened.length === 0
       ? 0
       : fail(`no valid root secret opens these; set them again: ${unopened.join(", ")}`);
   },
 });
-
-export function resealSecrets(operator: Operator): Promise<Resealed> {
-  return operator.post({
-    path: "/secrets/reseal",
-    name: "rimrock.operator.Secrets",
-    message: {},
-    answer: "rimrock.operator.Resealed",
-  });
-}
 
 export const secretCommands = [
   set,
@@ -182,17 +171,13 @@ function usersIn({
   return role.length + principal.length === 0 ? undefined : { roles: role, principals: principal };
 }
 
-function pathOf(name: string): string {
-  return `/secrets/${encodeURIComponent(name)}`;
-}
-
 /** Prints who may use the secret afterwards. */
 async function change(
   context: CommandContext,
   name: string,
   message: rimrock.PutSecret,
 ): Promise<number> {
-  await context.operator.put({ path: pathOf(name), name: "rimrock.operator.PutSecret", message });
+  await context.operator.secrets.set(name, message);
   const secret =
     (await secretsOf(context)).find((each) => each.name === name) ??
     fail(`${name} was removed meanwhile`);
@@ -204,10 +189,7 @@ async function change(
 }
 
 async function secretsOf({ operator }: CommandContext) {
-  const { secrets = [] } = await operator.get({
-    path: "/secrets",
-    answer: "rimrock.operator.Secrets",
-  });
+  const { secrets = [] } = await operator.secrets.list();
   return secrets.map(({ name, version, updated, updated_by = null, users }) => {
     const { roles = [], principals = [] } = users;
     return { name, version, updated: timeOf(updated), updated_by, roles, principals };

@@ -26,7 +26,7 @@ async function printStatus(context: CommandContext): Promise<number> {
     operator: { records },
   } = context;
   const [found, series] = await Promise.all([
-    survey((path, parameters) => records.get(path, parameters)),
+    survey((route, parameters) => records.read(route, parameters)),
     records.resourceSeries({ since: "1m" }),
   ]);
   const resources = Object.entries(series.resources).map(

@@ -2,6 +2,7 @@
 
 import { peekClaims } from "../../../worker/auth/tokens.ts";
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
+import { pathOf } from "../../../worker/sdk/paths.ts";
 import { parseDurationMs } from "../../../worker/std/duration.ts";
 import { Secret } from "../../../worker/std/secret.ts";
 import { printDone } from "../toolkit/change.ts";
@@ -20,7 +21,6 @@ import { printListing } from "../toolkit/list/listing.ts";
 import { type Noun, onlyOne } from "../toolkit/names.ts";
 import { importPasswords, readPasswords } from "../toolkit/passwords.ts";
 import { counted, printable, printJson, timeOf } from "../toolkit/print.ts";
-import { listCredentials, requestToken, revokeById } from "../toolkit/token-calls.ts";
 
 /** Ten years. */
 const LIFETIME_SECONDS_MAX = 3_650 * 86_400;
@@ -92,7 +92,7 @@ token adds machines. Unless --lifetime is given, the token of an operator or vie
       name_pattern: values["name-pattern"],
       lifetime_seconds: lifetimeSeconds(values.lifetime),
     };
-    const { id, token, expires } = await requestToken(context.operator, terms);
+    const { id, token, expires } = await context.operator.tokens.create(terms);
     if (context.json) return printJson(context, { id, token, expires: timeOf(expires) ?? null });
     context.terminal.out(`${token}\n`);
     const lines = [
@@ -119,7 +119,7 @@ function nextSteps(
   { url, token }: { readonly url: string; readonly token: string },
 ): readonly string[] {
   if (kind === "join") {
-    const install = `  curl -fsSL ${url}/agent/install | sudo sh -s -- --join ${token}`;
+    const install = `  curl -fsSL ${url}${pathOf("GET /agent/install", {})} | sudo sh -s -- --join ${token}`;
     if (!name_pattern) return ["On the machine:", install];
     return [`On the machine, with a NAME like ${name_pattern}:`, `${install} --name NAME`];
   }
@@ -138,7 +138,7 @@ const list = defineList({
   examples: ["rimrock token list", "rimrock token list --json"],
   run: async (_values, context) =>
     printListing(context, {
-      items: (await listCredentials(context.operator)).map((token) => ({
+      items: ((await context.operator.tokens.list()).tokens ?? []).map((token) => ({
         ...token,
         created: timeOf(token.created),
         expires: timeOf(token.expires) ?? null,
@@ -186,10 +186,10 @@ const revoke = defineCommand({
   run: async (_values, context) => {
     const { operator, terminal, json } = context;
     const words = someOperands(context, "credential");
-    const stored = await listCredentials(operator);
+    const { tokens: stored = [] } = await operator.tokens.list();
     const chosen = [...new Set(words.map((word) => credentialNamed(word, stored)))];
     for (const { id, principal, machine } of chosen) {
-      await revokeById(operator, id);
+      await operator.tokens.revoke(id);
       if (!json) terminal.out(`${printable(`${id} of ${machine ?? principal}`)} is revoked\n`);
     }
     return json

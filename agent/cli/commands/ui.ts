@@ -13,10 +13,8 @@ Other users of this machine can read it in the browser's command line; --print a
   examples: ["rimrock ui", "rimrock ui --print"],
   run: async ({ print }, context) => {
     const { operator, master, terminal, environment, json } = context;
-    const { kind } = await operator.get({ path: "/whoami", answer: "rimrock.operator.Caller" });
-    const code =
-      kind !== "anonymous" &&
-      JSON.parse(await operator.json({ path: "/session/code", method: "POST" })).code;
+    const { kind } = await operator.whoami();
+    const code = kind !== "anonymous" && (await operator.sessions.createCode()).code;
     const url = `${master.url.replace(/\/+$/, "")}/ui/${code ? `#code=${code}` : ""}`;
     if (json) return printJson(context, { url });
     terminal.out(`${url}\n`);

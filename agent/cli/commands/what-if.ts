@@ -52,12 +52,7 @@ A quota replaces the role's current one.`,
   ],
   run: async (values, context) => {
     const { terminal, json } = context;
-    const answer = await context.operator.post({
-      path: "/what-if",
-      name: "rimrock.operator.WhatIf",
-      message: orFail(trialOf(values), failUsage),
-      answer: "rimrock.operator.WhatIfAnswer",
-    });
+    const answer = await context.operator.allocation.whatIf(orFail(trialOf(values), failUsage));
     const lists = { roles: [], frameworks: [], tasks: [], ...answer };
     terminal.out(json ? `${JSON.stringify(lists, null, 2)}\n` : outcomeText(answer, terminal));
     return 0;

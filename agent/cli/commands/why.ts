@@ -12,14 +12,7 @@ import { agentText, clientText, percent, reasonLines } from "../toolkit/reasons.
 const STANDINGS_SHOWN = 10;
 
 async function printWhy(question: rimrock.Why, context: CommandContext): Promise<number> {
-  const query = new URLSearchParams();
-  for (const [name, value] of Object.entries(question)) {
-    if (value !== undefined) query.set(name, value);
-  }
-  const answer = await context.operator.get({
-    path: `/why?${query}`,
-    answer: "rimrock.operator.WhyAnswer",
-  });
+  const answer = await context.operator.allocation.why(question);
   const { terminal, json } = context;
   terminal.out(json ? `${JSON.stringify(plain(answer), null, 2)}\n` : whyText(answer, context));
   return 0;

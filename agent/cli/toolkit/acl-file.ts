@@ -30,5 +30,5 @@ function parseFile(text: string): Result<Acls, string> {
 }
 
 export async function putAcls(operator: Operator, acls: Acls): Promise<void> {
-  await operator.json({ path: "/acls", method: "PUT", body: aclsJson(acls) });
+  await operator.acls.set(aclsJson(acls));
 }

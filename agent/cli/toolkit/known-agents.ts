@@ -60,9 +60,8 @@ export async function unavailableAgents(
   operator: Operator,
   report: (sentence: string) => void,
 ): Promise<rimrock.UnavailableAgents> {
-  const answer = "rimrock.operator.UnavailableAgents";
   try {
-    return await operator.get({ path: "/unavailable-agents", answer });
+    return await operator.unavailableAgents();
   } catch (error) {
     if (!SchedulerError.is(error) || error.status === undefined) throw error;
     if (BUSY.has(error.status)) report(`agents that are away are not known now: ${error.message}`);

@@ -9,7 +9,6 @@ import type { Operator } from "../../../worker/sdk/operator.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { jsonMistake, readTextFile } from "../../options/text-files.ts";
 import { fail, failUsage } from "./command.ts";
-import { listCredentials, revokeById } from "./token-calls.ts";
 
 /** The edge hashes each for up to 30 ms, and a call has 30 s. */
 const PASSWORDS_PER_CALL = 100;
@@ -75,18 +74,14 @@ export async function importPasswords(
 ): Promise<readonly string[]> {
   for (let at = 0; at < credentials.length; at += PASSWORDS_PER_CALL) {
     const message = { ...terms, credentials: credentials.slice(at, at + PASSWORDS_PER_CALL) };
-    await operator.act({
-      path: "/credentials",
-      name: "rimrock.operator.ImportCredentials",
-      message,
-    });
+    await operator.tokens.importPasswords(message);
   }
   if (!replace) return [];
   const kept = new Set(credentials.map(({ principal }) => principal));
-  const stored = await listCredentials(operator);
+  const { tokens: stored = [] } = await operator.tokens.list();
   const dropped = stored.filter(
     ({ form, principal }) => form === "password" && !kept.has(principal),
   );
-  for (const { id } of dropped) await revokeById(operator, id);
+  for (const { id } of dropped) await operator.tokens.revoke(id);
   return dropped.map(({ principal }) => principal);
 }

@@ -1,4 +1,5 @@
 /** Finds a task with small reads, also one that only history remembers. */
+import type { ListFilter } from "../../../worker/protocol/records/lists.ts";
 import type { TaskRecord } from "../../../worker/protocol/records/records.ts";
 import { isTerminal } from "../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
@@ -12,12 +13,12 @@ import { allTasks, chooseTask, findTask, isSame, longName } from "./task-place.t
 const PAGES_MAX = 10;
 
 /** The parameters of each endpoint that take an id or a name, in the order in which they count. */
-const NAMING = { "/tasks/search": ["id", "name"], "/history/tasks": ["task"] } as const;
+const NAMING = { "GET /tasks/search": ["id", "name"], "GET /history/tasks": ["task"] } as const;
 
 /** An id prefix or a misspelt name needs the master's whole list. */
 export async function lookUpTask(context: CommandContext, word: string): Promise<mesos.Task> {
-  for (const path of ["/tasks/search", "/history/tasks"] as const) {
-    const found = await named(context.operator, path, word).catch((error) => {
+  for (const route of ["GET /tasks/search", "GET /history/tasks"] as const) {
+    const found = await named(context.operator, route, word).catch((error) => {
       // The database may be away, or the master older than its edge.
       if (!SchedulerError.is(error, "UNAVAILABLE") || error.status === undefined) throw error;
       warn(context, `older tasks cannot be searched now: ${error.message}`);
@@ -30,40 +31,42 @@ export async function lookUpTask(context: CommandContext, word: string): Promise
 }
 
 export async function isAlive(operator: Operator, task: mesos.Task): Promise<boolean> {
-  const filter = { id: task.task_id.value, framework: task.framework_id.value, state: "live" };
-  const runs = (await search(operator, "/tasks/search", filter)) ?? (await allTasks(operator));
+  const filter = { id: task.task_id.value, framework: task.framework_id.value, state: ["live"] };
+  const runs = (await search(operator, "GET /tasks/search", filter)) ?? (await allTasks(operator));
   return runs.some((run) => isSame(run, task) && !isTerminal(run.state));
 }
 
 /** The tasks with this id or name, or else those that it names as FRAMEWORK/TASK. */
 async function named(
   operator: Operator,
-  path: keyof typeof NAMING,
+  route: keyof typeof NAMING,
   word: string,
 ): Promise<readonly mesos.Task[]> {
-  for (const parameter of word === "" ? [] : NAMING[path]) {
-    const found = await search(operator, path, { [parameter]: word });
+  for (const parameter of word === "" ? [] : NAMING[route]) {
+    const found = await search(operator, route, { [parameter]: word });
     if (found?.length !== 0) return found ?? [];
   }
   const [framework, id] = word.split("/");
   if (!id) return [];
-  return ((await search(operator, path, { [NAMING[path][0]]: id })) ?? []).filter(
+  return ((await search(operator, route, { [NAMING[route][0]]: id })) ?? []).filter(
     (task) => longName(task) === word || task.framework_id.value === framework,
   );
 }
 
 /** Oldest first. Undefined if the master lacks the endpoint. */
 async function search(
-  operator: Operator,
-  path: string,
-  filter: object,
+  { records }: Operator,
+  route: keyof typeof NAMING,
+  filter: Pick<ListFilter, "id" | "name" | "framework" | "state"> & { readonly task?: string },
 ): Promise<readonly mesos.Task[] | undefined> {
   const found: TaskRecord[] = [];
   let cursor: string | undefined;
   for (let pages = 0; pages < PAGES_MAX; pages++) {
-    const page = await operator.records
-      .get<{ tasks: readonly TaskRecord[]; next?: string }>(path, { ...filter, cursor })
-      .catch(unknownEndpoint);
+    const query = { ...filter, cursor };
+    const page = await (route === "GET /tasks/search"
+      ? records.search("tasks", query)
+      : records.history("tasks", query)
+    ).catch(unknownEndpoint);
     // Mesos' `/tasks` also answers for the paths below it, with tasks in another form.
     if (page === undefined || page.tasks.some((task) => task.framework === undefined))
       return undefined;

@@ -126,6 +126,6 @@ export type ListPage<K extends ListKind, F extends ListField<K> = ListField<K>> 
 } & { readonly [P in K]: readonly Pick<Listed[K], F>[] };
 
 /** A page without `fields`, for code that serves every kind. */
-export type WholePage<K extends ListKind> = ListCounts & {
+export type WholePage<K extends ListKind> = ListCounts & { readonly next?: string | undefined } & {
   readonly [P in K]: readonly Listed[K][];
 };

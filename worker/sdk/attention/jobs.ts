@@ -1,18 +1,18 @@
 /** The jobs that need an operator's attention. */
 
-import type { JobPage, ListedJob } from "../../protocol/jobs/answers.ts";
+import type { ListedJob } from "../../protocol/jobs/answers.ts";
 import { JOBS_FRAMEWORK } from "../../protocol/jobs/framework.ts";
 import type { ListPage } from "../../protocol/records/lists.ts";
 import { formatCount, formatNumber } from "../../std/readable.ts";
+import type { Get } from "../get.ts";
 import { hasBuiltIn } from "./built-in.ts";
 import type { Concern } from "./concerns.ts";
-import type { Get } from "./get.ts";
 
 const NAMED = 10;
 
 export async function surveyJobs(get: Get, frameworks: ListPage<"frameworks">): Promise<Concern[]> {
   if (!(await hasBuiltIn(get, JOBS_FRAMEWORK, frameworks))) return [];
-  const { jobs, count, next } = await get<JobPage>("/jobs", { state: "troubled", limit: NAMED });
+  const { jobs, count, next } = await get("GET /jobs", { state: ["troubled"], limit: NAMED });
   const named = jobs
     .toSorted((a, b) => b.counts.failed_in_a_row - a.counts.failed_in_a_row)
     .map(concernOf);

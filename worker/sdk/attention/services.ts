@@ -4,9 +4,9 @@ import type { ListPage } from "../../protocol/records/lists.ts";
 import type { ListedService, ServicePage, ServiceState } from "../../protocol/services/answers.ts";
 import { SERVICES_FRAMEWORK } from "../../protocol/services/framework.ts";
 import { formatCount, formatNumber } from "../../std/readable.ts";
+import type { Get } from "../get.ts";
 import { hasBuiltIn } from "./built-in.ts";
 import type { Concern } from "./concerns.ts";
-import type { Get } from "./get.ts";
 
 export const troubledStates: readonly ServiceState[] = [
   "stopped",
@@ -41,8 +41,8 @@ export async function surveyServices(
 ): Promise<Concern[]> {
   if (!(await hasBuiltIn(get, SERVICES_FRAMEWORK, frameworks))) return [];
   const [troubled, deploying] = await Promise.all([
-    get<ServicePage>("/services", { state: troubledStates, limit: NAMED }),
-    get<ServicePage>("/services", { state: "deploying", limit: NAMED }),
+    get("GET /services", { state: troubledStates, limit: NAMED }),
+    get("GET /services", { state: ["deploying"], limit: NAMED }),
   ]);
   const slow = deploying.services.filter(
     ({ version }) => nowMs - Date.parse(version) > SLOW_DEPLOYMENT_MS,

@@ -1,11 +1,11 @@
 /** The few small reads behind the web UI's overview and `rimrock status`. */
 
 import { jobOf } from "../../protocol/jobs/framework.ts";
-import type { Counts, ListKind, ListPage } from "../../protocol/records/lists.ts";
-import type { RolesDocument } from "../../protocol/records/roles.ts";
+import type { Counts, ListKind } from "../../protocol/records/lists.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { serviceOf } from "../../protocol/services/framework.ts";
 import { formatCount } from "../../std/readable.ts";
+import { type Get, searchList } from "../get.ts";
 import {
   agentConcerns,
   type Concern,
@@ -14,7 +14,6 @@ import {
   roleConcerns,
   taskConcerns,
 } from "./concerns.ts";
-import type { Get } from "./get.ts";
 import { surveyJobs } from "./jobs.ts";
 import { surveyServices } from "./services.ts";
 
@@ -35,24 +34,22 @@ export async function survey(get: Get): Promise<Survey> {
   const unchecked: string[] = [];
   const note = (what: string) => (error: Error) =>
     void unchecked.push(`Could not check ${what}: ${error.message}`);
-  const optional = <A extends object>(what: string, path: string, parameters?: object) =>
-    get<A>(path, parameters).catch(note(what));
-  const fields = ["id", "run", "name", "state", "framework", "status"];
+  const fields = ["id", "run", "name", "state", "framework", "status"] as const;
   const [tasks, agents, frameworks, roles, metrics] = await Promise.all([
-    get<ListPage<"tasks">>("/tasks/search", {
-      state: "faulty",
+    searchList(get, "tasks", {
+      state: ["faulty"],
       sort: "-since",
       limit: 300,
       fields,
     }),
-    get<ListPage<"agents">>("/agents/search", { state: "faulty,away", sort: "since", limit: 3 }),
-    get<ListPage<"frameworks">>("/frameworks/search", {
-      state: "live",
+    searchList(get, "agents", { state: ["faulty", "away"], sort: "since", limit: 3 }),
+    searchList(get, "frameworks", {
+      state: ["live"],
       sort: "last_offer",
       limit: 300,
     }),
-    get<RolesDocument>("/roles"),
-    optional<Record<string, number>>("history and webhooks", "/metrics/snapshot", OUTBOXES),
+    get("GET /roles", {}),
+    get("GET /metrics/snapshot", OUTBOXES).catch(note("history and webhooks")),
   ]);
   const nowMs = Date.now();
   const [services = [], jobs = []] = await Promise.all([
@@ -68,14 +65,12 @@ export async function survey(get: Get): Promise<Survey> {
   );
   // Newer failures may have pushed unhealthy tasks off the page.
   const { tasks: running } = tasks.next
-    ? await get<ListPage<"tasks">>("/tasks/search", { state: "running", healthy: false, fields })
+    ? await searchList(get, "tasks", { state: ["running"], healthy: false, fields })
     : tasks;
   const explained = async (concern: Concern, at: number): Promise<Concern> => {
     if (at >= EXPLAINED || concern.severity !== "waiting" || !("id" in concern.about))
       return concern;
-    const answer = await optional<rimrock.WhyAnswer>("a reason", "/why", {
-      framework: concern.about.id,
-    });
+    const answer = await get("GET /why", { framework: concern.about.id }).catch(note("a reason"));
     return { ...concern, why: (answer && mainReason(answer)?.text) ?? concern.why };
   };
   const concerns = [

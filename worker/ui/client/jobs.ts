@@ -1,7 +1,9 @@
 /** Reads and changes below `<cluster>/jobs`. */
+
+import type { JsonRoute, ParametersOf, ResponseOf } from "../../protocol/http/contract.ts";
 import { JOBS_FRAMEWORK, taskNameOf } from "../../protocol/jobs/framework.ts";
-import { withParameters } from "../../sdk/paths.ts";
-import { get, send } from "./api.ts";
+import type { ReadRoute } from "../../sdk/get.ts";
+import { get, type Json, type SendArguments, send } from "./api.ts";
 import { type Read, useRead } from "./read.ts";
 import { Store, useStore } from "./store.ts";
 
@@ -10,22 +12,25 @@ const changes = new Store(0);
 const POLL_MS = { one: 10_000, list: 60_000 };
 
 /** With `onlyOf`, the tasks of other jobs do not outdate the answer. */
-export function useJobs<Answer>(path: string, parameters: object, onlyOf?: string): Read<Answer> {
+export function useJobs<R extends Extract<ReadRoute, `GET /jobs${string}`>>(
+  route: R,
+  parameters: ParametersOf<R>,
+  onlyOf?: string,
+): Read<ResponseOf<R>> {
   const task = onlyOf && taskNameOf(onlyOf);
-  return useRead(() => get<Answer>(`/jobs${path}`, parameters), {
-    keys: [path, parameters, useStore(changes)],
+  return useRead(() => get(route, parameters), {
+    keys: [route, parameters, useStore(changes)],
     on: [{ types: ["job"] }, { types: ["task"], framework: JOBS_FRAMEWORK, task }],
     isOfFramework: true,
-    everyMs: path === "" ? POLL_MS.list : POLL_MS.one,
+    everyMs: route === "GET /jobs" ? POLL_MS.list : POLL_MS.one,
   });
 }
 
-export async function changeJobs<Answer>(
-  path: string,
-  parameters: object,
-  body: unknown = {},
-): Promise<Answer> {
-  const answer = await send<Answer>("POST", withParameters(`/jobs${path}`, parameters), body);
+export async function changeJobs<R extends Extract<JsonRoute, `POST /jobs${string}`>>(
+  route: R,
+  ...args: SendArguments<R>
+): Promise<Json<ResponseOf<R>>> {
+  const answer = await send(route, ...args);
   changes.set(changes.get() + 1);
   return answer;
 }

@@ -1,26 +1,20 @@
-/** Reads and changes below `<cluster>/services`. */
+/** Reads below `<cluster>/services`. */
+
+import type { ParametersOf, ResponseOf } from "../../protocol/http/contract.ts";
 import { SERVICES_FRAMEWORK } from "../../protocol/services/framework.ts";
-import { withParameters } from "../../sdk/paths.ts";
-import { get, send } from "./api.ts";
+import type { ReadRoute } from "../../sdk/get.ts";
+import { get } from "./api.ts";
 import { type Read, useRead } from "./read.ts";
 
-export function useServices<Answer>(
-  path: string,
-  parameters: object,
+export function useServices<R extends Extract<ReadRoute, `GET /services${string}`>>(
+  route: R,
+  parameters: ParametersOf<R>,
   everyMs?: number,
-): Read<Answer> {
-  return useRead(() => get<Answer>(`/services${path}`, parameters), {
-    keys: [path, parameters],
+): Read<ResponseOf<R>> {
+  return useRead(() => get(route, parameters), {
+    keys: [route, parameters],
     on: [{ types: ["service", "agent"] }, { types: ["task"], framework: SERVICES_FRAMEWORK }],
     isOfFramework: true,
     everyMs,
   });
-}
-
-export function changeServices<Answer>(
-  path: string,
-  parameters: object,
-  body: unknown = {},
-): Promise<Answer> {
-  return send("POST", withParameters(`/services${path}`, parameters), body);
 }

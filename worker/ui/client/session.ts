@@ -1,6 +1,8 @@
 /** Who is signed in. */
+
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { SchedulerError } from "../../sdk/error.ts";
+import { pathOf } from "../../sdk/paths.ts";
 import { get } from "./api.ts";
 import { PREFIX } from "./links.ts";
 import { link, restartLive } from "./live.ts";
@@ -51,10 +53,10 @@ function check(): Promise<void> {
 
 async function askWhoIsIn(): Promise<void> {
   try {
-    const caller = await get<rimrock.Caller>("/whoami").catch(async (error: unknown) => {
+    const caller = await get("GET /whoami", {}).catch(async (error: unknown) => {
       if (!SchedulerError.is(error, "UNAUTHENTICATED")) throw error;
       // The realm `readonly` may be open on its own.
-      await get("/version");
+      await get("GET /version", {});
       return { kind: "anonymous" };
     });
     session.set({ state: "IN", caller });
@@ -72,7 +74,7 @@ export async function signIn(headers: Readonly<Record<string, string>>): Promise
     throw new Error(
       "Browsers keep a session only over HTTPS or on localhost. Use such an address, or an SSH tunnel.",
     );
-  await request(`${PREFIX}/session`, { method: "POST", headers });
+  await request(PREFIX + pathOf("POST /session", {}), { method: "POST", headers });
   restartLive();
   await check();
   if (session.get().state === "OUT")
@@ -80,7 +82,7 @@ export async function signIn(headers: Readonly<Record<string, string>>): Promise
 }
 
 export async function signOut(): Promise<void> {
-  await request(`${PREFIX}/session`, { method: "DELETE" });
+  await request(PREFIX + pathOf("DELETE /session", {}), { method: "DELETE" });
   restartLive();
   await check();
 }

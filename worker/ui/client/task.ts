@@ -1,5 +1,3 @@
-/** One task, from the master or else from history. */
-import type { HistoryPage } from "../../protocol/records/history.ts";
 import type { TaskRecord } from "../../protocol/records/records.ts";
 import { get, search } from "./api.ts";
 import { type Read, useRead } from "./read.ts";
@@ -24,6 +22,6 @@ async function findTask({
 }: TaskName): Promise<{ task: TaskRecord | undefined }> {
   const [task] = (await search("tasks", { framework, id, run, limit: 1 })).tasks;
   if (task) return { task };
-  const { tasks } = await get<HistoryPage<"tasks">>("/history/tasks", { framework, task: id });
+  const { tasks } = await get("GET /history/tasks", { framework, task: id });
   return { task: tasks.find((old) => old.id === id && (run === undefined || old.run === run)) };
 }

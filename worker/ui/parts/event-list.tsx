@@ -63,9 +63,6 @@ export function EventList({
   readonly limit?: number;
 }) {
   const on = { types: newsTypes, ...filter };
-  const read = useRead(
-    () => get<EventPage>("/events/search", { ...on, types: on.types?.join(), limit }),
-    { on },
-  );
+  const read = useRead(() => get("GET /events/search", { ...on, limit }), { on });
   return <Loaded read={read} what="the events" show={(page) => <EventTable {...page} />} />;
 }

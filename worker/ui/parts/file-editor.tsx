@@ -41,6 +41,7 @@ export function formatOf(file: string): "json" | "yaml" {
   return /^\s*[{[]/.test(file) ? "json" : "yaml";
 }
 
-export async function parseFile(file: string): Promise<unknown> {
-  return formatOf(file) === "json" ? JSON.parse(file) : (await import("yaml")).parse(file);
+export async function jsonOfFile(file: string): Promise<string> {
+  const isJson = formatOf(file) === "json";
+  return JSON.stringify(isJson ? JSON.parse(file) : (await import("yaml")).parse(file));
 }

@@ -24,7 +24,7 @@ export function confirmKill(given: readonly TaskRecord[]): void {
   const act = async (): Promise<string> => {
     const sent = await Promise.allSettled(
       tasks.map(({ id, framework }) =>
-        send("POST", "/kill-task", { framework_id: framework.id, task_id: id }),
+        send("POST /kill-task", {}, { framework_id: framework.id, task_id: id }),
       ),
     );
     const [failure, ...more] = sent.filter((each) => each.status === "rejected");

@@ -20,10 +20,9 @@ export function useWhatIf(question: rimrock.WhatIf | null): Trial {
     const timer = setTimeout(() => setAsked(question), TYPING_MS);
     return () => clearTimeout(timer);
   }, [text]);
-  const read = useRead(
-    async () => asked && (await send<rimrock.WhatIfAnswer>("POST", "/what-if", asked)),
-    { keys: [asked] },
-  );
+  const read = useRead(async () => asked && (await send("POST /what-if", {}, asked)), {
+    keys: [asked],
+  });
   return {
     ...read,
     data: read.error ? null : read.data,

@@ -10,7 +10,7 @@ import { Empty } from "./page.tsx";
 import { Time } from "./time.tsx";
 
 export function Why({ question }: { readonly question: rimrock.Why }) {
-  const read = useRead(() => get<rimrock.WhyAnswer>("/why", { ...question, named: 200 }), {
+  const read = useRead(() => get("GET /why", { ...question, named: 200 }), {
     keys: [question],
     on: question.agent ? { agent: question.agent } : { types: ["agent", "framework", "audit"] },
     everyMs: question.agent ? 15_000 : 60_000,

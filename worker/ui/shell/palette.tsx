@@ -1,9 +1,7 @@
 /** Every page, every action of this page, and any service, job, task, agent or framework. */
 
 import { useLayoutEffect, useState } from "hono/jsx/dom";
-import type { JobPage } from "../../protocol/jobs/answers.ts";
 import { JOBS_FRAMEWORK } from "../../protocol/jobs/framework.ts";
-import type { ServicePage } from "../../protocol/services/answers.ts";
 import { SERVICES_FRAMEWORK } from "../../protocol/services/framework.ts";
 import { hasBuiltIn } from "../../sdk/attention/built-in.ts";
 import type { Action } from "../client/actions.ts";
@@ -20,12 +18,14 @@ import { allActions, singleKeys } from "./keys.ts";
 async function findThings(text: string): Promise<readonly Action[]> {
   if (text.length < 2) return [];
   const asked = { text, limit: 5 };
-  const listOf = async <Page,>(framework: string, path: string): Promise<Partial<Page>> =>
-    (await hasBuiltIn(get, framework)) ? get<Page>(path, asked) : {};
+  const ifUsed = async <Page,>(
+    framework: string,
+    read: () => Promise<Page>,
+  ): Promise<Partial<Page>> => ((await hasBuiltIn(get, framework)) ? read() : {});
   const [{ services = [] }, { jobs = [] }, { agents }, { frameworks }, { tasks }] =
     await Promise.all([
-      listOf<ServicePage>(SERVICES_FRAMEWORK, "/services"),
-      listOf<JobPage>(JOBS_FRAMEWORK, "/jobs"),
+      ifUsed(SERVICES_FRAMEWORK, () => get("GET /services", asked)),
+      ifUsed(JOBS_FRAMEWORK, () => get("GET /jobs", asked)),
       search("agents", asked),
       search("frameworks", asked),
       search("tasks", asked),

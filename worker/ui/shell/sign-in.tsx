@@ -1,6 +1,6 @@
 /** Signs in, and leaves the URL as it is. */
 import { useState } from "hono/jsx/dom";
-import { withParameters } from "../../sdk/paths.ts";
+import { pathOf } from "../../sdk/paths.ts";
 import { get } from "../client/api.ts";
 import { HOME, PREFIX } from "../client/links.ts";
 import { errorOf, useRead } from "../client/read.ts";
@@ -9,7 +9,7 @@ import { Command } from "../parts/copy.tsx";
 import { Field } from "../parts/field.tsx";
 
 export function SignIn({ why }: { readonly why: string | undefined }) {
-  const { issuers = [] } = useRead(() => get<{ issuers: string[] }>("/session")).data ?? {};
+  const { issuers = [] } = useRead(() => get("GET /session", {})).data ?? {};
   const [secret, setSecret] = useState("");
   const [principal, setPrincipal] = useState("");
   const [problem, setProblem] = useState(why);
@@ -32,7 +32,7 @@ export function SignIn({ why }: { readonly why: string | undefined }) {
         {issuers.map((issuer) => (
           <p>
             <a
-              href={withParameters(`${PREFIX}/session/begin`, { issuer, to })}
+              href={PREFIX + pathOf("GET /session/begin", { issuer, to })}
             >{`Sign in with ${issuer}`}</a>
           </p>
         ))}

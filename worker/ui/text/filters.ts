@@ -1,6 +1,11 @@
 /** A list's filters: the parameters of its URL, of its search, and the flags of its command. */
 
+import type { QueryOf, RouteName } from "../../protocol/http/contract.ts";
+import type { ListKind } from "../../protocol/records/lists.ts";
+
 export type Filters = Readonly<Record<string, readonly string[]>>;
+/** The compiler checks only the names. The values reach the server as the URL has them. */
+export type FilterNames<R extends RouteName> = readonly (keyof QueryOf<R>)[];
 
 export const listFilters = {
   tasks: [
@@ -17,7 +22,7 @@ export const listFilters = {
   ],
   agents: ["text", "state", "role", "framework", "attribute", "since", "until"],
   frameworks: ["text", "state", "role", "agent", "label", "since", "until"],
-} as const;
+} as const satisfies { [K in ListKind]: FilterNames<`GET /${K}/search`> };
 
 export function filtersIn(parameters: URLSearchParams, names: readonly string[]): Filters {
   return Object.fromEntries(

@@ -1,4 +1,5 @@
 /** The command that makes a machine an agent. */
+import { pathOf } from "../../sdk/paths.ts";
 import { shellLine } from "../../std/shell-words.ts";
 
 export interface Joining {
@@ -24,5 +25,5 @@ export function joinCommand({ master, token, name, attributes }: Joining): strin
   }).flatMap(([flag, value]) => (value ? [`--${flag}`, value] : []));
   if (isLocal(master)) return shellLine(["npx", "rimrock-agent", "--master", master, ...options]);
   const shell = ["sudo", "sh", ...(options.length > 0 ? ["-s", "--", ...options] : [])];
-  return `${shellLine(["curl", "-fsSL", `${master}/agent/install`])} | ${shellLine(shell)}`;
+  return `${shellLine(["curl", "-fsSL", master + pathOf("GET /agent/install", {})])} | ${shellLine(shell)}`;
 }

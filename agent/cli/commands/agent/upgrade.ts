@@ -1,7 +1,6 @@
 import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
-  AGENT_FILE_PATH,
   shortDigest,
   UPGRADE_TIMEOUT_MS,
   UPGRADE_TRIAL_MS,
@@ -64,7 +63,7 @@ register. Exits with 1 if an agent failed or was skipped.`,
     const { operator, terminal, json, operands } = context;
     if (all === operands.words.length > 0) failUsage("either name agents or give --all");
     const agents = await chosenAgents(context);
-    const { data } = await operator.bytes(AGENT_FILE_PATH);
+    const { data } = await operator.agentFile();
     const sha256 = createHash("sha256").update(data).digest("hex");
     const say = (line: string): void => {
       if (!json) terminal.out(`${printable(line)}\n`);

@@ -3,10 +3,8 @@
 import { randomBytes } from "node:crypto";
 import { createReadStream, statSync } from "node:fs";
 import type * as rimrock from "../../../../worker/protocol/rimrock/operator.ts";
-import { Clusters } from "../../../../worker/sdk/cluster.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
-import { MasterClient } from "../../../../worker/sdk/master-client.ts";
-import { Routes } from "../../../../worker/sdk/routes.ts";
+import { Operator } from "../../../../worker/sdk/operator.ts";
 import { defined } from "../../../../worker/std/assert.ts";
 import { parseDurationMs } from "../../../../worker/std/duration.ts";
 import { confirmOrFail, printDone, yesFlag } from "../../toolkit/change.ts";
@@ -24,7 +22,6 @@ import { backupKey, passphraseFlag, readNewPassphrase, readPassphrase } from "./
 
 /** A call may wait for a large master to restart. An export may stall for as long. */
 const CALL_TIMEOUT_MS = 120_000;
-const CENSUS = "rimrock.operator.Census";
 
 const exportFile = defineCommand({
   name: "cluster export",
@@ -126,10 +123,7 @@ audit log stay; agents register again, and frameworks subscribe again.`,
       toMs === undefined ? "the moment before the last restore" : new Date(toMs).toISOString();
     if (!yes) await confirmOrFail(context, `Take ${context.master.url} back to ${when}?`);
     const message = toMs === undefined ? { undo } : { to: toMs / 1_000 };
-    const census = await clientOf(context).ask(
-      { path: "/restore", name: "rimrock.operator.Restore", message, answer: CENSUS },
-      {},
-    );
+    const census = await patientOperator(context).backups.restore(message);
     return printCensus(context, `restored to ${when}`, census);
   },
 });
@@ -150,13 +144,13 @@ the command is interrupted, run it again.`,
     const url = clusterUrl(context.master.url, name);
     if (!yes) await confirmOrFail(context, `Delete ${url} and all that it stores, for good?`);
     // The cluster's own address stops working half way.
-    await new Clusters(new Routes(clientOf(context, deploymentUrl(url)))).delete(name, { force });
+    await patientOperator(context, deploymentUrl(url)).clusters.delete(name, { force });
     return printDone(context, `${name} is deleted`, { name });
   },
 });
 
-function clientOf({ transport, master }: CommandContext, url = master.url): MasterClient {
-  return new MasterClient({ master: url, transport, callTimeoutMs: CALL_TIMEOUT_MS });
+function patientOperator({ transport, master }: CommandContext, url = master.url): Operator {
+  return new Operator({ master: url, transport, callTimeoutMs: CALL_TIMEOUT_MS });
 }
 
 function fileOperand(context: CommandContext): string {
@@ -173,10 +167,9 @@ async function* download(
   signal.addEventListener("abort", () => stop.abort(signal.reason));
   const stall = setTimeout(() => stop.abort(new Error("the master stalls")), CALL_TIMEOUT_MS);
   try {
-    const { body } = await clientOf(context).open(
-      { path: "/export", name: "rimrock.operator.Export", message },
-      stop.signal,
-    );
+    const { body } = await patientOperator(context).backups.export(message, {
+      signal: stop.signal,
+    });
     for await (const piece of body ?? []) {
       stall.refresh();
       yield piece;
@@ -190,13 +183,10 @@ async function* download(
 }
 
 async function upload(context: CommandContext, source: BackupSource): Promise<rimrock.Census> {
-  const client = clientOf(context);
+  const { backups } = patientOperator(context);
   let census: rimrock.Census | undefined;
-  for await (const { part, ...message } of checkedLines(source)) {
-    const post = { path: "/import", name: "rimrock.operator.Import", message } as const;
-    if (part.type === "END") census = await client.ask({ ...post, answer: CENSUS }, {});
-    else await client.post(post, {});
-  }
+  for await (const { part, ...line } of checkedLines(source))
+    census = await backups.importLine(line);
   return defined(census, "a verified file has its end");
 }
 

@@ -1,5 +1,6 @@
 /** `rimrock history KIND`: what has happened, from the database or from the master object. */
 
+import type { HistoryParameters } from "../../../../worker/protocol/http/records.ts";
 import {
   type HistoryEntry,
   type HistoryKind,
@@ -8,6 +9,7 @@ import {
   historyParameters,
   historySources,
 } from "../../../../worker/protocol/records/history.ts";
+import { asEntered } from "../../../../worker/sdk/paths.ts";
 import { MOMENT_FORM, parseMomentMs } from "../../../../worker/std/moment.ts";
 import {
   type AnyFlagValues,
@@ -122,12 +124,14 @@ async function readPages<K extends HistoryKind>(
 ): Promise<readonly string[]> {
   const [since, until] = [fixedTime(values, "since"), fixedTime(values, "until")];
   const { all, limit = all || since ? Number.POSITIVE_INFINITY : LATEST } = values;
-  const filter = Object.fromEntries(
-    [...historyParameters[kind], "source"].map((name) => [name, values[flagOf(name)]]),
+  const filter: HistoryParameters<K> = asEntered(
+    Object.fromEntries(
+      [...historyParameters[kind], "source"].map((name) => [name, values[flagOf(name)]]),
+    ),
   );
   let cursor: string | undefined;
   for (let left = Number(limit); left > 0; ) {
-    const page: HistoryPage<K> = await operator.records.get<HistoryPage<K>>(`/history/${kind}`, {
+    const page: HistoryPage<K> = await operator.records.history(kind, {
       ...filter,
       since,
       until,

@@ -2,11 +2,12 @@
 
 import type { MarathonExport } from "../../../../worker/protocol/services/answers.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
-import { Operator } from "../../../../worker/sdk/operator.ts";
+import { MasterClient } from "../../../../worker/sdk/master-client.ts";
 import { type CommandContext, fail, failUsage } from "../../toolkit/command.ts";
 import { readText } from "../../toolkit/definition-file.ts";
 import { fieldsOf } from "../../toolkit/list/output.ts";
 
+const TIMEOUT_MS = 30_000;
 const FILE_BYTES = 256 * 1024 * 1024;
 /** These describe what runs, and can be far larger than the definition. */
 const STATUS_FIELDS =
@@ -41,13 +42,15 @@ async function download(context: CommandContext, source: string): Promise<string
     MARATHON_PASSWORD: secret = "",
     MARATHON_TOKEN: token,
   } = environment;
-  const marathon = new Operator({
+  const marathon = new MasterClient({
     master: url.origin + url.pathname.replace(/\/(?:v2|ui)(?:\/.*)?$/, ""),
     transport: openTransport(globals.ca),
+    callTimeoutMs: TIMEOUT_MS,
     credentials: principal ? { principal, secret } : undefined,
     headers: { Accept: "application/json", ...(token && { Authorization: `token=${token}` }) },
   });
-  return await marathon.json({ path: "/v2/groups" }).catch((error: unknown) => {
+  const text = marathon.exchange("/v2/groups", {}, (response) => response.text());
+  return await text.catch((error: unknown) => {
     if (!SchedulerError.is(error)) throw error;
     const isRefused = error.status === 401 || error.status === 403;
     const advice = isRefused ? "; set MARATHON_USER and MARATHON_PASSWORD, or MARATHON_TOKEN" : "";

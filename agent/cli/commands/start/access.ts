@@ -19,7 +19,6 @@ import { readContexts } from "../../toolkit/contexts.ts";
 import { importPasswords, readPasswords } from "../../toolkit/passwords.ts";
 import { warn } from "../../toolkit/print.ts";
 import { connect, contextFor } from "../../toolkit/target.ts";
-import { requestToken } from "../../toolkit/token-calls.ts";
 import { type AccessValues, chooseRealms, type Openness } from "./realms.ts";
 
 /** Long enough for the most agents to start on a slow machine. */
@@ -65,14 +64,17 @@ export function planAccess(values: Values, context: CommandContext): AccessPlan 
       lifetime_seconds: JOIN_SECONDS,
       description: "local agents",
     };
-    return new Secret((await requestToken(operator, terms)).token);
+    return new Secret((await operator.tokens.create(terms)).token);
   };
   return { ...openness, prepare };
 }
 
 /** A Mesos operator's lists often admit only one principal for agents, so local agents take it. */
 async function agentsPrincipal(operator: Operator): Promise<string> {
-  const acls = checkedAcls(ok(await operator.json({ path: "/acls" })), "the stored access lists");
+  const acls = checkedAcls(
+    ok(JSON.stringify(await operator.acls.get())),
+    "the stored access lists",
+  );
   const list = "register_agents";
   const named = (acls.lists[list] ?? []).flatMap(({ principals }) =>
     typeof principals === "string" ? [] : principals,

@@ -57,10 +57,9 @@ async function commandOf(
   { framework_id, task_id, state }: mesos.Task,
 ): Promise<string | undefined> {
   if (isTerminal(state)) return undefined;
-  const query = new URLSearchParams({ framework: framework_id.value, task: task_id.value });
-  const answer = "rimrock.operator.TaskCommand";
+  const ids = { framework: framework_id.value, task: task_id.value };
   try {
-    return commandLine(await operator.get({ path: `/task-command?${query}`, answer }));
+    return commandLine(await operator.taskCommand(ids));
   } catch (error) {
     if (SchedulerError.is(error) && error.status !== undefined) return undefined;
     throw error;
@@ -212,13 +211,11 @@ async function kill(
     task_id: task.task_id.value,
     kill_policy,
   };
-  await operator
-    .act({ path: "/kill-task", name: "rimrock.operator.KillTask", message })
-    .catch(async (error: unknown) => {
-      // The task may have ended since the look-up.
-      const now = (await allTasks(operator)).findLast((other) => isSame(other, task));
-      if (now === undefined || !isTerminal(now.state)) throw error;
-    });
+  await operator.killTask(message).catch(async (error: unknown) => {
+    // The task may have ended since the look-up.
+    const now = (await allTasks(operator)).findLast((other) => isSame(other, task));
+    if (now === undefined || !isTerminal(now.state)) throw error;
+  });
 }
 
 /** `awayHost`: the agent's host name, if the agent is unavailable. */

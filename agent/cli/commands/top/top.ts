@@ -1,5 +1,7 @@
 /** `rimrock top`: connects the model to the terminal and the cluster. */
-import type { ListKind, WholePage } from "../../../../worker/protocol/records/lists.ts";
+
+import type { ListKind } from "../../../../worker/protocol/records/lists.ts";
+import { asEntered } from "../../../../worker/sdk/paths.ts";
 import { assert } from "../../../../worker/std/assert.ts";
 import { errorLine } from "../../toolkit/cli.ts";
 import { type CommandContext, defineCommand, fail, failUsage } from "../../toolkit/command.ts";
@@ -82,9 +84,14 @@ class Top {
     const { query } = this.#model;
     const { kind, ...filters } = query;
     try {
-      const page = await this.#context.operator.records.get<WholePage<ListKind>>(
-        `/${kind}/search`,
-        { ...filters, limit: this.#height },
+      const page = await this.#context.operator.records.search(
+        kind,
+        {
+          ...filters,
+          state: asEntered(filters.state),
+          sort: asEntered(filters.sort),
+          limit: this.#height,
+        },
         { signal: this.#stop.signal },
       );
       if (this.#model.query !== query) return;

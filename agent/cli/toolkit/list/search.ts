@@ -2,13 +2,7 @@
 
 import { isBuiltIn } from "../../../../worker/protocol/built-in-principal.ts";
 import { idPrefix, shortId } from "../../../../worker/protocol/ids.ts";
-import type {
-  Listed,
-  ListField,
-  ListKind,
-  ListPage,
-  WholePage,
-} from "../../../../worker/protocol/records/lists.ts";
+import type { Listed, ListField, ListKind } from "../../../../worker/protocol/records/lists.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 import type { AnyFlagValues } from "../command.ts";
@@ -70,7 +64,7 @@ export async function searchAll<K extends ListKind, F extends ListField<K> = Lis
   const rows: Pick<Listed[K], F>[] = [];
   for (let cursor: string | undefined; ; ) {
     const limit = Math.min(wanted - rows.length, kind === "agents" ? 10_000 : 1_000);
-    const page = await operator.records.get<ListPage<K, F>>(`/${kind}/search`, {
+    const page = await operator.records.search<K, F>(kind, {
       ...parameters,
       limit,
       cursor,
@@ -102,12 +96,10 @@ async function wholeId(
 ): Promise<string> {
   const isMeant = (row: Listed[typeof kind]): boolean =>
     word === ("roles" in row && isBuiltIn(row) ? idPrefix : shortId)(row.id);
-  const page = await records
-    .get<WholePage<typeof kind>>(`/${kind}/search`, { text: word, sort: "id" })
-    .catch((error: unknown) => {
-      // Mesos and older releases have no search, and the list reports any other failure.
-      if (!SchedulerError.is(error)) throw error;
-    });
+  const page = await records.search(kind, { text: word, sort: "id" }).catch((error: unknown) => {
+    // Mesos and older releases have no search, and the list reports any other failure.
+    if (!SchedulerError.is(error)) throw error;
+  });
   const found = page?.[kind]?.filter(isMeant) ?? [];
   const live = found.filter(({ state }) => state !== "REMOVED" && state !== "GONE");
   const ids = (live.length > 0 ? live : found).map(({ id }) => id);

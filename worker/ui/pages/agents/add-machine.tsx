@@ -1,6 +1,6 @@
 /** Shows the command that adds a machine, and notices when one joins. */
 import { useRef, useState } from "hono/jsx/dom";
-import type { Caller, CreatedToken } from "../../../protocol/rimrock/operator.ts";
+import type { CreatedToken } from "../../../protocol/rimrock/operator.ts";
 import { formatAmounts } from "../../../std/readable.ts";
 import { get, search, send } from "../../client/api.ts";
 import { agentLink, PREFIX } from "../../client/links.ts";
@@ -29,13 +29,17 @@ async function newestAgents() {
 }
 
 async function invite(): Promise<Invitation> {
-  const [{ open }, [newest]] = await Promise.all([get<Caller>("/whoami"), newestAgents()]);
+  const [{ open }, [newest]] = await Promise.all([get("GET /whoami", {}), newestAgents()]);
   const token = open?.includes("agents")
     ? undefined
-    : await send<CreatedToken>("POST", "/tokens", {
-        kind: "join",
-        description: "made in the web UI",
-      });
+    : await send(
+        "POST /tokens",
+        {},
+        {
+          kind: "join",
+          description: "made in the web UI",
+        },
+      );
   return { token, after: newest?.registered ?? "" };
 }
 

@@ -1,4 +1,5 @@
 /** Who changed what, and who was refused. */
+
 import {
   type HistoryEntry,
   type HistoryPage,
@@ -17,9 +18,10 @@ import { State } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
 import { type AuditChange, changeText, wayBack } from "../../text/audit.ts";
+import type { FilterNames } from "../../text/filters.ts";
 import { filterFlags, filtersIn } from "../../text/filters.ts";
 
-const names = [...historyParameters.audit, "since", "until"];
+const names: FilterNames<"GET /history/audit"> = [...historyParameters.audit, "since", "until"];
 
 const columns: readonly Column<HistoryEntry<"audit">>[] = [
   { head: "When", cell: ({ time }) => <Time at={time} /> },
@@ -54,8 +56,8 @@ const columns: readonly Column<HistoryEntry<"audit">>[] = [
 export function AuditPage() {
   const parameters = useParameters();
   const filters = filtersIn(parameters, names);
-  const asked = { ...filters, cursor: parameters.get("cursor") };
-  const read = useRead(() => get<HistoryPage<"audit">>("/history/audit", asked), {
+  const asked = { ...filters, cursor: parameters.get("cursor") ?? undefined };
+  const read = useRead(() => get("GET /history/audit", asked), {
     keys: [asked],
     on: { types: ["audit"] },
   });

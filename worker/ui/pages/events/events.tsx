@@ -1,6 +1,7 @@
 /** The cluster's events, and the webhooks that pass them on. */
-import { type EventPage, newsTypes } from "../../../protocol/records/events.ts";
-import type { HookList, ListedHook } from "../../../protocol/records/hooks.ts";
+
+import { newsTypes } from "../../../protocol/records/events.ts";
+import type { ListedHook } from "../../../protocol/records/hooks.ts";
 import { get } from "../../client/api.ts";
 import { useParameters } from "../../client/location.ts";
 import { useRead } from "../../client/read.ts";
@@ -13,9 +14,17 @@ import { State } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { Tabs } from "../../parts/tabs.tsx";
 import { Time } from "../../parts/time.tsx";
+import type { FilterNames } from "../../text/filters.ts";
 import { type Filters, filterFlags, filtersIn } from "../../text/filters.ts";
 
-const names = ["types", "role", "framework", "agent", "task", "since"];
+const names: FilterNames<"GET /events/search"> = [
+  "types",
+  "role",
+  "framework",
+  "agent",
+  "task",
+  "since",
+];
 
 export function EventsPage() {
   const parameters = useParameters();
@@ -49,11 +58,14 @@ function Events({
   const { role, framework, agent, task } = Object.fromEntries(
     Object.entries(filters).map(([name, [value]]) => [name, value]),
   );
-  const read = useRead(() => get<EventPage>("/events/search", { ...filters, types, cursor }), {
-    keys: [filters, cursor],
-    on: { types: cursor ? [] : types.split(/\s*,\s*/), role, framework, agent, task },
-    everyMs: /(?:^|,)\s*offer/.test(types) ? 10_000 : undefined,
-  });
+  const read = useRead(
+    () => get("GET /events/search", { ...filters, types: [types], cursor: cursor ?? undefined }),
+    {
+      keys: [filters, cursor],
+      on: { types: cursor ? [] : types.split(/\s*,\s*/), role, framework, agent, task },
+      everyMs: /(?:^|,)\s*offer/.test(types) ? 10_000 : undefined,
+    },
+  );
   return (
     <div>
       <FilterBar what="events" names={names} />
@@ -76,7 +88,7 @@ const hookColumns: readonly Column<ListedHook>[] = [
 ];
 
 function Hooks() {
-  const read = useRead(() => get<HookList>("/hooks"), { on: { types: ["hook"] }, everyMs: 15_000 });
+  const read = useRead(() => get("GET /hooks", {}), { on: { types: ["hook"] }, everyMs: 15_000 });
   const none = (
     <Empty command={["hook", "add", "URL", "--on", "task.failed"]}>No webhooks yet.</Empty>
   );

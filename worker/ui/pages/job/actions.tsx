@@ -1,5 +1,5 @@
 /** What can be done to a job and to one of its runs. Each asks first. */
-import type { AffectedRuns, JobRun, ShownJob } from "../../../protocol/jobs/answers.ts";
+import type { JobRun, ShownJob } from "../../../protocol/jobs/answers.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { changeJobs } from "../../client/jobs.ts";
 import { pageLink } from "../../client/links.ts";
@@ -48,8 +48,8 @@ function switchOf({ paused }: ShownJob) {
 function confirmSwitch(job: ShownJob): void {
   const { name } = job;
   const { label, effect } = switchOf(job);
-  const verb = label.toLowerCase();
-  const act = () => changeJobs(`/${verb}`, { name }).then(() => `${label}d ${name}`);
+  const verb = label === "Pause" ? "pause" : "resume";
+  const act = () => changeJobs(`POST /jobs/${verb}`, { name }).then(() => `${label}d ${name}`);
   openDialog(
     `${label} ${name}?`,
     <Confirm label={label} command={["job", verb, name]} act={act}>
@@ -61,7 +61,7 @@ function confirmSwitch(job: ShownJob): void {
 function confirmDelete({ name, counts, children }: ShownJob): void {
   const live = counts.running + counts.waiting;
   const act = async (): Promise<string> => {
-    await changeJobs("/delete", { name });
+    await changeJobs("POST /jobs/delete", { name });
     navigate(pageLink("jobs"));
     return `Deleted ${name}`;
   };
@@ -86,7 +86,7 @@ export function runActions(run: JobRun): readonly PageAction[] {
 }
 
 function confirmKill({ job: name, due }: JobRun): void {
-  const act = () => changeJobs("/kill", { name, due }).then(() => "Killing the run");
+  const act = () => changeJobs("POST /jobs/kill", { name, due }).then(() => "Killing the run");
   openDialog(
     `Kill this run of ${name}?`,
     <Confirm label="Kill 1 run" isDestructive command={["job", "kill", name, due]} act={act}>
@@ -97,7 +97,7 @@ function confirmKill({ job: name, due }: JobRun): void {
 
 export function confirmRestart({ job: name, due, state, cause }: JobRun): void {
   const act = async (): Promise<string> => {
-    const { runs } = await changeJobs<AffectedRuns>("/retry", { name, due });
+    const { runs } = await changeJobs("POST /jobs/retry", { name, due });
     setParameters({ due, attempt: "" });
     return `Restarted ${formatCount(runs.length, "run")}`;
   };

@@ -1,5 +1,5 @@
 /** Edits a file of jobs beside what it changes and when they would run. */
-import type { SavedJob, SavedJobs, ShownJob } from "../../../protocol/jobs/answers.ts";
+import type { SavedJob, ShownJob } from "../../../protocol/jobs/answers.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { send } from "../../client/api.ts";
 import { changeJobs } from "../../client/jobs.ts";
@@ -10,7 +10,7 @@ import { useRead } from "../../client/read.ts";
 import { useStore } from "../../client/store.ts";
 import { Confirm, openDialog } from "../../parts/dialog.tsx";
 import { Differences } from "../../parts/differences.tsx";
-import { type Draft, FileEditor, formatOf, parseFile } from "../../parts/file-editor.tsx";
+import { type Draft, FileEditor, formatOf, jsonOfFile } from "../../parts/file-editor.tsx";
 import { PlanView, useBoxes } from "../../parts/plan.tsx";
 import { differencesOf } from "../../text/differences.ts";
 import { DueTimes } from "./due-times.tsx";
@@ -42,10 +42,10 @@ export function openEditor(job?: ShownJob): void {
 function Editor({ original, draft }: Draft) {
   const file = useStore(draft);
   const { isTicked, box } = useBoxes(BOXES);
-  const read = useRead(
-    async () => send<SavedJobs>("POST", "/jobs?plan=true", await parseFile(file)),
-    { keys: [file], on: { types: ["job.saved", "job.deleted"] } },
-  );
+  const read = useRead(async () => send("POST /jobs", { plan: true }, await jsonOfFile(file)), {
+    keys: [file],
+    on: { types: ["job.saved", "job.deleted"] },
+  });
   const { jobs = [], unchecked } = (!read.error && read.data) || {};
   const changed = jobs.filter(({ action }) => action !== "none");
   const applies = {
@@ -56,9 +56,9 @@ function Editor({ original, draft }: Draft) {
   const flags = (["yes", "anyway", "paused"] as const).filter((flag) => applies[flag]);
   const act = async (): Promise<string> => {
     await changeJobs(
-      "",
+      "POST /jobs",
       { anyway: applies.anyway, paused: isTicked("paused") },
-      await parseFile(file),
+      await jsonOfFile(file),
     );
     draft.set(original);
     const [first, second] = changed;

@@ -16,7 +16,7 @@ const NODE = { width: 224, height: 52 };
 const STEP = { x: 272, y: 64 };
 
 export function Graph({ name, due }: { readonly name: string; readonly due: string | undefined }) {
-  const read = useJobs<JobGraph>("/graph", { name, due });
+  const read = useJobs("GET /jobs/graph", { name, due });
   const shownDue = read.data?.due;
   return (
     <Section

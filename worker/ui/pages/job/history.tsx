@@ -1,5 +1,5 @@
 /** Every due time of a job, newest first. */
-import type { HistoryPage, JobRun } from "../../../protocol/jobs/answers.ts";
+import type { JobRun } from "../../../protocol/jobs/answers.ts";
 import { useJobs } from "../../client/jobs.ts";
 import { agentLink, jobLink } from "../../client/links.ts";
 import { useParameters } from "../../client/location.ts";
@@ -24,7 +24,7 @@ const STATES = {
 
 export function History({ name }: { readonly name: string }) {
   const filters = filtersIn(useParameters(), ["state", "cursor"]);
-  const read = useJobs<HistoryPage>("/history", { name, ...filters, limit: 50 }, name);
+  const read = useJobs("GET /jobs/history", { name, ...filters, limit: 50 }, name);
   const nowMs = useNowMs();
   const inZone = useStore(zone);
   const columns: readonly Column<JobRun>[] = [

@@ -15,7 +15,7 @@ import { Logs } from "./logs.tsx";
 import { Summary } from "./summary.tsx";
 
 export function JobPage({ ids: [name = ""] }: { readonly ids: readonly string[] }) {
-  const read = useJobs<ShownJob>("/job", { name }, name);
+  const read = useJobs("GET /jobs/job", { name }, name);
   const nowMs = useNowMs();
   const parameters = useParameters();
   const flags = (...names: string[]) => filterFlags(filtersIn(parameters, names));

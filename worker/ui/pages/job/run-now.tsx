@@ -1,6 +1,6 @@
 /** Starts a run by hand, with a field for each of the job's parameters. */
 import { useState } from "hono/jsx/dom";
-import type { JobRun, ShownJob } from "../../../protocol/jobs/answers.ts";
+import type { ShownJob } from "../../../protocol/jobs/answers.ts";
 import type { Parameter } from "../../../protocol/jobs/job.ts";
 import { changeJobs } from "../../client/jobs.ts";
 import { jobLink } from "../../client/links.ts";
@@ -20,7 +20,7 @@ export function RunNow({
   const input = { parameters: Object.fromEntries(given), arguments: words };
   const key = useRequestKey(JSON.stringify(input));
   const act = async (): Promise<string> => {
-    const { due } = await changeJobs<JobRun>("/run", { name, key }, input);
+    const { due } = await changeJobs("POST /jobs/run", { name, key }, input);
     navigate(jobLink(name, { due }));
     return `Added a run of ${name}`;
   };

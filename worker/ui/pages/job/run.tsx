@@ -30,7 +30,7 @@ export function WithRun(props: WithRunProps) {
 }
 
 function OlderRun({ job: { name }, due, show }: WithRunProps) {
-  const read = useJobs<JobRun>("/run", { name, due }, name);
+  const read = useJobs("GET /jobs/run", { name, due }, name);
   return (
     <div>
       {SchedulerError.is(read.error, "NOT_FOUND") ? (

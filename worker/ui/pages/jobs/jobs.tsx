@@ -1,4 +1,5 @@
 /** The jobs with their last and next runs, a page at a time. */
+
 import type { JobPage, ListedJob } from "../../../protocol/jobs/answers.ts";
 import { formatCount, formatNumber } from "../../../std/readable.ts";
 import { useActions } from "../../client/actions.ts";
@@ -12,11 +13,12 @@ import { usePager } from "../../parts/pager.tsx";
 import { State } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
+import type { FilterNames } from "../../text/filters.ts";
 import { filterFlags, filtersIn } from "../../text/filters.ts";
 import { jobMarks, runMarks } from "../../text/jobs.ts";
 import { openEditor } from "../job/editor.tsx";
 
-const FILTERS = ["text", "state", "role"];
+const FILTERS: FilterNames<"GET /jobs"> = ["text", "state", "role"];
 
 const columns: readonly Column<ListedJob>[] = [
   { head: "State", cell: ({ state }) => <State state={state} mark={jobMarks[state]} /> },
@@ -47,7 +49,7 @@ const columns: readonly Column<ListedJob>[] = [
 export function JobsPage() {
   const filters = filtersIn(useParameters(), FILTERS);
   const pager = usePager(filters);
-  const read = useJobs<JobPage>("", { ...filters, cursor: pager.cursor, limit: 100 });
+  const read = useJobs("GET /jobs", { ...filters, cursor: pager.cursor, limit: 100 });
   const onlyFaults = (): void => setParameters({ state: filters.state ? "" : "troubled" });
   useActions([{ title: "Show only troubled jobs, or all", keys: ["!"], run: onlyFaults }]);
   const show = ({ jobs, next }: JobPage) => {

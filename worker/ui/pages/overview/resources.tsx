@@ -16,7 +16,7 @@ const FIRST = ["gpus", "mem", "cpus"];
 export function Resources() {
   const since = useParameters().get("range") ?? "1h";
   const on = { types: since === "1h" ? ["task", "agent"] : [] };
-  const read = useRead(() => get<ResourceSeries>("/series/resources", { since }), {
+  const read = useRead(() => get("GET /series/resources", { since }), {
     keys: [since],
     on,
     everyMs: since === "1h" ? 30_000 : 300_000,

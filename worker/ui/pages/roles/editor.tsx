@@ -124,6 +124,6 @@ async function save(
   }));
   if (quotas.length > 0)
     await call({ type: "UPDATE_QUOTA", update_quota: { force, quota_configs } });
-  if (weights.length > 0) await send("PUT", "/weights", weights);
-  if (priorities.length > 0) await send("PUT", "/priorities", { priorities });
+  if (weights.length > 0) await send("PUT /weights", {}, weights);
+  if (priorities.length > 0) await send("PUT /priorities", {}, { priorities });
 }

@@ -1,8 +1,6 @@
 /** The role tree with shares and quotas. `?role=` opens one for editing. */
 import "./roles.css";
 import type { Amounts } from "../../../protocol/records/records.ts";
-import type { RolesDocument } from "../../../protocol/records/roles.ts";
-import type { ResourceSeries } from "../../../protocol/records/series.ts";
 import { limitReached } from "../../../sdk/attention/concerns.ts";
 import { formatAmounts, formatCount } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
@@ -19,8 +17,8 @@ import { Editor } from "./editor.tsx";
 
 async function readRoles() {
   const [{ roles }, { resources }] = await Promise.all([
-    get<RolesDocument>("/roles"),
-    get<ResourceSeries>("/series/resources", { since: "1m" }),
+    get("GET /roles", {}),
+    get("GET /series/resources", { since: "1m" }),
   ]);
   return {
     nodes: roleTree(roles),

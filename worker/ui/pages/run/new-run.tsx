@@ -1,7 +1,7 @@
 /** Run something: a form beside its JSON, and where it would start. */
 import "./run.css";
 import { useEffect, useRef, useState } from "hono/jsx/dom";
-import type { ListedRun, RunFit } from "../../../protocol/runs.ts";
+import type { RunFit } from "../../../protocol/runs.ts";
 import { send } from "../../client/api.ts";
 import { agentLink, runLink } from "../../client/links.ts";
 import { navigate } from "../../client/location.ts";
@@ -61,7 +61,7 @@ function Start({
   const key = useRequestKey(json);
   const start = () => {
     setOutcome("BUSY");
-    send<ListedRun>("POST", `/runs?key=${key}`, draft).then(
+    send("POST /runs", { key }, json).then(
       ({ id }) => navigate(runLink(id)),
       (thrown: unknown) => setOutcome(errorOf(thrown)),
     );
@@ -106,10 +106,10 @@ function usePlan(json: string): Read<RunFit | null> {
     const timer = setTimeout(() => setAsked(json), PAUSE_MS);
     return () => clearTimeout(timer);
   }, [json]);
-  return useRead(
-    async () => (asked ? send<RunFit>("POST", "/runs/plan", JSON.parse(asked)) : null),
-    { keys: [asked], everyMs: 60_000 },
-  );
+  return useRead(async () => (asked ? send("POST /runs/plan", {}, asked) : null), {
+    keys: [asked],
+    everyMs: 60_000,
+  });
 }
 
 function Fit({ plan: { data, error } }: { readonly plan: Read<RunFit | null> }) {

@@ -1,7 +1,7 @@
 /** One run: why it waits, or its tasks and their log. */
 import { useEffect, useState } from "hono/jsx/dom";
 import { commandText, countsText } from "../../../protocol/run-text.ts";
-import type { LaunchedTask, Run, RunPage as RunList } from "../../../protocol/runs.ts";
+import type { LaunchedTask, Run } from "../../../protocol/runs.ts";
 import { tasksOf } from "../../../sdk/run-task.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { get, search, send } from "../../client/api.ts";
@@ -38,14 +38,14 @@ export function RunPage({ ids: [id = ""] }: { readonly ids: readonly string[] })
 /** The master reports a task's state before the run knows it, so task events would not do. */
 function useRun(id: string): Read<Run> {
   const [everyMs, setEveryMs] = useState<number | undefined>(undefined);
-  const listed = useRead(() => get<RunList>("/runs", { run: id }), {
+  const listed = useRead(() => get("GET /runs", { run: id }), {
     keys: [id],
     on: { types: ["run"] },
     everyMs,
   });
   const summary = listed.data?.runs[0];
   // Showing a run that waits reads all agents, so the cheap list says when it has changed.
-  const read = useRead(() => get<Run>(`/runs/${encodeURIComponent(id)}`), {
+  const read = useRead(() => get("GET /runs/:id", { id }), {
     keys: [id, summary],
     everyMs: summary?.state === "WAITING" ? POLL_MS.waiting : everyMs,
   });
@@ -81,7 +81,7 @@ function actionsOf(run: Run, refresh: () => void): readonly PageAction[] {
     navigate(runLink(NEW_RUN));
   };
   const act = async () => {
-    await send("POST", `/runs/${encodeURIComponent(id)}/kill`, {});
+    await send("POST /runs/:id/kill", { id });
     refresh();
     return `Killing ${name}`;
   };

@@ -1,6 +1,8 @@
 /** The runs that wait, run or have ended lately. */
+
 import { countsText } from "../../../protocol/run-text.ts";
-import type { ListedRun, RunPage } from "../../../protocol/runs.ts";
+import type { ListedRun } from "../../../protocol/runs.ts";
+import { asEntered } from "../../../sdk/paths.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
 import { runLink } from "../../client/links.ts";
@@ -35,11 +37,14 @@ const columns: readonly Column<ListedRun>[] = [
 export function RunsPage() {
   const parameters = useParameters();
   const asked = { state: parameters.get("state"), cursor: parameters.get("cursor") };
-  const read = useRead(() => get<RunPage>("/runs", asked), {
-    keys: [asked],
-    on: { types: ["run"] },
-    everyMs: 10_000,
-  });
+  const read = useRead(
+    () => get("GET /runs", { state: asEntered(asked.state), cursor: asked.cursor ?? undefined }),
+    {
+      keys: [asked],
+      on: { types: ["run"] },
+      everyMs: 10_000,
+    },
+  );
   const noun = asked.state ? `${asked.state} run` : "run";
   return (
     <Page

@@ -1,10 +1,12 @@
 /** What can be done to a service and to its deployment. Each asks first. */
+
 import { useState } from "hono/jsx/dom";
 import type { Deployment, Service } from "../../../protocol/services/answers.ts";
 import { instancesOf } from "../../../protocol/services/run-spec.ts";
+import { asEntered } from "../../../sdk/paths.ts";
+import { send } from "../../client/api.ts";
 import { pageLink, serviceLink } from "../../client/links.ts";
 import { navigate } from "../../client/location.ts";
-import { changeServices } from "../../client/services.ts";
 import { Confirm, openDialog } from "../../parts/dialog.tsx";
 import { Field } from "../../parts/field.tsx";
 import type { PageAction } from "../../parts/page.tsx";
@@ -19,13 +21,12 @@ export function serviceActions(service: Service): readonly PageAction[] {
     keys: [key],
     run,
   });
-  const planned = (label: string, verb: string, next: string) => () =>
+  const planned = (label: string, verb: "restart" | "delete", next: string) => () =>
     openDialog(
       `${label} ${id}?`,
       <Planned
         label={label}
-        path={`/${verb}`}
-        parameters={{ id }}
+        request={(options) => send(`POST /services/${verb}`, { id, ...options })}
         command={["service", verb, id]}
         onDone={() => navigate(next)}
       />,
@@ -47,8 +48,9 @@ function Scale({ service: { id, definition } }: { readonly service: Service }) {
   return (
     <Planned
       label={`Scale to ${instances}`}
-      path="/scale"
-      parameters={{ id, instances }}
+      request={(options) =>
+        send("POST /services/scale", { id, instances: asEntered(instances), ...options })
+      }
       command={["service", "scale", id, instances]}
     >
       <Field
@@ -65,8 +67,7 @@ export function confirmRollBack(id: string, version?: string): void {
     `Roll back ${id}?`,
     <Planned
       label="Roll back"
-      path="/rollback"
-      parameters={{ id, version }}
+      request={(options) => send("POST /services/rollback", { id, version, ...options })}
       command={["service", "rollback", id, ...(version ? ["--to", version] : [])]}
       onDone={() => navigate(serviceLink(id))}
     />,
@@ -96,7 +97,9 @@ export function deploymentActions(of: OfDeployment): readonly PageAction[] {
 
 function Promote({ serviceId, deployment: { id } }: OfDeployment) {
   const act = () =>
-    changeServices(`/deployments/${id}/promote`, {}).then(() => "The update goes on");
+    send("POST /services/deployments/:deployment/promote", { deployment: id }).then(
+      () => "The update goes on",
+    );
   return (
     <Confirm label="Promote" command={["service", "promote", serviceId]} act={act}>
       <p>The new version replaces the remaining instances.</p>
@@ -107,7 +110,9 @@ function Promote({ serviceId, deployment: { id } }: OfDeployment) {
 function Cancel({ serviceId, deployment: { id, services } }: OfDeployment) {
   const [keep, setKeep] = useState(false);
   const act = () =>
-    changeServices(`/deployments/${id}/cancel`, { keep }).then(() => "The deployment is cancelled");
+    send("POST /services/deployments/:deployment/cancel", { deployment: id, keep }).then(
+      () => "The deployment is cancelled",
+    );
   const created = services.filter(({ action }) => action === "create").map((service) => service.id);
   return (
     <Confirm

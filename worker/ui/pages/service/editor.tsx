@@ -1,11 +1,13 @@
 /** Edits a service file beside its plan. */
+
 import type { Plan, Service } from "../../../protocol/services/answers.ts";
+import { send } from "../../client/api.ts";
 import { pageLink, serviceLink } from "../../client/links.ts";
 import { navigate } from "../../client/location.ts";
 import { draftOf } from "../../client/preferences.ts";
 import { useStore } from "../../client/store.ts";
 import { openDialog } from "../../parts/dialog.tsx";
-import { type Draft, FileEditor, formatOf } from "../../parts/file-editor.tsx";
+import { type Draft, FileEditor, formatOf, jsonOfFile } from "../../parts/file-editor.tsx";
 import { Planned } from "./planned.tsx";
 
 const EXAMPLE = `id: /hello
@@ -36,7 +38,13 @@ function Editor({ original, draft }: Draft) {
   };
   const command = ["service", "deploy", `service.${formatOf(file)}`];
   return (
-    <Planned label="Deploy" path="" file={file} command={command} onDone={onDone}>
+    <Planned
+      label="Deploy"
+      request={async (options) => send("POST /services", options, await jsonOfFile(file))}
+      file={file}
+      command={command}
+      onDone={onDone}
+    >
       <FileEditor what="An app, a pod or a group" original={original} draft={draft} />
     </Planned>
   );

@@ -3,7 +3,6 @@ import type { Service } from "../../../protocol/services/answers.ts";
 import {
   addressText,
   dnsNameOf,
-  type EndpointPage,
   type ServiceEndpoints,
   type ServingInstance,
 } from "../../../protocol/services/endpoints.ts";
@@ -17,7 +16,7 @@ import { type Column, Table } from "../../parts/table.tsx";
 const SHOWN = 200;
 
 export function Endpoints({ service: { id } }: { readonly service: Service }) {
-  const read = useServices<EndpointPage>("/endpoints", { id }, 10_000);
+  const read = useServices("GET /services/endpoints", { id: [id] }, 10_000);
   return (
     <Loaded
       read={read}

@@ -1,10 +1,5 @@
 /** A service's deployments and versions, and what each version changed. */
-import type {
-  Deployment,
-  Page,
-  Service,
-  ServiceVersion,
-} from "../../../protocol/services/answers.ts";
+import type { Deployment, Service, ServiceVersion } from "../../../protocol/services/answers.ts";
 import { formatSpan } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
 import { linkWith, useParameters } from "../../client/location.ts";
@@ -20,7 +15,6 @@ import { differencesOf } from "../../text/differences.ts";
 import { deploymentMarks } from "../../text/services.ts";
 import { confirmRollBack } from "./actions.tsx";
 
-type VersionPage = Page<"versions", ServiceVersion>;
 const ROWS = 10;
 
 export function History({ service: { id, version: newest } }: { readonly service: Service }) {
@@ -45,7 +39,7 @@ export function History({ service: { id, version: newest } }: { readonly service
 
 function Versions({ id, chosen }: { readonly id: string; readonly chosen: string }) {
   const pager = usePager();
-  const read = useServices<VersionPage>("/versions", { id, cursor: pager.cursor, limit: ROWS });
+  const read = useServices("GET /services/versions", { id, cursor: pager.cursor, limit: ROWS });
   const columns: readonly Column<ServiceVersion>[] = [
     {
       head: "Saved",
@@ -78,7 +72,7 @@ function Versions({ id, chosen }: { readonly id: string; readonly chosen: string
 }
 
 function Changes({ id, version }: { readonly id: string; readonly version: string }) {
-  const definition = (at: string) => get("/services/definition", { id, version: at });
+  const definition = (at: string) => get("GET /services/definition", { id, version: at });
   const read = useRead(async () => {
     const [
       after,
@@ -87,7 +81,7 @@ function Changes({ id, version }: { readonly id: string; readonly version: strin
       },
     ] = await Promise.all([
       definition(version),
-      get<VersionPage>("/services/versions", { id, cursor: version, limit: 1 }),
+      get("GET /services/versions", { id, cursor: version, limit: 1 }),
     ]);
     return earlier ? differencesOf(await definition(earlier.version), after) : null;
   });
@@ -112,7 +106,7 @@ function Changes({ id, version }: { readonly id: string; readonly version: strin
 
 function Deployments({ id }: { readonly id: string }) {
   const pager = usePager();
-  const read = useServices<Page<"deployments", Deployment>>("/deployments", {
+  const read = useServices("GET /services/deployments", {
     id,
     cursor: pager.cursor,
     limit: ROWS,

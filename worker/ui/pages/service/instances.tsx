@@ -4,14 +4,14 @@ import { useState } from "hono/jsx/dom";
 import {
   type KillMode,
   killModes,
-  type Page,
   type Service,
   type ServiceInstance,
 } from "../../../protocol/services/answers.ts";
 import { instanceName } from "../../../protocol/services/instance-name.ts";
 import { useActions } from "../../client/actions.ts";
+import { send } from "../../client/api.ts";
 import { agentLink, pageLink, taskLink } from "../../client/links.ts";
-import { changeServices, useServices } from "../../client/services.ts";
+import { useServices } from "../../client/services.ts";
 import { Confirm, openDialog } from "../../parts/dialog.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
 import { Empty, Section } from "../../parts/page.tsx";
@@ -24,8 +24,8 @@ import { taskFilter } from "./logs.tsx";
 export function Instances({ service }: { readonly service: Service }) {
   const { id } = service;
   const pager = usePager();
-  const read = useServices<Page<"instances", ServiceInstance>>(
-    "/instances",
+  const read = useServices(
+    "GET /services/instances",
     { id, cursor: pager.cursor, limit: 100 },
     10_000,
   );
@@ -156,7 +156,7 @@ function Kill({
       typed={losesData ? id : ""}
       command={["service", "kill", id, name, ...(mode === "restart" ? [] : [`--${mode}`])]}
       act={() =>
-        changeServices("/kill", { id, instance: instance.id, mode }).then(
+        send("POST /services/kill", { id, instance: [instance.id], mode }).then(
           () => `Killing instance ${name}`,
         )
       }

@@ -1,44 +1,31 @@
 /** A change to services that can be confirmed only once its plan is shown. */
 import type { Child } from "hono/jsx/dom";
-import type { Changed, Plan, PlannedService } from "../../../protocol/services/answers.ts";
+import type {
+  Changed,
+  ChangeParameters,
+  Plan,
+  PlannedService,
+} from "../../../protocol/services/answers.ts";
 import { useRead } from "../../client/read.ts";
-import { changeServices } from "../../client/services.ts";
 import { Confirm } from "../../parts/dialog.tsx";
 import { Differences } from "../../parts/differences.tsx";
-import { parseFile } from "../../parts/file-editor.tsx";
 import { PlanView, useBoxes } from "../../parts/plan.tsx";
 import { differencesOf } from "../../text/differences.ts";
 
 interface PlannedProps {
   readonly label: string;
-  /** Below `/services`. */
-  readonly path: string;
-  readonly parameters?: object;
-  /** A service file, as JSON or YAML. */
+  request(options: ChangeParameters): Promise<Changed>;
+  /** The plan is read again when this file or the command changes. */
   readonly file?: string;
   readonly command: readonly string[];
   onDone?(plan: Plan): void;
   readonly children?: Child;
 }
 
-export function Planned({
-  label,
-  path,
-  parameters,
-  file,
-  command,
-  onDone,
-  children,
-}: PlannedProps) {
+export function Planned({ label, request, file, command, onDone, children }: PlannedProps) {
   const { isTicked, box } = useBoxes(CONSENTS);
-  const request = async (options: object): Promise<Changed> =>
-    changeServices(
-      path,
-      { ...parameters, ...options },
-      file === undefined ? {} : await parseFile(file),
-    );
   const read = useRead(() => request({ plan: true }), {
-    keys: [parameters, file],
+    keys: [command, file],
     on: { types: ["service"] },
   });
   const { services = [], locked_by = [] } = (!read.error && read.data?.plan) || {};

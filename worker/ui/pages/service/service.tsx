@@ -46,7 +46,7 @@ const views: readonly TabView<Service>[] = [
 
 export function ServicePage({ ids }: { readonly ids: readonly string[] }) {
   const id = `/${ids.join("/")}`;
-  const read = useServices<Service>("/service", { id }, 10_000);
+  const read = useServices("GET /services/service", { id }, 10_000);
   return (
     <TabbedPage<Service>
       noun="service"

@@ -73,7 +73,9 @@ function Setback({
   readonly serviceId: string;
   readonly deploymentId: string;
 }) {
-  const { data } = useServices<Deployment>(`/deployments/${deploymentId}`, {});
+  const { data } = useServices("GET /services/deployments/:deployment", {
+    deployment: deploymentId,
+  });
   return (
     <p class="problem">
       <strong>{`The last change ${data?.rolled_back_by ? "was rolled back" : "did not succeed"}.`}</strong>

@@ -1,5 +1,6 @@
 /** The services, a page at a time. */
-import type { ListedService, ServicePage } from "../../../protocol/services/answers.ts";
+
+import type { ListedService } from "../../../protocol/services/answers.ts";
 import { troubledStates } from "../../../sdk/attention/services.ts";
 import { formatAmount, formatCount, formatNumber } from "../../../std/readable.ts";
 import { useActions } from "../../client/actions.ts";
@@ -13,11 +14,12 @@ import { Empty, Page } from "../../parts/page.tsx";
 import { usePager } from "../../parts/pager.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
+import type { FilterNames } from "../../text/filters.ts";
 import { filterFlags, filtersIn } from "../../text/filters.ts";
 import { listVerdict, serviceMarks } from "../../text/services.ts";
 import { openEditor } from "../service/editor.tsx";
 
-const FILTERS = ["text", "state", "group", "role", "label"];
+const FILTERS: FilterNames<"GET /services"> = ["text", "state", "group", "role", "label"];
 
 const columns: readonly Column<ListedService>[] = [
   {
@@ -44,8 +46,8 @@ const columns: readonly Column<ListedService>[] = [
 export function ServicesPage() {
   const filters = filtersIn(useParameters(), FILTERS);
   const pager = usePager(filters);
-  const read = useServices<ServicePage>(
-    "",
+  const read = useServices(
+    "GET /services",
     { ...filters, cursor: pager.cursor, limit: 100 },
     60_000,
   );

@@ -1,5 +1,3 @@
-/** What the master shows of a definition. The environment may hold secrets, and stays out. */
-import type * as rimrock from "../../../protocol/rimrock/operator.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import { shellLine } from "../../../std/shell-words.ts";
 import { get } from "../../client/api.ts";
@@ -10,7 +8,7 @@ import type { OfTask } from "./summary.tsx";
 
 export function Definition({ task }: OfTask) {
   const read = useRead(() =>
-    get<{ tasks: readonly object[] }>("/tasks", {
+    get("GET /tasks", {
       framework_id: task.framework.id,
       task_id: task.id,
       limit: 1,
@@ -44,7 +42,7 @@ export function Definition({ task }: OfTask) {
 
 function CommandLine({ task }: OfTask) {
   const read = useRead(() =>
-    get<rimrock.TaskCommand>("/task-command", { framework: task.framework.id, task: task.id }),
+    get("GET /task-command", { framework: task.framework.id, task: task.id }),
   );
   return (
     <Loaded

@@ -2,10 +2,12 @@
  * One shell in a task's container. Browsers cannot stream a request over HTTP/1.1, so each burst
  * of keys is a request of its own, strictly after the one before.
  */
+
 import type { TaskRecord } from "../../../protocol/records/records.ts";
 import type * as agent from "../../../protocol/v1/agent.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { pause } from "../../../sdk/back-off.ts";
+import { agentPath } from "../../../sdk/operator.ts";
 import { inputRecords } from "../../../sdk/process-stream.ts";
 import { PREFIX } from "../../client/links.ts";
 import { operator } from "../../client/operator.ts";
@@ -100,7 +102,7 @@ export class Shell {
     try {
       while (this.#waiting.length > 0) {
         const body = await new Response(inputRecords(this.#burst())).arrayBuffer();
-        await request(`${PREFIX}/agent/${encodeURIComponent(this.#agentId)}/api/v1`, {
+        await request(PREFIX + agentPath(this.#agentId), {
           method: "POST",
           headers,
           body,

@@ -78,12 +78,10 @@ export function Summary({ task }: OfTask) {
 function Use({ task }: OfTask) {
   const { id, run, framework, resources, state } = task;
   const load = () =>
-    get<TaskSeries>("/series/task", { framework: framework.id, task: id, run }).catch(
-      (error: unknown) => {
-        if (SchedulerError.is(error, "NOT_FOUND")) return null;
-        throw error;
-      },
-    );
+    get("GET /series/task", { framework: framework.id, task: id, run }).catch((error: unknown) => {
+      if (SchedulerError.is(error, "NOT_FOUND")) return null;
+      throw error;
+    });
   const read = useRead(load, { everyMs: isTerminal(state) ? undefined : 5_000 });
   const { cpu_seconds, mem_peak } = task.used ?? read.data?.used ?? {};
   const chart = (series: TaskSeries, name: "cpus" | "mem") => (

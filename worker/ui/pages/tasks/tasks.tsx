@@ -1,9 +1,6 @@
 /** Every task that the master has, and beyond those the history. */
-import {
-  type HistoryEntry,
-  type HistoryPage,
-  historyParameters,
-} from "../../../protocol/records/history.ts";
+
+import { type HistoryEntry, historyParameters } from "../../../protocol/records/history.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
 import { pageLink } from "../../client/links.ts";
@@ -18,6 +15,7 @@ import { Empty, Page } from "../../parts/page.tsx";
 import { runSomething } from "../../parts/run-something.ts";
 import { Table } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
+import type { FilterNames } from "../../text/filters.ts";
 import { filterFlags, filtersIn } from "../../text/filters.ts";
 
 export function TasksPage() {
@@ -52,13 +50,17 @@ function Tasks() {
   );
 }
 
-const historyFilters = [...historyParameters.tasks, "since", "until"];
+const historyFilters: FilterNames<"GET /history/tasks"> = [
+  ...historyParameters.tasks,
+  "since",
+  "until",
+];
 
 function History() {
   const parameters = useParameters();
   const filters = filtersIn(parameters, historyFilters);
-  const asked = { ...filters, cursor: parameters.get("cursor") };
-  const read = useRead(() => get<HistoryPage<"tasks">>("/history/tasks", asked), { keys: [asked] });
+  const asked = { ...filters, cursor: parameters.get("cursor") ?? undefined };
+  const read = useRead(() => get("GET /history/tasks", asked), { keys: [asked] });
   const { source, reaches_back_to, next } = read.data ?? {};
   const summary = reaches_back_to && (
     <span>

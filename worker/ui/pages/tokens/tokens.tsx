@@ -45,7 +45,7 @@ const columns: readonly Column<rimrock.Token>[] = [
 
 export function TokensPage() {
   const text = useParameters().get("text") ?? "";
-  const read = useRead(() => get<rimrock.Tokens>("/tokens"), { on: { types: ["audit"] } });
+  const read = useRead(() => get("GET /tokens", {}), { on: { types: ["audit"] } });
   const found = (read.data?.tokens ?? [])
     .filter((token) => Object.values(token).join(" ").includes(text))
     .reverse();
@@ -87,7 +87,7 @@ export function TokensPage() {
 }
 
 function confirmRevoke({ id, kind, form, principal, machine }: rimrock.Token): void {
-  const act = () => send("DELETE", `/tokens/${encodeURIComponent(id)}`).then(() => "Revoked");
+  const act = () => send("DELETE /tokens/:id", { id }).then(() => "Revoked");
   openDialog(
     `Revoke the ${kind} ${form} of ${machine ?? principal}?`,
     <Confirm label="Revoke 1 credential" isDestructive command={["token", "revoke", id]} act={act}>
@@ -105,12 +105,16 @@ function NewToken() {
     const lifetime = terms.lifetime ? parseDurationMs(terms.lifetime) : undefined;
     if (lifetime?.ok === false) throw new Error(`Write the lifetime as ${DURATION_FORM}.`);
     const roles = kind === "framework" && terms.roles ? terms.roles.split(/[\s,]+/) : undefined;
-    const { token } = await send<rimrock.CreatedToken>("POST", "/tokens", {
-      kind,
-      principal,
-      roles,
-      lifetime_seconds: (lifetime?.value ?? 0) / 1_000,
-    });
+    const { token } = await send(
+      "POST /tokens",
+      {},
+      {
+        kind,
+        principal,
+        roles,
+        lifetime_seconds: (lifetime?.value ?? 0) / 1_000,
+      },
+    );
     openDialog(
       `The token of ${principal}`,
       <div>

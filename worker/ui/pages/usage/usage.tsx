@@ -1,6 +1,8 @@
 /** Who held what, what it cost, and how much of it tasks really took. */
+
 import type { Priced, UsageGroup, UsageMeasure } from "../../../protocol/records/usage.ts";
 import type { UsageReport } from "../../../protocol/records/usage-report.ts";
+import { asEntered } from "../../../sdk/paths.ts";
 import { formatNumber } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
 import { agentLink, frameworkLink, roleLink } from "../../client/links.ts";
@@ -17,7 +19,9 @@ type Line = UsageGroup & Priced;
 export function UsagePage() {
   const parameters = useParameters();
   const asked = { by: parameters.get("by") ?? "role", since: parameters.get("since") ?? "7d" };
-  const read = useRead(() => get<UsageReport>("/history/usage", asked), { keys: [asked] });
+  const read = useRead(() => get("GET /history/usage", { ...asked, by: asEntered(asked.by) }), {
+    keys: [asked],
+  });
   const { total, reaches_back_to } = read.data ?? {};
   return (
     <Page

@@ -1,7 +1,9 @@
 /** A live list of any length. Only the rows around those on screen are read. */
+
 import { useLayoutEffect, useMemo, useState } from "hono/jsx/dom";
 import type { Listed, ListFilter, ListKind, WholePage } from "../../../protocol/records/lists.ts";
-import { get } from "../../client/api.ts";
+import { asEntered } from "../../../sdk/paths.ts";
+import { search } from "../../client/api.ts";
 import { useParameters } from "../../client/location.ts";
 import { type Read, useRead } from "../../client/read.ts";
 import { type Filters, filtersIn, listFilters, windowAround } from "../../text/filters.ts";
@@ -34,7 +36,7 @@ export function useList<K extends ListKind>(kind: K, fixed: ListFilter = {}): Li
   useLayoutEffect(() => () => clearTimeout(pending.timer), []);
   const read = useRead(
     async () => ({
-      ...(await get<WholePage<K>>(`/${kind}/search`, { ...asked, ...window })),
+      ...(await search(kind, { ...asked, sort: asEntered(asked.sort), ...window })),
       query,
     }),
     {
