@@ -124,7 +124,13 @@ export const mayImport = {
     "agent/outward",
     "agent/task-checks",
   ],
-  "agent/dns": ["worker/std", "worker/protocol", "agent/containerizer", "agent/shell"],
+  "agent/dns": [
+    "worker/std",
+    "worker/protocol",
+    "worker/sdk", // only its paths
+    "agent/containerizer",
+    "agent/shell",
+  ],
   "agent/options": [
     "worker/std",
     "worker/protocol",
@@ -156,6 +162,7 @@ export const mayImport = {
     "worker/std",
     "worker/protocol",
     "worker/api",
+    "worker/sdk", // only its paths
     "agent/containerizer",
     "agent/shell",
     "agent/options",
@@ -228,7 +235,6 @@ export const mayImport = {
     "agent/options",
     "agent/dev",
     "agent/cli/toolkit",
-    "agent/cli/commands",
     "agent/bin",
   ],
 } as const;

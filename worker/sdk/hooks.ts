@@ -7,7 +7,7 @@ import { RouteGroup } from "./routes.ts";
 
 /** Every method rejects with a `SchedulerError` on failure. */
 export class Hooks extends RouteGroup {
-  add(hook: NewHook, { signal }: CallOptions = {}): Promise<AddedHook> {
+  async add(hook: NewHook, { signal }: CallOptions = {}): Promise<AddedHook> {
     // As text, because the codec would drop a misspelled filter that the server reports.
     return this.routes.call("POST /hooks", { signal }, JSON.stringify(hook));
   }

@@ -32,7 +32,7 @@ export class Jobs extends RouteGroup {
     return this.routes.call("GET /jobs/job", { ...options, name });
   }
 
-  preview(schedule: Schedule | string, options: CallOptions = {}): Promise<SchedulePreview> {
+  async preview(schedule: Schedule | string, options: CallOptions = {}): Promise<SchedulePreview> {
     return this.routes.call("POST /jobs/preview", options, JSON.stringify(schedule));
   }
 

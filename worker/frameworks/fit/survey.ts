@@ -2,7 +2,7 @@
 
 import type { ListedAgent } from "../../protocol/records/lists.ts";
 import type { Amounts } from "../../protocol/records/records.ts";
-import type { RoleDocument, RolesDocument } from "../../protocol/records/roles.ts";
+import type { RoleDocument } from "../../protocol/records/roles.ts";
 import type { WhyAnswer } from "../../protocol/rimrock/operator.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Operator } from "../../sdk/operator.ts";
@@ -48,7 +48,7 @@ export async function surveyMachines(
   const asked = { state: ["live", "away"], sort: "-free.cpus", fields: FIELDS, limit } as const;
   const [{ agents, count }, { roles }] = await Promise.all([
     operator.records.search("agents", asked),
-    operator.records.get<RolesDocument>("/roles"),
+    operator.records.read("GET /roles", {}),
   ]);
   const hasDetails = wantsDetails && count <= DETAILED_MAX;
   const answer = hasDetails ? await operator.ask({ type: "GET_AGENTS" }) : undefined;
@@ -65,7 +65,7 @@ export async function surveyMachines(
 /** Why the master makes no offer. It names no framework, whose filters would hide all else. */
 export function askWhy(operator: Operator, needs: Needs, named?: number): Promise<WhyAnswer> {
   const resources = Array.from(totalScalars(needs), (pair) => pair.join(":")).join(";");
-  return operator.records.get<WhyAnswer>("/why", { role: needs.role, resources, named });
+  return operator.records.read("GET /why", { role: needs.role, resources, named });
 }
 
 /** The machine with nothing running on it. */

@@ -1,4 +1,5 @@
 /** The addresses of pages. Every view is its URL. */
+
 import type { TaskRecord } from "../../protocol/records/records.ts";
 import { withParameters } from "../../sdk/paths.ts";
 
