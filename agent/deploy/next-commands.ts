@@ -4,10 +4,11 @@ import { pathOf } from "../../worker/sdk/paths.ts";
 export function nextCommands(
   url: string,
 ): readonly { readonly command: string; readonly note: string }[] {
+  const script = url + pathOf("GET /agent/install", {});
   return [
     { command: "npx rimrock token create --kind join", note: "here, to get JOIN_TOKEN" },
     {
-      command: `curl -fsSL ${url}${pathOf("GET /agent/install", {})} | sudo sh -s -- --join JOIN_TOKEN`,
+      command: `curl -fsSL ${script} | sudo sh -s -- --join JOIN_TOKEN`,
       note: "on the machine",
     },
     { command: "npx rimrock run -- echo hello", note: "here" },

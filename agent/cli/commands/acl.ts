@@ -69,14 +69,8 @@ principal has. The exit code is 0 if one of them is allowed, and 1 otherwise.`,
     if (action === undefined || extra !== undefined)
       return failUsage("name an action and its object, such as: run_tasks root --principal batch");
     const acls = file === undefined ? undefined : { json: aclsJson(await aclsAt(context, file)) };
-    const answer = await context.operator.acls.check({
-      action,
-      object,
-      principal,
-      kind,
-      roles,
-      acls,
-    });
+    const question = { action, object, principal, kind, roles, acls };
+    const answer = await context.operator.acls.check(question);
     const lines = (answer.verdicts ?? []).map((verdict) => verdictLine(verdict, principal));
     printDone(context, lines.join("\n"), answer);
     return answer.allowed ? 0 : EXIT_FAILED;

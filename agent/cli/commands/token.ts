@@ -119,7 +119,8 @@ function nextSteps(
   { url, token }: { readonly url: string; readonly token: string },
 ): readonly string[] {
   if (kind === "join") {
-    const install = `  curl -fsSL ${url}${pathOf("GET /agent/install", {})} | sudo sh -s -- --join ${token}`;
+    const script = url + pathOf("GET /agent/install", {});
+    const install = `  curl -fsSL ${script} | sudo sh -s -- --join ${token}`;
     if (!name_pattern) return ["On the machine:", install];
     return [`On the machine, with a NAME like ${name_pattern}:`, `${install} --name NAME`];
   }

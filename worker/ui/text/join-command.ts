@@ -25,5 +25,6 @@ export function joinCommand({ master, token, name, attributes }: Joining): strin
   }).flatMap(([flag, value]) => (value ? [`--${flag}`, value] : []));
   if (isLocal(master)) return shellLine(["npx", "rimrock-agent", "--master", master, ...options]);
   const shell = ["sudo", "sh", ...(options.length > 0 ? ["-s", "--", ...options] : [])];
-  return `${shellLine(["curl", "-fsSL", master + pathOf("GET /agent/install", {})])} | ${shellLine(shell)}`;
+  const script = master + pathOf("GET /agent/install", {});
+  return `${shellLine(["curl", "-fsSL", script])} | ${shellLine(shell)}`;
 }

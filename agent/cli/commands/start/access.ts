@@ -71,10 +71,8 @@ export function planAccess(values: Values, context: CommandContext): AccessPlan 
 
 /** A Mesos operator's lists often admit only one principal for agents, so local agents take it. */
 async function agentsPrincipal(operator: Operator): Promise<string> {
-  const acls = checkedAcls(
-    ok(JSON.stringify(await operator.acls.get())),
-    "the stored access lists",
-  );
+  const stored = JSON.stringify(await operator.acls.get());
+  const acls = checkedAcls(ok(stored), "the stored access lists");
   const list = "register_agents";
   const named = (acls.lists[list] ?? []).flatMap(({ principals }) =>
     typeof principals === "string" ? [] : principals,

@@ -82,16 +82,11 @@ class Top {
 
   async #read(): Promise<void> {
     const { query } = this.#model;
-    const { kind, ...filters } = query;
+    const { kind, state, sort, ...filters } = query;
     try {
       const page = await this.#context.operator.records.search(
         kind,
-        {
-          ...filters,
-          state: asEntered(filters.state),
-          sort: asEntered(filters.sort),
-          limit: this.#height,
-        },
+        { ...filters, state: asEntered(state), sort: asEntered(sort), limit: this.#height },
         { signal: this.#stop.signal },
       );
       if (this.#model.query !== query) return;

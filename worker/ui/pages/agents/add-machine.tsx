@@ -32,14 +32,7 @@ async function invite(): Promise<Invitation> {
   const [{ open }, [newest]] = await Promise.all([get("GET /whoami", {}), newestAgents()]);
   const token = open?.includes("agents")
     ? undefined
-    : await send(
-        "POST /tokens",
-        {},
-        {
-          kind: "join",
-          description: "made in the web UI",
-        },
-      );
+    : await send("POST /tokens", {}, { kind: "join", description: "made in the web UI" });
   return { token, after: newest?.registered ?? "" };
 }
 

@@ -58,14 +58,12 @@ function Events({
   const { role, framework, agent, task } = Object.fromEntries(
     Object.entries(filters).map(([name, [value]]) => [name, value]),
   );
-  const read = useRead(
-    () => get("GET /events/search", { ...filters, types: [types], cursor: cursor ?? undefined }),
-    {
-      keys: [filters, cursor],
-      on: { types: cursor ? [] : types.split(/\s*,\s*/), role, framework, agent, task },
-      everyMs: /(?:^|,)\s*offer/.test(types) ? 10_000 : undefined,
-    },
-  );
+  const asked = { ...filters, types: [types], cursor: cursor ?? undefined };
+  const read = useRead(() => get("GET /events/search", asked), {
+    keys: [filters, cursor],
+    on: { types: cursor ? [] : types.split(/\s*,\s*/), role, framework, agent, task },
+    everyMs: /(?:^|,)\s*offer/.test(types) ? 10_000 : undefined,
+  });
   return (
     <div>
       <FilterBar what="events" names={names} />

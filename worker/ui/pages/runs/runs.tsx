@@ -37,14 +37,11 @@ const columns: readonly Column<ListedRun>[] = [
 export function RunsPage() {
   const parameters = useParameters();
   const asked = { state: parameters.get("state"), cursor: parameters.get("cursor") };
-  const read = useRead(
-    () => get("GET /runs", { state: asEntered(asked.state), cursor: asked.cursor ?? undefined }),
-    {
-      keys: [asked],
-      on: { types: ["run"] },
-      everyMs: 10_000,
-    },
-  );
+  const read = useRead(() => get("GET /runs", asEntered(asked)), {
+    keys: [asked],
+    on: { types: ["run"] },
+    everyMs: 10_000,
+  });
   const noun = asked.state ? `${asked.state} run` : "run";
   return (
     <Page

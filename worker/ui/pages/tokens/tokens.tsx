@@ -105,16 +105,8 @@ function NewToken() {
     const lifetime = terms.lifetime ? parseDurationMs(terms.lifetime) : undefined;
     if (lifetime?.ok === false) throw new Error(`Write the lifetime as ${DURATION_FORM}.`);
     const roles = kind === "framework" && terms.roles ? terms.roles.split(/[\s,]+/) : undefined;
-    const { token } = await send(
-      "POST /tokens",
-      {},
-      {
-        kind,
-        principal,
-        roles,
-        lifetime_seconds: (lifetime?.value ?? 0) / 1_000,
-      },
-    );
+    const lifetime_seconds = (lifetime?.value ?? 0) / 1_000;
+    const { token } = await send("POST /tokens", {}, { kind, principal, roles, lifetime_seconds });
     openDialog(
       `The token of ${principal}`,
       <div>
