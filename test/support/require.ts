@@ -21,6 +21,7 @@ export type RequirementName =
   | "dig"
   | "openssl"
   | "perl"
+  | "network-namespaces"
   | "proxies"
   | "minio"
   | "chromium"
@@ -85,6 +86,8 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
   dig: () => (onPath("dig") ? undefined : "dig missing; apt-get install bind9-dnsutils"),
   openssl: () => (onPath("openssl") ? undefined : "openssl missing; apt-get install openssl"),
   perl: () => (onPath("perl") ? undefined : "perl missing; apt-get install perl-base"),
+  "network-namespaces": () =>
+    onPath("ip") ? probes.root() : "ip missing; apt-get install iproute2",
   proxies: () => {
     const absent = ["haproxy", "nginx", "caddy"].filter((name) => !onPath(name));
     return absent.length === 0 ? undefined : `${absent.join(", ")} missing; apt-get install them`;

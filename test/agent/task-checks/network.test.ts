@@ -144,8 +144,8 @@ describe("a TCP check", () => {
   });
 });
 
-const root = requirement("root");
-describe.skipIf(root.missing)(root.title("a task with a network of its own"), () => {
+const namespaces = requirement("network-namespaces");
+describe.skipIf(namespaces.missing)(namespaces.title("a task with a network of its own"), () => {
   test("is checked in that network, which lacks the host's ports", async () => {
     const machinePort = await serve((_, response) => response.end());
     const port = 8_080;
