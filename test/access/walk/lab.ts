@@ -1,6 +1,7 @@
 /** A closed cluster in memory with an agent and a busy framework, whose names are all marked. */
 
 import { randomBytes } from "node:crypto";
+import type { Upgrader } from "../../../agent/upgrade/upgrader.ts";
 import { Keys } from "../../../worker/auth/keys.ts";
 import { keyIdOf } from "../../../worker/auth/machines.ts";
 import { signToken } from "../../../worker/auth/tokens.ts";
@@ -96,6 +97,8 @@ export class Lab {
   framework = new Stream(new Response(""));
   /** False: the agent drops the field with a caller's rights, as an older release does. */
   knowsRights = true;
+  /** Without one, the agent cannot be upgraded. */
+  upgrader: Upgrader | undefined;
   #polls = 0;
 
   constructor(site: TestDeployment, prefix = "") {
@@ -250,12 +253,16 @@ export class Lab {
         acknowledged_command = Number(number ?? acknowledged_command);
         if (call === undefined) continue;
         const known = this.knowsRights ? call : { ...call, restricted: undefined };
-        const [status, text] = await answerOf(view, known, [input]);
+        const upgraded = call.upgrade && this.upgrader?.answer(call.upgrade);
+        const [status, text] = upgraded
+          ? [upgraded.status, upgraded.body]
+          : await answerOf(view, known, [input]);
         const data = Buffer.from(text).toString("base64");
         await this.#link("call-reply", {
           call_id: call.call_id,
           sequence: 0,
           status,
+          content_type: upgraded?.headers["Content-Type"],
           data,
           last: true,
         });

@@ -20,7 +20,7 @@ export interface OutputParameters extends OfTask {
 
 export interface ClusterRoutes {
   /** Get this API's OpenAPI document */
-  "GET /openapi.json": { response: { readonly openapi: string } };
+  "GET /openapi.json": { response: Readonly<Record<string, unknown>> };
   /** Explain why a framework or a role is or is not offered resources */
   "GET /why": { query: rimrock.Why; response: rimrock.WhyAnswer };
   /** Explain offers, with the question in the body */

@@ -16,8 +16,7 @@ const COMPONENTS = "#/components/schemas/";
 /** Returns the schema of each route's entry, and the named schemas that they refer to. */
 export function contractSchemas(contractFile) {
   const program = getProgramFromFiles([contractFile], COMPILER);
-  // `noExtraProps` merges the members of an intersection into one object.
-  const generator = buildGenerator(program, { required: true, noExtraProps: true });
+  const generator = buildGenerator(program, { required: true });
   if (generator === null) throw new Error("the contract does not compile");
   describeRecords(generator);
   describeBytes(generator);
@@ -27,8 +26,9 @@ export function contractSchemas(contractFile) {
   function convert(schema) {
     if (Array.isArray(schema)) return schema.map(convert);
     if (typeof schema !== "object" || schema === null) return schema;
-    const { $ref, properties, additionalProperties, ...rest } = schema;
+    const { $ref, allOf, properties, additionalProperties, ...rest } = schema;
     if ($ref !== undefined) return referred($ref, rest);
+    if (allOf !== undefined) return convert({ ...rest, ...merged(allOf) });
     if (Array.isArray(rest.items)) throw new Error("the contract has a tuple; use a list");
     return {
       ...mapValues(rest, convert),
@@ -38,9 +38,23 @@ export function contractSchemas(contractFile) {
     };
   }
 
+  /** An intersection becomes one object, whose properties can be listed as query parameters. */
+  function merged(members) {
+    const objects = members.map((member) =>
+      member.$ref ? definitions[nameIn(member.$ref)] : member,
+    );
+    if (objects.some(({ type }) => type !== "object"))
+      throw new Error(`the contract intersects more than objects: ${JSON.stringify(members)}`);
+    return {
+      type: "object",
+      required: [...new Set(objects.flatMap(({ required = [] }) => required))],
+      properties: Object.assign({}, ...objects.map(({ properties }) => properties)),
+    };
+  }
+
   /** Generic and anonymous types have no usable name, so their schemas are inlined. */
   function referred(ref, { description }) {
-    const name = decodeURIComponent(ref.replace("#/definitions/", ""));
+    const name = nameIn(ref);
     if (!/^\w+$/.test(name) || name.startsWith("TypeOf"))
       return convert({ ...definitions[name], ...(description && { description }) });
     if (!Object.hasOwn(schemas, name)) {
@@ -78,6 +92,10 @@ function describeBytes(generator) {
     type.symbol?.name === "Uint8Array"
       ? { type: "string", contentEncoding: "base64" }
       : describe(type, ...rest);
+}
+
+function nameIn(ref) {
+  return decodeURIComponent(ref.replace("#/definitions/", ""));
 }
 
 function mapValues(object, change) {

@@ -1,0 +1,304 @@
+/** Calls every route through the SDK, and holds requests and responses to the OpenAPI document. */
+
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { Validator } from "@seriousme/openapi-schema-validator";
+import { exportJWK, generateKeyPair, SignJWT } from "jose";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { Upgrader } from "../../agent/upgrade/upgrader.ts";
+import { PUBLIC_HTTPS } from "../../worker/api/hook-reach.ts";
+import { historyKinds } from "../../worker/protocol/records/history.ts";
+import { Operator } from "../../worker/sdk/operator.ts";
+import { pathOf } from "../../worker/sdk/paths.ts";
+import { inProcessTransport } from "../../worker/sdk/transport.ts";
+import { Lab, TASK } from "../access/walk/lab.ts";
+import { TestDeployment } from "../control-plane/deployment.ts";
+import { app, WITH_VOLUME } from "../frameworks/api/shell.ts";
+import { startCluster } from "../frameworks/support/cluster.ts";
+import { documentedRoutes, OpenApiChecker, operations, problemsOfJson } from "./openapi-checker.ts";
+
+const master = "http://master.example";
+const CONTRACT = fileURLToPath(new URL("../../worker/protocol/http/", import.meta.url));
+
+test("the generated files are current: run `npm run generate` after a change of the contract", () => {
+  const folder = mkdtempSync(join(tmpdir(), "rimrock-openapi-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  execFileSync(process.execPath, [join(CONTRACT, "generate.mjs"), folder]);
+  for (const name of ["openapi.json", "messages.ts"]) {
+    const [made, committed] = [folder, CONTRACT].map((at) => readFileSync(join(at, name), "utf8"));
+    expect(made.split("\n")).toEqual(committed.split("\n"));
+  }
+});
+
+test("/openapi.json is valid OpenAPI 3.1, needs no credentials and names its cluster", async () => {
+  const site = await TestDeployment.start();
+  const served = await (await site.request("/openapi.json")).json();
+  const validator = new Validator();
+  expect(await validator.validate(served)).toEqual({ valid: true });
+  expect([validator.version, served.servers]).toEqual(["3.1", [{ url: "/" }]]);
+  expect((await site.json("/c/blue/openapi.json")).servers).toEqual([{ url: "/c/blue" }]);
+  const ids = [...operations.values()].map(({ operationId }) => operationId);
+  expect(new Set(ids).size).toBe(ids.length);
+  expect(documentedRoutes.filter((route) => !operations.get(route).summary)).toEqual([]);
+});
+
+test("the schemas reject a missing, a mistyped and an unknown field", () => {
+  const { schema } = operations.get("GET /hooks").responses[200].content["application/json"];
+  expect(problemsOfJson(schema, { hooks: [] })).toEqual([]);
+  for (const wrong of [{}, { hooks: [{ name: 1 }] }, { hooks: [], more: true }])
+    expect(problemsOfJson(schema, wrong)).not.toEqual([]);
+});
+
+test("the server knows the query parameters of the document, and no others", async () => {
+  const cluster = await startCluster();
+  const lenient = [];
+  for (const [route, { parameters }] of operations) {
+    const names = parameters.filter((each) => each.in === "query").map(({ name }) => name);
+    if (names.length === 0) continue;
+    const [method, path] = route.split(" ");
+    const { text } = await cluster.request(method, `${path}?zzzzzzzzzzzz=1`);
+    const known = /There are: (.*)\.$/.exec(text)?.[1].split(", ");
+    if (known) expect(known.sort(), route).toEqual(names.sort());
+    else lenient.push(route);
+  }
+  expect(lenient).toEqual(["DELETE /clusters/:name", "GET /session/begin"]);
+});
+
+test("every route has an SDK method, and responds as the document says", async () => {
+  const checker = new OpenApiChecker();
+  for (const tour of [services, jobsAndRuns, administration, agentRoutes, signIn])
+    await tour(checker);
+  expect(checker.problems).toEqual([]);
+  expect(documentedRoutes.filter((route) => !checker.seen.has(route))).toEqual([]);
+});
+
+function operatorOf(checker: OpenApiChecker, send, token?: string): Operator {
+  const transport = inProcessTransport(checker.around(send));
+  return new Operator({ master, transport, ...(token && { credentials: { token } }) });
+}
+
+async function clusterOf(checker: OpenApiChecker, options = {}) {
+  const cluster = await startCluster({ agents: 2, secure: true, ...options });
+  const operator = operatorOf(checker, cluster.fetch);
+  const first = async (stream) => {
+    const { value } = await cluster.until(stream.next());
+    await stream.return();
+    return value;
+  };
+  /** Reads what the tour has left behind, through every list. */
+  async function readRecords() {
+    const { records } = operator;
+    for (const kind of ["tasks", "agents", "frameworks"]) {
+      expect((await records.search(kind)).count).toBeGreaterThan(0);
+      await records.search(kind, { fields: ["id"], limit: 1, sort: "-id" });
+    }
+    for (const kind of historyKinds) await records.history(kind, { limit: 1_000 });
+    expect((await records.searchEvents({ limit: 1_000 })).events).not.toEqual([]);
+    await first(records.events({ after: 0 }));
+    await records.usage({ by: ["role", "framework", "agent"] });
+    await records.resourceSeries({ step: "minute" });
+    await records.audit({ limit: 5 });
+    await records.metrics({ shard: "master" });
+    await records.metricsTargets();
+  }
+  return { cluster, operator, first, readRecords };
+}
+
+async function services(checker: OpenApiChecker) {
+  const { cluster, operator, first, readRecords } = await clusterOf(checker);
+  const { services } = operator;
+  const web = app("/shop/web", {
+    instances: 2,
+    labels: { tier: "front" },
+    portDefinitions: [{ port: 0, name: "http" }],
+    healthChecks: [{ protocol: "MESOS_HTTP", path: "/" }],
+  });
+  const container = {
+    name: "c",
+    resources: { cpus: 1, mem: 32 },
+    exec: { command: { shell: "x" } },
+  };
+  const all = [web, app("/db", WITH_VOLUME), { id: "/pod", containers: [container] }];
+  await services.deploy([...all, app("/huge", { cpus: 99 })], { plan: true });
+  const watch = services.watchEndpoints();
+  await cluster.until(watch.next());
+  const { deployment } = await services.deploy(all);
+  await first(services.follow(deployment.id));
+  await first(watch);
+  await services.deploy(app("/huge", { cpus: 99 }), { anyway: true });
+  await cluster.advance(30_000);
+  cluster.tasks()[0].end("TASK_FAILED", "crashed");
+  await cluster.advance(30_000);
+  const canary = { ...web, cmd: "next", rimrock: { ...web.rimrock, canaries: 1 } };
+  const update = (await services.deploy(canary)).deployment.id;
+  await cluster.advance(30_000);
+  expect((await services.deployment(update)).state).toBe("paused");
+  await services.promote(update);
+  await cluster.advance(30_000);
+  for (const { id } of (await services.list({ state: ["running", "waiting"] })).services) {
+    await services.get(id);
+    await services.instances(id, { limit: 1 });
+    await services.versions(id);
+    await services.definition(id);
+    await services.history(id);
+  }
+  expect(await services.endpoints({ id: ["/shop"] })).toHaveLength(1);
+  const [instance] = (await services.instances("/db")).instances;
+  await services.kill("/db", [instance.id], { mode: "wipe" });
+  await services.cancel((await services.restart("/pod")).deployment.id, { keep: true });
+  await services.scale("/pod", 2);
+  await services.rollback("/shop/web");
+  await services.import({ services: [app("/old"), { id: "/bad" }], groups: [] });
+  await services.delete("/huge", { force: true });
+  await services.deployments();
+  await services.strays();
+  await expect(services.get("/none")).rejects.toMatchObject({ status: 404 });
+  const [task] = (await operator.records.search("tasks", { state: ["live"] })).tasks;
+  const ids = { framework: task.framework.id, task: task.id };
+  await operator.records.taskSeries(ids);
+  await operator.taskCommand(ids);
+  await operator.allocation.why({ framework: ids.framework, named: 5 });
+  await operator.call("POST /why", {}, { agent: task.agent.id });
+  await operator.allocation.whatIf({ tasks: [{ resources: "cpus:4", count: 9 }] });
+  await operator.killTask({ framework_id: ids.framework, task_id: ids.task });
+  cluster.agents[0].disconnect();
+  await cluster.advance(600_000);
+  expect((await operator.unavailableAgents()).agents).toHaveLength(1);
+  await readRecords();
+}
+
+async function jobsAndRuns(checker: OpenApiChecker) {
+  const { cluster, operator, readRecords } = await clusterOf(checker);
+  const { jobs, runs } = operator;
+  await jobs.preview("*/5 * * * *");
+  const parent = { name: "parent", cmd: "x", schedule: "* * * * *" };
+  await jobs.save([parent, { name: "child", cmd: "x", parents: ["parent"] }]);
+  await jobs.save({ ...parent, cpus: 99 }, { plan: true });
+  const { due } = await jobs.run("parent", { arguments: ["a"] });
+  await runs.plan({ command: "x" });
+  const started = await runs.create({ tasks: [{ command: ["x"], env: { A: "b" } }] });
+  const waiting = await runs.create({ command: "x", cpus: 99, timeoutSeconds: 9_000 });
+  await cluster.advance(5_000);
+  for (const task of cluster.tasks()) task.end("TASK_FAILED", "crashed");
+  await cluster.advance(200_000);
+  await jobs.getRun("parent", due);
+  await jobs.kill("parent");
+  await cluster.advance(1_000);
+  await jobs.retry("parent", { due });
+  await jobs.pause("parent");
+  await jobs.resume("parent");
+  await jobs.list();
+  await jobs.get("parent");
+  await jobs.history("parent", { limit: 1 });
+  await jobs.graph("child", { due });
+  await jobs.delete("child");
+  for (const { id } of [started, waiting]) await runs.get(id);
+  await runs.kill(waiting.id);
+  await runs.list({ limit: 1 });
+  await readRecords();
+}
+
+async function administration(checker: OpenApiChecker) {
+  const { cluster, operator, readRecords } = await clusterOf(checker);
+  const { site } = cluster;
+  const fetch = async () => new Response("");
+  site.options = { hookNetwork: { reach: PUBLIC_HTTPS, fetch }, assets: { fetch } };
+  site.newEdge();
+  const { tokens, secrets, acls, hooks, clusters, backups, allocation } = operator;
+  await operator.runs.create({ command: "x" });
+  await Promise.all([operator.openApi(), operator.whoami()]);
+  await Promise.all([operator.agentFile(), operator.agentInstallScript()]);
+  const { id } = await tokens.create({ kind: "framework", principal: "p", lifetime_seconds: 60 });
+  await tokens.importPasswords({ credentials: [{ principal: "q", secret: "s" }] });
+  await tokens.list();
+  await tokens.revoke(id);
+  await secrets.set("db/password", { value: Uint8Array.of(0, 255), allow: { roles: ["web"] } });
+  expect((await secrets.list()).secrets).toMatchObject([{ name: "db/password" }]);
+  await secrets.reseal();
+  await secrets.remove("db/password");
+  await acls.set({ view_flags: [{ principals: { values: ["p"] }, flags: { type: "NONE" } }] });
+  await acls.get();
+  await acls.check({ principal: "q", action: "view_flags" });
+  await allocation.setPolicy("priority");
+  await allocation.setPriorities([{ role: "web", priority: 2 }]);
+  await Promise.all([allocation.policy(), allocation.priorities()]);
+  await hooks.add({ name: "h", url: "https://receiver.example", types: ["task"] });
+  await hooks.test("h");
+  await hooks.disable("h");
+  await Promise.all([hooks.list(), hooks.get("h")]);
+  await hooks.enable("h", { skip: true });
+  await hooks.remove("h");
+  await clusters.create({ name: "blue" });
+  await clusters.setHosts("blue", ["blue.example"]);
+  await clusters.list();
+  await readRecords();
+  const file = await backups.export({}, { signal: new AbortController().signal });
+  const lines = (await cluster.until(file.text())).trim().split("\n");
+  const transport = inProcessTransport(checker.around(cluster.fetch));
+  const blue = new Operator({ master: `${master}/c/blue`, transport });
+  const counts = [];
+  for (const [at, line] of lines.entries())
+    counts.push(
+      await blue.backups.importLine({ line, previous: JSON.parse(lines[at - 1] ?? "{}").sha256 }),
+    );
+  expect([counts[0], counts.at(-1)]).toMatchObject([undefined, { agents: 2 }]);
+  await clusters.delete("blue", { force: true });
+  const marked = cluster.plane.recovery.mark(new Date(Date.now() - 60_000).toISOString());
+  await backups.restore({ to: Date.parse(marked) / 1_000 });
+}
+
+async function agentRoutes(checker: OpenApiChecker) {
+  const lab = await Lab.start();
+  const { site, session, framework } = lab;
+  const operator = operatorOf(
+    checker,
+    (request) => site.settle(site.edge.fetch(request)),
+    site.admin,
+  );
+  const agent = session.agent_id.value;
+  await operator.taskOutput({ agent, framework: framework.frameworkId, task: TASK });
+  await operator.records.history("operations");
+  const installation = { sha256: "0".repeat(64), read() {}, clear() {} };
+  lab.upgrader = new Upgrader({ installation });
+  void lab.serveCalls();
+  const { sha256 } = await operator.upgradeStatus(agent);
+  await operator.upgradeAgent(agent, { sha256 });
+}
+
+/** The two redirects are for browsers, so they have paths in the SDK and no methods. */
+async function signIn(checker: OpenApiChecker) {
+  const site = await TestDeployment.start();
+  const send = (request) => site.settle(site.edge.fetch(request));
+  const { issuers, sessions } = operatorOf(checker, send, site.admin);
+  const issuer = "https://issuer.example";
+  const rules = [{ claims: { sub: "s" }, kind: "viewer", principal: "v" }];
+  await issuers.set({ name: "sso", issuer, audience: "ui", rules, browser: true });
+  await issuers.list();
+  expect(await sessions.issuers()).toEqual({ issuers: ["sso"] });
+  await sessions.createCode();
+  await sessions.signIn();
+  await sessions.signOut();
+  const { privateKey, publicKey } = await generateKeyPair("RS256");
+  const endpoints = { authorization_endpoint: `${issuer}/auth`, token_endpoint: `${issuer}/token` };
+  const documents = {
+    "/.well-known/openid-configuration": { issuer, jwks_uri: `${issuer}/keys`, ...endpoints },
+    "/keys": { keys: [await exportJWK(publicKey)] },
+  };
+  vi.stubGlobal("fetch", async (url) => Response.json(documents[new URL(url).pathname]));
+  onTestFinished(() => void vi.unstubAllGlobals());
+  const browse = (path, headers = {}) =>
+    checker.around(send)(new Request(master + path, { headers }));
+  const begun = await browse(pathOf("GET /session/begin", { issuer: "sso", to: "tasks" }));
+  const { state, nonce } = Object.fromEntries(new URL(begun.headers.get("Location")).searchParams);
+  const claims = new SignJWT({ iss: issuer, aud: "ui", sub: "s", nonce }).setProtectedHeader({
+    alg: "RS256",
+  });
+  const id_token = await claims.setIssuedAt().setExpirationTime("1h").sign(privateKey);
+  documents["/token"] = { access_token: "a", token_type: "bearer", id_token };
+  const Cookie = begun.headers.get("Set-Cookie").split(";")[0];
+  await browse(`/session/callback?code=c&state=${state}`, { Cookie });
+  await issuers.remove("sso");
+}
