@@ -36,13 +36,14 @@ const columns: readonly Column<ListedRun>[] = [
 
 export function RunsPage() {
   const parameters = useParameters();
-  const asked = { state: parameters.get("state"), cursor: parameters.get("cursor") };
-  const read = useRead(() => get("GET /runs", asEntered(asked)), {
+  const state = parameters.get("state");
+  const asked = { state: asEntered(state), cursor: parameters.get("cursor") ?? undefined };
+  const read = useRead(() => get("GET /runs", asked), {
     keys: [asked],
     on: { types: ["run"] },
     everyMs: 10_000,
   });
-  const noun = asked.state ? `${asked.state} run` : "run";
+  const noun = state ? `${state} run` : "run";
   return (
     <Page
       title="Runs"
