@@ -14,7 +14,8 @@ export function unpackCommit(commit: string): string {
   execFileSync("tar", ["-xf", archive], { cwd: root });
   mkdirSync(join(root, "node_modules"));
   for (const name of readdirSync(join(ROOT, "node_modules"))) {
-    if (name !== ".cache")
+    // These two hold bundles of this checkout.
+    if (name !== ".cache" && name !== ".rimrock")
       symlinkSync(join(ROOT, "node_modules", name), join(root, "node_modules", name));
   }
   return root;

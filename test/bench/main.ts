@@ -2,7 +2,9 @@
  * `npm run bench [-- NAME …] [--json]`: measures, prints figures with their budgets, exits 1 when
  * one is not kept.
  */
+
 import { cpus, totalmem } from "node:os";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { err, ok } from "../../worker/std/result.ts";
@@ -86,8 +88,8 @@ const unknown = positionals.find((name) => !benchmarks.some((each) => isNamed(ea
 if (values.help || unknown !== undefined) {
   const names = benchmarks.map(({ name }) => name).join(" | ");
   if (unknown !== undefined) console.error(`no benchmark is called '${unknown}'`);
-  console.log(`npm run bench -- [${names}] [--json] [--folder PATH]`);
-  console.log("For scale: [--beside COMMIT] [--agents N[,N…]]");
+  console.log(`npm run bench -- [${names}] [--json] [--folder PATH] [--beside COMMIT]`);
+  console.log("For scale: [--agents N[,N…]]");
   process.exit(values.help ? 0 : 2);
 }
 
@@ -114,7 +116,7 @@ process.once("uncaughtException", (error) => {
 for (const benchmark of benchmarks) {
   if (positionals.length > 0 && !positionals.some((name) => isNamed(benchmark, name))) continue;
   if (!values.json) console.error(`measuring ${benchmark.name} …`);
-  if (root && benchmark.comparable) await compare(benchmark, root);
+  if (root) await compare(benchmark, root);
   else measured.push(...(await benchmark.measure({ ...options, root: values.root })));
 }
 if (values.root !== undefined) await reportOutcome(ok(measured));
@@ -123,10 +125,14 @@ else print(measured);
 for (const failure of failures) console.error(failure);
 process.exit(failures.length === 0 && measured.every(keepsBudget) ? 0 : 1);
 
-async function compare({ name }: Benchmark, otherRoot: string): Promise<void> {
+async function compare({ name, comparable }: Benchmark, otherRoot: string): Promise<void> {
   const sizes = values.agents === undefined ? [] : [`--agents=${values.agents}`];
-  const measureAt = (checkout: string): Promise<Outcome> =>
-    measureApart(fileURLToPath(import.meta.url), [name, "--json", `--root=${checkout}`, ...sizes]);
+  const measureAt = (checkout: string): Promise<Outcome> => {
+    const args = [name, "--json", `--root=${checkout}`, ...sizes];
+    return comparable || checkout === ROOT
+      ? measureApart(fileURLToPath(import.meta.url), args)
+      : measureApart(join(checkout, "test/support/run.mjs"), ["bench", ...args]);
+  };
   const own = await measureAt(ROOT);
   if (!own.ok) {
     failures.push(`${name} failed in this checkout: ${own.error}`);
