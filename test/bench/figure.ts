@@ -43,7 +43,7 @@ export interface Measured {
 /** Measures one or more figures; starts and ends what it needs. */
 export interface Benchmark {
   readonly name: string;
-  /** It measures the checkout at `root`, so `--beside` runs it a second time. */
+  /** It measures the checkout at `root`. Otherwise `--beside` runs that commit's own version. */
   readonly comparable?: boolean;
   measure(options: MeasureOptions): Promise<readonly Measured[]>;
 }
