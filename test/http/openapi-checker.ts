@@ -1,4 +1,4 @@
-/** Checks requests and responses against the OpenAPI document, with a validator that is not ours. */
+/** Checks requests and responses against the OpenAPI document, with the validator Ajv. */
 import { Ajv2020 } from "ajv/dist/2020.js";
 import { createParser } from "eventsource-parser";
 import document from "../../worker/protocol/http/openapi.json" with { type: "json" };
