@@ -1,7 +1,9 @@
 /** The process of `npm run deploy`. It runs in the root of the checkout. */
+
 import { existsSync } from "node:fs";
 import { createInterface } from "node:readline/promises";
 import { setTimeout as sleep } from "node:timers/promises";
+import { safeText } from "../cli/toolkit/safe-terminal.ts";
 import { waitForFarHosts } from "../outward/proxy.ts";
 import { openTransport } from "../outward/transport.ts";
 import { runDeploy } from "./deploy.ts";
@@ -18,8 +20,8 @@ export function main(commit: string | undefined): Promise<number> {
     environment: process.env,
     wrangler: installedWrangler(commit),
     openTransport,
-    say: (text) => process.stdout.write(`${text}\n`),
-    warn: (text) => process.stderr.write(`${text}\n`),
+    say: (text) => process.stdout.write(`${safeText(text, { colour: false })}\n`),
+    warn: (text) => process.stderr.write(`${safeText(text, { colour: false })}\n`),
     ask: process.stdin.isTTY && process.stderr.isTTY ? ask : undefined,
     sleep,
   });

@@ -11,6 +11,7 @@ import { CommandExit, type Environment, EXIT_FAILED, EXIT_USAGE } from "./comman
 import { helpOf, helpOfAll } from "./help.ts";
 import { parseCommandLine } from "./parse.ts";
 import { printable, warn } from "./print.ts";
+import { safeTerminal } from "./safe-terminal.ts";
 import { type ChosenTarget, chooseTarget, connect, withTrace } from "./target.ts";
 
 export interface CliHost {
@@ -27,7 +28,8 @@ export async function runCli(
   commands: readonly Command[],
   host: CliHost,
 ): Promise<number> {
-  const { terminal, environment } = host;
+  const { environment } = host;
+  const terminal = safeTerminal(host.terminal);
   const names = commands.map(({ name }) => name);
   const line = parseCommandLine(expandAliases(argv, names), commands, environment);
   if (!line.ok) {
@@ -61,6 +63,7 @@ export async function runCli(
     context = {
       ...host,
       ...reached,
+      terminal,
       openTransport: host.transport,
       commands,
       operands,
@@ -71,7 +74,7 @@ export async function runCli(
   } catch (error) {
     if (error instanceof CommandExit) {
       // A failure may quote names that tasks chose.
-      warn(host, error.exitCode === EXIT_FAILED ? printable(error.message) : error.message);
+      warn({ terminal }, error.exitCode === EXIT_FAILED ? printable(error.message) : error.message);
       return error.exitCode;
     }
     const login = SchedulerError.is(error, "UNAUTHENTICATED") && context?.contextName;

@@ -73,12 +73,15 @@ export interface OperandValues {
   readonly afterDashes: boolean;
 }
 
-/** Where a command writes. Nothing is coloured unless `colour` is true. */
+/**
+ * Where a command writes. Nothing is coloured unless `colour` is true. Control characters in a
+ * string are escaped (`safe-terminal.ts`); bytes are written as they are.
+ */
 export interface Terminal {
   readonly colour: boolean;
-  /** Writes to stdout as it is; no line end is added. */
+  /** Writes to stdout; no line end is added. */
   out(text: string | Uint8Array): void;
-  /** Writes to stderr as it is; no line end is added. */
+  /** Writes to stderr; no line end is added. */
   err(text: string | Uint8Array): void;
 }
 

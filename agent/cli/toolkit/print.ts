@@ -3,6 +3,7 @@ import { shownFileName } from "../../../worker/protocol/file-name.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { formatSpan } from "../../../worker/std/readable.ts";
 import type { CommandContext, Terminal } from "./command.ts";
+import { COLOURS } from "./safe-terminal.ts";
 
 /** A suggested command (without `rimrock`) and its purpose. */
 export type Next = readonly [command: string, purpose: string];
@@ -169,7 +170,7 @@ export function amountsText(amounts: Amounts = {}): string {
   return parts.length === 0 ? "-" : parts.join(" ");
 }
 
-/** Neutralizes control characters: tasks choose names, and must not move or turn text. */
+/** Keeps a name on one line and at a known width. `safe-terminal.ts` guards all other text. */
 export function printable(text: string): string {
   return PLAIN.test(text) ? text : shownFileName(text).replace(CONTROLS, "?");
 }
@@ -179,7 +180,6 @@ export function span(seconds: number): string {
   return seconds < 1 ? `${Math.round(seconds)} s` : formatSpan(seconds * 1_000);
 }
 
-const COLOURS = { red: 31, green: 32, yellow: 33, cyan: 36, dim: 2, bold: 1, inverse: 7 } as const;
 export type Colour = keyof typeof COLOURS;
 
 export function paint(terminal: Terminal, colour: Colour, text: string): string {

@@ -10,7 +10,7 @@ import type { Result } from "../../../worker/std/result.ts";
 import type { CommandContext, Terminal } from "./command.ts";
 import { orFail } from "./command.ts";
 import { lastOf, matching, type Noun, onlyOne } from "./names.ts";
-import { paint, warn } from "./print.ts";
+import { paint, printable, warn } from "./print.ts";
 
 /** How to choose among tasks that share a name. */
 export type Several =
@@ -161,7 +161,7 @@ export function textSink(
   const write = (text: string | Uint8Array): void =>
     stream === "stdout" ? terminal.out(text) : terminal.err(text);
   if (prefix === undefined) return { write, end: () => {} };
-  const label = new TextEncoder().encode(paint(terminal, "cyan", `${prefix} | `));
+  const label = new TextEncoder().encode(paint(terminal, "cyan", `${printable(prefix)} | `));
   let held: Uint8Array[] = [];
   const writeLine = (): void => {
     write(Buffer.concat([label, ...held]));

@@ -215,12 +215,12 @@ class Download {
     this.#shownMs = Date.now();
     const share = size === 0 ? 100 : Math.floor((100 * bytes) / size);
     const text = `${printable(posix.basename(path))} ${share} % of ${size} bytes`;
-    terminal.err(`\r\u001b[K${text.slice(0, width - 1)}`);
+    terminal.err(Buffer.from(`\r\u001b[K${text.slice(0, width - 1)}`));
     this.#hasProgress = true;
   }
 
   #clearProgress(): void {
-    if (this.#hasProgress) this.#context.terminal.err("\r\u001b[K");
+    if (this.#hasProgress) this.#context.terminal.err(Buffer.from("\r\u001b[K"));
     this.#hasProgress = false;
   }
 }
