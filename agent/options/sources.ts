@@ -2,10 +2,10 @@
  * Collects options from the command line, the environment and a file. Each value keeps its source,
  * so that an error can use the name that the user wrote.
  */
-import { REQUEST_JSON } from "../../worker/protocol/limits.ts";
+
 import { isObject } from "../../worker/protocol/wire/descriptor.ts";
-import { parseJson } from "../../worker/protocol/wire/json-text.ts";
 import { defined } from "../../worker/std/assert.ts";
+import { repeatedKey } from "../../worker/std/repeated-key.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { type ArgumentError, splitArguments } from "./arguments.ts";
 import {
@@ -16,7 +16,7 @@ import {
   type OptionValue,
   variableOf,
 } from "./table.ts";
-import { jsonMistake, unreadableLine } from "./text-files.ts";
+import { parseJsonFile, unreadableLine } from "./text-files.ts";
 import type { ReadFile } from "./values.ts";
 
 export interface OptionSources {
@@ -96,8 +96,13 @@ export function readOptions(sources: OptionSources): Result<GivenOptions, readon
   const all = new Map<string, Setting>();
   for (const [name, { value, label }] of written) {
     const content = contentOf(name, value, sources.readFile);
-    if (content.ok) all.set(name, { value: content.value, label });
-    else errors.push(`${label} ${value}: ${content.error}`);
+    if (!content.ok) {
+      errors.push(`${label} ${value}: ${content.error}`);
+      continue;
+    }
+    const repeated = /^\s*[[{]/.test(content.value) ? repeatedKey(content.value) : undefined;
+    if (repeated === undefined) all.set(name, { value: content.value, label });
+    else errors.push(`${label}: ${repeated}`);
   }
   return errors.length > 0 ? err(errors) : ok(new GivenOptions(command, all, sources.readFile));
 }
@@ -209,8 +214,8 @@ function readConfigFile(path: string, { readFile }: OptionSources): Read {
 function parseObject(text: string): Result<Readonly<Record<string, unknown>>, string> {
   const unreadable = unreadableLine(text);
   if (unreadable !== undefined) return err(unreadable);
-  const parsed = parseJson(text, REQUEST_JSON);
-  if (!parsed.ok) return err(jsonMistake(text, parsed.error));
+  const parsed = parseJsonFile(text);
+  if (!parsed.ok) return parsed;
   if (isObject(parsed.value)) return ok(parsed.value);
   return err('it is not an object; write one like {"master": "https://HOST"}');
 }

@@ -2,10 +2,22 @@
  * Reads text files as people save them. It does not know the agent's options, whose table would
  * load every containerizer into the command.
  */
+
 import { readFileSync } from "node:fs";
+import { REQUEST_JSON } from "../../worker/protocol/limits.ts";
 import { type DecodeError, describeDecodeError } from "../../worker/protocol/wire/decode-error.ts";
+import { parseJson } from "../../worker/protocol/wire/json-text.ts";
+import { repeatedKey } from "../../worker/std/repeated-key.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
+
+/** Parses JSON that a person wrote. The error is a clause. */
+export function parseJsonFile(text: string): Result<unknown, string> {
+  const parsed = parseJson(text, REQUEST_JSON);
+  if (!parsed.ok) return err(jsonMistake(text, parsed.error));
+  const repeated = repeatedKey(text);
+  return repeated === undefined ? parsed : err(repeated);
+}
 
 export function jsonMistake(text: string, error: DecodeError): string {
   if (error.code !== "JSON_MALFORMED") return describeDecodeError(error);

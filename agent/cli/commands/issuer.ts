@@ -3,7 +3,7 @@
 import { DEFAULT_CLUSTER } from "../../../worker/protocol/deployment.ts";
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
 import { decodeJson } from "../../../worker/protocol/wire/json.ts";
-import { jsonMistake, readTextFile } from "../../options/text-files.ts";
+import { jsonMistake, parseJsonFile, readTextFile } from "../../options/text-files.ts";
 import { printDone } from "../toolkit/change.ts";
 import { defineCommand, fail, failUsage, oneOperand, orFail } from "../toolkit/command.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
@@ -94,6 +94,7 @@ function readRules(path: string): readonly rimrock.IssuerRule[] {
   const refuse = (why: string): never => fail(`the rules file ${path}: ${why}`);
   const list = orFail(readTextFile(path), refuse);
   if (!/^\s*\[.*\]\s*$/s.test(list)) refuse("it is not a JSON list");
+  orFail(parseJsonFile(list), refuse);
   // The decoder reads whole messages only.
   const text = `{"name":"","issuer":"","audience":"","rules":${list}}`;
   const decoded = decodeJson("rimrock.operator.Issuer", text);

@@ -8,6 +8,7 @@ import { pause } from "../../../worker/sdk/back-off.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import { nameOf, tasksOf } from "../../../worker/sdk/run-task.ts";
 import { formatAge } from "../../../worker/std/readable.ts";
+import { repeatedKey } from "../../../worker/std/repeated-key.ts";
 import { confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
 import {
   type CommandContext,
@@ -97,7 +98,10 @@ flags of rimrock run; a group lists them under "tasks".`,
 
 async function readDefinition(context: CommandContext): Promise<string> {
   const given = oneOperand(context, "give one definition: a file, - or JSON");
-  return given.trimStart().startsWith("{") ? given : await readText(context, given, REQUEST_BYTES);
+  const isInline = given.trimStart().startsWith("{");
+  const text = isInline ? given : await readText(context, given, REQUEST_BYTES);
+  const repeated = repeatedKey(text);
+  return repeated === undefined ? text : fail(isInline ? repeated : `${given}: ${repeated}`);
 }
 
 const list = defineList({

@@ -2,11 +2,9 @@
 
 import { aclsJson, parseAcls } from "../../../worker/api/rights/acl-json.ts";
 import type { Acls } from "../../../worker/api/rights/acls.ts";
-import { REQUEST_JSON } from "../../../worker/protocol/limits.ts";
-import { parseJson } from "../../../worker/protocol/wire/json-text.ts";
 import type { Operator } from "../../../worker/sdk/operator.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { jsonMistake, readTextFile } from "../../options/text-files.ts";
+import { parseJsonFile, readTextFile } from "../../options/text-files.ts";
 import { fail } from "./command.ts";
 import { printable } from "./print.ts";
 
@@ -25,8 +23,8 @@ export function checkedAcls(text: Result<string, string>, name: string): Acls {
 function parseFile(text: string): Result<Acls, string> {
   if (text.includes("\ufffd")) return err("it is not in UTF-8; save it in that encoding");
   if (text.trim() === "") return err("it is empty; write {} to remove all lists");
-  const json = parseJson(text, REQUEST_JSON);
-  return json.ok ? parseAcls(text) : err(jsonMistake(text, json.error));
+  const json = parseJsonFile(text);
+  return json.ok ? parseAcls(text) : json;
 }
 
 export async function putAcls(operator: Operator, acls: Acls): Promise<void> {

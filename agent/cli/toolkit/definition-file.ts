@@ -2,11 +2,11 @@
 
 import { createReadStream } from "node:fs";
 import { extname } from "node:path";
-import { REQUEST_BYTES, REQUEST_JSON } from "../../../worker/protocol/limits.ts";
-import { parseJson } from "../../../worker/protocol/wire/json-text.ts";
-import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { REQUEST_BYTES } from "../../../worker/protocol/limits.ts";
+import { parseYaml } from "../../../worker/sdk/definition-yaml.ts";
+import { ok, type Result } from "../../../worker/std/result.ts";
 import { errnoOf } from "../../containerizer/host/files.ts";
-import { decodeText, jsonMistake } from "../../options/text-files.ts";
+import { decodeText, parseJsonFile } from "../../options/text-files.ts";
 import { fail, type Keyboard } from "./command.ts";
 import { runModule } from "./definition-module.ts";
 import { readAll } from "./hidden-input.ts";
@@ -51,23 +51,7 @@ async function parse(text: string, path: string): Promise<Result<unknown, string
   if (text.trim() === "") return ok([]);
   if (/^\.[cm]?[jt]s$/.test(ending)) return await runModule(path);
   const isJson = ending === ".json" || (!/^\.ya?ml$/.test(ending) && /^\s*[[{]/.test(text));
-  if (!isJson) return await parseYaml(text);
-  const json = parseJson(text, REQUEST_JSON);
-  return json.ok ? json : err(jsonMistake(text, json.error));
-}
-
-async function parseYaml(text: string): Promise<Result<unknown, string>> {
-  const { parseAllDocuments } = await import("yaml");
-  const documents = parseAllDocuments(text.replace(/\r\n?/g, "\n"), { merge: true });
-  try {
-    // A warning, such as an unknown tag, means that a value would be misread.
-    const [problem] = documents.flatMap(({ errors, warnings }) => [...errors, ...warnings]);
-    if (problem !== undefined) throw problem;
-    return ok(documents.flatMap((document) => document.toJS() ?? []));
-  } catch (cause) {
-    if (!(cause instanceof Error)) throw cause;
-    return err(`it is not YAML: ${cause.message.replace(/:?\n.*/s, "")}`);
-  }
+  return isJson ? parseJsonFile(text) : await parseYaml(text);
 }
 
 /** Refuses the values that JSON would silently turn into "not given". */

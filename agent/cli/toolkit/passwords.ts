@@ -6,6 +6,7 @@ import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { decodeJsonWithin } from "../../../worker/protocol/wire/json.ts";
 import type { Operator } from "../../../worker/sdk/operator.ts";
+import { repeatedKey } from "../../../worker/std/repeated-key.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { jsonMistake, readTextFile } from "../../options/text-files.ts";
 import { fail, failUsage } from "./command.ts";
@@ -46,6 +47,8 @@ function parseJsonForm(text: string): Result<readonly mesos.Credential[], string
     return err(jsonMistake(text, decoded.error));
   if (!decoded.ok)
     return err('it is not like {"credentials": [{"principal": "…", "secret": "…"}]}');
+  const repeated = repeatedKey(text);
+  if (repeated !== undefined) return err(repeated);
   const { credentials = [], kind, roles } = decoded.value;
   // Ignoring them would grant more than the file's author meant.
   return kind || roles?.length

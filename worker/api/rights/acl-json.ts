@@ -2,10 +2,12 @@
  * Access lists in Mesos' JSON. Mesos ignores unknown keys, so a misspelt list allows everything
  * there. Here it is refused.
  */
+
 import { REQUEST_JSON } from "../../protocol/limits.ts";
 import { describeDecodeError } from "../../protocol/wire/decode-error.ts";
 import { parseJson } from "../../protocol/wire/json-text.ts";
 import { nearest } from "../../std/nearest.ts";
+import { repeatedKey } from "../../std/repeated-key.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import {
   type AclEntry,
@@ -37,6 +39,8 @@ export function parseAcls(text: string): Result<Acls, string> {
   }
   const json = parseJson(text, REQUEST_JSON);
   if (!json.ok) return err(describeDecodeError(json.error));
+  const twice = repeatedKey(text);
+  if (twice !== undefined) return err(twice);
   const file = membersOf(json.value, "the file", ["permissive", ...Object.keys(objectFields)]);
   if (!file.ok) return file;
   const permissive = file.value.get("permissive") ?? true;

@@ -1,6 +1,8 @@
 /** The text of a file, as JSON or YAML. Its draft outlasts the dialog and a reload. */
 import "./plan.css";
 import { useLayoutEffect, useRef } from "hono/jsx/dom";
+import { parseYaml } from "../../sdk/definition-yaml.ts";
+import { repeatedKey } from "../../std/repeated-key.ts";
 import { type Store, useStore } from "../client/store.ts";
 import { fieldValue } from "./dialog.tsx";
 
@@ -42,6 +44,13 @@ export function formatOf(file: string): "json" | "yaml" {
 }
 
 export async function jsonOfFile(file: string): Promise<string> {
-  const isJson = formatOf(file) === "json";
-  return JSON.stringify(isJson ? JSON.parse(file) : (await import("yaml")).parse(file));
+  if (formatOf(file) === "json") {
+    const value: unknown = JSON.parse(file);
+    const repeated = repeatedKey(file);
+    if (repeated !== undefined) throw new Error(`Invalid definition: ${repeated}.`);
+    return JSON.stringify(value);
+  }
+  const parsed = await parseYaml(file);
+  if (!parsed.ok) throw new Error(`Invalid definition: ${parsed.error}.`);
+  return JSON.stringify(parsed.value.length > 1 ? parsed.value : (parsed.value[0] ?? null));
 }

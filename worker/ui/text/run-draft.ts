@@ -2,10 +2,12 @@
  * A run while it is being written. The form edits single fields of the JSON and keeps the others.
  * Text that it cannot read stays text, so that the cluster's refusal names the field.
  */
+
 import { RUN_DEFAULTS } from "../../protocol/runs.ts";
 import { isObject } from "../../protocol/wire/descriptor.ts";
 import { parseBytes } from "../../std/bytes.ts";
 import { parseDurationMs } from "../../std/duration.ts";
+import { repeatedKey } from "../../std/repeated-key.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import { shellLine } from "../../std/shell-words.ts";
 
@@ -61,6 +63,8 @@ export function runFields(draft: Draft): readonly DraftField[] {
 export function parseDraft(text: string): Result<Draft, string> {
   try {
     const value: unknown = JSON.parse(text);
+    const repeated = repeatedKey(text);
+    if (repeated !== undefined) return err(`Invalid definition: ${repeated}.`);
     return isObject(value) ? ok(value) : err("The definition must be a JSON object.");
   } catch (error) {
     return err(`The definition is not JSON. ${error instanceof Error ? error.message : ""}`);

@@ -3,6 +3,7 @@
  * `excludes` would allow what the author meant to forbid. Pure. Sources: Docker's documentation
  * (engine/security/seccomp), runtime-spec's config-linux.md, libseccomp's seccomp.h.
  */
+import { repeatedKey } from "../../../../worker/std/repeated-key.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type { CapabilityName } from "../../containerizer.ts";
 import { capabilityNames } from "../space/privileges.ts";
@@ -206,6 +207,8 @@ function object(value: unknown, where: string, keys: readonly string[]): Parsed 
 
 /** Quotes long numbers for `wideNumber`: JSON.parse would silently round 64-bit arguments. */
 function document(json: string): unknown {
+  const repeated = repeatedKey(json);
+  if (repeated !== undefined) throw new Error(repeated);
   const kept = json.replaceAll(/"(?:[^"\\]|\\.)*"|\d{16,}/g, (piece) =>
     piece.startsWith('"') ? piece : `"${piece}"`,
   );
