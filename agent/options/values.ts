@@ -13,6 +13,7 @@ import {
 } from "../../worker/resources/text.ts";
 import { BYTES_FORM, parseBytes } from "../../worker/std/bytes.ts";
 import { DURATION_FORM, formatDuration, parseDurationMs } from "../../worker/std/duration.ts";
+import { repeatedKey } from "../../worker/std/repeated-key.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { Secret } from "../../worker/std/secret.ts";
 import type { ContainerizerName } from "../containerizer/composing.ts";
@@ -80,7 +81,7 @@ export function share(text: string): Parsed<number> {
 
 export function durationMs(maxMs = Number.POSITIVE_INFINITY): (text: string) => Parsed<number> {
   return (text) => {
-    const parsed = parseDurationMs(text);
+    const parsed = parseDurationMs(text, { bareUnit: "secs" });
     if (parsed.ok && parsed.value > 0 && parsed.value <= maxMs) return parsed;
     const limit = Number.isFinite(maxMs) ? ` and at most ${formatDuration(maxMs)}` : "";
     return err(`'${text}' is not a time above 0${limit}; write ${DURATION_FORM}`);
@@ -88,7 +89,7 @@ export function durationMs(maxMs = Number.POSITIVE_INFINITY): (text: string) => 
 }
 
 export function bytes(text: string): Parsed<number> {
-  const parsed = parseBytes(text);
+  const parsed = parseBytes(text, { bareUnit: "MB" });
   return parsed.ok ? parsed : err(`'${text}' is not a size; write ${BYTES_FORM}`);
 }
 
@@ -170,6 +171,8 @@ export function environment(text: string, readFile: ReadFile): Parsed<Record<str
   const example = '{"JAVA_HOME": "/opt/java"}';
   if (parsed === undefined) return err(`is not JSON; write an object like ${example}`);
   if (!isObject(parsed)) return err(`is not an object; write one like ${example}`);
+  const repeated = repeatedKey(content.value);
+  if (repeated !== undefined) return err(`: ${repeated}`);
   const variables: Record<string, string> = {};
   for (const [name, value] of Object.entries(parsed)) {
     if (!/^[^=\0]+$/.test(name)) return err(`has the name '${name}', which no variable can have`);

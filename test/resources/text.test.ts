@@ -151,3 +151,10 @@ describe("the text of attributes", () => {
     expect(parsed.ok || describeTextError(parsed.error)).toContain(naming);
   });
 });
+
+test("an attribute that only looks like a number is text", () => {
+  expect(parseAttributesText("commit:83e2010")).toEqual({
+    ok: true,
+    value: [{ name: "commit", type: "TEXT", text: { value: "83e2010" } }],
+  });
+});

@@ -143,7 +143,9 @@ function readResource({ piece, name, value }: TextPiece): Result<mesos.Resource,
 function readAttribute({ piece, name, value }: TextPiece): Result<mesos.Attribute, TextError> {
   if (value === "") return err({ code: "ATTRIBUTE_EMPTY", piece });
   if (value.startsWith("{")) return err({ code: "ATTRIBUTE_IS_SET", piece });
-  if (isDecimal(value)) return ok({ name, type: "SCALAR", scalar: { value: Number(value) } });
+  // A commit id such as 83e2010 looks like a number that no double can hold.
+  if (isDecimal(value) && Number.isFinite(Number(value)))
+    return ok({ name, type: "SCALAR", scalar: { value: Number(value) } });
   if (!value.startsWith("[")) return ok({ name, type: "TEXT", text: { value } });
   const range = readRanges(value);
   if (range === undefined) return err({ code: "RANGES_MALFORMED", piece });

@@ -48,6 +48,14 @@ export function isFromOldAgent(message: string): boolean {
   return message.includes(`Failed to fetch '${FIRST_URI}'`);
 }
 
+/** The task's own variables win. `number` is the instance's, from 1. */
+export function runVariables(
+  { env }: RunTask,
+  { runId, number }: { readonly runId: string; readonly number: number },
+): Readonly<Record<string, string>> {
+  return { RIMROCK_RUN_ID: runId, RIMROCK_RUN_INSTANCE: String(number), ...env };
+}
+
 export function commandInfo(task: RunTask, user: string | undefined): mesos.CommandInfo {
   const { env = {}, secrets = {}, files = [] } = task;
   const variables: mesos.EnvironmentVariable[] = [

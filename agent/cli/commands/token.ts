@@ -108,7 +108,7 @@ token adds machines. Unless --lifetime is given, the token of an operator or vie
 function lifetimeSeconds(text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
   if (text === "forever") return 0;
-  const parsed = parseDurationMs(text);
+  const parsed = parseDurationMs(text, { bareUnit: "secs" });
   const seconds = parsed.ok ? Math.floor(parsed.value / 1_000) : 0;
   if (seconds >= 1 && seconds <= LIFETIME_SECONDS_MAX) return seconds;
   failUsage(`--lifetime is a time from 1s to 3650d, or forever, not "${text}"`);

@@ -19,8 +19,8 @@ export type Flag =
   | ValueFlag<"texts">
   | (ValueFlag<"text"> & { readonly choices?: readonly string[]; readonly fallback?: string })
   | NumberFlag<"number" | "integer">
-  /** "90s", "1h30m" or Mesos' forms, in ms. A bare number is refused unless `bareUnit` is set. */
-  | (NumberFlag<"duration"> & { readonly bareUnit?: "secs" })
+  /** "90s", "1h30m" or Mesos' forms, in ms. A bare number is seconds. */
+  | NumberFlag<"duration">
   /** "512M", "1.5GB" or a bare number, in MB. */
   | Omit<NumberFlag<"size">, "maximum">;
 

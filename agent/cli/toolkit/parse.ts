@@ -290,11 +290,11 @@ function numberValue(flag: FlagOf<"number" | "integer">, text: string): Result<n
 
 /** In ms. */
 function durationValue(
-  { bareUnit, minimum, maximum = Number.POSITIVE_INFINITY }: FlagOf<"duration">,
+  { minimum, maximum = Number.POSITIVE_INFINITY }: FlagOf<"duration">,
   text: string,
 ): Result<number, string> {
-  const parsed = parseDurationMs(text, bareUnit === undefined ? {} : { bareUnit });
-  if (!parsed.ok) return err(`is ${DURATION_FORM}, not "${text}"`);
+  const parsed = parseDurationMs(text, { bareUnit: "secs" });
+  if (!parsed.ok) return err(`is a number of seconds, or ${DURATION_FORM}, not "${text}"`);
   if (parsed.value >= minimum && parsed.value <= maximum) return parsed;
   const upper = Number.isFinite(maximum) ? ` and at most ${formatDuration(maximum)}` : "";
   return err(`is a time of at least ${formatDuration(minimum)}${upper}, not "${text}"`);

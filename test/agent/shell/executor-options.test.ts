@@ -48,7 +48,7 @@ describe("the options about executors", () => {
     const line = read(
       ...["--executor-registration-timeout", "0secs"],
       ...["--executor-reregistration-timeout", "16secs"],
-      ...["--executor-shutdown-grace-period", "5"],
+      ...["--executor-shutdown-grace-period", "soon"],
     );
     const form = "write a number with its unit (ms, s, m, h, d or w), like 90s, 5m or 1h30m";
     expect(line).toEqual({
@@ -56,7 +56,7 @@ describe("the options about executors", () => {
       error: [
         `--executor-registration-timeout '0secs' is not a time above 0; ${form}`,
         `--executor-reregistration-timeout '16secs' is not a time above 0 and at most 15secs; ${form}`,
-        `--executor-shutdown-grace-period '5' is not a time above 0; ${form}`,
+        `--executor-shutdown-grace-period 'soon' is not a time above 0; ${form}`,
       ],
     });
   });

@@ -16,7 +16,7 @@ const sample = defineCommand({
     colour: { kind: "text", placeholder: "C", help: "colour", choices: ["red", "green"] },
     quiet: { kind: "switch", help: "quiet" },
     mem: { kind: "size", placeholder: "SIZE", help: "mem", minimum: 1, fallback: 1_536 },
-    wait: { kind: "duration", placeholder: "TIME", help: "wait", minimum: 0, bareUnit: "secs" },
+    wait: { kind: "duration", placeholder: "TIME", help: "wait", minimum: 0 },
     every: { kind: "duration", placeholder: "TIME", help: "every", minimum: 1, fallback: 90_000 },
   },
   operands: { kind: "argv", placeholder: "COMMAND" },
@@ -155,9 +155,9 @@ describe("a wrong command line gets a correction", () => {
     ],
     ["sample --mem 1KB -- x", '--mem is at least 1MB, not "1KB"'],
     [
-      "sample --every 5 -- x",
-      "--every is a number with its unit (ms, s, m, h, d or w), " +
-        'like 90s, 5m or 1h30m, not "5"',
+      "sample --every soon -- x",
+      "--every is a number of seconds, or a number with its unit (ms, s, m, h, d or w), " +
+        'like 90s, 5m or 1h30m, not "soon"',
     ],
     ["sample --wait -5s -- x", '--wait is a time of at least 0secs, not "-5s"'],
     ["sample --quiet=yes -- x", "--quiet takes no value"],

@@ -10,9 +10,16 @@ const ESCAPED = String.raw`a\u001b[2J\u001b]0;title\u0007\u009b8m\u000d\u202eb`;
 test("why prints a framework's name as text, and its JSON keeps the name", async () => {
   const clients = [{ framework_id: "f", framework_name: NAME, role: "web" }];
   const groups = [{ reason: "REFUSED", agent_count: 0, client_count: 1, text: NAME, clients }];
+  const answer = {
+    policy: "drf",
+    agents: 1,
+    clients: 1,
+    clients_examined: 1,
+    master_up_seconds: 999,
+  };
   const why = async (...flags: string[]) => {
     const cli = new FakeCli();
-    cli.master.other = () => Response.json({ subject: "ROLE", groups });
+    cli.master.other = () => Response.json({ ...answer, groups });
     expect(await cli.run("why", "role", "web", ...flags), cli.err).toBe(0);
     expect(cli.out).not.toMatch(/[^\n -~]/);
     return cli.out;

@@ -4,7 +4,14 @@ import { RUN_DEFAULTS, type RunDefinition, type RunTask } from "../../protocol/r
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Needs } from "../../sdk/placement/needs.ts";
 import type { Placement } from "../../sdk/placement/placer.ts";
-import { commandInfo, containerInfo, nameOf, referenceTo, tasksOf } from "../../sdk/run-task.ts";
+import {
+  commandInfo,
+  containerInfo,
+  nameOf,
+  referenceTo,
+  runVariables,
+  tasksOf,
+} from "../../sdk/run-task.ts";
 
 /** The least that the master accepts for a group's executor. */
 const EXECUTOR_NEEDS = { scalars: { cpus: 0.01, mem: 32, disk: 1 } };
@@ -78,7 +85,7 @@ export function launchOf(
   const id = `${runId}${isAlone ? "" : `.${number}`}${launches === 1 ? "" : `_try${launches}`}`;
   const tasks = tasksOf(definition).map((task, index): mesos.TaskInfo => {
     const name = nameOf(task);
-    const env = { RIMROCK_RUN_ID: runId, RIMROCK_RUN_INSTANCE: String(number), ...task.env };
+    const env = runVariables(task, { runId, number });
     return {
       name: isAlone ? name : `${name}-${number}`,
       task_id: { value: isGroup ? `${id}.${idPart(name)}` : id },

@@ -6,6 +6,7 @@ import type { RunRoutes } from "../../protocol/http/workloads.ts";
 import { RUN_DEFAULTS, type RunDefinition, runStates } from "../../protocol/runs.ts";
 import { textHash } from "../../std/text-hash.ts";
 import type { BuiltIn, Visit } from "../built-in.ts";
+import { defaultRoleOf } from "../core/rights.ts";
 import { Explainer } from "../fit/explainer.ts";
 import { fitOf } from "../fit/fit.ts";
 import {
@@ -40,14 +41,14 @@ const ROUTES: Handlers<Visit<RunsKinds>, keyof RunRoutes> = {
   "GET /runs": (c) => listRuns(c.env.state(), c.env.caller, parametersOf(c, filters)),
   "POST /runs": async (c) => {
     const { key } = parametersOf(c, { key: requestKey });
-    const definition = valid(parseRun(await bodyOf(c)));
+    const definition = definitionOf(c.env, await bodyOf(c));
     const request = key === undefined ? undefined : requestOf(key, definition);
     const run = granted(c.env.command({ type: "CREATE", definition, request }));
     c.status(201);
     return listedRun(c.env.state(), run);
   },
   "POST /runs/plan": async (c) => {
-    const definition = valid(parseRun(await bodyOf(c)));
+    const definition = definitionOf(c.env, await bodyOf(c));
     const forbidden = runRefusal(c.env.caller, definition);
     if (forbidden !== undefined) refuse(403, forbidden);
     return fitOf(c.env, needsOf(definition), definition.instances ?? RUN_DEFAULTS.instances);
@@ -78,6 +79,12 @@ export const runs: BuiltIn<RunsKinds> = {
       new Refused(status === 403 ? 403 : 503, `The agents cannot be read: ${message}`),
   }),
 };
+
+function definitionOf({ caller }: Visit<RunsKinds>, document: unknown): RunDefinition {
+  const definition = valid(parseRun(document));
+  const role = definition.role ?? defaultRoleOf(caller);
+  return role === RUN_DEFAULTS.role ? definition : { ...definition, role };
+}
 
 /** The digest only catches a key that is used again by mistake. */
 function requestOf(key: string, definition: RunDefinition): RunRow["request"] {

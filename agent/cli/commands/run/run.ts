@@ -5,8 +5,14 @@ import {
   type RunSettings,
   type RunTask,
 } from "../../../../worker/protocol/runs.ts";
+import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { longLived } from "../../../../worker/sdk/long-lived.ts";
-import { commandInfo, containerInfo, nameOf } from "../../../../worker/sdk/run-task.ts";
+import {
+  commandInfo,
+  containerInfo,
+  nameOf,
+  runVariables,
+} from "../../../../worker/sdk/run-task.ts";
 import { formatExactBytes } from "../../../../worker/std/bytes.ts";
 import { type CommandContext, defineCommand, failUsage, orFail } from "../../toolkit/command.ts";
 import {
@@ -76,7 +82,11 @@ rimrock runs for following it, and for groups of tasks.`,
     },
     disk: { kind: "size", placeholder: "SIZE", help: "disk of each task", minimum: 0, fallback: 0 },
     name: { kind: "text", placeholder: "NAME", help: "name of the task (default: the command's)" },
-    role: { kind: "text", placeholder: "ROLE", help: "role whose share is used", fallback: "*" },
+    role: {
+      kind: "text",
+      placeholder: "ROLE",
+      help: "role whose share is used (default: *, or your token's first)",
+    },
     ...taskFlags,
     workdir: { kind: "text", short: "w", placeholder: "DIR", help: "folder to start in" },
     instances: {
@@ -98,7 +108,6 @@ rimrock runs for following it, and for groups of tasks.`,
       help: "kill what still runs after this time, such as 90s or 2h; a bare number is seconds",
       minimum: 1,
       maximum: TIMEOUT_MAX_MS,
-      bareUnit: "secs",
     },
   },
   operands: { kind: "argv", placeholder: "COMMAND [ARGUMENT...]" },
@@ -137,33 +146,71 @@ rimrock runs for following it, and for groups of tasks.`,
         attributes: Object.fromEntries(attributes),
       });
     }
-    const name = nameOf(task);
-    const names = Array.from({ length: instances }, (_, at) =>
-      instances === 1 ? name : `${name}-${at + 1}`,
-    );
-    const [command, container] = [commandInfo(task, user), containerInfo(task)];
-    const printer = runPrinter(context, { areMany: instances > 1 });
-    const framework = new RunFramework({
-      master: context.master.url,
-      transport: context.transport,
-      framework: longLived({
-        // An empty user means the agent's own.
-        user: user ?? "",
-        name: `rimrock run ${name}`,
-        roles: [role],
-        failover_timeout: FAILOVER_SECONDS,
-        checkpoint: true,
-      }),
-      instances: names.map((name) => ({ name, command, container })),
-      idSuffix: `-${crypto.randomUUID().slice(0, SUFFIX_LENGTH)}`,
-      demand: { wanted: { cpus, mem, disk }, attributes },
-      listener: printer,
-    });
-    const code = await watched(framework, printer, { context, timeoutMs: timeout });
-    printer.exit(code);
-    return code;
+    const settings = { user, instances, attributes, timeoutMs: timeout };
+    try {
+      return await runAttached(context, task, { ...settings, role: role ?? RUN_DEFAULTS.role });
+    } catch (error) {
+      // The role is refused at the subscription, so nothing has started.
+      const own = role === undefined ? await ownRole(context, error) : undefined;
+      if (own === undefined) throw error;
+      return await runAttached(context, task, { ...settings, role: own });
+    }
   },
 });
+
+interface AttachedSettings {
+  readonly role: string;
+  readonly user: string | undefined;
+  readonly instances: number;
+  readonly attributes: ReadonlyMap<string, string>;
+  readonly timeoutMs: number | undefined;
+}
+
+async function runAttached(
+  context: CommandContext,
+  task: RunTask,
+  { role, user, instances, attributes, timeoutMs }: AttachedSettings,
+): Promise<number> {
+  const { cpus = RUN_DEFAULTS.cpus, mem = RUN_DEFAULTS.mem, disk = 0 } = task;
+  const name = nameOf(task);
+  const idSuffix = `-${crypto.randomUUID().slice(0, SUFFIX_LENGTH)}`;
+  const [command, container] = [commandInfo(task, user), containerInfo(task)];
+  const printer = runPrinter(context, { areMany: instances > 1 });
+  const framework = new RunFramework({
+    master: context.master.url,
+    transport: context.transport,
+    framework: longLived({
+      // An empty user means the agent's own.
+      user: user ?? "",
+      name: `rimrock run ${name}`,
+      roles: [role],
+      failover_timeout: FAILOVER_SECONDS,
+      checkpoint: true,
+    }),
+    instances: Array.from({ length: instances }, (_, at) => {
+      const env = runVariables(task, { runId: name + idSuffix, number: at + 1 });
+      // The instances share the files, which are large.
+      const { environment } = commandInfo({ ...task, env, files: [] }, user);
+      const own = instances === 1 ? name : `${name}-${at + 1}`;
+      return { name: own, command: { ...command, environment }, container };
+    }),
+    idSuffix,
+    demand: { wanted: { cpus, mem, disk }, attributes },
+    listener: printer,
+  });
+  const code = await watched(framework, printer, { context, timeoutMs });
+  printer.exit(code);
+  return code;
+}
+
+/** The first role of the caller's token, if `error` says that it may not use the default one. */
+async function ownRole({ operator }: CommandContext, error: unknown): Promise<string | undefined> {
+  if (!SchedulerError.is(error, "REFUSED") || !error.message.includes("Not authorized"))
+    return undefined;
+  // A master of Mesos has no such call. The refusal is the error to report then.
+  const { roles = [] } = await operator.whoami().catch(() => ({ roles: [] }));
+  return roles.find((role) => role !== RUN_DEFAULTS.role && !role.endsWith("/%"));
+}
 
 /** Runs to the end, explains waits, and stops on Ctrl-C or at the time limit. */
 async function watched(
