@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
-import { createServer } from "node:http";
+import { createServer, get } from "node:http";
 import { join } from "node:path";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import { caddy } from "../../../agent/cli/commands/service/proxy/caddy.ts";
@@ -59,7 +59,17 @@ function contained(text: string): string {
 
 async function instance(name: string): Promise<Address> {
   const address = { ip: "127.0.0.1", port: await unusedPort() };
-  const server = createServer((_, response) => response.end(name));
+  const server = createServer({ maxHeaderSize: 100_000 }, (request, response) => {
+    if (request.url === "/stream") return void response.write("first");
+    if (request.url !== "/echo") return void response.end(name);
+    let bytes = 0;
+    request.on("data", ({ length }) => {
+      bytes += length;
+    });
+    const { cookie = "", api_key } = request.headers;
+    response.setHeader("Set-Cookie", cookie.slice(0, 12_000));
+    request.on("end", () => response.end(`${bytes} ${cookie.length} ${api_key}`));
+  });
   await once(server.listen(address.port, address.ip), "listening");
   onTestFinished(() => void server.close());
   return address;
@@ -95,6 +105,12 @@ describe.skipIf(needed.missing)(needed.title("the configuration"), () => {
         sample(`/${"x".repeat(300)}`, [await instance("c")], {
           labels: { HAPROXY_0_VHOST: longHost },
         }),
+        sample("/api", [await instance("e")], {
+          labels: { HAPROXY_0_VHOST: "web.example,api.example", HAPROXY_0_PATH: "/api/ /v1.0" },
+        }),
+        sample("/old", [], {
+          labels: { HAPROXY_0_VHOST: "web.example", HAPROXY_0_PATH: "/api/old" },
+        }),
         sample("/idle", [], { labels: { HAPROXY_0_VHOST: "idle.example" } }),
         sample("/1", [await instance("d")], {
           ports: [{ protocols: ["tcp"], servicePort: plainPort, isHttp: false }],
@@ -113,6 +129,27 @@ describe.skipIf(needed.missing)(needed.title("the configuration"), () => {
       expect(await askHost(longHost)).toBe("200 c");
       expect(await askHost("idle.example")).toMatch(/^503/);
       expect(await askHost("other.example")).toMatch(/^503/);
+      for (const [host, path, expected] of [
+        ["web.example", "/api/x", /^200 e$/],
+        ["web.example", "/v1.0", /^200 e$/],
+        ["web.example", "/api", /^200 [ab]$/],
+        ["web.example", "/API/x", /^200 [ab]$/],
+        ["web.example", "/v1x0", /^200 [ab]$/],
+        ["web.example", "/api/old/x", /^503/],
+        ["api.example", "/", /^503/],
+      ] as const) {
+        expect(await ask(httpPort, { headers: { host }, path }), host + path).toMatch(expected);
+      }
+      const upload = await fetch(`http://127.0.0.1:${port}/echo`, {
+        method: "POST",
+        headers: { cookie: "a".repeat(60_000), api_key: "k" },
+        body: new Uint8Array(5_000_000),
+      });
+      expect(await upload.text()).toBe("5000000 60000 k");
+      expect(upload.headers.get("Set-Cookie")).toHaveLength(12_000);
+      const [stream] = await once(get(`http://127.0.0.1:${port}/stream`), "response");
+      expect(String(await once(stream, "data"))).toBe("first");
+      stream.destroy();
     },
   );
 });

@@ -66,6 +66,32 @@ test("a proxy of a group serves only that group", () => {
   expect(textFor("c")).not.toContain("web_0");
 });
 
+test("a disabled port is not served, and a label without effect is reported", () => {
+  const configured = (more: object, ignoredLabels?: string[]) =>
+    proxyConfiguration(
+      haproxy,
+      [{ ...web, labels: { ...labels, ...more }, ignoredLabels }],
+      options,
+    );
+  expect(configured({ HAPROXY_0_ENABLED: "False" }).text).not.toContain("web_0");
+  expect(configured({ HAPROXY_0_ENABLED: "true" })).toEqual(configured({}));
+  expect(configured({}, ["HAPROXY_0_STICKY"]).problems).toEqual([
+    "/web: the label HAPROXY_0_STICKY is not supported",
+  ]);
+});
+
+test.each([
+  ["/a;", undefined, '"/a;" is not a path'],
+  ["/login", "other", "web.example already belongs to /web, of another role"],
+])("the path %s of the role %s gets no requests", (path, role, why) => {
+  const own = { HAPROXY_0_VHOST: "web.example", HAPROXY_0_PATH: path };
+  const services = [web, sample("/api", [address], { labels: own, role })];
+  expect(proxyConfiguration(nginx, services, options)).toEqual({
+    text: proxyConfiguration(nginx, [web], options).text,
+    problems: [`/api, port 0: ${why}`],
+  });
+});
+
 test("the file keeps its mode and its links, and its content if the reload fails", async () => {
   const folder = mkdtempSync(join(tmpdir(), "rimrock-test-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));

@@ -18,6 +18,10 @@ export interface ServiceEndpoints {
   readonly number: number;
   /** Only those that configure proxies. */
   readonly labels: Readonly<Record<string, string>>;
+  /** The names of marathon-lb's labels that `rimrock service proxy` does not follow. */
+  readonly ignoredLabels?: readonly string[] | undefined;
+  /** Only services of one role may share a host name. */
+  readonly role?: string | undefined;
   readonly ports: readonly ServicePort[];
   /** Those that are running, healthy, ready and not draining. */
   readonly instances: readonly ServingInstance[];
@@ -54,6 +58,21 @@ export interface Address {
 
 export function addressText({ ip, port }: Address): string {
   return ip.includes(":") ? `[${ip}]:${port}` : `${ip}:${port}`;
+}
+
+const PROXY_LABEL = /^HAPROXY_(?:GROUP|(0|[1-9]\d*)_(?:ENABLED|GROUP|MODE|PATH|PORT|VHOST))$/;
+const IGNORED_LABELS_NAMED = 20;
+
+/** Whether `rimrock service proxy` follows the label in a service with so many ports. */
+export function isProxyLabel(name: string, ports: number): boolean {
+  const match = PROXY_LABEL.exec(name);
+  return match !== null && Number(match[1] ?? -1) < ports;
+}
+
+export function ignoredProxyLabels(labels: ServiceEndpoints["labels"], ports: number): string[] {
+  return Object.keys(labels)
+    .filter((name) => /^HAPROXY_\w{1,100}$/.test(name) && !isProxyLabel(name, ports))
+    .slice(0, IGNORED_LABELS_NAMED);
 }
 
 const DNS_LABEL_LENGTH = 63;

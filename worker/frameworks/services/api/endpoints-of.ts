@@ -1,19 +1,18 @@
 /** A service's addresses, as load balancers and DNS need them. */
 
-import type {
-  Address,
-  InstanceHost,
-  ServiceEndpoints,
-  ServingInstance,
+import {
+  type Address,
+  type InstanceHost,
+  ignoredProxyLabels,
+  isProxyLabel,
+  type ServiceEndpoints,
+  type ServingInstance,
 } from "../../../protocol/services/endpoints.ts";
 import { isPod, type Port, portsOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import { isServing } from "../core/instance-facts.ts";
 import type { InstanceRow, ServiceRow } from "../core/rows.ts";
 import { agentOf, definitionOf, instancesOfService } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
-
-/** Agents read endpoints too, and may not see the other labels. */
-const PROXY_LABEL = /^HAPROXY_(?:GROUP|\d+_(?:GROUP|MODE|PORT|VHOST))$/;
 
 export function endpointsOf(state: State, { id, seq, spec }: ServiceRow): ServiceEndpoints {
   const ports = portsOf(spec);
@@ -30,12 +29,16 @@ export function endpointsOf(state: State, { id, seq, spec }: ServiceRow): Servic
     const addresses = own === spec ? all : placesIn(ownPorts, ports).map((at) => all[at] ?? null);
     instances.push({ ...host, addresses });
   }
+  const ignoredLabels = ignoredProxyLabels(spec.labels, ports.length);
   return {
     id,
     number: seq,
+    // Agents read endpoints too, and may not see the other labels.
     labels: Object.fromEntries(
-      Object.entries(spec.labels).filter(([name]) => PROXY_LABEL.test(name)),
+      Object.entries(spec.labels).filter(([name]) => isProxyLabel(name, ports.length)),
     ),
+    ...(ignoredLabels.length > 0 && { ignoredLabels }),
+    role: spec.role,
     ports: ports.map(({ name, protocols, servicePort }, index) => ({
       name,
       protocols,

@@ -1,8 +1,21 @@
 /** The configuration of HAProxy 2.6 or newer. */
 
-import type { ProxyOptions, ProxyProgram, Route } from "./routes.ts";
+import {
+  HEADER_KILOBYTES,
+  IDLE_TIMEOUT,
+  type ProxyOptions,
+  type ProxyProgram,
+  type Route,
+  virtualHostsOf,
+} from "./routes.ts";
 
-const GLOBAL = ["global", "  maxconn 4096", "  hard-stop-after 1h"];
+const GLOBAL = [
+  "global",
+  "  maxconn 4096",
+  "  hard-stop-after 1h",
+  `  tune.bufsize ${HEADER_KILOBYTES * 1024}`,
+  "  tune.http.maxhdr 1000",
+];
 
 const DEFAULTS = [
   "",
@@ -11,9 +24,9 @@ const DEFAULTS = [
   "  retries 3",
   "  option redispatch 1",
   "  timeout connect 3s",
-  "  timeout client 60s",
-  "  timeout server 60s",
-  "  timeout tunnel 1h",
+  "  timeout http-request 60s",
+  `  timeout client ${IDLE_TIMEOUT}`,
+  `  timeout server ${IDLE_TIMEOUT}`,
 ];
 
 /** A reload would otherwise close an idle connection just as its client sends a request. */
@@ -34,8 +47,11 @@ export const haproxy: ProxyProgram = {
 };
 
 function virtualHosts(routes: readonly Route[], { bind, httpPort }: ProxyOptions): string[] {
-  const rules = routes.flatMap(({ name, hosts }) =>
-    hosts.map((host) => `  use_backend ${name} if { req.hdr(host),field(1,:) -i ${host} }`),
+  const rules = virtualHostsOf(routes).flatMap(({ host, rules }) =>
+    rules.map(({ path, route }) => {
+      const below = path === "/" ? "" : ` { path_beg ${path} }`;
+      return `  use_backend ${route.name} if { req.hdr(host),field(1,:) -i ${host} }${below}`;
+    }),
   );
   if (rules.length === 0) return [];
   return [

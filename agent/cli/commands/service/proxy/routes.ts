@@ -11,7 +11,14 @@ import {
 import { cutText } from "../../../../../worker/std/cut-text.ts";
 
 const VIRTUAL_HOST = /^(?=.{1,253}$)[a-z\d][a-z\d-]*(?:\.[a-z\d][a-z\d-]*)*$/;
+const PATH = /^\/[\w./~-]{0,200}$/;
+/** The values that marathon-lb reads as true. */
+const TRUE = /^(?:true|t|yes|y)$/i;
 const PLAIN_ID = /^\/[a-z\d][a-z\d./-]{0,200}$/;
+
+/** What every proxy allows a request, so that a service behaves the same behind each. */
+export const HEADER_KILOBYTES = 64;
+export const IDLE_TIMEOUT = "1h";
 
 export interface ProxyOptions {
   /** An IP address. */
@@ -35,14 +42,28 @@ export interface Route {
   readonly name: string;
   readonly mode: "http" | "tcp";
   readonly port: number | undefined;
-  readonly hosts: readonly string[];
+  readonly addresses: readonly HostPath[];
   /** Like `10.0.0.1:31000`, sorted. */
   readonly servers: readonly string[];
+}
+
+/** The requests for a host name whose path starts with `path`. */
+interface HostPath {
+  readonly host: string;
+  readonly path: string;
+}
+
+export interface VirtualHost {
+  readonly host: string;
+  /** The longest path first. The first that matches gets the request. */
+  readonly rules: readonly { readonly path: string; readonly route: Route }[];
 }
 
 interface Routing extends ProxyOptions, Pick<ProxyProgram, "passesTcp"> {
   /** By port or virtual host: the service that has it. */
   readonly owners: Map<number | string, string>;
+  /** By host name: the oldest service that uses it. */
+  readonly firstUsers: Map<string, ServiceEndpoints>;
   readonly problems: string[];
 }
 
@@ -53,12 +74,38 @@ export function proxyConfiguration(
   options: ProxyOptions,
 ): { readonly text: string; readonly problems: readonly string[] } {
   const owners = new Map([[options.httpPort, "the virtual hosts"]]);
-  const routing: Routing = { ...options, passesTcp: program.passesTcp, owners, problems: [] };
-  const routes = services.flatMap((service) =>
-    service.ports.flatMap((_, index) => routeOf(service, index, routing) ?? []),
-  );
+  const routing: Routing = {
+    ...options,
+    passesTcp: program.passesTcp,
+    owners,
+    firstUsers: new Map(),
+    problems: [],
+  };
+  const routes = services.flatMap((service) => {
+    const served = service.ports.flatMap((_, index) => routeOf(service, index, routing) ?? []);
+    for (const name of served.length > 0 ? (service.ignoredLabels ?? []) : [])
+      routing.problems.push(`${service.id}: the label ${name} is not supported`);
+    return served;
+  });
   const lines = ["# Written by rimrock service proxy.", ...program.lines(routes, options), ""];
   return { text: lines.join("\n"), problems: routing.problems };
+}
+
+export function virtualHostsOf(routes: readonly Route[]): readonly VirtualHost[] {
+  const hosts = new Map<string, VirtualHost["rules"]>();
+  for (const route of routes) {
+    for (const { host, path } of route.addresses)
+      hosts.set(host, [...(hosts.get(host) ?? []), { path, route }]);
+  }
+  return [...hosts].map(([host, rules]) => ({
+    host,
+    rules: rules.toSorted((a, b) => b.path.length - a.path.length),
+  }));
+}
+
+/** A regular expression for the paths that start with a checked `path`. */
+export function prefixPattern(path: string): string {
+  return `^${path.replaceAll(".", "[.]")}`;
 }
 
 function routeOf(service: ServiceEndpoints, index: number, routing: Routing): Route | undefined {
@@ -68,6 +115,7 @@ function routeOf(service: ServiceEndpoints, index: number, routing: Routing): Ro
   const groups = listOf(label("GROUP") ?? labels.HAPROXY_GROUP);
   if (!protocols.includes("tcp") || (routing.group && !groups.includes(routing.group)))
     return undefined;
+  if (!TRUE.test(label("ENABLED")?.trim() ?? "true")) return undefined;
   const omit = (why: string): undefined =>
     void routing.problems.push(`${id}, port ${index}: ${why}`);
   const claim = (what: number | string): boolean => {
@@ -81,9 +129,19 @@ function routeOf(service: ServiceEndpoints, index: number, routing: Routing): Ro
   if (mode !== "http" && mode !== "tcp")
     return omit(`the mode ${quoted(mode)} is neither http nor tcp`);
   if (mode === "tcp" && !routing.passesTcp) return omit("the mode tcp needs --haproxy");
-  const hosts = names.filter((name) => {
-    if (mode === "tcp") return omit("a virtual host needs the mode http");
-    return VIRTUAL_HOST.test(name) ? claim(name) : omit(`${quoted(name)} is not a host name`);
+  const paths = pathsOf(label("PATH"), omit);
+  if (label("PATH") && names.length === 0) omit(`a path needs the label HAPROXY_${index}_VHOST`);
+  const addresses = names.flatMap((host) => {
+    if (mode === "tcp") return omit("a virtual host needs the mode http") ?? [];
+    if (!VIRTUAL_HOST.test(host)) return omit(`${quoted(host)} is not a host name`) ?? [];
+    const first = routing.firstUsers.get(host) ?? service;
+    // Otherwise another team could take over /login of an existing site.
+    if (first.role !== service.role)
+      return omit(`${host} already belongs to ${first.id}, of another role`) ?? [];
+    routing.firstUsers.set(host, first);
+    return paths
+      .filter((path) => claim(path === "/" ? host : host + path))
+      .map((path) => ({ host, path }));
   });
   const asked = label("PORT") ?? servicePort?.toString();
   const { from, to } = routing.ports;
@@ -91,9 +149,21 @@ function routeOf(service: ServiceEndpoints, index: number, routing: Routing): Ro
   if (asked !== undefined && !isAllowed) omit(`${quoted(asked)} is outside --ports ${from}-${to}`);
   if (asked === undefined && names.length === 0) omit(`it needs the label HAPROXY_${index}_PORT`);
   const port = isAllowed && claim(Number(asked)) ? Number(asked) : undefined;
-  if (port === undefined && hosts.length === 0) return undefined;
+  if (port === undefined && addresses.length === 0) return undefined;
   const name = PLAIN_ID.test(id) ? id.slice(1).replaceAll("/", "_") : `service__${service.number}`;
-  return { name: `${name}_${index}`, mode, port, hosts, servers: serversOf(service, index, omit) };
+  return {
+    name: `${name}_${index}`,
+    mode,
+    port,
+    addresses,
+    servers: serversOf(service, index, omit),
+  };
+}
+
+/** As in marathon-lb, blanks separate several paths. */
+function pathsOf(text: string | undefined, omit: (why: string) => undefined): readonly string[] {
+  const paths = new Set((text?.trim() || "/").split(/\s+/));
+  return [...paths].filter((path) => PATH.test(path) || omit(`${quoted(path)} is not a path`));
 }
 
 /** An agent reports its own address, so that is checked too. */
