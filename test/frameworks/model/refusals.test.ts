@@ -40,7 +40,10 @@ test.each<[string, object]>([
   ["422 /constraints(0) GROUP_BY takes", constraint("a", "GROUP_BY", "0")],
   ["422 /constraints(0) is not a valid regular", constraint("a", "LIKE", "(")],
   ["422 /constraints(0) IS only supports", constraint("a", "IS", "{a}")],
-  ["422 /acceptedResourceRoles acceptedResourceRoles can", { acceptedResourceRoles: ["a"] }],
+  [
+    "422 /acceptedResourceRoles acceptedResourceRoles can",
+    { role: "*", acceptedResourceRoles: ["a"] },
+  ],
   ["422 /role A role name", { role: "-a" }],
   ["422 /uris may not be set", { uris: ["/a"], fetch: [{ uri: "/b" }] }],
   ["422 /fetch(0)/destPath", { fetch: [{ uri: "/b", destPath: "../b" }] }],
@@ -60,7 +63,7 @@ test.each<[string, object]>([
   ["422 /container/docker/credential must be empty", docker({ credential: {} })],
   [
     "422 /container/docker/parameters the Docker",
-    docker({ parameters: [{ key: "rm", value: "" }] }),
+    docker({ parameters: [{ key: "link", value: "db" }] }),
   ],
   ["422 /tty a terminal", { ...docker({}), tty: true }],
   ["422 /container/volumes(0)/containerPath value must", volume({ containerPath: "a/b" })],

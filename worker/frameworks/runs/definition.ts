@@ -26,13 +26,16 @@ import type { Result } from "../../std/result.ts";
 import { checked, eachBelow, hasDuplicates, type Problems, type Refusal } from "../task/refusal.ts";
 import {
   amount,
+  duration,
   fields,
   filledText,
   flag,
   listOf,
   mapOf,
+  megabytes,
   oneOf,
   parse,
+  spelled,
   text,
   textThat,
   whole,
@@ -71,12 +74,12 @@ const file = fields({
 
 const task = {
   name,
-  command: v.lazy((given) => (Array.isArray(given) ? listOf(text) : text)),
+  command: v.lazy((given) => (Array.isArray(given) ? listOf(spelled(text)) : text)),
   cpus: v.optional(amount(0.01)),
-  mem: v.optional(amount(1)),
-  disk: v.optional(amount(0)),
+  mem: v.optional(megabytes(amount(1))),
+  disk: v.optional(megabytes(amount(0))),
   gpus: v.optional(whole(0)),
-  env: v.optional(mapOf(text)),
+  env: v.optional(mapOf(spelled(text))),
   secrets: v.optional(mapOf(secret)),
   secretFiles: v.optional(mapOf(secret)),
   image: v.optional(textThat((given) => imageName(given).ok, "must name an image, like alpine:3")),
@@ -94,7 +97,7 @@ const settings = {
   ),
   instances: v.optional(whole(1, RUN_INSTANCES_MAX)),
   attributes: v.optional(mapOf(text)),
-  timeoutSeconds: v.optional(amount(0.001)),
+  timeoutSeconds: v.optional(duration(amount(0.001))),
 };
 
 const single = fields({ ...task, ...settings });

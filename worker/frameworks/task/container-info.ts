@@ -11,13 +11,9 @@ import type * as mesos from "../../protocol/v1/mesos.ts";
 import { assert } from "../../std/assert.ts";
 import { withoutUndefined } from "../../std/plain-json.ts";
 import { DRIVER_OPTION } from "./container-rules.ts";
+import { dockerNetwork, passedParameters } from "./docker-parameters.ts";
 import type { BoundPort } from "./ports.ts";
-
-export const DOCKER_NETWORKS = {
-  host: "HOST",
-  "container/bridge": "BRIDGE",
-  container: "USER",
-} as const;
+import { isOnHost } from "./task-rules.ts";
 
 export function containerInfo(
   task: TaskFields,
@@ -37,17 +33,20 @@ export function containerInfo(
       tty_info: tty ? {} : undefined,
     });
   }
-  const { mode = "host", name } = task.networks[0] ?? {};
+  const { network, name } = dockerNetwork(task);
   return {
     type: "DOCKER",
     volumes,
     docker: {
       image: docker.image,
-      network: DOCKER_NETWORKS[mode],
-      port_mappings: mode === "host" ? [] : ports.flatMap(mappingsOf),
+      network,
+      port_mappings:
+        isOnHost(task.networks) || network === "HOST" || network === "NONE"
+          ? []
+          : ports.flatMap(mappingsOf),
       privileged: docker.privileged,
       force_pull_image: docker.forcePullImage,
-      parameters: [...docker.parameters, { key: "label", value: `MESOS_TASK_ID=${taskId}` }],
+      parameters: [...passedParameters(docker), { key: "label", value: `MESOS_TASK_ID=${taskId}` }],
     },
     ...(name && { network_infos: [{ name }] }),
     // DockerInfo has no field for a registry's credentials.

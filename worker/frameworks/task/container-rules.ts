@@ -14,6 +14,7 @@ import type {
   Volume,
 } from "../../protocol/services/task-fields.ts";
 import { constraintProblems } from "./constraints.ts";
+import { dockerNetwork, passedParameters, unsupportedParameter } from "./docker-parameters.ts";
 import { below, eachBelow, hasDuplicates, isExactlyOne, type Problems } from "./refusal.ts";
 
 export function* containerProblems(container: Container, task: TaskFields): Problems {
@@ -33,17 +34,21 @@ export function* containerProblems(container: Container, task: TaskFields): Prob
   yield* below("/volumes", mountPointProblems(volumes.map(({ containerPath }) => containerPath)));
 }
 
-function* dockerProblems(docker: Docker, { container, networks, secrets }: TaskFields): Problems {
+function* dockerProblems(docker: Docker, task: TaskFields): Problems {
+  const { container, secrets } = task;
   yield* pullConfigProblems(docker, secrets);
   if (container?.type === "MESOS") {
     if (docker.parameters.length > 0) yield ["/parameters", "must be empty"];
     if (docker.privileged) yield ["/privileged", "is only supported in a container of type DOCKER"];
     return;
   }
-  const read = readParameters(docker.parameters);
-  if (!read.ok) {
+  const read = readParameters(passedParameters(docker));
+  const unsupported = unsupportedParameter(docker);
+  if (unsupported !== undefined) {
+    yield ["/parameters", unsupported];
+  } else if (!read.ok) {
     yield ["/parameters", read.error];
-  } else if (Object.keys(read.value.overrides.endpoint).length > 0 && !networks[0]?.name) {
+  } else if (Object.keys(read.value.overrides.endpoint).length > 0 && !dockerNetwork(task).name) {
     yield ["/parameters", "'ip', 'ip6' and 'network-alias' need a container network"];
   }
 }

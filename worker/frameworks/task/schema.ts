@@ -7,6 +7,8 @@ import * as v from "valibot";
 import { QUOTED_LENGTH } from "../../protocol/limits.ts";
 import { isObject } from "../../protocol/wire/descriptor.ts";
 import { utf8Length } from "../../protocol/wire/utf8.ts";
+import { parseBytes } from "../../std/bytes.ts";
+import { parseDurationMs } from "../../std/duration.ts";
 import { nearest } from "../../std/nearest.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import { invalid, type Problem, type Refusal } from "./refusal.ts";
@@ -189,13 +191,53 @@ export function whole(least: number, most: number = INT_MAX) {
   return v.pipe(anyNumber, v.integer("error.expected.int"), within(least, most, String));
 }
 
-export const seconds = v.pipe(
-  anyNumber,
-  v.rawCheck(({ dataset, config, addIssue }) => {
-    if (config.lang === "RIMROCK" || Number.isInteger(dataset.value)) return;
-    addIssue({ message: "error.expected.int" });
-  }),
-  within(0, INT_MAX, String),
+/** Our own API also takes what people write in YAML. `convert` returns other values unchanged. */
+function lenient<Output>(
+  convert: (given: unknown) => unknown,
+  schema: v.GenericSchema<unknown, Output>,
+) {
+  return v.pipe(
+    v.unknown(),
+    v.rawTransform(({ dataset: { value }, config }) =>
+      config.lang === "RIMROCK" ? convert(value) : value,
+    ),
+    schema,
+  );
+}
+
+/** Also 8080 and true. A fraction has lost its spelling by now: 1.10 arrives as 1.1. */
+export function spelled(schema: v.GenericSchema<unknown, string>) {
+  return lenient(
+    (given) => (typeof given === "boolean" || Number.isSafeInteger(given) ? String(given) : given),
+    schema,
+  );
+}
+
+/** Also a size as in flags: `512M`. */
+export function megabytes<Output>(schema: v.GenericSchema<unknown, Output>) {
+  return lenient((given) => {
+    const bytes = typeof given === "string" ? parseBytes(given) : undefined;
+    return bytes?.ok ? bytes.value / 1024 ** 2 : given;
+  }, schema);
+}
+
+/** Seconds, or a duration as in flags: `5m`. */
+export function duration(schema: v.GenericSchema<unknown, number>) {
+  return lenient((given) => {
+    const ms = typeof given === "string" ? parseDurationMs(given) : undefined;
+    return ms?.ok ? ms.value / 1_000 : given;
+  }, schema);
+}
+
+export const seconds = duration(
+  v.pipe(
+    anyNumber,
+    v.rawCheck(({ dataset, config, addIssue }) => {
+      if (config.lang === "RIMROCK" || Number.isInteger(dataset.value)) return;
+      addIssue({ message: "error.expected.int" });
+    }),
+    within(0, INT_MAX, String),
+  ),
 );
 
 /** A field that is refused by name. */

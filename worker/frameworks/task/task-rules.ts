@@ -23,7 +23,7 @@ export function* taskProblems(task: TaskFields): Problems {
   if (cmd === undefined ? args.length === 0 && !container?.docker : args.length > 0) {
     yield ["", "AppDefinition must either contain one of 'cmd' or 'args', and/or a 'container'."];
   }
-  if (cmd !== undefined && cmd.length < 2) yield ["/cmd", "must not be an empty string"];
+  if (cmd === "") yield ["/cmd", "must not be an empty string"];
   if (args[0] === "" && !container?.docker) yield ["/args(0)", "must not be empty"];
   yield* below("/env", variableProblems(task.env, task.secrets));
   yield* below("/resourceLimits", limitProblems(task.resourceLimits, task));

@@ -14,9 +14,11 @@ import {
   listOf,
   mapOf,
   matching,
+  megabytes,
   oneOf,
   refused,
   seconds,
+  spelled,
   text,
   whole,
 } from "./schema.ts";
@@ -36,9 +38,11 @@ export const word = v.pipe(
 export const path = v.pipe(filledText, v.maxBytes(1024, "must not be longer than 1024 bytes"));
 export const name = matching(/^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/);
 export const port = whole(0, 65_535);
-export const labels = mapOf(text);
+export const labels = mapOf(spelled(text));
 export const secretReference = fields({ secret: filledText });
-export const variables = mapOf(v.lazy((given) => (isObject(given) ? secretReference : word)));
+export const variables = mapOf(
+  v.lazy((given) => (isObject(given) ? secretReference : spelled(word))),
+);
 
 /** `NAME:KEY` picks a member of a secret that is a JSON object. */
 const secretSource = v.pipe(
@@ -53,7 +57,8 @@ export const image = v.pipe(
 );
 
 const limit = v.lazy((given) => (typeof given === "string" ? oneOf("unlimited") : amount(0)));
-export const resourceLimits = fields({ cpus: v.optional(limit), mem: v.optional(limit) });
+const memoryLimit = megabytes(limit);
+export const resourceLimits = fields({ cpus: v.optional(limit), mem: v.optional(memoryLimit) });
 
 /** A `data:` URI holds the file itself. */
 export const uri = v.lazy((given) =>
@@ -110,8 +115,8 @@ const portMappings = listOf(
 
 export const persistentDisk = fields({
   type: v.optional(oneOf("root", "path", "mount"), "root"),
-  size: whole(1),
-  maxSize: v.optional(whole(1)),
+  size: megabytes(whole(1)),
+  maxSize: v.optional(megabytes(whole(1))),
   profileName: refused("disk profiles are not supported: agents have no resource providers"),
   constraints: v.optional(constraints, []),
 });
@@ -122,7 +127,7 @@ const externalDisk = v.lazy((given) =>
     : fields({
         name: filledText,
         provider: oneOf("dvdi"),
-        size: v.optional(whole(0)),
+        size: v.optional(megabytes(whole(0))),
         options: v.optional(labels, {}),
         shared: v.optional(flag, false),
       }),
@@ -142,7 +147,7 @@ export const linuxInfo = fields({
     fields({ profileName: v.optional(path), unconfined: v.optional(flag, false) }),
   ),
   ipcInfo: v.optional(
-    fields({ mode: oneOf("PRIVATE", "SHARE_PARENT"), shmSize: v.optional(whole(0)) }),
+    fields({ mode: oneOf("PRIVATE", "SHARE_PARENT"), shmSize: v.optional(megabytes(whole(0))) }),
   ),
 });
 
@@ -172,11 +177,11 @@ const container = fields({
 /** All optional, because an update may give any of them. TASK_DEFAULTS has the rest. */
 export const taskEntries = {
   cmd: v.optional(word),
-  args: v.optional(listOf(word)),
+  args: v.optional(listOf(spelled(word))),
   user: v.optional(text),
   cpus: v.optional(amount(0.001)),
-  mem: v.optional(amount(0)),
-  disk: v.optional(amount(0)),
+  mem: v.optional(megabytes(amount(0))),
+  disk: v.optional(megabytes(amount(0))),
   gpus: v.optional(whole(0)),
   resourceLimits: v.optional(resourceLimits),
   env: v.optional(variables),

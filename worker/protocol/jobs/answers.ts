@@ -176,6 +176,8 @@ export interface SavedJob {
   readonly fields: readonly Omit<FieldChange, "restarts">[];
   readonly paused: boolean;
   readonly words: string;
+  /** Sentences about the fields and labels that have no effect. */
+  readonly warnings?: readonly string[] | undefined;
   readonly preview?: SchedulePreview | undefined;
   /** Why it cannot run: a parent is missing, or the agents could not hold it even when empty. */
   readonly misfit?: string | undefined;

@@ -183,6 +183,8 @@ export interface PlannedService {
   readonly fields: readonly FieldChange[];
   /** Persistent volumes would be destroyed. */
   readonly destroys_data: boolean;
+  /** Sentences about the fields and labels that have no effect. */
+  readonly warnings?: readonly string[] | undefined;
   readonly misfit?: Misfit | undefined;
 }
 

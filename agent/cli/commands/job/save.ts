@@ -73,11 +73,12 @@ function isRescheduled({ action, fields }: SavedJob): boolean {
 }
 
 function printPlan(terminal: Terminal, { jobs, unchecked }: SavedJobs): void {
-  for (const { name, action, words, paused, fields, preview, misfit } of jobs) {
+  for (const { name, action, words, paused, fields, preview, misfit, warnings = [] } of jobs) {
     const lines = [
       ...fields.map(fieldText),
       ...(preview && action !== "none" ? previewLines(preview) : []),
       ...(misfit ? [`! ${misfit}`] : []),
+      ...warnings.map((warning) => `! ${warning}`),
     ];
     terminal.out(
       `${paint(terminal, ...MARKS[action])} ${name}  ${words}${paused ? "; paused" : ""}\n`,

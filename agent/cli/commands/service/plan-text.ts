@@ -18,7 +18,7 @@ export function printPlan(terminal: Terminal, { services, unchecked }: Plan): vo
 }
 
 function serviceLines(terminal: Terminal, service: PlannedService): readonly string[] {
-  const { id, action, summary, fields, misfit } = service;
+  const { id, action, summary, fields, misfit, warnings = [] } = service;
   const lines = fields.map((field) => printable(fieldText(field)));
   if (misfit !== undefined) {
     const verdict = misfit.impossible
@@ -26,6 +26,8 @@ function serviceLines(terminal: Terminal, service: PlannedService): readonly str
       : paint(terminal, "yellow", "may have to wait:");
     lines.push(`${verdict} ${printable(misfit.why)}`);
   }
+  for (const warning of warnings)
+    lines.push(`${paint(terminal, "yellow", "warning:")} ${printable(warning)}`);
   const head = `${paint(terminal, ...MARKS[action])} ${id}  ${summary}`;
   return [head, ...lines.map((line) => `    ${line}`)];
 }

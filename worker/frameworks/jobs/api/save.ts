@@ -9,6 +9,7 @@ import { cutText } from "../../../std/cut-text.ts";
 import { defaultRoleOf } from "../../core/rights.ts";
 import { bodyOf, granted, parametersOf, refuse, valid } from "../../route.ts";
 import { changesBetween } from "../../task/changes.ts";
+import { taskWarnings } from "../../task/warnings.ts";
 import { saveProblem } from "../core/save-rules.ts";
 import { findJob } from "../core/selectors.ts";
 import { parseJob, parseSchedule } from "../model/definition.ts";
@@ -39,6 +40,7 @@ export async function save(asking: Asking<"POST /jobs">): Promise<SavedJobs> {
   const shown = jobs.map((job) => ({
     ...savedJob(visit, job, how),
     misfit: misfits.get(job.name),
+    warnings: warningsOf(job),
   }));
   if (how.plan) return { jobs: await withPreviews(visit, shown, jobs), unchecked };
   const unfit = shown.find(({ misfit }) => misfit);
@@ -66,6 +68,11 @@ function readJobs(visit: JobsVisit, documents: readonly unknown[]): readonly Job
   });
   const problem = saveProblem(visit.state(), visit.caller, jobs);
   return problem ? refuse(problem.status, problem.message) : jobs;
+}
+
+function warningsOf(job: Job): SavedJob["warnings"] {
+  const warnings = taskWarnings(job);
+  return warnings.length > 0 ? warnings : undefined;
 }
 
 function storedJob(visit: JobsVisit, name: string): Job | undefined {

@@ -2,8 +2,8 @@
 
 import type { Job } from "../../../protocol/jobs/job.ts";
 import type { Labels } from "../../../protocol/services/task-fields.ts";
-import { DOCKER_NETWORKS } from "../../task/container-info.ts";
 import { DRIVER_OPTION } from "../../task/container-rules.ts";
+import { DOCKER_NETWORKS } from "../../task/docker-parameters.ts";
 import type { ChronosContainer } from "./schema.ts";
 
 type Pairs = ChronosContainer["parameters"];

@@ -6,6 +6,7 @@ import { isSameJson, withoutUndefined } from "../../../std/plain-json.ts";
 import { defaultRoleOf } from "../../core/rights.ts";
 import { bodyOf, refuse } from "../../route.ts";
 import { checked } from "../../task/refusal.ts";
+import { taskWarnings, unknownFieldWarnings, warningHeader } from "../../task/warnings.ts";
 import type { JobsContext } from "../api/asking.ts";
 import type { Counters, JobRow } from "../core/rows.ts";
 import { findJob } from "../core/selectors.ts";
@@ -64,7 +65,11 @@ async function save(asking: JobsContext, triggerOf: TriggerReader): Promise<Resp
   const job = remembering(parsed, settings);
   valid(checked(job, sizeProblems(job)));
   const counters = countersOf(standing);
-  return change(asking, { type: "SAVE", job, paused: standing.disabled, counters });
+  const response = change(asking, { type: "SAVE", job, paused: standing.disabled, counters });
+  const unknownFields = unknownFieldWarnings(document, { ...settings, ...standing }, []);
+  const warning = warningHeader([...unknownFields, ...taskWarnings(job)]);
+  if (warning !== undefined) response.headers.set("Warning", warning);
+  return response;
 }
 
 /** Changes only the fields in which `settings` differ from what the client was shown. */

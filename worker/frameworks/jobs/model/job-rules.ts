@@ -54,8 +54,7 @@ function* jobTaskProblems(job: Job): Problems {
   if (cmd !== undefined && args.length > 0)
     yield ["", "A job has either 'cmd' or 'args', not both"];
   else if (cmd?.trim() || (cmd === undefined && (args.length > 0 || container?.docker))) {
-    // Marathon's rule against commands of one letter does not apply.
-    yield* taskProblems({ ...job, cmd: cmd?.padEnd(2) });
+    yield* taskProblems(job);
   } else yield ["", "A job needs a command or an image"];
   if (container?.volumes.some(({ persistent }) => persistent)) {
     yield ["/container/volumes", "persistent volumes are only for services; use a hostPath"];

@@ -14,6 +14,7 @@ import { isObject } from "../../../protocol/wire/descriptor.ts";
 import { nearest } from "../../../std/nearest.ts";
 import {
   amount,
+  duration,
   fields,
   flag,
   listOf,
@@ -95,7 +96,7 @@ const allowedHours = fields({
 });
 
 const description = v.optional(textUpTo(4_096));
-const span = v.optional(amount(0.001));
+const span = v.optional(duration(amount(0.001)));
 const { backoff, alarms } = JOB_DEFAULTS;
 
 export const jobSchema = fields({

@@ -19,6 +19,7 @@ import type { Fit } from "../fit/fit.ts";
 import { changeApps, changeGroup, changePod } from "../model/changes.ts";
 import { changeKind } from "../model/difference.ts";
 import type { Reading, TreeChange } from "../model/tree.ts";
+import { specWarnings } from "../model/warnings.ts";
 import { CHANGE_PARAMETERS, commit, fitOf, readingOf } from "./apply.ts";
 import type { Asking, ServicesVisit } from "./asking.ts";
 import { GrowingTree } from "./growing-tree.ts";
@@ -35,9 +36,12 @@ export async function importMarathon(asking: Asking<"POST /services/import">): P
   if (!v.is(v.object({ services: documents, groups: documents }), found))
     refuse(400, "The body needs 'services' and 'groups', each a list of definitions.");
   const fit = await fitOf(visit, { change: sift(visit, found, how, new Map()).draft.change() });
-  const { draft, skipped } = sift(visit, found, how, how.anyway ? new Map() : fit.misfits);
-  const notes = notesOf(visit, draft);
-  return { ...commit(visit, how, { change: draft.change() }, fit), skipped, notes };
+  const { draft, skipped, dropped } = sift(visit, found, how, how.anyway ? new Map() : fit.misfits);
+  const notes = notesOf(visit, draft, dropped);
+  const { plan, deployment } = commit(visit, how, { change: draft.change() }, fit);
+  // The notes have the warnings.
+  const services = plan.services.map((service) => ({ ...service, warnings: undefined }));
+  return { plan: { ...plan, services }, deployment, skipped, notes };
 }
 
 function sift(
@@ -48,7 +52,8 @@ function sift(
 ) {
   const base = readingOf(visit);
   const draft = new GrowingTree(base.tree);
-  const reading: Reading = { ...base, dialect: "MARATHON", tree: draft };
+  const dropped = new Map<string, readonly string[]>();
+  const reading: Reading = { ...base, dialect: "MARATHON", tree: draft, dropped };
   const skipped: ImportNote[] = [];
   const consider = (id: unknown, read: Result<TreeChange, Refusal>) => {
     const skip = (why: string) =>
@@ -76,7 +81,7 @@ function sift(
         : changeApps([{ document }], reading, "REPLACE"),
     );
   }
-  return { draft, skipped };
+  return { draft, skipped, dropped };
 }
 
 function objection(
@@ -100,7 +105,11 @@ function inRole(document: Document, role: string): Document {
   return { ...document, role, scheduling: { ...document.scheduling, placement } };
 }
 
-function notesOf(visit: ServicesVisit, draft: GrowingTree): readonly ImportNote[] {
+function notesOf(
+  visit: ServicesVisit,
+  draft: GrowingTree,
+  dropped: Reading["dropped"],
+): readonly ImportNote[] {
   const fresh = draft.change().specs.filter(({ id }) => !visit.state().services.get(id));
   return fresh.flatMap((spec) => {
     const missing = dependenciesOf(spec).filter((id) => !draft.spec(id) && !draft.group(id));
@@ -109,6 +118,8 @@ function notesOf(visit: ServicesVisit, draft: GrowingTree): readonly ImportNote[
       isResident(spec) && "Its persistent volumes start empty; copy the data yourself.",
       secrets.length > 0 && `The values of its secrets are not copied: ${secrets.join(", ")}.`,
       missing.length > 0 && `It starts without its dependency ${missing.join(", ")}.`,
+      ...(dropped?.get(spec.id) ?? []),
+      ...specWarnings(spec),
     ].flatMap((why) => (why ? { id: spec.id, why } : []));
   });
 }

@@ -16,6 +16,7 @@ import { instancesOfService } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import type { Fit, Wish } from "../fit/fit.ts";
 import { differences } from "../model/difference.ts";
+import { specWarnings } from "../model/warnings.ts";
 
 const ACTIONS = {
   CREATE: "create",
@@ -70,6 +71,7 @@ function plannedService(state: State, change: Described): PlannedService {
   const { id, before, spec, kind, revision } = change;
   const instances = instancesOfService(state, id);
   const volumes = spec ? 0 : instances.flatMap((it) => it.reservation?.volumeIds ?? []).length;
+  const warnings = spec && kind !== "SCALE" ? specWarnings(spec) : [];
   const stopped = instances.filter((it) => it.launch && it.revision !== revision).length;
   const loss = volumes > 0 ? `, and destroys ${formatCount(volumes, "persistent volume")}` : "";
   return {
@@ -81,6 +83,7 @@ function plannedService(state: State, change: Described): PlannedService {
     instances: { before: countOf(before?.spec), after: countOf(spec) },
     fields: before && spec ? differences(before.spec, spec) : [],
     destroys_data: volumes > 0,
+    ...(warnings.length > 0 && { warnings }),
   };
 }
 

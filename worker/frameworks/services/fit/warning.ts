@@ -5,9 +5,7 @@ import type { Visit } from "../../built-in.ts";
 import type { ServicesKinds } from "../core/state.ts";
 import { checkFit } from "./fit.ts";
 
-const LENGTH_MAX = 1_000;
-
-/** The value of a `Warning` header, if the present agents can never hold one of the definitions. */
+/** A warning, if the present agents can never hold one of the definitions. */
 export async function misfitWarning(
   visit: Visit<ServicesKinds>,
   specs: readonly RunSpec[],
@@ -19,6 +17,5 @@ export async function misfitWarning(
   const text = [...misfits]
     .flatMap(([id, { impossible, why }]) => (impossible ? `${id}: ${why}` : []))
     .join(" ");
-  const plain = text.slice(0, LENGTH_MAX).replace(/[^ -~]/g, "?");
-  return text === "" ? undefined : `299 rimrock ${JSON.stringify(plain)}`;
+  return text === "" ? undefined : text;
 }

@@ -1,13 +1,16 @@
 /** Hands a change to the core, and answers with its deployment. */
 
+import type { RunSpec } from "../../../protocol/services/run-spec.ts";
 import { defined } from "../../../std/assert.ts";
 import { defaultRoleOf } from "../../core/rights.ts";
+import { warningHeader } from "../../task/warnings.ts";
 import type { ChangeRequest } from "../core/commands.ts";
 import type { Deployment } from "../core/rows.ts";
 import { treeOf } from "../core/selectors.ts";
 import { misfitWarning } from "../fit/warning.ts";
 import { parentOf } from "../model/ids.ts";
 import type { Reading } from "../model/tree.ts";
+import { specWarnings } from "../model/warnings.ts";
 import { commandFailure, json, LOCKED } from "./answers.ts";
 import { type Exchange, flag } from "./exchange.ts";
 import { timeText } from "./shapes/time.ts";
@@ -23,8 +26,8 @@ interface Submission extends Omit<ChangeRequest, "force"> {
   readonly event?: "api_post_event" | "pod_created_event" | "pod_updated_event";
 }
 
-export function readingOf({ state, caller }: Exchange): Reading {
-  return { dialect: "MARATHON", tree: treeOf(state), defaultRole: defaultRoleOf(caller) };
+export function readingOf({ state, caller, dropped }: Exchange): Reading {
+  return { dialect: "MARATHON", tree: treeOf(state), defaultRole: defaultRoleOf(caller), dropped };
 }
 
 /** `answer` runs right after the step, so it may read the state. */
@@ -54,9 +57,21 @@ export async function deploy(
   const deployment = defined(reply.value.deployment, "a change makes a deployment");
   const response = answer(deployment);
   response.headers.set(DEPLOYMENT_HEADER, deployment.id);
-  const warning = await misfitWarning(visit, specs);
+  const warning = warningHeader(warningsOf(exchange, specs, await misfitWarning(visit, specs)));
   if (warning !== undefined) response.headers.set("Warning", warning);
   return response;
+}
+
+function* warningsOf(
+  { dropped }: Exchange,
+  specs: readonly RunSpec[],
+  misfit: string | undefined,
+): Iterable<string> {
+  if (misfit !== undefined) yield misfit;
+  for (const spec of specs) {
+    for (const warning of [...(dropped.get(spec.id) ?? []), ...specWarnings(spec)])
+      yield `${spec.id}: ${warning}`;
+  }
 }
 
 export function resultJson({ id, version }: Deployment) {

@@ -28,6 +28,8 @@ export interface Exchange {
   readonly query: URLSearchParams;
   readonly accept: string;
   readonly body: Uint8Array;
+  /** Filled while the body is read: see `Reading`. */
+  readonly dropped: Map<string, readonly string[]>;
 }
 
 export type Answered = Response | Promise<Response>;

@@ -67,7 +67,7 @@ function route(request: Request, body: Uint8Array, visit: Visit<ServicesKinds>) 
   if (handle === undefined)
     return json({ message: "Method Not Allowed" }, 405, { Allow: methods.join(", ") });
   const accept = request.headers.get("Accept") ?? "";
-  return handle({ visit, caller, state, path, id, part, query, accept, body });
+  return handle({ visit, caller, state, path, id, part, query, accept, body, dropped: new Map() });
 }
 
 function patternOf(path: string): RegExp {

@@ -50,6 +50,7 @@ function* healthProblems(check: HealthCheck, ports: readonly Port[]): Problems {
 export function* marathonAppProblems(app: App): Problems {
   const { container, healthChecks, readinessChecks } = app;
   const isDocker = container?.type === "DOCKER";
+  if (app.cmd?.length === 1) yield ["/cmd", "must not be an empty string"];
   if (isDocker && app.gpus > 0) yield ["", "GPU resources only work with the Mesos containerizer"];
   if (isDocker && container.docker?.pullConfig) {
     yield ["/container/docker/pullConfig", "pullConfig is not supported with Docker containerizer"];

@@ -70,7 +70,7 @@ const residency = fields({
   taskLostBehavior: v.optional(oneOf("WAIT_FOREVER", "RELAUNCH_AFTER_TIMEOUT"), "WAIT_FOREVER"),
 });
 
-const READ_ONLY = [
+export const READ_ONLY = [
   "version",
   "versionInfo",
   "deployments",

@@ -51,6 +51,7 @@ interface Traits {
   readonly id: string;
   readonly labels: Labels;
   readonly rimrock: RimrockOptions;
+  readonly acceptedResourceRoles: readonly string[] | undefined;
   readonly volumes: readonly { readonly persistent?: unknown; readonly external?: unknown }[];
 }
 
@@ -61,13 +62,15 @@ interface Policies {
 }
 
 export function defaultPolicies(
-  { id, labels, rimrock, volumes }: Traits,
+  { id, labels, rimrock, volumes, acceptedResourceRoles }: Traits,
   { tree, defaultRole }: Reading,
 ): Policies {
   const staysPut = rimrock.set !== undefined || volumes.some(({ persistent }) => persistent);
   const isExclusive = staysPut || volumes.some(({ external }) => external);
   const [minimumHealthCapacity, maximumOverCapacity] = isExclusive ? [0.5, 0] : [1, 1];
-  const role = tree.spec(id)?.role ?? enforcedRole(id, tree) ?? defaultRole;
+  // Files for DC/OS accept `slave_public` without naming a role, because that was its default.
+  const accepted = acceptedResourceRoles?.find((each) => each !== "*");
+  const role = tree.spec(id)?.role ?? enforcedRole(id, tree) ?? accepted ?? defaultRole;
   return {
     role: staysPut && role === "*" ? RESERVING_ROLE : role,
     upgrade: isSingleInstance(labels)

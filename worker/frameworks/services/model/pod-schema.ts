@@ -3,10 +3,12 @@
 import * as v from "valibot";
 import {
   amount,
+  duration,
   fields,
   filledText,
   flag,
   listOf,
+  megabytes,
   oneOf,
   refused,
   text,
@@ -39,8 +41,8 @@ const container = fields({
   name: task.name,
   resources: fields({
     cpus: v.optional(amount(0.001), 1),
-    mem: v.optional(amount(0.001), 128),
-    disk: v.optional(amount(0), 0),
+    mem: v.optional(megabytes(amount(0.001)), 128),
+    disk: v.optional(megabytes(amount(0)), 0),
     gpus: v.optional(whole(0), 0),
   }),
   resourceLimits: refused("limits are not supported in pods, whose containers share a cgroup"),
@@ -57,7 +59,7 @@ const container = fields({
     [],
   ),
   artifacts: v.optional(listOf(task.artifact), []),
-  lifecycle: v.optional(fields({ killGracePeriodSeconds: v.optional(amount(0)) })),
+  lifecycle: v.optional(fields({ killGracePeriodSeconds: v.optional(duration(amount(0))) })),
   tty: v.optional(flag),
   linuxInfo: v.optional(task.linuxInfo),
 });

@@ -15,7 +15,8 @@ import { type Refusal, refuse } from "../../task/refusal.ts";
 import { type Dialect, parse } from "../../task/schema.ts";
 import { isOnHost } from "../../task/task-rules.ts";
 import { TASK_DEFAULTS } from "../../task/task-schema.ts";
-import { appSchema, type SentApp } from "./app-schema.ts";
+import { unknownFieldWarnings } from "../../task/warnings.ts";
+import { appSchema, READ_ONLY, type SentApp } from "./app-schema.ts";
 import { defaultOptions, defaultPolicies, normalNetworks, withDelay } from "./defaults.ts";
 import { absoluteId, parentOf } from "./ids.ts";
 import { type AppUpdate, withoutOldFields } from "./old-fields.ts";
@@ -64,9 +65,18 @@ export function readApp(
   const app = { id, ...APP_DEFAULTS, ...base, ...update };
   const networking = networkingOf(update, base, dialect);
   if (!networking.ok) return networking;
+  const isUnmapped =
+    update.container?.portMappings?.length && !networking.value.container?.portMappings;
+  reading.dropped?.set(id, [
+    ...unknownFieldWarnings(document, sent.value, READ_ONLY),
+    ...(isUnmapped ? ["The port mappings are ignored on the host's network."] : []),
+  ]);
   const rimrock = { ...(base?.rimrock ?? defaultOptions(dialect, stored)), ...update.rimrock };
   const volumes = app.container?.volumes ?? [];
-  const defaults = defaultPolicies({ id, labels: app.labels, rimrock, volumes }, reading);
+  const defaults = defaultPolicies(
+    { id, labels: app.labels, rimrock, volumes, acceptedResourceRoles: app.acceptedResourceRoles },
+    reading,
+  );
   return ok(
     withoutUndefined({
       ...app,
@@ -149,8 +159,9 @@ export function readPod(id: string, document: unknown, reading: Reading): Result
   if (!sent.ok) return sent;
   const { scheduling, ...pod } = sent.value;
   const rimrock = { ...defaultOptions(dialect, tree.spec(id)), ...pod.rimrock };
-  const defaults = defaultPolicies({ ...pod, id, rimrock }, reading);
   const { constraints, acceptedResourceRoles = [] } = scheduling.placement;
+  const defaults = defaultPolicies({ ...pod, id, rimrock, acceptedResourceRoles }, reading);
+  reading.dropped?.set(id, unknownFieldWarnings(document, sent.value, READ_ONLY));
   return ok({
     ...pod,
     id,

@@ -3,7 +3,18 @@
 import * as v from "valibot";
 import { checkRole } from "../../../resources/roles.ts";
 import { isExactlyOne } from "../../task/refusal.ts";
-import { amount, fields, flag, listOf, oneOf, seconds, text, whole } from "../../task/schema.ts";
+import {
+  amount,
+  duration,
+  fields,
+  flag,
+  listOf,
+  megabytes,
+  oneOf,
+  seconds,
+  text,
+  whole,
+} from "../../task/schema.ts";
 import { name, word } from "../../task/task-schema.ts";
 import { segmentsOf } from "./ids.ts";
 
@@ -48,8 +59,8 @@ export const role = v.pipe(
 
 export const executorResources = fields({
   cpus: v.optional(amount(0.1), 0.1),
-  mem: v.optional(amount(32), 32),
-  disk: v.optional(amount(10), 10),
+  mem: v.optional(megabytes(amount(32)), 32),
+  disk: v.optional(megabytes(amount(10)), 10),
 });
 
 export const upgradeStrategy = fields({
@@ -77,15 +88,18 @@ export const killSelection = oneOf("YOUNGEST_FIRST", "OLDEST_FIRST");
 const setOptions = v.pipe(
   v.unknown(),
   v.transform((given) => (given === true ? {} : given)),
-  fields({ replaceAfterSeconds: v.optional(amount(0)), waitSeconds: v.optional(amount(0)) }),
+  fields({
+    replaceAfterSeconds: v.optional(duration(amount(0))),
+    waitSeconds: v.optional(duration(amount(0))),
+  }),
 );
 
 export const rimrock = fields({
-  deadlineSeconds: v.optional(amount(0)),
+  deadlineSeconds: v.optional(duration(amount(0))),
   rollBack: v.optional(flag),
   canaries: v.optional(instances),
-  drainSeconds: v.optional(amount(0)),
-  proofSeconds: v.optional(amount(0)),
+  drainSeconds: v.optional(duration(amount(0))),
+  proofSeconds: v.optional(duration(amount(0))),
   crashLimit: v.optional(whole(0)),
   everyAgent: v.optional(flag),
   set: v.optional(setOptions),

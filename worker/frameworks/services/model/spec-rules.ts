@@ -60,7 +60,10 @@ function* roleProblems(spec: RunSpec, tree: Tree): Problems {
   const accepted = acceptedRolesOf(spec) ?? [];
   if (accepted.some((each) => each !== "*" && each !== role)) {
     const allowed = [...new Set(["*", role])].join(" and ");
-    yield ["/acceptedResourceRoles", `acceptedResourceRoles can only contain ${allowed}`];
+    yield [
+      "/acceptedResourceRoles",
+      `acceptedResourceRoles can only contain ${allowed}; to use another role's resources, set 'role' to it`,
+    ];
   } else if (isResident(spec) && accepted.some((each) => each !== "*")) {
     yield [
       "/acceptedResourceRoles",

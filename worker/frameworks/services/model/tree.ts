@@ -18,6 +18,8 @@ export interface Reading {
   readonly tree: Tree;
   /** For a service that names no role, outside a group that enforces one. */
   readonly defaultRole: string;
+  /** Collects warnings, by service, about what was sent but is not stored. */
+  readonly dropped?: Map<string, readonly string[]> | undefined;
 }
 
 /** `specs` may hold definitions that equal the stored ones. */

@@ -90,7 +90,7 @@ function Editor({ original, draft }: Draft) {
   );
 }
 
-function Step({ name, action, words, fields, preview, misfit }: SavedJob) {
+function Step({ name, action, words, fields, preview, misfit, warnings = [] }: SavedJob) {
   return (
     <div>
       <p>
@@ -103,6 +103,11 @@ function Step({ name, action, words, fields, preview, misfit }: SavedJob) {
         of={fields.flatMap(({ field, before, after }) => differencesOf(before, after, field))}
       />
       <div>{preview && <DueTimes {...preview} />}</div>
+      <div>
+        {warnings.map((warning) => (
+          <p class="warning">{warning}</p>
+        ))}
+      </div>
       <div>{misfit && <p class="problem">{misfit}</p>}</div>
     </div>
   );

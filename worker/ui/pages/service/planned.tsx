@@ -63,7 +63,7 @@ const CONSENTS = {
   anyway: "Save it anyway, and wait for agents that fit",
 };
 
-function Step({ id, summary, fields, misfit, destroys_data }: PlannedService) {
+function Step({ id, summary, fields, misfit, destroys_data, warnings = [] }: PlannedService) {
   const differences = fields.flatMap(({ field, before, after, restarts }) =>
     differencesOf(before, after, field).map((difference) => ({ ...difference, restarts })),
   );
@@ -74,6 +74,11 @@ function Step({ id, summary, fields, misfit, destroys_data }: PlannedService) {
       </p>
       <Differences of={differences} />
       {destroys_data && <p class="problem">The data on its persistent volumes is destroyed.</p>}
+      <div>
+        {warnings.map((warning) => (
+          <p class="warning">{warning}</p>
+        ))}
+      </div>
       {misfit && <p class={misfit.impossible ? "problem" : "warning"}>{misfit.why}</p>}
     </div>
   );
