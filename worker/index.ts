@@ -3,6 +3,7 @@
  * only.
  */
 
+import { versionFacts } from "./protocol/build-facts.ts";
 import type { Hono } from "hono";
 import type { ErrorAnswer } from "./api/answer.ts";
 import { edgeErrors } from "./api/edge-errors.ts";
@@ -44,6 +45,7 @@ function createEdge(env: Env): Hono<EdgeEnv> | ErrorAnswer {
   return createApp(deployment, {
     secrets,
     openRealms,
+    version: versionFacts(master.version, master.build),
     frontDoorKey,
     bucket,
     assets: env.ASSETS,

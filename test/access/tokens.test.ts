@@ -25,7 +25,11 @@ test("a request without credentials gets Mesos' challenge and reaches no object"
       (realm) => `401 Basic realm="mesos-master-${realm}"`,
     ),
   );
-  expect(await site.status("/health")).toBe(200);
+  for (const path of ["/health", "/master/version"]) expect(await site.status(path)).toBe(200);
+  expect(await (await site.request("/version?jsonp=f")).text()).toMatch(
+    /^f\(.*"version":"1.12.0"}\)/,
+  );
+  expect(await site.status("/redirect")).toBe(307);
   expect([site.directoryCalls, site.plane().turns]).toEqual([0, 0]);
 });
 

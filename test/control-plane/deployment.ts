@@ -13,10 +13,12 @@ import { Clock } from "../simulator/clock.ts";
 import { ControlPlane, type ControlPlaneOptions } from "./control-plane.ts";
 import { memoryValues } from "./values.ts";
 
+const version = "1.12.0";
+
 /** An open edge in front of one cluster. */
 export function openApp(cluster: Cluster, options: Partial<AppOptions> = {}) {
   const deployment = { directory: memoryDirectory(), cluster: () => cluster };
-  return createApp(deployment, { secrets: [], openRealms: realms, ...options });
+  return createApp(deployment, { secrets: [], openRealms: realms, version, ...options });
 }
 
 function memoryDirectory(onCall = () => {}): DirectoryPort {
@@ -76,7 +78,10 @@ export class TestDeployment {
   newEdge(): ReturnType<typeof createApp> {
     const { directory, secrets } = this;
     const cluster = (id: string) => this.plane(id).cluster;
-    this.edge = createApp({ directory, cluster }, { secrets, ...this.#settings, ...this.options });
+    this.edge = createApp(
+      { directory, cluster },
+      { secrets, version, ...this.#settings, ...this.options },
+    );
     return this.edge;
   }
 

@@ -65,7 +65,6 @@ test("TEARDOWN and the form at /teardown do the same", async () => {
 });
 
 test.each([
-  "/version",
   "/state",
   "/state-summary",
   "/slaves",
@@ -84,7 +83,7 @@ test.each([
 });
 
 test("HEAD gets a document's headers without its body, and any other method the document", async () => {
-  const head = await edge(document).request("/version", { method: "HEAD" });
+  const head = await edge(document).request("/state", { method: "HEAD" });
   expect(head.headers.get("Content-Length")).toBe("7");
   expect(await outcome(head)).toEqual([200, ""]);
   const posted = edge(document).request("/state", { method: "POST" });

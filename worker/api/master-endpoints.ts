@@ -124,7 +124,7 @@ export const masterEndpoints = {
   "/health/*": open,
   "/redirect/*": open,
   "/teardown/*": { methods: { POST: "TEARDOWN" } },
-  "/version/*": document(PUBLIC),
+  "/version/*": open,
   "/state/*": document(WHOLE_STATE),
   "/state-summary/*": document(WHOLE_STATE),
   "/slaves/*": document(sees("VIEW_AGENT", "VIEW_ROLE")),

@@ -15,6 +15,8 @@ const exceptions: { readonly [P in MasterPath]?: EndpointRealm } = {
   "/ui/*": "PUBLIC",
   "/openapi.json": "PUBLIC",
   "/health/*": "PUBLIC",
+  "/redirect/*": "PUBLIC",
+  "/version/*": "PUBLIC",
   "/ping": "PUBLIC",
   "/marathon/ping": "PUBLIC",
   "/chronos/ping": "PUBLIC",

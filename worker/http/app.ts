@@ -21,6 +21,7 @@ import {
   ObjectOlder,
   ObjectUnreached,
 } from "../ports/ports.ts";
+import { type BuildFacts, versionFacts } from "../protocol/build-facts.ts";
 import { stackOf } from "../runtime/runtime.ts";
 import { defined } from "../std/assert.ts";
 import type { Bucket } from "./bucket.ts";
@@ -47,7 +48,7 @@ import { mesosCallRoutes } from "./routes/call-endpoints.ts";
 import { callRoutes } from "./routes/calls.ts";
 import { credentialRoutes } from "./routes/credentials.ts";
 import { directoryRoutes } from "./routes/directory.ts";
-import { documentRoutes } from "./routes/documents.ts";
+import { documentRoutes, versionRoute } from "./routes/documents.ts";
 import { eventRoutes } from "./routes/events.ts";
 import { foreignApi, pingRoute } from "./routes/foreign-api.ts";
 import { frontDoorRoutes } from "./routes/front-door.ts";
@@ -68,6 +69,9 @@ import { targetOf } from "./target.ts";
 import { Tickets } from "./tickets.ts";
 
 export interface AppOptions extends EntranceOptions {
+  /** For `/version`. */
+  readonly version: string;
+  readonly build?: BuildFacts | undefined;
   readonly hookNetwork?: HookNetwork | undefined;
   readonly bucket?: Bucket | undefined;
   /** The key of this machine's front door, if there is one. */
@@ -156,7 +160,7 @@ function handlersOf({ hookNetwork = NO_NETWORK, assets }: AppOptions): Handlers 
 
 /** Mesos' APIs and documents, the agents' link, and the files of the UI. */
 function routesOf(
-  { frontDoorKey, assets }: AppOptions,
+  { frontDoorKey, assets, version, build }: AppOptions,
   tickets: Tickets,
 ): { readonly [P in RoutedPath]: Route } {
   return {
@@ -167,6 +171,7 @@ function routesOf(
     "/agent-link/v1/secrets": deliverSecrets,
     "/ui/*": uiRoute(assets),
     "/help/*": helpRoute,
+    "/version/*": versionRoute(versionFacts(version, build)),
     "/ping": pingRoute,
     "/marathon/ping": pingRoute,
     "/chronos/ping": pingRoute,

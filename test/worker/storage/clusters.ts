@@ -1,4 +1,5 @@
 /** The objects of a second cluster: how they find each other, and how they end. */
+
 import { abortAllDurableObjects, reset, runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
@@ -20,7 +21,10 @@ const sender = { agent_id: { value: "a" }, session_id: "first" };
 async function begin() {
   const directory = directoryOf(bindings);
   const cluster = (id: string) => clusterOf(stubsOf(bindings, id), { hasAddress: true });
-  const app = createApp({ directory, cluster }, { secrets: [], openRealms: realms });
+  const app = createApp(
+    { directory, cluster },
+    { secrets: [], openRealms: realms, version: "1.12.0" },
+  );
   const send = async (path: string, body?: object, method = "POST") => {
     const answer = await app.request(path, {
       method,

@@ -14,6 +14,8 @@ import {
 } from "../../api/request.ts";
 import { asLine, requestErrors } from "../../api/request-errors.ts";
 import type { DocumentPath } from "../../ports/ports.ts";
+import type { VersionFacts } from "../../protocol/build-facts.ts";
+import { double, object, string } from "../../protocol/wire/json-document.ts";
 import { type EdgeAnswer, type EdgeContext, type Route, readOnly } from "../context.ts";
 import { targetOf } from "../target.ts";
 import { longAnswer, notServed, readShort, setLoggingLevel } from "./master-api.ts";
@@ -21,7 +23,6 @@ import { longAnswer, notServed, readShort, setLoggingLevel } from "./master-api.
 export const documentRoutes = {
   "/health/*": readOnly("GET, HEAD", health),
   "/redirect/*": redirect,
-  "/version/*": document("/version"),
   "/state/*": document("/state"),
   "/state-summary/*": document("/state-summary"),
   "/slaves/*": document("/slaves"),
@@ -56,6 +57,18 @@ export const documentRoutes = {
   "/memory-profiler/state/*": edgeErrors.NO_PROFILER,
   "/memory-profiler/download/*": edgeErrors.NO_PROFILER,
 } satisfies Record<string, Route>;
+
+/** Needs no credentials, so the edge answers: strangers must not reach a master. */
+export function versionRoute({ version, ...build }: VersionFacts): Route {
+  const json = object({
+    build_date: string(build.build_date),
+    build_time: double(build.build_time),
+    build_user: string(build.build_user),
+    git_sha: build.git_sha === undefined ? undefined : string(build.git_sha),
+    version: string(version),
+  });
+  return ({ req }) => checkCallback(req.query()) ?? documentAnswer(json, req.query());
+}
 
 function document(path: DocumentPath): Route {
   return async (context) => {

@@ -56,7 +56,7 @@ async function askWhoIsIn(): Promise<void> {
     const caller = await get("GET /whoami", {}).catch(async (error: unknown) => {
       if (!SchedulerError.is(error, "UNAUTHENTICATED")) throw error;
       // The realm `readonly` may be open on its own.
-      await get("GET /version", {});
+      await get("GET /tasks", { limit: 1 });
       return { kind: "anonymous" };
     });
     session.set({ state: "IN", caller });
