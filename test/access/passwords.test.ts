@@ -56,6 +56,16 @@ test("a remembered password outlives a repeated import, but not a change or a re
   expect(statuses).toEqual([200, 200, 401, 200, 401]);
 });
 
+test.each([
+  ["/whoami", undefined],
+  ["/api/v1", { type: "GET_STATE" }],
+])("a password that is set back to an earlier value works at once for %s", async (path, body) => {
+  const site = await withPassword();
+  expect(await site.status(path, { as, body })).toBe(200);
+  for (const secret of ["new", as[1]]) await site.json("/credentials", { body: file(secret) });
+  expect(await site.status(path, { as, body })).toBe(200);
+});
+
 test("an unknown principal looks like a wrong password, and stays out of the audit", async () => {
   const site = await withPassword();
   const wrong = await site.request("/state", { as: [as[0], ""] });

@@ -32,6 +32,8 @@ export interface EdgeEnv {
     keys: Keys;
     authenticator: Authenticator;
     database: HistoryDatabase | undefined;
+    /** The request's body once it has been read, so that a route can run again. */
+    body: Checked<Uint8Array> | undefined;
     /** Set by a read of the master, for the headers of the answer. */
     readAt: EventCursor | undefined;
     /** Keeps the last output of tasks. */
@@ -105,7 +107,9 @@ export async function readText(context: EdgeContext): Promise<Checked<string>> {
 
 /** Notes the body's length, which counts towards an authenticated caller's limit. */
 async function readCounted(context: EdgeContext, limit: number): Promise<Checked<Uint8Array>> {
-  const body = await readBytes(context.req.raw, limit);
+  const body = context.get("body") ?? (await readBytes(context.req.raw, limit));
+  // Only a password leads to a second run.
+  if (context.get("principal").proof?.salt !== undefined) context.set("body", body);
   const principal = context.get("principal");
   if (body.ok && principal.proof)
     context.set("principal", { ...principal, bytes: body.value.length });

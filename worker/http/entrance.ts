@@ -59,15 +59,31 @@ export class Entrance {
     }
     const entered = await this.#enter(context, realm);
     const refusal = (error: ErrorAnswer): Answer => (realm === "agents" ? linkError(error) : error);
-    const answer = entered.ok ? await route(context) : refusal(entered.error);
+    let answer = entered.ok ? await route(context) : refusal(entered.error);
+    if (answer.status === 401 && entered.ok) {
+      entered.value.forget();
+      if (await this.#hasNewSalt(context, realm, entered.value)) answer = await route(context);
+    }
     if (answer.status !== 401 || answer instanceof Response) return answer;
-    if (entered.ok) entered.value.forget();
     // A Basic challenge would open the browser's own dialog over the web UI's sign-in page.
     const isOfPage = context.req.header("Sec-Fetch-Site") === "same-origin";
     return {
       ...answer,
       headers: { ...answer.headers, "WWW-Authenticate": isOfPage ? "Bearer" : challengeOf(realm) },
     };
+  }
+
+  /**
+   * A password that was changed and set back has a new salt, so the master refuses the remembered
+   * proof. It has done nothing then, and the request can be repeated unless its body was streamed.
+   */
+  async #hasNewSalt(context: EdgeContext, realm: Realm, { identity }: Verified): Promise<boolean> {
+    const salt = identity.proof?.salt;
+    const { bodyUsed, body } = context.req.raw;
+    const isSpent = (bodyUsed || body?.locked) && context.get("body") === undefined;
+    if (salt === undefined || isSpent) return false;
+    const again = await this.#enter(context, realm);
+    return again.ok && again.value.identity.proof?.salt !== salt;
   }
 
   async #enter(context: EdgeContext, realm: Realm): Promise<Checked<Verified>> {
