@@ -83,7 +83,11 @@ test("a pod's containers share its variables, endpoints and volumes", () => {
 
 test("a member of a set learns its place and the others', and asks for its ports again", () => {
   const spec = read({ ...WEB, instances: 3, rimrock: { set: true } });
-  const member = { index: 1, members: [{ hostname: "node2", hostPorts: [31_007] }, {}, {}] };
+  const member = {
+    index: 1,
+    start: "first" as const,
+    members: [{ hostname: "node2", hostPorts: [31_007] }, {}, {}],
+  };
   expect(variablesOf(launched(spec, { member }).tasks[0])).toMatchObject({
     RIMROCK_MEMBER_INDEX: "1",
     RIMROCK_MEMBER_COUNT: "3",

@@ -26,7 +26,7 @@ import { withVerdicts } from "./offer-record.ts";
 import { newReservation } from "./reservations.ts";
 import type { Definition, InstanceRow } from "./rows.ts";
 import { agentOf, definitionAt, lockOf, ownedOf } from "./selectors.ts";
-import { memberSites } from "./sets.ts";
+import { memberSites, memberStart } from "./sets.ts";
 import { nextIncarnation } from "./strays.ts";
 import { notify, notifyOfAllTasks, type Turn } from "./turn.ts";
 import { gatheringEndMs } from "./want.ts";
@@ -156,7 +156,7 @@ function withPlacement(
 
 function launch(
   turn: Turn,
-  { pool, definition }: Placing,
+  { pool, definition, fleet }: Placing,
   instance: InstanceRow,
   placement: Placement,
 ): void {
@@ -175,7 +175,11 @@ function launch(
     member:
       index === undefined
         ? undefined
-        : { index, members: memberSites(fleetOf(state, spec.id, nowMs)) },
+        : {
+            index,
+            start: memberStart(fleet, instance),
+            members: memberSites(fleetOf(state, spec.id, nowMs)),
+          },
   });
   pool.launch(placement, operation, inTrace(author, lockOf(state, spec.id)?.traceparent));
   const staged = stagedLaunch(turn, spec, { id, incarnation });

@@ -48,6 +48,8 @@ export interface TargetRow extends Row {
   readonly count: number;
   /** The last version that ran in full. A failed deployment returns to it. */
   readonly provedVersion?: Version | undefined;
+  /** In a set, by number: the `seq` of the instance that last ran as that member. */
+  readonly ranAs?: Readonly<Record<number, number>> | undefined;
   readonly rollout?: Rollout | undefined;
   readonly backoff?: Backoff | undefined;
   readonly lastFailure?: Failure | undefined;

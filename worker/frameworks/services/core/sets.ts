@@ -1,11 +1,16 @@
 /** Named sets: exactly one instance for each number below the count. */
 
+import { isSameJson } from "../../../std/plain-json.ts";
+import type { MemberStart } from "../model/launch-facts.ts";
 import type { Fleet } from "./fleet.ts";
 import { createInstance, retire } from "./instances.ts";
+import type { InstanceRow } from "./rows.ts";
 import { resume } from "./scale.ts";
 import type { Turn } from "./turn.ts";
 
-export function keepMembers(turn: Turn, { target, definition, all, active, leaving }: Fleet): void {
+export function keepMembers(turn: Turn, fleet: Fleet): void {
+  const { target, definition, all, active, leaving } = fleet;
+  recordRuns(turn, fleet);
   // A wiped member holds its number until its task has ended.
   const byNumber = new Map(all.map((instance) => [instance.member, instance]));
   for (let member = 0; member < target.count; member++) {
@@ -20,6 +25,32 @@ export function keepMembers(turn: Turn, { target, definition, all, active, leavi
     retire(turn, instance);
     if (instance.launch !== undefined) return;
   }
+}
+
+/** A number that the set has given up is forgotten, so its next member counts as the first. */
+function recordRuns(turn: Turn, { target, all }: Fleet): void {
+  const held = new Set(all.map(({ member }) => String(member)));
+  const ranAs = Object.fromEntries(
+    Object.entries(target.ranAs ?? {}).filter(
+      ([member]) => Number(member) < target.count || held.has(member),
+    ),
+  );
+  for (const { member, firstRunMs, seq } of all) {
+    if (member !== undefined && firstRunMs !== undefined) ranAs[member] = seq;
+  }
+  if (isSameJson(ranAs, target.ranAs ?? {})) return;
+  turn.state.targets.put({ ...target, ranAs });
+  turn.dirty.add(target.id);
+}
+
+/** Tells a member whether it has run before, or takes the place of one that has. */
+export function memberStart(
+  { target }: Fleet,
+  { member = -1, seq, firstRunMs }: InstanceRow,
+): MemberStart {
+  const last = target.ranAs?.[member];
+  if (last === seq || firstRunMs !== undefined) return "again";
+  return last === undefined ? "first" : "replacement";
 }
 
 /** Each member's address, by its number. */

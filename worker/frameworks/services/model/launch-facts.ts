@@ -13,8 +13,12 @@ export interface Launch {
   readonly placement: Pick<Placement, "site" | "parts" | "volumes">;
   /** Of the service's top-level group. */
   readonly enforceRole?: boolean | undefined;
-  readonly member?: { readonly index: number; readonly members: readonly Member[] } | undefined;
+  readonly member?:
+    | { readonly index: number; readonly start: MemberStart; readonly members: readonly Member[] }
+    | undefined;
 }
+
+export type MemberStart = "first" | "again" | "replacement";
 
 /** Empty until the member has been placed. */
 interface Member {

@@ -53,6 +53,7 @@ function trialOf(spec: RunSpec): Launch {
   }));
   const member = spec.rimrock.set && {
     index: 0,
+    start: "replacement" as const,
     members: Array.from({ length: instancesOf(spec) }, () => ({ hostname })),
   };
   const placement = { site: { agentId: "", hostname, attributes: {} }, parts, volumes: [] };
