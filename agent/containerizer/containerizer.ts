@@ -328,8 +328,11 @@ export interface Containerizer {
   wait(id: ContainerId): Promise<ContainerTermination>;
   /** Sends `signal` (like "SIGTERM") to all its processes, but not to nested containers. */
   kill(id: ContainerId, signal: string): Promise<Result<void, KillError>>;
-  /** SIGTERM; the container then lasts until no process is left, or `destroy`. */
-  terminate(id: ContainerId): Promise<Result<void, KillError>>;
+  /**
+   * Sends the image's stop signal, or SIGTERM. The container then lasts until no process is left,
+   * or `destroy`. `signal` is for the layer that knows the image.
+   */
+  terminate(id: ContainerId, signal?: string): Promise<Result<void, KillError>>;
   /** Whether the command has ended, known before `wait` resolves. True for an unknown id. */
   hasEnded(id: ContainerId): Promise<boolean>;
   resize(id: ContainerId, size: TerminalSize): Promise<Result<void, ResizeError>>;

@@ -24,8 +24,8 @@ export abstract class ForwardingContainerizer {
     return this.delegate(id).kill(id, signal);
   }
 
-  terminate(id: ContainerId) {
-    return this.delegate(id).terminate(id);
+  terminate(id: ContainerId, signal?: string) {
+    return this.delegate(id).terminate(id, signal);
   }
 
   hasEnded(id: ContainerId) {

@@ -62,6 +62,12 @@ export function imageAccount(tree: AccountFiles, text: string): Result<ImageAcco
   return ok({ userId: account.userId, groupId: named, supplementaryGroupIds: [] });
 }
 
+/** As in Docker, `/` for an account that the image does not know. */
+export function homeIn(tree: AccountFiles, { userId }: Account): string {
+  const entries = linesOf(tree, "/etc/passwd").map((line) => line.split(":"));
+  return entries.find(([, , id = ""]) => idOf(id) === userId)?.[5] || "/";
+}
+
 function idOf(text: string): number | undefined {
   const number = /^\d{1,10}$/.test(text) ? Number(text) : undefined;
   return number !== undefined && number <= ID_MAX ? number : undefined;

@@ -5,7 +5,9 @@
  *   box, run      see `root-change.ts`
  *   root.json     the layers in use and the image's settings for commands; written first
  */
+
 import { chmodSync, existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
+import { constants } from "node:os";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type {
@@ -18,10 +20,10 @@ import type {
 import { parseJson, strings, text } from "../docker/json.ts";
 import { DOCKER_SANDBOX } from "../docker/spec.ts";
 import { handOver } from "../hand-over.ts";
-import { fileError, readIfExists } from "../host/files.ts";
+import { fileError, ignoreErrors, readIfExists } from "../host/files.ts";
 import { SYSTEM_PATH } from "../host/programs.ts";
 import { BOX_FOLDERS, makeToolbox } from "../supervisor/root-change.ts";
-import { accountIn } from "./accounts.ts";
+import { accountIn, homeIn } from "./accounts.ts";
 import { LayeredTree, makeImplied, makeMountPoint } from "./layered-tree.ts";
 import type { ImageConfig } from "./manifest.ts";
 import type { ImageStore, StoredImage } from "./store.ts";
@@ -34,6 +36,7 @@ interface RootRecord {
   readonly workingDirectory: string;
   readonly user: string;
   readonly env: readonly string[];
+  readonly stopSignal?: string | undefined;
 }
 
 export class ContainerFolders {
@@ -61,9 +64,17 @@ export class ContainerFolders {
     // It must be in use, because recovery has removed any leftovers.
     if (existsSync(folder)) return err({ code: "CONTAINER_EXISTS", containerId });
     const workingDirectory = config.workingDirectory || DOCKER_SANDBOX;
-    const { diffIds, user, env } = config;
+    const { diffIds, user, env, stopSignal } = config;
     const { sandboxDirectory } = spec;
-    const record = { image: image.name, diffIds, sandboxDirectory, workingDirectory, user, env };
+    const record = {
+      image: image.name,
+      diffIds,
+      sandboxDirectory,
+      workingDirectory,
+      user,
+      env,
+      stopSignal,
+    };
     try {
       this.#fill(folder, record);
       this.#toolbox ??= makeToolbox(this.#store.directory);
@@ -81,7 +92,7 @@ export class ContainerFolders {
     }
     const toolbox = this.#toolbox;
     const root = { folder, toolbox, layers, workingDirectory, account: account.value };
-    const environment = environmentOf(spec.environment, config);
+    const environment = environmentOf(spec.environment, config, homeIn(tree, account.value));
     return ok({ ...spec, command: command.value, environment, root });
   }
 
@@ -96,7 +107,7 @@ export class ContainerFolders {
     const own = inContainer(record.sandboxDirectory, spec.sandboxDirectory);
     // A session starts in the parent's working directory, other containers in their sandbox.
     const workingDirectory = own === DOCKER_SANDBOX ? record.workingDirectory : own;
-    const environment = environmentOf(spec.environment, record);
+    const environment = environmentOf(spec.environment, record, homeIn(tree, account.value));
     const mapped = Object.entries(environment).map(([name, value]) => {
       const isPath = name === "MESOS_SANDBOX" || name === "MESOS_DIRECTORY";
       const seen = isPath && value === spec.sandboxDirectory;
@@ -104,6 +115,16 @@ export class ContainerFolders {
     });
     const root = { folder, toolbox: "", layers: [], workingDirectory, account: account.value };
     return ok({ ...spec, environment: Object.fromEntries(mapped), root });
+  }
+
+  /** Like "SIGQUIT". Undefined unless the container's image names a signal that Node can send. */
+  stopSignal(id: ContainerId): string | undefined {
+    const record = ignoreErrors(() => readRecord(this.#store.containerFolder(id)));
+    const given = record?.stopSignal?.toUpperCase();
+    if (given === undefined) return undefined;
+    return Object.entries(constants.signals).find(([name, number]) =>
+      [name, name.slice("SIG".length), String(number)].includes(given),
+    )?.[0];
   }
 
   /** Removes the folder when the container has ended. */
@@ -157,6 +178,7 @@ function readRecord(folder: string): RootRecord | undefined {
     workingDirectory: text(record.workingDirectory) ?? "/",
     user: text(record.user) ?? "",
     env: strings(record.env),
+    stopSignal: text(record.stopSignal),
   };
 }
 
@@ -182,10 +204,11 @@ function commandOf(
 function environmentOf(
   asked: Readonly<Record<string, string>>,
   { env }: Pick<ImageConfig, "env">,
+  home: string,
 ): Readonly<Record<string, string>> {
   const own = env.flatMap((variable): [string, string][] => {
     const equals = variable.indexOf("=");
     return equals < 1 ? [] : [[variable.slice(0, equals), variable.slice(equals + 1)]];
   });
-  return { PATH: SYSTEM_PATH, ...Object.fromEntries(own), ...asked };
+  return { PATH: SYSTEM_PATH, HOME: home, ...Object.fromEntries(own), ...asked };
 }

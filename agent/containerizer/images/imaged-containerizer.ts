@@ -18,6 +18,7 @@ import {
   containerId,
   describeLaunchError,
   type ImageSpec,
+  type KillError,
   type LaunchError,
   type Launched,
   type Recovery,
@@ -90,6 +91,10 @@ export class ImagedContainerizer extends ForwardingContainerizer implements Cont
   override async wait(id: ContainerId): Promise<ContainerTermination> {
     await this.#launching.get(id)?.done;
     return await this.#inner.wait(id);
+  }
+
+  override terminate(id: ContainerId): Promise<Result<void, KillError>> {
+    return this.#inner.terminate(id, this.#folders.stopSignal(id));
   }
 
   override async hasEnded(id: ContainerId): Promise<boolean> {

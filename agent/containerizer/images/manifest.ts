@@ -36,6 +36,8 @@ export interface ImageConfig {
   readonly workingDirectory: string;
   /** `user[:group]`, names or numbers; empty: root. */
   readonly user: string;
+  /** As the image writes it: `SIGQUIT`, `QUIT` or `3`. */
+  readonly stopSignal?: string | undefined;
   /** Digests of the uncompressed layers, bottom layer first. */
   readonly diffIds: readonly string[];
 }
@@ -136,13 +138,14 @@ export function parseConfig(content: string, layers: number): Result<ImageConfig
   if (diffIds.length !== layers || !diffIds.every((digest) => DIGEST.test(digest))) {
     return err("its configuration does not name the layers that its manifest has");
   }
-  const { Env, Entrypoint, Cmd, WorkingDir, User } = objectOf(config);
+  const { Env, Entrypoint, Cmd, WorkingDir, User, StopSignal } = objectOf(config);
   return ok({
     env: strings(Env),
     entrypoint: strings(Entrypoint),
     cmd: strings(Cmd),
     workingDirectory: text(WorkingDir) ?? "",
     user: text(User) ?? "",
+    stopSignal: text(StopSignal),
     diffIds,
   });
 }

@@ -27,6 +27,8 @@ export interface CommandLine {
 export interface CommandPlan {
   readonly spec: ContainerSpec;
   readonly account: Account | undefined;
+  /** The default of HOME. With an image, the spec's environment has it already. */
+  readonly home?: string | undefined;
   readonly entry: Entry;
   readonly tools: HostTools;
 }
@@ -53,7 +55,12 @@ export function commandLine(plan: CommandPlan): Result<CommandLine, LaunchError>
   if (invalid !== undefined) return err({ code: "COMMAND_INVALID", why: invalid });
   if (spec.root !== undefined) return commandInRoot(plan, spec.root);
 
-  const variables = Object.entries({ ...spec.environment, [CONTAINER_MARK]: spec.containerId });
+  const home = plan.home !== undefined && { HOME: plan.home };
+  const variables = Object.entries({
+    ...home,
+    ...spec.environment,
+    [CONTAINER_MARK]: spec.containerId,
+  });
   const shells = variables.filter(([name]) => SHELL_NAME.test(name) && !SHELL_OWN.test(name));
   // A shell cannot pass these on. As arguments of env(1) they are briefly visible to `ps`.
   const handed = variables.filter(([name]) => !SHELL_NAME.test(name) || SHELL_OWN.test(name));
@@ -67,7 +74,7 @@ export function commandLine(plan: CommandPlan): Result<CommandLine, LaunchError>
   const session = inner.length === 0 ? [] : [tools.setsid];
   const become = [String(exported.length), ...session, ...command];
   const line =
-    wrapped.length === 0 || (inner.length === 0 && exported.every(isInert))
+    wrapped.length === 0 || (inner.length === 0 && exported.every((each) => isInert(each, plan)))
       ? { exported, argv: [...wrapped, ...command] }
       : {
           exported: exported.map((variable, index) => `RIMROCK_ENV_${index}=${variable}`),
@@ -80,7 +87,9 @@ export function commandLine(plan: CommandPlan): Result<CommandLine, LaunchError>
  * Whether privileged programs may see this NAME=value, because neither they, the loader nor the C
  * library obey it. Any other variable costs a shell that exports it after they have run.
  */
-function isInert(variable: string): boolean {
+function isInert(variable: string, { account, home }: CommandPlan): boolean {
+  // Modules of the C library read files in HOME, so only the agent's own is safe.
+  if (account === undefined && home !== undefined && variable === `HOME=${home}`) return true;
   return variable === `PATH=${SYSTEM_PATH}` || INERT_NAME.test(variable);
 }
 

@@ -1,8 +1,10 @@
 /** Finds the host programs needed to start a container, and probes their features. */
+
 import { constants } from "node:fs";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { canAccess } from "../host/files.ts";
 import { succeeds } from "../host/programs.ts";
+import { originalOpenFiles } from "./open-files.ts";
 
 export interface HostTools {
   readonly sh: string;
@@ -22,6 +24,8 @@ export interface HostTools {
   readonly stty: string | undefined;
   /** Needed for an argv[0] that is not the file's name. */
   readonly bash: string | undefined;
+  /** The soft limit on open files that the agent was started with, if Node has raised it. */
+  readonly openFiles?: number | undefined;
 }
 
 const DIRECTORIES = ["/usr/bin", "/bin", "/usr/sbin", "/sbin", "/usr/local/bin"];
@@ -53,6 +57,7 @@ export async function findHostTools(
     script: findProgram("script"),
     stty: findProgram("stty"),
     bash,
+    openFiles: originalOpenFiles(),
   });
 }
 

@@ -20,6 +20,8 @@ export interface Instructions {
   /** An fstab file with the remaining mounts, if any. */
   readonly mountsFile: string | undefined;
   readonly command: CommandLine;
+  /** The soft limit, unless the container sets its own. */
+  readonly openFiles?: number | undefined;
 }
 
 /** The steps that a spare can take before it has a container. */
@@ -28,7 +30,7 @@ export function preparation(mountProgram: string, mountsFile: string): string {
 }
 
 export function instructions(launch: Instructions): string {
-  const { entry, sandboxDirectory, mountsFile, command } = launch;
+  const { entry, sandboxDirectory, mountsFile, command, openFiles } = launch;
   const { space, joinFiles, resourceLimits, oomScoreAdjust } = entry;
   const setup = space?.kind === "NEW" ? space.setup : undefined;
   const machine = setup === undefined ? "" : `/proc/self/fd/${MACHINE_DESCRIPTOR}`;
@@ -43,6 +45,7 @@ export function instructions(launch: Instructions): string {
     ...(oomScoreAdjust === undefined
       ? []
       : [`echo ${oomScoreAdjust} 2>/dev/null >/proc/self/oom_score_adj`]),
+    ...(openFiles === undefined ? [] : [`ulimit -S -n ${openFiles} 2>/dev/null`]),
     ...(resourceLimits === undefined ? [] : [`limit ${quoted(resourceLimits)}`]),
     // Variables that this shell or its parent added.
     "unset LC_ALL PWD OLDPWD SHLVL _",

@@ -56,7 +56,7 @@ import { Records } from "./records.ts";
 import type { Supervisor } from "./supervisor.ts";
 import { Supervisors } from "./supervisors.ts";
 import { setTerminalSize, terminalOf } from "./terminal.ts";
-import { accountOf, findUser } from "./users.ts";
+import { accountOf, findUser, homeOf } from "./users.ts";
 
 /** Stop waiting for a process that survives SIGKILL this long (uninterruptible I/O). */
 const SWEEP_TIMEOUT_MS = 5_000;
@@ -127,7 +127,8 @@ export class SupervisedContainerizer implements Containerizer {
     if (!isAbsolute(path)) return err({ code: "SANDBOX_UNUSABLE", path, errno: NOT_ABSOLUTE });
     const account = accountOf(spec);
     if (!account.ok) return account;
-    const facts = { spec, tools: tools.value, account: account.value };
+    const home = spec.root === undefined ? homeOf(spec.user) : undefined;
+    const facts = { spec, tools: tools.value, account: account.value, home };
     const groupId = sharedGroup(spec);
     return groupId === undefined
       ? await this.#start(facts)
@@ -168,8 +169,8 @@ export class SupervisedContainerizer implements Containerizer {
     return await this.#signal(id, signal, () => {});
   }
 
-  async terminate(id: ContainerId): Promise<Result<void, KillError>> {
-    return await this.#signal(id, "SIGTERM", (container) => {
+  async terminate(id: ContainerId, signal = "SIGTERM"): Promise<Result<void, KillError>> {
+    return await this.#signal(id, signal, (container) => {
       container.hasGrace = true;
       this.#records.stay(id);
       this.#watch.add(id);
@@ -289,7 +290,7 @@ export class SupervisedContainerizer implements Containerizer {
     const { supervisor, mountsFile } = provided.value;
     this.#follow(spec, supervisor);
     const launch = { entry: entry.value, sandboxDirectory, mountsFile, command: command.value };
-    supervisor.run(instructions(launch));
+    supervisor.run(instructions({ ...launch, openFiles: facts.tools.openFiles }));
     return ok({ pid: supervisor.pid });
   }
 

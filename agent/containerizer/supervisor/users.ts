@@ -1,8 +1,10 @@
 /** The host's accounts: from /etc/passwd, or from a directory service after `findUser`. */
+
 import { execFile } from "node:child_process";
+import { userInfo } from "node:os";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { Account, ContainerSpec, LaunchError, UserRange } from "../containerizer.ts";
-import { errnoOf, readIfExists, tryFile } from "../host/files.ts";
+import { errnoOf, ignoreErrors, readIfExists, tryFile } from "../host/files.ts";
 
 const PASSWD = "/etc/passwd";
 
@@ -18,7 +20,10 @@ export function parsePasswd(text: string, user: string): Account | undefined {
 }
 
 /** Cache of directory service users, by the name looked up. */
-const found = new Map<string, { readonly account: Account; readonly foundMs: number }>();
+const found = new Map<
+  string,
+  { readonly account: Account; readonly line: string; readonly foundMs: number }
+>();
 const asked = new Map<string, Promise<void>>();
 /** Lifetime of a cache entry. */
 const FOUND_MS = 60_000;
@@ -44,7 +49,7 @@ async function askDirectory(user: string): Promise<void> {
   const [line = ""] = lines.value;
   const account = parsePasswd(line, line.slice(0, line.indexOf(":")));
   if (account === undefined) found.delete(user);
-  else found.set(user, { account, foundMs: performance.now() });
+  else found.set(user, { account, line, foundMs: performance.now() });
 }
 
 function inPasswd(user: string): Result<Account | undefined, LaunchError> {
@@ -65,6 +70,19 @@ export function accountToBecome(
   if (own !== 0) return err({ code: "USER_SWITCH_FORBIDDEN", user });
   return ok(account);
 }
+
+/** The home directory of a host's user, by default the agent's. `/` if it has none. */
+export function homeOf(user: string | undefined): string {
+  if (user === undefined) {
+    ownHome ??= ignoreErrors(() => userInfo().homedir) || "/";
+    return ownHome;
+  }
+  const lines = ignoreErrors(() => readIfExists(PASSWD))?.split("\n");
+  const line = lines?.find((each) => each.startsWith(`${user}:`)) ?? found.get(user)?.line;
+  return line?.split(":")[5] || "/";
+}
+
+let ownHome: string | undefined;
 
 /** Maps an account in a user namespace to its ids on the host. */
 export function ownerIn(

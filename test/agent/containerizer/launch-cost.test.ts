@@ -25,6 +25,7 @@ function lineWith(variables: Readonly<Record<string, string>>) {
       limits: { cpusRequest: 1_000 },
     },
     account: undefined,
+    home: "/root",
     entry: { joinFiles: [], privileges: ["--no-new-privs"] },
     tools: { ...tools.value, shellKind: "OTHER", setpriv: "/bin/setpriv" },
   });

@@ -133,7 +133,7 @@ for (const program of shells) {
       const argv = ["cat", "/proc/self/environ"];
       const { stdout } = await ran({ command: { shell: false, value: "cat", arguments: argv } });
       const names = stdout.split("\0").flatMap((variable) => variable.split("=")[0] || []);
-      assert.deepEqual(names.toSorted(), ["PATH", "PWD", "RIMROCK_CONTAINER_ID"]);
+      assert.deepEqual(names.toSorted(), ["HOME", "PATH", "PWD", "RIMROCK_CONTAINER_ID"]);
     });
 
     test("a truncated script runs nothing, wherever it is cut", async () => {

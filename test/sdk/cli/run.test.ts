@@ -77,6 +77,8 @@ test("one word without -- is a line for the shell, and --env reaches the task", 
         value: "echo $A; exit 0",
         environment: {
           variables: [
+            { name: "RIMROCK_RUN_ID", value: "echo-5e1f00" },
+            { name: "RIMROCK_RUN_INSTANCE", value: "1" },
             { name: "A", value: "1" },
             { name: "B", value: "x=y" },
           ],

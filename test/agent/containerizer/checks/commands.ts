@@ -1,6 +1,8 @@
 /** What a command receives, and how its exit is reported. */
+
 import assert from "node:assert/strict";
 import { existsSync, realpathSync } from "node:fs";
+import { userInfo } from "node:os";
 import { containerizers } from "../../../../agent/containerizer/index.ts";
 import { inLab, output, run, start, until, within } from "../harness.ts";
 import type { Checks } from "../suite.ts";
@@ -68,7 +70,11 @@ export const commandChecks: Checks = {
       });
       await within(20_000, lab.containerizer.wait(spec.containerId));
       const entries = output(spec, "stdout").split("\0").filter(Boolean);
-      const expected = { ...environment, RIMROCK_CONTAINER_ID: spec.containerId };
+      const expected = {
+        HOME: userInfo().homedir,
+        ...environment,
+        RIMROCK_CONTAINER_ID: spec.containerId,
+      };
       assert.deepEqual(
         entries.toSorted(),
         Object.entries(expected)

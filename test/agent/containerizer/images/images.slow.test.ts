@@ -70,6 +70,19 @@ describe.skipIf(docker.missing)(docker.title("a container with an image"), () =>
     });
   });
 
+  test("has its user's HOME, and is stopped with the image's signal", async () => {
+    const passwd = tarOf([{ name: "etc/passwd", content: "app:x:7:7::/srv/app:/bin/sh\n" }]);
+    const config = { Env: ["PATH=/bin"], User: "app", StopSignal: "usr1" };
+    registry.push("public/stops:1", { layers: [busyboxLayer(), passwd], config });
+    await inImageLab(async (lab) => {
+      const script = "trap 'exit 7' USR1; echo $HOME; while :; do sleep 1; done";
+      const spec = await start(lab, script, shell({ image: image("public/stops:1") }));
+      await expect.poll(() => output(spec, "stdout"), { timeout: 30_000 }).toBe("/srv/app\n");
+      await lab.containerizer.terminate(spec.containerId);
+      expect(await lab.containerizer.wait(spec.containerId)).toMatchObject({ code: 7 });
+    });
+  });
+
   test("applies layers correctly: a repeated layer, recreated and implied folders", async () => {
     const low = tarOf([
       { name: "app/", type: "5" },
