@@ -3,8 +3,8 @@
  * only.
  */
 
-import { versionFacts } from "./protocol/build-facts.ts";
 import type { Hono } from "hono";
+import { entranceErrors } from "./api/access-errors.ts";
 import type { ErrorAnswer } from "./api/answer.ts";
 import { edgeErrors } from "./api/edge-errors.ts";
 import { describeConfigErrors, hasAddress, readConfig } from "./config/config.ts";
@@ -12,6 +12,7 @@ import { historyOf } from "./history/postgres.ts";
 import { createApp } from "./http/app.ts";
 import { Bucket } from "./http/bucket.ts";
 import { type EdgeEnv, toResponse } from "./http/context.ts";
+import { bypassesProxy } from "./http/routes/front-door.ts";
 import { directoryOf, type Env, hookNetworkOf, stubsOf } from "./objects/env.ts";
 import { clusterOf } from "./objects/stubs.ts";
 import type { Deployment } from "./ports/ports.ts";
@@ -45,7 +46,8 @@ function createEdge(env: Env): Hono<EdgeEnv> | ErrorAnswer {
   return createApp(deployment, {
     secrets,
     openRealms,
-    version: versionFacts(master.version, master.build),
+    version: master.version,
+    build: master.build,
     frontDoorKey,
     bucket,
     assets: env.ASSETS,
@@ -57,6 +59,9 @@ function createEdge(env: Env): Hono<EdgeEnv> | ErrorAnswer {
 // The platform wants the handler as the module's default export.
 export default {
   fetch(request: Request, env: Env): Response | Promise<Response> {
+    const key = env.RIMROCK_FRONT_DOOR_KEY;
+    if (key && bypassesProxy(request, key))
+      return toResponse(entranceErrors.PORT_INTERNAL(), crypto.randomUUID());
     const edge = edges.get(env) ?? createEdge(env);
     edges.set(env, edge);
     return "code" in edge ? toResponse(edge, crypto.randomUUID()) : edge.fetch(request, env);

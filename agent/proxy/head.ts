@@ -6,7 +6,7 @@
 import type { IncomingMessage } from "node:http";
 import { isIP } from "node:net";
 import { hostname } from "node:os";
-import { TICKET_HEADER } from "../../worker/protocol/front-door.ts";
+import { PROXIED_HEADER, TICKET_HEADER } from "../../worker/protocol/front-door.ts";
 import { acceptsGzip, GZIP_LEAST_BYTES } from "../shell/accepts-gzip.ts";
 import { pageHost } from "../shell/page-host.ts";
 import type { Refusal } from "./errors.ts";
@@ -32,6 +32,7 @@ const HOP_BY_HOP = [
   "transfer-encoding",
   "upgrade",
   TICKET_HEADER.toLowerCase(),
+  PROXIED_HEADER.toLowerCase(),
 ];
 
 /** Characters that Node's parser lets pass in a few places, and that its client throws on. */

@@ -34,7 +34,7 @@ export class DoorRequest extends IncomingMessage {
 
 interface Upgrade {
   readonly client: Duplex;
-  /** Nothing else reaches workerd before it has agreed. */
+  /** Without its closing blank line. Nothing else reaches workerd before it has agreed. */
   readonly head: string;
   /** Until then it waits for a workerd that is away. */
   readonly deadlineMs: number;
@@ -62,8 +62,7 @@ export class Tunnels {
     // No body follows, and an upgrade that waited for one would hold up the line.
     const own = withoutHeader(checked.headers, "content-length");
     const headers = [...own, "Connection", "Upgrade", "Upgrade", "websocket"];
-    const fields = headers.map((text, at) => (at % 2 === 0 ? `${text}: ` : `${text}\r\n`));
-    const head = `GET ${checked.path} HTTP/1.1\r\n${fields.join("")}\r\n`;
+    const head = `GET ${checked.path} HTTP/1.1\r\n${headerLines(headers)}`;
     const deadlineMs = performance.now() + this.#options.unavailableWaitMs;
     this.#queue.add([{ client, head, deadlineMs }]);
   }
@@ -80,7 +79,7 @@ export class Tunnels {
       refuseUpgrade(client, "CONTROL_PLANE_AWAY");
       return;
     }
-    workerd.write(head, "latin1");
+    workerd.write(`${head}${headerLines(this.#options.upstream.proof())}\r\n`, "latin1");
     await new Promise<void>((resolve) => {
       const timer = setTimeout(resolve, SLOW_UPGRADE_MS);
       join(client, workerd, () => resolve(clearTimeout(timer)));
@@ -96,6 +95,10 @@ export class Tunnels {
       () => undefined,
     );
   }
+}
+
+function headerLines(headers: readonly string[]): string {
+  return headers.map((text, at) => (at % 2 === 0 ? `${text}: ` : `${text}\r\n`)).join("");
 }
 
 function join(client: Duplex, workerd: Socket, onAnswer: () => void): void {

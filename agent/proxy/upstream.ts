@@ -12,6 +12,7 @@ import { text } from "node:stream/consumers";
 import {
   DOOR_KEY_HEADER,
   HANG_UP_PATH,
+  PROXIED_HEADER,
   TICKET_HEADER,
   UNSEEN_PATH,
 } from "../../worker/protocol/front-door.ts";
@@ -40,6 +41,8 @@ export interface Attempt {
 
 export interface Upstream {
   readonly port: number | undefined;
+  /** The name and value that mark a request as checked by this proxy. Empty without a key. */
+  proof(): readonly string[];
   /** Starts a request without its body. Undefined until workerd's port is known. */
   open(head: UpstreamRequest): Attempt | undefined;
   /** Reports that a stream's client has left. Best effort: workerd notices later anyway. */
@@ -84,7 +87,9 @@ export function createUpstream(port?: number): Upstream {
     const headers = { ...options.headers, [DOOR_KEY_HEADER]: currentKey };
     return await answerText({ ...options, agent: false, host: HOST, port: current, headers });
   };
+  const proof = () => (currentKey === undefined ? [] : [PROXIED_HEADER, currentKey]);
   return {
+    proof,
     get port() {
       return current;
     },
@@ -94,7 +99,7 @@ export function createUpstream(port?: number): Upstream {
       const question = `${UNSEEN_PATH}?lost=${life}${number}&witness=${life}${lastAnswered}`;
       const ticket = currentKey === undefined ? [] : [TICKET_HEADER, `${life}${number}`];
       // Node takes the raw list as well, which keeps spelling, order and duplicates.
-      const headers = rawHeaders.concat(ticket) as unknown as Record<string, string>;
+      const headers = rawHeaders.concat(ticket, proof()) as unknown as Record<string, string>;
       const outgoing = request({
         agent: !isRetry && agent,
         host: HOST,

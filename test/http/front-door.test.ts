@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { bypassesProxy } from "../../worker/http/routes/front-door.ts";
 import { TICKETS_KEPT, Tickets } from "../../worker/http/tickets.ts";
 import { openApp } from "../control-plane/deployment.ts";
 import { edge, outcome } from "./edge.ts";
@@ -55,4 +56,16 @@ test("a deployment without a front door of its own has no such route", async () 
   const headers = { "Rimrock-Front-Door": "undefined" };
   const answer = edge().request("/front-door/v1/hang-up", { method: "POST", headers });
   expect((await outcome(answer))[0]).toBe(404);
+});
+
+test.each<[Record<string, string>, boolean]>([
+  [{ Host: "127.0.0.1:40000" }, false],
+  [{ Host: "rebound.example:40000" }, true],
+  [{ Host: "rebound.example:40000", "Rimrock-Proxied": "a guess" }, true],
+  [{ Host: "127.0.0.1:40000", Origin: "https://other.example" }, true],
+  [{ Host: "127.0.0.1:40000", "User-Agent": "Mozilla/5.0" }, true],
+  [{ Host: "box.example", Origin: "http://box.example", "Rimrock-Proxied": "the key" }, false],
+  [{ Host: "box.example", "Rimrock-Front-Door": "the key" }, false],
+])("workerd's own ports: %j is refused: %s", (headers, isRefused) => {
+  expect(bypassesProxy(new Request(URL, { headers }), "the key")).toBe(isRefused);
 });

@@ -30,6 +30,7 @@ export const entranceErrors = {
   }),
   ...withStatus(403, {
     CROSS_SITE: () => "Pages of other sites may not use the browser's credentials here.",
+    PORT_INTERNAL: () => "This port is internal. Use the URL that 'rimrock start' printed.",
     CROSS_SITE_CHANGE: () => "Pages of other sites need a token to change this cluster.",
   }),
   ...withStatus(

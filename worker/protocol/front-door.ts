@@ -3,6 +3,9 @@
 /** Carries the front door's key. Without it the paths below do not exist. */
 export const DOOR_KEY_HEADER = "Rimrock-Front-Door";
 
+/** Carries the same key on a client's request, to show that the local proxy has checked it. */
+export const PROXIED_HEADER = "Rimrock-Proxied";
+
 export const HANG_UP_PATH = "/front-door/v1/hang-up";
 
 /** Names one attempt to send a request. No name is used twice. */

@@ -3,10 +3,27 @@ import { ACCEPTED, answerOf } from "../../api/answer.ts";
 import { edgeErrors } from "../../api/edge-errors.ts";
 import { requestErrors } from "../../api/request-errors.ts";
 import { CALL_NAME_HEADER } from "../../ports/ports.ts";
-import { DOOR_KEY_HEADER, HANG_UP_PATH, UNSEEN_PATH } from "../../protocol/front-door.ts";
+import {
+  DOOR_KEY_HEADER,
+  HANG_UP_PATH,
+  PROXIED_HEADER,
+  UNSEEN_PATH,
+} from "../../protocol/front-door.ts";
 import type { RelayId, StreamId } from "../../protocol/ids.ts";
 import { type EdgeAnswer, type EdgeContext, type Route, readOnly } from "../context.ts";
 import type { Tickets } from "../tickets.ts";
+
+/**
+ * Whether a web page may have sent the request to one of workerd's own ports. The local proxy
+ * refuses other sites' pages, but any page can find these ports, also through DNS rebinding.
+ */
+export function bypassesProxy({ headers }: Request, key: string): boolean {
+  if (headers.get(PROXIED_HEADER) === key || headers.get(DOOR_KEY_HEADER) === key) return false;
+  const isOfBrowser =
+    ["Origin", "Referer", "Sec-Fetch-Site"].some((name) => headers.has(name)) ||
+    headers.get("User-Agent")?.startsWith("Mozilla/") === true;
+  return isOfBrowser || !/^(?:127\.0\.0\.1|localhost)(?::\d+)?$/i.test(headers.get("Host") ?? "");
+}
 
 export function frontDoorRoutes(key: string | undefined, tickets: Tickets) {
   const keyed =
