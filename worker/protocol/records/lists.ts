@@ -30,7 +30,7 @@ export interface ListedAgent
   extends Omit<AgentRecord, Forgotten>,
     Partial<Pick<AgentRecord, Forgotten>>,
     Holding {
-  /** Neither allocated nor offered. An unreachable agent has nothing free. */
+  /** Neither allocated nor offered. Only an active agent has anything free. */
   readonly free: Amounts;
   /** Absent unless its tasks have recent samples. */
   readonly measured?: Measured | undefined;

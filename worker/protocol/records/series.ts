@@ -13,9 +13,11 @@ export interface ResourceColumns {
   /** Held by tasks and executors. Mesos calls it "used". */
   readonly allocated: readonly number[];
   readonly offered: readonly number[];
-  /** Neither allocated nor offered. */
+  /** Neither allocated nor offered, on active agents. */
   readonly free: readonly number[];
-  /** Overlaps the three above. */
+  /** The same on agents that are out of service, such as drained ones. Absent if always 0. */
+  readonly unavailable?: readonly number[] | undefined;
+  /** Overlaps the four above. */
   readonly reserved: readonly number[];
   /** What tasks really take; only for `cpus` and `mem`. */
   readonly measured?: readonly number[] | undefined;

@@ -104,7 +104,7 @@ function freeOf({ row, state, held }: AgentEntry, sees: Sight | undefined): Amou
   const taken = tallyOf(held.allocated.concat(held.offers), sees);
   const free: Record<string, number> = {};
   for (const [name, total] of Object.entries(quantitiesOf(row?.total ?? []))) {
-    free[name] = state === "UNREACHABLE" ? 0 : Math.max(total - taken.thousandths(name), 0) / 1_000;
+    free[name] = state === "ACTIVE" ? Math.max(total - taken.thousandths(name), 0) / 1_000 : 0;
   }
   return free;
 }

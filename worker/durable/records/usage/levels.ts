@@ -2,11 +2,12 @@
 
 import { holderOf } from "../../../core/facts/task.ts";
 import type { AgentRow } from "../../../core/state/rows.ts";
-import type { Tables } from "../../../core/state/tables.ts";
+import type { MasterState } from "../../../core/state/state.ts";
 import type { Resources } from "../../../resources/resource.ts";
 import type { Change, Row } from "../../../std/table.ts";
 import { isAway, type Stranding } from "./stranded.ts";
 import { allocatedRates, offeredRates, type Rates, resourceIn, resourceRates } from "./tally.ts";
+import { isOutOfService, Unavailable } from "./unavailable.ts";
 
 /** Agents may name any number of resources; later names have no series. */
 const NAMES_MAX = 16;
@@ -17,8 +18,11 @@ const reservedRates = resourceRates("reserved");
 export class Levels {
   readonly #names = new Set(["cpus", "mem", "disk", "gpus"]);
   readonly #sums = new Map<string, number>();
+  readonly unavailable: Unavailable;
 
-  constructor({ agent, task, executor }: Tables) {
+  constructor(state: MasterState) {
+    const { agent, task, executor } = state.tables;
+    this.unavailable = new Unavailable(state);
     for (const table of [agent, task, executor]) {
       for (const row of table.values()) this.#count(table.name, resourcesOf(table.name, row), 1);
     }
@@ -30,7 +34,10 @@ export class Levels {
   }
 
   rates(): Rates {
-    return [...this.#sums].filter(([, thousandths]) => thousandths > 0);
+    const unavailable = this.unavailable
+      .rates()
+      .filter(([column]) => this.#names.has(resourceIn(column)));
+    return [...this.#sums, ...unavailable].filter(([, thousandths]) => thousandths > 0);
   }
 
   follow({ table, before, after }: Change): void {
@@ -54,7 +61,11 @@ export class Levels {
 }
 
 export function movesLevels({ table, before, after }: Change): boolean {
-  return resourcesOf(table, before) !== resourcesOf(table, after);
+  if (resourcesOf(table, before) !== resourcesOf(table, after)) return true;
+  // The table name determines the row type.
+  return (
+    table === "agent" && isOutOfService(before as AgentRow) !== isOutOfService(after as AgentRow)
+  );
 }
 
 function resourcesOf(table: string, row: Row | undefined): Resources | undefined {

@@ -119,13 +119,20 @@ function columnsOf(name: string, points: readonly Point[]): ResourceColumns {
   const amount = (thousandths = 0): number => Math.max(0, Math.round(thousandths)) / 1_000;
   const of = (column: string): number[] => points.map(({ means }) => amount(means[column]));
   const [total, allocated, offered] = [`total:${name}`, `allocated:${name}`, `offered:${name}`];
+  const unavailable = `unavailable:${name}`;
   return {
     total: of(total),
     allocated: of(allocated),
     offered: of(offered),
     free: points.map(({ means }) =>
-      amount((means[total] ?? 0) - (means[allocated] ?? 0) - (means[offered] ?? 0)),
+      amount(
+        (means[total] ?? 0) -
+          (means[allocated] ?? 0) -
+          (means[offered] ?? 0) -
+          (means[unavailable] ?? 0),
+      ),
     ),
+    unavailable: points.some(({ means }) => means[unavailable]) ? of(unavailable) : undefined,
     reserved: of(`reserved:${name}`),
     measured: name === "cpus" || name === "mem" ? of(`measured:${name}`) : undefined,
   };

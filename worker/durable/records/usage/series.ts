@@ -28,12 +28,12 @@ export class Series implements Follower {
   readonly #saveTime = new SaveTime();
 
   constructor(context: FollowerContext) {
-    const { cold, tables } = context.state;
+    const { cold } = context.state;
     const nowMs = context.ports.runtime.nowMs();
     const text = cold.get("series", HEAD);
     this.#context = context;
     this.head = text ? JSON.parse(text) : { beganMs: nowMs, untilMs: nowMs };
-    this.levels = new Levels(tables);
+    this.levels = new Levels(context.state);
     this.tiers = {
       minute: new Tier(cold, {
         stepMs: MINUTE_MS,
@@ -64,6 +64,7 @@ export class Series implements Follower {
     );
     this.head.untilMs = Math.max(untilMs, nowMs);
     for (const change of moves) this.levels.follow(change);
+    this.levels.unavailable.follow(moves);
     for (const stranding of strandingsIn(this.#context.state, moves)) this.levels.strand(stranding);
     // Without this save, a restart would apply the new levels to the whole steady time before.
     if (isDue || nowMs - untilMs > SAVE_MS) this.#save(turn);

@@ -50,11 +50,14 @@ function Level({
   readonly time: readonly number[];
   readonly columns: ResourceColumns;
 }) {
-  const { total, allocated, offered, free, reserved, measured } = columns;
+  const { total, allocated, offered, free, unavailable, reserved, measured } = columns;
   const lines: Line[] = [
     { label: "in use", colour: "--heat-3", isFilled: true, values: allocated },
     { label: "offered", colour: "--waiting", dash: [6, 3], values: offered },
     { label: "free", colour: "--field", dash: [2, 3], values: free },
+    ...(unavailable
+      ? [{ label: "out of service", colour: "--failed", dash: [8, 3, 2, 3], values: unavailable }]
+      : []),
     ...(reserved.some(Boolean)
       ? [{ label: "reserved", colour: "--away", dash: [12, 4], values: reserved }]
       : []),
