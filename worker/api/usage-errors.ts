@@ -11,7 +11,7 @@ export const usageErrors = {
   }),
   ...withStatus(404, {
     NO_SAMPLES: () =>
-      "No samples of this task are kept: it is unknown, ran for less than two minutes, or ended " +
-      "long ago. /history/tasks has the totals of finished tasks.",
+      "No samples of this task are kept: it is unknown, or ended long ago. " +
+      "/history/tasks has the totals of finished tasks.",
   }),
 };

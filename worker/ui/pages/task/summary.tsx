@@ -75,13 +75,26 @@ export function Summary({ task }: OfTask) {
   );
 }
 
+/** Unless someone watches it, a shorter task leaves no samples. */
+const SAMPLED_MS = 120_000;
+
+/** The master responds 404 for a rejected launch, and for a short task that only history has. */
+function mayHaveSeries(task: TaskRecord): boolean {
+  const lastedMs = Date.parse(task.status?.time ?? "") - Date.parse(task.launched ?? "");
+  return task.run !== undefined && ("completed" in task || lastedMs >= SAMPLED_MS);
+}
+
 function Use({ task }: OfTask) {
   const { id, run, framework, resources, state } = task;
-  const load = () =>
-    get("GET /series/task", { framework: framework.id, task: id, run }).catch((error: unknown) => {
-      if (SchedulerError.is(error, "NOT_FOUND")) return null;
-      throw error;
-    });
+  const load = async (): Promise<TaskSeries | null> => {
+    if (!mayHaveSeries(task)) return null;
+    return await get("GET /series/task", { framework: framework.id, task: id, run }).catch(
+      (error: unknown) => {
+        if (SchedulerError.is(error, "NOT_FOUND")) return null;
+        throw error;
+      },
+    );
+  };
   const read = useRead(load, { everyMs: isTerminal(state) ? undefined : 5_000 });
   const { cpu_seconds, mem_peak } = task.used ?? read.data?.used ?? {};
   const chart = (series: TaskSeries, name: "cpus" | "mem") => (
