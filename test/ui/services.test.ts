@@ -57,8 +57,8 @@ test("the overview asks for services only in a cluster that has some, and names 
     why: expect.stringContaining("no database"),
   });
   expect(concerns.slice(10).map(({ severity, what }) => `${severity}: ${what}`)).toEqual([
-    "failed: app of marathon failed 2 times",
-    "waiting: 2 more services need attention",
-    "waiting: /huge is still being deployed",
+    "failed: /app8 is in a crash loop",
+    "failed: /app9 is in a crash loop",
+    "failed: /huge is still being deployed",
   ]);
 });

@@ -1,4 +1,4 @@
-/** `rimrock status`: the overview in ten lines. */
+/** `rimrock status`: what needs attention, and how full the cluster is. */
 import { survey, verdictOf } from "../../../worker/sdk/attention/survey.ts";
 import { formatAmount, formatNumber } from "../../../worker/std/readable.ts";
 import { shellLine } from "../../../worker/std/shell-words.ts";
@@ -7,20 +7,25 @@ import { watchFlag, watchOutput } from "../toolkit/list/watch.ts";
 import { alignColumns, paint, printable, printJson, warn } from "../toolkit/print.ts";
 
 const CONCERNS_SHOWN = 4;
+const CHANGED_BY = ["task", "agent", "framework", "quota", "hook", "service", "job"];
 
 export const status = defineCommand({
   name: "status",
   summary: "Show what needs attention, and how full the cluster is",
-  description: `It prints the ${CONCERNS_SHOWN} worst concerns with the command for the next step; --json has all.`,
-  flags: watchFlag,
-  examples: ["rimrock status", "rimrock status --watch"],
-  run: ({ watch }, context) =>
-    watch
-      ? watchOutput(context, ["task", "agent", "framework", "quota", "service", "job"], printStatus)
-      : printStatus(context),
+  description: `Lists every service that is down, then other problems up to ${CONCERNS_SHOWN} lines in all,
+each with the command for the next step.`,
+  flags: { all: { kind: "switch", short: "a", help: "list every problem" }, ...watchFlag },
+  examples: ["rimrock status", "rimrock status --all", "rimrock status --watch"],
+  run: ({ all, watch }, context) => {
+    const print = (into: CommandContext): Promise<number> => printStatus(into, { all });
+    return watch ? watchOutput(context, CHANGED_BY, print) : print(context);
+  },
 });
 
-async function printStatus(context: CommandContext): Promise<number> {
+async function printStatus(
+  context: CommandContext,
+  { all }: { readonly all: boolean },
+): Promise<number> {
   const {
     terminal,
     operator: { records },
@@ -30,25 +35,31 @@ async function printStatus(context: CommandContext): Promise<number> {
     records.resourceSeries({ since: "1m" }),
   ]);
   const resources = Object.entries(series.resources).map(
-    ([name, { total, allocated, offered, free }]) => {
+    ([name, { total, allocated, offered, free, unavailable }]) => {
       return {
         name,
         total: total.at(-1),
         allocated: allocated.at(-1),
         offered: offered.at(-1),
         free: free.at(-1),
+        unavailable: unavailable?.at(-1) ?? 0,
       };
     },
   );
   if (context.json) return printJson(context, { verdict: verdictOf(found), ...found, resources });
   const concerns = found.concerns
-    .slice(0, CONCERNS_SHOWN)
+    .filter(({ outage }, at) => all || outage || at < CONCERNS_SHOWN)
     .map(({ severity, what, why, command }) => {
       // On its own, 0000 would mean the first framework, even if this is a built-in one.
       const words = command.map((word) => word.replace(/^[0-9a-f-]{36}-(?!0000$)/, ""));
       const next = printable(shellLine(["rimrock", ...words]));
       return `  ${paint(terminal, severity === "waiting" ? "yellow" : "red", printable(what))}: ${printable(why)}  ${paint(terminal, "dim", next)}`;
     });
+  const hidden = found.concerns.length - concerns.length;
+  if (hidden > 0)
+    concerns.push(
+      `  and ${formatNumber(hidden)} more  ${paint(terminal, "dim", "rimrock status --all")}`,
+    );
   const counts = Object.entries(found.counts).map(([kind, states]) => [
     kind,
     Object.entries(states)
@@ -60,11 +71,12 @@ async function printStatus(context: CommandContext): Promise<number> {
   ]);
   const levels = resources
     .filter(({ name }) => name === "cpus" || name === "mem")
-    .map(({ name, total, allocated, offered, free }) => {
+    .map(({ name, total, allocated, offered, free, unavailable }) => {
       const text = (value?: number): string => formatAmount(name, value);
+      const rest = unavailable > 0 ? `, ${text(unavailable)} on agents out of service` : "";
       return [
         name,
-        `${text(allocated)} of ${text(total)} in use, ${text(offered)} offered, ${text(free)} free`,
+        `${text(allocated)} of ${text(total)} in use, ${text(offered)} offered, ${text(free)} free${rest}`,
       ];
     });
   terminal.out(

@@ -8,6 +8,8 @@ export type FaultyTask = Pick<TaskRecord, "id" | "run" | "name" | "state" | "fra
 
 export interface Concern {
   readonly severity: "failed" | "away" | "waiting";
+  /** A service that should be running has no ready instance. */
+  readonly outage?: true | undefined;
   readonly what: string;
   readonly why: string;
   readonly since?: Time | undefined;

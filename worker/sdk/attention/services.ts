@@ -2,11 +2,11 @@
 
 import type { ListPage } from "../../protocol/records/lists.ts";
 import type { ListedService, ServicePage, ServiceState } from "../../protocol/services/answers.ts";
-import { SERVICES_FRAMEWORK } from "../../protocol/services/framework.ts";
+import { SERVICES_FRAMEWORK, serviceOf } from "../../protocol/services/framework.ts";
 import { formatCount, formatNumber } from "../../std/readable.ts";
 import type { Get } from "../get.ts";
 import { hasBuiltIn } from "./built-in.ts";
-import type { Concern } from "./concerns.ts";
+import type { Concern, FaultyTask } from "./concerns.ts";
 
 export const troubledStates: readonly ServiceState[] = [
   "stopped",
@@ -33,20 +33,37 @@ export function serviceVerdict({ id, state, counts }: ListedService): string {
 
 /** Without a deadline, a deployment that cannot succeed goes on for ever. */
 const SLOW_DEPLOYMENT_MS = 300_000;
-const NAMED = 10;
+/** The largest page. The list is ordered by id, so a smaller one could hide an outage. */
+const TROUBLED_MAX = 1_000;
+const DEPLOYING_MAX = 100;
+/** Each costs a request. */
+const FAULTY_MAX = 20;
+
+interface Known {
+  readonly frameworks: ListPage<"frameworks">;
+  /** The cluster's unhealthy tasks and recent failures, newest first. */
+  readonly tasks: readonly FaultyTask[];
+  readonly nowMs: number;
+}
 
 export async function surveyServices(
   get: Get,
-  { frameworks, nowMs }: { readonly frameworks: ListPage<"frameworks">; readonly nowMs: number },
+  { frameworks, tasks, nowMs }: Known,
 ): Promise<Concern[]> {
   if (!(await hasBuiltIn(get, SERVICES_FRAMEWORK, frameworks))) return [];
   const [troubled, deploying] = await Promise.all([
-    get("GET /services", { state: troubledStates, limit: NAMED }),
-    get("GET /services", { state: ["deploying"], limit: NAMED }),
+    get("GET /services", { state: troubledStates, limit: TROUBLED_MAX }),
+    get("GET /services", { state: ["deploying"], limit: DEPLOYING_MAX }),
   ]);
   const slow = deploying.services.filter(
     ({ version }) => nowMs - Date.parse(version) > SLOW_DEPLOYMENT_MS,
   );
+  const named = new Set([...troubled.services, ...slow].map(({ id }) => id));
+  const faulty = [...tasksByService(tasks)]
+    .filter(([id, own]) => !named.has(id) && (own.length > 1 || own.some(isRunning)))
+    .sort(([, a], [, b]) => b.length - a.length)
+    .slice(0, FAULTY_MAX);
+  const crashes = await Promise.all(faulty.map(([id, own]) => faultConcerns(get, id, own)));
   return [
     ...troubleConcerns(troubled),
     ...slow.map((service) => ({
@@ -54,17 +71,22 @@ export async function surveyServices(
       what: `${service.id} is still being deployed`,
       since: service.version,
     })),
+    ...crashes.flat(),
   ];
 }
 
 function concernOf(service: ListedService): Concern {
+  const { id, state, counts, why = "" } = service;
+  const isDown = counts.ready === 0 && counts.wanted > 0;
+  const isCrashing = state === "stopped" || state === "failing";
   return {
-    severity: service.state === "stopped" || service.state === "failing" ? "failed" : "waiting",
-    what: serviceVerdict(service),
-    why: service.why ?? "",
+    severity: isDown || isCrashing ? "failed" : "waiting",
+    outage: isDown || undefined,
+    what: isDown && !isCrashing ? `${id} is down` : serviceVerdict(service),
+    why,
     next: "See the service",
-    command: ["service", "show", service.id],
-    about: { kind: "service", id: service.id },
+    command: ["service", "show", id],
+    about: { kind: "service", id },
   };
 }
 
@@ -82,4 +104,46 @@ function troubleConcerns({ services, count }: ServicePage): Concern[] {
     about: { kind: "services" },
   };
   return [...named, rest];
+}
+
+function tasksByService(tasks: readonly FaultyTask[]): Map<string, FaultyTask[]> {
+  const groups = new Map<string, FaultyTask[]>();
+  for (const task of tasks) {
+    const id = task.state === "TASK_UNREACHABLE" ? undefined : serviceOf(task);
+    if (id !== undefined) groups.set(id, [...(groups.get(id) ?? []), task]);
+  }
+  return groups;
+}
+
+function isRunning({ state }: FaultyTask): boolean {
+  return state === "TASK_RUNNING";
+}
+
+/** For a service whose state looks fine right now. Failures count only since its last change. */
+async function faultConcerns(get: Get, id: string, tasks: FaultyTask[]): Promise<Concern[]> {
+  // The list, unlike the service's own route, has no error for a deleted service.
+  const [service] = (await get("GET /services", { group: id, limit: 1 })).services;
+  if (service?.id !== id || service.counts.wanted === 0) return [];
+  const failures = tasks.filter(
+    (task) =>
+      !isRunning(task) && Date.parse(task.status?.time ?? "") >= Date.parse(service.version),
+  );
+  const isCrashing = failures.length > 1;
+  const counted = isCrashing ? failures : tasks.filter(isRunning);
+  const [latest] = counted;
+  if (latest === undefined) return [];
+  return [
+    {
+      severity: "failed",
+      outage: service.counts.ready === 0 || undefined,
+      what: isCrashing
+        ? `${id} failed ${failures.length} times`
+        : `${id} has ${formatCount(counted.length, "unhealthy task")}`,
+      why: latest.status?.message ?? latest.status?.reason ?? "Its status has no message",
+      since: counted.at(-1)?.status?.time,
+      next: "Read its log",
+      command: ["service", "logs", id, ...(isCrashing ? ["--failed"] : [])],
+      about: { kind: "task", task: latest },
+    },
+  ];
 }

@@ -18,7 +18,7 @@ import { surveyJobs } from "./jobs.ts";
 import { surveyServices } from "./services.ts";
 
 export interface Survey {
-  /** Worst first. */
+  /** Outages first, then failures, then what only waits. */
   readonly concerns: readonly Concern[];
   readonly counts: { readonly [K in ListKind]: Counts };
   /** Sentences about what could not be checked. */
@@ -52,13 +52,6 @@ export async function survey(get: Get): Promise<Survey> {
     get("GET /metrics/snapshot", OUTBOXES).catch(note("history and webhooks")),
   ]);
   const nowMs = Date.now();
-  const [services = [], jobs = []] = await Promise.all([
-    surveyServices(get, { frameworks, nowMs }).catch(note("services")),
-    surveyJobs(get, frameworks).catch(note("jobs")),
-  ]);
-  const named = new Set<string | undefined>(
-    services.flatMap(({ about }) => ("id" in about ? about.id : [])),
-  );
   const isRunning = ({ state }: { state: string }): boolean => state === "TASK_RUNNING";
   const recent = tasks.tasks.filter(
     (task) => !isRunning(task) && nowMs - Date.parse(task.status?.time ?? "") < FAILING_MS,
@@ -67,6 +60,11 @@ export async function survey(get: Get): Promise<Survey> {
   const { tasks: running } = tasks.next
     ? await searchList(get, "tasks", { state: ["running"], healthy: false, fields })
     : tasks;
+  const faulty = [...recent, ...running.filter(isRunning)];
+  const [services = [], jobs = []] = await Promise.all([
+    surveyServices(get, { frameworks, tasks: faulty, nowMs }).catch(note("services")),
+    surveyJobs(get, frameworks).catch(note("jobs")),
+  ]);
   const explained = async (concern: Concern, at: number): Promise<Concern> => {
     if (at >= EXPLAINED || concern.severity !== "waiting" || !("id" in concern.about))
       return concern;
@@ -77,21 +75,21 @@ export async function survey(get: Get): Promise<Survey> {
     ...agentConcerns(agents.agents, agents.count),
     ...services,
     ...jobs,
-    ...taskConcerns(
-      [...recent, ...running.filter(isRunning)].filter(
-        (task) => !named.has(serviceOf(task)) && !jobOf(task),
-      ),
-    ),
+    ...taskConcerns(faulty.filter((task) => !serviceOf(task) && !jobOf(task))),
     ...outboxConcerns(metrics ?? {}),
     ...(await Promise.all(frameworkConcerns(frameworks.frameworks, nowMs).map(explained))),
     ...roleConcerns(roles.roles),
   ];
-  const isWaiting = ({ severity }: Concern): number => Number(severity === "waiting");
   return {
-    concerns: concerns.sort((a, b) => isWaiting(a) - isWaiting(b)),
+    concerns: concerns.sort((a, b) => rankOf(a) - rankOf(b)),
     unchecked,
     counts: { tasks: tasks.states, agents: agents.states, frameworks: frameworks.states },
   };
+}
+
+function rankOf({ outage, severity }: Concern): number {
+  if (outage) return 0;
+  return severity === "waiting" ? 2 : 1;
 }
 
 export function mainReason({

@@ -60,7 +60,7 @@ function Findings({ concerns, counts, unchecked }: Survey) {
       </ul>
       {concerns.length > CONCERNS_SHOWN && (
         <Empty
-          command={["status", "--json"]}
+          command={["status", "--all"]}
         >{`And ${concerns.length - CONCERNS_SHOWN} more:`}</Empty>
       )}
       <div>
