@@ -15,6 +15,7 @@ import { join } from "node:path";
 import { errnoOf, ignoreErrors, withFile } from "../../containerizer/host/files.ts";
 import type { Log } from "../log.ts";
 import { releaseBeginning } from "../reserve-space.ts";
+import { forgetTimes } from "./log-times.ts";
 
 export interface LogRotationOptions {
   /** A larger log is rotated. */
@@ -52,6 +53,7 @@ async function eachTooLarge(
     if (sizeOf(path) <= options.bytesMax) continue;
     try {
       await withLog(path, (log) => work(log, options));
+      forgetTimes(path);
     } catch (cause) {
       options.log(`cannot rotate ${path}: ${errnoOf(cause)}`);
     }

@@ -1,6 +1,6 @@
 /**
- * The agent's periodic work: collects sandboxes and images, rotates logs, and detects when tasks
- * cannot launch. A failure is logged and retried at the next interval.
+ * The agent's periodic work: collects sandboxes and images, rotates and samples logs, and detects
+ * when tasks cannot launch. A failure is logged and retried at the next interval.
  */
 import { setImmediate } from "node:timers/promises";
 import type { Change } from "../../../worker/std/table.ts";
@@ -12,30 +12,28 @@ import type { Log } from "../log.ts";
 import { outputFolder, sandboxPath } from "../sandbox.ts";
 import { LaunchWatch, roomOn } from "./launch-watch.ts";
 import { cutEndedLogs, type LogRotationOptions, rotateLogs } from "./log-rotation.ts";
+import { LogTimes } from "./log-times.ts";
 import type { ImageCollector, SandboxCollector } from "./sandbox-collector.ts";
 
-export interface UpkeepOptions extends Omit<LogWatchOptions, "rotation"> {
+export interface UpkeepOptions extends LogWatchOptions {
   readonly collector: SandboxCollector;
   /** Undefined disables image collection. */
   readonly images?: ImageCollector | undefined;
   /** Interval between disk checks. */
   readonly diskWatchMs: number;
-  /** Undefined disables log rotation. */
-  readonly rotation: LogWatchOptions["rotation"] | undefined;
 }
 
 export class Upkeep {
   readonly #options: UpkeepOptions;
   readonly collector: SandboxCollector;
-  readonly #logs: LogWatch | undefined;
+  readonly #logs: LogWatch;
   #launches: LaunchWatch | undefined;
   readonly #timers: NodeJS.Timeout[] = [];
 
   constructor(options: UpkeepOptions) {
     this.#options = options;
     this.collector = options.collector;
-    const { rotation } = options;
-    this.#logs = rotation && new LogWatch({ ...options, rotation });
+    this.#logs = new LogWatch(options);
   }
 
   /** The timers do not keep the process alive. For the callback, see `LaunchWatchOptions`. */
@@ -46,11 +44,10 @@ export class Upkeep {
     void this.#guarded(() => collector.scan().then(() => collector.collect()));
     this.#every(diskWatchMs, () => collector.collect());
     if (images !== undefined) this.#every(images.everyMs, () => images.collect());
-    if (logs !== undefined) {
-      logs.cutEnded();
-      this.#every(LOG_WATCH_MS, () => logs.rotateAll());
-      this.#every(GROWTH_WATCH_MS, () => logs.checkGrowth());
-    }
+    logs.cutEnded();
+    this.#every(LOG_WATCH_MS, () => logs.rotateAll());
+    this.#every(GROWTH_WATCH_MS, () => logs.checkGrowth());
+    this.#every(SAMPLE_MS, () => logs.sampleTimes());
     this.#launches = new LaunchWatch({
       directory: workDirectory,
       report: reportObstacle,
@@ -68,13 +65,13 @@ export class Upkeep {
   /** Receives every committed Change. */
   follow(changes: readonly Change[]): void {
     this.collector.follow(changes);
-    this.#logs?.follow(changes);
+    this.#logs.follow(changes);
     if (changes.some(isFailedLaunch)) this.#launches?.launchFailed();
   }
 
   /** Resolves when the rotations that have begun are done. */
   async logsSettled(): Promise<void> {
-    await this.#logs?.idle();
+    await this.#logs.idle();
   }
 
   async #makeRoom(): Promise<void> {
@@ -123,7 +120,8 @@ interface LogWatchOptions {
   readonly workDirectory: string;
   /** Read-only. */
   readonly state: AgentState;
-  readonly rotation: Omit<LogRotationOptions, "log">;
+  /** Undefined disables log rotation. */
+  readonly rotation: Omit<LogRotationOptions, "log"> | undefined;
   readonly log: Log;
 }
 
@@ -131,6 +129,7 @@ interface LogWatchOptions {
 const SLICE_SANDBOXES = 200;
 const LOG_WATCH_MS = 10_000;
 const GROWTH_WATCH_MS = 1_000;
+const SAMPLE_MS = 1_000;
 
 export class LogWatch {
   readonly #options: LogWatchOptions;
@@ -138,18 +137,30 @@ export class LogWatch {
   #last: Promise<void> = Promise.resolve();
   /** The most free space seen since the last check of the logs. */
   #roomBytes = 0;
+  readonly #times: LogTimes;
+  /** Where the next sample continues among the live tasks. */
+  #sampledTo = 0;
 
   constructor(options: LogWatchOptions) {
     this.#options = options;
+    this.#times = new LogTimes(options.log);
+  }
+
+  /** Takes one slice of the sandboxes, so more tasks mean coarser times, and not more work. */
+  async sampleTimes(): Promise<void> {
+    await this.#enqueue(async () => {
+      const writers = this.#writers();
+      const from = this.#sampledTo < writers.length ? this.#sampledTo : 0;
+      this.#sampledTo = from + SLICE_SANDBOXES;
+      for (const sandboxOf of writers.slice(from, this.#sampledTo))
+        this.#times.sample(sandboxOf(), Date.now());
+    });
   }
 
   async rotateAll(): Promise<void> {
-    const { state, workDirectory, rotation, log } = this.#options;
-    const sandboxes = new Set<string>();
-    for (const run of state.run.values()) if (isLive(run)) sandboxes.add(this.#sandboxOf(run));
-    for (const row of state.executor.values()) {
-      if (hasOutput(row)) sandboxes.add(sandboxPath(workDirectory, row));
-    }
+    const { workDirectory, rotation, log } = this.#options;
+    if (rotation === undefined) return;
+    const sandboxes = new Set(this.#writers().map((sandboxOf) => sandboxOf()));
     for (const [at, sandbox] of [...sandboxes].entries()) {
       await this.#enqueue(() => rotateLogs(sandbox, { ...rotation, log }));
       if (at % SLICE_SANDBOXES === SLICE_SANDBOXES - 1) await setImmediate();
@@ -160,7 +171,7 @@ export class LogWatch {
   /** Checks the logs if free space has dropped sharply. */
   async checkGrowth(): Promise<void> {
     const { state, workDirectory, rotation } = this.#options;
-    if (state.run.size + state.executor.size === 0) return;
+    if (rotation === undefined || state.run.size + state.executor.size === 0) return;
     const { bytes } = await roomOn(workDirectory);
     if (this.#roomBytes - bytes >= rotation.bytesMax) await this.rotateAll();
     else this.#roomBytes = Math.max(this.#roomBytes, bytes);
@@ -197,7 +208,21 @@ export class LogWatch {
 
   #cut(sandbox: string): void {
     const { rotation, log } = this.#options;
-    void this.#enqueue(() => cutEndedLogs(sandbox, { ...rotation, log }));
+    void this.#enqueue(async () => {
+      this.#times.finish(sandbox, Date.now());
+      if (rotation !== undefined) await cutEndedLogs(sandbox, { ...rotation, log });
+    });
+  }
+
+  /** The live tasks and executors. A path costs more than a row, so each is made on demand. */
+  #writers(): readonly (() => string)[] {
+    const { state, workDirectory } = this.#options;
+    return [
+      ...[...state.run.values()].filter(isLive).map((run) => () => this.#sandboxOf(run)),
+      ...[...state.executor.values()]
+        .filter(hasOutput)
+        .map((row) => () => sandboxPath(workDirectory, row)),
+    ];
   }
 
   /** `work` must not reject. */
