@@ -164,12 +164,22 @@ describe("logs", () => {
     expect(await followed.ended).toBe(130);
   });
 
+  test("have the times that the agent recorded", async () => {
+    const stamped = async (...flags: string[]) =>
+      (await run(["logs", "-t", ...flags, "web"])).out.toString().trimEnd().split("\n");
+    const times = async () => [...new Set((await stamped()).map((line) => line.split(" ")[0]))];
+    await until(async () => (await times()).length > 2, { what: () => "three samples" });
+    const [first, second = ""] = await times();
+    expect((await stamped())[0]).toBe(`${first} first`);
+    expect((await stamped("--since", second))[0]).toBe(`${second} tick`);
+  });
+
   test("of a task that ends are followed to its end; both streams; also afterwards", async () => {
     const script = "echo out; echo err >&2; sleep 1; echo last";
     const short = ["--name", "short", "--cpus", "0.1", "--mem", "32"];
     const started = run(["run", ...short, "--", "sh", "-c", script]);
     await until(async () => (await run(["logs", "short"])).code === 0, { what: () => "it runs" });
-    const followed = await run(["logs", "-f", "--all", "short"]);
+    const followed = await run(["logs", "-f", "short"]);
     expect([followed.code, followed.out.toString(), followed.err]).toEqual([
       0,
       "out\nlast\n",

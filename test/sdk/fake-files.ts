@@ -7,7 +7,7 @@ const STREAM = "application/octet-stream";
 
 export class FakeFiles {
   readonly #files = new Map<string, Uint8Array>();
-  /** When a file with a number was made. */
+  /** Modification times. */
   readonly #times = new Map<string, bigint>();
   #clock = 0n;
   /** Set: the status of every answer. */
@@ -27,6 +27,10 @@ export class FakeFiles {
     all.set(before);
     all.set(more, before.length);
     this.#files.set(path, all);
+  }
+
+  touch(path: string, timeMs: number): void {
+    this.#times.set(path, BigInt(timeMs) * 1_000_000n);
   }
 
   /** What is there moves to `.1`, that to `.2`; at most `filesMax` such files stay. */

@@ -50,8 +50,8 @@ connection, and fails if it has missed an event.`,
     if (after !== undefined && (!follow || since !== undefined || limit !== undefined))
       failUsage("--after needs --follow, and excludes --since and --limit");
     const types = type.length > 0 ? type : newsTypes;
-    const named = await withWholeIds(context.operator, { framework, agent });
-    const filter = { types, role, task, ...named };
+    const named = await withWholeIds(context.operator, { framework, agent, task });
+    const filter = { types, role, ...named };
     const count = limit ?? (since === undefined ? LATEST : Number.POSITIVE_INFINITY);
     const readAt = after ?? (await printPast(context, { ...filter, since }, count));
     if (follow) await printNew(context, { ...filter, after: readAt });

@@ -17,6 +17,7 @@ import {
 import { EXIT_INTERRUPTED, EXIT_NO_STATUS } from "../toolkit/exit-code.ts";
 import { warn } from "../toolkit/print.ts";
 import { pairs } from "../toolkit/run-command.ts";
+import { TASK_HELP } from "../toolkit/task-aliases.ts";
 import { containerOf, findTask } from "../toolkit/task-place.ts";
 
 export const exec = defineCommand({
@@ -25,7 +26,8 @@ export const exec = defineCommand({
   description: `Shows the command's output and exits with its exit code (128 + n after
 signal n, 125 if the code is unknown). With -i the command reads this program's standard
 input; with -t it gets a terminal, which follows the size of this window. It ends with this program,
-and with the task at the latest. TASK is a task's id, its name, or an id prefix.`,
+and with the task at the latest.
+${TASK_HELP}`,
   flags: {
     interactive: { kind: "switch", short: "i", help: "pass standard input to the command" },
     tty: { kind: "switch", short: "t", help: "give it a terminal" },

@@ -1,28 +1,36 @@
-import type { OutputStream } from "../../../worker/protocol/task-output.ts";
+import { type OutputStream, outputStreams } from "../../../worker/protocol/task-output.ts";
 import { isTerminal } from "../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { pause } from "../../../worker/sdk/back-off.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import { findOutput, type KeptOutput, outputPlace } from "../../../worker/sdk/task-output.ts";
+import { MOMENT_FORM, parseMomentMs } from "../../../worker/std/moment.ts";
 import {
   type CommandContext,
   defineCommand,
   type FlagValues,
   failUsage,
 } from "../toolkit/command.ts";
+import { readMarks, type TimeChoice } from "../toolkit/log-times.ts";
 import { type LogView, lastLines, printLog, untilInterrupted } from "../toolkit/log-view.ts";
 import { printable, warn } from "../toolkit/print.ts";
+import { TASK_HELP } from "../toolkit/task-aliases.ts";
 import { isAlive, lookUpTask } from "../toolkit/task-lookup.ts";
 import { idsOf, outputSink } from "../toolkit/task-place.ts";
 import { failIfWaiting, untilLaunched } from "../toolkit/waiting-run.ts";
 
 /** How often to ask the master whether a followed task still runs. */
 const STATE_POLL_MS = 2_000;
+/** A task that wrote only in its first seconds needs no recorded times. */
+const BRIEF_MS = 5_000;
 
 export const logFlags = {
   follow: { kind: "switch", short: "f", help: "follow the output until the task ends" },
-  stderr: { kind: "switch", help: "its stderr instead" },
-  all: { kind: "switch", help: "show both stdout and stderr, each on its own stream" },
+  stdout: { kind: "switch", help: "only stdout" },
+  stderr: { kind: "switch", help: "only stderr" },
+  all: { kind: "switch", help: "both streams, which is the default without --json" },
+  since: { kind: "text", placeholder: "TIME", help: "only lines since an age like 10m, or a time" },
+  timestamps: { kind: "switch", short: "t", help: "begin each line with the time it was written" },
   tail: {
     kind: "integer",
     placeholder: "N",
@@ -34,20 +42,26 @@ export const logFlags = {
 export const logs = defineCommand({
   name: "logs",
   summary: "Show the output of a running or ended task",
-  description: `Shows the stdout file in the task's sandbox. With -f, follows it until the
-task ends, even if the agent rotates the file. TASK is a task's id, its name, or an id
-prefix. If the sandbox or its machine is gone, shows the tail that the cluster's bucket
-has kept. The exit code is 0 when all of it was shown, 1 when not, 130 after Ctrl-C.`,
+  description: `Shows the task's stdout on stdout and its stderr on stderr. With -f, follows them until the
+task ends, even if the agent rotates the files. If the sandbox or its machine is gone, shows
+the tails that the cluster's bucket has kept. The exit code is 0 when all of it was shown,
+1 when not, 130 after Ctrl-C.
+${TASK_HELP}`,
   flags: logFlags,
   operands: { kind: "words", placeholder: "TASK" },
-  examples: ["rimrock logs web", "rimrock logs -f --tail 100 --all web", "rimrock logs --json web"],
+  examples: [
+    "rimrock logs web",
+    "rimrock logs -f --tail 100 web",
+    "rimrock logs --since 10m -t /shop/db/0",
+    "rimrock logs --json web",
+  ],
   run: async (values, context) => {
     const [word, extra] = context.operands.words;
     if (word === undefined || extra !== undefined) {
       const problem = word === undefined ? "of which task?" : `"${extra}" is one task too many`;
       failUsage(`${problem}\n(more: rimrock logs --help)`);
     }
-    const choice = logChoice(values);
+    const choice = logChoice(values, context);
     await (values.follow ? untilLaunched : failIfWaiting)(context, word);
     const task = await lookUpTask(context, word);
     return await untilInterrupted(context, (signal) =>
@@ -56,15 +70,26 @@ has kept. The exit code is 0 when all of it was shown, 1 when not, 130 after Ctr
   },
 });
 
-export interface LogChoice {
+export interface LogChoice extends TimeChoice {
   readonly streams: readonly OutputStream[];
   readonly follow: boolean;
   readonly tail: number | undefined;
 }
 
-export function logChoice({ stderr, all, follow, tail }: FlagValues<typeof logFlags>): LogChoice {
-  if (stderr && all) failUsage("--all shows stderr too; leave --stderr out");
-  return { streams: all ? ["stdout", "stderr"] : [stderr ? "stderr" : "stdout"], follow, tail };
+/** With `--json` both streams would share our stdout, so stderr must be asked for. */
+export function logChoice(
+  { stdout, stderr, all, follow, tail, since, timestamps }: FlagValues<typeof logFlags>,
+  { json }: Pick<CommandContext, "json">,
+): LogChoice {
+  if (all && (stdout || stderr))
+    failUsage(`--all shows both streams; leave --${stdout ? "stdout" : "stderr"} out`);
+  const named = outputStreams.filter((stream) => ({ stdout, stderr })[stream]);
+  const usual = json && !all ? (["stdout"] as const) : outputStreams;
+  const sinceMs =
+    since === undefined
+      ? undefined
+      : (parseMomentMs(since, Date.now()) ?? failUsage(`--since needs ${MOMENT_FORM}`));
+  return { streams: named.length > 0 ? named : usual, follow, tail, sinceMs, timestamps };
 }
 
 interface Wanted extends LogChoice {
@@ -116,6 +141,7 @@ async function showStream(
         follow,
         tail,
         sink,
+        times: await timesOf(context, wanted, { stream, what }),
         ended,
         signal,
         onGap,
@@ -124,6 +150,8 @@ async function showStream(
     }
     const cut = kept.skippedBytes > 0 ? `, without the first ${kept.skippedBytes} bytes` : "";
     warn(context, `${what} is out of reach; this is its kept tail from the bucket${cut}`);
+    if (needsTimes(wanted))
+      warn(context, "a kept tail has no times, so --since and --timestamps do not apply");
     sink.write(lastLines(kept.data, tail));
     return undefined;
   } catch (error) {
@@ -134,6 +162,33 @@ async function showStream(
   } finally {
     sink.end();
   }
+}
+
+function needsTimes({ sinceMs, timestamps }: TimeChoice): boolean {
+  return sinceMs !== undefined || timestamps === true;
+}
+
+async function timesOf(
+  context: CommandContext,
+  wanted: Wanted,
+  { stream, what }: { readonly stream: OutputStream; readonly what: string },
+): Promise<LogView["times"]> {
+  if (!needsTimes(wanted)) return undefined;
+  const { task, follow, sinceMs, timestamps } = wanted;
+  const marks = await readMarks(context.operator, outputPlace(idsOf(task), stream)).catch(
+    (error) => {
+      // Following waits for a task that has no sandbox yet.
+      if (follow && SchedulerError.is(error, "NOT_FOUND")) return [];
+      throw error;
+    },
+  );
+  const startedMs = (task.statuses?.[0]?.timestamp ?? 0) * 1_000;
+  if (marks.length === 1 && (marks[0]?.timeMs ?? 0) - startedMs > BRIEF_MS)
+    warn(
+      context,
+      `no times are recorded for ${what}, so its lines so far have the time of the last write`,
+    );
+  return { marks, sinceMs, timestamps };
 }
 
 /** Undefined: read the sandbox. */

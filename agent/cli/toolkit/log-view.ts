@@ -1,9 +1,11 @@
 /** Prints a log that is on an agent: all of it or its last lines, and what follows. */
+import type { OutputMark } from "../../../worker/protocol/output-times.ts";
 import type { AgentPlace } from "../../../worker/sdk/agent-files.ts";
 import type { Operator } from "../../../worker/sdk/operator.ts";
 import { type FollowOptions, followFile } from "../../../worker/sdk/sandbox.ts";
 import type { CommandContext } from "./command.ts";
 import { EXIT_INTERRUPTED } from "./exit-code.ts";
+import { offsetSince, type TimeChoice, timedSink } from "./log-times.ts";
 import { readPieces } from "./read-pieces.ts";
 import type { OutputSink } from "./task-place.ts";
 
@@ -18,6 +20,7 @@ export interface LogView extends Pick<FollowOptions, "ended" | "signal" | "onGap
   /** Lines; undefined: all. */
   readonly tail: number | undefined;
   readonly sink: OutputSink;
+  readonly times?: (TimeChoice & { readonly marks: readonly OutputMark[] }) | undefined;
 }
 
 /** `signal` aborts at Ctrl-C, and when `work` is over. Returns the exit code. */
@@ -40,10 +43,12 @@ export async function untilInterrupted(
 export async function printLog(
   operator: Operator,
   place: AgentPlace,
-  { follow, tail, sink, ...watch }: LogView,
+  { follow, tail, sink: plain, times, ...watch }: LogView,
 ): Promise<void> {
-  const { offset, size } =
+  const { offset: tailOffset, size } =
     tail === undefined ? { offset: 0, size: undefined } : await findTail(operator, place, tail);
+  const offset = Math.max(tailOffset, times ? offsetSince(times.marks, times.sinceMs) : 0);
+  const sink = times ? timedSink(plain, { marks: times.marks, offset }, times) : plain;
   if (follow) {
     const options = { ...place, ...watch, offset, pollMs: POLL_MS, graceMs: GRACE_MS };
     for await (const bytes of followFile(operator, options)) sink.write(bytes);

@@ -1,8 +1,8 @@
 /**
  * Resolves a word on the command line to an agent, a framework or a task.
  *
- * Tries ids, then names, then id prefixes, and stops at the first kind that matches, so that an
- * exact word is never ambiguous with a prefix.
+ * Tries ids, then names, then aliases, then id prefixes, and stops at the first kind that matches,
+ * so that an exact word is never ambiguous with a prefix.
  */
 import { nearest } from "../../../worker/std/nearest.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
@@ -19,6 +19,8 @@ export interface Noun<T> {
   readonly idsOf: (thing: T) => readonly string[];
   /** Compared case-insensitively if none matches exactly. */
   readonly namesOf: (thing: T) => readonly string[];
+  /** Other names, which count only if no id or name matches. */
+  readonly aliasesOf?: (thing: T) => readonly string[];
   /** An unambiguous name for a candidate, which the user can type next time. */
   readonly textOf: (thing: T) => string;
 }
@@ -29,11 +31,12 @@ export function matching<T>(
   things: readonly T[],
   noun: Noun<T>,
 ): Result<readonly T[], string> {
-  const { idsOf, namesOf } = noun;
+  const { idsOf, namesOf, aliasesOf } = noun;
   const ways: readonly ((thing: T) => boolean)[] = [
     (thing) => idsOf(thing).includes(word),
     (thing) => namesOf(thing).includes(word),
     (thing) => namesOf(thing).some((name) => name.toLowerCase() === word.toLowerCase()),
+    (thing) => aliasesOf?.(thing).includes(word) ?? false,
     (thing) => idsOf(thing).some((id) => id.startsWith(word)),
   ];
   for (const isMeant of word === "" ? [] : ways) {

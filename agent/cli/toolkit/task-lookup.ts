@@ -5,9 +5,10 @@ import { isTerminal } from "../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import type { Operator } from "../../../worker/sdk/operator.ts";
-import type { CommandContext } from "./command.ts";
+import { type CommandContext, orFail } from "./command.ts";
 import { warn } from "./print.ts";
-import { allTasks, chooseTask, findTask, isSame, longName } from "./task-place.ts";
+import { aliasesOf, withoutMember, workloadNamesOf } from "./task-aliases.ts";
+import { allTasks, chooseTask, findTask, isSame, longName, pickTask } from "./task-place.ts";
 
 /** Bounds the search among namesakes, and through pages that hide everything from the caller. */
 const PAGES_MAX = 10;
@@ -15,7 +16,7 @@ const PAGES_MAX = 10;
 /** The parameters of each endpoint that take an id or a name, in the order in which they count. */
 const NAMING = { "GET /tasks/search": ["id", "name"], "GET /history/tasks": ["task"] } as const;
 
-/** An id prefix or a misspelt name needs the master's whole list. */
+/** An alias, an id prefix or a misspelt name needs the master's whole list. */
 export async function lookUpTask(context: CommandContext, word: string): Promise<mesos.Task> {
   for (const route of ["GET /tasks/search", "GET /history/tasks"] as const) {
     const found = await named(context.operator, route, word).catch((error) => {
@@ -28,6 +29,29 @@ export async function lookUpTask(context: CommandContext, word: string): Promise
     if (found.length > 0) return chooseTask(context, found, word);
   }
   return await findTask(context, word);
+}
+
+/**
+ * For filters, which the master matches with a task's id or name. A service or a job becomes the
+ * name of its tasks, and an instance the id of its newest task. Any other word stays as it is.
+ */
+export async function taskFilterOf(operator: Operator, word: string): Promise<string> {
+  for (const parameter of NAMING["GET /tasks/search"]) {
+    const found = await operator.records.search("tasks", { [parameter]: word, limit: 1 });
+    if (found.count > 0) return word;
+  }
+  const all = await allTasks(operator);
+  const alias = await withoutMember(operator, all, word);
+  const [first, ...others] = all.filter((task) => aliasesOf(task).includes(alias));
+  if (first === undefined) return word;
+  const isWhole = workloadNamesOf(first).includes(alias);
+  return isWhole && others.every(({ name }) => name === first.name)
+    ? first.name
+    : orFail(pickTask(all, alias, "NEWEST")).task_id.value;
+}
+
+export async function taskWithId(operator: Operator, id: string): Promise<mesos.Task | undefined> {
+  return (await search(operator, "GET /tasks/search", { id }))?.at(-1);
 }
 
 export async function isAlive(operator: Operator, task: mesos.Task): Promise<boolean> {
@@ -47,7 +71,7 @@ async function named(
     if (found?.length !== 0) return found ?? [];
   }
   const [framework, id] = word.split("/");
-  if (!id) return [];
+  if (!framework || !id) return [];
   return ((await search(operator, route, { [NAMING[route][0]]: id })) ?? []).filter(
     (task) => longName(task) === word || task.framework_id.value === framework,
   );

@@ -11,6 +11,7 @@ import type { CommandContext, Terminal } from "./command.ts";
 import { orFail } from "./command.ts";
 import { lastOf, matching, type Noun, onlyOne } from "./names.ts";
 import { paint, printable, warn } from "./print.ts";
+import { aliasesOf, withoutMember } from "./task-aliases.ts";
 
 /** How to choose among tasks that share a name. */
 export type Several =
@@ -29,6 +30,7 @@ const tasks: Noun<mesos.Task> = {
     `${framework_id.value}/${task_id.value}`,
   ],
   namesOf: ({ name }) => [name],
+  aliasesOf,
   textOf: (task) => `${longName(task)} (${task.state})`,
 };
 
@@ -37,9 +39,10 @@ export function longName({ framework_id, task_id }: mesos.Task): string {
   return `${shortId(framework_id.value)}/${task_id.value}`;
 }
 
-/** Finds a task by id, name or id prefix, or ends the command. Picks the newest of namesakes. */
+/** Finds a task by id, name, alias or id prefix, or fails. Picks the newest of namesakes. */
 export async function findTask(context: CommandContext, word: string): Promise<mesos.Task> {
-  return chooseTask(context, await allTasks(context.operator), word);
+  const all = await allTasks(context.operator);
+  return chooseTask(context, all, await withoutMember(context.operator, all, word));
 }
 
 /** The same among `all`, which has the oldest first. */

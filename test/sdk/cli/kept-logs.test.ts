@@ -29,10 +29,58 @@ const inHistory = {
 test("a task from history shows its sandbox if that is left, or else its kept tail", async () => {
   const cli = cliWith({ ...inHistory, "/task-output": kept });
   cli.files.write("/frameworks/F/executors/t/runs/c/stdout", "all\n");
-  expect([await cli.run("logs", "web"), cli.out, cli.err]).toEqual([0, "all\n", ""]);
+  cli.files.write("/frameworks/F/executors/t/runs/c/stderr", "oops\n");
+  expect([await cli.run("logs", "web"), cli.out, cli.err]).toEqual([0, "all\n", "oops\n"]);
   cli.files.failWith = 503;
   expect([await cli.run("logs", "-f", "--tail", "1", "web"), cli.out]).toEqual([0, "all\ntwo\n"]);
   expect(cli.err).toMatch(/kept tail.*first 7 bytes/);
+});
+
+const SANDBOX = "/frameworks/F/executors/t/runs/c";
+
+test.each([
+  ["", "out\n", "err\n"],
+  ["--stdout", "out\n", ""],
+  ["--stderr", "", "err\n"],
+  ["--stdout --stderr", "out\n", "err\n"],
+])("logs %s prints each chosen stream to its own descriptor", async (flags, out, err) => {
+  const cli = cliWith(inHistory);
+  cli.files.write(`${SANDBOX}/stdout`, "out\n");
+  cli.files.write(`${SANDBOX}/stderr`, "err\n");
+  const code = await cli.run(...`logs web ${flags}`.trim().split(" "));
+  expect([code, cli.out, cli.err]).toEqual([0, out, err]);
+});
+
+const at = (hour: number) => `2026-03-01T0${hour}:00:00.000Z`;
+
+test.each([
+  ["-t", `${at(1)} one\n${at(2)} two\n${at(2)} three\n${at(3)} four\n`],
+  [`--since ${at(2)}`, "two\nthree\nfour\n"],
+  [`--since ${at(3)}`, "four\n"],
+  [`--since ${at(3)} --tail 3`, "four\n"],
+  [`--since ${at(1)} --tail 2 -t`, `${at(2)} three\n${at(3)} four\n`],
+  [`--since ${at(2)} -f`, "two\nthree\nfour\n"],
+  [`--since ${at(4)}`, ""],
+])("logs %s dates each line by its first byte", async (flags, out) => {
+  const cli = cliWith(inHistory);
+  cli.files.write(`${SANDBOX}/stdout`, "one\ntwo\nthree\nfour\n");
+  cli.files.touch(`${SANDBOX}/stdout`, Date.parse(at(3)));
+  const marks = `4 ${Date.parse(at(1))}\nnonsense\n10 ${Date.parse(at(2))}\n999 1\n`;
+  cli.files.write(`${SANDBOX}/.stdout.times`, marks);
+  const code = await cli.run("logs", "web", "--stdout", ...flags.split(" "));
+  expect([code, cli.out, cli.err]).toEqual([0, out, ""]);
+});
+
+test("logs warns where it has no times, and rejects a time that it cannot read", async () => {
+  const cli = cliWith({ ...inHistory, "/task-output": kept });
+  expect([await cli.run("logs", "web", "--stdout", "-t"), cli.out]).toEqual([0, "one\ntwo\n"]);
+  expect(cli.err).toContain("a kept tail has no times");
+  cli.files.write(`${SANDBOX}/stdout`, "old\n");
+  cli.files.touch(`${SANDBOX}/stdout`, Date.parse(at(3)));
+  expect(await cli.run("logs", "web", "--stdout", "-t")).toBe(0);
+  expect(cli.err).toContain("no times are recorded for the stdout");
+  expect(await cli.run("logs", "web", "--since", "yesterday")).not.toBe(0);
+  expect(cli.err).toContain("--since needs an age like 90m");
 });
 
 test.each([

@@ -12,6 +12,7 @@ import { defineList } from "../../toolkit/list/list-command.ts";
 import { printListing } from "../../toolkit/list/listing.ts";
 import { counted, plainTime, printable, printJson, warn } from "../../toolkit/print.ts";
 import { readPieces } from "../../toolkit/read-pieces.ts";
+import { TASK_HELP } from "../../toolkit/task-aliases.ts";
 import { findTask, sandboxOf } from "../../toolkit/task-place.ts";
 import { fetchFile, makeFolder, pathIn } from "./download.ts";
 
@@ -19,7 +20,8 @@ const filesLs = defineList({
   name: "files ls",
   changedBy: [],
   summary: "List the files in a task's sandbox",
-  description: `TASK is a task's id, its name, or an id prefix; the task may have ended. A
+  description: `${TASK_HELP}
+The task may have ended. A
 path on an agent begins with a slash: /frameworks/F/executors/E/runs/latest.`,
   operands: { kind: "words", placeholder: "TASK [PATH] | AGENT /PATH" },
   examples: ["rimrock files ls web", "rimrock files ls web logs --json"],
@@ -56,7 +58,8 @@ function plainFile({ path, mode, uid, gid, size, mtime }: mesos.FileInfo) {
 const filesCat = defineCommand({
   name: "files cat",
   summary: "Write a file of a task's sandbox to stdout, as it is",
-  description: `TASK is a task's id, its name, or an id prefix; the task may have ended. A
+  description: `${TASK_HELP}
+The task may have ended. A
 path on an agent begins with a slash: /frameworks/F/executors/E/runs/latest/stdout.`,
   operands: { kind: "words", placeholder: "TASK PATH | AGENT /PATH" },
   examples: ["rimrock files cat web result.json | jq ."],
@@ -77,7 +80,8 @@ const filesGet = defineCommand({
   description: `TARGET defaults to the same name in the current folder. Run the command
 again to resume an interrupted download. An existing local file with a different
 size or time is replaced only with --force. Links, pipes and devices are left out. Nothing
-is written outside of TARGET. TASK is a task's id, its name, or an id prefix.`,
+is written outside of TARGET.
+${TASK_HELP}`,
   flags: {
     force: { kind: "switch", help: "replace local files that differ" },
   },

@@ -9,7 +9,7 @@ import { pollRun, type Waiting, waitFor } from "./wait.ts";
 export const logs = defineCommand({
   name: "job logs",
   summary: "Show the output of a job's run",
-  description: `Without DUE, that is the newest run that has started. A failed attempt shows both streams.
+  description: `Without DUE, that is the newest run that has started. Shows stdout and stderr.
 With -f it follows the run to its end, through its retries.`,
   flags: {
     ...logFlags,
@@ -22,9 +22,9 @@ With -f it follows the run to its end, through its retries.`,
     },
   },
   operands: runOperands,
-  examples: ["rimrock job logs backup --failed", "rimrock job logs backup 2027-01-31T01:30Z --all"],
+  examples: ["rimrock job logs backup --failed", "rimrock job logs backup 2027-01-31T01:30Z -t"],
   run: async (values, context) => {
-    const choice = logChoice(values);
+    const choice = logChoice(values, context);
     const run = await chosenRun(context, values);
     return await waitFor(context, undefined, async (waiting) => {
       if (values.follow && !run.ended && values.attempt === undefined)
@@ -38,7 +38,7 @@ With -f it follows the run to its end, through its retries.`,
         );
       const hasFailed = attempt.ended !== undefined && attempt.state !== "TASK_FINISHED";
       if (hasFailed) warn(context, failureOf(run, attempt));
-      const shown = hasFailed && !values.stderr ? logChoice({ ...values, all: true }) : choice;
+      const shown = hasFailed ? logChoice(values, { json: false }) : choice;
       return await showLogs(context, { ...shown, task: taskOf(attempt) }, waiting.signal);
     });
   },
@@ -94,12 +94,13 @@ function failureOf(
 }
 
 /** The history outlasts the master's list of tasks, and says enough to find a sandbox. */
-function taskOf({ task_id, framework_id = "", agent_id, state }: JobAttempt): mesos.Task {
+function taskOf({ task_id, framework_id = "", agent_id, state, started }: JobAttempt): mesos.Task {
   return {
     name: task_id,
     task_id: { value: task_id },
     framework_id: { value: framework_id },
     agent_id: { value: agent_id },
     state,
+    statuses: [{ task_id: { value: task_id }, state, timestamp: Date.parse(started) / 1_000 }],
   };
 }

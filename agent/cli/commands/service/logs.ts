@@ -1,4 +1,7 @@
-import type { ServiceInstance } from "../../../../worker/protocol/services/answers.ts";
+import type {
+  InstanceTask,
+  ServiceInstance,
+} from "../../../../worker/protocol/services/answers.ts";
 import { instanceName, isNamed } from "../../../../worker/protocol/services/instance-name.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { type CommandContext, defineCommand, fail, failUsage } from "../../toolkit/command.ts";
@@ -9,7 +12,7 @@ import { lookUpTask } from "../../toolkit/task-lookup.ts";
 import { type LogChoice, logChoice, logFlags, showLogs } from "../logs.ts";
 import { allInstances } from "./list.ts";
 
-/** Each task that is followed costs a request a second. */
+/** Each stream that is followed costs a request a second. */
 const TASKS_MAX = 20;
 
 /** Task id → the prefix of its lines. */
@@ -18,27 +21,37 @@ type Tasks = readonly (readonly [string, string])[];
 export const logs = defineCommand({
   name: "service logs",
   summary: "Show the output of a service's instances",
-  description: `Each line begins with its instance's name. If no instance runs, shows both streams of the
-last failure. With -f it also follows the instances that start later, until Ctrl-C.`,
+  description: `Shows their stdout on stdout and their stderr on stderr. Each line begins
+with its instance's name. If no instance runs, shows the last failure. With -f it also follows
+the instances that start later, until Ctrl-C.`,
   flags: {
     ...logFlags,
     follow: { ...logFlags.follow, help: "follow the output" },
     failed: { kind: "switch", help: "show the task that failed last" },
   },
   operands: { kind: "words", placeholder: "SERVICE [INSTANCE...]" },
-  examples: ["rimrock service logs web -f --tail 10", "rimrock service logs db 0 --stderr"],
+  examples: ["rimrock service logs web -f --tail 10", "rimrock service logs db 0 --since 1h -t"],
   run: async (values, context) => {
     const [id, ...names] = context.operands.words;
     if (!id) failUsage("name a service; rimrock service list shows them");
-    const choice = logChoice(values);
+    const choice = logChoice(values, context);
     const instances = await allInstances(context, id);
-    const unknown = names.find((name) => !instances.some((instance) => isNamed(instance, name)));
+    const unknown = names.find(
+      (name) =>
+        !instances.some(
+          (it) => isNamed(it, name) || it.tasks.some((task) => prefixOf(it, task) === name),
+        ),
+    );
     if (unknown !== undefined)
       fail(`${id} has no instance "${unknown}": rimrock service show ${id}`);
     const tasks = tasksOf(instances, names);
     return await untilInterrupted(context, async (signal) => {
       if (values.failed || (tasks.length === 0 && !values.follow))
-        return await showFailure(context, id, { ...choice, signal, failed: values.failed });
+        return await showFailure(context, id, {
+          ...logChoice(values, { json: false }),
+          signal,
+          failed: values.failed,
+        });
       if (tasks.length > TASKS_MAX)
         warn(
           context,
@@ -59,16 +72,17 @@ last failure. With -f it also follows the instances that start later, until Ctrl
 type Choice = LogChoice & { readonly signal: AbortSignal };
 
 function tasksOf(instances: readonly ServiceInstance[], names: readonly string[]): Tasks {
-  return instances
-    .filter((instance) => names.length === 0 || names.some((name) => isNamed(instance, name)))
-    .flatMap((instance) =>
-      instance.tasks
-        .filter(({ state }) => state !== "TASK_STAGING")
-        .map(
-          ({ id, container }) =>
-            [id, instanceName(instance) + (container ? `/${container}` : "")] as const,
-        ),
-    );
+  return instances.flatMap((instance) => {
+    const isWhole = names.length === 0 || names.some((name) => isNamed(instance, name));
+    return instance.tasks
+      .filter(({ state }) => state !== "TASK_STAGING")
+      .map((task) => [task.id, prefixOf(instance, task)] as const)
+      .filter(([, prefix]) => isWhole || names.includes(prefix));
+  });
+}
+
+function prefixOf(instance: ServiceInstance, { container }: InstanceTask): string {
+  return instanceName(instance) + (container ? `/${container}` : "");
 }
 
 async function showFailure(
@@ -81,7 +95,7 @@ async function showFailure(
     fail(`no task of ${id} ${choice.failed ? "" : "runs or "}has failed. ${why}`.trim());
   warn(context, printable(`this task failed at ${failure.at}: ${failure.message}`));
   const task = await lookUpTask(context, failure.task_id);
-  return await showLogs(context, { ...choice, task, streams: ["stdout", "stderr"] }, choice.signal);
+  return await showLogs(context, { ...choice, task }, choice.signal);
 }
 
 async function followAll(

@@ -23,6 +23,7 @@ import {
   span,
   timeOf,
 } from "../../toolkit/print.ts";
+import { TASK_HELP, withoutMember } from "../../toolkit/task-aliases.ts";
 import {
   allTasks,
   findTask,
@@ -37,8 +38,8 @@ import { taskList } from "./list.ts";
 const taskShow = defineCommand({
   name: "task show",
   summary: "Show one task: its history, agent and command",
-  description: `TASK is a task's id, its name, or an id prefix. A shared name means the newest task.
-The command is known while the task lives.`,
+  description: `${TASK_HELP}
+A shared name means the newest task. The command is known while the task lives.`,
   operands: { kind: "words", placeholder: "TASK" },
   examples: ["rimrock task show web", "rimrock task show 0003/web --json"],
   run: async (_values, context) => {
@@ -158,8 +159,8 @@ const taskKill = defineCommand({
   name: "task kill",
   summary: "Kill tasks, of any framework",
   description: `The framework learns that an operator killed the task, and may launch it again. Killing one task
-kills its whole group. On an agent that is away a task is killed when the agent comes back. TASK is
-a task's id, its name, or an id prefix.`,
+kills its whole group. On an agent that is away a task is killed when the agent comes back.
+${TASK_HELP}`,
   flags: {
     grace: {
       kind: "duration",
@@ -174,8 +175,9 @@ a task's id, its name, or an id prefix.`,
   examples: ["rimrock task kill web", "rimrock task kill web-1 web-2 --wait --yes"],
   run: async ({ grace, wait, yes }, context) => {
     const { terminal, operator } = context;
-    const words = someOperands(context, "task");
+    const given = someOperands(context, "task");
     const all = await allTasks(operator);
+    const words = await Promise.all(given.map((word) => withoutMember(operator, all, word)));
     for (const word of words)
       if (!pickTask(all, word, "REFUSED").ok) await failIfWaiting(context, word);
     const picked = words.map((word) => orFail(pickTask(all, word, "REFUSED")));

@@ -7,6 +7,7 @@ import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 import type { AnyFlagValues } from "../command.ts";
 import { fail, failUsage } from "../command.ts";
+import { taskFilterOf } from "../task-lookup.ts";
 
 const text = (placeholder: string, help: string) => ({ kind: "text", placeholder, help }) as const;
 const texts = (placeholder: string, help: string) =>
@@ -80,12 +81,13 @@ export async function withWholeIds(
   operator: Operator,
   values: AnyFlagValues,
 ): Promise<AnyFlagValues> {
-  const { agent, framework } = values;
+  const { agent, framework, task } = values;
   const whole = { ...values };
   if (typeof agent === "string" && /^S\d+$/.test(agent))
     whole.agent = await wholeId(operator, "agents", agent);
   if (typeof framework === "string" && /^(?:\d{4,}|[0-9a-f]{8})$/.test(framework))
     whole.framework = await wholeId(operator, "frameworks", framework);
+  if (typeof task === "string" && task !== "") whole.task = await taskFilterOf(operator, task);
   return whole;
 }
 
