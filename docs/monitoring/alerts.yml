@@ -35,7 +35,7 @@ groups:
         annotations:
           summary: "A task has been starting for more than 10 minutes."
       - alert: RimrockClusterFull
-        expr: rimrock_resource_allocated / rimrock_resource_capacity > 0.9
+        expr: rimrock_resource_allocated / (rimrock_resource_capacity - rimrock_resource_unavailable) > 0.9
         for: 30m
         labels: { severity: warning }
         annotations:
@@ -64,6 +64,43 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A webhook does not reach its receiver."
+  - name: rimrock-workloads
+    rules:
+      - alert: RimrockServiceDown
+        expr: rimrock_service_instances_ready == 0 and rimrock_service_instances_wanted > 0
+        for: 3m
+        labels: { severity: critical }
+        annotations:
+          summary: "The service {{ $labels.service }} has no ready instance."
+      - alert: RimrockServiceDegraded
+        expr: (rimrock_service_instances_ready > 0) < rimrock_service_instances_wanted
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The service {{ $labels.service }} has too few ready instances."
+      - alert: RimrockJobFailing
+        expr: rimrock_job_consecutive_failures > 0 and rimrock_job_troubled == 1
+        labels: { severity: warning }
+        annotations:
+          summary: "The job {{ $labels.job_name }} has failed since its last success."
+      - alert: RimrockJobBehind
+        expr: rimrock_job_troubled == 1 and rimrock_job_consecutive_failures == 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The job {{ $labels.job_name }} is late, slow or skipping runs."
+      - alert: RimrockJobNotSucceeding
+        expr: time() - rimrock_job_last_success_timestamp_seconds > 26 * 3600 and rimrock_job_troubled == 1
+        for: 15m
+        labels: { severity: critical }
+        annotations:
+          summary: "The job {{ $labels.job_name }} has not succeeded for more than a day."
+      - alert: RimrockWorkloadsNotScraped
+        expr: rimrock_built_in_up == 0
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: "The scrape lacks the series of {{ $labels.name }}, so their alerts cannot fire."
   - name: rimrock-limits
     rules:
       - alert: RimrockAgentsNotScraped

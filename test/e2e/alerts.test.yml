@@ -18,7 +18,7 @@ tests:
       - { series: 'rimrock_oldest_launch_age_seconds{instance="bad"}', values: "0+60x60" }
       - { series: 'rimrock_oldest_launch_age_seconds{instance="good"}', values: "30+0x60" }
       - { series: 'rimrock_resource_allocated{instance="bad",resource="gpus"}', values: "10+0x60" }
-      - { series: 'rimrock_resource_capacity{instance="bad",resource="gpus"}', values: "10+0x60" }
+      - { series: 'rimrock_resource_capacity{instance="bad",resource="gpus"}', values: "20+0x60" }
       - { series: 'rimrock_resource_allocated{instance="good",resource="gpus"}', values: "0+0x60" }
       - { series: 'rimrock_resource_capacity{instance="good",resource="gpus"}', values: "0+0x60" }
       - { series: 'rimrock_framework_disconnected{instance="bad",framework="web"}', values: "1+0x60" }
@@ -35,6 +35,30 @@ tests:
       - { series: 'rimrock_store_size_bytes{instance="good"}', values: "1e9+0x60" }
       - { series: 'rimrock_history_dropped_events_total{instance="bad"}', values: "0+0x20 7+0x39" }
       - { series: 'rimrock_history_dropped_events_total{instance="good"}', values: "7+0x60" }
+      - { series: 'rimrock_resource_unavailable{instance="bad",resource="gpus"}', values: "10+0x60" }
+      - { series: 'rimrock_resource_unavailable{instance="good",resource="gpus"}', values: "0+0x60" }
+      - { series: 'rimrock_service_instances_ready{instance="bad",service="/db"}', values: "0+0x60" }
+      - { series: 'rimrock_service_instances_wanted{instance="bad",service="/db"}', values: "1+0x60" }
+      - { series: 'rimrock_service_instances_ready{instance="bad",service="/web"}', values: "1+0x60" }
+      - { series: 'rimrock_service_instances_wanted{instance="bad",service="/web"}', values: "2+0x60" }
+      - { series: 'rimrock_service_instances_ready{instance="good",service="/web"}', values: "2+0x60" }
+      - { series: 'rimrock_service_instances_wanted{instance="good",service="/web"}', values: "2+0x60" }
+      - { series: 'rimrock_service_instances_ready{instance="good",service="/off"}', values: "0+0x60" }
+      - { series: 'rimrock_service_instances_wanted{instance="good",service="/off"}', values: "0+0x60" }
+      - { series: 'rimrock_job_consecutive_failures{instance="bad",job_name="backup"}', values: "2+0x60" }
+      - { series: 'rimrock_job_troubled{instance="bad",job_name="backup"}', values: "1+0x60" }
+      - { series: 'rimrock_job_last_success_timestamp_seconds{instance="bad",job_name="backup"}', values: "-100000+0x60" }
+      - { series: 'rimrock_job_consecutive_failures{instance="bad",job_name="late"}', values: "0+0x60" }
+      - { series: 'rimrock_job_troubled{instance="bad",job_name="late"}', values: "1+0x60" }
+      - { series: 'rimrock_job_last_success_timestamp_seconds{instance="bad",job_name="late"}', values: "0+0x60" }
+      - { series: 'rimrock_job_consecutive_failures{instance="good",job_name="monthly"}', values: "0+0x60" }
+      - { series: 'rimrock_job_troubled{instance="good",job_name="monthly"}', values: "0+0x60" }
+      - { series: 'rimrock_job_last_success_timestamp_seconds{instance="good",job_name="monthly"}', values: "-100000+0x60" }
+      - { series: 'rimrock_job_consecutive_failures{instance="good",job_name="paused"}', values: "2+0x60" }
+      - { series: 'rimrock_job_troubled{instance="good",job_name="paused"}', values: "0+0x60" }
+      - { series: 'rimrock_job_last_success_timestamp_seconds{instance="good",job_name="paused"}', values: "-100000+0x60" }
+      - { series: 'rimrock_built_in_up{instance="bad",name="jobs"}', values: "0+0x60" }
+      - { series: 'rimrock_built_in_up{instance="good",name="jobs"}', values: "1+0x60" }
     alert_rule_test:
       - alertname: RimrockMasterDown
         eval_time: 40m
@@ -101,3 +125,33 @@ tests:
         exp_alerts:
           - exp_labels: { instance: bad, severity: critical }
             exp_annotations: { summary: "The outbox was full, and history has lost events." }
+      - alertname: RimrockServiceDown
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: { instance: bad, service: /db, severity: critical }
+            exp_annotations: { summary: "The service /db has no ready instance." }
+      - alertname: RimrockServiceDegraded
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: { instance: bad, service: /web, severity: warning }
+            exp_annotations: { summary: "The service /web has too few ready instances." }
+      - alertname: RimrockJobFailing
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: { instance: bad, job_name: backup, severity: warning }
+            exp_annotations: { summary: "The job backup has failed since its last success." }
+      - alertname: RimrockJobBehind
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: { instance: bad, job_name: late, severity: warning }
+            exp_annotations: { summary: "The job late is late, slow or skipping runs." }
+      - alertname: RimrockJobNotSucceeding
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: { instance: bad, job_name: backup, severity: critical }
+            exp_annotations: { summary: "The job backup has not succeeded for more than a day." }
+      - alertname: RimrockWorkloadsNotScraped
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: { instance: bad, name: jobs, severity: critical }
+            exp_annotations: { summary: "The scrape lacks the series of jobs, so their alerts cannot fire." }

@@ -51,6 +51,12 @@ beforeAll(async () => {
     "echo $TRACEPARENT; sleep 1000",
   );
   await until(() => task.out.length > 0, { what: () => textOf(task), withinMs: poll.timeout });
+  const post = (path: string, body: object) =>
+    fetch(url + path, { method: "POST", body: JSON.stringify(body) });
+  await post("/services", { id: "shop", cmd: "true", instances: 0 });
+  await post("/jobs", { name: "backup", cmd: "true", cpus: 0.1, mem: 32 });
+  await post("/jobs/run?name=backup", {});
+  await expect.poll(() => read(`${url}/metrics`), poll).toContain("job_last_success");
 }, 120_000);
 
 afterAll(endEverything);

@@ -155,6 +155,7 @@ async function services(checker: OpenApiChecker) {
   await services.delete("/huge", { force: true });
   await services.deployments();
   await services.strays();
+  await services.metrics();
   await expect(services.get("/none")).rejects.toMatchObject({ status: 404 });
   const [task] = (await operator.records.search("tasks", { state: ["live"] })).tasks;
   const ids = { framework: task.framework.id, task: task.id };
@@ -191,6 +192,7 @@ async function jobsAndRuns(checker: OpenApiChecker) {
   await jobs.pause("parent");
   await jobs.resume("parent");
   await jobs.list();
+  await jobs.metrics();
   await jobs.get("parent");
   await jobs.history("parent", { limit: 1 });
   await jobs.graph("child", { due });

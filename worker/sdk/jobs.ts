@@ -32,6 +32,11 @@ export class Jobs extends RouteGroup {
     return this.routes.call("GET /jobs/job", { ...options, name });
   }
 
+  /** In Prometheus' text format. `records.metrics` includes them. */
+  async metrics(options: CallOptions = {}): Promise<string> {
+    return new TextDecoder().decode((await this.routes.bytes("GET /jobs/metrics", options)).data);
+  }
+
   async preview(schedule: Schedule | string, options: CallOptions = {}): Promise<SchedulePreview> {
     return this.routes.call("POST /jobs/preview", options, JSON.stringify(schedule));
   }

@@ -46,6 +46,13 @@ export class Services extends RouteGroup {
     return this.routes.call("GET /services/instances", { ...options, id });
   }
 
+  /** In Prometheus' text format. `records.metrics` includes them. */
+  async metrics(options: CallOptions = {}): Promise<string> {
+    return new TextDecoder().decode(
+      (await this.routes.bytes("GET /services/metrics", options)).data,
+    );
+  }
+
   /** `kill` takes their ids. */
   strays(options: CallOptions = {}): Promise<{ readonly strays: readonly Stray[] }> {
     return this.routes.call("GET /services/strays", options);

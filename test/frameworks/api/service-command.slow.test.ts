@@ -29,7 +29,7 @@ test("--wait outlasts kill -9 of the control plane, and logs follow an update", 
       rimrock: { drainSeconds: 0 },
     });
   writeFileSync(join(cwd, "old.ts"), `export default ${web("echo old; exec sleep 600")} as const`);
-  writeFileSync(join(cwd, "new.json"), web("echo new; exec sleep 600"));
+  writeFileSync(join(cwd, "new.json"), web("echo new >&2; exec sleep 600"));
   writeFileSync(
     join(cwd, "bad.yaml"),
     "id: bad\ncmd: echo oops >&2; exit 3\ncpus: 0.1\nrimrock: {crashLimit: 1, proofSeconds: 500}",
@@ -44,7 +44,9 @@ test("--wait outlasts kill -9 of the control plane, and logs follow an update", 
   const logs = service("logs web -f");
   await expect.poll(() => textOf(logs), patiently).toContain(" | old");
   expect(await service("deploy new.json").ended).toBe(0);
-  expect(await service("deploy bad.yaml --wait").ended).toBe(1);
+  const bad = service("deploy bad.yaml --wait");
+  expect(await bad.ended).toBe(1);
+  expect(textOf(bad)).toMatch(/a task failed.*status 3.*\| oops/s);
   const failure = service("logs bad");
   await expect.poll(() => textOf(failure), patiently).toMatch(/status 3.*oops/s);
   await expect.poll(() => textOf(logs), patiently).toContain(" | new");

@@ -1,15 +1,17 @@
-/** The master's part of a scrape: its own series, and the agents that the edge has to ask. */
+/** The master's part of a scrape: its own series, and whom else the edge has to ask. */
 
+import type { BuiltInName } from "../../api/built-ins.ts";
 import { Exposition } from "../../api/metrics/exposition.ts";
 import { sees } from "../../api/permission.ts";
 import { TaskTally } from "../../core/metrics/frameworks.ts";
 import { RoleSums } from "../../core/metrics/roles.ts";
 import { stateSeenBy } from "../../core/operator/sight.ts";
 import type { AgentRow } from "../../core/state/rows.ts";
+import type { Visitor } from "../../ports/built-in.ts";
 import { eachInSteps } from "../../std/each-in-steps.ts";
 import { ok } from "../../std/result.ts";
 import type { Reading } from "../reads.ts";
-import type { Querying } from "../records/query.ts";
+import type { QueryContext, Querying } from "../records/query.ts";
 import { addClusterSeries } from "./cluster-series.ts";
 import { addHostSeries } from "./host-series.ts";
 import { addFrameworkSeries, addResourceSeries, omitted } from "./share-series.ts";
@@ -28,10 +30,15 @@ export interface ScrapedAgent extends Pick<AgentRow, "id" | "hostname" | "relayI
 interface Scrape {
   readonly text: string;
   readonly agents: readonly ScrapedAgent[];
+  /** Those in use, and the caller with its rights. Absent in a shard of agents. */
+  readonly builtIns?: { readonly names: readonly BuiltInName[]; readonly caller: Visitor };
 }
 
 /** Without a shard: the master, and as many agents as one scrape may ask. */
-export function* scrape(reading: Reading, { shard }: { readonly shard?: Shard }): Querying<Scrape> {
+export function* scrape(
+  reading: QueryContext,
+  { shard }: { readonly shard?: Shard },
+): Querying<Scrape> {
   const exposition = new Exposition();
   const rows = shard === "master" ? [] : reading.state.tables.agent.rows();
   if (typeof shard !== "number") yield* addMasterSeries(exposition, reading);
@@ -46,7 +53,9 @@ export function* scrape(reading: Reading, { shard }: { readonly shard?: Shard })
   const agents = present.concat(away);
   if (shard === undefined)
     exposition.add(omitted, agents.splice(AGENTS_PER_SCRAPE).length, { kind: "agents" });
-  return ok({ text: exposition.text(), agents });
+  if (typeof shard === "number") return ok({ text: exposition.text(), agents });
+  const names = reading.state.tables.builtIn.rows().map(({ name }) => name);
+  return ok({ text: exposition.text(), agents, builtIns: { names, caller: reading.principal } });
 }
 
 /** Together they cover the master and each agent once. */
@@ -66,7 +75,7 @@ function serialOf(id: string): number {
   return Number(/\d*$/.exec(id.slice(-6))?.[0]);
 }
 
-function* addMasterSeries(into: Exposition, reading: Reading): Generator<undefined, void> {
+function* addMasterSeries(into: Exposition, reading: QueryContext): Generator<undefined, void> {
   const { state, principal } = reading;
   const seen = stateSeenBy(state, principal, sees("VIEW_FRAMEWORK"));
   const frameworks = seen.tables.framework.rows();
@@ -74,6 +83,6 @@ function* addMasterSeries(into: Exposition, reading: Reading): Generator<undefin
   addHostSeries(into, reading);
   yield* addClusterSeries(into, reading, tally);
   yield* sums.addUp();
-  yield* addResourceSeries(into, sums);
+  yield* addResourceSeries(into, sums, reading.followers.series.levels.unavailable.rates());
   yield* addFrameworkSeries(into, frameworks, { sums, tally });
 }

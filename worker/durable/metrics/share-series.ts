@@ -13,12 +13,17 @@ import type { FrameworkRow } from "../../core/state/rows.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { defined } from "../../std/assert.ts";
 import { eachInSteps } from "../../std/each-in-steps.ts";
+import type { Rates } from "../records/usage/tally.ts";
 import { LIVE_STATES, stateLabel } from "./cluster-series.ts";
 
 export const omitted = gauge("scrape_omitted", "Objects whose series this scrape leaves out.");
 const capacity = gauge("resource_capacity", "Resources of the registered agents.");
 const allocated = gauge("resource_allocated", "Resources that tasks and executors hold.");
 const offered = gauge("resource_offered", "Resources in unanswered offers.");
+const unavailable = gauge(
+  "resource_unavailable",
+  "Unused resources of agents that are out of service.",
+);
 const roleShare = gauge("role_dominant_share_ratio", "The role's largest share of any resource.");
 const roleAllocated = gauge(
   "role_resource_allocated",
@@ -40,7 +45,11 @@ const KINDS_MAX = 16;
 /** Thousandths of a kind of resource. Undefined: it gets no series. */
 type AmountOf = (kind: string) => number | undefined;
 
-export function* addResourceSeries(into: Exposition, sums: RoleSums): Generator<undefined, void> {
+export function* addResourceSeries(
+  into: Exposition,
+  sums: RoleSums,
+  outOfService: Rates,
+): Generator<undefined, void> {
   const present = [...sums.total.entries()].map(([kind]) => kind).sort();
   const allKinds = [...new Set([...USUAL_RESOURCES, ...present])];
   const kinds = allKinds.slice(0, KINDS_MAX);
@@ -56,6 +65,8 @@ export function* addResourceSeries(into: Exposition, sums: RoleSums): Generator<
   add(capacity, (kind) => sums.total.of(kind));
   add(allocated, (kind) => root.held.of(kind) - root.offered.of(kind));
   add(offered, (kind) => root.offered.of(kind));
+  const unused = new Map(outOfService);
+  add(unavailable, (kind) => unused.get(`unavailable:${kind}`) ?? 0);
 
   const quotas = new Map(sums.quotas().map(({ name, quota }) => [name, quota]));
   const ranked = [...roles]

@@ -1,10 +1,11 @@
-/** Metrics for Prometheus. A scrape makes one call to the master, and one to each relay. */
+/** Metrics for Prometheus. A scrape calls the master, each relay, services and jobs once. */
 
 import { answerOf } from "../../api/answer.ts";
 import { addAgentSeries } from "../../api/metrics/agent-series.ts";
-import { EXPOSITION_TYPE, Exposition } from "../../api/metrics/exposition.ts";
+import { EXPOSITION_TYPE, Exposition, gauge } from "../../api/metrics/exposition.ts";
 import { single } from "../../api/parameters.ts";
 import type { Shard } from "../../durable/metrics/scrape.ts";
+import type { Visitor } from "../../ports/built-in.ts";
 import { type AgentAnswers, ObjectUnreached } from "../../ports/ports.ts";
 import type { AgentId, RelayId } from "../../protocol/ids.ts";
 import { decodeJson } from "../../protocol/wire/json.ts";
@@ -24,6 +25,8 @@ const AGENT_WAIT_MS = 4_000;
 /** A relay needs time beyond its agents' to answer. */
 const RELAY_WAIT_FACTOR = 1.5;
 
+const builtInUp = gauge("built_in_up", "1 if the scrape got the series of services or jobs.");
+
 const shard = single<Shard>("master, or a number from /metrics/targets", (text) => {
   if (text === "master") return text;
   return /^\d{1,6}$/.test(text) ? Number(text) : undefined;
@@ -34,16 +37,55 @@ async function metrics(context: ContextOf<"GET /metrics">): Promise<Reply<"GET /
   if (!given.ok) return given.error;
   const scraped = await queryMaster(context, "SCRAPE", given.value);
   if (!scraped.ok) return scraped.error;
-  const { text, agents } = scraped.value.found;
+  const { text, agents, builtIns } = scraped.value.found;
   const present = agents.filter(({ isAway }) => !isAway);
   const asked = [...new Set(present.map(({ relayId }) => relayId))].map((relayId) => {
     const agentIds = present.filter((agent) => agent.relayId === relayId).map(({ id }) => id);
     return askRelay(context, relayId, agentIds);
   });
-  const answers = new Map((await Promise.all(asked)).flat());
   const exposition = new Exposition();
+  const workloads = (builtIns?.names ?? []).map(async (name) => {
+    if (builtIns === undefined || name === "runs") return "";
+    const series = await askBuiltIn(context, name, builtIns.caller);
+    exposition.add(builtInUp, Number(series !== undefined), { name });
+    return series ?? "";
+  });
+  const [relayed, texts] = await Promise.all([Promise.all(asked), Promise.all(workloads)]);
+  const answers = new Map(relayed.flat());
   for (const agent of agents) addAgentSeries(exposition, agent, metricsIn(answers.get(agent.id)));
-  return answerOf(EXPOSITION_TYPE, text + exposition.text());
+  return answerOf(EXPOSITION_TYPE, text + texts.join("") + exposition.text());
+}
+
+function waitMsOf({ req }: EdgeContext): number {
+  const timeoutMs = Number(req.header("X-Prometheus-Scrape-Timeout-Seconds")) * 1_000;
+  return timeoutMs > 0 ? Math.min(timeoutMs / 2, AGENT_WAIT_MS) : AGENT_WAIT_MS;
+}
+
+/** Undefined if the framework's object fails, or is of an older release. */
+async function askBuiltIn(
+  context: EdgeContext,
+  name: "services" | "jobs",
+  caller: Visitor,
+): Promise<string | undefined> {
+  const { url } = context.req;
+  const clusterUrl = new URL(url).origin + targetOf(url).prefix;
+  const path = `/${name}/metrics`;
+  const read = async (): Promise<string | undefined> => {
+    const response = await context.var.cluster
+      .framework(name)
+      .request({ type: "VISIT", caller, clusterUrl, method: "GET", path, headers: {} });
+    const text = await response.text();
+    return response.ok ? text : undefined;
+  };
+  try {
+    const text = await within(systemRuntime, waitMsOf(context) * RELAY_WAIT_FACTOR, read());
+    if (text !== undefined) return text;
+    logRequest(context, "warn", `${path} failed or timed out`);
+  } catch (error) {
+    if (!(error instanceof ObjectUnreached)) throw error;
+    logRequest(context, "warn", error.message);
+  }
+  return undefined;
 }
 
 /** The agents of a relay that fails count as down; the rest of the scrape stands. */
@@ -52,8 +94,7 @@ async function askRelay(
   relayId: RelayId,
   agentIds: readonly AgentId[],
 ): Promise<AgentAnswers> {
-  const timeoutMs = Number(context.req.header("X-Prometheus-Scrape-Timeout-Seconds")) * 1_000;
-  const waitMs = timeoutMs > 0 ? Math.min(timeoutMs / 2, AGENT_WAIT_MS) : AGENT_WAIT_MS;
+  const waitMs = waitMsOf(context);
   try {
     const asked = context.get("cluster").relay(relayId).agentMetrics(relayId, agentIds, waitMs);
     const answers = await within(systemRuntime, waitMs * RELAY_WAIT_FACTOR, asked);

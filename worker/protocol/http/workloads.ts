@@ -47,6 +47,8 @@ export interface ServiceRoutes {
   };
   /** List orphaned tasks and volumes */
   "GET /services/strays": { response: { readonly strays: readonly services.Stray[] } };
+  /** Get the services' part of `/metrics` */
+  "GET /services/metrics": { file: "text/plain" };
   /** List the addresses of services, by id or by DNS label */
   "GET /services/endpoints": {
     query: EndpointFilter & { readonly name?: string; readonly cursor?: string };
@@ -128,6 +130,8 @@ export interface JobRoutes {
   "GET /jobs/job": { query: OfJob; response: jobs.ShownJob };
   /** List a job's runs, newest first */
   "GET /jobs/history": { query: OfJob & jobs.HistoryFilter; response: jobs.HistoryPage };
+  /** Get the jobs' part of `/metrics` */
+  "GET /jobs/metrics": { file: "text/plain" };
   /** Get the jobs that are connected to a job, with their runs of one scheduled time */
   "GET /jobs/graph": { query: OfJobRun; response: jobs.JobGraph };
   /** Get a run of a job */

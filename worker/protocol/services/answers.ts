@@ -155,6 +155,8 @@ export interface Deployment {
   readonly services_left_out?: number | undefined;
   /** What it waits for, or why it did not succeed. */
   readonly why?: string | undefined;
+  /** The latest failure of a task that it started, until its service has a later one. */
+  readonly last_failure?: (Failure & { readonly service: string }) | undefined;
   /** The deployment that this one takes back, and the one that takes this one back. */
   readonly rolls_back?: string | undefined;
   readonly rolled_back_by?: string | undefined;

@@ -11,6 +11,7 @@ import {
 import { EXIT_TIMEOUT } from "../../toolkit/exit-code.ts";
 import { untilInterrupted } from "../../toolkit/log-view.ts";
 import { counted, printable, printJson, warn } from "../../toolkit/print.ts";
+import { printFailure } from "./failure.ts";
 
 const EXIT_PAUSED = 3;
 /** The stream lacks the master's reasons, so they are asked for this long after a change. */
@@ -28,7 +29,7 @@ export const timeoutFlag = {
 } as const satisfies Flags;
 
 export const waitFlags = {
-  wait: { kind: "switch", help: "show the progress until the deployment ends" },
+  wait: { kind: "switch", help: "show the progress and the first failure, until it ends" },
   ...timeoutFlag,
 } as const satisfies Flags;
 
@@ -76,6 +77,7 @@ async function follow(context: CommandContext, first: Known, signal: AbortSignal
   const { services } = context.operator;
   const say = narrator(context);
   let last = first;
+  const failed = new Set<string>();
   let stall: NodeJS.Timeout | undefined;
   const explain = async (): Promise<void> => {
     // The stream reports a cluster that does not answer.
@@ -86,6 +88,11 @@ async function follow(context: CommandContext, first: Known, signal: AbortSignal
   try {
     for await (const now of services.follow(first.id, { signal, onDisconnected })) {
       last = now;
+      const failure = now.state === "succeeded" ? undefined : now.last_failure;
+      if (failure && !failed.has(failure.service)) {
+        failed.add(failure.service);
+        await printFailure(context, failure, signal);
+      }
       if (now.state !== "running") break;
       say("progress", progressOf(now));
       stall ??= setTimeout(() => {

@@ -5,6 +5,7 @@ import { type Handlers, ownDialect, pathsOf, routerOf } from "../../route.ts";
 import type { JobsVisit } from "./asking.ts";
 import { kill, remove, retry, run, setPaused } from "./commands.ts";
 import { list } from "./list.ts";
+import { metrics } from "./metrics.ts";
 import { graph, history, oneJob, oneRun } from "./reads.ts";
 import { preview, save } from "./save.ts";
 
@@ -14,6 +15,7 @@ const ROUTES: Handlers<JobsVisit, keyof JobRoutes> = {
   "POST /jobs/preview": preview,
   "GET /jobs/job": oneJob,
   "GET /jobs/history": history,
+  "GET /jobs/metrics": metrics,
   "GET /jobs/graph": graph,
   "GET /jobs/run": oneRun,
   "POST /jobs/run": run,

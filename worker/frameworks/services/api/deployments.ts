@@ -22,7 +22,7 @@ import type { State } from "../core/state.ts";
 import { entryBefore } from "../core/versions.ts";
 import { type Asking, accepted, idOf, type ServicesVisit, serviceNamed } from "./asking.ts";
 import { engineWhy, explain } from "./explain.ts";
-import { countsOf, timeOf } from "./shapes.ts";
+import { countsOf, shownFailure, timeOf } from "./shapes.ts";
 
 const ENDINGS = {
   SUCCEEDED: "succeeded",
@@ -161,6 +161,7 @@ function shownDeployment(
     started: timeOf(startedMs),
     author: author.value,
     rolls_back: rollBackOf,
+    last_failure: lastFailureOf(state, deployment),
   };
   const services = servicesOf(state, deployment);
   if ("outcome" in deployment) {
@@ -189,6 +190,21 @@ function shownDeployment(
     services: services.map((it) => ({ ...it, counts: countsOf(state, it.id, isReady) })),
     why: why && `${slowest}: ${why}`,
   };
+}
+
+function lastFailureOf(
+  state: State,
+  deployment: rows.Deployment | rows.PastDeployment,
+): Deployment["last_failure"] {
+  const endedMs = "outcome" in deployment ? deployment.endedMs : Number.POSITIVE_INFINITY;
+  const [latest] = affectedIds(deployment)
+    .flatMap((service) => {
+      const failure = state.targets.get(service)?.lastFailure;
+      const isOwn = failure?.version === deployment.version && failure.atMs <= endedMs;
+      return isOwn ? [{ service, failure }] : [];
+    })
+    .sort((a, b) => b.failure.atMs - a.failure.atMs);
+  return latest && { ...shownFailure(latest.failure), service: latest.service };
 }
 
 /** A new service is started and then scaled, so its first action counts. */

@@ -8,6 +8,7 @@ import { cancel, deploymentEvents, history, oneDeployment, promote } from "./dep
 import { endpointEvents, endpoints } from "./endpoints.ts";
 import { importMarathon } from "./import.ts";
 import { kill, seenStrays } from "./kill.ts";
+import { metrics } from "./metrics.ts";
 import { definition, instances, list, oneService, versions } from "./reads.ts";
 
 const ROUTES: Handlers<ServicesVisit, keyof ServiceRoutes> = {
@@ -18,6 +19,7 @@ const ROUTES: Handlers<ServicesVisit, keyof ServiceRoutes> = {
   "GET /services/versions": versions,
   "GET /services/definition": definition,
   "GET /services/strays": ({ env }) => ({ strays: seenStrays(env) }),
+  "GET /services/metrics": metrics,
   "GET /services/endpoints": endpoints,
   "GET /services/endpoints/events": endpointEvents,
   "POST /services/scale": scale,

@@ -1,0 +1,38 @@
+/** The services' part of a Prometheus scrape. */
+
+import { EXPOSITION_TYPE, Exposition, gauge } from "../../../api/metrics/exposition.ts";
+import { serviceStates } from "../../../protocol/services/answers.ts";
+import { parametersOf } from "../../route.ts";
+import { listServices } from "../core/selectors.ts";
+import type { Asking } from "./asking.ts";
+import { listedService } from "./shapes.ts";
+
+const SERVICES_MAX = 1_000;
+
+const byState = gauge("services", "Services by state.");
+const omitted = gauge("services_omitted", "Services whose series this scrape leaves out.");
+const wanted = gauge("service_instances_wanted", "Instances that the service should have.");
+const ready = gauge("service_instances_ready", "Instances that run and pass all their checks.");
+
+export function metrics(asking: Asking<"GET /services/metrics">): Response {
+  parametersOf(asking, {});
+  const { env: visit } = asking;
+  const state = visit.state();
+  const services = listServices(state, visit.caller).map((service) =>
+    listedService(state, service, visit.nowMs()),
+  );
+  const into = new Exposition();
+  for (const name of serviceStates) into.add(byState, 0, { state: name });
+  for (const service of services) into.add(byState, 1, { state: service.state });
+  // Alerts depend on the services that lack instances, so those are never the ones left out.
+  const shown = [
+    ...services.filter(({ counts }) => counts.ready < counts.wanted),
+    ...services.filter(({ counts }) => counts.ready >= counts.wanted),
+  ].slice(0, SERVICES_MAX);
+  for (const { id: service, role, counts } of shown) {
+    into.add(wanted, counts.wanted, { service, role });
+    into.add(ready, counts.ready, { service, role });
+  }
+  into.add(omitted, services.length - shown.length);
+  return new Response(into.text(), { headers: { "Content-Type": EXPOSITION_TYPE } });
+}
