@@ -134,7 +134,7 @@ test("agents show what they hold, and stay listed by name when they are away or 
     ]);
   }
   await yard.json("agent deactivate node-10");
-  expect(await agents("state=deactivated&fields=free")).toEqual([{ free: { cpus: 997 } }]);
+  expect(await agents("state=deactivated&fields=free")).toEqual([{ free: { cpus: 0 } }]);
   const since = new Date(yard.site.clock.nowMs).toISOString();
   await yard.loseAgent();
   expect(await agents("state=away")).toMatchObject([
