@@ -56,7 +56,10 @@ beforeAll(async () => {
   await post("/services", { id: "shop", cmd: "true", instances: 0 });
   await post("/jobs", { name: "backup", cmd: "true", cpus: 0.1, mem: 32 });
   await post("/jobs/run?name=backup", {});
-  await expect.poll(() => read(`${url}/metrics`), poll).toContain("job_last_success");
+  await until(async () => (await read(`${url}/metrics`)).includes("job_last_success"), {
+    what: () => "the job has succeeded",
+    withinMs: poll.timeout,
+  });
 }, 120_000);
 
 afterAll(endEverything);
