@@ -1,8 +1,8 @@
 /**
  * Records when tasks write their logs, for `rimrock logs --since` and `--timestamps`.
  *
- * A log's own modification time dates its latest bytes. So a sample goes to disk only when the log
- * has grown again or has been quiet for a while, and a short task costs no file.
+ * A log's own modification time dates its latest bytes. So the first sample goes to disk only when
+ * the log has grown again or has been quiet for a while, and a short task costs no file.
  *
  * The task controls its sandbox, so symlinks, FIFOs and hard-linked files are left alone.
  */
@@ -67,19 +67,20 @@ export class LogTimes {
   #sampleLog(path: string, nowMs: number): void {
     const facts = ignoreErrors(() => lstatSync(path, { throwIfNoEntry: false }));
     if (!facts?.isFile()) return;
-    const { size } = facts;
+    const now = { size: facts.size, timeMs: Math.floor(facts.mtimeMs) };
     const before = this.#latest.get(path);
-    if (before === undefined || size !== before.size) {
-      if (size === 0) this.#latest.delete(path);
-      else this.#latest.set(path, { size, timeMs: Math.floor(facts.mtimeMs), isStored: false });
+    if (before === undefined || now.size < before.size) {
+      if (before !== undefined) forgetTimes(path);
+      if (now.size === 0) this.#latest.delete(path);
+      else this.#latest.set(path, { ...now, isStored: false });
+      return;
     }
-    if (before === undefined) return;
-    if (size < before.size) forgetTimes(path);
-    if (size < before.size || before.isStored) return;
-    if (size === before.size && nowMs - before.timeMs < QUIET_MS) return;
-    if (size === before.size) this.#latest.set(path, { ...before, isStored: true });
+    const hasGrown = now.size > before.size;
+    if (!hasGrown && (before.isStored || nowMs - before.timeMs < QUIET_MS)) return;
+    this.#latest.set(path, { ...now, isStored: true });
     try {
-      appendMark(timesPathOf(path), before, facts);
+      const marks = [...(before.isStored ? [] : [before]), ...(hasGrown ? [now] : [])];
+      appendMarks(timesPathOf(path), marks, facts);
     } catch (cause) {
       if (!this.#failing.has(path)) this.#log(`cannot record times of ${path}: ${errnoOf(cause)}`);
       this.#failing.add(path);
@@ -92,16 +93,16 @@ export function forgetTimes(logPath: string): void {
   ignoreErrors(() => unlinkSync(timesPathOf(logPath)));
 }
 
-function appendMark(path: string, mark: OutputMark, log: Stats): void {
+function appendMarks(path: string, marks: readonly OutputMark[], log: Stats): void {
   const flags = O_RDWR | O_APPEND | O_CREAT | O_NOFOLLOW | O_NONBLOCK;
   const file = openSync(path, flags, log.mode & 0o666);
   try {
     const facts = fstatSync(file);
     if (!facts.isFile() || facts.nlink !== 1) return;
     if (facts.size === 0 && process.geteuid?.() === 0) fchownSync(file, log.uid, log.gid);
-    const line = marksText([mark]);
-    if (facts.size + line.length > OUTPUT_TIMES_BYTES) thinOut(file);
-    writeSync(file, line);
+    const text = marksText(marks);
+    if (facts.size + text.length > OUTPUT_TIMES_BYTES) thinOut(file);
+    writeSync(file, text);
   } finally {
     closeSync(file);
   }

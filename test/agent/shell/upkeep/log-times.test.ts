@@ -30,16 +30,22 @@ function lab() {
   return { sandbox, log, file, times, write, marks: () => parseMarks(readFileSync(file, "utf8")) };
 }
 
-test("a sample is stored once the log grows again or stays quiet", () => {
+test("the first sample is stored once the log grows again, and later ones at once", () => {
   const { sandbox, times, write, marks } = lab();
   write("one\n", 10);
   times.sample(sandbox, 11_000);
   expect(readdirSync(sandbox)).toEqual(["stdout"]);
   write("two\n", 20);
+  write("six\n", 30);
+  times.sample(sandbox, 100_000);
+  expect(marks()).toEqual([1, 2, 3].map((line) => ({ size: line * 4, timeMs: line * 10_000 })));
+});
+
+test("the first sample is also stored once the log stays quiet", () => {
+  const { sandbox, times, write, marks } = lab();
+  write("one\n", 10);
+  times.sample(sandbox, 70_000);
   expect(marks()).toEqual([{ size: 4, timeMs: 10_000 }]);
-  times.sample(sandbox, 80_000);
-  write("three\n", 90);
-  expect(marks().slice(1)).toEqual([{ size: 8, timeMs: 20_000 }]);
 });
 
 test("a task's last words do not date the lines before them", () => {
@@ -47,7 +53,7 @@ test("a task's last words do not date the lines before them", () => {
   write("one\n", 10);
   appendFileSync(log, "bye\n");
   times.finish(sandbox, 30_000);
-  expect(marks()).toEqual([{ size: 4, timeMs: 10_000 }]);
+  expect(marks()[0]).toEqual({ size: 4, timeMs: 10_000 });
 });
 
 test("the times start again when a log is truncated or cut", async () => {
@@ -55,7 +61,7 @@ test("the times start again when a log is truncated or cut", async () => {
   for (const seconds of [1, 2]) write("a long line\n", seconds);
   writeFileSync(log, "");
   for (const seconds of [3, 4]) write("new\n", seconds);
-  expect(marks()).toEqual([{ size: 4, timeMs: 3_000 }]);
+  expect(marks().map(({ timeMs }) => timeMs)).toEqual([3_000, 4_000]);
   await cutEndedLogs(sandbox, { bytesMax: 2, filesMax: 1, log: () => {} });
   expect(readdirSync(sandbox)).toEqual(["stdout"]);
 });
@@ -66,7 +72,7 @@ test("a busy log's times stay small, exact for recent lines, and close for old o
   for (let line = 1; line <= count; line++) write("x\n", 1.7e9 + line);
   expect(statSync(file).size).toBeLessThanOrEqual(OUTPUT_TIMES_BYTES);
   const lines = marks().map(({ size }) => size / 2);
-  expect(lines.at(-300)).toBe(count - 300);
+  expect(lines.at(-300)).toBe(count - 299);
   expect(Math.max(...lines.map((line, at) => line - (lines[at - 1] ?? 0)))).toBeLessThan(60);
 });
 
