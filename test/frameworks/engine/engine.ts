@@ -36,7 +36,7 @@ function obey(task: TestTask): void {
   task.setHealthy(commandOf(task) !== "sick");
 }
 
-/** Definitions have Marathon's defaults: no deadline, drain or proof unless the test asks. */
+/** Definitions have no deadline, drain or proof unless the test asks. */
 export async function startEngine(agents: ClusterOptions["agents"] = 1) {
   const announced: Announcement[] = [];
   /** After each step. */
@@ -96,8 +96,11 @@ export async function startEngine(agents: ClusterOptions["agents"] = 1) {
       aheadMs += ms;
     },
     deployFile,
-    deploy: (app: object, request?: Partial<ChangeRequest>, token?: string) =>
-      deployFile({ id: "/web", cmd: "v1", cpus: 0.1, ...app }, request, token),
+    deploy(app: object, request?: Partial<ChangeRequest>, token?: string) {
+      const stored = latest?.services.has(Reflect.get(app, "id") ?? "/web");
+      const rimrock = { ...(!stored && { drainSeconds: 0 }), ...Reflect.get(app, "rimrock") };
+      return deployFile({ id: "/web", cmd: "v1", cpus: 0.1, ...app, rimrock }, request, token);
+    },
     remove: () =>
       send({ type: "CHANGE", change: { ...NO_CHANGE, removedSpecs: ["/web"] }, force: true }),
     commands: () => cluster.tasks().map(commandOf).sort(),

@@ -228,3 +228,46 @@ describe("a group", () => {
     expect(refusalOf(put({ groups }))).toContain("must not be longer");
   });
 });
+
+describe("a file without a count", () => {
+  const { instances: _, ...web } = { ...WEB, instances: 0 };
+  const countOf = (stored: object, file: object, dialect = rimrock) =>
+    instancesOf(accepted(changeFile(file, dialect(treeOf(stored)))).specs[0]);
+
+  test("keeps the stored one, of an app or a pod, except through Marathon's API", () => {
+    const [four, pod] = [
+      { ...web, instances: 4 },
+      { ...POD, scaling: { instances: 4 } },
+    ];
+    expect(countOf(four, web)).toBe(4);
+    expect(countOf(pod, { ...POD, scaling: {} })).toBe(4);
+    expect(countOf(four, { ...web, instances: 2 })).toBe(2);
+    expect(countOf(four, { ...web, id: "/new" })).toBe(1);
+    expect(countOf(four, web, marathon)).toBe(1);
+  });
+
+  test("gets 1 if the new definition allows no more", () => {
+    expect(countOf({ ...web, instances: 4 }, { ...web, rimrock: { everyAgent: true } })).toBe(1);
+  });
+});
+
+test("a program that must not run twice waits for an unreachable agent by default", () => {
+  const upgradeStrategy = { minimumHealthCapacity: 0, maximumOverCapacity: 0 };
+  const strategyOf = (fields: object, dialect = rimrock) =>
+    accepted(changeFile({ ...app("/a"), upgradeStrategy, ...fields }, dialect(treeOf()))).specs[0]
+      .unreachableStrategy;
+  const atOnce = { inactiveAfterSeconds: 0, expungeAfterSeconds: 0 };
+  expect(strategyOf({})).toBe("disabled");
+  expect(strategyOf({ instances: 2 })).toEqual(atOnce);
+  expect(strategyOf({ unreachableStrategy: {} })).toEqual(atOnce);
+  expect(strategyOf({}, marathon)).toEqual(atOnce);
+});
+
+test("through Marathon's API, an app with ports drains unless it says otherwise", () => {
+  const drainOf = (fields: object, ...stored: object[]) =>
+    accepted(changeFile({ ...app("/a"), ...fields }, marathon(treeOf(...stored)))).specs[0].rimrock
+      .drainSeconds;
+  const never = { rimrock: { drainSeconds: 0 } };
+  expect([drainOf({}), drainOf({ portDefinitions: [] }), drainOf(never)]).toEqual([2, 0, 0]);
+  expect(drainOf({}, { ...app("/a"), ...never })).toBe(0);
+});

@@ -18,6 +18,8 @@ const expressions = new Recent<string, ReturnType<typeof compileExpression>>(64)
 export interface Peers {
   /** The instances that are placed, without those that are about to be replaced. */
   readonly spread: Spread;
+  /** Instances that are being replaced. Only UNIQUE and MAX_PER count them. */
+  readonly replaced?: Spread | undefined;
   /** How many there should be in the end. */
   readonly instances: number;
 }
@@ -53,11 +55,13 @@ export function checkConstraint({ field, operator, value }: Constraint): string 
 /** Whether one more instance may go to the site. */
 export function meets(site: Site, constraint: Constraint, peers: Peers): boolean {
   const { field, operator, value } = constraint;
-  const { spread } = peers;
+  const { spread, replaced } = peers;
   const text = fieldOf(site, field);
   if (!admits(constraint, text)) return false;
-  if (operator === "UNIQUE") return spread.beside(site, field) === 0;
-  if (operator === "MAX_PER") return spread.beside(site, field) < Number(value);
+  if (operator === "UNIQUE" || operator === "MAX_PER") {
+    const here = spread.beside(site, field) + (replaced?.beside(site, field) ?? 0);
+    return here < (operator === "UNIQUE" ? 1 : Number(value));
+  }
   if (operator === "GROUP_BY" && value) return hasRoomInGroup(site, constraint, peers);
   if (operator !== "CLUSTER" || value) return true;
   const [first = text] = spread.counts(field).keys();

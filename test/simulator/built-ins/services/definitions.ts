@@ -8,7 +8,17 @@ import type { World } from "../../world.ts";
 import { FEWEST_AGENTS } from "../fleet.ts";
 import { type Behaviour, commandOf } from "../process.ts";
 
-const KINDS = ["app", "app", "unique", "pod", "volume", "set", "volume-set", "every"] as const;
+const KINDS = [
+  "app",
+  "app",
+  "unique",
+  "pod",
+  "volume",
+  "set",
+  "volume-set",
+  "every",
+  "single",
+] as const;
 
 /** What stays the same through all versions of a service. */
 export interface Shape {
@@ -35,7 +45,8 @@ export function randomShapes(world: World): readonly Shape[] {
 }
 
 export function randomCount(world: World, { kind }: Shape): number {
-  const most = kind === "every" ? 1 : kind === "unique" ? FEWEST_AGENTS - 1 : 4;
+  const most =
+    kind === "every" || kind === "single" ? 1 : kind === "unique" ? FEWEST_AGENTS - 1 : 4;
   return Math.min(most, world.pick("count", [0, 1, 1, 2, 2, 3, 3, 3, 4, 4]));
 }
 
@@ -71,17 +82,20 @@ export function randomFile(world: World, shape: Shape, quality: "GOOD" | "BAD"):
   });
   const instances = randomCount(world, shape);
   const isPinned = hasVolume || kind === "set" || kind === "every";
+  const isSingle = kind === "single";
   const upgrade = {
-    minimumHealthCapacity: pick(1, 1, 0.7, 0.5, 0),
-    maximumOverCapacity: isPinned ? 0 : pick(0, 0.5, 1),
+    minimumHealthCapacity: isSingle ? 0 : pick(1, 1, 0.7, 0.5, 0),
+    maximumOverCapacity: isPinned || isSingle ? 0 : pick(0, 0.5, 1),
   };
-  const unreachableStrategy = isPinned
-    ? undefined
-    : pick(
-        undefined,
-        { inactiveAfterSeconds: 0, expungeAfterSeconds: 0 },
-        { inactiveAfterSeconds: 5, expungeAfterSeconds: 60 },
-      );
+  const unreachableStrategy =
+    isPinned || isSingle
+      ? undefined
+      : pick(
+          // Without one, a single instance with the strategy 0 and 0 would wait for its agent.
+          upgrade.minimumHealthCapacity > 0 ? undefined : { inactiveAfterSeconds: 0 },
+          { inactiveAfterSeconds: 0, expungeAfterSeconds: 0 },
+          { inactiveAfterSeconds: 5, expungeAfterSeconds: 60 },
+        );
   const rimrock = {
     // After the faults, no deadline may hide a deployment that is stuck.
     deadlineSeconds: world.faultsOn ? pick(0, 20, 60) : 0,

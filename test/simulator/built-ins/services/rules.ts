@@ -7,6 +7,7 @@
  * 3. A deleted service launches nothing, and its deletion ends only after its reachable processes.
  * 4. No two processes share a volume, nor a member's number unless that member was given up.
  * 5. A volume keeps its data until it is given up.
+ * 6. A program that must not run twice never does, unless the earlier copy was given up.
  */
 import type * as rows from "../../../../worker/frameworks/services/core/rows.ts";
 import type { ServicesKinds } from "../../../../worker/frameworks/services/core/state.ts";
@@ -77,12 +78,11 @@ export class Rules {
       if (other === launch || alive === undefined) continue;
       if (alive.volumeIds.some((id) => volumeIds.includes(id)))
         throw new Violation(`${taskId} starts on the volume of ${alive.taskId}`);
-      if (
-        launch.member !== undefined &&
-        launch.member === other.member &&
-        [launch, other].every((each) => !each.isDeclaredGone && !this.#isGivenUp(each))
-      )
+      if ([launch, other].some((each) => each.isDeclaredGone || this.#isGivenUp(each))) continue;
+      if (launch.member !== undefined && launch.member === other.member)
         throw new Violation(`${taskId} and ${alive.taskId} are both member ${launch.member}`);
+      if (launch.spec.id.startsWith("/single"))
+        throw new Violation(`${taskId} starts while ${alive.taskId} runs`);
     }
     const { volumes } = process.agent.machine;
     for (const id of volumeIds) volumes.set(id, `${volumes.get(id) ?? ""}${taskId}\n`);
@@ -156,10 +156,8 @@ export class Rules {
     }
     if (row.launch?.stop === undefined) launch.stop = undefined;
     if (row.launch?.stop === undefined || launch.stop !== undefined) return undefined;
-    const specs = [launch.spec, this.#aims.get(serviceId)?.spec ?? launch.spec];
-    const drainSeconds = launch.isKnownHealthy(nowMs)
-      ? Math.min(...specs.map(({ rimrock }) => rimrock.drainSeconds))
-      : 0;
+    const { rimrock } = this.specs.get(serviceId) ?? this.#aims.get(serviceId)?.spec ?? launch.spec;
+    const drainSeconds = launch.isKnownHealthy(nowMs) ? rimrock.drainSeconds : 0;
     launch.stop = { atMs: nowMs, drainMs: drainSeconds * 1_000 };
     return launch;
   }

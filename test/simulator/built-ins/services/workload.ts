@@ -145,7 +145,9 @@ export class ServicesWorkload implements Workload<ServicesKinds> {
     const { id, state, deployment, last_deployment: last, definition, instances, counts } = service;
     const held = instances.find(
       ({ agent_id, member, volumes }) =>
-        agent_id && !fleet.has(agent_id) && (member !== undefined || volumes.length > 0),
+        agent_id &&
+        !fleet.has(agent_id) &&
+        (member !== undefined || volumes.length > 0 || shape.kind === "single"),
     );
     if (held)
       return await client.post("/services/kill", { id, instance: held.id, mode: "replace" });

@@ -9,9 +9,9 @@ import {
 } from "../../../protocol/services/run-spec.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
 import { formatCount, formatSpan } from "../../../std/readable.ts";
+import { rollingBounds } from "../core/bounds.ts";
 import type { ChangeRequest } from "../core/commands.ts";
 import type { ChangePlan, ServiceChange } from "../core/plan.ts";
-import { rollingBounds } from "../core/rolling.ts";
 import { instancesOfService } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import type { Fit, Wish } from "../fit/fit.ts";

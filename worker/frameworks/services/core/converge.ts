@@ -8,12 +8,13 @@ import { least } from "../../../std/least.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
 import { formatCount, formatSpan } from "../../../std/readable.ts";
 import { crashLoopText } from "./backoff.ts";
+import { staysInPlace } from "./bounds.ts";
 import { hasPassed } from "./deadlines.ts";
 import { advanceDeployment } from "./deployments.ts";
 import { keepOnePerAgent } from "./every-agent.ts";
 import { awaitedOf, type Fleet, fleetOf } from "./fleet.ts";
 import { isDone, isWaiting } from "./instance-facts.ts";
-import { retire, staysInPlace } from "./instances.ts";
+import { retire } from "./instances.ts";
 import { move } from "./moves.ts";
 import { adoptFromStrayTasks } from "./reservations.ts";
 import { failDeployment } from "./roll-back.ts";
@@ -22,7 +23,7 @@ import type { Rollout } from "./rows.ts";
 import { isInformed, scale } from "./scale.ts";
 import { lockOf, ownedOf } from "./selectors.ts";
 import { keepMembers } from "./sets.ts";
-import { needsTending, tend, timesOf } from "./tend.ts";
+import { needsTending, tendAll, timesOf } from "./tend.ts";
 import { announce, notify, type Turn } from "./turn.ts";
 import { gatheringEndMs, wantOf } from "./want.ts";
 import { whyUnfinished } from "./why.ts";
@@ -35,10 +36,6 @@ export function converge(turn: Turn, serviceId: string): void {
     stage(turn, fleet);
     if (turn.dirty.has(serviceId)) return;
   }
-}
-
-function tendAll(turn: Turn, fleet: Fleet): void {
-  for (const instance of fleet.all.filter(needsTending)) tend(turn, fleet, instance);
 }
 
 function keepCount(turn: Turn, fleet: Fleet): void {
@@ -124,7 +121,7 @@ function rest(turn: Turn, fleet: Fleet): void {
   }
   const isQueued = active.some(isWaiting) || (active.length === 0 && target.count > 0);
   const queuedMs = isQueued ? (target.queuedMs ?? nowMs) : undefined;
-  const gatheredMs = gatheringEndMs(definition.spec, queuedMs);
+  const gatheredMs = gatheringEndMs(fleet, queuedMs);
   const times = all.filter(needsTending).flatMap((instance) => timesOf(state, fleet, instance));
   times.push(gatheredMs);
   const isProved = old.length === 0 && lockOf(state, id) === undefined && isReached(fleet);

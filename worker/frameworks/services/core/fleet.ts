@@ -1,8 +1,9 @@
 /** One service's instances at one moment, sorted into the kinds that decisions speak of. */
 
 import { type RunSpec, schedulingOf } from "../../../protocol/services/run-spec.ts";
+import { staysInPlace } from "./bounds.ts";
 import { isDone, isWaiting } from "./instance-facts.ts";
-import { staysInPlace } from "./instances.ts";
+import { keepsUnreachable } from "./instances.ts";
 import { delayedUntilMs } from "./queue.ts";
 import type { Definition, InstanceRow, TargetRow } from "./rows.ts";
 import { definitionAt, instancesOfService, targetOf } from "./selectors.ts";
@@ -23,6 +24,10 @@ export interface Fleet {
   readonly old: readonly InstanceRow[];
   /** They are on their way out, on agents within reach. */
   readonly leaving: readonly InstanceRow[];
+  /** An unreachable instance counts towards the capacity limit until it is known to have ended. */
+  readonly keepsUnreachable: boolean;
+  /** They are on their way out, on unreachable agents. */
+  readonly stranded: readonly InstanceRow[];
   /** The active ones that should leave an agent before its maintenance. */
   readonly displaced: ReadonlySet<InstanceRow>;
   /** Only an update replaces old instances. */
@@ -38,6 +43,7 @@ export function fleetOf(state: State, serviceId: string, nowMs: number): Fleet {
   );
   const isClosedIn = ({ site }: InstanceRow) =>
     site && state.index.closuresOfAgent.has(site.agentId);
+  const outgoing = all.filter((it) => it.goal !== "RUNNING" && it.launch);
   return {
     nowMs,
     target,
@@ -46,7 +52,9 @@ export function fleetOf(state: State, serviceId: string, nowMs: number): Fleet {
     active,
     fresh: active.filter(({ revision }) => revision === definition.revision),
     old: active.filter(({ revision }) => revision !== definition.revision),
-    leaving: all.filter((it) => it.goal !== "RUNNING" && it.launch && it.lostSinceMs === undefined),
+    leaving: outgoing.filter((it) => it.lostSinceMs === undefined),
+    keepsUnreachable: keepsUnreachable(state, serviceId),
+    stranded: outgoing.filter((it) => it.lostSinceMs !== undefined),
     displaced: new Set(staysInPlace(definition.spec) ? [] : active.filter(isClosedIn)),
     isUpdating: target.rollout?.action === "RESTART",
   };
@@ -59,6 +67,11 @@ export function inactiveMsOf(spec: RunSpec, { lostSinceMs }: InstanceRow): numbe
   const { unreachableStrategy } = schedulingOf(spec);
   if (unreachableStrategy === "disabled" || staysInPlace(spec)) return Infinity;
   return lostSinceMs + Math.ceil(unreachableStrategy.inactiveAfterSeconds * 1_000);
+}
+
+/** How many instances count towards the upgrade strategy's capacity limit. */
+export function usedCapacity({ active, leaving, stranded, keepsUnreachable }: Fleet): number {
+  return active.length + leaving.length + (keepsUnreachable ? stranded.length : 0);
 }
 
 /** With `everyAgent`, an agent that has never had room does not hold a deployment up. */

@@ -1,13 +1,15 @@
 /** The moves in an instance's life. Each marks its service dirty. */
 
-import { isResident, type RunSpec, tasksOf } from "../../../protocol/services/run-spec.ts";
+import { type RunSpec, tasksOf } from "../../../protocol/services/run-spec.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import { uuid } from "../../../std/uuid.ts";
 import type { Author } from "../../core/contract.ts";
 import { instanceIdOf, taskIdOf } from "../model/ids.ts";
+import { waitsForUnreachable } from "./bounds.ts";
 import { recordAbandoned, recordWiped } from "./given-up.ts";
 import type { Definition, InstanceRow, Launch, ReleaseRow, Stop } from "./rows.ts";
-import { definitionOf } from "./selectors.ts";
+import { definitionAt, targetOf } from "./selectors.ts";
+import type { State } from "./state.ts";
 import { notifyOfAllTasks, type Turn } from "./turn.ts";
 
 /** A member's id ends in its number, so that its volumes can be told apart without its row. */
@@ -15,16 +17,6 @@ const MEMBER_DIGITS = 5;
 
 export function memberInId(instanceId: string): number {
   return Number(instanceId.slice(-MEMBER_DIGITS));
-}
-
-/** Whether its instances stay on their agents. An update then stops each before it starts it. */
-export function staysInPlace(spec: RunSpec): boolean {
-  return spec.rimrock.everyAgent || reserves(spec);
-}
-
-/** A set without volumes reserves too, so that nobody takes a member's ports. */
-export function reserves(spec: RunSpec): boolean {
-  return isResident(spec) || spec.rimrock.set !== undefined;
 }
 
 export function hasVolumes({ reservation }: InstanceRow): boolean {
@@ -84,7 +76,11 @@ export function stopInstance(turn: Turn, instance: InstanceRow): void {
 
 /** Only an instance that may have been among the endpoints has requests to finish. */
 export function newStop({ state, nowMs }: Turn, instance: InstanceRow): Stop {
-  const { drainSeconds } = definitionOf(state, instance).spec.rimrock;
+  const { serviceId } = instance;
+  const newest =
+    state.services.get(serviceId) ??
+    definitionAt(state, serviceId, targetOf(state, serviceId).version);
+  const { drainSeconds } = newest.spec.rimrock;
   const mayHaveServed = instance.launch?.tasks.some(
     (task) =>
       task.state === "TASK_RUNNING" && task.health.every((it) => it.firstSuccessMs !== undefined),
@@ -101,7 +97,16 @@ export function holdsItsPlace(instance: InstanceRow): boolean {
 /** The service no longer needs it. Its volumes stay. */
 export function retire(turn: Turn, instance: InstanceRow): void {
   if (holdsItsPlace(instance)) stopInstance(turn, { ...instance, goal: "STOPPED" });
+  else if (instance.launch && keepsUnreachable(turn.state, instance.serviceId))
+    stopInstance(turn, { ...instance, goal: "DECOMMISSIONED" });
   else decommission(turn, instance, {});
+}
+
+/** Whether only a wipe, a deletion or the agent's end gives up the service's unreachable instances. */
+export function keepsUnreachable(state: State, serviceId: string): boolean {
+  const { version, count } = targetOf(state, serviceId);
+  const { spec } = definitionAt(state, serviceId, version);
+  return state.services.has(serviceId) && waitsForUnreachable(spec, count);
 }
 
 /** It goes for good, and its volumes are destroyed in the name of `author`. */

@@ -2,7 +2,7 @@
 
 import { precedes } from "../../../sdk/placement/candidates.ts";
 import type { OfferPool } from "../../../sdk/placement/offer-pool.ts";
-import type { Claim, Placement, Placer } from "../../../sdk/placement/placer.ts";
+import type { Claim, Placement, Placer, Wish } from "../../../sdk/placement/placer.ts";
 import type { Verdict } from "../../../sdk/placement/reasons.ts";
 import type { Site } from "../../../sdk/placement/site.ts";
 import { Spread } from "../../../sdk/placement/spread.ts";
@@ -12,16 +12,10 @@ import { inTrace } from "../../core/rights.ts";
 import { ancestorsOf } from "../model/ids.ts";
 import { launchOperation } from "../model/launch.ts";
 import { needsOf } from "../model/needs.ts";
+import { reserves, staysInPlace } from "./bounds.ts";
 import { coverAgents } from "./every-agent.ts";
 import { type Fleet, fleetOf, memberAhead, placeableOf } from "./fleet.ts";
-import {
-  dropUnreserved,
-  hasVolumes,
-  putInstance,
-  reserves,
-  stagedLaunch,
-  staysInPlace,
-} from "./instances.ts";
+import { dropUnreserved, hasVolumes, putInstance, stagedLaunch } from "./instances.ts";
 import { withVerdicts } from "./offer-record.ts";
 import { newReservation } from "./reservations.ts";
 import type { Definition, InstanceRow } from "./rows.ts";
@@ -29,7 +23,7 @@ import { agentOf, definitionAt, lockOf, ownedOf } from "./selectors.ts";
 import { memberSites, memberStart } from "./sets.ts";
 import { nextIncarnation } from "./strays.ts";
 import { notify, notifyOfAllTasks, type Turn } from "./turn.ts";
-import { gatheringEndMs } from "./want.ts";
+import { gatheringEndMs, limitsNeighbors } from "./want.ts";
 
 const WORK_PER_LAUNCH = 10;
 
@@ -74,16 +68,16 @@ function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[
   const { spec } = definition;
   const { line } = turn.state.index;
   const rejections = { record: (verdict: Verdict) => verdicts.push(verdict) };
-  let roaming: Placer | undefined;
+  let roaming: Pick<Placer, "next"> | undefined;
   for (const instance of instances) {
     const { site, member } = instance;
-    let placer: Placer;
+    let placer: Pick<Placer, "next">;
     if (site === undefined) {
       if (roaming === undefined && awaitsBetterAgent(turn, placing)) {
         for (const { agentId } of pool.sites(spec.role)) line.used(spec.role, agentId);
         return;
       }
-      roaming ??= pool.placer({ ...peersOf(turn, placing), needs: needsOf(spec), rejections });
+      roaming ??= roamingPlacer(turn, placing, rejections);
       placer = roaming;
     } else {
       // Its peers were taken into account when its agent was chosen.
@@ -105,6 +99,28 @@ function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[
   }
 }
 
+/** An instance breaks UNIQUE or MAX_PER with one that it replaces only if no other agent fits. */
+function roamingPlacer(
+  turn: Turn,
+  placing: Placing,
+  rejections: Wish["rejections"],
+): Pick<Placer, "next"> {
+  const { pool, definition } = placing;
+  const { replaced, isGathering, ...peers } = peersOf(turn, placing);
+  const wish = { ...peers, needs: needsOf(definition.spec), rejections };
+  const apart = pool.placer({ ...wish, replaced });
+  if (isGathering || replaced === undefined) return apart;
+  let beside: Placer | undefined;
+  return {
+    next(claim) {
+      const placement = apart.next(claim);
+      if (placement !== undefined) return placement;
+      beside ??= pool.placer(wish);
+      return beside.next(claim);
+    },
+  };
+}
+
 /**
  * The end of an old instance brings the offer of its agent alone, where a new one may run already.
  * If another agent would spread them better, the update waits once, for the answer to its REVIVE.
@@ -119,16 +135,21 @@ function awaitsBetterAgent(turn: Turn, placing: Placing): boolean {
   return turn.state.agents.rows().some((agent) => !agent.isLost && isBetter(agent));
 }
 
-/** During an update, constraints hold among the instances of each revision. */
+/** During an update, constraints always hold among the instances of each revision. */
 function peersOf({ state, nowMs }: Turn, { fleet, definition }: Placing) {
   const { target, active, leaving, displaced } = fleet;
   const isReplacing = fleet.isUpdating && !staysInPlace(definition.spec);
-  const peers = [...active.filter((it) => !displaced.has(it)), ...leaving].filter(
-    ({ revision }) => !isReplacing || revision === definition.revision,
-  );
-  const isGathering = nowMs < gatheringEndMs(definition.spec, target.queuedMs);
+  const isPeer = (it: InstanceRow): boolean =>
+    !displaced.has(it) && (!isReplacing || it.revision === definition.revision);
+  const spreadOf = (instances: readonly InstanceRow[]): Spread =>
+    new Spread(instances.flatMap((it) => agentOf(state, it) ?? []));
+  const placed = [...active, ...leaving];
+  const others = limitsNeighbors(definition.spec) ? placed.filter((it) => !isPeer(it)) : [];
+  const isGathering = nowMs < gatheringEndMs(fleet, target.queuedMs);
   return {
-    spread: new Spread(peers.flatMap((peer) => agentOf(state, peer) ?? [])),
+    spread: spreadOf(placed.filter(isPeer)),
+    replaced: others.length > 0 ? spreadOf(others) : undefined,
+    isGathering,
     instances: target.count,
     awaited: isGathering ? state.agents.rows().filter(({ isLost }) => !isLost) : undefined,
   };

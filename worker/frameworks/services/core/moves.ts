@@ -1,10 +1,10 @@
 /** Moves instances off agents that are near maintenance, within the bounds of an update. */
 
 import type { RunSpec } from "../../../protocol/services/run-spec.ts";
+import { rollingBounds, staysInPlace } from "./bounds.ts";
 import type { Fleet } from "./fleet.ts";
 import { isDone } from "./instance-facts.ts";
-import { staysInPlace, stopInstance } from "./instances.ts";
-import { rollingBounds } from "./rolling.ts";
+import { stopInstance } from "./instances.ts";
 import { addInstances, isInformed, retireSurplus, scale } from "./scale.ts";
 import type { Turn } from "./turn.ts";
 

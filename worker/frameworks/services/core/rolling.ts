@@ -1,62 +1,35 @@
 /** Replaces old instances with new ones, within the bounds of the upgrade strategy. */
 
-import { isPod, type RunSpec, schedulingOf } from "../../../protocol/services/run-spec.ts";
-import { awaitedOf, type Fleet, patienceEndMs } from "./fleet.ts";
+import { rollingBounds } from "./bounds.ts";
+import { awaitedOf, type Fleet, patienceEndMs, usedCapacity } from "./fleet.ts";
 import { isDone, isServing } from "./instance-facts.ts";
-import { retire, staysInPlace, stopInstance } from "./instances.ts";
+import { retire, stopInstance } from "./instances.ts";
 import type { InstanceRow } from "./rows.ts";
 import { addInstances, inKillOrder, isInformed, retireSurplus } from "./scale.ts";
 import { definitionAt } from "./selectors.ts";
 import type { State } from "./state.ts";
 import type { Turn } from "./turn.ts";
 
-export interface Bounds {
-  /** The update stops no serving instance if that would leave fewer. */
-  readonly minHealthy: number;
-  readonly maxCapacity: number;
-}
-
-/** Marathon's arithmetic. The bounds differ by at least 1, or nothing could move. */
-export function rollingBounds(
-  spec: RunSpec,
-  {
-    count,
-    isRollBack = false,
-  }: { readonly count: number; readonly isRollBack?: boolean | undefined },
-): Bounds {
-  const { minimumHealthCapacity, maximumOverCapacity } = schedulingOf(spec).upgrade;
-  // In floating point, 100 × 0.07 is a little more than 7.
-  const times = (factor: number) => Math.round(count * factor * 1e6) / 1e6;
-  const asked = Math.ceil(times(minimumHealthCapacity));
-  const most = Math.floor(times(1 + maximumOverCapacity));
-  const isAttached =
-    !isPod(spec) && spec.container?.volumes.some((it) => it.external?.shared === false);
-  const maxCapacity = staysInPlace(spec) || isAttached ? count : Math.max(most, asked + 1);
-  const wanted = isRollBack || spec.rimrock.set !== undefined ? count : asked;
-  return { minHealthy: Math.max(0, Math.min(wanted, maxCapacity - 1)), maxCapacity };
-}
-
 /** Starts new instances beside the old ones. */
 export function replace(turn: Turn, fleet: Fleet): void {
-  const { target, definition, fresh, old, active, leaving } = fleet;
+  const { target, definition, fresh, old } = fleet;
   const { count, rollout: { canaries, isRollBack } = {} } = target;
   const { minHealthy, maxCapacity } = rollingBounds(definition.spec, { count, isRollBack });
   const wanted = Math.min(count, canaries ?? count);
-  addInstances(
-    turn,
-    fleet,
-    Math.min(wanted - fresh.length, maxCapacity - active.length - leaving.length),
-  );
+  addInstances(turn, fleet, Math.min(wanted - fresh.length, maxCapacity - usedCapacity(fleet)));
   retireSurplus(turn, fleet, fresh, count);
   const failed = new Set(failedAttempts(turn.state, fleet));
   for (const instance of failed) retire(turn, instance);
   const needed = Math.max(0, minHealthy - fresh.filter(isDone).length);
   // Before a promotion, old instances go only to make room for the canaries.
   const kept = canaries === undefined ? needed : Math.max(needed, maxCapacity - wanted);
+  // Stopping it would make no room, and a rollback can keep it if it returns.
+  const isAwaited = (it: InstanceRow): boolean =>
+    fleet.keepsUnreachable && it.lostSinceMs !== undefined && fresh.length < count;
   retireSurplus(
     turn,
     fleet,
-    old.filter((it) => !failed.has(it)),
+    old.filter((it) => !failed.has(it) && !isAwaited(it)),
     kept,
   );
 }

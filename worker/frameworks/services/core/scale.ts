@@ -3,7 +3,8 @@
 import { schedulingOf } from "../../../protocol/services/run-spec.ts";
 import { chooseVictims } from "../../../sdk/placement/victims.ts";
 import { needsOf } from "../model/needs.ts";
-import type { Fleet } from "./fleet.ts";
+import { forbidsOverlap } from "./bounds.ts";
+import { type Fleet, usedCapacity } from "./fleet.ts";
 import { isDone, isRunning, isServing, isWaiting, startedMsOf } from "./instance-facts.ts";
 import { createInstance, putInstance, retire } from "./instances.ts";
 import type { InstanceRow } from "./rows.ts";
@@ -15,8 +16,9 @@ import type { Turn } from "./turn.ts";
 const WAITING_MAX = 1_000;
 
 export function scale(turn: Turn, fleet: Fleet): void {
-  const { active, target } = fleet;
-  addInstances(turn, fleet, target.count - active.length);
+  const { active, target, definition } = fleet;
+  const used = forbidsOverlap(definition.spec, target.count) ? usedCapacity(fleet) : active.length;
+  addInstances(turn, fleet, target.count - used);
   retireSurplus(turn, fleet, active, target.count);
 }
 

@@ -1,10 +1,11 @@
 /** What time and the target do to a single instance. */
 
-import { type RunSpec, schedulingOf, tasksOf } from "../../../protocol/services/run-spec.ts";
+import { schedulingOf, tasksOf } from "../../../protocol/services/run-spec.ts";
 import { formatSpan } from "../../../std/readable.ts";
+import { staysInPlace } from "./bounds.ts";
 import { type Fleet, inactiveMsOf, launchMsOf, patienceEndMs } from "./fleet.ts";
 import { isServing, isWaiting, startedMsOf } from "./instance-facts.ts";
-import { hasVolumes, putInstance, removeInstance, staysInPlace } from "./instances.ts";
+import { hasVolumes, putInstance, removeInstance } from "./instances.ts";
 import type { InstanceRow } from "./rows.ts";
 import { definitionOf } from "./selectors.ts";
 import type { State } from "./state.ts";
@@ -14,11 +15,35 @@ import { announce, type Turn } from "./turn.ts";
 /** An instance of `everyAgent` has no successor, so there is no hurry to forget it. */
 const EVERY_AGENT_KEPT_MS = 86_400_000;
 
-export function tend(turn: Turn, fleet: Fleet, instance: InstanceRow): void {
+export function tendAll(turn: Turn, fleet: Fleet): void {
+  const tended = fleet.all.filter(needsTending);
+  const kept = awaitingReplacement(fleet, tended);
+  for (const instance of tended) {
+    const isExpired = expungeMsOf(fleet, instance) <= turn.nowMs && !kept.has(instance);
+    if (isExpired) expunge(turn, fleet, instance);
+    else tend(turn, fleet, instance);
+  }
+}
+
+/**
+ * An unreachable instance may return and serve, so it is kept while its service is short of
+ * instances. A service that stays short keeps only the newest `count` of them.
+ */
+function awaitingReplacement(
+  { definition, target, active }: Fleet,
+  instances: readonly InstanceRow[],
+): ReadonlySet<InstanceRow> {
+  const lost = instances.filter(
+    (it) => it.goal === "RUNNING" && it.lostSinceMs !== undefined && it.launch && !it.launch.stop,
+  );
+  if (lost.length === 0 || staysInPlace(definition.spec)) return new Set();
+  return new Set(active.filter(isServing).length < target.count ? lost.slice(-target.count) : []);
+}
+
+function tend(turn: Turn, fleet: Fleet, instance: InstanceRow): void {
   const { state, nowMs } = turn;
   const { launch } = instance;
-  if (expungeMsOf(fleet.definition.spec, instance) <= nowMs) expunge(turn, fleet, instance);
-  else if (launch === undefined) followTarget(turn, fleet, instance);
+  if (launch === undefined) followTarget(turn, fleet, instance);
   else if (killMsOf(state, instance) <= nowMs) {
     putInstance(turn, { ...instance, launch: { ...launch, stop: { state: "KILLING" } } });
   } else if (proofMsOf(state, instance) <= nowMs) {
@@ -38,7 +63,7 @@ export function timesOf(state: State, fleet: Fleet, instance: InstanceRow): read
   const { spec } = fleet.definition;
   return [
     inactiveMsOf(spec, instance),
-    expungeMsOf(spec, instance),
+    expungeMsOf(fleet, instance),
     patienceEndMs(spec, instance),
     killMsOf(state, instance),
     proofMsOf(state, instance),
@@ -47,9 +72,11 @@ export function timesOf(state: State, fleet: Fleet, instance: InstanceRow): read
 }
 
 /** When an instance on a lost agent is given up. */
-export function expungeMsOf(spec: RunSpec, instance: InstanceRow): number {
+export function expungeMsOf(fleet: Fleet, instance: InstanceRow): number {
+  const { spec } = fleet.definition;
   const { lostSinceMs, goal, launch } = instance;
   if (lostSinceMs === undefined || goal === "STOPPED") return Infinity;
+  if (fleet.keepsUnreachable && launch !== undefined) return Infinity;
   if (goal === "DECOMMISSIONED") return lostSinceMs;
   const { set, everyAgent } = spec.rimrock;
   const after = (seconds = Infinity) => lostSinceMs + Math.ceil(seconds * 1_000);

@@ -6,14 +6,9 @@ import { neverRan } from "../../../sdk/never-ran.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
 import { parseTaskId } from "../model/ids.ts";
 import { backOff, countUnhealthy, recordFailure } from "./backoff.ts";
+import { staysInPlace } from "./bounds.ts";
 import { shownState, taskHealth } from "./instance-facts.ts";
-import {
-  hasVolumes,
-  putInstance,
-  removeInstance,
-  stagedLaunch,
-  staysInPlace,
-} from "./instances.ts";
+import { hasVolumes, putInstance, removeInstance, stagedLaunch } from "./instances.ts";
 import type { InstanceRow, Launch, Task } from "./rows.ts";
 import { definitionOf } from "./selectors.ts";
 import { unknownTask } from "./strays.ts";

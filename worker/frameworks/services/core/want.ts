@@ -19,7 +19,7 @@ export function wantOf(
   const placeable = placeableOf(fleet, nowMs);
   // An offer is the only sign that an agent has returned without our task.
   const lost = all.filter(
-    ({ lostSinceMs, goal }) => lostSinceMs !== undefined && goal === "RUNNING",
+    ({ lostSinceMs, goal }) => lostSinceMs !== undefined && goal !== "STOPPED",
   );
   const roles = new Set([...placeable, ...lost].map((it) => definitionOf(state, it).spec.role));
   if (definition.spec.rimrock.everyAgent && target.count > 0) roles.add(definition.spec.role);
@@ -36,10 +36,20 @@ export function wantOf(
   return { roles: [...roles], digest };
 }
 
-/** Until then, GROUP_BY without a number keeps a share for agents whose offers may still come. */
-export function gatheringEndMs(spec: RunSpec, queuedMs: number | undefined): number {
-  const spreads = constraintsOf(spec).some(
-    ([, operator, value]) => operator === "GROUP_BY" && !value,
+/**
+ * Until then, placement waits for agents whose offers may still come: GROUP_BY without a number
+ * keeps a share for them, and UNIQUE and MAX_PER also count the instances that are being replaced.
+ */
+export function gatheringEndMs(fleet: Fleet, queuedMs: number | undefined): number {
+  const { spec } = fleet.definition;
+  const waits =
+    constraintsOf(spec).some(([, operator, value]) => operator === "GROUP_BY" && !value) ||
+    ((fleet.isUpdating || fleet.displaced.size > 0) && limitsNeighbors(spec));
+  return waits && queuedMs !== undefined ? queuedMs + GATHERING_MS : 0;
+}
+
+export function limitsNeighbors(spec: RunSpec): boolean {
+  return constraintsOf(spec).some(
+    ([, operator]) => operator === "UNIQUE" || operator === "MAX_PER",
   );
-  return spreads && queuedMs !== undefined ? queuedMs + GATHERING_MS : 0;
 }

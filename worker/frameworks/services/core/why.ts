@@ -24,7 +24,10 @@ export function whyWaiting(state: State, serviceId: string, nowMs: number): stri
   if (target.backoff?.isCrashLoop) return crashLoopText(target);
   if (target.rollout?.isPaused) return "The canaries run; promote the update, or cancel it.";
   const fleet = fleetOf(state, serviceId, nowMs);
-  const behind = [...fleet.fresh, ...fleet.leaving, ...fleet.old].filter((it) => !isDone(it));
+  const stranded = fleet.keepsUnreachable ? fleet.stranded : [];
+  const behind = [...fleet.fresh, ...fleet.leaving, ...stranded, ...fleet.old].filter(
+    (it) => !isDone(it),
+  );
   const first = behind.find((it) => !it.site || !memberAhead(fleet, it));
   const why = first && whyInFleet(fleet, first, nowMs);
   if (why !== undefined || isInformed(state) || (!first && !lock)) return why;
@@ -50,12 +53,17 @@ export function whyInstancesWait(
 function whyInFleet(fleet: Fleet, instance: InstanceRow, nowMs: number): string | undefined {
   const { member, site, launch, goal } = instance;
   const name = member === undefined ? "An instance" : `Member ${member}`;
+  if (instance.lostSinceMs !== undefined && fleet.keepsUnreachable) {
+    return `${name} may still be running on ${site?.hostname}, which is unreachable. If the machine is down for good, run: rimrock agent gone ${site?.agentId}`;
+  }
   if (instance.lostSinceMs !== undefined && goal === "RUNNING") {
-    const leftMs = expungeMsOf(fleet.definition.spec, instance) - nowMs;
+    const leftMs = expungeMsOf(fleet, instance) - nowMs;
+    if (leftMs <= 0)
+      return `${name} on ${site?.hostname} is unreachable, and is kept until its replacement runs.`;
     const wipe = hasVolumes(instance)
       ? "wipe it to start elsewhere without its data"
       : "wipe it to start elsewhere";
-    const end = leftMs === Infinity ? wipe : `it is given up in ${formatSpan(Math.max(0, leftMs))}`;
+    const end = leftMs === Infinity ? wipe : `it is given up in ${formatSpan(leftMs)}`;
     return `${name} waits for ${site?.hostname}, which is away; ${end}.`;
   }
   if (launch !== undefined)

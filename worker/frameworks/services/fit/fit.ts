@@ -16,7 +16,7 @@ import type { Needs } from "../../../sdk/placement/needs.ts";
 import type { Visit } from "../../built-in.ts";
 import { FitCheck } from "../../fit/fit.ts";
 import { times } from "../../fit/survey.ts";
-import { rollingBounds } from "../core/rolling.ts";
+import { rollingBounds } from "../core/bounds.ts";
 import { definitionOf, instancesOfService } from "../core/selectors.ts";
 import type { ServicesKinds, State } from "../core/state.ts";
 import { needsOf } from "../model/needs.ts";

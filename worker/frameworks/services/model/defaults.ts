@@ -5,7 +5,7 @@ import type {
   UnreachableStrategy,
   UpgradeStrategy,
 } from "../../../protocol/services/policies.ts";
-import type { RunSpec } from "../../../protocol/services/run-spec.ts";
+import { instancesOf, portsOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import type { Labels, Network } from "../../../protocol/services/task-fields.ts";
 import type { Dialect } from "../../task/schema.ts";
 import { TASK_DEFAULTS } from "../../task/task-schema.ts";
@@ -38,6 +38,32 @@ export function defaultOptions(dialect: Dialect, stored: RunSpec | undefined): R
   return dialect === "RIMROCK" ? SAFE_OPTIONS : (stored?.rimrock ?? MARATHON_OPTIONS);
 }
 
+/**
+ * Load balancers need time to drop an address, so through `/v2` too a service drains once it has
+ * ports. A stored service that has had ports keeps its value.
+ */
+export function withDefaultDrain<Spec extends RunSpec>(
+  spec: Spec,
+  sent: { readonly drainSeconds?: number | undefined } | undefined,
+  { tree }: Reading,
+): Spec {
+  const stored = tree.spec(spec.id);
+  const gainsPorts = portsOf(spec).length > 0 && (!stored || portsOf(stored).length === 0);
+  if (!gainsPorts || sent?.drainSeconds !== undefined || spec.rimrock.drainSeconds > 0) return spec;
+  return { ...spec, rimrock: { ...spec.rimrock, drainSeconds: SAFE_OPTIONS.drainSeconds } };
+}
+
+/** A file without a count leaves it to whoever scales the service. Marathon resets it. */
+export function defaultInstances(
+  { id, labels, rimrock, volumes }: Omit<Traits, "instances" | "upgrade">,
+  { dialect, tree }: Reading,
+): number {
+  const stored = dialect === "RIMROCK" ? tree.spec(id) : undefined;
+  const count = stored ? instancesOf(stored) : 1;
+  const allowsOne = rimrock.everyAgent || isSingleInstance(labels) || volumes.some((it) => it.external?.shared === false);
+  return allowsOne ? Math.min(1, count) : count;
+}
+
 export function enforcedRole(id: string, tree: Tree): string | undefined {
   const [top] = segmentsOf(id);
   return tree.group(`/${top}`)?.enforceRole ? top : undefined;
@@ -52,18 +78,25 @@ interface Traits {
   readonly labels: Labels;
   readonly rimrock: RimrockOptions;
   readonly acceptedResourceRoles: readonly string[] | undefined;
-  readonly volumes: readonly { readonly persistent?: unknown; readonly external?: unknown }[];
+  readonly volumes: readonly {
+    readonly persistent?: unknown;
+    readonly external?: { readonly shared?: boolean | undefined } | undefined;
+  }[];
+  readonly instances: number;
+  /** As far as the definition gives it. */
+  readonly upgrade: Partial<UpgradeStrategy> | undefined;
 }
 
 interface Policies {
   readonly role: string;
+  /** With what the definition gives. */
   readonly upgrade: UpgradeStrategy;
   readonly unreachableStrategy: UnreachableStrategy;
 }
 
 export function defaultPolicies(
-  { id, labels, rimrock, volumes, acceptedResourceRoles }: Traits,
-  { tree, defaultRole }: Reading,
+  { id, labels, rimrock, volumes, acceptedResourceRoles, instances, upgrade: given }: Traits,
+  { tree, defaultRole, dialect }: Reading,
 ): Policies {
   const staysPut = rimrock.set !== undefined || volumes.some(({ persistent }) => persistent);
   const isExclusive = staysPut || volumes.some(({ external }) => external);
@@ -71,14 +104,19 @@ export function defaultPolicies(
   // Files for DC/OS accept `slave_public` without naming a role, because that was its default.
   const accepted = acceptedResourceRoles?.find((each) => each !== "*");
   const role = tree.spec(id)?.role ?? enforcedRole(id, tree) ?? accepted ?? defaultRole;
+  const upgrade = isSingleInstance(labels)
+    ? { minimumHealthCapacity: 0, maximumOverCapacity: 0, ...given }
+    : { minimumHealthCapacity, maximumOverCapacity, ...given };
+  const mustNotRunTwice =
+    instances <= 1 &&
+    !rimrock.everyAgent &&
+    upgrade.minimumHealthCapacity === 0 &&
+    upgrade.maximumOverCapacity === 0;
+  const waits = staysPut || (mustNotRunTwice && dialect === "RIMROCK");
   return {
     role: staysPut && role === "*" ? RESERVING_ROLE : role,
-    upgrade: isSingleInstance(labels)
-      ? { minimumHealthCapacity: 0, maximumOverCapacity: 0 }
-      : { minimumHealthCapacity, maximumOverCapacity },
-    unreachableStrategy: staysPut
-      ? "disabled"
-      : { inactiveAfterSeconds: 0, expungeAfterSeconds: 0 },
+    upgrade,
+    unreachableStrategy: waits ? "disabled" : { inactiveAfterSeconds: 0, expungeAfterSeconds: 0 },
   };
 }
 

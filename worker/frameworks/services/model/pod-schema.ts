@@ -99,7 +99,7 @@ const scheduling = fields({
 
 const scaling = fields({
   kind: v.optional(oneOf("fixed"), "fixed"),
-  instances: v.optional(shared.instances, 1),
+  instances: v.optional(shared.instances),
 });
 
 export const podSchema = fields(

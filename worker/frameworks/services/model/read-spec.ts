@@ -17,7 +17,14 @@ import { isOnHost } from "../../task/task-rules.ts";
 import { TASK_DEFAULTS } from "../../task/task-schema.ts";
 import { unknownFieldWarnings } from "../../task/warnings.ts";
 import { appSchema, READ_ONLY, type SentApp } from "./app-schema.ts";
-import { defaultOptions, defaultPolicies, normalNetworks, withDelay } from "./defaults.ts";
+import {
+  defaultInstances,
+  defaultOptions,
+  defaultPolicies,
+  normalNetworks,
+  withDefaultDrain,
+  withDelay,
+} from "./defaults.ts";
 import { absoluteId, parentOf } from "./ids.ts";
 import { type AppUpdate, withoutOldFields } from "./old-fields.ts";
 import { podSchema } from "./pod-schema.ts";
@@ -73,25 +80,25 @@ export function readApp(
   ]);
   const rimrock = { ...(base?.rimrock ?? defaultOptions(dialect, stored)), ...update.rimrock };
   const volumes = app.container?.volumes ?? [];
-  const defaults = defaultPolicies(
-    { id, labels: app.labels, rimrock, volumes, acceptedResourceRoles: app.acceptedResourceRoles },
-    reading,
-  );
-  return ok(
-    withoutUndefined({
-      ...app,
-      ...networking.value,
-      role: update.role || (base?.role ?? defaults.role),
-      healthChecks: app.healthChecks.map((check) => normalHealthCheck(check, dialect)),
-      check: app.check && withDelay(app.check, dialect),
-      upgradeStrategy: { ...defaults.upgrade, ...app.upgradeStrategy },
-      unreachableStrategy: app.unreachableStrategy ?? defaults.unreachableStrategy,
-      dependencies: [...new Set(app.dependencies.map((path) => absoluteId(path, parentOf(id))))],
-      residency:
-        app.residency ?? (volumes.some(({ persistent }) => persistent) ? RESIDENCY : undefined),
-      rimrock,
-    }),
-  );
+  const { labels, acceptedResourceRoles } = app;
+  const traits = { id, labels, rimrock, volumes, acceptedResourceRoles };
+  const instances = update.instances ?? base?.instances ?? defaultInstances(traits, reading);
+  const defaults = defaultPolicies({ ...traits, instances, upgrade: app.upgradeStrategy }, reading);
+  const read: App = withoutUndefined({
+    ...app,
+    instances,
+    ...networking.value,
+    role: update.role || (base?.role ?? defaults.role),
+    healthChecks: app.healthChecks.map((check) => normalHealthCheck(check, dialect)),
+    check: app.check && withDelay(app.check, dialect),
+    upgradeStrategy: defaults.upgrade,
+    unreachableStrategy: app.unreachableStrategy ?? defaults.unreachableStrategy,
+    dependencies: [...new Set(app.dependencies.map((path) => absoluteId(path, parentOf(id))))],
+    residency:
+      app.residency ?? (volumes.some(({ persistent }) => persistent) ? RESIDENCY : undefined),
+    rimrock,
+  });
+  return ok(withDefaultDrain(read, update.rimrock, reading));
 }
 
 type Networking = Pick<App, "networks" | "container" | "portDefinitions" | "requirePorts">;
@@ -160,11 +167,14 @@ export function readPod(id: string, document: unknown, reading: Reading): Result
   const { scheduling, ...pod } = sent.value;
   const rimrock = { ...defaultOptions(dialect, tree.spec(id)), ...pod.rimrock };
   const { constraints, acceptedResourceRoles = [] } = scheduling.placement;
-  const defaults = defaultPolicies({ ...pod, id, rimrock, acceptedResourceRoles }, reading);
+  const traits = { ...pod, id, rimrock, acceptedResourceRoles };
+  const instances = pod.scaling.instances ?? defaultInstances(traits, reading);
+  const defaults = defaultPolicies({ ...traits, instances, upgrade: scheduling.upgrade }, reading);
   reading.dropped?.set(id, unknownFieldWarnings(document, sent.value, READ_ONLY));
-  return ok({
+  const read: Pod = {
     ...pod,
     id,
+    scaling: { ...pod.scaling, instances },
     role: pod.role ?? defaults.role,
     networks: normalNetworks(pod.networks),
     containers: pod.containers.map(({ healthCheck, check, ...container }) => ({
@@ -178,9 +188,10 @@ export function readPod(id: string, document: unknown, reading: Reading): Result
         constraints,
         ...(acceptedResourceRoles.length > 0 && { acceptedResourceRoles }),
       },
-      upgrade: { ...defaults.upgrade, ...scheduling.upgrade },
+      upgrade: defaults.upgrade,
       unreachableStrategy: scheduling.unreachableStrategy ?? defaults.unreachableStrategy,
     },
     rimrock,
-  });
+  };
+  return ok(withDefaultDrain(read, pod.rimrock, reading));
 }
