@@ -1,5 +1,6 @@
 /** Passes news on to children. It only marks their lines; `parents.ts` decides about them. */
 
+import type { RunInput } from "../../../protocol/jobs/job.ts";
 import { followersOf, mayHaveFollowed } from "./graph.ts";
 import type { JobsTurn } from "./kinds.ts";
 import { inventDueMs, newRun, putWaiting, reopen } from "./lines.ts";
@@ -9,18 +10,30 @@ export function passes({ rules }: JobRow, { state }: Run): boolean {
   return state === "SUCCEEDED" || (state === "FAILED" && rules.softError);
 }
 
+/** What a child learns from the end of its parent's run. */
+interface News {
+  readonly passed: readonly string[];
+  readonly input: RunInput | undefined;
+}
+
+/** A child also carries the parameters that it does not declare, since its own children may. */
+function inheritedFrom({ input: { parameters = {} } = {} }: EndedRun): RunInput | undefined {
+  return Object.keys(parameters).length > 0 ? { parameters } : undefined;
+}
+
 export function informChildren(turn: JobsTurn, ended: EndedRun): void {
   const { state } = turn;
   const { dueMs } = ended;
   const parent = state.job(ended.name);
   const passed = passes(parent, ended) ? [parent.name] : [];
+  const news = { passed, input: inheritedFrom(ended) };
   for (const child of followersOf(state, parent)) {
     const line = state.line({ name: child.name, dueMs });
     if (line?.state === "WAITING" && line.wait.for === "PARENTS")
-      mark(turn, line, [...line.wait.passed, ...passed]);
-    else if (child.rules.when === "each") countSuccess(turn, child, passed);
+      mark(turn, { ...line, input: line.input ?? news.input }, [...line.wait.passed, ...passed]);
+    else if (child.rules.when === "each") countSuccess(turn, child, news);
     else if (!line && mayHaveFollowed(child, dueMs)) recheckFrom(turn, [child.name]);
-    else if (!line) open(turn, child, dueMs, passed);
+    else if (!line) open(turn, child, dueMs, news);
   }
 }
 
@@ -51,16 +64,17 @@ export function recheckFrom(turn: JobsTurn, names: readonly string[]): void {
   }
 }
 
-function countSuccess(turn: JobsTurn, child: JobRow, news: readonly string[]): void {
-  if (news.length === 0) return;
-  const passed = [...new Set([...(child.passed ?? []), ...news])];
+function countSuccess(turn: JobsTurn, child: JobRow, news: News): void {
+  if (news.passed.length === 0) return;
+  const passed = [...new Set([...(child.passed ?? []), ...news.passed])];
   const isComplete = child.rules.parents?.every((name) => passed.includes(name));
   turn.state.changeJob(child.name, { passed: isComplete ? undefined : passed });
-  if (isComplete) open(turn, child, inventDueMs(turn, child), passed);
+  if (isComplete) open(turn, child, inventDueMs(turn, child), { ...news, passed });
 }
 
-function open(turn: JobsTurn, { name }: JobRow, dueMs: number, passed: readonly string[]): void {
-  mark(turn, newRun(turn.state, { name, dueMs, trigger: "PARENTS", readyMs: turn.nowMs }), passed);
+function open(turn: JobsTurn, { name }: JobRow, dueMs: number, { passed, input }: News): void {
+  const seed = { name, dueMs, trigger: "PARENTS", readyMs: turn.nowMs, input } as const;
+  mark(turn, newRun(turn.state, seed), passed);
 }
 
 function mark(turn: JobsTurn, run: LiveFacts, passed: readonly string[]): void {

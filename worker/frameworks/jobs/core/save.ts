@@ -135,7 +135,8 @@ function putJob(turn: JobsTurn, caller: Identity, job: Job): JobRow {
 function nextAfterSave(job: Job, before: JobRow | undefined, nowMs: number): number | undefined {
   if (job.schedule === undefined) return undefined;
   if (isSameJson(job.schedule, before?.rules.schedule)) return before?.nextDueMs;
-  const firstMs = firstDueMs(job, nowMs);
+  // Only a new job from Chronos' API makes up for a start in the past.
+  const firstMs = firstDueMs(before ? { schedule: job.schedule } : job, nowMs);
   const lastMs = before?.lastDueMs ?? -Infinity;
   return firstMs === undefined || firstMs > lastMs ? firstMs : nextDueMs(job.schedule, lastMs);
 }

@@ -1,5 +1,6 @@
 /** From a job to its needs and its tasks. Ids and variables are those of Chronos. */
 
+import { shellQuoted } from "../../../std/shell-words.ts";
 import { parseTaskId, taskNameOf } from "../../../protocol/jobs/framework.ts";
 import type { Job, RunInput } from "../../../protocol/jobs/job.ts";
 import { ID_BYTES } from "../../../protocol/limits.ts";
@@ -68,9 +69,10 @@ export function taskOf(
 ): mesos.TaskInfo {
   const taskId = taskIdOf({ ...launch, name: job.name });
   const ports = bindPorts(portsOf(job), part?.ports ?? []);
+  const refusal = choiceRefusal(job, launch.input);
   const env = {
     ...job.env,
-    ...parameterVariables(job, launch.input),
+    ...(!refusal && parameterVariables(job, launch.input)),
     CHRONOS_JOB_NAME: job.name,
     CHRONOS_JOB_OWNER: job.owner ?? "",
     CHRONOS_JOB_RUN_TIME: String(launch.dueMs),
@@ -82,7 +84,7 @@ export function taskOf(
     MESOS_TASK_ID: taskId,
     mesos_task_id: taskId,
   };
-  const fields = { ...job, ...withArguments(job, launch.input?.arguments), env };
+  const fields = { ...job, ...(refusal ?? withArguments(job, launch.input?.arguments)), env };
   const task: mesos.TaskInfo = {
     name: taskNameOf(job.name),
     agent_id: { value: site.agentId },
@@ -100,6 +102,18 @@ export function taskOf(
     container,
   });
   return { ...rest, executor, data: new TextEncoder().encode(custom.data) };
+}
+
+/** A command that fails, if an inherited value is not one of the job's own `choices`. */
+function choiceRefusal(job: Job, input: RunInput | undefined): Pick<Job, "cmd" | "args"> | undefined {
+  const given = new Map(Object.entries(input?.parameters ?? {}));
+  for (const [name, { choices }] of Object.entries(job.parameters)) {
+    const value = given.get(name);
+    if (value === undefined || choices === undefined || choices.includes(value)) continue;
+    const message = `The value of the parameter ${name} is not one of this job's choices.`;
+    return { cmd: `echo ${shellQuoted(message)} >&2; exit 2`, args: [] };
+  }
+  return undefined;
 }
 
 /** Only declared parameters become variables, whatever a stored run holds. */
