@@ -127,6 +127,7 @@ export const rimrockCalls = {
   GET_UNAVAILABLE_AGENTS: { kind: "READ", permission: sees("VIEW_AGENT", "VIEW_ROLE") },
   GET_TASK_COMMAND: read("get_task_command", sees("VIEW_FRAMEWORK", "VIEW_TASK"), taskErrors),
   KILL_TASK: change("kill_task", mayWith("KILL_TASK"), taskErrors),
+  SAFE_DRAIN: change("safe_drain", may("DRAIN_AGENT"), serviceErrors),
   GET_ACLS: { kind: "READ", permission: may("MANAGE_ACCESS") },
   SET_ACLS: change("set_acls", may("MANAGE_ACCESS"), aclErrors),
   CHECK_ACCESS: read("check_access", may("MANAGE_ACCESS"), aclErrors),

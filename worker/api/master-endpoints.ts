@@ -176,6 +176,7 @@ export const masterEndpoints = {
   "/task-command/*": { methods: { GET: "GET_TASK_COMMAND" } },
   "/task-output": { kind: "READ", permission: mayOn("ACCESS_SANDBOX"), errors: [outputErrors] },
   "/kill-task/*": { methods: { POST: "KILL_TASK" } },
+  "/drain-agent/*": { methods: { POST: "SAFE_DRAIN" } },
   "/history/tasks": history(sees("VIEW_FRAMEWORK", "VIEW_TASK")),
   "/history/frameworks": history(sees("VIEW_FRAMEWORK")),
   "/history/agents": history(sees("VIEW_AGENT", "VIEW_ROLE")),

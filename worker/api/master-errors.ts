@@ -163,6 +163,8 @@ export const serviceErrors = {
       `Agent ${agentId} lacks the capability AGENT_DRAINING. Update it first.`,
     GRACE_PERIOD_NEGATIVE: (_: Agent) =>
       "The grace period is negative. Set one from 0, or leave it out.",
+    DRAIN_TIME_INVALID: ({ field, most }: { readonly field: string; readonly most: number }) =>
+      `The drain's ${field} must be between 0 and ${most}.`,
     AGENT_ACTIVE: ({ agentId }: Agent) =>
       `Agent ${agentId} is not deactivated, so there is nothing to reactivate.`,
     AGENT_STILL_DRAINING: ({ agentId }: Agent) =>

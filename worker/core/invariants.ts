@@ -21,10 +21,11 @@ import { meteredIn, quantityOf } from "../resources/quantities.ts";
 import type { Resource, Resources } from "../resources/resource.ts";
 import { topRole } from "../resources/roles.ts";
 import { covers } from "../resources/shared.ts";
-import { isInService, machineOf } from "./facts/agent.ts";
+import { isInService } from "./facts/agent.ts";
 import { consumptionOf } from "./facts/role.ts";
 import { holdsResources } from "./facts/task.ts";
 import { loadState } from "./load.ts";
+import { inverseOfferTerms } from "./maintenance/inverse-offer.ts";
 import { durable, type FrameworkRow, type TableName } from "./state/rows.ts";
 import type { MasterState, StoredRows } from "./state/state.ts";
 import { tableNames } from "./state/tables.ts";
@@ -125,7 +126,7 @@ function* checkInverseOffers(state: MasterState): Generator<Violation> {
     const isThere =
       state.tables.framework.get(frameworkId)?.connection.state === "CONNECTED" &&
       agent?.connection.state === "CONNECTED" &&
-      machineOf(state, agent)?.mode === "DRAINING";
+      inverseOfferTerms(state, agent) !== undefined;
     if (!isThere) yield { invariant: 2, fact: `inverse offer ${id} has lost its reason` };
   }
 }

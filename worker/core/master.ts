@@ -17,7 +17,7 @@ import { joinMachine, logInMachine } from "./access/machines.ts";
 import { registerAgent } from "./agent/register.ts";
 import { forgetAgent } from "./agent/remove.ts";
 import { introduceAgents, relayBatch, relaySilent, watchAllRelays } from "./agent/reports.ts";
-import { settleDrains } from "./agent/service.ts";
+import { endMoves, settleDrains } from "./agent/service.ts";
 import { reportUndeliveredEnds } from "./agent/unreachable.ts";
 import { watchAgent } from "./agent/watch.ts";
 import { allocate, prepareAllocation } from "./allocator/allocate.ts";
@@ -36,6 +36,7 @@ import { auditAgentCall, auditDroppedHistory, auditRefusal } from "./state/audit
 import type { ColdChange } from "./state/cold.ts";
 import type { Counted } from "./state/counters.ts";
 import type { Effect } from "./state/effect.ts";
+import { movingUntilMs } from "./state/index.ts";
 import type { Input, Report, StampedInput } from "./state/input.ts";
 import type { Rows, TableName } from "./state/rows.ts";
 import { createCounterRows, type MasterState, newSeq } from "./state/state.ts";
@@ -201,7 +202,7 @@ function handleDueRows(turn: Turn): void {
 /** What happens when a row's due time has come. */
 const whenDue: { readonly [T in TableName]?: (turn: Turn, row: Rows[T]) => void } = {
   framework: removeFramework,
-  agent: forgetAgent,
+  agent: (turn, row) => (movingUntilMs(row) === undefined ? forgetAgent : endMoves)(turn, row),
   goneAgent: ({ state }, { id }) => state.tables.goneAgent.delete(id),
   stream: heartbeat,
   subscriber: operatorHeartbeat,

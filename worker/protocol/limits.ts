@@ -123,3 +123,7 @@ export const CALL_REPLY_BYTES = 256 * 1024;
 
 /** UTF-16 code units that always fit into one stored value: each has at most 3 bytes of UTF-8. */
 export const ALWAYS_FITTING_LENGTH = 600_000;
+
+/** How long a safe drain waits for services to move, unless its request says otherwise. */
+export const DRAIN_DEADLINE_SECONDS = 600;
+export const DRAIN_SECONDS_MAX = 7 * 86_400;

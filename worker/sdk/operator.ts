@@ -104,6 +104,11 @@ export class Operator extends UntypedCalls {
     return this.#routes.call("POST /kill-task", options, kill);
   }
 
+  /** Begins a drain that moves an agent's service instances, then stops its other tasks. */
+  drainAgent(drain: rimrock.SafeDrain, options: CallOptions = {}): Promise<void> {
+    return this.#routes.call("POST /drain-agent", options, drain);
+  }
+
   /** The command of a live task, without its environment. */
   taskCommand(task: OfTask, options: CallOptions = {}): Promise<rimrock.TaskCommand> {
     return this.#routes.call("GET /task-command", { ...task, ...options });

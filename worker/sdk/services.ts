@@ -4,6 +4,7 @@ import type {
   Changed,
   ChangeParameters,
   Deployment,
+  DrainPlan,
   Imported,
   ImportParameters,
   Killed,
@@ -56,6 +57,11 @@ export class Services extends RouteGroup {
   /** `kill` takes their ids. */
   strays(options: CallOptions = {}): Promise<{ readonly strays: readonly Stray[] }> {
     return this.routes.call("GET /services/strays", options);
+  }
+
+  /** What `operator.drainAgent` would do to services. `agent` has the ids of the agents. */
+  drainPlan(agent: readonly string[], options: CallOptions = {}): Promise<DrainPlan> {
+    return this.routes.call("GET /services/drain-plan", { ...options, agent });
   }
 
   /** Newest first. */

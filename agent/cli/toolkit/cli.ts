@@ -154,6 +154,8 @@ function hintFor({ code, status, message }: SchedulerError): string {
     /\/(kill-task|policy|priorities|audit|why|what-if|whoami|tokens|credentials|clusters|issuers)\b\S* answered (404|501)/.test(
       message,
     );
+  if (/\/drain-agent\S* answered (404|501)/.test(message))
+    return "this master cannot move services first; --now kills the agent's tasks at once";
   if (isOurs) return "a master of Mesos has no such call, and one of an older Rimrock may not";
   if (code === "REFUSED" && message.includes("Not authorized")) {
     return "rimrock whoami shows your roles, and rimrock run takes --role";

@@ -186,6 +186,7 @@ export function endpointRequests(lab: Lab): Requests {
     "/priorities": [get(), put({ priorities: [{ role, priority: 3 }] })],
     "/task-command": [get(`?framework=${frameworkId}&task=${TASK}`)],
     "/task-output": [get(`?agent=${slaveId}&framework=${frameworkId}&task=${TASK}`)],
+    "/drain-agent": [post({ agent_id: slaveId })],
     "/kill-task": [post({ framework_id: frameworkId, task_id: TASK })],
   };
 }

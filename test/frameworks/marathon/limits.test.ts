@@ -47,7 +47,7 @@ test("a wipe answers when the task has ended, or with 503 after 30 s", async () 
   const cluster = await startCluster();
   const statuses: number[] = [];
   const wipe = async (id: string) => {
-    await cluster.request("PUT", `/v2/apps/${id}`, { cmd: "./x" });
+    await cluster.request("PUT", `/v2/apps/${id}`, { cmd: "./x", rimrock: { drainSeconds: 0 } });
     const killed = new Promise<TestTask>((resolve) => {
       cluster.onKill = resolve;
     });

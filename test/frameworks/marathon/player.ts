@@ -9,6 +9,8 @@
  */
 
 import { expect } from "vitest";
+import { Store } from "../../../worker/frameworks/host/store.ts";
+import { loadState } from "../../../worker/frameworks/services/core/state.ts";
 import { defined } from "../../../worker/std/assert.ts";
 import type { TestCluster } from "../support/cluster.ts";
 import type { TestTask } from "../support/task.ts";
@@ -47,6 +49,7 @@ export class Player {
         if (task.state !== "TASK_STAGING") continue;
         this.#lines.push(`  running ${task.id}`);
         await this.#cluster.until(this.#start(task));
+        await this.#finishDrains();
       }
       this.#held = undefined;
     },
@@ -111,9 +114,16 @@ export class Player {
     }
     if (REQUEST.test(line)) this.#lines.unshift(await this.#request(this.#aliases.expand(line)));
     else await this.#cluster.until(defined(this.#commands[word], `${word} is a command`)(...words));
+    await this.#finishDrains();
     expect(refusedFields(this.#events)).toEqual([]);
     const lines = [...this.#lines.splice(0), ...this.#events.splice(0).map(eventText)];
     return lines.map((each) => this.#aliases.shorten(each));
+  }
+
+  /** Lets drains pass, so that a kill shows below the command that caused it. */
+  async #finishDrains(): Promise<void> {
+    const stored = () => loadState(new Store(this.#cluster.plane.texts("services")));
+    while (stored().index.instancesOfStop.has("DRAINING")) await this.#cluster.advance(1_000);
   }
 
   async #request(line: string): Promise<string> {

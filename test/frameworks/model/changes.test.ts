@@ -38,7 +38,7 @@ describe("an app", () => {
       role: "*",
       portDefinitions: [{ port: 10_000, protocol: "tcp", name: "default", labels: {} }],
       upgradeStrategy: { minimumHealthCapacity: 1, maximumOverCapacity: 1 },
-      rimrock: { deadlineSeconds: 0, drainSeconds: 0, crashLimit: 0 },
+      rimrock: { deadlineSeconds: 0, drainSeconds: 2, crashLimit: 0 },
     });
     expect(read(DATABASE, rimrock())).toMatchObject({
       role: "marathon",
@@ -254,7 +254,7 @@ describe("a file without a count", () => {
 test("a program that must not run twice waits for an unreachable agent by default", () => {
   const upgradeStrategy = { minimumHealthCapacity: 0, maximumOverCapacity: 0 };
   const strategyOf = (fields: object, dialect = rimrock) =>
-    accepted(changeFile({ ...app("/a"), upgradeStrategy, ...fields }, dialect(treeOf()))).specs[0]
+    accepted(changeFile({ ...app("/a"), upgradeStrategy, ...fields }, dialect())).specs[0]
       .unreachableStrategy;
   const atOnce = { inactiveAfterSeconds: 0, expungeAfterSeconds: 0 };
   expect(strategyOf({})).toBe("disabled");
@@ -265,8 +265,12 @@ test("a program that must not run twice waits for an unreachable agent by defaul
 
 test("through Marathon's API, an app with ports drains unless it says otherwise", () => {
   const drainOf = (fields: object, ...stored: object[]) =>
-    accepted(changeFile({ ...app("/a"), ...fields }, marathon(treeOf(...stored)))).specs[0].rimrock
-      .drainSeconds;
+    accepted(
+      changeFile(
+        { ...app("/a"), ...fields },
+        marathon(stored.length > 0 ? treeOf(...stored) : undefined),
+      ),
+    ).specs[0].rimrock.drainSeconds;
   const never = { rimrock: { drainSeconds: 0 } };
   expect([drainOf({}), drainOf({ portDefinitions: [] }), drainOf(never)]).toEqual([2, 0, 0]);
   expect(drainOf({}, { ...app("/a"), ...never })).toBe(0);

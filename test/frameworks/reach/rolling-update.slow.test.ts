@@ -7,6 +7,7 @@ import {
   endEverything,
   killAndAwaitRestart,
   newFolder,
+  rimrock,
   startAgent,
   startCluster,
   textOf,
@@ -80,4 +81,34 @@ test.skipIf(needed.missing)(needed.title(title), async () => {
   const left = (await instances())[0]?.ports[0];
   expect(proxy.configuration().match(/\d+ check/g)).toEqual([`${left} check`]);
   await expect.poll(records, patiently).toEqual([`0 1 ${left} 127-0-0-1.ip.mesos.`]);
+});
+
+const drainTitle = "a drain of the machine with both instances loses no request";
+
+test.skipIf(proxies.missing)(proxies.title(drainTitle), async () => {
+  const cluster = await startCluster({ agents: 0 });
+  const { services } = new Operator({ master: cluster.url });
+  const env = { RIMROCK_MASTER: cluster.url };
+  const addAgent = async (hostname: string) => {
+    const options = ["--hostname", hostname, "--resources", await ownResources()];
+    const agent = startAgent(cluster.url, newFolder(), ["--ip", "127.0.0.1", ...options]);
+    await expect.poll(() => textOf(agent), patiently).toContain("registered as");
+  };
+  await addAgent("127.0.0.1");
+  startHaproxy(env);
+  const port = await unusedPort();
+  const web = { ...webApp({ version: "web", port, drainSeconds }), instances: 2 };
+  await finished(services, await services.deploy(web));
+  await addAgent("localhost");
+  await expect.poll(() => ask(port), patiently).toBe("200 web");
+  const load = new Load(port, 6);
+  onTestFinished(() => load.stop());
+
+  const drain = rimrock(["agent", "drain", "S0", "--wait"], { env });
+  await expect.poll(() => textOf(drain), patiently).toContain("S0 is drained");
+  await load.stop();
+  expect([...load.answers.keys()]).toEqual(["200 web"]);
+  expect((await services.instances("/web")).instances).toMatchObject(
+    Array(2).fill({ state: "running", hostname: "localhost" }),
+  );
 });

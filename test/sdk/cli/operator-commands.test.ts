@@ -42,12 +42,12 @@ const agent_id = { value: "c1-S1" };
 
 test.each<readonly [string, master.Call, string]>([
   [
-    "agent drain S1",
+    "agent drain S1 --now",
     { type: "DRAIN_AGENT", drain_agent: { agent_id, mark_gone: false } },
     "c1-S1 is being drained\n",
   ],
   [
-    "agent drain S1 --max-grace 1500ms --mark-gone",
+    "agent drain S1 --now --max-grace 1500ms --mark-gone",
     {
       type: "DRAIN_AGENT",
       drain_agent: {
@@ -143,6 +143,8 @@ test.each([
 test.each([
   "agent drain",
   "agent drain S1 --max-grace soon",
+  "agent drain S1 --now --deadline 1m",
+  "agent drain S1 --deadline 30d",
   "agent gone",
   "quota set",
   "quota set a b --limit cpus=1",

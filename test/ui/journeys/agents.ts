@@ -37,7 +37,8 @@ export const journeys: Journeys = {
     await page.getByText("room for all of them").waitFor();
     await page.getByLabel("Deadline").fill("soon");
     await page.getByRole("button", { name: "Drain and end", disabled: true }).waitFor();
-    await page.getByLabel("Deadline").fill("1h");
+    await page.getByLabel("Deadline").fill("20m");
+    await page.getByLabel("Longest grace period").fill("1h");
     await inspect("agent-drain");
     // A paused agent keeps the drain open for as long as the test looks at it.
     process.child.kill("SIGSTOP");

@@ -2,18 +2,22 @@
  * Whether an agent takes tasks, as operators decide (semantics.md#draining) and the agent reports.
  *
  * A deactivated agent is not offered but keeps its tasks. A draining agent kills them, and is
- * DRAINED once all tasks and operations have ended and been acknowledged. An obstructed or stopped
- * agent is not offered either; a stopped one becomes unreachable unless it returns in time.
+ * DRAINED once all tasks and operations have ended and been acknowledged. A safe drain first asks
+ * the services framework to leave, with an inverse offer. An obstructed or stopped agent is not
+ * offered either; a stopped one becomes unreachable unless it returns in time.
  */
 
 import type * as link from "../../protocol/link/messages.ts";
 import { isInService } from "../facts/agent.ts";
+import { runsServices } from "../facts/framework.ts";
 import { rescindOffersOfAgent } from "../offer/offer.ts";
 import { enqueueCommand } from "../relay/commands.ts";
+import type { DrainConfig } from "../state/agent-service.ts";
+import { movingUntilMs } from "../state/index.ts";
 import type {
   AgentConnection,
   AgentRow,
-  DrainConfig,
+  InverseAnswerRow,
   OperationRow,
   TaskRow,
 } from "../state/rows.ts";
@@ -37,6 +41,35 @@ export function drainAgent(turn: Turn, agent: AgentRow, config: DrainConfig): vo
   settleDrain(turn, draining);
 }
 
+/** Repeating it changes the deadline. Once the agent kills its tasks, there is nothing to move. */
+export function drainSafely(
+  turn: Turn,
+  agent: AgentRow,
+  { config, untilMs }: { readonly config: DrainConfig; readonly untilMs: number },
+): void {
+  const isKilling = "config" in agent.service && movingUntilMs(agent) === undefined;
+  if (isKilling || !awaitsServices(turn, agent)) {
+    drainAgent(turn, agent, config);
+    return;
+  }
+  turn.state.tables.agent.put({
+    ...agent,
+    service: { state: "DRAINING", config, startedMs: turn.nowMs, movingUntilMs: untilMs },
+  });
+  rescindOffersOfAgent(turn, agent.id);
+}
+
+/** The services have left, or the deadline has passed: the agent kills what remains. */
+export function endMoves(turn: Turn, agent: AgentRow): void {
+  if (agent.service.state === "DRAINING") drainAgent(turn, agent, agent.service.config);
+}
+
+/** Ended tasks count until they are acknowledged, so the framework sees them end in the drain. */
+function awaitsServices({ state: { index, tables } }: Turn, { id }: AgentRow): boolean {
+  if (index.inverseAnswersOfAgent(id).length > 0) return false;
+  return index.tasksOfAgent(id).some((it) => runsServices(tables.framework.get(it.frameworkId)));
+}
+
 export function reactivateAgent(turn: Turn, agent: AgentRow): void {
   // Cancel a DRAIN that the agent has not acknowledged.
   for (const { seq, command } of turn.state.index.commandsOfAgent(agent.id)) {
@@ -45,10 +78,11 @@ export function reactivateAgent(turn: Turn, agent: AgentRow): void {
   turn.state.tables.agent.put({ ...agent, service: { state: "ACTIVE" } });
 }
 
-/** At the end of a turn, finishes the drains whose last task or operation has gone. */
+/** At the end of a turn, advances the drains that have nothing left to wait for. */
 export function settleDrains(turn: Turn): void {
   const agentIds = new Set<string>();
   for (const { table, before, after } of turn.state.changes) {
+    if (table === "inverseAnswer" && after) agentIds.add((after as InverseAnswerRow).agentId);
     if (after !== undefined || (table !== "task" && table !== "operation")) continue;
     agentIds.add((before as TaskRow | OperationRow).agentId);
   }
@@ -61,6 +95,10 @@ export function settleDrains(turn: Turn): void {
 function settleDrain(turn: Turn, agent: AgentRow): void {
   const { service } = agent;
   if (service.state !== "DRAINING") return;
+  if (service.movingUntilMs !== undefined) {
+    if (!awaitsServices(turn, agent)) endMoves(turn, agent);
+    return;
+  }
   const { index, tables } = turn.state;
   if (index.tasksOfAgent(agent.id).length > 0) return;
   if (index.operationsOfAgent(agent.id).length > 0) return;

@@ -1,4 +1,6 @@
 /** Conversions between FrameworkInfo and a framework's row. */
+import { builtInPrincipal } from "../../protocol/built-in-principal.ts";
+import { SERVICES_FRAMEWORK } from "../../protocol/services/framework.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
@@ -123,3 +125,7 @@ function thousandths(value: number): number {
 
 /** Both calls describe a framework and the offers that it wants. */
 export type FrameworkRequest = scheduler.CallSubscribe | scheduler.CallUpdateFramework;
+
+export function runsServices(framework: FrameworkRow | undefined): boolean {
+  return framework?.principal === builtInPrincipal(SERVICES_FRAMEWORK);
+}

@@ -1,7 +1,7 @@
 /**
  * Inverse offers (semantics.md#maintenance) ask frameworks to release an agent that is scheduled
  * for maintenance, and ask again when the answer's filter expires. Answers only inform the
- * operator.
+ * operator. A safe drain asks only the services framework, and waits for its answer.
  *
  * 1. At most one is outstanding per connected framework and agent.
  * 2. Like offers, they follow the Changes of a turn: there is no tick.
@@ -10,6 +10,7 @@
 import type { OfferId } from "../../protocol/ids.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { machineOf, unavailabilityMessage } from "../facts/agent.ts";
+import { runsServices } from "../facts/framework.ts";
 import { holdsResources } from "../facts/task.ts";
 import { refuseMs } from "../offer/refuse.ts";
 import type {
@@ -18,13 +19,12 @@ import type {
   FrameworkRow,
   InverseAnswerRow,
   InverseOfferRow,
-  MachineRow,
   OfferRow,
   TaskRow,
 } from "../state/rows.ts";
 import { clusterId, type MasterState, newSeq, takeNumber } from "../state/state.ts";
 import { inverseKey } from "../state/tables.ts";
-import { sendEvent, type Turn } from "../state/turn.ts";
+import { nanoseconds, sendEvent, type Turn } from "../state/turn.ts";
 
 interface InverseAnswer {
   readonly status: InverseAnswerRow["status"];
@@ -72,9 +72,9 @@ export function forgetInverseOffers(turn: Turn, agentId: string): void {
 
 /** At the end of a turn, withdraws obsolete inverse offers and makes new ones. */
 export function settleInverseOffers(turn: Turn): void {
-  const { tables } = turn.state;
+  const { tables, index } = turn.state;
   const { machine, inverseOffer, inverseAnswer } = tables;
-  if (machine.size + inverseOffer.size + inverseAnswer.size === 0) return;
+  if (machine.size + inverseOffer.size + inverseAnswer.size + index.movingAgents.size === 0) return;
   const { agentIds, removedFrameworks, newStreams } = affectedBy(turn.state);
   for (const id of removedFrameworks) forgetFramework(turn, id);
   for (const id of newStreams) withdrawInverseOffers(turn, id);
@@ -92,11 +92,25 @@ export function settleInverseOffers(turn: Turn): void {
   }
 }
 
+type Terms = Pick<mesos.InverseOffer, "unavailability" | "rimrock">;
+
+/** Undefined if no framework has a reason to leave the agent. */
+export function inverseOfferTerms(state: MasterState, agent: AgentRow): Terms | undefined {
+  const { service } = agent;
+  if (service.state === "DRAINING" && service.movingUntilMs !== undefined) {
+    const unavailability = { start: nanoseconds(service.startedMs) };
+    return { unavailability, rimrock: { is_drain: true } };
+  }
+  const machine = machineOf(state, agent);
+  if (machine?.mode !== "DRAINING") return undefined;
+  return { unavailability: unavailabilityMessage(machine) };
+}
+
 function askHolders(turn: Turn, agent: AgentRow, asked: Map<string, mesos.InverseOffer[]>): void {
-  const machine = machineOf(turn.state, agent);
-  if (machine?.mode !== "DRAINING") {
-    // The agent may have returned under a name that is not in the schedule.
-    rescindInverseOffers(turn, agent.id);
+  const terms = inverseOfferTerms(turn.state, agent);
+  if (terms === undefined) {
+    // Its drain has moved on, or it has returned under a name that is not in the schedule.
+    forgetInverseOffers(turn, agent.id);
     return;
   }
   const { index, tables } = turn.state;
@@ -104,11 +118,12 @@ function askHolders(turn: Turn, agent: AgentRow, asked: Map<string, mesos.Invers
   for (const frameworkId of holdersOf(turn, agent)) {
     const framework = tables.framework.get(frameworkId);
     if (framework?.connection.state !== "CONNECTED") continue;
+    if (terms.rimrock?.is_drain && !runsServices(framework)) continue;
     if (outstanding.some((offer) => offer.frameworkId === frameworkId)) continue;
     const answer = tables.inverseAnswer.get(inverseKey(frameworkId, agent.id));
     if (answer?.askAgainMs !== undefined) continue;
     const offers = asked.get(frameworkId) ?? [];
-    offers.push(makeInverseOffer(turn, framework, agent, machine));
+    offers.push(makeInverseOffer(turn, framework, agent, terms));
     asked.set(frameworkId, offers);
   }
 }
@@ -128,7 +143,7 @@ function makeInverseOffer(
   turn: Turn,
   framework: FrameworkRow,
   agent: AgentRow,
-  machine: MachineRow,
+  terms: Terms,
 ): mesos.InverseOffer {
   const { state, nowMs } = turn;
   const row: InverseOfferRow = state.tables.inverseOffer.put({
@@ -144,7 +159,7 @@ function makeInverseOffer(
     url: { scheme: "http", address: { hostname, ip, port }, path: "/slave(1)" },
     framework_id: { value: row.frameworkId },
     agent_id: { value: row.agentId },
-    unavailability: unavailabilityMessage(machine),
+    ...terms,
   };
 }
 

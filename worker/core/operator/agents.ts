@@ -1,6 +1,8 @@
 /** Agents as operators see them, and the calls that take them out of service and back. */
 
 import type { CallError } from "../../api/master-errors.ts";
+import { DRAIN_DEADLINE_SECONDS, DRAIN_SECONDS_MAX } from "../../protocol/limits.ts";
+import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import type * as master from "../../protocol/v1/master.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as protobuf from "../../protocol/v1/protobuf.ts";
@@ -8,10 +10,12 @@ import { type LongMessage, longMessage } from "../../protocol/wire/long-message.
 import { renderForDocuments } from "../../resources/render.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import { markGone } from "../agent/remove.ts";
-import { deactivateAgent, drainAgent, reactivateAgent } from "../agent/service.ts";
+import { deactivateAgent, drainAgent, drainSafely, reactivateAgent } from "../agent/service.ts";
 import { agentInfo, isInService, machineOf } from "../facts/agent.ts";
 import { drainConfigMessage } from "../relay/commands.ts";
-import type { AgentRow, DrainConfig } from "../state/rows.ts";
+import type { DrainConfig } from "../state/agent-service.ts";
+import { movingUntilMs } from "../state/index.ts";
+import type { AgentRow } from "../state/rows.ts";
 import { carryOut, nanoseconds, type Turn } from "../state/turn.ts";
 import { type Holdings, mapAgents, renderAllocated, type Snapshot } from "./snapshot.ts";
 
@@ -73,13 +77,36 @@ interface Drain {
 
 /** Draining an agent and maintenance of its machine exclude each other. */
 export function drainAgentCall(turn: Turn, { drain_agent: call }: master.Call): void {
-  const checked = checkDrain(turn, call ?? { agent_id: { value: "" } });
+  const graceNs = nanosecondsOf(call?.max_grace_period);
+  const checked = checkDrain(turn, call ?? { agent_id: { value: "" } }, graceNs);
   carryOut(turn, checked, ({ agent, config }) => drainAgent(turn, agent, config));
 }
 
-function checkDrain(turn: Turn, call: master.CallDrainAgent): Result<Drain, CallError> {
+export function safeDrainCall(turn: Turn, { safe_drain: call }: rimrock.Call): void {
+  const asked = call ?? { agent_id: "" };
+  carryOut(turn, checkSafeDrain(turn, asked), ({ agent, config }) => {
+    const { deadline_seconds = DRAIN_DEADLINE_SECONDS } = asked;
+    drainSafely(turn, agent, { config, untilMs: turn.nowMs + Math.ceil(deadline_seconds * 1_000) });
+  });
+}
+
+function checkSafeDrain(turn: Turn, call: rimrock.SafeDrain): Result<Drain, CallError> {
+  for (const field of ["deadline_seconds", "max_grace_seconds"] as const) {
+    const seconds = call[field] ?? 0;
+    if (!(seconds >= 0 && seconds <= DRAIN_SECONDS_MAX))
+      return err({ code: "DRAIN_TIME_INVALID", field, most: DRAIN_SECONDS_MAX });
+  }
+  const { agent_id, max_grace_seconds: grace, mark_gone } = call;
+  const graceNs = grace === undefined ? undefined : BigInt(Math.round(grace * 1e9));
+  return checkDrain(turn, { agent_id: { value: agent_id }, mark_gone }, graceNs);
+}
+
+function checkDrain(
+  turn: Turn,
+  call: Pick<master.CallDrainAgent, "agent_id" | "mark_gone">,
+  maxGracePeriodNs: bigint | undefined,
+): Result<Drain, CallError> {
   const agentId = call.agent_id.value;
-  const maxGracePeriodNs = nanosecondsOf(call.max_grace_period);
   if (maxGracePeriodNs !== undefined && maxGracePeriodNs < 0n) {
     return err({ code: "GRACE_PERIOD_NEGATIVE", agentId });
   }
@@ -133,7 +160,9 @@ function checkReactivation(turn: Turn, agentId: string): Result<AgentRow, CallEr
   if (!agent.ok) return agent;
   const { state } = agent.value.service;
   if (state === "ACTIVE") return err({ code: "AGENT_ACTIVE", agentId });
-  if (state === "DRAINING") return err({ code: "AGENT_STILL_DRAINING", agentId });
+  // While services move, the agent has killed nothing, so the drain can be cancelled.
+  if (state === "DRAINING" && movingUntilMs(agent.value) === undefined)
+    return err({ code: "AGENT_STILL_DRAINING", agentId });
   return agent;
 }
 

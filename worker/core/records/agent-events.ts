@@ -5,7 +5,8 @@ import { type AgentState, timeOf } from "../../protocol/records/records.ts";
 import { contains, equals, subtract, unreserved } from "../../resources/algebra.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { defined } from "../../std/assert.ts";
-import type { AgentRow, AgentService } from "../state/rows.ts";
+import type { AgentService } from "../state/agent-service.ts";
+import type { AgentRow } from "../state/rows.ts";
 import { agentRecord, agentStanding } from "./agent.ts";
 import type { TableChange, TurnView } from "./turn-view.ts";
 

@@ -36,9 +36,12 @@ export function agentRecord(row: AgentRow): AgentRecord {
 function drainRecord({ service }: AgentRow): AgentRecord["drain"] {
   if (!("config" in service)) return undefined;
   const { maxGracePeriodNs, markGone } = service.config;
+  const { startedMs, movingUntilMs } = service;
+  const killMs = movingUntilMs ?? startedMs;
   return {
-    started: timeOf(service.startedMs),
-    deadline: maxGracePeriodNs && timeOf(service.startedMs + Number(maxGracePeriodNs) / 1e6),
+    started: timeOf(startedMs),
+    moving_until: movingUntilMs === undefined ? undefined : timeOf(movingUntilMs),
+    deadline: maxGracePeriodNs && timeOf(killMs + Number(maxGracePeriodNs) / 1e6),
     mark_gone: markGone,
   };
 }

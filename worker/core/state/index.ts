@@ -4,7 +4,7 @@ import { defined } from "../../std/assert.ts";
 import type { Change, Row } from "../../std/table.ts";
 import { TimerQueue } from "../../std/timer-queue.ts";
 import { AGENT_MEMORY_MS } from "./constants.ts";
-import type { Rows, TableName } from "./rows.ts";
+import type { AgentRow, Rows, TableName } from "./rows.ts";
 import { type Tables, taskKey } from "./tables.ts";
 
 export interface DueRow {
@@ -16,8 +16,11 @@ export interface DueRow {
 const dueMs: { readonly [T in TableName]?: (row: Rows[T]) => number | undefined } = {
   framework: ({ connection }) =>
     connection.state === "CONNECTED" ? undefined : connection.removeAtMs,
-  agent: ({ connection }) =>
-    connection.state === "UNREACHABLE" ? connection.sinceMs + AGENT_MEMORY_MS : undefined,
+  agent: (row) => {
+    const { connection } = row;
+    const isAway = connection.state === "UNREACHABLE";
+    return movingUntilMs(row) ?? (isAway ? connection.sinceMs + AGENT_MEMORY_MS : undefined);
+  },
   goneAgent: (row) => row.goneMs + AGENT_MEMORY_MS,
   stream: (row) => row.heartbeatDueMs,
   offer: (row) => row.timeoutAtMs,
@@ -26,6 +29,11 @@ const dueMs: { readonly [T in TableName]?: (row: Rows[T]) => number | undefined 
   subscriber: (row) => row.heartbeatDueMs,
   relayWatch: (row) => row.dueMs,
 };
+
+/** The deadline of a safe drain, while it waits for services to leave the agent. */
+export function movingUntilMs({ service }: AgentRow): number | undefined {
+  return service.state === "DRAINING" ? service.movingUntilMs : undefined;
+}
 
 /** The row keys of one group. Most groups have a single row, which needs no set. */
 type RowKeys = string | Set<string>;
@@ -41,6 +49,8 @@ export class Index {
   readonly #lookUps = new Map<TableName, readonly LookUp[]>();
   readonly #agentsByRelay = new Map<string, RowKeys>();
   readonly due = new TimerQueue<string>();
+  /** The ids of the agents that have a `movingUntilMs`. */
+  readonly movingAgents = new Set<string>();
 
   readonly tasksOfAgent = this.#by("task", (row) => row.agentId);
   readonly tasksOfFramework = this.#by("task", (row) => row.frameworkId);
@@ -73,6 +83,11 @@ export class Index {
       if (from === to) continue;
       if (from !== undefined) removeKey(groups, from, change.key);
       if (to !== undefined) addKey(groups, to, change.key);
+    }
+    if (table === "agent") {
+      const isMoving = change.after && movingUntilMs(change.after as AgentRow) !== undefined;
+      if (isMoving) this.movingAgents.add(change.key);
+      else this.movingAgents.delete(change.key);
     }
     const due = dueMs[table] as ((row: Row) => number | undefined) | undefined;
     if (due === undefined) return;

@@ -23,6 +23,7 @@ import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Quantities, Resources } from "../../resources/resource.ts";
 import type { Row } from "../../std/table.ts";
 import type { AclRow, CredentialRow } from "./access-rows.ts";
+import type { AgentService, DrainConfig } from "./agent-service.ts";
 import type { AuthorLimitRow, BuiltInRow } from "./built-in-rows.ts";
 import type { HookRow } from "./hook-rows.ts";
 import type { KeptStatuses } from "./kept-statuses.ts";
@@ -126,24 +127,6 @@ export type AgentStanding =
     }
   /** The agent was stopped on purpose; its tasks keep running for the next process to recover. */
   | { readonly state: "LEFT"; readonly number: number; readonly sinceMs: number };
-
-/** Whether an operator lets an agent be offered; its running tasks stay unless it is drained. */
-export type AgentService =
-  | { readonly state: "ACTIVE" }
-  | { readonly state: "DEACTIVATED" }
-  /** DRAINED: no task and no operation is left on it. */
-  | {
-      readonly state: "DRAINING" | "DRAINED";
-      readonly config: DrainConfig;
-      /** Time of the latest drain request. */
-      readonly startedMs: number;
-    };
-
-export interface DrainConfig {
-  /** 64-bit nanoseconds as decimal text. Absent: each task's kill policy applies. */
-  readonly maxGracePeriodNs?: string;
-  readonly markGone: boolean;
-}
 
 export interface AgentRow extends Row {
   readonly id: AgentId;

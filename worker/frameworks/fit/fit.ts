@@ -10,6 +10,7 @@ import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Operator } from "../../sdk/operator.ts";
 import { type Capacity, capacityFor } from "../../sdk/placement/capacity.ts";
 import { type Needs, totalScalars } from "../../sdk/placement/needs.ts";
+import type { Site } from "../../sdk/placement/site.ts";
 import { formatCount } from "../../std/readable.ts";
 import type { Session } from "../core/session.ts";
 import { Quota } from "./quota.ts";
@@ -75,7 +76,12 @@ export class FitCheck {
   }
 
   /** Where the instances would start now, apart from the agents in `excluded`. */
-  place(needs: Needs, instances: number, excluded?: ReadonlySet<string | undefined>): Capacity {
+  place(
+    needs: Needs,
+    instances: number,
+    excluded?: ReadonlySet<string | undefined>,
+    peers?: readonly Site[],
+  ): Capacity {
     if (this.#active.size === 0) return { sites: [], sentence: "No agent takes tasks now." };
     const free = [...this.#active.values()]
       .filter(({ machine }) => !excluded?.has(machine.id))
@@ -84,6 +90,7 @@ export class FitCheck {
       needs,
       instances,
       homeRegion: this.#homeRegion,
+      peers,
     });
     return { sites, sentence: sentence && `Too little is free now. ${sentence}` };
   }

@@ -55,6 +55,9 @@ export const callRoutes = {
   "POST /kill-task": withBody((context, kill_task) =>
     changeRimrock(context, { type: "KILL_TASK", kill_task }),
   ),
+  "POST /drain-agent": withBody((context, safe_drain) =>
+    changeRimrock(context, { type: "SAFE_DRAIN", safe_drain }),
+  ),
   "GET /audit": withQuery({ limit: "number", before: "number" }, (context, { limit, before }) => {
     const get_audit = {
       ...(limit && { limit: Number(limit) }),

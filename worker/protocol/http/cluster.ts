@@ -41,6 +41,8 @@ export interface ClusterRoutes {
   "GET /task-output": { query: OutputParameters; file: "text/plain" };
   /** Kill a task of any framework */
   "POST /kill-task": { body: rimrock.KillTask };
+  /** Move an agent's service instances to other agents, then stop its remaining tasks */
+  "POST /drain-agent": { body: rimrock.SafeDrain };
   /** List the agents that are unreachable, stopped or unable to start tasks */
   "GET /unavailable-agents": { response: rimrock.UnavailableAgents };
   /** Get the agent's install script */

@@ -13,6 +13,7 @@ export const routeMessages = {
   "PUT /priorities": {"body":"rimrock.operator.Priorities"},
   "GET /task-command": {"response":"rimrock.operator.TaskCommand"},
   "POST /kill-task": {"body":"rimrock.operator.KillTask"},
+  "POST /drain-agent": {"body":"rimrock.operator.SafeDrain"},
   "GET /unavailable-agents": {"response":"rimrock.operator.UnavailableAgents"},
   "GET /agent/:agent/upgrade": {"response":"rimrock.link.UpgradeStatus"},
   "POST /agent/:agent/upgrade": {"body":"rimrock.link.Upgrade","response":"rimrock.link.UpgradeStatus"},

@@ -49,6 +49,11 @@ export interface ServiceRoutes {
   "GET /services/strays": { response: { readonly strays: readonly services.Stray[] } };
   /** Get the services' part of `/metrics` */
   "GET /services/metrics": { file: "text/plain" };
+  /** Show what draining agents would do to services */
+  "GET /services/drain-plan": {
+    query: { readonly agent: readonly string[] };
+    response: services.DrainPlan;
+  };
   /** List the addresses of services, by id or by DNS label */
   "GET /services/endpoints": {
     query: EndpointFilter & { readonly name?: string; readonly cursor?: string };

@@ -90,7 +90,9 @@ export type AgentState = (typeof agentStates)[number];
 
 export interface DrainRecord {
   readonly started: Time;
-  /** `started` plus the longest grace period, if one was set. An agent that was away ends later. */
+  /** Set while services move to other agents: the deadline for their moves. */
+  readonly moving_until?: Time | undefined;
+  /** When the longest grace period ends, if one was set. An agent that was away ends later. */
   readonly deadline?: Time | undefined;
   readonly mark_gone: boolean;
 }

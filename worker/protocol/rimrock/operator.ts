@@ -12,6 +12,7 @@ export interface Call {
   readonly get_audit?: GetAudit;
   readonly kill_task?: KillTask;
   readonly get_task_command?: GetTaskCommand;
+  readonly safe_drain?: SafeDrain;
   readonly set_secret?: SetSecret;
   readonly remove_secret?: RemoveSecret;
   readonly reseal_secrets?: SealedSecrets;
@@ -37,6 +38,7 @@ export type CallType =
   | "KILL_TASK"
   | "GET_UNAVAILABLE_AGENTS"
   | "GET_TASK_COMMAND"
+  | "SAFE_DRAIN"
   | "WHOAMI"
   | "GET_TOKENS"
   | "CREATE_TOKEN"
@@ -360,6 +362,19 @@ export interface KillTask {
   readonly framework_id: string;
   readonly task_id: string;
   readonly kill_policy?: mesos.KillPolicy;
+}
+
+/** `rimrock.operator.SafeDrain` */
+export interface SafeDrain {
+  readonly agent_id: string;
+  readonly deadline_seconds?: number;
+  readonly max_grace_seconds?: number;
+  readonly mark_gone?: boolean;
+}
+
+/** `rimrock.operator.InverseOfferCause` */
+export interface InverseOfferCause {
+  readonly is_drain?: boolean;
 }
 
 /** `rimrock.operator.GetTaskCommand` */

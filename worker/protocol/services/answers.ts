@@ -299,3 +299,22 @@ export type ServicePage = Page<"services", ListedService> & {
   /** How many strays there are, if any. */
   readonly strays?: number | undefined;
 };
+
+/** What a safe drain of some agents would do to services. */
+export interface DrainPlan {
+  readonly services: readonly DrainedService[];
+}
+
+export interface DrainedService {
+  readonly id: string;
+  /** How many of its instances run on the agents. */
+  readonly instances: number;
+  /**
+   * `move`: within the bounds of its upgrade strategy. `restart`: its only instance stops, then
+   * starts elsewhere. `stop`: the instances are tied to their agents.
+   */
+  readonly action: "move" | "restart" | "stop";
+  /** The service will be down, or short of instances. */
+  readonly disrupted: boolean;
+  readonly message: string;
+}

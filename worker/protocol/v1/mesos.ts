@@ -937,6 +937,7 @@ export interface InverseOffer {
   readonly agent_id?: AgentID;
   readonly unavailability: Unavailability;
   readonly resources?: readonly Resource[];
+  readonly rimrock?: operator.InverseOfferCause;
 }
 
 /** `mesos.v1.TaskInfo` */

@@ -22,9 +22,11 @@ export function capacityFor(
     readonly needs: Needs;
     readonly instances: number;
     readonly homeRegion?: string | undefined;
+    /** Where the service's other instances run, for its constraints. */
+    readonly peers?: readonly Site[] | undefined;
   },
 ): Capacity {
-  const { needs, instances, homeRegion } = wish;
+  const { needs, instances, homeRegion, peers = [] } = wish;
   const lots = new Map<string, Lot>();
   for (const agent of agents) {
     const site = siteOf(agent);
@@ -40,7 +42,7 @@ export function capacityFor(
   const circumstances = { nowMs: 0, random: () => 0, homeRegion };
   const placer = new Placer(
     lots,
-    { needs, instances, spread: new Spread(), rejections },
+    { needs, instances: instances + peers.length, spread: new Spread(peers), rejections },
     circumstances,
   );
   const claim = needs.volumes?.length ? { reservation: { key: "", volumes: "NEW" } as const } : {};

@@ -17,6 +17,7 @@ import {
   span,
 } from "../../toolkit/print.ts";
 import { allTasks, longName } from "../../toolkit/task-place.ts";
+import { agentDrain } from "./drain.ts";
 import { agentLogs } from "./logs.ts";
 import { listAgents } from "./search.ts";
 import { agentUpgrade } from "./upgrade.ts";
@@ -139,7 +140,7 @@ function nextOf({ id, state, service }: KnownAgent): readonly Next[] {
     return [[`agent gone ${name}`, "if it never comes back: its tasks count as lost"]];
   }
   if (state === "LEFT") return [["task list", "what may still run there"]];
-  const drain: Next = [`agent drain ${name}`, "kill its tasks and stop offering it"];
+  const drain: Next = [`agent drain ${name}`, "move its services, then stop its other tasks"];
   const reactivate: Next = [`agent reactivate ${name}`, "offer it again"];
   const why: Next = [`why agent ${name}`, "who is offered it, and who is not"];
   return service === "ACTIVE" ? [why, drain] : [why, reactivate];
@@ -159,54 +160,10 @@ const agentDeactivate = defineCommand({
     }),
 });
 
-const agentDrain = defineCommand({
-  name: "agent drain",
-  summary: "Stop offering agents and kill their tasks",
-  description: `An agent is DRAINED when its last task has ended and its framework knows: see
-"rimrock agent list". Then it can be maintained, and "rimrock agent reactivate" brings it back.`,
-  flags: {
-    "max-grace": {
-      kind: "duration",
-      placeholder: "TIME",
-      help: "upper limit on each task's grace period, such as 30s",
-      minimum: 0,
-    },
-    "mark-gone": { kind: "switch", help: "mark the agent as gone once it is drained" },
-    ...yesFlag,
-  },
-  operands: { kind: "words", placeholder: "AGENT..." },
-  examples: ["rimrock agent drain S1", "rimrock agent drain S1 S2 --max-grace 30s"],
-  run: (values, context) => {
-    const graceMs = values["max-grace"];
-    return changeEach(context, {
-      noun: "agent",
-      idOf: agentIdOf,
-      done: "is being drained",
-      ...(values["mark-gone"] && {
-        question: (ids) => `Drain ${ids.join(", ")}, which can never come back after that?`,
-      }),
-      call: (value) => ({
-        type: "DRAIN_AGENT",
-        drain_agent: {
-          agent_id: { value },
-          max_grace_period: graceMs === undefined ? undefined : durationMessage(graceMs),
-          mark_gone: values["mark-gone"],
-        },
-      }),
-      yes: values.yes,
-    });
-  },
-});
-
-function durationMessage(ms: number): { seconds: bigint; nanos: number } {
-  const nanoseconds = BigInt(Math.round(ms * 1e6));
-  const second = 1_000_000_000n;
-  return { seconds: nanoseconds / second, nanos: Number(nanoseconds % second) };
-}
-
 const agentReactivate = defineCommand({
   name: "agent reactivate",
   summary: "Resume offering deactivated or drained agents",
+  description: "Also cancels a drain that is still moving services.",
   operands: { kind: "words", placeholder: "AGENT..." },
   examples: ["rimrock agent reactivate S1"],
   run: (_values, context) =>

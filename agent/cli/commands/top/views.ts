@@ -100,7 +100,7 @@ export const views: { readonly [K in ListKind]: View<K> } = {
         key: "r",
         title: "drain",
         words: ["agent", "drain", id],
-        question: `Drain ${hostname} and kill its tasks (${tasks})?`,
+        question: `Drain ${hostname}: move or stop its tasks (${tasks})?`,
       },
       {
         key: "c",

@@ -134,24 +134,27 @@ const DAY = { DAY: { default: "today" } };
 const dayOf = (task) =>
   task.info.command.environment.variables.find(({ name }) => name === "DAY")?.value;
 
-test.each(["all", "each"] as const)("descendants inherit parameters with when: %s", async (when) => {
-  const s = await startScene([
-    { parameters: DAY },
-    { name: "b", parents: ["a"], when },
-    { name: "c", parents: ["b"], parameters: DAY },
-  ]);
-  for (const [parameters, day] of [
-    [{ DAY: "monday" }, "monday"],
-    [{}, "today"],
-  ] as const) {
-    await s.command({ type: "RUN", name: "a", input: { parameters, arguments: ["x"] } });
-    await s.end("a");
-    expect([dayOf(s.task("b")), s.task("b").info.command?.value]).toEqual([undefined, "work"]);
-    await s.end("b");
-    expect(dayOf(s.task("c"))).toBe(day);
-    await s.end("c");
-  }
-});
+test.each(["all", "each"] as const)(
+  "descendants inherit parameters with when: %s",
+  async (when) => {
+    const s = await startScene([
+      { parameters: DAY },
+      { name: "b", parents: ["a"], when },
+      { name: "c", parents: ["b"], parameters: DAY },
+    ]);
+    for (const [parameters, day] of [
+      [{ DAY: "monday" }, "monday"],
+      [{}, "today"],
+    ] as const) {
+      await s.command({ type: "RUN", name: "a", input: { parameters, arguments: ["x"] } });
+      await s.end("a");
+      expect([dayOf(s.task("b")), s.task("b").info.command?.value]).toEqual([undefined, "work"]);
+      await s.end("b");
+      expect(dayOf(s.task("c"))).toBe(day);
+      await s.end("c");
+    }
+  },
+);
 
 test("a child does not run its command with an inherited value outside its choices", async () => {
   const parameters = { DAY: { default: "today", choices: ["today"] } };

@@ -16,6 +16,7 @@ import type { TaskRow } from "../../state/rows.ts";
 import { taskKey } from "../../state/tables.ts";
 import { authorized, carryOut, reply, type Turn } from "../../state/turn.ts";
 import { enqueueKill } from "../../task/kill.ts";
+import { safeDrainCall } from "../agents.ts";
 import { audited } from "../audit.ts";
 import { type PriorityUpdate, parsePriorities, setPriorities } from "../weights.ts";
 import { setAcls } from "./acls.ts";
@@ -31,6 +32,7 @@ const changes: Partial<Record<rimrock.CallType, Handler>> = {
   SET_PRIORITIES: setPrioritiesCall,
   SET_ACLS: setAcls,
   KILL_TASK: killTask,
+  SAFE_DRAIN: safeDrainCall,
   SET_SECRET: setSecret,
   REMOVE_SECRET: removeSecret,
   RESEAL_SECRETS: resealSecrets,

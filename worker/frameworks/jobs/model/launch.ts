@@ -1,6 +1,5 @@
 /** From a job to its needs and its tasks. Ids and variables are those of Chronos. */
 
-import { shellQuoted } from "../../../std/shell-words.ts";
 import { parseTaskId, taskNameOf } from "../../../protocol/jobs/framework.ts";
 import type { Job, RunInput } from "../../../protocol/jobs/job.ts";
 import { ID_BYTES } from "../../../protocol/limits.ts";
@@ -9,6 +8,7 @@ import type * as mesos from "../../../protocol/v1/mesos.ts";
 import type { Needs } from "../../../sdk/placement/needs.ts";
 import type { Placement } from "../../../sdk/placement/placer.ts";
 import { withoutUndefined } from "../../../std/plain-json.ts";
+import { shellQuoted } from "../../../std/shell-words.ts";
 import { placementConstraints } from "../../task/constraints.ts";
 import { bindPorts, portVariables } from "../../task/ports.ts";
 import { decimal } from "../../task/schema.ts";
@@ -105,7 +105,10 @@ export function taskOf(
 }
 
 /** A command that fails, if an inherited value is not one of the job's own `choices`. */
-function choiceRefusal(job: Job, input: RunInput | undefined): Pick<Job, "cmd" | "args"> | undefined {
+function choiceRefusal(
+  job: Job,
+  input: RunInput | undefined,
+): Pick<Job, "cmd" | "args"> | undefined {
   const given = new Map(Object.entries(input?.parameters ?? {}));
   for (const [name, { choices }] of Object.entries(job.parameters)) {
     const value = given.get(name);

@@ -5,6 +5,7 @@ import { type Handlers, ownDialect, pathsOf, routerOf } from "../../route.ts";
 import type { ServicesVisit } from "./asking.ts";
 import { deploy, remove, restart, rollback, scale } from "./changes.ts";
 import { cancel, deploymentEvents, history, oneDeployment, promote } from "./deployments.ts";
+import { drainPlan } from "./drain-plan.ts";
 import { endpointEvents, endpoints } from "./endpoints.ts";
 import { importMarathon } from "./import.ts";
 import { kill, seenStrays } from "./kill.ts";
@@ -20,6 +21,7 @@ const ROUTES: Handlers<ServicesVisit, keyof ServiceRoutes> = {
   "GET /services/definition": definition,
   "GET /services/strays": ({ env }) => ({ strays: seenStrays(env) }),
   "GET /services/metrics": metrics,
+  "GET /services/drain-plan": drainPlan,
   "GET /services/endpoints": endpoints,
   "GET /services/endpoints/events": endpointEvents,
   "POST /services/scale": scale,

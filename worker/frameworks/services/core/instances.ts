@@ -102,7 +102,7 @@ export function retire(turn: Turn, instance: InstanceRow): void {
   else decommission(turn, instance, {});
 }
 
-/** Whether only a wipe, a deletion or the agent's end gives up the service's unreachable instances. */
+/** Whether the service keeps unreachable instances until they end, or are wiped or deleted. */
 export function keepsUnreachable(state: State, serviceId: string): boolean {
   const { version, count } = targetOf(state, serviceId);
   const { spec } = definitionAt(state, serviceId, version);

@@ -1,11 +1,13 @@
 /**
  * Answers inverse offers. Each is held until the instances have left its agent: the master reports
- * a change of the schedule only by rescinding an open one.
+ * a change of the schedule only by rescinding an open one. For a drain, the instances that cannot
+ * move stop last, and leave the endpoints first as in any other stop.
  */
 
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../../protocol/v1/scheduler.ts";
 import { closureOf } from "../../../sdk/placement/maintenance.ts";
+import { stopInstance } from "./instances.ts";
 import { canMove } from "./moves.ts";
 import type { InstanceRow, MaintenanceRow } from "./rows.ts";
 import { definitionAt, definitionOf, rowsOf, targetOf } from "./selectors.ts";
@@ -23,6 +25,7 @@ export function holdInverseOffer(turn: Turn, offer: mesos.InverseOffer): void {
     id: offer.id.value,
     agentId: offer.agent_id.value,
     isClosed: false,
+    isDrain: offer.rimrock?.is_drain,
   });
   if (launchedOn(state, row).length === 0) answer(turn, row);
 }
@@ -51,8 +54,15 @@ export function answerForVacated(turn: Turn): void {
   const { closuresOfAgent } = state.index;
   const ids = [...closuresOfAgent.headings()].flatMap((id) => [...closuresOfAgent.get(id)]);
   for (const row of rowsOf(state.maintenance, ids)) {
-    if (!isBeingLeft(state, row)) answer(turn, row);
+    if (isBeingLeft(state, row)) continue;
+    const rest = row.isDrain ? launchedOn(state, row) : [];
+    for (const instance of rest) stopInstance(turn, instance);
+    if (rest.length === 0) answer(turn, row);
   }
+}
+
+export function isBeingDrained({ maintenance, index }: State, agentId: string): boolean {
+  return rowsOf(maintenance, index.closuresOfAgent.get(agentId)).some(({ isDrain }) => isDrain);
 }
 
 function isBeingLeft(state: State, { agentId }: MaintenanceRow): boolean {

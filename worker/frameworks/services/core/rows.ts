@@ -251,6 +251,8 @@ export interface MaintenanceRow extends Closure, Row {
   readonly agentId: string;
   /** `fromMs` has passed, so instances leave the agent. */
   readonly isClosed: boolean;
+  /** The agent is being drained, so the instances that cannot move are stopped. */
+  readonly isDrain?: boolean | undefined;
 }
 
 /** The reservation of a wiped or deleted instance, until an offer shows that it is gone. */

@@ -9,6 +9,7 @@ import { backOff, countUnhealthy, recordFailure } from "./backoff.ts";
 import { staysInPlace } from "./bounds.ts";
 import { shownState, taskHealth } from "./instance-facts.ts";
 import { hasVolumes, putInstance, removeInstance, stagedLaunch } from "./instances.ts";
+import { isBeingDrained } from "./maintenance.ts";
 import type { InstanceRow, Launch, Task } from "./rows.ts";
 import { definitionOf } from "./selectors.ts";
 import { unknownTask } from "./strays.ts";
@@ -26,7 +27,10 @@ export function handleUpdate(turn: Turn, status: mesos.TaskStatus): void {
   if (isTerminal(old.state) || isSameJson(old, task)) return;
   const tasks = before.launch.tasks.map((each) => (each === old ? task : each));
   const launch = { ...before.launch, tasks };
-  const isLost = tasks.some(({ state }) => isAway(state)) || takesAgentAway(status);
+  const isLost =
+    tasks.some(({ state }) => isAway(state)) ||
+    takesAgentAway(status) ||
+    isPinnedToDrained(turn, before, launch);
   const { reservation } = before;
   const instance = {
     ...before,
@@ -58,6 +62,15 @@ function instanceOf(turn: Turn, status: mesos.TaskStatus): InstanceRow | undefin
   const { spec } = definitionOf(turn.state, known);
   const launch = stagedLaunch(turn, spec, { id: known.id, incarnation });
   return putInstance(turn, { ...known, incarnation, launch, isUpdating: undefined });
+}
+
+/** The instance has ended on an agent that will make no offer until it is reactivated. */
+function isPinnedToDrained({ state }: Turn, instance: InstanceRow, { tasks }: Launch): boolean {
+  return (
+    tasks.every((task) => isTerminal(task.state)) &&
+    isBeingDrained(state, instance.site?.agentId ?? "") &&
+    staysInPlace(definitionOf(state, instance).spec)
+  );
 }
 
 /** The agent is drained, or taken down for maintenance. */

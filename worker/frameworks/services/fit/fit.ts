@@ -137,11 +137,11 @@ function takeQuota(
   return shortage ?? (stuck && `${STUCK} ${stuck}`);
 }
 
-function amountsOf(spec: RunSpec, instances: number): Amounts {
+export function amountsOf(spec: RunSpec, instances: number): Amounts {
   return times({ ...sizesOf(spec) }, instances);
 }
 
-function hasFixedPort(spec: RunSpec): boolean {
+export function hasFixedPort(spec: RunSpec): boolean {
   return portsOf(spec).some(({ hostPort }) => hostPort);
 }
 

@@ -60,7 +60,10 @@ export function defaultInstances(
 ): number {
   const stored = dialect === "RIMROCK" ? tree.spec(id) : undefined;
   const count = stored ? instancesOf(stored) : 1;
-  const allowsOne = rimrock.everyAgent || isSingleInstance(labels) || volumes.some((it) => it.external?.shared === false);
+  const allowsOne =
+    rimrock.everyAgent ||
+    isSingleInstance(labels) ||
+    volumes.some((it) => it.external?.shared === false);
   return allowsOne ? Math.min(1, count) : count;
 }
 

@@ -1,41 +1,44 @@
 /** Asks before an agent is drained. */
 import { useState } from "hono/jsx/dom";
+import { DRAIN_DEADLINE_SECONDS } from "../../../protocol/limits.ts";
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
+import type { DrainPlan } from "../../../protocol/services/answers.ts";
 import { DURATION_FORM, formatDuration, parseDurationMs } from "../../../std/duration.ts";
 import { formatCount } from "../../../std/readable.ts";
-import { call } from "../../client/api.ts";
+import { call, send } from "../../client/api.ts";
+import { serviceLink } from "../../client/links.ts";
 import { useRead } from "../../client/read.ts";
 import { Confirm, fieldValue } from "../../parts/dialog.tsx";
+import { Loaded } from "../../parts/loaded.tsx";
 import { EvictionPreview, readEviction, UNTYPED_TASKS_MAX } from "./eviction.tsx";
 
 /** Machines are usually drained one after the other, in the same way. */
-let lastDeadline = "5m";
+let last = { deadline: `${DRAIN_DEADLINE_SECONDS / 60}m`, grace: "5m" };
 
 export function DrainDialog({
   id,
   hostname,
   drain,
 }: Pick<ListedAgent, "id" | "hostname" | "drain">) {
-  const [deadline, setDeadline] = useState(lastDeadline);
+  const [deadline, setDeadline] = useState(last.deadline);
+  const [grace, setGrace] = useState(last.grace);
+  const isKilling = drain !== undefined && drain.moving_until === undefined;
+  const [isNow, setIsNow] = useState(isKilling);
   const [marksGone, setMarksGone] = useState(drain?.mark_gone ?? false);
-  const read = useRead(() => readEviction((agent) => agent.id === id), { on: { agent: id } });
-  const parsed = parseDurationMs(deadline, { bareUnit: "secs" });
-  const graceMs = parsed.ok && parsed.value >= 0 ? Math.round(parsed.value) : undefined;
-  const isValid = graceMs !== undefined || deadline.trim() === "";
+  const options = { on: { agent: id } };
+  const read = useRead(() => readEviction((agent) => agent.id === id), options);
+  const plan = useRead(() => send("GET /services/drain-plan", { agent: [id] }), options);
+  const [deadlineMs, graceMs] = [isNow ? undefined : msOf(deadline), msOf(grace)];
+  const isGraceValid = graceMs !== undefined || grace.trim() === "";
+  const isValid = isGraceValid && (isNow || deadlineMs !== undefined);
   const count = read.data?.count ?? 0;
   const act = async (): Promise<string> => {
-    const max_grace_period =
-      graceMs === undefined
-        ? undefined
-        : { seconds: Math.floor(graceMs / 1_000), nanos: (graceMs % 1_000) * 1e6 };
-    await call({
-      type: "DRAIN_AGENT",
-      drain_agent: { agent_id: { value: id }, max_grace_period, mark_gone: marksGone },
-    });
-    lastDeadline = deadline;
+    await startDrain(id, { deadlineMs, graceMs, marksGone });
+    last = { deadline, grace };
     return `Draining ${hostname}`;
   };
   const flags = [
+    ...(deadlineMs === undefined ? ["--now"] : ["--deadline", formatDuration(deadlineMs)]),
     ...(graceMs === undefined ? [] : ["--max-grace", formatDuration(graceMs)]),
     ...(marksGone ? ["--mark-gone"] : []),
   ];
@@ -48,26 +51,102 @@ export function DrainDialog({
       command={isValid ? ["agent", "drain", id, ...flags] : undefined}
       act={act}
     >
-      <EvictionPreview read={read} />
-      {drain && <p>Tasks that are stopping already cannot get more time, only less.</p>}
-      <label>
-        Deadline
-        <input
+      <EvictionPreview read={read} plan={plan.data} />
+      {!isNow && <Loaded read={plan} what="the effect on services" show={servicesText} />}
+      {isKilling && <p>Tasks that are stopping already cannot get more time, only less.</p>}
+      {!isKilling && (
+        <label>
+          <input type="checkbox" checked={isNow} onInput={() => setIsNow(!isNow)} /> Kill all tasks
+          now, without moving services first
+        </label>
+      )}
+      {!isNow && (
+        <DurationField
+          label="Deadline"
           value={deadline}
-          placeholder="none"
-          aria-invalid={isValid ? "false" : "true"}
-          onInput={(event) => setDeadline(fieldValue(event))}
+          onInput={setDeadline}
+          isValid={deadlineMs !== undefined}
+          help="Service instances that have not moved by then are stopped."
         />
-        <small>
-          {isValid
-            ? "All tasks are asked to stop at once. Each is killed after its own grace period or at the deadline, whichever comes first."
-            : `Write ${DURATION_FORM}.`}
-        </small>
-      </label>
+      )}
+      <DurationField
+        label="Longest grace period"
+        value={grace}
+        onInput={setGrace}
+        isValid={isGraceValid}
+        help="The remaining tasks are asked to stop together. Each is killed after its own grace period or after this time, whichever is shorter."
+      />
       <label>
         <input type="checkbox" checked={marksGone} onInput={() => setMarksGone(!marksGone)} /> Then
         mark the agent gone, for good
       </label>
     </Confirm>
+  );
+}
+
+function msOf(text: string): number | undefined {
+  const parsed = parseDurationMs(text, { bareUnit: "secs" });
+  return parsed.ok && parsed.value >= 0 ? Math.round(parsed.value) : undefined;
+}
+
+interface DrainTerms {
+  /** Undefined: nothing moves first. */
+  readonly deadlineMs: number | undefined;
+  readonly graceMs: number | undefined;
+  readonly marksGone: boolean;
+}
+
+function startDrain(id: string, terms: DrainTerms): Promise<unknown> {
+  const { deadlineMs, graceMs, marksGone: mark_gone } = terms;
+  if (deadlineMs !== undefined) {
+    const max_grace_seconds = graceMs === undefined ? undefined : graceMs / 1_000;
+    const deadline_seconds = deadlineMs / 1_000;
+    const drain = { agent_id: id, deadline_seconds, max_grace_seconds, mark_gone };
+    return send("POST /drain-agent", {}, drain);
+  }
+  const max_grace_period =
+    graceMs === undefined
+      ? undefined
+      : { seconds: Math.floor(graceMs / 1_000), nanos: (graceMs % 1_000) * 1e6 };
+  return call({
+    type: "DRAIN_AGENT",
+    drain_agent: { agent_id: { value: id }, max_grace_period, mark_gone },
+  });
+}
+
+function servicesText({ services }: DrainPlan) {
+  const disrupted = services.filter((it) => it.disrupted);
+  const moved = services.filter((it) => it.action === "move" && !it.disrupted).length;
+  return (
+    <div>
+      {moved > 0 && (
+        <p>{formatCount(moved, "service moves", "services move")} without an outage.</p>
+      )}
+      {disrupted.map(({ id, message }) => (
+        <p key={id} class="warning">
+          <a href={serviceLink(id)}>{id}</a>: {message}
+        </p>
+      ))}
+    </div>
+  );
+}
+
+function DurationField(field: {
+  readonly label: string;
+  readonly value: string;
+  readonly onInput: (value: string) => void;
+  readonly isValid: boolean;
+  readonly help: string;
+}) {
+  return (
+    <label>
+      {field.label}
+      <input
+        value={field.value}
+        aria-invalid={field.isValid ? "false" : "true"}
+        onInput={(event) => field.onInput(fieldValue(event))}
+      />
+      <small>{field.isValid ? field.help : `Write ${DURATION_FORM}.`}</small>
+    </label>
   );
 }

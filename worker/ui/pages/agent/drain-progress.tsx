@@ -21,12 +21,16 @@ export function DrainProgress({
 }) {
   const read = useRead(() => readAwaited(agent.id), { on: { types: ["task"], agent: agent.id } });
   const nowMs = useNowMs();
-  const { started, deadline } = drain;
+  const { started, deadline, moving_until } = drain;
   return (
     <Section title="What the drain waits for">
       <p class="warning">
         It began <Time at={started} />.{" "}
-        {deadline ? (
+        {moving_until ? (
+          <strong>
+            Services are moving to other agents. The deadline is <Time at={moving_until} />.
+          </strong>
+        ) : deadline ? (
           <strong>
             The deadline {Date.parse(deadline) > nowMs ? "is" : "was"} <Time at={deadline} />.
           </strong>
@@ -67,7 +71,9 @@ export function DrainProgress({
                   cell: ({ state }) =>
                     isTerminal(state)
                       ? "its framework to acknowledge the end"
-                      : "its processes to stop",
+                      : moving_until
+                        ? "services to move"
+                        : "its processes to stop",
                 },
               ]}
             />

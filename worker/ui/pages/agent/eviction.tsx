@@ -1,6 +1,8 @@
 /** What taking agents out of service ends, and whether that fits elsewhere. */
 import "./eviction.css";
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
+import type { DrainPlan } from "../../../protocol/services/answers.ts";
+import { serviceOf } from "../../../protocol/services/framework.ts";
 import { formatAmounts, formatCount, formatNumber } from "../../../std/readable.ts";
 import { allAgents } from "../../client/all-agents.ts";
 import { search } from "../../client/api.ts";
@@ -42,7 +44,13 @@ export async function readEviction(
 
 type Eviction = Awaited<ReturnType<typeof readEviction>>;
 
-export function EvictionPreview({ read }: { readonly read: Read<Eviction> }) {
+export function EvictionPreview({
+  read,
+  plan,
+}: {
+  readonly read: Read<Eviction>;
+  readonly plan?: DrainPlan | undefined;
+}) {
   return (
     <Loaded
       read={read}
@@ -53,16 +61,19 @@ export function EvictionPreview({ read }: { readonly read: Read<Eviction> }) {
             <strong>This ends no tasks.</strong>
           </p>
         ) : (
-          <Places {...eviction} />
+          <Places {...eviction} plan={plan} />
         )
       }
     />
   );
 }
 
-function Places({ count, places }: Eviction) {
+function Places({ count, places, plan }: Eviction & { readonly plan: DrainPlan | undefined }) {
+  const pinned = new Set(plan?.services.filter((it) => it.action === "stop").map(({ id }) => id));
+  const isPinned = ({ task }: Eviction["places"][number]): boolean =>
+    pinned.has(serviceOf(task) ?? "");
   const frameworks = new Set(places.map(({ task }) => task.framework.id)).size;
-  const homeless = places.filter(({ agent }) => !agent).length;
+  const homeless = places.filter((it) => !it.agent || isPinned(it)).length;
   const isWhole = places.length === count;
   return (
     <div>
@@ -93,8 +104,15 @@ function Places({ count, places }: Eviction) {
             { head: "Asks for", cell: ({ task }) => formatAmounts(task.resources) },
             {
               head: "Elsewhere",
-              cell: ({ agent }) =>
-                agent ? `fits on ${agent.hostname}` : <State state="FAILED" word="no room" />,
+              cell: (place) =>
+                place.agent && !isPinned(place) ? (
+                  `fits on ${place.agent.hostname}`
+                ) : (
+                  <State
+                    state="FAILED"
+                    word={isPinned(place) ? "pinned to this agent" : "no room"}
+                  />
+                ),
             },
           ]}
         />

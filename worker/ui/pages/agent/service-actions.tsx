@@ -32,7 +32,10 @@ export function serviceActions(agent: Agent): readonly PageAction[] {
   const byService = {
     ACTIVE: [drain, deactivate],
     DEACTIVATED: [drain, reactivate],
-    DRAINING: [{ ...drain, label: "Drain sooner…" }],
+    DRAINING: [
+      { ...drain, label: "Drain sooner…" },
+      ...(agent.drain?.moving_until ? [reactivate] : []),
+    ],
     DRAINED: [reactivate],
   };
   return [

@@ -1,0 +1,98 @@
+/** Predicts what a safe drain does to each service. `core/maintenance.ts` carries it out. */
+
+import type { DrainedService, DrainPlan } from "../../../protocol/services/answers.ts";
+import { isResident, type RunSpec } from "../../../protocol/services/run-spec.ts";
+import { formatNumber } from "../../../std/readable.ts";
+import { FitCheck } from "../../fit/fit.ts";
+import { parametersOf, required } from "../../route.ts";
+import { forbidsOverlap, staysInPlace } from "../core/bounds.ts";
+import { type Fleet, fleetOf } from "../core/fleet.ts";
+import { isServing } from "../core/instance-facts.ts";
+import { canMove } from "../core/moves.ts";
+import type { InstanceRow } from "../core/rows.ts";
+import { agentOf, findService, rowsOf } from "../core/selectors.ts";
+import type { State } from "../core/state.ts";
+import { amountsOf, hasFixedPort } from "../fit/fit.ts";
+import { needsOf } from "../model/needs.ts";
+import { type Asking, texts } from "./asking.ts";
+
+interface Planning {
+  readonly state: State;
+  /** The services compete for what is free, in the order of their ids. */
+  readonly check: FitCheck;
+  readonly drained: ReadonlySet<string | undefined>;
+}
+
+interface Split {
+  readonly here: readonly InstanceRow[];
+  readonly elsewhere: readonly InstanceRow[];
+}
+
+export async function drainPlan(asking: Asking<"GET /services/drain-plan">): Promise<DrainPlan> {
+  const { env: visit } = asking;
+  const drained = new Set(required(parametersOf(asking, { agent: texts }).agent, "agent"));
+  const check = await FitCheck.read(visit, "all");
+  const state = visit.state();
+  const instanceIds = [...drained].flatMap((id) => [...state.index.instancesOfAgent.get(id)]);
+  const ids = new Set(rowsOf(state.instances, instanceIds).map(({ serviceId }) => serviceId));
+  const services = [...ids]
+    .filter((id) => findService(state, visit.caller, id))
+    .sort()
+    .flatMap((id) => planOf({ state, check, drained }, fleetOf(state, id, visit.nowMs())) ?? []);
+  return { services };
+}
+
+function planOf(planning: Planning, fleet: Fleet): DrainedService | undefined {
+  const { target, definition, active } = fleet;
+  const { spec } = definition;
+  const launched = active.filter(({ launch }) => launch);
+  const here = launched.filter(({ site }) => planning.drained.has(site?.agentId));
+  const elsewhere = launched.filter(({ site }) => !planning.drained.has(site?.agentId));
+  if (here.length === 0) return undefined;
+  const subject = { id: target.id, instances: here.length };
+  if (staysInPlace(spec))
+    return { ...subject, action: "stop", ...pinned(spec, { here, elsewhere }) };
+  const shortage = takeRoom(planning, spec, { here, elsewhere });
+  if (!canMove(spec, target.count)) {
+    const message = `Must not run twice, so it is down until it has restarted on another agent.${shortage ? ` ${shortage}` : ""}`;
+    return { ...subject, action: "restart", disrupted: true, message };
+  }
+  const isStopFirst = forbidsOverlap(spec, target.count);
+  const how = isStopFirst
+    ? "One instance at a time stops, then starts on another agent."
+    : "Replacements start on other agents first.";
+  const message = shortage
+    ? `${shortage} Instances that have not moved are stopped at the deadline.`
+    : `${fleet.isUpdating ? "Moves after its update has finished. " : ""}${how}`;
+  const disrupted = shortage !== undefined || target.rollout?.isPaused === true;
+  return { ...subject, action: "move", disrupted, message };
+}
+
+function pinned(
+  spec: RunSpec,
+  { elsewhere }: Split,
+): Pick<DrainedService, "disrupted" | "message"> {
+  if (spec.rimrock.everyAgent)
+    return { disrupted: false, message: "Runs on every agent, and stops after the moves." };
+  const cause = isResident(spec) ? "by its volume" : "as a member of a set";
+  const left = formatNumber(elsewhere.filter(isServing).length);
+  const message = `Pinned ${cause}, so it is stopped until the agent is reactivated. Instances that keep serving: ${left}.`;
+  return { disrupted: true, message };
+}
+
+/** A message, if the other agents cannot take all of the instances. */
+function takeRoom(
+  { state, check, drained }: Planning,
+  spec: RunSpec,
+  { here, elsewhere }: Split,
+): string | undefined {
+  const portTaken = hasFixedPort(spec) ? elsewhere.map(({ site }) => site?.agentId) : [];
+  const peers = elsewhere.flatMap((it) => agentOf(state, it) ?? []);
+  const excluded = new Set([...drained, ...portTaken]);
+  const { sites } = check.place(needsOf(spec), here.length, excluded, peers);
+  for (const { agentId } of sites) check.allocate(agentId, amountsOf(spec, 1));
+  if (sites.length < here.length)
+    return `Other agents have room for ${formatNumber(sites.length)} of ${formatNumber(here.length)}.`;
+  const needsExtra = !forbidsOverlap(spec, here.length + elsewhere.length);
+  return needsExtra ? check.quota.shortage(spec.role, amountsOf(spec, 1)) : undefined;
+}
