@@ -127,6 +127,35 @@ test("three days of failures disable a hook; list, audit, event and metric say s
   });
 });
 
+test.each([400, 413, 422])("an event that gets %i three times is dropped", async (status) => {
+  const scene = await HookScene.start();
+  await scene.add("a");
+  scene.answers.set("a", { status: 503 });
+  await scene.change("x", "y");
+  await scene.retry("a");
+  scene.answers.set("a", { status });
+  for (let attempt = 0; attempt < 3; attempt++) await scene.retry("a");
+  scene.answers.clear();
+  await scene.retry("a");
+  expect(await scene.sent("a")).toEqual([...Array(5).fill("x"), "hook.gap", "hook.gap", "y"]);
+  expect(scene.messages("a").at(-2).text).toMatch(/dropped event \d+ \(weight.changed\)/);
+  expect((await scene.run("hook list")).out).toMatch(
+    new RegExp(`active; dropped 1 event, last weight.changed at .*answered ${status}`),
+  );
+});
+
+test("a receiver that rejects the gap too gets later events", async () => {
+  const scene = await HookScene.start();
+  await scene.add("a");
+  scene.answers.set("a", { status: 400 });
+  await scene.change("x");
+  for (let attempt = 0; attempt < 4; attempt++) await scene.retry("a");
+  scene.answers.clear();
+  await scene.change("y");
+  expect(await scene.sent("a")).toEqual(["x", "x", "x", ...Array(3).fill("hook.gap"), "y"]);
+  expect(await scene.hook("a")).toMatchObject({ gaps: 0, rejected: { count: 1 } });
+});
+
 test("410 disables a hook at once; enabling resumes it, or skips what is waiting", async () => {
   const scene = await HookScene.start();
   await scene.add("a");

@@ -94,9 +94,12 @@ function filterText({ types, role, framework, agent, task }: ListedHook): string
   return [types.join(","), ...concerns.map((pair) => pair.join("="))].join(" ");
 }
 
-function stateText({ disabled, failure }: ListedHook): string {
+function stateText({ disabled, failure, rejected }: ListedHook): string {
   if (disabled) return `disabled since ${disabled.since}: ${disabled.reason}`;
-  return failure ? `failing since ${failure.since}: ${failure.problem}` : "active";
+  if (failure) return `failing since ${failure.since}: ${failure.problem}`;
+  if (!rejected) return "active";
+  const { count, type, time, problem } = rejected;
+  return `active; dropped ${counted(count, "event")}, last ${type} at ${time}: ${problem}`;
 }
 
 const test = defineCommand({

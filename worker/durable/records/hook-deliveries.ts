@@ -85,7 +85,7 @@ export class HookDeliveries implements Follower {
     const times = this.#enabled().map((feed) => {
       if (feed.retryMs > this.#turnMs) return feed.retryMs;
       // A start skips the same unwanted events again. If that set the alarm, it would never sleep.
-      const mayOwe = feed.progress.number < last && (last > this.#lastAtStart || feed.retryMs > 0);
+      const mayOwe = feed.isBehind(last) && (last > this.#lastAtStart || feed.retryMs > 0);
       return mayOwe || this.#sending.has(feed) ? this.#watchMs : undefined;
     });
     return least([this.#saveMs, ...times]);
@@ -143,8 +143,8 @@ export class HookDeliveries implements Follower {
   }
 
   #isReady(feed: HookFeed): boolean {
-    const { row, progress, retryMs } = feed;
-    if (row.disabled || progress.number >= this.#context.log.stored || retryMs > this.#nowMs())
+    const { row, retryMs } = feed;
+    if (row.disabled || !feed.isBehind(this.#context.log.stored) || retryMs > this.#nowMs())
       return false;
     if (this.#isClosed || this.#sending.has(feed) || this.#sending.size >= OPEN_REQUESTS.all)
       return false;
@@ -190,7 +190,7 @@ export class HookDeliveries implements Follower {
       this.#saveMs ??= nowMs + SAVE_AFTER.ms;
       if (attempt.delivered) feed.delivered(parcel, nowMs);
       else {
-        const reason = feed.failed(attempt, {
+        const reason = feed.failed(parcel, attempt, {
           nowMs,
           random: this.#context.ports.runtime.seed() / 2 ** 32,
         });

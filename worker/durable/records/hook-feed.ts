@@ -1,6 +1,6 @@
 /**
  * One webhook's place in the event log, and the message that it sends next. The place moves past an
- * event only when the receiver has taken it, or the hook does not want it.
+ * event only when the receiver has taken it or keeps rejecting it, or the hook does not want it.
  */
 import type { Identity } from "../../api/identity.ts";
 import type { HookRow } from "../../core/state/hook-rows.ts";
@@ -15,7 +15,12 @@ import { type Chooser, chooserOf } from "./event-reads.ts";
 
 /** Stored as JSON. */
 export type Progress = EventCursor &
-  Pick<ListedHook, "delivered" | "last_delivered" | "gaps" | "failure">;
+  Pick<ListedHook, "delivered" | "last_delivered" | "gaps" | "failure" | "rejected"> & {
+    /** How often the receiver has rejected the current message. */
+    readonly rejections?: number | undefined;
+    /** The receiver has yet to get the `hook.gap` for the last rejected event. */
+    readonly owesGap?: boolean | undefined;
+  };
 
 export interface Parcel {
   readonly message: HookMessage;
@@ -23,9 +28,12 @@ export interface Parcel {
   readonly reached: Partial<Progress>;
 }
 
+const NOT_FAILING = { failure: undefined, rejections: undefined };
 const BACK_OFF = { initialMs: 2_000, maxMs: 900_000 };
 /** Both must be reached: a master that was stopped for days has not tried for days. */
 const PATIENCE = { days: 3, attempts: 30 };
+/** These statuses blame the message, so repeating it for days would only hold up the others. */
+const REJECTION = { statuses: [400, 413, 422], attempts: 3 };
 
 export class HookFeed {
   readonly #log: EventLog;
@@ -50,9 +58,15 @@ export class HookFeed {
     return failure ? Date.parse(failure.next_attempt) : 0;
   }
 
+  /** Whether it may have a message to send, if the log ends with event `last`. */
+  isBehind(last: number): boolean {
+    return this.progress.number < last || this.progress.owesGap === true;
+  }
+
   /** Forgets its failures, and its view: the owner may have changed. */
   resume({ skipsBacklog }: { readonly skipsBacklog: boolean }): void {
-    this.progress = { ...this.progress, failure: undefined, ...(skipsBacklog && this.#log.cursor) };
+    const skipped = skipsBacklog && { ...this.#log.cursor, owesGap: undefined };
+    this.progress = { ...this.progress, ...NOT_FAILING, ...skipped };
     this.#view = undefined;
   }
 
@@ -62,7 +76,7 @@ export class HookFeed {
     nowMs: number,
     read: (after: number) => readonly LogLine[],
   ): Parcel | undefined {
-    const gap = this.#gap(nowMs);
+    const gap = this.#rejectionGap() ?? this.#gap(nowMs);
     if (gap !== undefined) return gap;
     if (this.#view === undefined || this.#view.acls !== owner.acls)
       this.#view = { acls: owner.acls, choose: chooserOf(owner, this.row.filter) };
@@ -71,29 +85,30 @@ export class HookFeed {
     for (const line of this.#lines) {
       const text = this.#view.choose(line);
       if (text !== undefined) return this.#parcelOf(JSON.parse(text));
-      this.progress = { ...this.progress, number: line.number, failure: undefined };
+      this.progress = { ...this.progress, number: line.number, ...NOT_FAILING };
     }
     return undefined;
   }
 
   delivered({ reached }: Parcel, nowMs: number): void {
-    const old = this.progress;
-    this.progress = {
-      ...old,
-      ...reached,
-      // An operator may have skipped the backlog meanwhile.
-      number: Math.max(old.number, reached.number ?? 0),
-      delivered: old.delivered + 1,
-      last_delivered: timeOf(nowMs),
-      failure: undefined,
-    };
+    const delivered = this.progress.delivered + 1;
+    this.#moveOn({ ...reached, delivered, last_delivered: timeOf(nowMs) });
   }
 
   /** Plans the next attempt. Returns a reason if there should be none. `random` is in [0, 1). */
   failed(
+    parcel: Parcel,
     { status, problem, retry_after = "" }: HookAttempt & { delivered: false },
     { nowMs, random }: { readonly nowMs: number; readonly random: number },
   ): string | undefined {
+    if (status !== undefined && REJECTION.statuses.includes(status)) {
+      const rejections = (this.progress.rejections ?? 0) + 1;
+      this.progress = { ...this.progress, rejections };
+      if (rejections >= REJECTION.attempts) {
+        this.#drop(parcel, problem, nowMs);
+        return undefined;
+      }
+    }
     const { since = timeOf(nowMs), attempts = 0 } = this.progress.failure ?? {};
     const waitMs = Math.max(
       backOffMs(BACK_OFF, attempts, random),
@@ -113,6 +128,33 @@ export class HookFeed {
     return isHopeless
       ? `every attempt has failed for ${PATIENCE.days} days: ${problem}`
       : undefined;
+  }
+
+  #moveOn(reached: Partial<Progress>): void {
+    // An operator may have skipped the backlog meanwhile.
+    const number = Math.max(this.progress.number, reached.number ?? 0);
+    this.progress = { ...this.progress, ...reached, number, ...NOT_FAILING };
+  }
+
+  /** A rejected `hook.gap` gets no further one. */
+  #drop({ message, reached }: Parcel, problem: string, nowMs: number): void {
+    const { gaps, rejected: before } = this.progress;
+    const count = (before?.count ?? 0) + 1;
+    const rejected = { count, type: message.type, time: timeOf(nowMs), problem };
+    const isGap = message.type === "hook.gap";
+    this.#moveOn({ ...reached, ...(isGap ? { gaps } : { rejected, owesGap: true }) });
+  }
+
+  #rejectionGap(): Parcel | undefined {
+    const { owesGap, rejected, life, number, gaps } = this.progress;
+    if (!owesGap || rejected === undefined) return undefined;
+    const message = {
+      type: "hook.gap",
+      id: `rejected_${life}_${number}_${this.row.seq}`,
+      time: rejected.time,
+      text: `The hook ${this.row.name} dropped event ${number} (${rejected.type}): ${rejected.problem}`,
+    };
+    return { message, reached: { owesGap: undefined, gaps: gaps + 1 } };
   }
 
   #parcelOf(event: ClusterEvent): Parcel {

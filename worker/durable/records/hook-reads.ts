@@ -9,8 +9,9 @@ import type { QueryContext } from "./query.ts";
 
 export function listHooks({ followers, log }: QueryContext): Checked<HookList> {
   const hooks = followers.hooks.feeds.map(({ row, progress }): ListedHook => {
-    const { number, life: _, failure, ...counts } = progress;
-    const hook = { ...hookRecord(row), ...counts, behind: log.last - number };
+    const { number, failure, delivered, last_delivered, gaps, rejected, owesGap } = progress;
+    const behind = log.last - number + (owesGap ? 1 : 0);
+    const hook = { ...hookRecord(row), delivered, last_delivered, gaps, rejected, behind };
     return row.disabled
       ? { ...hook, state: "DISABLED" }
       : { ...hook, state: failure ? "FAILING" : "ACTIVE", failure };

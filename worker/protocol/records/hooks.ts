@@ -31,6 +31,16 @@ export interface ListedHook extends HookRecord {
   /** How many `hook.gap` messages it has delivered. */
   readonly gaps: number;
   readonly failure?: HookFailure | undefined;
+  readonly rejected?: HookRejections | undefined;
+}
+
+/** The events that were dropped because the receiver kept answering 400, 413 or 422. */
+export interface HookRejections {
+  readonly count: number;
+  /** Of the latest one, like `time` and `problem`. */
+  readonly type: string;
+  readonly time: Time;
+  readonly problem: string;
 }
 
 export interface HookFailure {

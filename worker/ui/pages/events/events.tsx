@@ -2,6 +2,7 @@
 
 import { newsTypes } from "../../../protocol/records/events.ts";
 import type { ListedHook } from "../../../protocol/records/hooks.ts";
+import { formatCount } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
 import { useParameters } from "../../client/location.ts";
 import { useRead } from "../../client/read.ts";
@@ -81,7 +82,10 @@ const hookColumns: readonly Column<ListedHook>[] = [
   {
     head: "Problem",
     kind: "text",
-    cell: ({ disabled, failure }) => disabled?.reason ?? failure?.problem,
+    cell: ({ disabled, failure, rejected }) =>
+      disabled?.reason ??
+      failure?.problem ??
+      (rejected && `dropped ${formatCount(rejected.count, "event")}: ${rejected.problem}`),
   },
 ];
 
