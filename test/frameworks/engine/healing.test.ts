@@ -28,6 +28,36 @@ test("a crash loop backs off, stops, says so, and resumes on request", async () 
   expect(launchedMs).toHaveLength(5);
 });
 
+test("a version that has worked outlasts the crash limit, and recovers by itself", async () => {
+  const { cluster, ...engine } = await startEngine();
+  await engine.deploy({ maxLaunchDelaySeconds: 30, rimrock: { crashLimit: 3 } });
+  const healthy = cluster.onLaunch;
+  let launches = 0;
+  cluster.onLaunch = (task) => {
+    launches++;
+    task.end("TASK_FAILED", "No database");
+  };
+  engine.task().end("TASK_FAILED", "No database");
+  await cluster.advance(100_000);
+  expect(launches).toBe(2 + 3);
+  const events = engine.announced.filter(({ type }) => type === "service.crash_loop");
+  expect(events).toHaveLength(1);
+  expect(JSON.stringify(events)).toMatch(/Retrying every 30 s after 3 failures.*No database/);
+  cluster.onLaunch = healthy;
+  await cluster.advance(30_000);
+  expect(engine.commands()).toEqual(["v1"]);
+});
+
+test("a new version stops at the crash limit, even if an earlier one has worked", async () => {
+  const engine = await startEngine();
+  const rimrock = { crashLimit: 2, proofSeconds: 1, rollBack: false };
+  await engine.deploy({ rimrock });
+  await engine.cluster.advance(2_000);
+  await engine.deploy({ cmd: "crash", rimrock });
+  await engine.cluster.advance(10_000);
+  expect(engine.why()).toMatch(/stopped after 2 failures/);
+});
+
 test("many instances that fail together are not a crash loop", async () => {
   const engine = await startEngine();
   await engine.deploy({ instances: 4, rimrock: { crashLimit: 2 } });

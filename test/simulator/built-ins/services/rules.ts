@@ -8,6 +8,7 @@
  * 4. No two processes share a volume, nor a member's number unless that member was given up.
  * 5. A volume keeps its data until it is given up.
  * 6. A program that must not run twice never does, unless the earlier copy was given up.
+ * 7. A version that has run in full never stops to wait for a person.
  */
 import type * as rows from "../../../../worker/frameworks/services/core/rows.ts";
 import type { ServicesKinds } from "../../../../worker/frameworks/services/core/state.ts";
@@ -134,6 +135,8 @@ export class Rules {
 
   #aim(id: string, row: rows.TargetRow | undefined): void {
     const spec = this.#versions.get(`${id} ${row?.version}`);
+    if (row?.backoff?.isCrashLoop && row.provedVersion === row.version)
+      throw new Violation(`${id} has worked, and is stopped for good`);
     if (row && spec) this.#aims.set(id, { ...row, spec });
     if (row !== undefined) return;
     const left = this.#launchesOf(id).find(({ wasAway, isHealthy }) => isHealthy && !wasAway);

@@ -1,8 +1,8 @@
-/** What follows when a task ends by itself: a growing delay, and at last a stop. */
+/** What follows when a task ends by itself: a growing delay, and a stop if it has never worked. */
 
-import { schedulingOf } from "../../../protocol/services/run-spec.ts";
+import { instancesOf, schedulingOf } from "../../../protocol/services/run-spec.ts";
 import { defined } from "../../../std/assert.ts";
-import { formatCount } from "../../../std/readable.ts";
+import { formatCount, formatSpan } from "../../../std/readable.ts";
 import { startedMsOf } from "./instance-facts.ts";
 import { delayedUntilMs } from "./queue.ts";
 import type { Definition, Failure, InstanceRow, Launch, TargetRow, Task } from "./rows.ts";
@@ -77,10 +77,30 @@ function countFailure(
   const counted = isInRow ? before + Number(stagedMs >= failedMs) : 1;
   const failures = mayLackQuorum(turn, instance) ? 0 : counted;
   const { crashLimit } = definition.spec.rimrock;
-  const isCrashLoop = crashLimit > 0 && failures >= crashLimit;
-  const delayed = { ...target, backoff: { failures, failedMs: nowMs, delayMs, isCrashLoop } };
-  state.targets.put(delayed);
+  const isAtLimit = crashLimit > 0 && failures >= crashLimit;
+  const isCrashLoop = isAtLimit && !hasWorked(turn, target, definition);
+  const longestMs = Math.max(delayMs, Math.round(maxLaunchDelay * 1_000));
+  const backoff = {
+    failures,
+    failedMs: nowMs,
+    delayMs: isAtLimit ? longestMs : delayMs,
+    isCrashLoop,
+  };
+  const delayed = state.targets.put({ ...target, backoff });
   if (isCrashLoop) announce(turn, definition, "service.crash_loop", crashLoopText(delayed));
+  else if (isAtLimit && before < crashLimit) {
+    const count = `${formatCount(failures, "failure")} in a row${failureClause(target.lastFailure)}`;
+    const text = `Retrying every ${formatSpan(longestMs)} after ${count}.`;
+    announce(turn, definition, "service.crash_loop", text);
+  }
+}
+
+/** Then the cause is probably outside the service, such as a database that is down. */
+function hasWorked({ state }: Turn, target: TargetRow, { revision }: Definition): boolean {
+  const { id, provedVersion } = target;
+  if (provedVersion === undefined) return false;
+  const proved = definitionAt(state, id, provedVersion);
+  return proved.revision === revision && instancesOf(proved.spec) > 0;
 }
 
 function wasStable(instance: InstanceRow, nowMs: number): boolean {

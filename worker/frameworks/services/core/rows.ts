@@ -92,7 +92,10 @@ export interface Backoff {
   readonly failures: number;
   readonly failedMs: number;
   readonly delayMs: number;
-  /** `crashLimit` is reached: nothing is launched until a change, a restart or RESET_DELAY. */
+  /**
+   * A revision that has never worked has reached `crashLimit`: nothing is launched until a change,
+   * a restart or RESET_DELAY.
+   */
   readonly isCrashLoop: boolean;
 }
 
