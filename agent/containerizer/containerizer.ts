@@ -181,6 +181,8 @@ export interface ContainerSpec {
   /** Absolute and existing: the working directory, and where `stdout` and `stderr` are appended. */
   readonly sandboxDirectory: string;
   readonly limits: ResourceLimits;
+  /** Kills it after this long even if no agent runs, unless `terminate` came first. Not Docker. */
+  readonly killAfterMs?: number;
   readonly group?: ContainerGroup;
   /** Default: the host's. */
   readonly hostname?: string;

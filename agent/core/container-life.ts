@@ -173,7 +173,11 @@ function runEnded(
   // The last agent process ended between the start and its checkpoint: report all of it.
   const isUnreported = stage.state === "LAUNCHING" && termination.kind !== "NOT_STARTED";
   const reported = isUnreported ? reportStarted(state, context, run) : run;
-  finish(state, context, reported, endStatus(state, reported, termination, killCause(stage)));
+  // The containerizer enforces the time limit while the agent is down.
+  const isKilled = termination.kind === "SIGNALED" && termination.signal === "SIGKILL";
+  const isOverdue = isKilled && (deadlineMsOf(state, run) ?? Infinity) <= context.nowMs;
+  const cause = isOverdue ? "MAX_COMPLETION_TIME" : killCause(stage);
+  finish(state, context, reported, endStatus(state, reported, termination, cause));
 }
 
 function exit(
@@ -317,7 +321,12 @@ function cancelLaunch(
 ): void {
   const { containerId } = cancelled;
   store(state, cancelled);
-  if (stage === "LAUNCHING") {
+  // After an outage, a launch and its kill arrive together. The command must not start at all.
+  const pending = context.effects.findIndex(
+    (effect) => effect.type === "LAUNCH" && effect.containerId === containerId,
+  );
+  if (pending !== -1) context.effects.splice(pending, 1);
+  else if (stage === "LAUNCHING") {
     if (hasImage(containerOf(state, cancelled)))
       context.effects.push({ type: "DESTROY", containerId });
     return;
@@ -360,11 +369,15 @@ export function endOverdueRuns(state: AgentState, context: StepContext): void {
 export function scheduleRun(state: AgentState, run: RunRow): void {
   const { stage } = run;
   if (stage.state === "KILLING") state.runTimers.set(run.containerId, stage.graceEndsMs);
-  if (stage.state !== "RUNNING") return;
-  const { max_completion_time } = taskInfo(state, run);
-  const limitMs = milliseconds(max_completion_time);
-  if (limitMs === undefined) return;
-  state.runTimers.set(run.containerId, stage.startedMs + limitMs);
+  const deadlineMs = deadlineMsOf(state, run);
+  if (deadlineMs !== undefined) state.runTimers.set(run.containerId, deadlineMs);
+}
+
+/** When a running task reaches its `max_completion_time`. */
+function deadlineMsOf(state: AgentState, run: RunRow): number | undefined {
+  if (run.stage.state !== "RUNNING") return undefined;
+  const limitMs = milliseconds(taskInfo(state, run).max_completion_time);
+  return limitMs === undefined ? undefined : run.stage.startedMs + limitMs;
 }
 
 function reportStarted(

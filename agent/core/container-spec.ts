@@ -49,6 +49,9 @@ const BYTES_PER_MEGABYTE = 1024 * 1024;
 /** No program can use less. Mesos also gives at least 32 MB. */
 const MEMORY_BYTES_MIN = 32 * BYTES_PER_MEGABYTE;
 
+/** A running agent enforces a time limit first, and reports TASK_KILLING. */
+export const WATCHDOG_DELAY_MS = 5_000;
+
 /** `task` passed `launchObstacle`. */
 export function containerSpec(
   framework: mesos.FrameworkInfo,
@@ -59,6 +62,7 @@ export function containerSpec(
   const user = task.command?.user || facts.user || undefined;
   const environment = taskEnvironment(framework, task, facts);
   const partsOf = task.container?.type === "DOCKER" ? dockerParts : mesosParts;
+  const limit = task.max_completion_time;
   return {
     containerId: facts.containerId,
     command: containerCommand(task.command ?? {}),
@@ -66,6 +70,7 @@ export function containerSpec(
     ...(user === undefined ? {} : { user }),
     sandboxDirectory: facts.sandboxDirectory,
     limits: resourceLimits(task),
+    ...(limit && { killAfterMs: Number(limit.nanoseconds) / 1e6 + WATCHDOG_DELAY_MS }),
     ...partsOf(task, environment, facts),
   };
 }

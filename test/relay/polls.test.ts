@@ -169,3 +169,17 @@ test("acknowledgements end a poll over HTTP, even if it accepts pushes", () => {
   relay.commands("a1", [{ type: "ACKNOWLEDGE" }]);
   expect(relay.takeLog()).toEqual(["poll 1: ACKNOWLEDGE"]);
 });
+
+test("a kill travels with its launch, however many commands are between them", () => {
+  const relay = TestRelay.started(entry("a1"));
+  const kill = (number: bigint, run_number: bigint) =>
+    ({
+      type: "KILL_TASK",
+      number,
+      kill_task: { framework_id: { value: "f" }, task_id: { value: "t" }, run_number },
+    }) as const;
+  const numbers = Array.from({ length: 300 }, (_, at) => at + 1);
+  relay.commands("a1", [...numbers, kill(301n, 7n), kill(302n, 250n)]);
+  relay.poll("a1");
+  expect(relay.takeLog()).toEqual([`poll 1: ${numbers.slice(0, 200).join(" ")} KILL_TASK`]);
+});

@@ -239,6 +239,11 @@ export class AgentNode {
       return ok(undefined);
     }
     this.machine.commit(changes);
+    const lastCommand = BigInt(process.state.agent.get("agent")?.lastCommand ?? 0);
+    for (const input of inputs) {
+      if (input.type !== "COMMANDS") continue;
+      world.truth.agentTook(input.commands.filter(({ number = 0n }) => number <= lastCommand));
+    }
     this.#hasMachineRestarted = false;
     if (crashes) {
       this.machine.checkDisk(process.state);

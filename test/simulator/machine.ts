@@ -12,7 +12,9 @@ import type {
   ContainerTermination,
   RecoveredContainer,
 } from "../../agent/containerizer/containerizer.ts";
+import { WATCHDOG_DELAY_MS } from "../../agent/core/container-spec.ts";
 import type { Effect, Launch } from "../../agent/core/effect.ts";
+import { milliseconds } from "../../agent/core/facts.ts";
 import type { Input } from "../../agent/core/input.ts";
 import { containersToRecover, NO_TRACE } from "../../agent/core/recovery.ts";
 import { isLive, type RunRow, type StoredRows, tableNames } from "../../agent/core/rows.ts";
@@ -237,6 +239,7 @@ export class Machine {
         ? this.#startTask(containerId, run, task)
         : this.#startExecutor(containerId);
       this.#containers.set(containerId, container);
+      this.#startWatchdog(containerId, task);
       this.#later(() => {
         // The real shell removes a volume synchronously, so no later start is reported first.
         this.#reportRemovals();
@@ -245,6 +248,12 @@ export class Machine {
         this.#reportEnd(containerId, container);
       });
     });
+  }
+
+  #startWatchdog(id: ContainerId, { max_completion_time }: mesos.TaskInfo): void {
+    const limitMs = milliseconds(max_completion_time);
+    if (limitMs !== undefined)
+      this.#world.clock.after(limitMs + WATCHDOG_DELAY_MS, () => this.#end(id, KILLED));
   }
 
   #reportRemovals(): void {

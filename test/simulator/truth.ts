@@ -12,6 +12,7 @@ import type {
   OperationRow,
   TaskRow,
 } from "../../worker/core/state/rows.ts";
+import type * as link from "../../worker/protocol/link/messages.ts";
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { encodeBase64 } from "../../worker/protocol/wire/base64.ts";
@@ -63,6 +64,7 @@ export class Truth {
   unreachable = 0;
   /** Thrown as a Violation by the caller. */
   readonly problems: string[] = [];
+  readonly #killedOnArrival = new Set<string>();
   readonly #runOfUpdate = new Map<string, string>();
   readonly #intents = new Set<number | string>();
   readonly #alive = new Map<string, number>();
@@ -97,7 +99,17 @@ export class Truth {
     }
   }
 
+  /** An agent has stored these commands, which arrived together. No launch may follow its kill. */
+  agentTook(commands: readonly link.Command[]): void {
+    const numbers = new Set(commands.map(({ number }) => number));
+    for (const { kill_task: kill } of commands) {
+      if (kill && numbers.has(kill.run_number))
+        this.#killedOnArrival.add(runKey(Number(kill.run_number), kill.task_id.value));
+    }
+  }
+
   launched(key: string): void {
+    if (this.#killedOnArrival.has(key)) this.problems.push(`run ${key} is launched after its kill`);
     const run = this.runs.get(key);
     if (run === undefined) this.problems.push(`run ${key} is launched and unknown`);
     // A process that ended before the container came to be leaves the launch to the next one.

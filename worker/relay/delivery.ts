@@ -48,7 +48,23 @@ export function takeCommands(
   const numbered = firstPortion(agent.numbered.slice(0, COMMANDS_PER_MESSAGE), MESSAGE_LENGTH);
   const readable = accepts_task_text ? numbered : numbered.map(withoutTaskText);
   agent.volatileLength = 0;
-  return [...readable, ...agent.volatile.splice(0)];
+  return [...readable, ...killsAhead(agent.numbered, numbered), ...agent.volatile.splice(0)];
+}
+
+/**
+ * An agent starts nothing if a launch and its kill arrive together. So a kill that does not fit
+ * into its launch's message also goes ahead as a copy without a number.
+ */
+function killsAhead(
+  queued: readonly link.Command[],
+  taken: readonly link.Command[],
+): readonly link.Command[] {
+  if (taken.length === queued.length) return [];
+  const numbers = new Set(taken.map(({ number }) => number));
+  return queued
+    .slice(taken.length)
+    .filter(({ kill_task }) => kill_task !== undefined && numbers.has(kill_task.run_number))
+    .map(({ number: _, ...kill }) => kill);
 }
 
 /** The agent has stored all commands up to `number`. */

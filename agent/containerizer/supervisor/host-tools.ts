@@ -29,6 +29,7 @@ export interface HostTools {
 }
 
 const DIRECTORIES = ["/usr/bin", "/bin", "/usr/sbin", "/sbin", "/usr/local/bin"];
+export const SYSTEM_PATH = DIRECTORIES.join(":");
 
 /** `why` names the package to install. `shell` and `env` override the host's. */
 export async function findHostTools(

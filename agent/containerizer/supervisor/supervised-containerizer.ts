@@ -57,6 +57,7 @@ import type { Supervisor } from "./supervisor.ts";
 import { Supervisors } from "./supervisors.ts";
 import { setTerminalSize, terminalOf } from "./terminal.ts";
 import { accountOf, findUser, homeOf } from "./users.ts";
+import { startWatchdog } from "./watchdog.ts";
 
 /** Stop waiting for a process that survives SIGKILL this long (uninterruptible I/O). */
 const SWEEP_TIMEOUT_MS = 5_000;
@@ -283,7 +284,8 @@ export class SupervisedContainerizer implements Containerizer {
     if (!entry.ok) return this.#undo(spec, entry.error);
     const plan = { ...facts, entry: entry.value };
     const command = commandLine(plan);
-    const provided = command.ok ? await this.#supervisors.provide(plan) : command;
+    const watched = command.ok ? await startWatchdog(this.#records.pathOf(id), plan) : command;
+    const provided = watched.ok ? await this.#supervisors.provide(plan) : watched;
     for (const descriptor of entry.value.space?.descriptors ?? []) closeSync(descriptor);
     if (!command.ok) return this.#undo(spec, command.error);
     if (!provided.ok) return this.#undo(spec, provided.error);

@@ -18,6 +18,7 @@ import { resourceChecks } from "./checks/resources.ts";
 import { spaceChecks } from "./checks/space.ts";
 import { spareChecks, sparesInSpaces } from "./checks/spares.ts";
 import { streamChecks } from "./checks/streams.ts";
+import { timeLimitChecks } from "./checks/time-limit.ts";
 import { userChecks } from "./checks/users.ts";
 
 export type Checks = Readonly<Record<string, (kind: ContainerizerKind) => Promise<void>>>;
@@ -33,10 +34,11 @@ const common: Checks = {
 
 /** The checks for one entry of the table: the common ones and its own. */
 export const suites: { readonly [K in ContainerizerKind]: Checks } = {
-  process: { ...common, ...graceChecks, ...spareChecks, ...injectionChecks },
+  process: { ...common, ...graceChecks, ...timeLimitChecks, ...spareChecks, ...injectionChecks },
   cgroups: {
     ...common,
     ...graceChecks,
+    ...timeLimitChecks,
     ...cgroupChecks,
     ...spaceChecks,
     ...groupChecks,

@@ -122,20 +122,6 @@ test("a task killed while it is being launched ends KILLED with the reason for t
   ]);
 });
 
-test("RUN_TASK and KILL_TASK in one answer launch and kill once", () => {
-  const bench = new Bench();
-  const effects = bench.commands(
-    { type: "RUN_TASK", number: 1n, run_task: { framework: framework("f1"), task: task("t1") } },
-    {
-      type: "KILL_TASK",
-      number: 2n,
-      kill_task: { framework_id: { value: "f1" }, task_id: { value: "t1" }, run_number: 1n },
-    },
-  );
-  expect(types(effects)).toEqual(["LAUNCH", "POLL"]);
-  expect(types(bench.started(1))).toEqual(["DESTROY"]);
-});
-
 test("a kill of a run that is not here is answered DROPPED, or LOST to those who do not know DROPPED", () => {
   const plain = new Bench();
   expect(statuses(plain.kill(5, 3))).toMatchObject([
@@ -163,4 +149,31 @@ test("a kill of a run that has ended, or is completed, changes nothing", () => {
   expect(types(bench.kill(2, 1))).toEqual(["POLL"]);
   bench.acknowledge(status as never);
   expect(types(bench.kill(3, 1))).toEqual(["POLL"]);
+});
+
+const ids = { framework_id: { value: "f1" }, task_id: { value: "t1" } };
+const launches = {
+  task: { type: "RUN_TASK", run_task: { framework: framework("f1"), task: task("t1") } },
+  group: {
+    type: "RUN_TASK_GROUP",
+    run_task_group: {
+      framework: framework("f1"),
+      executor: { type: "DEFAULT", executor_id: { value: "e1" } },
+      task_group: { tasks: [task("t1"), task("t2")] },
+    },
+  },
+} as const;
+
+test.each([
+  ["task", "KILL_TASK", { kill_task: { ...ids, run_number: 1n } }, 1],
+  ["group", "KILL_TASK", { kill_task: { ...ids, run_number: 1n } }, 2],
+  ["task", "DRAIN", { drain: { config: {} } }, 1],
+  ["task", "SHUTDOWN_FRAMEWORK", { shutdown_framework: ids }, 0],
+] as const)("a %s that arrives together with %s never starts", (what, type, fields, killed) => {
+  const effects = new Bench().commands(
+    { ...launches[what], number: 1n },
+    { type, number: 2n, ...fields },
+  );
+  expect(types(effects)).not.toContain("LAUNCH");
+  expect(states(effects)).toEqual(Array(killed).fill("TASK_KILLED"));
 });

@@ -227,6 +227,18 @@ describe("max_completion_time", () => {
     expect(states(bench.ended(1, exited(0)))).toEqual(["TASK_KILLED"]);
   });
 
+  test.each([
+    [9_000, signaled("SIGKILL", 9), "TASK_FAILED", "REASON_MAX_COMPLETION_TIME_REACHED"],
+    [9_000, exited(0), "TASK_FINISHED", undefined],
+    [1_000, signaled("SIGKILL", 9), "TASK_FAILED", undefined],
+  ])("an agent that was down for %i ms and finds %o reports %s", (ms, termination, ...end) => {
+    const bench = running({ task: limited });
+    bench.nowMs += ms;
+    bench.crash([{ containerId: bench.containerOf(1), state: "ENDED", termination }]);
+    const status = statuses(bench.register()).at(-1);
+    expect([status?.state, status?.reason]).toEqual(end);
+  });
+
   test("it counts from the start, also across a crash", () => {
     const bench = running({ task: limited });
     bench.pass(4_000);
