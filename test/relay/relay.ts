@@ -251,8 +251,10 @@ function describe(effect: Exclude<RelayEffect, { type: "SET_TIMER" }>): string {
 
 function word(message: RelayMessage): string {
   switch (message.type) {
-    case "STARTED":
     case "ALIVE":
+      if (message.link === undefined) return message.type;
+      return `${message.link.agentId} is ${message.link.isConnected ? "" : "dis"}connected`;
+    case "STARTED":
     case "CHECK_CALLER":
       return message.type;
     case "REPORT":

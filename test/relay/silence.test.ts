@@ -108,3 +108,24 @@ test("an agent that says goodbye has its time to come back; its open calls fail"
   expect(passAnswering(relay, 74_000)).not.toContain("master: SILENT a1/s1");
   expect(passAnswering(relay, 1_000)).toContain("master: SILENT a1/s1");
 });
+
+test("an agent is disconnected 5 s after its last message, once its poll is answered", () => {
+  const relay = TestRelay.started(entry("a1"));
+  relay.poll("a1");
+  relay.commands("a1", [1]);
+  relay.pass(4_000);
+  relay.report("a1");
+  expect(passAnswering(relay, 4_000)).not.toContain("master: a1 is disconnected");
+  expect(passAnswering(relay, 20_000)).toEqual(["master: a1 is disconnected"]);
+  relay.poll("a1");
+  expect(relay.takeLog()).toContain("master: a1 is connected");
+});
+
+test("a relay corrects a master that takes a polling agent for disconnected", () => {
+  const disconnected = { ...entry("a1"), isDisconnected: true } as const;
+  const relay = TestRelay.started(disconnected);
+  relay.poll("a1");
+  expect(passAnswering(relay, 1_000)).toEqual(["master: a1 is connected"]);
+  relay.add(disconnected);
+  expect(relay.takeLog()).toEqual(["master: a1 is connected"]);
+});

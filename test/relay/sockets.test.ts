@@ -58,6 +58,24 @@ test("a sleeping relay finds silence, and a lost machine keeps nothing awake", a
   expect([plane.master.sleep(), relay.sleep()]).toEqual([true, true]);
 });
 
+test("an agent is out of service from the moment its socket closes until it polls again", async () => {
+  const { deployment, machine, sockets, pass } = await linked("socket");
+  const listed = async () => (await deployment.json("/agents/search")).agents[0];
+  await pass(6 * MINUTE_MS);
+  machine.network = "DOWN";
+  [...sockets.open].at(-1)?.client.close();
+  await pass(1_000);
+  expect(await listed()).toMatchObject({
+    state: "OBSTRUCTED",
+    obstacle: "it has lost its connection to the master",
+  });
+  machine.network = "OPEN";
+  await pass(MINUTE_MS);
+  expect(await listed()).toMatchObject({ state: "ACTIVE" });
+  const { events } = await deployment.json("/events?types=agent");
+  expect(events.map(({ type }) => type)).not.toContain("agent.obstructed");
+});
+
 test("a master that was woken once is not woken again by its own alarm", async () => {
   const { plane, pass } = await linked("socket");
   await pass(6 * MINUTE_MS);

@@ -21,6 +21,7 @@ import { endMoves, settleDrains } from "./agent/service.ts";
 import { reportUndeliveredEnds } from "./agent/unreachable.ts";
 import { watchAgent } from "./agent/watch.ts";
 import { allocate, prepareAllocation } from "./allocator/allocate.ts";
+import { rescindHeldOffers, watchHeldOffers } from "./allocator/held-offers.ts";
 import { endRests, noteBuiltIn } from "./framework/built-in.ts";
 import { schedulerCall } from "./framework/call.ts";
 import { heartbeat, recoverAll, sendBacklogs, streamClosed } from "./framework/connection.ts";
@@ -83,6 +84,7 @@ export function step(state: MasterState, stamped: StampedInput, probe?: Probe): 
   else if (probe !== undefined && state.allocation.hasWork())
     probe.allocating(() => allocate(turn));
   else allocate(turn);
+  watchHeldOffers(turn);
   settleInverseOffers(turn);
   endRests(turn);
   const { changes } = state;
@@ -204,7 +206,7 @@ const whenDue: { readonly [T in TableName]?: (turn: Turn, row: Rows[T]) => void 
   framework: removeFramework,
   agent: (turn, row) => (movingUntilMs(row) === undefined ? forgetAgent : endMoves)(turn, row),
   goneAgent: ({ state }, { id }) => state.tables.goneAgent.delete(id),
-  stream: heartbeat,
+  stream: (turn, row) => (row.rescindDueMs ? rescindHeldOffers : heartbeat)(turn, row),
   subscriber: operatorHeartbeat,
   offer: offerTimedOut,
   operation: resendStatus,

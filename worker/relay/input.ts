@@ -24,7 +24,12 @@ export type RelayInput =
   | { readonly type: "RESUMED"; readonly note: RestNote; readonly polls: readonly PollInput[] }
   | PollInput
   /** A standing poll ends: the agent has asked for that, or its socket is closed. */
-  | { readonly type: "POLL_RELEASED"; readonly requestId: number; readonly session: Session }
+  | {
+      readonly type: "POLL_RELEASED";
+      readonly requestId: number;
+      readonly session: Session;
+      readonly isClosed: boolean;
+    }
   | {
       readonly type: "REPORT";
       readonly requestId: number;

@@ -4,6 +4,7 @@
  * life: workerd never reports a closed connection.
  */
 import type * as link from "../protocol/link/messages.ts";
+import { awaitPoll, noteConnected } from "./connection.ts";
 import { acknowledge, closeChannel, noteHeard, takeCommands } from "./delivery.ts";
 import type { RefusalCode } from "./effect.ts";
 import type { PollInput } from "./input.ts";
@@ -43,6 +44,7 @@ export class Poll implements Channel {
     closeChannel(turn, agent);
     agent.channel = this;
     this.#agent = agent;
+    noteConnected(turn, agent);
     const { standing, timers, settings } = turn.state;
     if (this.#isStanding) {
       standing.add(agent);
@@ -82,6 +84,7 @@ export class Poll implements Channel {
     const agent = this.#agent;
     if (agent === undefined) return;
     this.#agent = undefined;
+    awaitPoll(turn, agent);
     if (this.#isStanding) {
       turn.state.standing.delete(agent);
       noteHeard(turn, agent, turn.heardMs(this.requestId));

@@ -6,6 +6,7 @@
  * 2. It repeats a numbered command until the agent acknowledges it.
  * 3. It confirms a report only after the master has made it durable.
  * 4. It reports an agent as SILENT once, after `silenceMs` without a message or ping.
+ * 5. It reports an agent as disconnected when its socket closes or its next poll is overdue.
  */
 
 import type { AgentId } from "../protocol/ids.ts";
@@ -19,6 +20,7 @@ import {
   takeCallInput,
   takeCallReply,
 } from "./calls.ts";
+import { pollOverdue } from "./connection.ts";
 import { closeChannel, noteSignOfLife } from "./delivery.ts";
 import type { RefusalCode, RelayEffect } from "./effect.ts";
 import type { RelayInput } from "./input.ts";
@@ -83,7 +85,7 @@ function handle(turn: RelayTurn, input: RelayInput): void {
       openChannel(turn, sessionOf(input.request), new Poll(input));
       return;
     case "POLL_RELEASED":
-      releaseChannel(turn, input.session, input.requestId);
+      releaseChannel(turn, input);
       return;
     case "REPORT":
       handleReport(turn, input);
@@ -217,5 +219,8 @@ function runKeyedTimer(turn: RelayTurn, kind: string, key: string): void {
   } else if (kind === "channel") {
     const agent = state.agents.get(key as AgentId);
     if (agent !== undefined) closeChannel(turn, agent);
+  } else if (kind === "poll") {
+    const agent = state.agents.get(key as AgentId);
+    if (agent !== undefined) pollOverdue(turn, agent);
   }
 }

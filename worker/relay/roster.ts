@@ -9,7 +9,9 @@ import type { RosterEntry } from "../core/state/effect.ts";
 import type { AgentId } from "../protocol/ids.ts";
 import { unreachable } from "../std/assert.ts";
 import { attachCalls, failCallsOf } from "./calls.ts";
+import { noteConnected, noteDisconnected } from "./connection.ts";
 import { closeChannel, deliver, noteSignOfLife, queueCommands } from "./delivery.ts";
+import type { RelayInput } from "./input.ts";
 import { ALIVE_INTERVAL_MS, enqueue, isAsked } from "./master-queue.ts";
 import { askAboutCaller, endCallsWith } from "./revocation.ts";
 import {
@@ -164,11 +166,16 @@ export function openChannel(turn: RelayTurn, session: Session, channel: Channel)
 }
 
 /** Closes the channel of this request, if it is still open. */
-export function releaseChannel(turn: RelayTurn, session: Session, requestId: number): void {
+export function releaseChannel(
+  turn: RelayTurn,
+  { session, requestId, isClosed }: RelayInput & { readonly type: "POLL_RELEASED" },
+): void {
   const agent = liveAgent(turn, session);
   const key = sessionKey(session);
-  if (agent?.channel?.requestId === requestId) closeChannel(turn, agent);
-  else if (turn.state.strangers.get(key)?.channel.requestId === requestId)
+  if (agent?.channel?.requestId === requestId) {
+    closeChannel(turn, agent);
+    if (isClosed) noteDisconnected(turn, agent);
+  } else if (turn.state.strangers.get(key)?.channel.requestId === requestId)
     takeStranger(turn, key)?.close(turn);
 }
 
@@ -200,12 +207,15 @@ export function addAgent(turn: RelayTurn, entry: RosterEntry, masterTurn: number
       channel: undefined,
       heardMs: nowMs,
       hasLeft: false,
+      isDisconnected: false,
     };
     state.agents.set(agentId, agent);
     noteSignOfLife(turn, agent);
     if (state.agents.size === 1) state.timers.set("alive", nowMs + ALIVE_INTERVAL_MS);
   }
   agent.knownSinceTurn = Math.max(agent.knownSinceTurn, masterTurn);
+  if (entry.isDisconnected) agent.isDisconnected = true;
+  if (agent.channel !== undefined) noteConnected(turn, agent);
   deliver(turn, agent, entry.commands);
   attachCalls(turn, agent);
   takeStranger(turn, sessionKey(agent))?.attach(turn, agent);
@@ -219,6 +229,7 @@ function removeAgent(turn: RelayTurn, agentId: AgentId): void {
   state.agents.delete(agentId);
   closeChannel(turn, agent, "REGISTER_AGAIN");
   state.timers.delete(`life|${agentId}`);
+  state.timers.delete(`poll|${agentId}`);
   failCallsOf(turn, agentId);
 }
 

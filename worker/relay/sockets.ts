@@ -240,9 +240,10 @@ export class Sockets {
     return { type: "POLL", requestId, request: poll.request, isStanding: true };
   }
 
-  #release({ polls }: AgentSocket): void {
+  #release({ polls, platform }: AgentSocket): void {
+    const isClosed = !this.#open.has(platform);
     for (const [requestId, { request }] of polls)
-      this.#relay.step({ type: "POLL_RELEASED", requestId, session: sessionOf(request) });
+      this.#relay.step({ type: "POLL_RELEASED", requestId, session: sessionOf(request), isClosed });
   }
 
   /** For what the relay's gate does not see. */

@@ -43,6 +43,8 @@ export interface RelayedAgent extends Session {
   heardMs: number;
   /** The agent has announced its shutdown. Its next process starts a new session. */
   hasLeft: boolean;
+  /** The master may take the agent for disconnected, and must hear of its next poll. */
+  isDisconnected: boolean;
 }
 
 /** An operator's call that waits for (more of) its answer. */

@@ -21,7 +21,6 @@ import { isStale } from "../facts/stale.ts";
 import { rescindOffersOfAgent } from "../offer/offer.ts";
 import { operationsReturned } from "../operation/feedback.ts";
 import { assignRelay, removeFromRelay } from "../relay/assign.ts";
-import { pendingCommands } from "../relay/commands.ts";
 import { AGENT_INFO_LENGTH_MAX } from "../state/constants.ts";
 import { count } from "../state/counters.ts";
 import type { Registration } from "../state/input.ts";
@@ -32,6 +31,7 @@ import { checkAdmission, outOfBounds } from "./admission.ts";
 import { catchUpAgent, forgetEarlierRuns } from "./catch-up.ts";
 import { bindKey, checkKey } from "./key-binding.ts";
 import { reconcileRuns } from "./reconcile-runs.ts";
+import { introduceAgent } from "./reports.ts";
 import { connectionAtRegistration } from "./service.ts";
 
 export function registerAgent(turn: Turn, input: Registration): void {
@@ -67,10 +67,7 @@ export function registerAgent(turn: Turn, input: Registration): void {
   bindKey(turn, agent.id);
   reconcileRuns(turn, agent, request, known);
   if (known?.connection.state === "UNREACHABLE") operationsReturned(turn, agent);
-  const { relayId, sessionId } = agent;
-  const commands = pendingCommands(turn.state, agent.id);
-  const entry = { agentId: agent.id, sessionId, commands };
-  turn.effects.push({ type: "ADD_TO_RELAY", relayId, agent: entry });
+  introduceAgent(turn, agent);
 }
 
 /** An agent without an id is found by session: its reply was lost, or it registered twice. */

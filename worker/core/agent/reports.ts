@@ -10,12 +10,12 @@ import type { RelayBatch } from "../relay/exchange.ts";
 import { RELAY_SILENCE_MS } from "../state/constants.ts";
 import { count } from "../state/counters.ts";
 import type { RelayReply, RosterEntry } from "../state/effect.ts";
-import type { RelayMessage } from "../state/input.ts";
+import type { LinkChange, RelayMessage } from "../state/input.ts";
 import type { AgentRow, RelayWatchRow } from "../state/rows.ts";
 import { reply, sendCommands, type Turn } from "../state/turn.ts";
 import { updatesReported } from "../task/update.ts";
 import { executorExited, messageFromExecutor } from "./executors.ts";
-import { standingReported } from "./service.ts";
+import { linkChanged, standingReported } from "./service.ts";
 import { agentSilent } from "./unreachable.ts";
 
 /** Refuses messages from stale sessions. A replaced relay may forward, but not report silence. */
@@ -26,6 +26,7 @@ export function relayBatch(turn: Turn, { relayId, relayLife, messages }: RelayBa
     // The relay's own alarm looks for silence, so both objects may sleep.
     if (message.type === "ALIVE" && message.rests && !isReplaced)
       turn.state.tables.relayWatch.delete(relayId);
+    if (message.type === "ALIVE" && message.link && !isReplaced) linkReported(turn, message.link);
     if (message.type === "ALIVE" || (isReplaced && message.type === "SILENT")) continue;
     // The host's gate answers this.
     if (message.type === "CHECK_CALLER") continue;
@@ -54,6 +55,14 @@ function noteRelayLife(
   if (relayLife !== undefined && relayLife > latest) relay.put({ ...row, life: relayLife });
   watch(turn, relayId);
   return "LATEST";
+}
+
+function linkReported(turn: Turn, change: LinkChange): void {
+  const agent = turn.state.tables.agent.get(change.agentId);
+  if (agent?.sessionId !== change.sessionId) return;
+  const changed = linkChanged(turn, agent, change);
+  // This may be a late copy of an old batch. The relay then answers that the agent is connected.
+  if (changed !== undefined && !change.isConnected) introduceAgent(turn, changed);
 }
 
 type AgentMessage = Exclude<RelayMessage, { type: "STARTED" | "ALIVE" | "CHECK_CALLER" }>;
@@ -105,7 +114,13 @@ function roster(turn: Turn, relayId: RelayId): RosterEntry[] {
 
 function entry(turn: Turn, agent: AgentRow): RosterEntry {
   const commands = isStale(agent) ? [] : pendingCommands(turn.state, agent.id);
-  return { agentId: agent.id, sessionId: agent.sessionId, commands };
+  const { id: agentId, sessionId, connection } = agent;
+  const isDisconnected = "disconnectedMs" in connection;
+  return { agentId, sessionId, commands, ...(isDisconnected && { isDisconnected }) };
+}
+
+export function introduceAgent(turn: Turn, agent: AgentRow): void {
+  turn.effects.push({ type: "ADD_TO_RELAY", relayId: agent.relayId, agent: entry(turn, agent) });
 }
 
 /** Wakes a silent relay that has agents, because only the relay detects their silence. */
@@ -123,9 +138,7 @@ export function relaySilent(turn: Turn, row: RelayWatchRow): void {
 /** Resends rosters after a restart: effects may be lost, and a running relay would not ask. */
 export function introduceAgents(turn: Turn): void {
   for (const agent of turn.state.tables.agent.values()) {
-    if (agent.connection.state !== "CONNECTED") continue;
-    const { relayId } = agent;
-    turn.effects.push({ type: "ADD_TO_RELAY", relayId, agent: entry(turn, agent) });
+    if (agent.connection.state === "CONNECTED") introduceAgent(turn, agent);
   }
 }
 

@@ -3,8 +3,8 @@
  *
  * A deactivated agent is not offered but keeps its tasks. A draining agent kills them, and is
  * DRAINED once all tasks and operations have ended and been acknowledged. A safe drain first asks
- * the services framework to leave, with an inverse offer. An obstructed or stopped agent is not
- * offered either; a stopped one becomes unreachable unless it returns in time.
+ * the services framework to leave, with an inverse offer. An obstructed, stopped or disconnected
+ * agent is not offered either; the last two become unreachable unless they return in time.
  */
 
 import type * as link from "../../protocol/link/messages.ts";
@@ -12,15 +12,11 @@ import { isInService } from "../facts/agent.ts";
 import { runsServices } from "../facts/framework.ts";
 import { rescindOffersOfAgent } from "../offer/offer.ts";
 import { enqueueCommand } from "../relay/commands.ts";
+import type { AgentConnection } from "../state/agent-connection.ts";
 import type { DrainConfig } from "../state/agent-service.ts";
 import { movingUntilMs } from "../state/index.ts";
-import type {
-  AgentConnection,
-  AgentRow,
-  InverseAnswerRow,
-  OperationRow,
-  TaskRow,
-} from "../state/rows.ts";
+import type { LinkChange } from "../state/input.ts";
+import type { AgentRow, InverseAnswerRow, OperationRow, TaskRow } from "../state/rows.ts";
 import type { Turn } from "../state/turn.ts";
 import { markGone } from "./remove.ts";
 
@@ -118,6 +114,21 @@ export function standingReported(turn: Turn, agent: AgentRow, standing: link.Sta
   if (!isInService(row)) rescindOffersOfAgent(turn, row.id);
 }
 
+/** Returns the changed row, or undefined if the master already knew. */
+export function linkChanged(
+  turn: Turn,
+  agent: AgentRow,
+  { isConnected }: LinkChange,
+): AgentRow | undefined {
+  if (agent.connection.state !== "CONNECTED") return undefined;
+  const { disconnectedMs, ...connected } = agent.connection;
+  if (isConnected === (disconnectedMs === undefined)) return undefined;
+  const connection = isConnected ? connected : { ...connected, disconnectedMs: turn.nowMs };
+  const row = turn.state.tables.agent.put({ ...agent, connection });
+  if (!isConnected) rescindOffersOfAgent(turn, row.id);
+  return row;
+}
+
 /** `before` is the same session's connection, which a stale registration must not overwrite. */
 export function connectionAtRegistration(
   turn: Turn,
@@ -139,10 +150,10 @@ function connectionWith(
   const before = connection.standing;
   if (before !== undefined && before.number >= number) return connection;
   const sinceMs = turn.nowMs;
-  if (leaves === true) return { state: "CONNECTED", standing: { state: "LEFT", number, sinceMs } };
-  if (obstacle === undefined) return { state: "CONNECTED", standing: { state: "READY", number } };
+  if (leaves === true) return { ...connection, standing: { state: "LEFT", number, sinceMs } };
+  if (obstacle === undefined) return { ...connection, standing: { state: "READY", number } };
   return {
-    state: "CONNECTED",
+    ...connection,
     standing: {
       state: "OBSTRUCTED",
       number,

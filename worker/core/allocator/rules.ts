@@ -7,7 +7,7 @@
  * it, or the agents or clients concerned must be marked `BY_RULES` or `needsRules`.
  */
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
-import { resourcesFor } from "../../resources/algebra.ts";
+import { add, isEmpty, resourcesFor } from "../../resources/algebra.ts";
 import { isMetered } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
@@ -15,7 +15,7 @@ import { defined } from "../../std/assert.ts";
 import { agentDomain } from "../facts/agent.ts";
 import { admits, constraintsOf, failingText } from "../facts/offer-constraints.ts";
 import type { Filter } from "../state/filters.ts";
-import type { AgentRow, FrameworkRow } from "../state/rows.ts";
+import type { AgentRow, FrameworkRow, OfferRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { allocationOf } from "./allocation.ts";
 import { type MismatchReason, mismatchOf, strip } from "./capabilities.ts";
@@ -151,6 +151,23 @@ export function applyRules(candidate: Candidate, free: Resources): Verdict {
     resources = allowed;
   }
   return { rejectedBy: undefined, resources, isCutByQuota };
+}
+
+/**
+ * Whether the client could be offered another's offer once that is rescinded. Not if it has
+ * declined those resources, or if its limit is used up and the offer does not count towards it.
+ */
+export function couldUse(candidate: Candidate, offer: OfferRow): boolean {
+  const { state, role, agent } = candidate;
+  const general = [capabilityRule, constraintRule];
+  if (general.some((rule) => rule.allow(candidate, offer.resources) === undefined)) return false;
+  if (isEmpty(resourcesFor(offer.resources, role))) return false;
+  const allocation = allocationOf(state);
+  const [quota, top] = [allocation.quota(), topRole(role)];
+  const isAtLimit = (kind: string) => quota && quota.leftOf(top, quota.kinds.numberOf(kind)) <= 0;
+  if (top !== topRole(offer.role) && ["cpus", "mem"].some(isAtLimit)) return false;
+  const usable = minimumRule.allow(candidate, add(allocation.free(agent) ?? [], offer.resources));
+  return usable !== undefined && filterOf(candidate, usable) === undefined;
 }
 
 function filterOf(

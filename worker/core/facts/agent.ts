@@ -6,6 +6,7 @@
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
 import { Recent } from "../../std/recent.ts";
+import type { AgentConnection, AgentStanding } from "../state/agent-connection.ts";
 import type { AgentRow, MachineRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { decodeStored } from "../state/stored.ts";
@@ -51,8 +52,18 @@ function decode(text: string): mesos.AgentInfo {
 /** Whether both the agent and the operators allow offers. */
 export function isInService({ connection, service }: AgentRow): boolean {
   if (connection.state !== "CONNECTED" || service.state !== "ACTIVE") return false;
-  const { standing } = connection;
+  const standing = standingOf(connection);
   return standing === undefined || standing.state === "READY";
+}
+
+/** The agent's own report. A lost connection is an obstacle that it cannot report. */
+export function standingOf({
+  standing,
+  disconnectedMs,
+}: AgentConnection & { readonly state: "CONNECTED" }): AgentStanding | undefined {
+  if (disconnectedMs === undefined || (standing && standing.state !== "READY")) return standing;
+  const obstacle = "it has lost its connection to the master";
+  return { state: "OBSTRUCTED", number: 0, obstacle, sinceMs: disconnectedMs };
 }
 
 /** The scheduled machine with the agent's host name and IP address. */

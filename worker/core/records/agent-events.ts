@@ -40,7 +40,7 @@ export function agentEvents(
 
 function typesOfChange(before: AgentRow, after: AgentRow): readonly AgentType[] {
   const types: AgentType[] = [];
-  const [was, is] = [before, after].map((row) => troubleTypes[agentStanding(row).state]);
+  const [was, is] = [before, after].map(troubleOf);
   if (was !== is) types.push(is ?? "agent.returned");
   else if (before.reregisteredMs !== after.reregisteredMs) types.push("agent.reregistered");
   if (before.service.state !== after.service.state) types.push(serviceTypes[after.service.state]);
@@ -48,6 +48,12 @@ function typesOfChange(before: AgentRow, after: AgentRow): readonly AgentType[] 
   const isSame = (): boolean =>
     JSON.stringify(agentRecord(before)) === JSON.stringify(agentRecord(after));
   return types.length > 0 || isSame() ? types : ["agent.updated"];
+}
+
+/** Most lost connections are back within a second, so they must not trigger alerts. */
+function troubleOf(row: AgentRow): AgentType | undefined {
+  const connection = { ...row.connection, disconnectedMs: undefined };
+  return troubleTypes[agentStanding({ ...row, connection }).state];
 }
 
 function typeOfConversion(before: Resources, after: Resources): AgentType {

@@ -5,7 +5,7 @@ import { reservedRoles, reservedTo } from "../../resources/algebra.ts";
 import { attributesText } from "../../resources/document-text.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { Recent } from "../../std/recent.ts";
-import { agentAttributes, agentDomain } from "../facts/agent.ts";
+import { agentAttributes, agentDomain, standingOf } from "../facts/agent.ts";
 import type { AgentRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { amountsIn, shortPairs, shortText } from "./values.ts";
@@ -70,7 +70,7 @@ export function agentStanding({
 }: AgentRow): Pick<AgentRecord, "state" | "since" | "obstacle"> {
   if (connection.state === "UNREACHABLE")
     return { state: "UNREACHABLE", since: timeOf(connection.sinceMs) };
-  const { standing } = connection;
+  const standing = standingOf(connection);
   if (standing?.state === "LEFT") return { state: "STOPPED", since: timeOf(standing.sinceMs) };
   if (standing?.state === "OBSTRUCTED")
     return {

@@ -74,6 +74,8 @@ export interface RosterEntry {
   readonly agentId: AgentId;
   readonly sessionId: SessionId;
   readonly commands: readonly link.Command[];
+  /** The master waits for the relay to report the agent's next poll. */
+  readonly isDisconnected?: true;
 }
 
 export type Reply =

@@ -22,7 +22,7 @@ const dueMs: { readonly [T in TableName]?: (row: Rows[T]) => number | undefined 
     return movingUntilMs(row) ?? (isAway ? connection.sinceMs + AGENT_MEMORY_MS : undefined);
   },
   goneAgent: (row) => row.goneMs + AGENT_MEMORY_MS,
-  stream: (row) => row.heartbeatDueMs,
+  stream: (row) => row.heartbeatDueMs ?? row.rescindDueMs,
   offer: (row) => row.timeoutAtMs,
   operation: (row) => row.resend?.dueMs,
   inverseAnswer: (row) => row.askAgainMs,
@@ -67,6 +67,9 @@ export class Index {
   readonly updatesOfTask = this.#by("update", (row) => taskKey(row.frameworkId, row.taskId));
   readonly commandsOfAgent = this.#by("command", (row) => row.agentId);
   readonly streamsOfFramework = this.#by("stream", (row) => row.frameworkId);
+  readonly streamsOfKind = this.#by("stream", (row) =>
+    row.heartbeatDueMs === undefined ? "BUILT_IN" : "CLIENT",
+  );
   readonly agentsOfRelay = this.#by("agent", (row) => row.relayId, this.#agentsByRelay);
   readonly agentsOfSession = this.#by("agent", (row) => row.sessionId);
   readonly keysOfAgent = this.#by("credential", (row) => row.machine?.agentId ?? "");

@@ -125,8 +125,18 @@ export type RelayMessage =
   | { readonly type: "SILENT"; readonly agentId: AgentId; readonly sessionId: SessionId }
   /** Asks whether the credential of an open call is still valid. */
   | { readonly type: "CHECK_CALLER"; readonly proof: Proof }
-  /** Keeps the master from waking an idle relay. `rests`: until the relay's next batch. */
-  | { readonly type: "ALIVE"; readonly rests?: boolean };
+  /**
+   * Keeps the master from waking an idle relay. `rests`: until the relay's next batch. `link` has
+   * no type of its own, which would fail the turn of an older master.
+   */
+  | { readonly type: "ALIVE"; readonly rests?: boolean; readonly link?: LinkChange };
+
+/** An agent has stopped taking commands, or takes them again. */
+export interface LinkChange {
+  readonly agentId: AgentId;
+  readonly sessionId: SessionId;
+  readonly isConnected: boolean;
+}
 
 export interface StampedInput {
   /** Counts turns since the object started; for logs and reproductions. */

@@ -23,6 +23,7 @@ import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Quantities, Resources } from "../../resources/resource.ts";
 import type { Row } from "../../std/table.ts";
 import type { AclRow, CredentialRow } from "./access-rows.ts";
+import type { AgentConnection } from "./agent-connection.ts";
 import type { AgentService, DrainConfig } from "./agent-service.ts";
 import type { AuthorLimitRow, BuiltInRow } from "./built-in-rows.ts";
 import type { HookRow } from "./hook-rows.ts";
@@ -108,25 +109,9 @@ export interface StreamRow extends Row {
   readonly proof?: Proof;
   /** A built-in framework gets no heartbeats. */
   readonly heartbeatDueMs?: number;
+  /** While a built-in framework has pending work: when to rescind the offers that others hold. */
+  readonly rescindDueMs?: number;
 }
-
-export type AgentConnection =
-  /** `standing`: the agent's last report in this session; absent = it takes tasks. */
-  | { readonly state: "CONNECTED"; readonly standing?: AgentStanding }
-  | { readonly state: "UNREACHABLE"; readonly sinceMs: number };
-
-/** `number` orders the reports of a session; a lower one is stale. */
-export type AgentStanding =
-  | { readonly state: "READY"; readonly number: number }
-  /** The agent cannot start tasks; `obstacle` says why. */
-  | {
-      readonly state: "OBSTRUCTED";
-      readonly number: number;
-      readonly obstacle: string;
-      readonly sinceMs: number;
-    }
-  /** The agent was stopped on purpose; its tasks keep running for the next process to recover. */
-  | { readonly state: "LEFT"; readonly number: number; readonly sinceMs: number };
 
 export interface AgentRow extends Row {
   readonly id: AgentId;

@@ -6,7 +6,7 @@ import { isTerminal } from "../../../protocol/task-state.ts";
 import { renderForDocuments } from "../../../resources/render.ts";
 import { err, ok } from "../../../std/result.ts";
 import { policies } from "../../allocator/policies/index.ts";
-import { agentAttributes } from "../../facts/agent.ts";
+import { agentAttributes, standingOf } from "../../facts/agent.ts";
 import { AUDIT_ENTRIES_MAX } from "../../state/constants.ts";
 import type { AgentRow, AuditRow } from "../../state/rows.ts";
 import type { MasterState } from "../../state/state.ts";
@@ -122,7 +122,7 @@ function absenceOf({ connection }: AgentRow): Absence | undefined {
   if (connection.state === "UNREACHABLE") {
     return { state: "UNREACHABLE", sinceMs: connection.sinceMs };
   }
-  const { standing } = connection;
+  const standing = standingOf(connection);
   if (standing === undefined || standing.state === "READY") return undefined;
   const { state, sinceMs } = standing;
   const why = state === "LEFT" ? "it was stopped; its tasks run on" : standing.obstacle;

@@ -14,16 +14,12 @@ import { strip } from "../../../allocator/capabilities.ts";
 import { amountIn, isAllocatable, minimumOf } from "../../../allocator/minimum.ts";
 import { isPolicyName, policies } from "../../../allocator/policies/index.ts";
 import { applyRules, type Candidate, type Rejection } from "../../../allocator/rules.ts";
+import { standingOf } from "../../../facts/agent.ts";
 import { frameworkInfo, hasCapability } from "../../../facts/framework.ts";
 import { dominantShare } from "../../../facts/role.ts";
 import { holdsResources } from "../../../facts/task.ts";
-import type {
-  AgentRow,
-  AgentStanding,
-  Client,
-  FrameworkRow,
-  OfferRow,
-} from "../../../state/rows.ts";
+import type { AgentStanding } from "../../../state/agent-connection.ts";
+import type { AgentRow, Client, FrameworkRow, OfferRow } from "../../../state/rows.ts";
 import type { MasterState } from "../../../state/state.ts";
 import { ANY_FRAMEWORK, type Finding, type Problem } from "./finding.ts";
 import { findingSeen } from "./hidden.ts";
@@ -87,7 +83,7 @@ function agentFinding(
   if (connection.state === "UNREACHABLE") {
     return { reason: "AGENT_UNREACHABLE", since_seconds: secondsSince(connection.sinceMs, nowMs) };
   }
-  const own = standingFinding(connection.standing, nowMs);
+  const own = standingFinding(standingOf(connection), nowMs);
   if (own !== undefined) return own;
   switch (service.state) {
     case "DEACTIVATED":

@@ -1,0 +1,40 @@
+/**
+ * Reports whether an agent can be sent commands, so that the master does not offer a dead machine
+ * for the whole time that it takes to become unreachable.
+ */
+import { enqueue } from "./master-queue.ts";
+import { type RelayedAgent, type RelayTurn, sessionKey } from "./state.ts";
+
+/** A live agent polls again as soon as it has stored its commands. */
+const NEXT_POLL_MS = 5_000;
+
+/** The agent's poll has ended. */
+export function awaitPoll({ state, nowMs }: RelayTurn, agent: RelayedAgent): void {
+  state.timers.set(`poll|${agent.agentId}`, nowMs + NEXT_POLL_MS);
+}
+
+export function pollOverdue(turn: RelayTurn, agent: RelayedAgent): void {
+  // An agent that still reports is only busy.
+  if (turn.nowMs < agent.heardMs + NEXT_POLL_MS) awaitPoll(turn, agent);
+  else noteDisconnected(turn, agent);
+}
+
+export function noteDisconnected(turn: RelayTurn, agent: RelayedAgent): void {
+  if (!agent.isDisconnected && !agent.hasLeft) report(turn, agent, { isConnected: false });
+}
+
+export function noteConnected(turn: RelayTurn, agent: RelayedAgent): void {
+  turn.state.timers.delete(`poll|${agent.agentId}`);
+  if (agent.isDisconnected) report(turn, agent, { isConnected: true });
+}
+
+function report(
+  turn: RelayTurn,
+  agent: RelayedAgent,
+  { isConnected }: { readonly isConnected: boolean },
+): void {
+  const { agentId, sessionId } = agent;
+  agent.isDisconnected = !isConnected;
+  const link = { agentId, sessionId, isConnected };
+  enqueue(turn, `link|${sessionKey(agent)}`, { type: "ALIVE", link });
+}
