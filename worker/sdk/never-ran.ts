@@ -6,8 +6,8 @@ export interface LaunchHistory {
   /** True if anything that the scheduler knew before this update suggests that the task started. */
   readonly mayHaveRun: boolean;
   /**
-   * Whether every dropped launch counts, or only one that the master did not accept. An agent that
-   * drops a launch may drop the next one too, so count those only with a small limit on launches.
+   * Whether every dropped launch counts, or only one that the master or a draining agent refused.
+   * Other agents may drop the next one too, so count those only with a small limit on launches.
    */
   readonly countsEveryDrop: boolean;
 }
@@ -26,6 +26,8 @@ export function neverRan(
   if (state === "TASK_GONE") return reason === "REASON_RECONCILIATION";
   if (state !== "TASK_DROPPED" && state !== "TASK_LOST") return false;
   if (reason === "REASON_INVALID_OFFERS") return true;
+  // A draining agent gets no more offers, so the next launch goes elsewhere.
+  if (state === "TASK_DROPPED" && reason === "REASON_AGENT_DRAINING") return true;
   // An agent that has not received a framework's first launch does not know its capabilities, and
   // reports TASK_LOST. From the master, TASK_LOST may stand for a task that ran.
   const isDropped =

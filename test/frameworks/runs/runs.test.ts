@@ -241,3 +241,24 @@ test("a run's tasks keep the trace of its request, even beside another run in on
     ["plain", undefined],
   ]);
 });
+
+test("new runs avoid an agent that has stopped polling, long before it is unreachable", async () => {
+  const { cluster, api } = await startRuns({ agents: 2 });
+  const [dead, alive] = cluster.agents;
+  dead.disconnect();
+  await cluster.advance(31_000);
+  await api.create({ command, instances: 4 });
+  await cluster.advance(1_000);
+  expect(alive.tasks.size).toBe(4);
+});
+
+test("a launch that a draining agent drops is placed again", async () => {
+  const { cluster, api } = await startRuns({ agents: 2 });
+  cluster.onLaunch = (task) => {
+    task.report({ state: "TASK_DROPPED", source: "SOURCE_AGENT", reason: "REASON_AGENT_DRAINING" });
+    cluster.onLaunch = (next) => next.end("TASK_FINISHED");
+  };
+  const { id } = await api.create({ command });
+  await cluster.advance(2_000);
+  expect((await api.get(id)).state).toBe("FINISHED");
+});
