@@ -1,6 +1,8 @@
 /** The checker of jobs on simulated machines. */
 import { checkInvariants } from "../../../worker/frameworks/jobs/core/invariants.ts";
 import type { JobsKinds } from "../../../worker/frameworks/jobs/core/kinds.ts";
+import type { LiveRun } from "../../../worker/frameworks/jobs/core/rows.ts";
+import { liveTaskOf } from "../../../worker/frameworks/jobs/core/state.ts";
 import type { Execution } from "../../frameworks/jobs/checker/evidence.ts";
 import { type Plan, randomPlans } from "../../frameworks/jobs/checker/plans.ts";
 import { type Site, Users } from "../../frameworks/jobs/checker/users.ts";
@@ -8,7 +10,7 @@ import { verdictOf } from "../../frameworks/jobs/checker/verdict.ts";
 import { isTimed } from "../options.ts";
 import { Violation, type World } from "../world.ts";
 import { commandOf, type Process } from "./process.ts";
-import type { Stage, Workload } from "./workload.ts";
+import type { Stage, Step, Workload } from "./workload.ts";
 
 const RUNS_MS = [10, 10, 500, 2_000, 2_000, 7_000, 25_000];
 /** A task costs as much as dozens of due times, so those of jobs for every second are long. */
@@ -17,6 +19,8 @@ const BETWEEN_OUTAGES_MS = 10_000;
 
 export class JobsWorkload implements Workload<JobsKinds> {
   readonly checkState = checkInvariants;
+  /** The live runs that must not wait for their machine, with its id, by key. */
+  readonly #impatient = new Map<string, string>();
   readonly #stage: Stage;
   readonly #users: Users;
   readonly #processes: Process[] = [];
@@ -55,6 +59,22 @@ export class JobsWorkload implements Workload<JobsKinds> {
     const runMs = world.faultsOn ? world.pick("job", isDense ? DENSE_RUNS_MS : RUNS_MS) : 10;
     const code = world.faultsOn ? world.pick("job", [0, 0, 0, 0, 3, 7]) : 0;
     world.clock.after(runMs, () => process.exit(code));
+  }
+
+  stepped({ changes }: Step<JobsKinds>): void {
+    for (const { table, key, after } of changes) {
+      if (table !== "run") continue;
+      const run = after as LiveRun | undefined;
+      const task = liveTaskOf(run);
+      if (task && run?.state === "RUNNING" && (run.timeLimitMs || run.stop?.cause === "REPLACED"))
+        this.#impatient.set(key, task.site.agentId);
+      else this.#impatient.delete(key);
+    }
+  }
+
+  unrecovered(): string | undefined {
+    const [key] = [...this.#impatient].find(([, agentId]) => !this.#stage.fleet.has(agentId)) ?? [];
+    return key && `the run ${key} waits for a dead machine`;
   }
 
   async unsettled(): Promise<string | undefined> {

@@ -70,6 +70,9 @@ export class BuiltInSimulation {
     }
     world.faultsOn = false;
     world.trace("simulator", () => "faults stop");
+    await this.#until(SETTLED_WITHIN_MS, async () =>
+      [...this.#workloads.values()].map((workload) => workload.unrecovered?.()).find(Boolean),
+    );
     await this.#until(SETTLED_WITHIN_MS, () => this.#missingAgent());
     await this.#until(SETTLED_WITHIN_MS, () => this.#unsettled());
     const quietAfterMs = clock.nowMs - startMs - options.busyMs;

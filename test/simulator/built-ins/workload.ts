@@ -25,6 +25,8 @@ export interface Workload<K extends Kinds = Kinds> {
   stepped?(step: Step<K>): void;
   started(process: Process): void;
   signalled?(process: Process): void;
+  /** After the faults, before any operator helps: what must recover by itself, and has not yet. */
+  unrecovered?(): string | undefined;
   /**
    * After the faults, with all agents back: does what only an operator can do, and says what has
    * not converged yet.

@@ -9,7 +9,7 @@
 
 import { staleSession } from "../../core/facts/stale.ts";
 import { recoveredConnection } from "../../core/framework/connection.ts";
-import type { AgentConnection } from "../../core/state/rows.ts";
+import type { AgentConnection } from "../../core/state/agent-connection.ts";
 import { counterNames } from "../../core/state/state.ts";
 import type { StoreLife } from "../../ports/backup.ts";
 import type { ClusterId } from "../../protocol/ids.ts";

@@ -15,14 +15,17 @@ const SHOWN_ATTEMPTS = 20;
 const FREE_LOSSES = 10;
 
 export function* executionProblems(job: JobEvidence): Problems {
-  for (const [at, { taskId, dueMs, startedMs }] of job.executions.entries()) {
+  for (const [at, execution] of job.executions.entries()) {
+    const { taskId, dueMs, startedMs } = execution;
     for (const earlier of job.executions.slice(0, at)) {
       const isExclusive = job.plan.overlap !== "allow" || earlier.dueMs === dueMs;
       if (earlier.taskId === taskId) yield `${taskId} ran twice`;
       if (
         isExclusive &&
+        !mayOverlap(job, earlier) &&
+        !mayOverlap(job, execution) &&
         startedMs < Math.min(earlier.endedMs, earlier.goneMs ?? Infinity) &&
-        startedMs < (job.executions[at]?.goneMs ?? Infinity)
+        startedMs < (execution.goneMs ?? Infinity)
       )
         yield `${taskId} ran beside ${earlier.taskId}`;
     }
@@ -34,11 +37,29 @@ export function* executionProblems(job: JobEvidence): Problems {
   }
 }
 
+/** An unreachable task that a later due time replaced, or that was not seen to start. */
+function mayOverlap(job: JobEvidence, { taskId, dueMs }: Execution): boolean {
+  const { overlap, timeLimitSeconds } = job.plan;
+  if (overlap !== "replace" && timeLimitSeconds === undefined) return false;
+  const attempt = lineAt(job, dueMs)?.attempts.find(({ task_id }) => task_id === taskId);
+  if (attempt === undefined) return dueMs <= job.deletedMs;
+  return isAbandoned(attempt) && (overlap === "replace" || isUnconfirmed(attempt));
+}
+
+function isAbandoned({ state }: JobAttempt): boolean {
+  return state === "TASK_UNKNOWN";
+}
+
+function isUnconfirmed({ message = "" }: JobAttempt): boolean {
+  return message.endsWith("never reported its start");
+}
+
 export function* attemptProblems({ plan, executions }: JobEvidence, line: Line): Problems {
   const { attempts, state } = line;
   for (const attempt of attempts) {
     const execution = executions.find(({ taskId }) => taskId === attempt.task_id);
-    if (!isTruthful(attempt, execution))
+    const mayAbandon = plan.overlap === "replace" || plan.timeLimitSeconds !== undefined;
+    if (!(mayAbandon && isAbandoned(attempt)) && !isTruthful(attempt, execution))
       yield `misreports ${attempt.task_id}, which ran as ${JSON.stringify(execution)}`;
     if (attempt.state === "TASK_FINISHED" && attempt !== attempts.at(-1))
       yield "went on after a success";
@@ -79,5 +100,7 @@ function* retryProblems(
   const overdue = attempts.filter(
     (each) => isLoss(each) && msOf(each.ended) - msOf(each.started) > timeLimitSeconds * 1_000,
   );
+  const last = attempts.at(-1);
+  if (last && isUnconfirmed(last)) return;
   if (state === "failed" && failures + overdue.length <= retries) yield "had retries left";
 }

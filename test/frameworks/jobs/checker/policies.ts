@@ -41,7 +41,7 @@ const REASONS: readonly (readonly [RegExp, (job: JobEvidence, line: Line) => boo
       othersAt(job, line, line.endedMs).length + Math.min(tasksWithoutRun(job).length, 1) >
         job.plan.queueLimit,
   ],
-  [/replaced it$/, ({ plan }) => plan.overlap === "replace"],
+  [/replaced it($|\. Its result is unknown)/, ({ plan }) => plan.overlap === "replace"],
   [
     /before the next due time$/,
     ({ plan, lines }, { dueMs, endedMs }) =>

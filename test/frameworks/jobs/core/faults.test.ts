@@ -34,6 +34,50 @@ test.each(["call", "answer", "object", "master"])(
 );
 
 test.each([
+  [{ timeLimitSeconds: 200 }, 299, "1 FAILED, 301 RUNNING", "a 301"],
+  [{ timeLimitSeconds: 200, retries: 1 }, 259, "1 RUNNING, 301 OVERLAP", "a 1 #1"],
+  [{ overlap: "replace" }, 299, "1 KILLED, 301 RUNNING", "a 301"],
+] as const)("with %o a job goes on without an unreachable agent", async (job, at, lines, next) => {
+  const s = await startScene([{ schedule: "1 */5 * * * *", ...job }], { agents: 2 });
+  await s.to(2);
+  const old = s.task();
+  old.agent.disconnect();
+  await s.to(at);
+  expect(s.started).toEqual(["a 1"]);
+  s.cluster.restartFramework("jobs");
+  await s.cluster.restartMaster();
+  await s.to(305);
+  expect([s.lines(), s.started]).toEqual([lines, ["a 1", next]]);
+  expect(s.history()[0].attempts[0].message).toMatch(/result is unknown.*unreachable/);
+  old.agent.reconnect();
+  await s.to(310);
+  expect([old.state, s.lines(), s.state().strays.size]).toEqual(["TASK_KILLED", lines, 0]);
+});
+
+test("a launch that a dead machine may still start is not repeated after the time limit", async () => {
+  const s = await startScene([{ timeLimitSeconds: 30, retries: 3 }]);
+  s.cluster.agents[0].disconnect();
+  await s.command({ type: "RUN", name: "a" });
+  await s.cluster.addAgent();
+  await s.to(200);
+  expect([s.lines(), s.started]).toEqual(["0 FAILED", []]);
+  await s.command({ type: "RUN", name: "a" });
+  expect(s.started).toEqual(["a 200"]);
+});
+
+test("a deleted job's task on a dead machine does not block a new job that replaces it", async () => {
+  const job = { schedule: "1 */5 * * * *", overlap: "replace" } as const;
+  const s = await startScene([job], { agents: 2 });
+  await s.to(2);
+  s.task().agent.disconnect();
+  await s.to(100);
+  await s.command({ type: "DELETE", name: "a" });
+  await s.save([job]);
+  await s.to(305);
+  expect(s.started).toEqual(["a 1", "a 301"]);
+});
+
+test.each([
   ["returns", "a 120"],
   ["is marked gone", "a 60 #1"],
 ])("a run on an unreachable agent holds up its job until that %s", async (way, next) => {

@@ -1,6 +1,6 @@
 /**
  * The pure core of jobs. A run is a row before it is a task, and its next attempt starts only after
- * the master has reported the end of the one before.
+ * the master has reported the end of the one before, or that one was abandoned (`timers.ts`).
  */
 
 import { ok } from "../../../std/result.ts";

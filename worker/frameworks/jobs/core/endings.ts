@@ -14,7 +14,7 @@ export function skip(turn: JobsTurn, run: RunFacts, reason: SkipReason, message:
   endRun(turn, run, { state: "SKIPPED", reason, message });
 }
 
-/** A run with a task ends when the task does. Only a person can give up a forgotten task. */
+/** A run with a task ends when the task does. A person gives up a forgotten task at once. */
 export function stopRun(turn: JobsTurn, run: LiveRun, stop: Stop): void {
   const task = liveTaskOf(run);
   const isGivenUp = task?.state === "TASK_UNKNOWN" && stop.cause === "PERSON";

@@ -83,7 +83,7 @@ export function isAway(run: LiveRun): boolean {
   return state === "TASK_UNREACHABLE" || state === "TASK_UNKNOWN";
 }
 
-type Moment = "late" | "long" | "limit" | "deadline" | "missed" | "resume";
+type Moment = "late" | "long" | "limit" | "abandon" | "deadline" | "missed" | "resume";
 
 /** When each thing happens to the run unless something else happens first. */
 export function timesOf(rules: Rules, run: LiveRun): Partial<Record<Moment, number | undefined>> {
@@ -97,10 +97,13 @@ export function timesOf(rules: Rules, run: LiveRun): Partial<Record<Moment, numb
     const { launchedMs, startedMs = launchedMs, endedMs = 0 } = lastAttemptOf(run);
     if (awaitsReason(run)) return { resume: endedMs + REASON_WAIT_MS };
     const graceMs = liveTaskOf(run) ? TIME_LIMIT_GRACE_MS : 0;
+    const limit = run.timeLimitMs ? startedMs + run.timeLimitMs + graceMs : undefined;
+    const abandon = run.stop?.cause === "REPLACED" ? launchedMs : limit;
     return {
       late,
       long: run.isLong ? undefined : after(startedMs, rules.alarms.longSeconds),
-      limit: run.stop || !run.timeLimitMs ? undefined : startedMs + run.timeLimitMs + graceMs,
+      limit: run.stop ? undefined : limit,
+      abandon: isAway(run) ? abandon : undefined,
     };
   }
   const resume = "untilMs" in run.wait ? run.wait.untilMs : undefined;

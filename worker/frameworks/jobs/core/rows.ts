@@ -191,6 +191,8 @@ export interface StrayRow extends Row, RunName {
   readonly taskId: string;
   readonly agentId: string | undefined;
   readonly isKilled: boolean;
+  /** The job has gone on without it, because its agent is unreachable. It holds up no run. */
+  readonly isAbandoned?: boolean | undefined;
 }
 
 export interface RoleRow extends Row {

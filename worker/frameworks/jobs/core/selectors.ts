@@ -99,7 +99,10 @@ export function whyWaiting(state: State, { name, wait, obstacle }: WaitingRun): 
 function whyBehind(state: State, name: string): string {
   const [stray] = state.straysOf(name);
   if (stray) return `It waits for the end of the task ${stray.taskId}.`;
-  const task = state.liveRunsOf(name).map(liveTaskOf).find(Boolean);
+  const earlier = state.liveRunsOf(name).find(liveTaskOf);
+  const task = liveTaskOf(earlier);
+  if (task?.state === "TASK_UNREACHABLE" && earlier?.state === "RUNNING" && earlier.timeLimitMs)
+    return `An earlier run is on ${task.site.hostname}, which is unreachable. It waits until that run's time limit has passed.`;
   if (task?.state === "TASK_UNREACHABLE")
     return `An earlier run is on ${task.site.hostname}, which is unreachable. It waits until that agent returns or is marked gone.`;
   if (task?.state === "TASK_UNKNOWN")

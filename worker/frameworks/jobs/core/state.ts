@@ -75,7 +75,7 @@ export class State {
       (_, before, after) => this.#followTask(before, after),
     ]);
     this.strays = this.tables.open<StrayRow>("stray", ({ taskId }) => taskId, [
-      this.#straysOfJob.follower(({ name }) => [name]),
+      this.#straysOfJob.follower(({ name, isAbandoned }) => (isAbandoned ? [] : [name])),
       (taskId, _, stray) => {
         const { ledger } = this.session;
         if (stray) ledger.add(taskId, stray.agentId);
@@ -118,6 +118,7 @@ export class State {
     return this.#runsOfJob.get(name).size;
   }
 
+  /** Without the abandoned ones. */
   straysOf(name: string): readonly StrayRow[] {
     return [...this.#straysOfJob.get(name)].flatMap((id) => this.strays.get(id) ?? []);
   }

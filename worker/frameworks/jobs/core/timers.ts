@@ -2,7 +2,8 @@
 
 import { formatSpan } from "../../../std/readable.ts";
 import { raise, runText } from "./alarms.ts";
-import { concludeAttempt, failAttempt, timeLimitText } from "./attempts.ts";
+import { concludeAttempt, failAttempt, timeLimitText, withAttempt } from "./attempts.ts";
+import { endRun } from "./endings.ts";
 import type { JobsTurn } from "./kinds.ts";
 import { STEP_LINES } from "./limits.ts";
 import { isAway, putRun, timesOf } from "./lines.ts";
@@ -16,6 +17,7 @@ import {
 } from "./rows.ts";
 import { whyWaiting } from "./selectors.ts";
 import { liveTaskOf } from "./state.ts";
+import { addStray } from "./updates.ts";
 
 export function tendRuns(turn: JobsTurn): void {
   const { runs, timers } = turn.state;
@@ -50,9 +52,35 @@ function tendWaiting(turn: JobsTurn, run: WaitingRun): void {
   else putRun(turn, run);
 }
 
+/**
+ * Lets the job go on although the task's agent is unreachable: the machine has enforced the time
+ * limit by now, or a later due time wins. The task is killed if the agent returns.
+ */
+function abandonAttempt(turn: JobsTurn, before: RunningRun): void {
+  const { name, dueMs, stop } = before;
+  const { taskId, site, startedMs } = lastAttemptOf(before);
+  const message =
+    startedMs === undefined
+      ? `Its result is unknown: ${site.hostname} is unreachable, and never reported its start`
+      : `Its result is unknown: ${site.hostname} is unreachable`;
+  const run = withAttempt(before, { state: "TASK_UNKNOWN", endedMs: turn.nowMs, message });
+  if (stop && stop.cause !== "TIME_LIMIT")
+    endRun(turn, run, { state: "KILLED", message: `${stop.message}. ${message}` });
+  // A launch that is not known to have started may still start, so it is not repeated.
+  else if (startedMs === undefined) endRun(turn, run, { state: "FAILED", message });
+  else failAttempt(turn, run, `${timeLimitText(run)}. ${message}`);
+  const { agentId } = site;
+  addStray(turn.state, { name, dueMs, taskId, agentId, isKilled: true, isAbandoned: true });
+}
+
 function tendRunning(turn: JobsTurn, before: RunningRun): void {
   const { state, nowMs } = turn;
-  const { long = Infinity, limit = Infinity } = timesOf(state.job(before.name).rules, before);
+  const times = timesOf(state.job(before.name).rules, before);
+  const { long = Infinity, limit = Infinity, abandon = Infinity } = times;
+  if (abandon <= nowMs) {
+    abandonAttempt(turn, before);
+    return;
+  }
   const { taskId, site, launchedMs, startedMs = launchedMs } = lastAttemptOf(before);
   const run = long <= nowMs ? { ...before, isLong: true } : before;
   if (long <= nowMs) {

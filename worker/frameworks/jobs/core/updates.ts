@@ -1,6 +1,6 @@
 /** Follows the tasks of jobs. */
 
-import { isFinal, isTerminal } from "../../../protocol/task-state.ts";
+import { isAway, isFinal, isTerminal } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { exitCodeOf, neverArrived, storedMessage, wasOvertaken } from "../../core/launches.ts";
 import { parseTaskId } from "../model/launch.ts";
@@ -51,6 +51,11 @@ export function applyUpdate(turn: JobsTurn, status: mesos.TaskStatus): void {
     agentId: status.agent_id?.value,
     isKilled,
   });
+  const stray = state.strays.get(taskId);
+  const isReplaced = stray?.isKilled && state.jobs.get(named.name)?.rules.overlap === "replace";
+  if (!isReplaced || stray.isAbandoned || !isAway(status.state)) return;
+  state.strays.put({ ...stray, isAbandoned: true });
+  state.untended.add(named.name);
 }
 
 export function addStray({ strays, tables }: State, stray: Omit<StrayRow, "seq">): void {
