@@ -32,10 +32,7 @@ test("a local program runs on the cluster, with a file of the maximum size", asy
 test("run ends at its --timeout and at a signal, although the agent says nothing", async () => {
   const cluster = await startCluster();
   const agent = cluster.pidOf("agent-1") ?? 0;
-  process.kill(agent, "SIGSTOP");
   const command = ["--master", cluster.url, "--", "sleep", "1000"];
-  const timed = rimrock(["run", "--timeout", "1s", ...command]);
-  expect(await timed.ended, textOf(timed)).toBe(124);
   const signalled = rimrock(["run", "--name", "signalled", ...command]);
   const operator = new Operator({ master: cluster.url });
   await until(
@@ -45,6 +42,10 @@ test("run ends at its --timeout and at a signal, although the agent says nothing
     },
     { what: () => `the task is launched: ${textOf(signalled)}` },
   );
+  // A few seconds after its next launch, a stopped agent is no longer offered.
+  process.kill(agent, "SIGSTOP");
+  const timed = rimrock(["run", "--timeout", "1s", ...command]);
+  expect(await timed.ended, textOf(timed)).toBe(124);
   process.kill(signalled.pid, "SIGTERM");
   expect(await signalled.ended, textOf(signalled)).toBe(130);
   process.kill(agent, "SIGCONT");

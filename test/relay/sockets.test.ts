@@ -72,7 +72,9 @@ test("an agent is out of service from the moment its socket closes until it poll
   machine.network = "OPEN";
   await pass(MINUTE_MS);
   expect(await listed()).toMatchObject({ state: "ACTIVE" });
-  const { events } = await deployment.json("/events?types=agent");
+  // A search needs virtual time to pass.
+  vi.mocked(deployment.settle).mockRestore();
+  const { events } = await deployment.json("/events/search?types=agent");
   expect(events.map(({ type }) => type)).not.toContain("agent.obstructed");
 });
 

@@ -70,7 +70,8 @@ export function agentStanding({
 }: AgentRow): Pick<AgentRecord, "state" | "since" | "obstacle"> {
   if (connection.state === "UNREACHABLE")
     return { state: "UNREACHABLE", since: timeOf(connection.sinceMs) };
-  const standing = standingOf(connection);
+  // A lost connection must not hide a drain.
+  const standing = service.state === "ACTIVE" ? standingOf(connection) : connection.standing;
   if (standing?.state === "LEFT") return { state: "STOPPED", since: timeOf(standing.sinceMs) };
   if (standing?.state === "OBSTRUCTED")
     return {
