@@ -1,8 +1,13 @@
 /** Users missing from /etc/passwd; a fake `getent` records its queries. */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { userInfo } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeEach, expect, test, vi } from "vitest";
-import { accountToBecome, findUser } from "../../../agent/containerizer/supervisor/users.ts";
+import {
+  accountToBecome,
+  findUser,
+  homeOf,
+} from "../../../agent/containerizer/supervisor/users.ts";
 import { accountNames } from "../../../agent/shell/files.ts";
 import { requirement } from "../../support/require.ts";
 import { cleanUp, temporaryDirectory } from "../shell/agent-process.ts";
@@ -81,4 +86,9 @@ test("ids missing from the files are looked up together, and once", async () => 
   ]);
   await accountNames("group", ["70002", "70004"]);
   expect(asked()).toEqual(["group -- 70002 70004"]);
+});
+
+test("HOME is the account's home directory, or / for an unknown one", () => {
+  const homes = [undefined, "root", "no-such-user"].map(homeOf);
+  expect(homes).toEqual([userInfo().homedir, "/root", "/"]);
 });

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { existsSync, realpathSync } from "node:fs";
-import { userInfo } from "node:os";
 import { containerizers } from "../../../../agent/containerizer/index.ts";
+import { homeOf } from "../../../../agent/containerizer/supervisor/users.ts";
 import { inLab, output, run, start, until, within } from "../harness.ts";
 import type { Checks } from "../suite.ts";
 
@@ -71,7 +71,7 @@ export const commandChecks: Checks = {
       await within(20_000, lab.containerizer.wait(spec.containerId));
       const entries = output(spec, "stdout").split("\0").filter(Boolean);
       const expected = {
-        HOME: userInfo().homedir,
+        HOME: homeOf(undefined),
         ...environment,
         RIMROCK_CONTAINER_ID: spec.containerId,
       };

@@ -1,4 +1,5 @@
 /** Supervisors that are started before they are needed. */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import {
@@ -17,6 +18,7 @@ import { containerizers } from "../../../../agent/containerizer/index.ts";
 import { signalProcess } from "../../../../agent/containerizer/supervisor/isolation.ts";
 import { readProcess } from "../../../../agent/containerizer/supervisor/process-table.ts";
 import { SPARE_SUPERVISORS } from "../../../../agent/containerizer/supervisor/supervisors.ts";
+import { homeOf } from "../../../../agent/containerizer/supervisor/users.ts";
 import {
   inLab,
   type Lab,
@@ -132,7 +134,7 @@ export const spareChecks: Checks = {
       assert.deepEqual(await endOf(lab, spec), exits(7));
       const lines = output(spec, "stdout").split("\n").filter(Boolean);
       const environment = [...Object.entries(spec.environment), ["PWD", spec.sandboxDirectory]];
-      environment.push(["RIMROCK_CONTAINER_ID", spec.containerId]);
+      environment.push(["RIMROCK_CONTAINER_ID", spec.containerId], ["HOME", homeOf(undefined)]);
       const said = environment.map((entry) => entry.join("="));
       assert.deepEqual(
         // The command's shell sets PWD, and some shells set similar variables.
