@@ -41,7 +41,9 @@ export function randomShapes(world: World): readonly Shape[] {
       dependencies: shapes.filter(() => world.dice("shape").below(3) === 0).map(({ id }) => id),
     });
   }
-  return shapes;
+  // Every run has a program that must not run twice, so that the few fixed seeds check it too.
+  const single = { id: "/single", kind: "single", healthChecks: 0, role: "web" } as const;
+  return [...shapes, { ...single, dependencies: [] }];
 }
 
 export function randomCount(world: World, { kind }: Shape): number {
