@@ -60,14 +60,19 @@ test("machines that race for the last use get it once", async () => {
   expect(outcomes.filter((outcome) => outcome === "ok")).toHaveLength(2);
 });
 
-test.each([
-  { attributes: "rack" },
-  { attributes: "a:{x}" },
-  { attributes: `a:${"9".repeat(400)}` },
-  { name_pattern: "rack[12]" },
-])("a join token that no machine could meet is refused (%#)", async (terms) => {
+test.each([{ attributes: "rack" }, { attributes: "a:{x}" }, { name_pattern: "rack[12]" }])(
+  "a join token that no machine could meet is refused (%#)",
+  async (terms) => {
+    const deployment = await TestDeployment.start();
+    await expect(deployment.token({ kind: "join", ...terms })).rejects.toThrow(/^400/);
+  },
+);
+
+test("a join token may fix an attribute that is too large for a number, and so is text", async () => {
   const deployment = await TestDeployment.start();
-  await expect(deployment.token({ kind: "join", ...terms })).rejects.toThrow(/^400/);
+  const attributes = `a:${"9".repeat(400)}`;
+  const { id } = await deployment.token({ kind: "join", attributes });
+  expect((await deployment.json("/tokens")).tokens).toMatchObject([{ id, attributes }]);
 });
 
 test("name and fixed attributes hold at the join and at every registration", async () => {
