@@ -6,7 +6,7 @@
 import type { ChildProcess } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { statfsSync } from "node:fs";
-import { type AddressInfo, createServer } from "node:net";
+import { createServer } from "node:net";
 import { availableParallelism, hostname, totalmem } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -135,15 +135,18 @@ class LocalCluster implements Cluster {
       const why = "belongs to another protocol: browsers and fetch refuse to call it";
       throw new Error(`port ${port} ${why}; choose another with --port`);
     }
-    this.#port = await freePort(host, port);
-    const address = clusterAddress(host, this.#port);
-    this.url = address.url;
+    this.#port = port;
+    if (port !== 0) await checkPortIsFree(host, port);
     const { RIMROCK_OUTPUT_KEY = "" } = process.env;
     // Neither agents nor their tasks may inherit it.
     delete process.env.RIMROCK_OUTPUT_KEY;
     const secrets = takeRootSecrets(dataDir, process.env);
     this.#bridge = await bridgeHistory(process.env, this.#options.report);
     const listening = this.#startFrontDoor(host);
+    // The proxy picks a free port by listening on it, so that no other process can take it first.
+    if (port === 0) await listening;
+    const address = clusterAddress(host, this.#port);
+    this.url = address.url;
     if (prepare === undefined) this.#open(undefined);
     // Let all settle: a half-started process could not be stopped.
     const starts = await Promise.allSettled([
@@ -219,8 +222,10 @@ class LocalCluster implements Cluster {
     const logFile = this.#folder.logFile("front-door");
     return new Promise((resolve, reject) => {
       const onMessage = (message: FromFrontDoor): void => {
-        if (message.kind === "LISTENING") resolve();
-        else reject(listenError(host, this.#port, message.errno));
+        if (message.kind === "LISTENING") {
+          this.#port = message.port;
+          resolve();
+        } else reject(listenError(host, this.#port, message.errno));
       };
       this.#frontDoor = superviseProcess({
         name: "front-door",
@@ -298,16 +303,11 @@ class LocalCluster implements Cluster {
   }
 }
 
-/** `port` itself when it can be listened on; any free one for 0. */
-async function freePort(host: string, port: number): Promise<number> {
+async function checkPortIsFree(host: string, port: number): Promise<void> {
   const probe = createServer();
-  return await new Promise((resolve, reject) => {
+  await new Promise<void>((resolve, reject) => {
     probe.once("error", (error) => reject(listenError(host, port, errnoOf(error))));
-    probe.listen({ host, port }, () => {
-      // A server that listens on TCP has an AddressInfo.
-      const found = (probe.address() as AddressInfo).port;
-      probe.close(() => resolve(found));
-    });
+    probe.listen({ host, port }, () => probe.close(() => resolve()));
   });
 }
 

@@ -210,3 +210,20 @@ describe("process exits", () => {
     });
   });
 });
+
+test("with --port 0 the cluster starts although others take every port that is free for a moment", async () => {
+  const thief = join(newFolder(), "thief.cjs");
+  writeFileSync(
+    thief,
+    `const { Server } = require("node:net");
+    const { listen } = Server.prototype;
+    if (process.argv[1].endsWith("front-door.mjs")) {
+      Server.prototype.listen = function (port, host, ...rest) {
+        if (port !== 0) listen.call(new Server(), port, host).unref();
+        return listen.call(this, port, host, ...rest);
+      };
+    }`,
+  );
+  const { url } = await startCluster({ agents: 0, env: { NODE_OPTIONS: `--require=${thief}` } });
+  expect((await fetch(`${url}/health`)).status).toBe(200);
+});
