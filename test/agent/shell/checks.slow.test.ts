@@ -72,15 +72,15 @@ test.skipIf(cgroups.missing)(
       value: `(${places}) > new; mv new check`,
     };
     master.run("t1", "", {
-      command: { value: `(${places}) > task; sleep 1000` },
+      command: { value: `(${places}) > part; mv part task; sleep 1000` },
       resources: [{ name: "mem", type: "SCALAR", scalar: { value: 64 } }],
       check: { type: "COMMAND", command: { command }, ...fast },
     });
     const runs = join(workDirectory, "slaves/test-S0/frameworks/f1/executors/t1/runs/latest");
-    await master.until("the check is made", () => existsSync(join(runs, "check")) || undefined);
-    const [inCheck, inTask] = ["check", "task"].map((name) =>
-      readFileSync(join(runs, name), "utf8"),
-    );
+    // The check has no delay, so either file can come first.
+    const files = ["check", "task"].map((name) => join(runs, name));
+    await master.until("both files are written", () => files.every(existsSync) || undefined);
+    const [inCheck, inTask] = files.map((file) => readFileSync(file, "utf8"));
     // Next to the task's processes, under the same limits.
     expect(inTask).toMatch(/^pid:.*\n.*\/\.tasks\n$/);
     const limited = inTask?.replace(/\.tasks\n$/, "") ?? "?";
