@@ -3,6 +3,7 @@
 import { randomUUID } from "node:crypto";
 import { realpathSync } from "node:fs";
 import { join } from "node:path";
+import type { AgentLimits } from "../worker/protocol/rimrock/checks.ts";
 import { renderResources } from "../worker/resources/render.ts";
 import { ok, type Result } from "../worker/std/result.ts";
 import { hostsOf, readToken } from "./api/access.ts";
@@ -159,9 +160,28 @@ export function agentFacts({ config, gpus }: Setup, port: number, clock: SteadyC
     ip: config.ip,
     version: MESOS_VERSION,
     capabilities: agentCapabilities,
+    limits: limitsOf(config),
     sessionId: randomUUID(),
     executorTimes: config.executors.times,
     hasMachineRestarted: clock.isFirstSinceBoot,
+  };
+}
+
+/** Frameworks place tasks by these. */
+function limitsOf(config: Config): AgentLimits {
+  const [mesos, docker] = [
+    config.containerizers.includes("mesos"),
+    config.containerizers.includes("docker"),
+  ];
+  const cgroups = mesos && config.containerizer === "cgroups";
+  return {
+    lacks_mesos: !mesos,
+    lacks_cgroups: !cgroups,
+    // An image's files would belong to nobody in a user namespace.
+    lacks_images: !cgroups || !config.images.isEnabled || config.isolation.users !== undefined,
+    lacks_docker: !docker,
+    lacks_privileged: !docker || !config.docker.allowPrivileged,
+    lacks_relative_uris: config.tasks.frameworksHome === undefined,
   };
 }
 

@@ -17,7 +17,7 @@ import { type DockerSource, dockerPart } from "./docker-spec.ts";
 import { executorFor } from "./executors.ts";
 import { isEnding, liveRunOf } from "./facts.ts";
 import { type ContainerPlace, mesosContainerObstacle, terminalSize } from "./mesos-container.ts";
-import { hasImage, imageObstacle } from "./mesos-image.ts";
+import { hasImage, imageObstacle, withoutDocker } from "./mesos-image.ts";
 import { missingVolume } from "./operations.ts";
 import { type ExecutorRow, isLive, type RunRow } from "./rows.ts";
 import { isSecretVolume, plainVolumes, secretVolumeObstacle } from "./secret-volumes.ts";
@@ -70,7 +70,9 @@ function launch(
   // Even if the group will not run: the master has accounted for the executor and needs its exit.
   const executor = info && executorFor(state, context, { frameworkId, info, traceparent });
   const entrustedBy = order.executor === undefined ? "LAUNCH" : "LAUNCH_GROUP";
-  const launches = tasks.map((task, at) => {
+  const launches = tasks.map((sent, at) => {
+    const task = executor === undefined ? withoutDocker(sent, state.facts.limits) : sent;
+    const text = task === sent ? command.launch?.tasks?.[at] : undefined;
     const seq = newSeq(state);
     const run: RunRow = {
       seq,
@@ -82,7 +84,7 @@ function launch(
       executorId: executor?.executorId ?? (task.task_id.value as ExecutorId),
       ...(executor === undefined ? {} : { parentId: executor.containerId }),
       ...(executor?.process !== undefined ? { entrustedBy } : checkStatusOf(task)),
-      info: command.launch?.tasks?.[at] ?? encodeJson("mesos.v1.TaskInfo", task),
+      info: text ?? encodeJson("mesos.v1.TaskInfo", task),
       stage: { state: "LAUNCHING" },
       ...(traceparent && { traceparent }),
     };

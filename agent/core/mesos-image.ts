@@ -4,7 +4,9 @@
  * docs/container-image.md.
  */
 
+import { needsDocker } from "../../worker/protocol/abilities.ts";
 import { imageName } from "../../worker/protocol/docker/image-name.ts";
+import type { AgentLimits } from "../../worker/protocol/rimrock/checks.ts";
 import { referencesOf, type SecretHolder } from "../../worker/protocol/secrets.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { ContainerSpec, ImageSpec } from "../containerizer/containerizer.ts";
@@ -15,6 +17,7 @@ import {
   type DockerSource,
   dockerCommand,
   dockerEnvironment,
+  dockerPart,
 } from "./docker-spec.ts";
 
 /** The sentence says what the task has to change; undefined: nothing. */
@@ -27,6 +30,23 @@ export function imageObstacle({ type, docker }: mesos.Image): string | undefined
     return `'${docker.name}' is no image name; write one like registry.example.com/team/image:tag`;
   }
   return credentialsObstacle(docker);
+}
+
+/**
+ * An agent without Docker runs the image of a DOCKER container itself, if nothing else in the
+ * container needs Docker. Returns the same task otherwise.
+ */
+export function withoutDocker(task: mesos.TaskInfo, limits: AgentLimits = {}): mesos.TaskInfo {
+  const { container } = task;
+  if (container?.type !== "DOCKER" || !limits.lacks_docker || limits.lacks_images) return task;
+  if (container.docker === undefined || needsDocker(container) || !dockerPart(task).ok) return task;
+  const { docker, mesos: login, ...rest } = container;
+  const image: mesos.Image = {
+    type: "DOCKER",
+    docker: { ...login?.image?.docker, name: docker.image },
+    cached: docker.force_pull_image !== true,
+  };
+  return { ...task, container: { ...rest, type: "MESOS", mesos: { image } } };
 }
 
 /** The parts of a spec that an image overrides. The task has passed `launchObstacle`. */

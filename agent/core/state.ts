@@ -4,8 +4,9 @@
  * Every process starts with `newState(facts, rows)`; `save(state)` is its inverse for the tables.
  * Invariant: losing a volatile part only delays a message or a wake-up.
  */
+
 import type * as link from "../../worker/protocol/link/messages.ts";
-import type { CheckResults } from "../../worker/protocol/rimrock/checks.ts";
+import type { AgentLimits, CheckResults } from "../../worker/protocol/rimrock/checks.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { assert, defined } from "../../worker/std/assert.ts";
 import type { Prng } from "../../worker/std/prng.ts";
@@ -32,6 +33,8 @@ export interface AgentFacts {
   readonly ip: string;
   readonly version: string;
   readonly capabilities: readonly mesos.AgentInfoCapabilityType[];
+  /** What it cannot run. */
+  readonly limits?: AgentLimits;
   /** Unique to this process. */
   readonly sessionId: string;
   readonly executorTimes: ExecutorTimes;

@@ -104,6 +104,7 @@ const forms: { readonly [K in ListKind]: ListForm<K> } = {
       "total",
       "reserved",
       "free",
+      "lacks",
       "measured",
       ...held,
     ],

@@ -6,7 +6,7 @@ import type * as mesos from "./v1/mesos.ts";
 export const CHECKS_PER_TASK = 16;
 export const CHECK_NAME_BYTES = 256;
 
-/** A framework that sets this label to `true` sees in offers what an older agent lacks. */
+/** A framework that sets this label to `true` sees in offers what an agent cannot run. */
 export const AGENT_LIMITS_LABEL = "rimrock.agent_limits";
 
 /** In the order of their results. */

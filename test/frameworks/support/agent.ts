@@ -23,6 +23,8 @@ export class TestAgent {
   readonly tasks = new Map<string, TestTask>();
   /** The total after the latest reservation or volume. */
   resources: readonly mesos.Resource[] | undefined;
+  /** Sent with the next registration. Undefined: an agent of an earlier release. */
+  limits: link.RegisterRequest["limits"];
   readonly #site: AgentSite;
   readonly #info: mesos.AgentInfo;
   readonly #unsent = new Set<TestTask>();
@@ -34,7 +36,11 @@ export class TestAgent {
   #number = 0;
   #isResending = false;
 
-  constructor(site: AgentSite, { ip, ...info }: mesos.AgentInfo & { ip: string }) {
+  constructor(
+    site: AgentSite,
+    { ip, limits, ...info }: mesos.AgentInfo & Pick<link.RegisterRequest, "ip" | "limits">,
+  ) {
+    this.limits = limits;
     this.#site = site;
     this.#info = info;
     this.hostname = info.hostname;
@@ -119,6 +125,7 @@ export class TestAgent {
       capabilities: agentCapabilities.map((type) => ({ type })),
       resolves_secrets: true,
       runs_several_checks: true,
+      limits: this.limits,
       last_command: this.#acknowledged,
       resources: this.resources,
       ...this.#inventory(),

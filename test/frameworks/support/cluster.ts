@@ -7,6 +7,7 @@
 import type { BuiltInName } from "../../../worker/api/built-ins.ts";
 import { realms } from "../../../worker/api/realms.ts";
 import type { MasterSettings } from "../../../worker/core/state/settings.ts";
+import { type AgentFeature, limitsLacking } from "../../../worker/protocol/abilities.ts";
 import type { CreateToken } from "../../../worker/protocol/rimrock/operator.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { renderResources } from "../../../worker/resources/render.ts";
@@ -23,6 +24,7 @@ export interface AgentSpec {
   readonly resources?: string;
   readonly attributes?: string;
   readonly domain?: mesos.DomainInfo;
+  readonly lacks?: readonly AgentFeature[];
 }
 
 export interface ClusterOptions
@@ -157,6 +159,7 @@ export class TestCluster {
       resources: renderResources(resources.value, { refinedReservations: true }),
       attributes: attributes.value,
       domain: spec.domain,
+      limits: spec.lacks && limitsLacking(spec.lacks),
     });
     this.agents.push(agent);
     await this.settle();

@@ -2,6 +2,7 @@
 
 import { isAuthorized } from "../../api/authorizer.ts";
 import type { CallError } from "../../api/master-errors.ts";
+import { lackedFeatures } from "../../protocol/abilities.ts";
 import { checkIdentifier } from "../../protocol/identifiers.ts";
 import type { AgentId, SessionId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
@@ -16,7 +17,7 @@ import { describeResourceError, parseResources } from "../../resources/parse.ts"
 import type { Resource, Resources } from "../../resources/resource.ts";
 import { assert } from "../../std/assert.ts";
 import { err, ok, type Result } from "../../std/result.ts";
-import { agentInfo, infoTexts, isInService } from "../facts/agent.ts";
+import { agentInfo, infoTexts, isInService, lacksOf } from "../facts/agent.ts";
 import { isStale } from "../facts/stale.ts";
 import { rescindOffersOfAgent } from "../offer/offer.ts";
 import { operationsReturned } from "../operation/feedback.ts";
@@ -202,6 +203,7 @@ function agentFacts(request: link.RegisterRequest, total: Resources): AgentFacts
     version: request.version,
     resolvesSecrets: request.resolves_secrets,
     runsSeveralChecks: request.runs_several_checks,
+    lacks: request.limits && lackedFeatures(request.limits),
     capabilities: [...new Set((request.capabilities ?? []).flatMap(({ type }) => type ?? []))],
     total,
     sessionId: request.session_id as SessionId,
@@ -211,7 +213,11 @@ function agentFacts(request: link.RegisterRequest, total: Resources): AgentFacts
 /** Whether outstanding offers still describe the agent. */
 function sameOffer(before: AgentRow, after: AgentFacts): boolean {
   const facts = ["info", "attributes", "hostname", "ip"] as const;
-  return facts.every((fact) => before[fact] === after[fact]) && equals(before.total, after.total);
+  return (
+    facts.every((fact) => before[fact] === after[fact]) &&
+    equals(before.total, after.total) &&
+    lacksOf(before).join() === lacksOf(after).join()
+  );
 }
 
 /** A stale row lacks the operations of the lost time, unless its own have yet to be applied. */

@@ -3,6 +3,7 @@
  * AgentInfo is stored without the agent's id and host name, so similar agents share one text.
  */
 
+import type { AgentFeature } from "../../protocol/abilities.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
 import { Recent } from "../../std/recent.ts";
@@ -99,4 +100,17 @@ export function isRegistered({ connection }: AgentRow): boolean {
 
 export function registeredAgents({ tables }: MasterState): readonly AgentRow[] {
   return [...tables.agent.values()].filter(isRegistered);
+}
+
+/** What the agent cannot run, because of its release or its configuration. */
+export function lacksOf({
+  resolvesSecrets,
+  runsSeveralChecks,
+  lacks = [],
+}: Pick<AgentRow, "resolvesSecrets" | "runsSeveralChecks" | "lacks">): readonly AgentFeature[] {
+  return [
+    ...(resolvesSecrets ? [] : (["secrets"] as const)),
+    ...(runsSeveralChecks ? [] : (["several_checks"] as const)),
+    ...lacks,
+  ];
 }

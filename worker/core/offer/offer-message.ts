@@ -3,13 +3,14 @@
  * are cached together with their encoding for as long as they do not change.
  */
 
+import { limitsLacking } from "../../protocol/abilities.ts";
 import { AGENT_LIMITS_LABEL } from "../../protocol/task-checks.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { keepEncoded } from "../../protocol/wire/kept.ts";
 import { renderResources } from "../../resources/render.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { Recent } from "../../std/recent.ts";
-import { agentAttributes, agentDomain, unavailabilityOf } from "../facts/agent.ts";
+import { agentAttributes, agentDomain, lacksOf, unavailabilityOf } from "../facts/agent.ts";
 import { frameworkInfo, hasCapability } from "../facts/framework.ts";
 import type { AgentRow, FrameworkRow, OfferRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
@@ -53,13 +54,14 @@ export function offerToSend(
   return { ...message, executor_ids, unavailability: unavailabilityOf(state, agent) };
 }
 
-/** Names what an agent of an older release lacks, if the framework asked for that. */
+/** Names what the agent cannot run, if the framework asked for that. */
 function withLimits(offer: mesos.Offer, framework: FrameworkRow, agent: AgentRow): mesos.Offer {
-  const { runsSeveralChecks, resolvesSecrets } = agent;
-  if ((runsSeveralChecks && resolvesSecrets) || !formOf(framework).showsLimits) return offer;
+  if (!formOf(framework).showsLimits) return offer;
+  const lacks = lacksOf(agent);
+  if (lacks.length === 0) return offer;
   return {
     ...offer,
-    rimrock: { lacks_several_checks: !runsSeveralChecks, lacks_secrets: !resolvesSecrets },
+    rimrock: { lacks_several_checks: false, lacks_secrets: false, ...limitsLacking(lacks) },
   };
 }
 

@@ -6,6 +6,7 @@
  */
 
 import type { Identity, Proof } from "../../api/identity.ts";
+import type { AgentFeature } from "../../protocol/abilities.ts";
 import type {
   AgentId,
   ClusterId,
@@ -128,6 +129,8 @@ export interface AgentRow extends Row {
   readonly resolvesSecrets?: boolean | undefined;
   /** It runs the checks in a task's `rimrock` field; agents of older releases do not. */
   readonly runsSeveralChecks?: boolean | undefined;
+  /** What else it cannot run; agents of older releases do not say. */
+  readonly lacks?: readonly AgentFeature[] | undefined;
   /** The registered resources, as converted by offer operations since. */
   readonly total: Resources;
   readonly relayId: RelayId;

@@ -6,9 +6,8 @@
 import type { Amounts } from "../../protocol/records/records.ts";
 import type { WhyGroup } from "../../protocol/rimrock/operator.ts";
 import type { RunFit } from "../../protocol/runs.ts";
-import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Operator } from "../../sdk/operator.ts";
-import { type Capacity, capacityFor } from "../../sdk/placement/capacity.ts";
+import { type Capacity, capacityFor, type KnownAgent } from "../../sdk/placement/capacity.ts";
 import { type Needs, totalScalars } from "../../sdk/placement/needs.ts";
 import type { Site } from "../../sdk/placement/site.ts";
 import { formatCount } from "../../std/readable.ts";
@@ -41,7 +40,7 @@ export class FitCheck {
   /** There are agents that it has not read, and that a check with `agents: "all"` would. */
   readonly isPartial: boolean;
   readonly #homeRegion: string | undefined;
-  readonly #empty: readonly mesos.AgentInfo[];
+  readonly #empty: readonly KnownAgent[];
   /** By the id of each active agent. */
   readonly #active = new Map<string, { readonly machine: Machine; free: Amounts }>();
 

@@ -1,11 +1,13 @@
 /** The agents and quota limits, as the master's public reads show them to the caller. */
 
+import { limitsLacking } from "../../protocol/abilities.ts";
 import type { ListedAgent } from "../../protocol/records/lists.ts";
 import type { Amounts } from "../../protocol/records/records.ts";
 import type { RoleDocument } from "../../protocol/records/roles.ts";
 import type { WhyAnswer } from "../../protocol/rimrock/operator.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Operator } from "../../sdk/operator.ts";
+import type { KnownAgent } from "../../sdk/placement/capacity.ts";
 import { type Needs, totalScalars } from "../../sdk/placement/needs.ts";
 import { scalar } from "../../sdk/resources.ts";
 
@@ -19,6 +21,7 @@ const FIELDS = [
   "total",
   "reserved",
   "allocated",
+  "lacks",
 ] as const;
 /** Only GET_AGENTS has ports and kinds of disks, and it cannot be paged. */
 const DETAILED_MAX = 1_000;
@@ -69,7 +72,7 @@ export function askWhy(operator: Operator, needs: Needs, named?: number): Promis
 }
 
 /** The machine with nothing running on it. */
-export function emptied(machine: Machine): mesos.AgentInfo {
+export function emptied(machine: Machine): KnownAgent {
   const reserved = Object.entries(machine.reserved).flatMap(([role, amounts]) =>
     scalars(amounts).map(
       (it): mesos.Resource => ({ ...it, reservations: [{ type: "STATIC", role }] }),
@@ -79,7 +82,7 @@ export function emptied(machine: Machine): mesos.AgentInfo {
   return agentInfo(machine, [...scalars(unreserved), ...reserved]);
 }
 
-export function withRoom(machine: Machine, room: Amounts): mesos.AgentInfo {
+export function withRoom(machine: Machine, room: Amounts): KnownAgent {
   return agentInfo(machine, scalars(room));
 }
 
@@ -100,11 +103,12 @@ function scalars(amounts: Amounts): readonly mesos.Resource[] {
   return Object.entries(amounts).flatMap(([name, it]) => (it >= 0.001 ? scalar(name, it) : []));
 }
 
-function agentInfo(machine: Machine, resources: readonly mesos.Resource[]): mesos.AgentInfo {
+function agentInfo(machine: Machine, resources: readonly mesos.Resource[]): KnownAgent {
   const { id, hostname, region, zone, details = [ANY_PORT] } = machine;
   return {
     id: { value: id },
     hostname,
+    limits: limitsLacking(machine.lacks ?? []),
     resources: [...resources, ...details],
     attributes: Object.entries(machine.attributes).map(([name, text]) => ({
       name,

@@ -1,5 +1,6 @@
 /** From a run's definition to its needs and its launches. Pure. */
 
+import { containerAbilities } from "../../protocol/abilities.ts";
 import { RUN_DEFAULTS, type RunDefinition, type RunTask } from "../../protocol/runs.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Needs } from "../../sdk/placement/needs.ts";
@@ -61,7 +62,10 @@ export function needsOf(definition: RunDefinition): Needs {
       operator: "HAS",
       value,
     })),
-    abilities: secretsOf(definition).length > 0 ? ["secrets"] : [],
+    abilities: [
+      ...new Set(tasksOf(definition).flatMap((task) => containerAbilities(containerInfo(task)))),
+      ...(secretsOf(definition).length > 0 ? (["secrets"] as const) : []),
+    ],
   };
 }
 

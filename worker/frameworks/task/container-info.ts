@@ -1,5 +1,6 @@
 /** From the fields of an accepted definition to a ContainerInfo. */
 
+import { type Ability, containerAbilities, uriAbilities } from "../../protocol/abilities.ts";
 import type {
   Docker,
   LinuxInfo,
@@ -52,6 +53,14 @@ export function containerInfo(
     // DockerInfo has no field for a registry's credentials.
     ...(docker.pullConfig && { mesos: { image: imageOf(docker, secrets) } }),
   };
+}
+
+/** What an agent must be able to do for the task's container and its downloads. */
+export function taskAbilities(
+  task: TaskFields,
+  how: { readonly isExecutor: boolean },
+): readonly Ability[] {
+  return [...containerAbilities(containerInfo(task, "", []), how), ...uriAbilities(task.fetch)];
 }
 
 export function secretOf(declared: string, secrets: Secrets): mesos.Secret {

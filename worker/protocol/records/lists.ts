@@ -1,5 +1,6 @@
 /** The parameters and answers of `/tasks/search`, `/agents/search` and `/frameworks/search`. */
 
+import type { AgentFeature } from "../abilities.ts";
 import type * as mesos from "../v1/mesos.ts";
 import type { AgentRecord, Amounts, FrameworkRecord, TaskRecord, Time } from "./records.ts";
 import type { Measured } from "./series.ts";
@@ -32,6 +33,8 @@ export interface ListedAgent
     Holding {
   /** Neither allocated nor offered. Only an active agent has anything free. */
   readonly free: Amounts;
+  /** What it cannot run. Absent if it is gone. */
+  readonly lacks?: readonly AgentFeature[] | undefined;
   /** Absent unless its tasks have recent samples. */
   readonly measured?: Measured | undefined;
 }

@@ -56,4 +56,10 @@ export interface HttpResponse {
 export interface AgentLimits {
   readonly lacks_several_checks?: boolean;
   readonly lacks_secrets?: boolean;
+  readonly lacks_mesos?: boolean;
+  readonly lacks_cgroups?: boolean;
+  readonly lacks_images?: boolean;
+  readonly lacks_docker?: boolean;
+  readonly lacks_privileged?: boolean;
+  readonly lacks_relative_uris?: boolean;
 }

@@ -15,9 +15,14 @@ export interface Capacity {
   readonly sentence: string | undefined;
 }
 
+export interface KnownAgent extends mesos.AgentInfo {
+  /** What it cannot run. */
+  readonly limits?: Lot["limits"];
+}
+
 /** With each agent's total as its `resources`, this says whether they can ever fit. */
 export function capacityFor(
-  agents: readonly mesos.AgentInfo[],
+  agents: readonly KnownAgent[],
   wish: {
     readonly needs: Needs;
     readonly instances: number;
@@ -36,6 +41,7 @@ export function capacityFor(
       resources: agent.resources ?? [],
       placed: 0,
       room: Infinity,
+      limits: agent.limits,
     });
   }
   const rejections = new Rejections();

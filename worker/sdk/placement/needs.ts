@@ -1,5 +1,7 @@
 /** What one instance asks of an agent. Plain JSON. */
 
+import type { Ability } from "../../protocol/abilities.ts";
+
 export interface Needs {
   /** The role whose offers it uses. */
   readonly role: string;
@@ -11,8 +13,8 @@ export interface Needs {
   readonly volumes?: readonly VolumeNeeds[] | undefined;
   /** Leaves agents with free GPUs to others, unless it needs a GPU itself. */
   readonly sparesGpus?: boolean | undefined;
-  /** What old agents cannot do. Offers say so if the framework has the label for agents' limits. */
-  readonly abilities?: readonly ("secrets" | "several_checks")[] | undefined;
+  /** What some agents lack. Offers show it if the framework has the label for agents' limits. */
+  readonly abilities?: readonly Ability[] | undefined;
 }
 
 export interface PartNeeds {

@@ -3,6 +3,7 @@
  * one role are used together.
  */
 
+import { type Ability, lackOf } from "../../protocol/abilities.ts";
 import { OPERATIONS_PER_CALL } from "../../protocol/limits.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
@@ -68,8 +69,11 @@ export class OfferPool<Author = void> {
     return [...this.#lots.keys()];
   }
 
-  sites(role: string): readonly Site[] {
-    return Array.from(this.#lots.get(role)?.values() ?? [], ({ site }) => site);
+  /** With `abilities`, only the agents that have them. */
+  sites(role: string, abilities?: readonly Ability[]): readonly Site[] {
+    return [...(this.#lots.get(role)?.values() ?? [])]
+      .filter(({ limits }) => lackOf(limits, abilities) === undefined)
+      .map(({ site }) => site);
   }
 
   placer(wish: Wish): Placer {

@@ -1,5 +1,6 @@
 /** Chooses an agent for one instance of a service after another. */
 
+import { lackOf } from "../../protocol/abilities.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { ANY_ROLE } from "../../resources/roles.ts";
 import { assert } from "../../std/assert.ts";
@@ -166,15 +167,9 @@ function volumeMisfit(lot: Lot, needs: Needs, holder: Holder): Misfit | undefine
 }
 
 function abilityMisfit({ limits }: Lot, { abilities }: Needs): Misfit | undefined {
-  const lacking = abilities?.find((ability) => limits?.[`lacks_${ability}`]);
-  const what = lacking === "secrets" ? "secrets" : "these checks";
-  return (
-    lacking && {
-      reason: "UnfulfilledConstraint",
-      phrase: `in need of an upgrade for ${what}`,
-      isOnlyInOffers: true,
-    }
-  );
+  const phrase = lackOf(limits, abilities);
+  if (phrase === undefined) return undefined;
+  return { reason: "UnfulfilledConstraint", phrase, isOnlyInOffers: true };
 }
 
 function maintenanceMisfit({ unavailableUntilMs }: Lot): Misfit | undefined {

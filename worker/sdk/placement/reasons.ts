@@ -24,7 +24,7 @@ export interface Misfit {
   readonly reason: RejectionReason;
   /** Completes "3 agents …" as well as "1 agent …": "with less than 4 cpus". */
   readonly phrase: string;
-  /** An AgentInfo does not show this obstacle, so `capacityFor` overlooks it. */
+  /** An AgentInfo does not show this obstacle, so `capacityFor` may overlook it. */
   readonly isOnlyInOffers?: true;
 }
 

@@ -1,6 +1,7 @@
 /**
  * Which offers a task of `rimrock run` can use, and a sentence about those that it cannot. Pure.
  */
+import { type Ability, lackOf } from "../../../../worker/protocol/abilities.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { comparedText, hasValue } from "../../../../worker/sdk/placement/site.ts";
 import { takeResources, type Wanted } from "../../../../worker/sdk/resources.ts";
@@ -12,6 +13,7 @@ export interface Demand {
   readonly wanted: Wanted;
   /** Name → value, all of which the agent has to have. */
   readonly attributes: ReadonlyMap<string, string>;
+  readonly abilities?: readonly Ability[];
 }
 
 export interface Misfit {
@@ -27,6 +29,8 @@ export function fitTasks(
   count: number,
 ): Result<readonly (readonly mesos.Resource[])[], Misfit> {
   const where = `${offer.hostname} (${offer.agent_id.value})`;
+  const lack = lackOf(offer.rimrock, demand.abilities);
+  if (lack !== undefined) return err({ isPermanent: true, sentence: `${where} is ${lack}` });
   for (const [name, value] of demand.attributes) {
     const attribute = offer.attributes?.find((it) => it.name === name);
     if (attribute === undefined) {

@@ -1,10 +1,17 @@
 import {
+  type Ability,
+  containerAbilities,
+  lackOf,
+  limitsLacking,
+} from "../../../../worker/protocol/abilities.ts";
+import {
   RUN_DEFAULTS,
   RUN_FILES_BYTES,
   RUN_INSTANCES_MAX,
   type RunSettings,
   type RunTask,
 } from "../../../../worker/protocol/runs.ts";
+import { AGENT_LIMITS_LABEL } from "../../../../worker/protocol/task-checks.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { longLived } from "../../../../worker/sdk/long-lived.ts";
 import {
@@ -14,7 +21,14 @@ import {
   runVariables,
 } from "../../../../worker/sdk/run-task.ts";
 import { formatExactBytes } from "../../../../worker/std/bytes.ts";
-import { type CommandContext, defineCommand, failUsage, orFail } from "../../toolkit/command.ts";
+import { formatCount } from "../../../../worker/std/readable.ts";
+import {
+  type CommandContext,
+  defineCommand,
+  fail,
+  failUsage,
+  orFail,
+} from "../../toolkit/command.ts";
 import {
   EXIT_INTERRUPTED,
   EXIT_NO_STATUS,
@@ -158,6 +172,8 @@ rimrock runs for following it, and for groups of tasks.`,
   },
 });
 
+const AGENTS_READ = 1_000;
+
 interface AttachedSettings {
   readonly role: string;
   readonly user: string | undefined;
@@ -175,6 +191,8 @@ async function runAttached(
   const name = nameOf(task);
   const idSuffix = `-${crypto.randomUUID().slice(0, SUFFIX_LENGTH)}`;
   const [command, container] = [commandInfo(task, user), containerInfo(task)];
+  const abilities = containerAbilities(container);
+  if (container !== undefined) await requireCapableAgent(context, abilities);
   const printer = runPrinter(context, { areMany: instances > 1 });
   const framework = new RunFramework({
     master: context.master.url,
@@ -186,6 +204,7 @@ async function runAttached(
       roles: [role],
       failover_timeout: FAILOVER_SECONDS,
       checkpoint: true,
+      labels: { labels: [{ key: AGENT_LIMITS_LABEL, value: "true" }] },
     }),
     instances: Array.from({ length: instances }, (_, at) => {
       const env = runVariables(task, { runId: name + idSuffix, number: at + 1 });
@@ -195,12 +214,28 @@ async function runAttached(
       return { name: own, command: { ...command, environment }, container };
     }),
     idSuffix,
-    demand: { wanted: { cpus, mem, disk }, attributes },
+    demand: { wanted: { cpus, mem, disk }, attributes, abilities },
     listener: printer,
   });
   const code = await watched(framework, printer, { context, timeoutMs });
   printer.exit(code);
   return code;
+}
+
+/** Waiting is of no use if every agent is known to lack what the task needs. */
+async function requireCapableAgent(
+  { operator }: CommandContext,
+  abilities: readonly Ability[],
+): Promise<void> {
+  const asked = { state: ["live", "away"], fields: ["lacks"], limit: AGENTS_READ } as const;
+  // Mesos and older releases cannot say. The launch then reports what is wrong.
+  const found = await operator.records.search("agents", asked).catch(() => undefined);
+  if (found === undefined || found.count === 0 || found.count > found.agents.length) return;
+  const phrases = found.agents.map(({ lacks = [] }) => lackOf(limitsLacking(lacks), abilities));
+  if (phrases.includes(undefined)) return;
+  fail(
+    `no agent can run the task: ${formatCount(found.count, "agent")} ${[...new Set(phrases)].join(", or ")}`,
+  );
 }
 
 /** The first role of the caller's token, if `error` says that it may not use the default one. */

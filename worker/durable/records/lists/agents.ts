@@ -3,7 +3,7 @@
 import { sightOf } from "../../../api/authorizer.ts";
 import type { Sight } from "../../../api/rights/actions.ts";
 import { resourcesSeen } from "../../../api/rights/seen-roles.ts";
-import { agentDomain } from "../../../core/facts/agent.ts";
+import { agentDomain, lacksOf } from "../../../core/facts/agent.ts";
 import { frameworkInfo } from "../../../core/facts/framework.ts";
 import { holdingSeen } from "../../../core/facts/seen.ts";
 import { agentRecord, agentStanding, attributePairs } from "../../../core/records/agent.ts";
@@ -64,7 +64,11 @@ export function* searchAgents(
       Object.assign(
         entry.row ? agentRecord(entry.row) : goneRecord(entry),
         heldFields(entry.held, query.fields, sees),
-        { free: freeOf(entry, sees), measured: measuredOf(entry) },
+        {
+          free: freeOf(entry, sees),
+          lacks: entry.row && lacksOf(entry.row),
+          measured: measuredOf(entry),
+        },
       ),
   };
   return ok(yield* searchList(list, query));

@@ -28,7 +28,9 @@ export async function misfitsOf(visit: JobsVisit, jobs: readonly Job[]): Promise
     );
     if (missing) misfits.set(name, `Its parent '${missing}' does not exist.`);
   }
-  const resized = jobs.filter((job) => !isSameJson(needsOf(job), state.jobs.get(job.name)?.needs));
+  const resized = jobs.filter(
+    (job) => !state.jobs.get(job.name) || !isSameJson(needsOf(job), state.needsOf(job.name)),
+  );
   if (resized.length === 0) return { misfits };
   try {
     let check = await FitCheck.read(visit, "first");

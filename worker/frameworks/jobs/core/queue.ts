@@ -66,7 +66,7 @@ export function enqueue(turn: JobsTurn, run: LiveFacts): void {
 export function tendJob(turn: JobsTurn, name: string): void {
   const { state } = turn;
   if (state.liveCountOf(name) === 0) return;
-  const { rules, paused, needs, role } = state.job(name);
+  const { rules, paused, role } = state.job(name);
   if (paused)
     for (const run of state.liveRunsOf(name).filter(isSkippable))
       skip(turn, run, "PAUSED", paused.message);
@@ -76,6 +76,7 @@ export function tendJob(turn: JobsTurn, name: string): void {
     if (isTaken && rules.overlap !== "allow") return;
     if (run.state !== "WAITING" || run.wait.for !== "EARLIER_RUN") continue;
     if (skipIfOverdue(turn, run) || holdForTime(turn, run)) continue;
+    const needs = state.needsOf(name);
     putWaiting(turn, run, { for: "OFFER", needs, highPriority: rules.highPriority });
     state.session.revive(role);
     isTaken = true;

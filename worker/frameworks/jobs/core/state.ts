@@ -3,6 +3,7 @@
 import { principalOfBuiltIn } from "../../../api/built-ins.ts";
 import type { Job } from "../../../protocol/jobs/job.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
+import type { Needs } from "../../../sdk/placement/needs.ts";
 import { defined } from "../../../std/assert.ts";
 import type { Table } from "../../../std/table.ts";
 import { TimerQueue } from "../../../std/timer-queue.ts";
@@ -10,6 +11,7 @@ import type { ColdTable, Stored } from "../../core/contract.ts";
 import { Session } from "../../core/session.ts";
 import { SetIndex } from "../../core/set-index.ts";
 import { dueTimes, Tables } from "../../core/tables.ts";
+import { needsOf } from "../model/launch.ts";
 import { JobTable } from "./job-table.ts";
 import {
   type Attempt,
@@ -103,6 +105,13 @@ export class State {
 
   definitionOf(name: string): Job {
     return defined(this.definitions.get(name), `job ${name} has a definition`);
+  }
+
+  /** The needs that earlier releases stored do not name the kind of container. */
+  needsOf(name: string): Needs {
+    const { needs } = this.job(name);
+    const isCurrent = needs.abilities?.some((ability) => ability !== "secrets");
+    return isCurrent ? needs : needsOf(this.definitionOf(name));
   }
 
   line(named: RunName): Run | undefined {

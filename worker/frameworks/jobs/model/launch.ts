@@ -10,6 +10,7 @@ import type { Placement } from "../../../sdk/placement/placer.ts";
 import { withoutUndefined } from "../../../std/plain-json.ts";
 import { shellQuoted } from "../../../std/shell-words.ts";
 import { placementConstraints } from "../../task/constraints.ts";
+import { taskAbilities } from "../../task/container-info.ts";
 import { bindPorts, portVariables } from "../../task/ports.ts";
 import { decimal } from "../../task/schema.ts";
 import { durationOf, taskBody } from "../../task/task-info.ts";
@@ -37,7 +38,10 @@ export function needsOf(job: Job): Needs {
     constraints: job.chronos
       ? constraints.map((each) => ({ ...each, byMember: true }))
       : constraints,
-    abilities: secretsOf(job).length > 0 ? ["secrets"] : [],
+    abilities: [
+      ...taskAbilities(job, { isExecutor: job.chronos?.executor !== undefined }),
+      ...(secretsOf(job).length > 0 ? (["secrets"] as const) : []),
+    ],
   };
 }
 

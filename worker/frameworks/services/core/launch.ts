@@ -45,7 +45,7 @@ export function placeService(
   let fleet = fleetOf(state, id, nowMs);
   const { spec } = fleet.definition;
   if (spec.rimrock.everyAgent && spec.role === role) {
-    coverAgents(turn, fleet, pool.sites(role));
+    coverAgents(turn, fleet, pool.sites(role, needsOf(spec).abilities));
     fleet = fleetOf(state, id, nowMs);
   }
   const verdicts: Verdict[] = [];

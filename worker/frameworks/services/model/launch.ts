@@ -7,7 +7,7 @@ import type { TaskFields } from "../../../protocol/services/task-fields.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { withoutUndefined } from "../../../std/plain-json.ts";
 import { shellLine } from "../../../std/shell-words.ts";
-import { linuxInfoOf, volumeOf } from "../../task/container-info.ts";
+import { containerInfo, linuxInfoOf, volumeOf } from "../../task/container-info.ts";
 import { type BoundPort, bindPorts } from "../../task/ports.ts";
 import { labelsOf, taskBody } from "../../task/task-info.ts";
 import { TASK_DEFAULTS } from "../../task/task-schema.ts";
@@ -95,7 +95,7 @@ function podTask(
   launch: Launch,
   allPorts: readonly BoundPort[],
 ): mesos.TaskInfo {
-  const { name, exec, volumeMounts } = container;
+  const { name, exec } = container;
   const taskId = taskIdOf(launch.instanceId, name, launch.incarnation);
   const ports = allPorts.filter((port) => port.container === name);
   const fields = fieldsOf(pod, container);
@@ -112,12 +112,16 @@ function podTask(
     discovery: discoveryOf(launch, ports),
     ...body,
     command: { ...body.command, ...(program && { value: program }) },
-    container: {
-      ...body.container,
-      type: "MESOS",
-      volumes: volumeMounts.map((mount) => podVolume(pod, mount)),
-    },
+    container: podContainerInfo(pod, container),
     ...containerChecks(container, ports),
+  };
+}
+
+export function podContainerInfo(pod: Pod, container: PodContainer): mesos.ContainerInfo {
+  return {
+    ...containerInfo(fieldsOf(pod, container), "", []),
+    type: "MESOS",
+    volumes: container.volumeMounts.map((mount) => podVolume(pod, mount)),
   };
 }
 

@@ -1,5 +1,6 @@
 /** What one instance of a service asks of an agent. */
 
+import { type Ability, containerAbilities, uriAbilities } from "../../../protocol/abilities.ts";
 import {
   acceptedRolesOf,
   constraintsOf,
@@ -12,6 +13,8 @@ import {
 } from "../../../protocol/services/run-spec.ts";
 import type { Needs, PartNeeds } from "../../../sdk/placement/needs.ts";
 import { placementConstraints } from "../../task/constraints.ts";
+import { taskAbilities } from "../../task/container-info.ts";
+import { podContainerInfo } from "./launch.ts";
 
 /**
  * Has a part for each task, and then one for the executor, if there is one. `keptPorts` are the
@@ -32,7 +35,7 @@ export function needsOf(spec: RunSpec, keptPorts: readonly number[] = []): Needs
     }),
   );
   const executor = executorSizesOf(spec);
-  const abilities: NonNullable<Needs["abilities"]>[number][] = [];
+  const abilities = [...new Set(runtimeAbilities(spec))];
   if (Object.keys(spec.secrets).length > 0) abilities.push("secrets");
   if (hasAgentChecks(spec)) abilities.push("several_checks");
   return {
@@ -51,6 +54,14 @@ export function needsOf(spec: RunSpec, keptPorts: readonly number[] = []): Needs
     ),
     abilities,
   };
+}
+
+function runtimeAbilities(spec: RunSpec): readonly Ability[] {
+  if (!isPod(spec)) return taskAbilities(spec, { isExecutor: executorSizesOf(spec) !== undefined });
+  return spec.containers.flatMap((container) => [
+    ...containerAbilities(podContainerInfo(spec, container)),
+    ...uriAbilities(container.artifacts),
+  ]);
 }
 
 /** A custom executor runs its task's checks itself. */

@@ -1,0 +1,114 @@
+/**
+ * What a task needs of an agent besides resources. Agents report what they lack, so an agent of an
+ * earlier release, which reports nothing, is assumed to run every kind of container.
+ */
+
+import { readParameters } from "./docker/parameters.ts";
+import type { AgentLimits } from "./rimrock/checks.ts";
+import type * as mesos from "./v1/mesos.ts";
+
+/** Each is a field `lacks_…` of `AgentLimits`. */
+export const AGENT_FEATURES = [
+  "secrets",
+  "several_checks",
+  "mesos",
+  "cgroups",
+  "images",
+  "docker",
+  "privileged",
+  "relative_uris",
+] as const;
+
+export type AgentFeature = (typeof AGENT_FEATURES)[number];
+
+/** `any_image` is met by `docker` as well as by `images`. */
+export type Ability = AgentFeature | "any_image";
+
+/** Each completes "3 agents …" as well as "1 agent …". */
+const PHRASES: { readonly [A in Ability]: string } = {
+  secrets: "in need of an upgrade for secrets",
+  several_checks: "in need of an upgrade for these checks",
+  mesos: "limited to Docker containers (see --containerizers)",
+  cgroups: "without mounts and isolation (needs --containerizer cgroups)",
+  images: "without image support (needs --containerizer cgroups)",
+  docker: "without Docker",
+  any_image: "without Docker or image support (needs Docker, or --containerizer cgroups)",
+  privileged: "without --docker-allow-privileged",
+  relative_uris: "without --frameworks-home, which a relative URI needs",
+};
+
+const ABSOLUTE_URI = /^(?:\/|data:|[a-z][a-z0-9+.-]*:\/\/)/i;
+
+/** Describes an agent by the first of the abilities that it lacks. Undefined if it has all. */
+export function lackOf(
+  limits: AgentLimits | undefined,
+  abilities: readonly Ability[] = [],
+): string | undefined {
+  const lacking = abilities.find((ability) =>
+    ability === "any_image"
+      ? limits?.lacks_docker && limits.lacks_images
+      : limits?.[`lacks_${ability}`],
+  );
+  return lacking && PHRASES[lacking];
+}
+
+export function lackedFeatures(limits: AgentLimits | undefined): readonly AgentFeature[] {
+  return AGENT_FEATURES.filter((feature) => limits?.[`lacks_${feature}`]);
+}
+
+export function limitsLacking(features: readonly AgentFeature[]): AgentLimits {
+  return Object.fromEntries(features.map((feature) => [`lacks_${feature}`, true]));
+}
+
+export function uriAbilities(uris: readonly { readonly uri: string }[]): readonly Ability[] {
+  return uris.every(({ uri }) => ABSOLUTE_URI.test(uri)) ? [] : ["relative_uris"];
+}
+
+/** Always has `mesos`, `docker` or `any_image`. An executor of type DOCKER needs Docker. */
+export function containerAbilities(
+  container: mesos.ContainerInfo | undefined,
+  { isExecutor } = { isExecutor: false },
+): readonly Ability[] {
+  if (container?.type === "DOCKER") {
+    if (!isExecutor && !needsDocker(container)) return ["any_image"];
+    const read = readParameters(container.docker?.parameters ?? []);
+    const isPrivileged =
+      container.docker?.privileged === true || (read.ok && read.value.privileges.length > 0);
+    return isPrivileged ? ["docker", "privileged"] : ["docker"];
+  }
+  if (container?.mesos?.image !== undefined) return ["mesos", "images"];
+  const { seccomp, ipc_mode } = container?.linux_info ?? {};
+  const isIsolated =
+    seccomp?.profile_name !== undefined ||
+    ipc_mode === "PRIVATE" ||
+    container?.volumes?.some(needsMount);
+  return isIsolated ? ["mesos", "cgroups"] : ["mesos"];
+}
+
+/** Whether a container of type DOCKER uses anything that one of type MESOS would not get. */
+export function needsDocker({
+  docker,
+  volumes = [],
+  network_infos = [],
+  hostname,
+}: mesos.ContainerInfo): boolean {
+  if (docker === undefined) return true;
+  const { network = "HOST", port_mappings = [], parameters = [] } = docker;
+  return (
+    network !== "HOST" ||
+    port_mappings.length > 0 ||
+    network_infos.some(({ name }) => name !== undefined) ||
+    hostname !== undefined ||
+    docker.privileged === true ||
+    Boolean(docker.volume_driver) ||
+    volumes.some(({ source }) => source?.type === "DOCKER_VOLUME") ||
+    // Marathon and the built-in frameworks add this label to every container.
+    parameters.some(({ key, value }) => key !== "label" || !value.startsWith("MESOS_TASK_ID="))
+  );
+}
+
+/** Without mounts, a secret or a group's writable folder becomes a link in the sandbox. */
+function needsMount({ container_path, mode, source }: mesos.Volume): boolean {
+  if (container_path.startsWith("/")) return true;
+  return source?.type !== "SECRET" && (source?.sandbox_path?.type !== "PARENT" || mode === "RO");
+}
