@@ -105,6 +105,13 @@ export class OfferPool<Author = void> {
     );
   }
 
+  /** The holding's volumes, as far as no placement has taken them. */
+  volumesOf(holding: Holding): readonly mesos.Resource[] {
+    return this.#lotOf(holding).resources.filter(({ disk }) =>
+      holding.volumeIds.includes(disk?.persistence?.id ?? ""),
+    );
+  }
+
   /**
    * Destroys an instance's volumes with their data, and gives up its reservations. Returns false
    * if the answer is full; the holding is then offered again.

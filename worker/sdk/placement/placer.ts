@@ -49,6 +49,8 @@ export interface Claim {
          * waits for them, and ignores constraints, since the data cannot move.
          */
         readonly volumes: "NEW" | "EXISTING";
+        /** Fits what it has reserved to the needs: see `Share.isResizing`. */
+        readonly resizes?: boolean | undefined;
       }
     | undefined;
 }
@@ -113,7 +115,7 @@ export class Placer {
     const { nowMs, random, principal } = this.#circumstances;
     const { site, resources, offerIds } = lot;
     if (lot.room <= 0) return undefined;
-    const holder = reservation && { key: reservation.key, role: needs.role, principal };
+    const holder = reservation && { ...reservation, role: needs.role, principal };
     const obstacle =
       (holder && reservation?.volumes === "EXISTING"
         ? volumeMisfit(lot, needs, holder)

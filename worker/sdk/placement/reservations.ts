@@ -12,6 +12,8 @@ export interface Holder {
   readonly key: string;
   readonly role: string;
   readonly principal: string | undefined;
+  /** Its volumes take the sizes in its needs, and what it no longer needs is unreserved. */
+  readonly resizes?: boolean | undefined;
 }
 
 export function persistenceId(key: string, containerPath: string): string {

@@ -14,9 +14,11 @@ import {
   keyOf,
   labelOf,
   persistenceId,
+  releaseOperations,
   reservedFor,
   reservedRoleOf,
 } from "./reservations.ts";
+import { takeResizing } from "./resize.ts";
 import { Stock } from "./stock.ts";
 
 export interface Share {
@@ -26,6 +28,8 @@ export interface Share {
   readonly volumes: readonly mesos.Resource[];
   /** The RESERVE and CREATE that have to precede the launch. */
   readonly preparations: readonly mesos.OfferOperation[];
+  /** The preparations resize a volume, which can only be used on a later offer. */
+  readonly isResizing?: true | undefined;
 }
 
 export interface PartShare {
@@ -51,6 +55,8 @@ export function takeShare(
   const stock = new Stock(usable);
   const misfits: Misfit[] = [];
   const disks = takeDisks(stock, needs.volumes ?? [], holder, misfits);
+  const resizing = holder?.resizes ? takeResizing(stock, disks, holder) : undefined;
+  if (resizing?.ok === false) misfits.push(resizing.error);
   misfits.push(...shortages(stock.rest(), needs));
   const ports = takePorts(stock, needs, random, misfits);
   const rank = ({ reason }: Misfit) => REJECTION_REASONS.indexOf(reason);
@@ -75,12 +81,22 @@ export function takeShare(
     created.push(volume);
     return volume;
   });
+  const { additions = [], operations: [resize] = [] } = resizing?.ok ? resizing.value : {};
+  for (const addition of additions) keep(addition);
   const preparations: mesos.OfferOperation[] = [];
   if (reserved.length > 0) preparations.push({ type: "RESERVE", reserve: { resources: reserved } });
   if (created.length > 0) preparations.push({ type: "CREATE", create: { volumes: created } });
+  // An instance has room for three operations in a call, so each offer resizes one volume.
+  if (resize !== undefined) preparations.push(resize);
+  const trims = holder?.resizes && resize === undefined && created.length === 0;
+  const isSurplus = (it: mesos.Resource) => trims && labelOf(it) && !it.disk?.persistence;
+  preparations.push(...releaseOperations(stock.rest().filter(isSurplus)));
   const touched = new Set(usable);
-  const rest = [...stock.rest(), ...resources.filter((it) => !touched.has(it))];
-  return ok({ share: { parts, volumes, preparations }, rest });
+  const rest = [
+    ...stock.rest().filter((it) => !isSurplus(it)),
+    ...resources.filter((it) => !touched.has(it)),
+  ];
+  return ok({ share: { parts, volumes, preparations, ...(resize && { isResizing: true }) }, rest });
 }
 
 /** The holder's own resources, then the role's, then unreserved ones. */

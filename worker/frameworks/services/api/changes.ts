@@ -22,7 +22,10 @@ export async function deploy(asking: Asking<"POST /services">): Promise<Changed>
   const { env: visit } = asking;
   const how = parametersOf(asking, CHANGE_PARAMETERS);
   const document = await bodyOf(asking);
-  return await apply(visit, how, () => ({ change: valid(changeFile(document, readingOf(visit))) }));
+  return await apply(visit, how, () => ({
+    change: valid(changeFile(document, readingOf(visit))),
+    keepsVolumes: true,
+  }));
 }
 
 export function scale(asking: Asking<"POST /services/scale">): Promise<Changed> {

@@ -98,7 +98,9 @@ export function cancel(
 ): Deployment {
   const { keep } = parametersOf(asking, { keep: truth });
   const deploymentId = pathParameter(asking, "deployment");
-  accepted(asking.env.command({ type: "CANCEL", deploymentId, rollBack: !keep }));
+  accepted(
+    asking.env.command({ type: "CANCEL", deploymentId, rollBack: !keep, keepsVolumes: true }),
+  );
   return currentDeployment(asking.env, deploymentId);
 }
 

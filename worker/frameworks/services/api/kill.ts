@@ -45,7 +45,7 @@ export function kill(asking: Asking<"POST /services/kill">): Killed {
     visit.command(
       mode === "scale"
         ? { type: "CHANGE", ...scaleDownRequest(state, instanceIds, force) }
-        : { type: "KILL", instanceIds, wipe: mode !== "restart" },
+        : { type: "KILL", instanceIds, wipe: mode !== "restart", keepsVolumes: mode === "replace" },
     ),
   );
   return { ...found, deployment: deployment && currentDeployment(visit, deployment.id) };
@@ -80,6 +80,6 @@ function checkMode(instance: InstanceRow, mode: KillMode): void {
   if (mode === "replace" && reservation?.volumeIds.length && lostSinceMs === undefined)
     refuse(
       409,
-      `Instance ${name} has its volumes on ${site?.hostname}, which is not lost. To destroy them all the same, wipe it.`,
+      `Instance ${name} has its volumes on ${site?.hostname}, which is not lost. To move them, see: rimrock volume create --help`,
     );
 }

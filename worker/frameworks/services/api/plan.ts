@@ -12,8 +12,9 @@ import { formatCount, formatSpan } from "../../../std/readable.ts";
 import { rollingBounds } from "../core/bounds.ts";
 import type { ChangeRequest } from "../core/commands.ts";
 import type { ChangePlan, ServiceChange } from "../core/plan.ts";
-import { instancesOfService } from "../core/selectors.ts";
+import { definitionOf, instancesOfService } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
+import { instancesWithData, takesVolumesOf } from "../core/volumes.ts";
 import type { Fit, Wish } from "../fit/fit.ts";
 import { differences } from "../model/difference.ts";
 import { specWarnings } from "../model/warnings.ts";
@@ -70,21 +71,43 @@ type Described = ServiceChange & Pick<ChangeRequest, "isRollBack">;
 function plannedService(state: State, change: Described): PlannedService {
   const { id, before, spec, kind, revision } = change;
   const instances = instancesOfService(state, id);
-  const volumes = spec ? 0 : instances.flatMap((it) => it.reservation?.volumeIds ?? []).length;
-  const warnings = spec && kind !== "SCALE" ? specWarnings(spec) : [];
+  const data = volumeEffects(state, change);
+  const warnings = [...(spec && kind !== "SCALE" ? specWarnings(spec) : []), ...data.warnings];
   const stopped = instances.filter((it) => it.launch && it.revision !== revision).length;
-  const loss = volumes > 0 ? `, and destroys ${formatCount(volumes, "persistent volume")}` : "";
   return {
     id,
     action: ACTIONS[kind],
     summary: spec
-      ? summaryOf(change, spec, stopped)
-      : `Is deleted, which stops ${counted(stopped)}${loss}.`,
+      ? `${summaryOf(change, spec, stopped)}${data.text}`
+      : `Is deleted, which stops ${counted(stopped)}${data.text}.`,
     instances: { before: countOf(before?.spec), after: countOf(spec) },
     fields: before && spec ? differences(before.spec, spec) : [],
-    destroys_data: volumes > 0,
+    destroys_data: data.destroys,
     ...(warnings.length > 0 && { warnings }),
   };
+}
+
+/** `text` continues the summary. */
+function volumeEffects(
+  state: State,
+  { id, before, spec, keepsVolumes }: ServiceChange,
+): { text: string; destroys: boolean; warnings: readonly string[] } {
+  const none = { text: "", destroys: false, warnings: [] };
+  const holders = instancesWithData(state, id);
+  const [first] = holders;
+  if (first === undefined || (before && spec)) return none;
+  const { length } = holders.flatMap(({ reservation }) => reservation?.volumeIds ?? []);
+  const volumes = formatCount(length, "persistent volume");
+  if (spec === undefined)
+    return keepsVolumes
+      ? { ...none, text: `, and keeps ${volumes} for when it is deployed again` }
+      : { ...none, text: `, and destroys ${volumes}`, destroys: true };
+  if (takesVolumesOf(spec, definitionOf(state, first).spec))
+    return { ...none, text: ` It gets ${volumes} back.` };
+  const warning =
+    `It does not get ${volumes} of the removed service back: its volumes, 'role' or 'set' differ. ` +
+    `The data is kept: rimrock volume list --service ${id}`;
+  return { ...none, warnings: [warning] };
 }
 
 function summaryOf(

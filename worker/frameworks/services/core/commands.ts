@@ -16,6 +16,8 @@ export interface ChangeRequest {
   readonly kill?: readonly string[] | undefined;
   /** It returns to an old version: no canaries, and no instance stops before its successor runs. */
   readonly isRollBack?: boolean | undefined;
+  /** The services that it removes keep their volumes. */
+  readonly keepsVolumes?: boolean | undefined;
   /** Makes no deployment if there is no step. */
   readonly isSilent?: boolean | undefined;
 }
@@ -23,14 +25,39 @@ export interface ChangeRequest {
 export type Command =
   /** `remarks` become notices if the change is accepted, before any other notice. */
   | ({ readonly type: "CHANGE"; readonly remarks?: readonly Remark[] | undefined } & ChangeRequest)
-  | { readonly type: "CANCEL"; readonly deploymentId: string; readonly rollBack: boolean }
+  /** A rollback removes the services that the deployment created; older volumes always stay. */
+  | {
+      readonly type: "CANCEL";
+      readonly deploymentId: string;
+      readonly rollBack: boolean;
+      readonly keepsVolumes?: boolean | undefined;
+    }
   /** Lets an update go on beyond its canaries. */
   | { readonly type: "PROMOTE"; readonly deploymentId: string }
   /**
    * Takes the ids of instances and strays, and skips unknown ones. `wipe` also gives up volumes,
-   * and frees a member from its dead machine.
+   * and frees a member from its dead machine. With `keepsVolumes` it only detaches them.
    */
-  | { readonly type: "KILL"; readonly instanceIds: readonly string[]; readonly wipe: boolean }
+  | {
+      readonly type: "KILL";
+      readonly instanceIds: readonly string[];
+      readonly wipe: boolean;
+      readonly keepsVolumes?: boolean | undefined;
+    }
+  /** Creates one instance's volumes on an agent, empty and detached. */
+  | {
+      readonly type: "CREATE_VOLUMES";
+      readonly serviceId: string;
+      readonly agentId: string;
+      readonly hostname: string;
+      readonly member?: number | undefined;
+    }
+  /** `key` is the id of their stray row. A service with several instances needs `replacedId`. */
+  | {
+      readonly type: "ATTACH_VOLUMES";
+      readonly key: string;
+      readonly replacedId?: string | undefined;
+    }
   /** Also ends a crash-loop stop. */
   | { readonly type: "RESET_DELAY"; readonly serviceId: string }
   | { readonly type: "REMARK"; readonly remark: Remark };
@@ -40,6 +67,8 @@ export interface Accepted {
   readonly deployment?: Deployment | undefined;
   /** The instances that a KILL found, as they were before it. */
   readonly killed?: readonly InstanceRow[] | undefined;
+  /** The id of the stray row that a CREATE_VOLUMES added. */
+  readonly volumeKey?: string | undefined;
 }
 
 export type Reply = Result<Accepted, CommandError>;

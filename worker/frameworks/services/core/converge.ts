@@ -20,11 +20,13 @@ import { adoptFromStrayTasks } from "./reservations.ts";
 import { failDeployment } from "./roll-back.ts";
 import { replace, updateInPlace } from "./rolling.ts";
 import type { Rollout } from "./rows.ts";
+import { schedulePurge } from "./save.ts";
 import { isInformed, scale } from "./scale.ts";
 import { lockOf, ownedOf } from "./selectors.ts";
 import { keepMembers } from "./sets.ts";
 import { needsTending, tendAll, timesOf } from "./tend.ts";
 import { announce, notify, type Turn } from "./turn.ts";
+import { detachUnusable } from "./volumes.ts";
 import { gatheringEndMs, wantOf } from "./want.ts";
 import { whyUnfinished } from "./why.ts";
 
@@ -32,7 +34,15 @@ import { whyUnfinished } from "./why.ts";
 export function converge(turn: Turn, serviceId: string): void {
   if (!turn.state.targets.has(serviceId)) return;
   const fleet = fleetOf(turn.state, serviceId, turn.nowMs);
-  for (const stage of [tendAll, keepCount, adoptFromStrayTasks, updateOld, judgeRollout, rest]) {
+  for (const stage of [
+    tendAll,
+    detachUnusable,
+    keepCount,
+    adoptFromStrayTasks,
+    updateOld,
+    judgeRollout,
+    rest,
+  ]) {
     stage(turn, fleet);
     if (turn.dirty.has(serviceId)) return;
   }
@@ -116,6 +126,7 @@ function rest(turn: Turn, fleet: Fleet): void {
   const scopes = [ownedOf(definition)];
   if (all.length === 0 && !state.services.has(id)) {
     state.targets.delete(id);
+    schedulePurge(state, id);
     notify(turn, scopes, { type: "SERVICE_TERMINATED", definition });
     return;
   }

@@ -42,6 +42,7 @@ export const servicesCore = scheduler<ServicesKinds, Turn>({
     const wanting = new Set([
       ...index.wantingOfRole.headings(),
       ...index.releasesOfRole.headings(),
+      ...index.unseenStraysOfRole.headings(),
     ]);
     const roles = new Set([...index.servicesOfRole.headings(), ...wanting]);
     return { roles: [...roles].sort(), wanting: [...wanting].sort() };

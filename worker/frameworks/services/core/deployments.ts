@@ -5,12 +5,13 @@ import { defined } from "../../../std/assert.ts";
 import { uuid } from "../../../std/uuid.ts";
 import { recordDeployment } from "./history.ts";
 import { isWaiting } from "./instance-facts.ts";
-import { decommission, putInstance } from "./instances.ts";
+import { decommission, putInstance, retire } from "./instances.ts";
 import { type ChangePlan, hasOutdated } from "./plan.ts";
 import type { Action, Definition, Deployment, DeploymentRow, Ending, TargetRow } from "./rows.ts";
-import { affectedIds, definitionAt, instancesOfService, ownedOf } from "./selectors.ts";
-import { killStrayTasks } from "./strays.ts";
+import { affectedIds, definitionAt, instancesOfService, ownedOf, straysOf } from "./selectors.ts";
+import { endStray, killStrayTasks } from "./strays.ts";
 import { announce, notify, type Turn } from "./turn.ts";
+import { mayHaveData } from "./volumes.ts";
 
 export function draftDeployment(
   turn: Turn,
@@ -94,8 +95,9 @@ function beginStep(turn: Turn, before: DeploymentRow, step: number): void {
   advanceDeployment(turn, deployment);
 }
 
-function beginAction(turn: Turn, deployment: Deployment, { type, id }: Action): void {
+function beginAction(turn: Turn, deployment: Deployment, action: Action): void {
   const { state } = turn;
+  const { type, id, keepsVolumes } = action;
   const { isRollBack } = deployment;
   const rollout = { deploymentId: deployment.id, action: type, startedMs: turn.nowMs, isRollBack };
   turn.dirty.add(id);
@@ -104,7 +106,11 @@ function beginAction(turn: Turn, deployment: Deployment, { type, id }: Action): 
     if (target)
       state.targets.put({ seq: target.seq, id, version: target.version, count: 0, rollout });
     state.cold.offers.delete(id);
-    for (const it of instancesOfService(state, id)) decommission(turn, it, deployment.author);
+    for (const it of instancesOfService(state, id)) {
+      if (keepsVolumes && mayHaveData(it)) retire(turn, it);
+      else decommission(turn, it, deployment.author);
+    }
+    for (const it of straysOf(state, id)) if (it.pending) endStray(turn, it, deployment.author);
     killStrayTasks(turn, id);
     return;
   }

@@ -16,6 +16,7 @@ const ERRORS = {
   CANNOT_SHRINK: ({ id }: { id: string }) =>
     `Service '${id}' cannot shrink by this instance: a set gives up its last members, and ` +
     "`everyAgent` follows the agents.",
+  VOLUME_CONFLICT: ({ reason }: { reason: string }) => reason,
   CANNOT_ROLL_BACK: ({ reason }: { reason: string }) => `Cannot roll back: ${reason}`,
 };
 
@@ -30,6 +31,7 @@ export const ERROR_STATUS = {
   DEPLOYMENT_NOT_FOUND: 404,
   NO_CANARIES: 409,
   CANNOT_SHRINK: 422,
+  VOLUME_CONFLICT: 409,
   CANNOT_ROLL_BACK: 409,
 } as const satisfies Record<CommandError["code"], number>;
 

@@ -27,6 +27,8 @@ import {
 } from "./selectors.ts";
 import { endStray, ownedOfStray } from "./strays.ts";
 import { notify, type Turn } from "./turn.ts";
+import { attachVolumes, createVolumes } from "./volume-commands.ts";
+import { detach } from "./volumes.ts";
 
 const DEPLOYMENTS_MAX = 100;
 const FORBIDDEN = err<CommandError>({
@@ -46,6 +48,10 @@ export function execute(turn: Turn, caller: Caller, command: Command): Reply {
       return promote(turn, caller, command.deploymentId);
     case "KILL":
       return kill(turn, caller, command);
+    case "CREATE_VOLUMES":
+      return createVolumes(turn, caller, command);
+    case "ATTACH_VOLUMES":
+      return attachVolumes(turn, caller, command);
     case "RESET_DELAY":
       return resetDelay(turn, caller, command.serviceId);
     case "REMARK":
@@ -103,7 +109,8 @@ function retireNamed(turn: Turn, request: Of<"CHANGE">): void {
   }
 }
 
-function cancel(turn: Turn, caller: Caller, { deploymentId, rollBack }: Of<"CANCEL">): Reply {
+function cancel(turn: Turn, caller: Caller, command: Of<"CANCEL">): Reply {
+  const { deploymentId, rollBack, keepsVolumes } = command;
   const found = changeableDeployment(turn, caller, deploymentId);
   if (!found.ok) return found;
   const reason = `The deployment was cancelled${caller.value ? ` by ${caller.value}` : ""}.`;
@@ -112,7 +119,7 @@ function cancel(turn: Turn, caller: Caller, { deploymentId, rollBack }: Of<"CANC
     endDeployment(turn, found.value, ending);
     return ok({});
   }
-  const by = { author: authorOf(caller), traceparent: caller.traceparent, ending };
+  const by = { author: authorOf(caller), traceparent: caller.traceparent, ending, keepsVolumes };
   const back = undoDeployment(turn, found.value, by);
   return back.ok
     ? ok({ deployment: back.value })
@@ -135,7 +142,11 @@ function promote(turn: Turn, caller: Identity, deploymentId: string): Reply {
   return reply;
 }
 
-function kill(turn: Turn, caller: Identity, { instanceIds, wipe }: Of<"KILL">): Reply {
+function kill(
+  turn: Turn,
+  caller: Identity,
+  { instanceIds, wipe, keepsVolumes }: Of<"KILL">,
+): Reply {
   const { state } = turn;
   const ids = [...new Set(instanceIds)];
   const killed = ids.flatMap((id) => state.instances.get(id) ?? []);
@@ -147,7 +158,8 @@ function kill(turn: Turn, caller: Identity, { instanceIds, wipe }: Of<"KILL">): 
   if (!mayChangeAll(caller, scopes)) return FORBIDDEN;
   const author = authorOf(caller);
   for (const instance of killed) {
-    if (wipe) decommission(turn, instance, author);
+    if (wipe && keepsVolumes) detach(turn, instance);
+    else if (wipe) decommission(turn, instance, author);
     else stopInstance(turn, instance);
   }
   for (const stray of strays) if (wipe || stray.kind === "TASK") endStray(turn, stray, author);

@@ -37,13 +37,17 @@ export function createInstance(
   own: Partial<Pick<InstanceRow, "id" | "member" | "site">> = {},
 ): InstanceRow {
   const seq = turn.state.tables.newSeq();
-  // A step's seed has only 32 bits, so the time goes into the id as well.
-  const time = (turn.nowMs >>> 0).toString(16).padStart(8, "0");
-  const number = own.member?.toString().padStart(MEMBER_DIGITS, "0") ?? "";
-  const tail = `${time}${number}`.slice(-12);
-  const id = instanceIdOf(serviceId, `${uuid(turn.random).slice(0, -tail.length)}${tail}`);
+  const id = newInstanceId(turn, serviceId, own.member);
   const fresh = { goal: "RUNNING", incarnation: 0, sinceMs: turn.nowMs } as const;
   return putInstance(turn, { seq, id, serviceId, version, revision, ...fresh, ...own });
+}
+
+export function newInstanceId(turn: Turn, serviceId: string, member: number | undefined): string {
+  // A step's seed has only 32 bits, so the time goes into the id as well.
+  const time = (turn.nowMs >>> 0).toString(16).padStart(8, "0");
+  const number = member?.toString().padStart(MEMBER_DIGITS, "0") ?? "";
+  const tail = `${time}${number}`.slice(-12);
+  return instanceIdOf(serviceId, `${uuid(turn.random).slice(0, -tail.length)}${tail}`);
 }
 
 export function stagedLaunch(

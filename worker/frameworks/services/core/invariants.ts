@@ -5,7 +5,7 @@
  * 2. At most one deployment locks a service. A deployment has a pending service, and a rollout
  *    belongs to the current step of its deployment.
  * 3. An unlocked service's target is its definition.
- * 4. A deleted service has only instances that are going for good.
+ * 4. A deleted service has only instances that are going for good, or that keep volumes.
  * 5. Every instance has a target, and every version that either of them names is stored.
  * 6. A launch has a site on a known agent, and a task that has not ended. A launch whose instance
  *    should not run is being stopped.
@@ -19,7 +19,7 @@ import { instancesOf } from "../../../protocol/services/run-spec.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import { parentOf } from "../model/ids.ts";
 import { isWaiting } from "./instance-facts.ts";
-import { holdsItsPlace } from "./instances.ts";
+import { hasVolumes, holdsItsPlace } from "./instances.ts";
 import type { InstanceRow, TargetRow } from "./rows.ts";
 import { agentOf, instancesOfService, lockOf } from "./selectors.ts";
 import type { State } from "./state.ts";
@@ -74,7 +74,8 @@ function* targetBreaches(state: State, target: TargetRow): Iterable<string> {
 
 function* instanceBreaches(state: State, instance: InstanceRow): Iterable<string> {
   const { id, serviceId, goal, launch } = instance;
-  if (!state.services.has(serviceId) && goal !== "DECOMMISSIONED")
+  const isKept = goal === "STOPPED" && hasVolumes(instance);
+  if (!state.services.has(serviceId) && goal !== "DECOMMISSIONED" && !isKept)
     yield `4: ${id} outlives its service`;
   if (!state.targets.has(serviceId)) yield `5: ${id} has no target`;
   if (launch && !agentOf(state, instance)) yield `6: ${id} runs on no known agent`;

@@ -94,7 +94,8 @@ function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[
     line.used(spec.role, placement.site.agentId);
     const placed = withPlacement(instance, definition, placement);
     putInstance(turn, placed);
-    if (memberAhead(fleet, instance)) pool.prepare(placement, definition.author);
+    if (placement.isResizing || memberAhead(fleet, instance))
+      pool.prepare(placement, definition.author);
     else launch(turn, placing, placed, placement);
   }
 }
@@ -158,7 +159,8 @@ function peersOf({ state, nowMs }: Turn, { fleet, definition }: Placing) {
 function claimOf({ spec }: Definition, instance: InstanceRow): Claim {
   const { id: key, site, reservation } = instance;
   const volumes = reservation?.isConfirmed && hasVolumes(instance) ? "EXISTING" : "NEW";
-  return { agentId: site?.agentId, reservation: reserves(spec) ? { key, volumes } : undefined };
+  const held = { key, volumes, resizes: volumes === "EXISTING" } as const;
+  return { agentId: site?.agentId, reservation: reserves(spec) ? held : undefined };
 }
 
 function withPlacement(

@@ -10,6 +10,7 @@ import { meetAgent } from "./agents.ts";
 import { placeService } from "./launch.ts";
 import { reviewHoldings } from "./reservations.ts";
 import type { Turn } from "./turn.ts";
+import { createRequestedVolumes } from "./volumes.ts";
 
 /** In looks at an offer. A service's stored statistics cost about as much as ten. */
 const WORK_PER_TURN = 5_000;
@@ -23,6 +24,7 @@ export function handleOffers(
   const { session, index } = turn.state;
   for (const site of pool.roles().flatMap((role) => pool.sites(role))) meetAgent(turn, site);
   reviewHoldings(turn, pool);
+  createRequestedVolumes(turn, pool);
   for (const role of pool.roles()) {
     let left = WORK_PER_TURN;
     const isServed = index.line.serve(role, fingerprintsOf(turn, offers, role), (id) => {

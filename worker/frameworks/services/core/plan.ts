@@ -27,6 +27,7 @@ import {
   treeOf,
 } from "./selectors.ts";
 import type { State } from "./state.ts";
+import { volumeRefusal } from "./volume-commands.ts";
 
 /** A deployment is one row, and a row holds 2 MB. Ids are ASCII. */
 const STEPS_BYTES_MAX = 1_700_000;
@@ -39,6 +40,8 @@ export interface ServiceChange {
   readonly kind: "CREATE" | "DELETE" | "SCALE" | "IN_PLACE" | "RESTART";
   /** The revision that it keeps or returns to. Undefined for a new one. */
   readonly revision?: Version | undefined;
+  /** For a deletion. */
+  readonly keepsVolumes?: boolean | undefined;
 }
 
 export interface ChangePlan {
@@ -60,7 +63,7 @@ export function planChange(
   const { change } = request;
   const restart = new Set(request.restart);
   const changed = change.specs.flatMap((spec) => serviceChange(state, spec, restart) ?? []);
-  const plan = planOf(state, change, changed);
+  const plan = planOf(state, change, changed, () => request.keepsVolumes);
   const reason = changeRefusal(state, caller, { ...change, groups: plan.groups });
   if (reason !== undefined) return err({ code: "FORBIDDEN", reason });
   const id = unshrinkable(state, request);
@@ -90,11 +93,13 @@ export function planOf(
   state: State,
   change: TreeChange,
   changed: readonly ServiceChange[],
+  keeps: (removedId: string) => boolean | undefined,
 ): ChangePlan {
   const tree = treeOf(state);
   const deleted = change.removedSpecs.flatMap((id): ServiceChange[] => {
     const before = state.services.get(id);
-    return before === undefined ? [] : [{ id, before, spec: undefined, kind: "DELETE" }];
+    const keepsVolumes = (before && isResident(before.spec) && keeps(id)) || undefined;
+    return before ? [{ id, before, spec: undefined, kind: "DELETE", keepsVolumes }] : [];
   });
   const moves = new Map(
     changed.map((it) => [it.id, actionOf(it, it.kind === "RESTART" ? "RESTART" : "SCALE")]),
@@ -122,8 +127,14 @@ export function hasOutdated(state: State, { id, revision }: Definition): boolean
   );
 }
 
-function actionOf({ id, before, spec = before?.spec }: ServiceChange, type: ActionType): Action {
-  return { type, id, isPod: spec !== undefined && isPod(spec) };
+function actionOf(change: ServiceChange, type: ActionType): Action {
+  const { id, before, spec = before?.spec, keepsVolumes } = change;
+  return {
+    type,
+    id,
+    isPod: spec !== undefined && isPod(spec),
+    ...(keepsVolumes && { keepsVolumes }),
+  };
 }
 
 function serviceChange(
@@ -173,6 +184,8 @@ function changeRefusal(state: State, caller: Identity, change: TreeChange): stri
     return "Not authorized to change a service of another principal or role.";
   }
   for (const spec of change.specs) {
+    const ofVolumes = volumeRefusal(state, caller, spec);
+    if (ofVolumes !== undefined) return ofVolumes;
     const refusal = saveRefusal(caller, {
       role: spec.role,
       users: tasksOf(spec).map(({ user }) => user),

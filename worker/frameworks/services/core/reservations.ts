@@ -7,6 +7,7 @@ import {
 } from "../../../protocol/services/run-spec.ts";
 import type { Holding, OfferPool } from "../../../sdk/placement/offer-pool.ts";
 import { persistenceId } from "../../../sdk/placement/reservations.ts";
+import { isSameJson } from "../../../std/plain-json.ts";
 import type { Author } from "../../core/contract.ts";
 import { parseTaskId, ROOT } from "../model/ids.ts";
 import type { Fleet } from "./fleet.ts";
@@ -64,12 +65,12 @@ function confirm(turn: Turn, instance: InstanceRow, holding: Found): void {
 
 function reviewOrphan(turn: Turn, pool: OfferPool<Author>, holding: Holding): void {
   const { state } = turn;
-  const {
-    key: id,
-    role,
-    site: { agentId },
-  } = holding;
+  const { key: id, role, site } = holding;
+  const { agentId, hostname } = site;
   const wiper = state.cold.wiped.get(id);
+  const known = state.strays.get(id);
+  // The volumes of a known row may be in another offer, or yet to be created.
+  if (holding.volumeIds.length < (known?.volumes?.length ?? 0)) return;
   if (wiper !== undefined || holding.volumeIds.length === 0) {
     const release = state.releases.get(id);
     const isSent = pool.release(holding, wiper ?? {});
@@ -77,8 +78,14 @@ function reviewOrphan(turn: Turn, pool: OfferPool<Author>, holding: Holding): vo
     return;
   }
   const serviceId = parseTaskId(id)?.specId ?? ROOT;
-  if (!adopt(turn, serviceId, holding))
-    noteStray(turn, { id, kind: "VOLUME", serviceId, agentId, role });
+  if (adopt(turn, serviceId, holding)) return;
+  const volumes = pool.volumesOf(holding).map(({ disk, scalar }) => ({
+    path: disk?.volume?.container_path ?? "",
+    sizeMb: scalar?.value ?? 0,
+  }));
+  const seen = { agentId, hostname, volumes, pending: undefined };
+  if (known === undefined) noteStray(turn, { id, kind: "VOLUME", serviceId, role, ...seen });
+  else if (!isSameJson(known, { ...known, ...seen })) state.strays.put({ ...known, ...seen });
 }
 
 /** A stray task gives way, so that a waiting instance can start on its volumes. */

@@ -17,6 +17,7 @@ import { affectedIds, definitionAt, instancesOfService, treeOf } from "./selecto
 import type { State } from "./state.ts";
 import type { Turn } from "./turn.ts";
 import { entryBefore } from "./versions.ts";
+import { instancesWithData } from "./volumes.ts";
 
 interface Undoing {
   readonly restored: readonly Definition[];
@@ -24,13 +25,14 @@ interface Undoing {
   readonly author: Author;
   readonly traceparent: string | undefined;
   readonly ending: Ending;
+  readonly keepsVolumes?: boolean | undefined;
 }
 
 /** Returns to the state before the deployment; what it created is deleted. */
 export function undoDeployment(
   turn: Turn,
   deployment: DeploymentRow,
-  by: Pick<Undoing, "author" | "traceparent" | "ending">,
+  by: Pick<Undoing, "author" | "traceparent" | "ending" | "keepsVolumes">,
 ): Result<Deployment, string> {
   const restored: Definition[] = [];
   const removed: string[] = [];
@@ -92,6 +94,9 @@ function rollBack(turn: Turn, undone: DeploymentRow, undoing: Undoing): Result<D
     state,
     change,
     restored.map((old) => returnTo(state, old)),
+    // The deployment may have brought a removed service back to its data.
+    (id) =>
+      undoing.keepsVolumes || instancesWithData(state, id).some(({ seq }) => seq < undone.seq),
   );
   const byId = new Map(restored.map((old) => [old.id, old]));
   const version = savePlan(turn, plan, { author, restored: byId });

@@ -5,6 +5,7 @@ import type { Group } from "../../../protocol/services/group.ts";
 import type { RunSpec } from "../../../protocol/services/run-spec.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import type { Closure } from "../../../sdk/placement/maintenance.ts";
+import type { Needs } from "../../../sdk/placement/needs.ts";
 import type { Site } from "../../../sdk/placement/site.ts";
 import type { Row } from "../../../std/table.ts";
 import type { Author } from "../../core/contract.ts";
@@ -26,6 +27,8 @@ export interface Definition {
   /** The principal that created the service. */
   readonly owner?: string | undefined;
   readonly author: Author;
+  /** While it is scaled to 0: the number of instances that it had before. */
+  readonly stoppedCount?: number | undefined;
 }
 
 /** The newest definition. The row goes as soon as a deletion is accepted. */
@@ -40,7 +43,7 @@ export interface GroupRow extends VersionedGroup, Row {}
 
 /**
  * What the engine keeps running for a service. It lags behind the definition until the service's
- * step begins, and outlasts a deleted definition until the last task has ended.
+ * step begins, and outlasts a deleted definition until its last task and volume are gone.
  */
 export interface TargetRow extends Row {
   readonly id: string;
@@ -206,6 +209,8 @@ export interface Action {
   readonly type: ActionType;
   readonly id: string;
   readonly isPod: boolean;
+  /** After this STOP, the instances with data stay, for a service with the same id. */
+  readonly keepsVolumes?: boolean | undefined;
 }
 
 export interface Deployment {
@@ -267,7 +272,12 @@ export interface ReleaseRow extends Row {
   readonly isSent: boolean;
 }
 
-/** A task or a volume of this framework that no row explains, as after a restore. */
+export interface VolumeSize {
+  readonly path: string;
+  readonly sizeMb: number;
+}
+
+/** A task or volumes without an instance: detached on purpose, or found after a restore. */
 export interface StrayRow extends Row {
   /** A task's id, or for volumes their instance's. */
   readonly id: string;
@@ -277,4 +287,15 @@ export interface StrayRow extends Row {
   /** `*` for a task of an unknown service. */
   readonly role: string;
   readonly sinceMs: number;
+  /** The rest is for volumes. A row without `volumes` gets them from its agent's next offer. */
+  readonly volumes?: readonly VolumeSize[] | undefined;
+  readonly hostname?: string | undefined;
+  /** Of the service that they came from. A later service with its id may have another owner. */
+  readonly owned?: Owned | undefined;
+  /** The number of their instance's launches. */
+  readonly incarnation?: number | undefined;
+  /** They are yet to be created. `misfit` says why the agent's last offer did not fit. */
+  readonly pending?:
+    | { readonly needs: Needs; readonly author: Author; readonly misfit?: string | undefined }
+    | undefined;
 }

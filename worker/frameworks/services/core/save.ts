@@ -79,6 +79,10 @@ function nextDefinition(
     lastScalingAt: isSameCount ? before.lastScalingAt : version,
     owner,
     author: (restored ?? saving).author,
+    stoppedCount:
+      before && instancesOf(spec) === 0
+        ? instancesOf(before.spec) || before.stoppedCount
+        : undefined,
   };
 }
 
@@ -114,6 +118,13 @@ function dropOldVersions(state: State, id: string): void {
   }
 }
 
+/** For a deleted service whose last instance has gone, since `purgeDeleted` may have skipped it. */
+export function schedulePurge({ cold }: State, id: string): void {
+  const [deletedAt] = storedVersions(cold.definitions, id, 1);
+  const key = `${deletedAt} ${id}`;
+  if (cold.deletions.get(key) === undefined) cold.deletions.put(key, "SERVICE");
+}
+
 /** Forgets what was deleted long ago, and the groups' versions that would lack it. */
 function purgeDeleted({ state, nowMs }: Turn, limit: number): void {
   const { deletions, definitions, groups, historyKeys } = state.cold;
@@ -122,9 +133,10 @@ function purgeDeleted({ state, nowMs }: Turn, limit: number): void {
     if (Date.parse(deletedAt) > nowMs - DELETED_KEPT_MS) return;
     // The versions of a service that was created again are dropped by their number.
     const isBack = kind === "SERVICE" && state.services.has(id);
-    if (!isBack && (state.targets.has(id) || lockOf(state, id)) && kind === "SERVICE") continue;
+    if (!isBack && lockOf(state, id) && kind === "SERVICE") continue;
     deletions.delete(key);
-    if (isBack) continue;
+    // Kept volumes need their definitions for any time, and must not hold up the other purges.
+    if (isBack || (kind === "SERVICE" && state.targets.has(id))) continue;
     const isPast = (version: Version) => version <= deletedAt;
     dropVersions(kind === "SERVICE" ? definitions : groups, id, isPast);
     dropUnlisted(state, dropVersions(historyKeys, id, isPast));

@@ -69,6 +69,8 @@ function emptyIndex() {
     releasesOfAgent: new SetIndex(),
     releasesOfRole: new SetIndex(),
     straysOfService: new SetIndex(),
+    /** Detached volumes that no offer has shown yet. */
+    unseenStraysOfRole: new SetIndex(),
     lostOfHost: new SetIndex(),
     uninformed: new Set<string>(),
     timers: new TimerQueue<string>(),
@@ -124,6 +126,9 @@ function openTables(tables: Tables, index: Index, ledger: TaskLedger) {
     ]),
     strays: tables.open<rows.StrayRow>("stray", idOf, [
       index.straysOfService.follower(({ serviceId }) => [serviceId]),
+      index.unseenStraysOfRole.follower(({ kind, role, volumes, pending }) =>
+        kind === "VOLUME" && (pending || !volumes) ? [role] : [],
+      ),
       (id, _, after) => after?.kind === "TASK" && ledger.add(id, after.agentId),
     ]),
   };

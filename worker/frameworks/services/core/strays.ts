@@ -67,7 +67,11 @@ export function noteStray(turn: Turn, stray: Omit<StrayRow, "seq" | "sinceMs">):
   turn.effects.push({ type: "ANNOUNCE", announcement: { type: "service.stray_found", ...about } });
 }
 
-export function ownedOfStray(state: State, stray: Pick<StrayRow, "serviceId" | "role">): Owned {
+export function ownedOfStray(
+  state: State,
+  stray: Pick<StrayRow, "serviceId" | "role" | "owned">,
+): Owned {
+  if (stray.owned !== undefined) return stray.owned;
   const service = state.services.get(stray.serviceId);
   return service?.spec.role === stray.role ? ownedOf(service) : { role: stray.role };
 }
@@ -79,8 +83,9 @@ export function killStrayTasks(turn: Turn, serviceId: string): void {
 }
 
 /** Kills the task, or destroys the volumes. */
-export function endStray(turn: Turn, { id, kind, agentId, role }: StrayRow, author: Author): void {
+export function endStray(turn: Turn, stray: StrayRow, author: Author): void {
   const { state } = turn;
+  const { id, kind, agentId, role, pending } = stray;
   if (kind === "TASK") {
     recordAbandoned(turn, id);
     state.session.ledger.kill(id);
@@ -88,5 +93,5 @@ export function endStray(turn: Turn, { id, kind, agentId, role }: StrayRow, auth
   }
   recordWiped(turn, id, author);
   state.strays.delete(id);
-  askForRelease(turn, { id, agentId, role, isSent: false });
+  askForRelease(turn, { id, agentId, role, isSent: pending !== undefined });
 }

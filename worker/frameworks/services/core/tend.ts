@@ -9,8 +9,8 @@ import { hasVolumes, putInstance, removeInstance } from "./instances.ts";
 import type { InstanceRow } from "./rows.ts";
 import { definitionOf } from "./selectors.ts";
 import type { State } from "./state.ts";
-import { noteStray } from "./strays.ts";
 import { announce, type Turn } from "./turn.ts";
+import { detach, mayHaveData } from "./volumes.ts";
 
 /** An instance of `everyAgent` has no successor, so there is no hurry to forget it. */
 const EVERY_AGENT_KEPT_MS = 86_400_000;
@@ -104,18 +104,10 @@ function proofMsOf(state: State, instance: InstanceRow): number {
 }
 
 function expunge(turn: Turn, { definition }: Fleet, instance: InstanceRow): void {
-  const { id, serviceId, member, goal, site, reservation, lostSinceMs = 0 } = instance;
-  removeInstance(turn, instance);
+  const { member, goal, site, reservation, lostSinceMs = 0 } = instance;
+  if (reservation?.isConfirmed && mayHaveData(instance)) detach(turn, instance);
+  else removeInstance(turn, instance);
   if (member === undefined || goal !== "RUNNING") return;
-  if (site && reservation?.isConfirmed && hasVolumes(instance)) {
-    noteStray(turn, {
-      id,
-      serviceId,
-      kind: "VOLUME",
-      agentId: site.agentId,
-      role: reservation.role,
-    });
-  }
   const away = `${site?.hostname} has been away for ${formatSpan(turn.nowMs - lostSinceMs)}`;
   announce(turn, definition, "service.member_replaced", `Member ${member} starts afresh: ${away}.`);
 }

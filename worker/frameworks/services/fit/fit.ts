@@ -20,6 +20,7 @@ import { rollingBounds } from "../core/bounds.ts";
 import { definitionOf, instancesOfService } from "../core/selectors.ts";
 import type { ServicesKinds, State } from "../core/state.ts";
 import { needsOf } from "../model/needs.ts";
+import { noRoomToGrow } from "./growth.ts";
 
 /** Agents looked at plus instances placed, in one request. */
 const STEPS_MAX = 25_000;
@@ -51,7 +52,10 @@ export async function checkFit(visit: Visit<ServicesKinds>, all: readonly Wish[]
     for (const agents of ["first", "all"] as const) {
       const check = await FitCheck.read(visit, agents, { wantsDetails });
       const fit = checkInOrder(visit.state(), check, wishes);
-      if (check.survey.isComplete || fit.misfits.size === 0) return fit;
+      // An instance with volumes can only use its own agent, which may not be among the first.
+      const isPinned = wishes.some(({ spec, restarts }) => restarts && isResident(spec));
+      const isSettled = fit.misfits.size === 0 && !(isPinned && check.isPartial);
+      if (check.survey.isComplete || isSettled) return fit;
     }
   } catch (error) {
     if (!SchedulerError.is(error)) throw error;
@@ -73,7 +77,10 @@ function checkInOrder(state: State, check: FitCheck, wishes: readonly Wish[]): F
       };
     steps += check.survey.machines.length + instancesOf(spec);
     const needs = checkedNeeds(check, spec);
-    const never = check.overQuota(needs, instancesOf(spec)) ?? overCapacity(check, needs, spec);
+    const never =
+      check.overQuota(needs, instancesOf(spec)) ??
+      overCapacity(check, needs, spec) ??
+      noRoomToGrow(state, check, spec);
     // Both run, as each keeps count for the services that follow.
     const [room, quota] = never
       ? []

@@ -36,7 +36,7 @@ export function* specProblems(spec: RunSpec, { dialect, tree }: Reading): Proble
   yield* roleProblems(spec, tree);
   yield* countProblems(spec);
   yield* policyProblems(spec);
-  if (stored !== undefined) yield* updateProblems(stored, spec);
+  if (stored !== undefined) yield* updateProblems(stored, spec, dialect);
 }
 
 function marathonProblems(spec: RunSpec | undefined) {
@@ -117,23 +117,27 @@ function* policyProblems(spec: RunSpec): Problems {
 
 const NEW_SERVICE = "If you need to make this change, please create a new service.";
 
-function* updateProblems(before: RunSpec, after: RunSpec): Problems {
+function* updateProblems(before: RunSpec, after: RunSpec, dialect: Reading["dialect"]): Problems {
   const changes = (part: (spec: RunSpec) => unknown) => !isSameJson(part(before), part(after));
   if (changes(({ rimrock }) => rimrock.set === undefined)) {
     yield ["/rimrock/set", `A service cannot become a set, or stop being one. ${NEW_SERVICE}`];
   }
   if (!isResident(before) && !isResident(after)) return;
-  if (
-    changes((spec) =>
-      Object.fromEntries(persistentVolumesOf(spec).map((each) => [each.containerPath, each])),
-    )
-  ) {
+  // Marathon refuses to resize. A mount disk is taken whole, so its volume has a fixed size.
+  const resizes = dialect !== "MARATHON";
+  const layoutOf = (spec: RunSpec) =>
+    persistentVolumesOf(spec).map((each) => [
+      each.containerPath,
+      resizes && each.type !== "mount" ? { ...each, size: undefined } : each,
+    ]);
+  if (changes((spec) => Object.fromEntries(layoutOf(spec)))) {
     yield [
       "",
       isPod(after)
         ? "persistent volumes cannot be updated"
         : "Persistent volumes can not be changed!",
     ];
+    if (resizes) yield ["", "Only the size of a volume can change, and not that of a mount disk"];
     return;
   }
   const fixed = (what: string, forApps: string = what) =>
@@ -141,7 +145,7 @@ function* updateProblems(before: RunSpec, after: RunSpec): Problems {
       ? `${what} cannot be updated if a pod has persistent volumes`
       : `Services with persistent volumes configured may not change ${forApps}. ${NEW_SERVICE}`;
   for (const name of ["cpus", "mem", "disk", "gpus"] as const) {
-    if (changes((spec) => sizesOf(spec)[name]))
+    if (!resizes && changes((spec) => sizesOf(spec)[name]))
       yield [isPod(after) ? "" : `/${name}`, fixed(name, "resource requirements")];
   }
   if (changes((spec) => portsOf(spec).flatMap(({ hostPort }) => hostPort ?? [])))
