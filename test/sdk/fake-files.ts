@@ -47,6 +47,14 @@ export class FakeFiles {
     this.#files.set(path, new Uint8Array());
   }
 
+  /** As the agent cuts an ended task's log: the first `bytes` move to `.1`. */
+  split(path: string, bytes: number): void {
+    const content = this.#files.get(path) ?? new Uint8Array();
+    this.#files.set(path, content.slice(0, bytes));
+    this.rotate(path, 1);
+    this.#files.set(path, content.slice(bytes));
+  }
+
   #list(folder: string): string {
     const inside = [...this.#files].filter(([path]) => path.startsWith(`${folder}/`));
     const file_infos = inside.map(([path, content]) => ({

@@ -167,3 +167,16 @@ test("a log that moved before its first look is shown to its end", async () => {
   await done;
   expect(seen.text).toBe("x\n");
 });
+
+test("a log that is split when its task ends is shown once", async () => {
+  const files = new FakeFiles();
+  files.write(PATH, "one\ntwo\nthree\n");
+  let gaps = 0;
+  const { seen, done, shows, endWriter } = follow(files, { onGap: () => void gaps++ });
+  await shows("one\ntwo\nthree\n");
+  files.write(PATH, "four\n");
+  files.split(PATH, 6);
+  endWriter();
+  await done;
+  expect([seen.text, gaps]).toEqual(["one\ntwo\nthree\nfour\n", 0]);
+});

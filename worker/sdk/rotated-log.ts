@@ -6,6 +6,7 @@
  * missing, we read the new numbered files, oldest first: that file continues ours. (This cannot
  * work for a log whose lines are all identical.)
  */
+import type { FileInfo } from "../protocol/v1/mesos.ts";
 import { pause } from "./back-off.ts";
 import { SchedulerError } from "./error.ts";
 import type { Operator } from "./operator.ts";
@@ -22,8 +23,45 @@ export interface RotatedLogOptions {
   readonly path: string;
   readonly offset: number;
   readonly signal: AbortSignal;
+  /** The rotated files that precede `offset`. Default: those that exist at the first read. */
+  readonly older?: readonly RotatedFile[] | undefined;
   /** Something was removed before it could be read. */
   readonly onGap: () => void;
+}
+
+export interface RotatedFile {
+  readonly path: string;
+  readonly size: number;
+  /** Stays the same when the file gets its next number. */
+  readonly id: string;
+}
+
+/** The numbered files of a log among the files of its folder, newest first. */
+export function rotatedFiles(path: string, folder: readonly FileInfo[]): readonly RotatedFile[] {
+  const name = (of: string): string => of.slice(of.lastIndexOf("/") + 1);
+  const files = new Map(folder.map((file) => [name(file.path), file]));
+  const rotated: RotatedFile[] = [];
+  for (let number = 1; ; number++) {
+    const file = files.get(`${name(path)}.${number}`);
+    if (file === undefined) return rotated;
+    const size = Number(file.size ?? 0n);
+    rotated.push({
+      path: `${path}.${number}`,
+      size,
+      id: `${file.mtime?.nanoseconds ?? 0n} ${size}`,
+    });
+  }
+}
+
+/** Throws a `SchedulerError`. */
+export async function listRotated(
+  operator: Operator,
+  { agentId, path, signal }: Pick<RotatedLogOptions, "agentId" | "path" | "signal">,
+): Promise<readonly RotatedFile[]> {
+  const folder = path.slice(0, path.lastIndexOf("/"));
+  const call = { type: "LIST_FILES", list_files: { path: folder } } as const;
+  const answer = await operator.askAgent(agentId, call, { signal }).catch(noFolder);
+  return rotatedFiles(path, answer?.list_files?.file_infos ?? []);
 }
 
 export class RotatedLog {
@@ -41,6 +79,7 @@ export class RotatedLog {
     this.#operator = operator;
     this.#options = options;
     this.#offset = options.offset;
+    this.#known = options.older && new Set(options.older.map(({ id }) => id));
   }
 
   /** Whether the last read reached the end. */
@@ -81,6 +120,7 @@ export class RotatedLog {
         break;
       }
       if (isFirst && !(await this.#continues(id))) {
+        if (await this.#skips(id)) return;
         if (this.#offset > 0) onGap();
         this.#restart();
       }
@@ -96,6 +136,18 @@ export class RotatedLog {
   async #continues(id: string): Promise<boolean> {
     const number = (await this.#older()).indexOf(id) + 1;
     return number > 0 && (await this.#read(number, this.#offset, this.#tail)) !== undefined;
+  }
+
+  /** Moves our place to the newest file if it is there: an ended log is split, not moved whole. */
+  async #skips(id: string): Promise<boolean> {
+    const older = await listRotated(this.#operator, this.#options);
+    const offset = this.#offset - (older[0]?.id === id ? older[0].size : Infinity);
+    const tail = this.#tail.slice(-offset);
+    if (offset <= 0 || (await this.#read(0, offset, tail)) === undefined) return false;
+    this.#known = new Set(older.map((file) => file.id));
+    this.#offset = offset;
+    this.#tail = tail;
+    return true;
   }
 
   /** Reads a numbered file from our position to its end. */
@@ -144,17 +196,7 @@ export class RotatedLog {
 
   /** A fingerprint of each numbered file, newest first. */
   async #older(): Promise<readonly string[]> {
-    const { agentId, path, signal } = this.#options;
-    const folder = path.slice(0, path.lastIndexOf("/"));
-    const call = { type: "LIST_FILES", list_files: { path: folder } } as const;
-    const answer = await this.#operator.askAgent(agentId, call, { signal }).catch(noFolder);
-    const files = new Map(answer?.list_files?.file_infos?.map((file) => [file.path, file]));
-    const ids: string[] = [];
-    for (let number = 1; ; number++) {
-      const file = files.get(`${path}.${number}`);
-      if (file === undefined) return ids;
-      ids.push(`${file.mtime?.nanoseconds ?? 0n} ${file.size ?? 0n}`);
-    }
+    return (await listRotated(this.#operator, this.#options)).map(({ id }) => id);
   }
 }
 

@@ -6,7 +6,7 @@
 import { pause } from "./back-off.ts";
 import { SchedulerError } from "./error.ts";
 import type { Operator } from "./operator.ts";
-import { RotatedLog } from "./rotated-log.ts";
+import { type RotatedFile, RotatedLog } from "./rotated-log.ts";
 
 /** An answer of so many bytes may have been cut short. */
 const FULL_BYTES = 32 * 1024;
@@ -16,6 +16,8 @@ export interface FollowOptions {
   /** Where the agent shows it: see `outputPath`. */
   readonly path: string;
   readonly offset?: number;
+  /** The rotated files that precede `offset`. Default: those that exist at the first read. */
+  readonly older?: readonly RotatedFile[];
   /** The shortest and the longest pause while nothing new is there. */
   readonly pollMs: { readonly initial: number; readonly max: number };
   /** How long to keep retrying after the writer has ended. */
@@ -63,9 +65,9 @@ async function* pieces(
   operator: Operator,
   options: FollowOptions,
 ): AsyncGenerator<Uint8Array, void> {
-  const { agentId, path, offset = 0, pollMs, signal, onGap = () => {} } = options;
+  const { agentId, path, offset = 0, older, pollMs, signal, onGap = () => {} } = options;
   const writer = watchEnd(options.ended, signal);
-  const log = new RotatedLog(operator, { agentId, path, offset, signal, onGap });
+  const log = new RotatedLog(operator, { agentId, path, offset, older, signal, onGap });
   let waitMs = pollMs.initial;
   let failedSinceMs: number | undefined;
   while (!signal.aborted) {

@@ -1,7 +1,9 @@
 /** Prints a log that is on an agent: all of it or its last lines, and what follows. */
 import type { OutputMark } from "../../../worker/protocol/output-times.ts";
 import type { AgentPlace } from "../../../worker/sdk/agent-files.ts";
+import { SchedulerError } from "../../../worker/sdk/error.ts";
 import type { Operator } from "../../../worker/sdk/operator.ts";
+import { listRotated, type RotatedFile } from "../../../worker/sdk/rotated-log.ts";
 import { type FollowOptions, followFile } from "../../../worker/sdk/sandbox.ts";
 import type { CommandContext } from "./command.ts";
 import { EXIT_INTERRUPTED } from "./exit-code.ts";
@@ -39,24 +41,59 @@ export async function untilInterrupted(
   }
 }
 
-/** Throws a `SchedulerError`. */
+/** Reads the log and its rotated files as one. Throws a `SchedulerError`. */
 export async function printLog(
   operator: Operator,
   place: AgentPlace,
   { follow, tail, sink: plain, times, ...watch }: LogView,
 ): Promise<void> {
-  const { offset: tailOffset, size } =
-    tail === undefined ? { offset: 0, size: undefined } : await findTail(operator, place, tail);
-  const offset = Math.max(tailOffset, times ? offsetSince(times.marks, times.sinceMs) : 0);
-  const sink = times ? timedSink(plain, { marks: times.marks, offset }, times) : plain;
+  const listed = { ...place, signal: watch.signal };
+  // Following waits for an unreachable agent, and then looks for rotated files again.
+  const older = await listRotated(operator, listed).catch((error) => {
+    if (follow && SchedulerError.is(error) && error.retryable) return undefined;
+    throw error;
+  });
+  const last = tail === undefined ? undefined : await findTail(operator, place, tail, older);
+  const start = Math.max(last?.offset ?? 0, times ? offsetSince(times.marks, times.sinceMs) : 0);
+  const sink = times ? timedSink(plain, { marks: times.marks, offset: start }, times) : plain;
+  let offset = start;
+  for (const { id, size } of older?.toReversed() ?? []) {
+    if (offset < size) {
+      // The log may have been rotated again while an older file was printed.
+      const { path } = (await listRotated(operator, listed)).find((file) => file.id === id) ?? {};
+      const pieces = path ? readPieces(operator, { ...place, path }, { from: offset }) : [];
+      for await (const { data } of pieces) {
+        if (watch.signal.aborted) return;
+        sink.write(data);
+        offset += data.length;
+      }
+      if (offset < size) watch.onGap?.();
+    }
+    offset = Math.max(0, offset - size);
+  }
+  const options = { ...place, ...watch, older, pollMs: POLL_MS, graceMs: GRACE_MS };
   if (follow) {
-    const options = { ...place, ...watch, offset, pollMs: POLL_MS, graceMs: GRACE_MS };
-    for await (const bytes of followFile(operator, options)) sink.write(bytes);
+    for await (const bytes of followFile(operator, { ...options, offset })) sink.write(bytes);
     return;
   }
-  for await (const { data } of readPieces(operator, place, { from: offset, to: size })) {
-    if (watch.signal.aborted) break;
-    sink.write(data);
+  let end = last?.size;
+  const isMoved = older?.length && (await listRotated(operator, listed))[0]?.id !== older[0]?.id;
+  for await (const piece of isMoved ? [] : readPieces(operator, place, { from: offset, to: end })) {
+    if (watch.signal.aborted) return;
+    sink.write(piece.data);
+    offset += piece.data.length;
+    end ??= piece.size;
+  }
+  if (end !== undefined && offset >= end) return;
+  // A rotation has taken the rest away.
+  for await (const bytes of followFile(operator, {
+    ...options,
+    offset,
+    ended: Promise.resolve(),
+  })) {
+    sink.write(bytes.subarray(0, (end ?? Infinity) - offset));
+    offset += bytes.length;
+    if (offset >= (end ?? Infinity)) return;
   }
 }
 
@@ -71,12 +108,10 @@ export function lastLines(data: Uint8Array, lines: number | undefined): Uint8Arr
 }
 
 interface Tail {
-  /** Bytes before the last lines. */
+  /** Bytes before the last lines, from the beginning of the oldest file. */
   readonly offset: number;
-  /** The file's size at the time of the search. */
+  /** The size of the newest file at the time of the search. */
   readonly size: number;
-  /** How many lines the file is short of. */
-  readonly missing: number;
 }
 
 /** Finds the last `lines` lines. An unterminated last line counts too. */
@@ -84,21 +119,25 @@ export async function findTail(
   operator: Operator,
   { agentId, path }: AgentPlace,
   lines: number,
+  older: readonly RotatedFile[] = [],
 ): Promise<Tail> {
   const { size } = await operator.readFile(agentId, { path, offset: 0, length: 0 });
-  let left = lines;
-  // A newline in the last byte does not start another line.
-  let end = size - 1;
-  if (lines === 0) return { offset: size, size, missing: 0 };
-  while (end > 0) {
-    const offset = Math.max(0, end - PIECE_BYTES);
-    const { data } = await operator.readFile(agentId, { path, offset, length: end - offset });
-    for (let at = data.length - 1; at >= 0; at--) {
-      if (data[at] !== LINE_FEED) continue;
-      left--;
-      if (left === 0) return { offset: offset + at + 1, size, missing: 0 };
+  const files = [{ path, size }, ...older];
+  const total = files.reduce((sum, file) => sum + file.size, 0);
+  if (lines === 0) return { offset: total, size };
+  let [left, base] = [lines, total];
+  for (const file of files) {
+    base -= file.size;
+    // A newline in the last byte does not start another line.
+    for (let end = Math.min(file.size, total - 1 - base); end > 0; ) {
+      const offset = Math.max(0, end - PIECE_BYTES);
+      const range = { path: file.path, offset, length: end - offset };
+      const { data } = await operator.readFile(agentId, range);
+      for (let at = data.length - 1; at >= 0; at--) {
+        if (data[at] === LINE_FEED && --left === 0) return { offset: base + offset + at + 1, size };
+      }
+      end = offset;
     }
-    end = offset;
   }
-  return { offset: 0, size, missing: size === 0 ? left : left - 1 };
+  return { offset: 0, size };
 }

@@ -1,6 +1,7 @@
 /**
  * A container's files in the runtime directory. Besides the supervisor's two (see `script.ts`):
  *
+ *   <id>.logger    its logger, in the format of `.started`
  *   <id>.inside    its parent, if it is nested; written before it starts
  *   <id>.group     the group whose IPC namespace it shares
  *   <id>.mounts    its table for mount(8)
@@ -56,6 +57,7 @@ export interface StartedRecord {
 const SUFFIXES = [
   ".started",
   ".ended",
+  ".logger",
   ".inside",
   ".group",
   ".mounts",
@@ -151,6 +153,10 @@ export class Records {
   started(id: ContainerId): StartedRecord | "RESERVED" | "ABSENT" {
     const text = this.#read(id, ".started");
     return text === undefined ? "ABSENT" : (parseStarted(text) ?? "RESERVED");
+  }
+
+  logger(id: ContainerId): ProcessIdentity | undefined {
+    return parseStarted(this.#read(id, ".logger") ?? "")?.supervisor;
   }
 
   ended(id: ContainerId): CommandEnd | undefined {

@@ -2,7 +2,8 @@
  * Runs commands under a supervisor shell (`script.ts`), confined by an `Isolation`.
  *
  * 1. A container's record is created before anything else, and exists until `remove`.
- * 2. `wait` resolves once, after the container's processes and cgroups are gone.
+ * 2. `wait` resolves once, after the container's processes and cgroups are gone and its output is
+ *    in its files.
  * 3. No timer runs at idle. A container is watched only if its supervisor's exit would not report
  *    its end in time: the supervisor is not our child, stays for a grace period, or is held up by
  *    an unreaped process that entered its PID namespace.
@@ -51,6 +52,7 @@ import {
 import { findHostTools, type HostTools } from "./host-tools.ts";
 import { instructions } from "./instructions.ts";
 import { type Entry, type Isolation, signalProcess } from "./isolation.ts";
+import { loggerDrained } from "./logger.ts";
 import { NOT_ABSOLUTE } from "./output.ts";
 import { Records } from "./records.ts";
 import type { Supervisor } from "./supervisor.ts";
@@ -431,6 +433,7 @@ export class SupervisedContainerizer implements Containerizer {
     let termination = await retryIfExhausted(() => this.#endOf(container, unseen));
     await Promise.all(this.#inside(id).map(({ containerId }) => this.destroy(containerId)));
     await this.#sweep(container);
+    await retryIfExhausted(() => loggerDrained(this.#records.logger(id)));
     const limitation = await retryIfExhausted(() => this.#limitOf(container, termination));
     if (limitation !== undefined) {
       // Record it before removing the cgroup, the only other evidence.

@@ -11,7 +11,8 @@ import { isAlive } from "./ends.ts";
 import type { HostTools } from "./host-tools.ts";
 import { preparation } from "./instructions.ts";
 import type { Entry, Setup } from "./isolation.ts";
-import { openOutput, placeOutput } from "./output.ts";
+import { startLogger } from "./logger.ts";
+import { openOutput, placeOutput, type SandboxOutput } from "./output.ts";
 import { readProcess } from "./process-table.ts";
 import type { Records, StartedRecord } from "./records.ts";
 import { SpareDemand } from "./spare-demand.ts";
@@ -96,21 +97,45 @@ export class Supervisors {
     const table = setup && (spare === undefined ? setup.commonMounts + setup.mounts : setup.mounts);
     const mounts = table === undefined ? ok(undefined) : this.#records.writeMounts(record, table);
     if (!mounts.ok) return mounts;
-    const supervisor = spare === undefined ? await this.#start(plan, record) : ok(spare.supervisor);
-    if (!supervisor.ok) return supervisor;
-    return ok({ supervisor: supervisor.value, mountsFile: mounts.value });
+    const started = spare === undefined ? await this.#start(plan, record) : ok(spare);
+    if (!started.ok) return started;
+    const { supervisor, logger } = started.value;
+    // Without the record (a full disk), the task's end may be reported before its last output.
+    if (logger !== undefined) this.#records.write(plan.spec.containerId, ".logger", logger);
+    return ok({ supervisor, mountsFile: mounts.value });
   }
 
-  async #start(plan: CommandPlan, record: string): Promise<Result<Supervisor, LaunchError>> {
+  async #start(plan: CommandPlan, record: string): Promise<Result<Started, LaunchError>> {
     const { spec, tools, account, entry } = plan;
     const start = { kind: kindOf(entry), tools, record, descriptors: entry.space?.descriptors };
-    if (spec.streams !== undefined) return startSupervisor({ ...start, streams: spec.streams });
+    if (spec.streams !== undefined) {
+      const started = await startSupervisor({ ...start, streams: spec.streams });
+      return started.ok ? ok({ supervisor: started.value }) : started;
+    }
     const output = openOutput(spec.sandboxDirectory, entry.owner ?? account);
     if (!output.ok) return output;
-    const started = await startSupervisor({ ...start, streams: output.value });
+    const started = await startWithLogger(start, output.value);
     for (const file of Object.values(output.value)) closeSync(file);
     return started;
   }
+}
+
+interface Started {
+  readonly supervisor: Supervisor;
+  /** Its logger's record, unless the command has streams of its own. */
+  readonly logger?: string;
+}
+
+async function startWithLogger(
+  start: Omit<SupervisorStart, "streams">,
+  files: SandboxOutput,
+): Promise<Result<Started, LaunchError>> {
+  const logger = await startLogger(files, start.tools);
+  if (!logger.ok) return logger;
+  const { pipes, record } = logger.value;
+  const started = await startSupervisor({ ...start, streams: pipes });
+  for (const pipe of Object.values(pipes)) closeSync(pipe);
+  return started.ok ? ok({ supervisor: started.value, logger: record }) : started;
 }
 
 function setupOf({ space }: Entry): Setup | undefined {
@@ -145,8 +170,7 @@ const REPLACE_AFTER_MS = 1_000;
 const STARTED_TRIES = 50;
 const STARTED_PAUSE_MS = 2;
 
-export interface Spare {
-  readonly supervisor: Supervisor;
+export interface Spare extends Started {
   /** Path of its records without suffix. */
   readonly record: string;
   /** Paths of its output files. */
@@ -230,11 +254,11 @@ export class Spares {
       this.#records.removeSpare(record);
       return false;
     }
-    const supervisor = made.value;
+    const { supervisor } = made.value;
     const isPrepared = await supervisor.prepare(steps.value);
     this.#records.removeMounts(record);
     const started = isPrepared ? await this.#startedOf(record) : undefined;
-    const spare = { supervisor, record, output };
+    const spare = { ...made.value, record, output };
     if (started === undefined || this.#isClosed) {
       this.discard(spare);
       return false;
@@ -285,14 +309,14 @@ export class Spares {
 
 async function start(
   spare: Omit<SupervisorStart, "streams"> & Pick<Spare, "output">,
-): Promise<Result<Supervisor, unknown>> {
+): Promise<Result<Started, unknown>> {
   const opened: number[] = [];
   try {
     for (const path of [spare.output.stdout, spare.output.stderr]) {
       opened.push(openSync(path, "ax", 0o644));
     }
     const [stdout = -1, stderr = -1] = opened;
-    return await startSupervisor({ ...spare, streams: { stdout, stderr } });
+    return await startWithLogger(spare, { stdout, stderr });
   } catch (cause) {
     return err(cause);
   } finally {

@@ -217,9 +217,20 @@ class FollowedFile {
   #readOn(): OutputPiece | undefined {
     if (this.#file === undefined) return undefined;
     const { descriptor } = this.#file;
-    // Start over if the file was truncated.
+    if (fstatSync(descriptor).size < this.#offset) {
+      // Rotation has copied the file and truncated it: finish the copy, then start over.
+      const older = openRegular(`${this.#path}.1`)?.descriptor;
+      const rest = older === undefined ? undefined : this.#readFrom(older);
+      if (older !== undefined) closeSync(older);
+      if (rest !== undefined) return rest;
+      this.#offset = 0;
+    }
+    return this.#readFrom(descriptor);
+  }
+
+  #readFrom(descriptor: number): OutputPiece | undefined {
     const { size } = fstatSync(descriptor);
-    if (size < this.#offset) this.#offset = 0;
+    if (size <= this.#offset) return undefined;
     const buffer = Buffer.alloc(Math.min(PIECE_BYTES, size - this.#offset));
     const length = readSync(descriptor, buffer, 0, buffer.length, this.#offset);
     this.#offset += length;

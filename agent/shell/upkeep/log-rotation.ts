@@ -1,10 +1,11 @@
 /**
  * Rotates a task's `stdout` and `stderr`: an oversized log becomes `stdout.1`, that one `stdout.2`,
- * and so on. If it has more than twice the limit, only its tail is kept.
+ * and so on. The newest `filesMax` times `bytesMax` bytes are always kept.
  *
- * The task holds the file open for appending, so we copy and truncate it. That loses output written
- * in the microseconds before the truncation, and more if the task outpaces the copy. Avoiding this
- * would take a logger process per task. Once the task has ended, `stdout` keeps the tail.
+ * The logger holds the file open for appending, so we copy and truncate it, and pause the logger
+ * for the end of the copy. A task that an earlier release started holds the file itself, and loses
+ * what it writes in the microseconds before the truncation. Once the task has ended, `stdout` keeps
+ * the tail.
  *
  * The task controls its sandbox, so symlinks, FIFOs and hard-linked files are left alone.
  */
@@ -12,7 +13,9 @@ import { randomUUID } from "node:crypto";
 import { constants, fstatSync, ftruncateSync, lstatSync, readSync, writeSync } from "node:fs";
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { timesPathOf } from "../../../worker/protocol/output-times.ts";
 import { errnoOf, ignoreErrors, withFile } from "../../containerizer/host/files.ts";
+import { withLoggerPaused } from "../../containerizer/supervisor/logger.ts";
 import type { Log } from "../log.ts";
 import { releaseBeginning } from "../reserve-space.ts";
 import { forgetTimes } from "./log-times.ts";
@@ -40,17 +43,18 @@ export async function rotateLogs(sandbox: string, options: LogRotationOptions): 
 
 /** The same after the task has ended; no log then exceeds the limit. */
 export async function cutEndedLogs(sandbox: string, options: LogRotationOptions): Promise<void> {
+  await eachTooLarge(sandbox, { ...options, above: keptBytesMax(options) }, dropBeginning);
   await eachTooLarge(sandbox, options, cutEnded);
 }
 
 async function eachTooLarge(
   sandbox: string,
-  options: LogRotationOptions,
+  options: LogRotationOptions & { readonly above?: number },
   work: (log: OpenLog, options: LogRotationOptions) => Promise<void>,
 ): Promise<void> {
   for (const name of NAMES) {
     const path = join(sandbox, name);
-    if (sizeOf(path) <= options.bytesMax) continue;
+    if (sizeOf(path) <= (options.above ?? options.bytesMax)) continue;
     try {
       await withLog(path, (log) => work(log, options));
       forgetTimes(path);
@@ -96,28 +100,46 @@ async function withLog(path: string, work: (log: OpenLog) => Promise<void>): Pro
   });
 }
 
-async function rotate(log: OpenLog, { bytesMax, filesMax }: LogRotationOptions): Promise<void> {
-  const { path, file, size, copy, copyPath } = log;
-  const from = size > 2 * bytesMax ? size - bytesMax : 0;
-  // On a full disk, this frees the space for the copy.
-  if (from > 0) await releaseBeginning(file.fd, from);
-  const copied = await copyMost(log, { from, bytesMax: 2 * bytesMax });
-  await makeRoomForOlder(path, filesMax);
-  await rename(copyPath, `${path}.1`);
-  copyRestAndCut(file.fd, copy.fd, copied);
+/** Of a larger log, only `filesMax` times `bytesMax` bytes are kept. */
+function keptBytesMax({ bytesMax, filesMax }: LogRotationOptions): number {
+  return (filesMax + 1) * bytesMax;
 }
 
-async function cutEnded(log: OpenLog, { bytesMax, filesMax }: LogRotationOptions): Promise<void> {
+async function rotate(log: OpenLog, options: LogRotationOptions): Promise<void> {
+  const { path, file, size, copy, copyPath } = log;
+  const from = size > keptBytesMax(options) ? size - options.filesMax * options.bytesMax : 0;
+  // On a full disk, this frees the space for the copy.
+  if (from > 0) await releaseBeginning(file.fd, from);
+  const most = await copyMost(log, { from, bytesMax: keptBytesMax(options) });
+  await withLoggerPaused(await file.stat(), async () => {
+    const { size: end } = await file.stat();
+    // A task that outpaces the copy must not make it grow without limit.
+    const isOutpaced = end - most > keptBytesMax(options);
+    const copied = await copyRange(log, isOutpaced ? end - options.bytesMax : most, end);
+    await makeRoomForOlder(path, { ...options, newBytes: end - from });
+    await rename(copyPath, `${path}.1`);
+    if (from === 0 && !isOutpaced) await moveIfExists(timesPathOf(path), timesPathOf(`${path}.1`));
+    copyRestAndCut(file.fd, copy.fd, copied);
+  });
+}
+
+async function dropBeginning(log: OpenLog, options: LogRotationOptions): Promise<void> {
   const { path, file, size, copyPath } = log;
-  const isTwice = size > 2 * bytesMax;
-  const from = isTwice ? size - bytesMax : bytesMax;
-  if (isTwice) await releaseBeginning(file.fd, from);
+  const newBytes = options.filesMax * options.bytesMax;
+  await releaseBeginning(file.fd, size - newBytes);
+  await copyRange(log, size - newBytes, size);
+  await makeRoomForOlder(path, { ...options, newBytes });
+  await rename(copyPath, path);
+}
+
+async function cutEnded(log: OpenLog, options: LogRotationOptions): Promise<void> {
+  const { path, file, size, copyPath } = log;
+  const from = Math.max(options.bytesMax, size - options.bytesMax);
   await copyRange(log, from, size);
-  if (!isTwice) {
-    await makeRoomForOlder(path, filesMax);
-    await rename(path, `${path}.1`);
-    await file.truncate(from);
-  }
+  await makeRoomForOlder(path, { ...options, newBytes: from });
+  await moveIfExists(timesPathOf(path), timesPathOf(`${path}.1`));
+  await rename(path, `${path}.1`);
+  await file.truncate(from);
   await rename(copyPath, path);
 }
 
@@ -171,11 +193,29 @@ function copyRestAndCut(file: number, copy: number, from: number): void {
   }
 }
 
-/** Renames `.1` to `.2`, and so on, overwriting the oldest. */
-async function makeRoomForOlder(path: string, filesMax: number): Promise<void> {
-  for (let number = filesMax - 1; number >= 1; number--) {
-    await rename(`${path}.${number}`, `${path}.${number + 1}`).catch((cause) => {
-      if (errnoOf(cause) !== "ENOENT") throw cause;
-    });
+/** Renames `.1` to `.2`, and so on. Removes the files that `newBytes` more make too many. */
+async function makeRoomForOlder(
+  path: string,
+  { bytesMax, filesMax, newBytes }: LogRotationOptions & { readonly newBytes: number },
+): Promise<void> {
+  let kept = 0;
+  for (let bytes = newBytes; kept < filesMax - 1 && bytes < filesMax * bytesMax; ) {
+    bytes += sizeOf(`${path}.${++kept}`);
   }
+  for (let number = filesMax; number >= 1; number--) {
+    const [from, to] = [`${path}.${number}`, `${path}.${number + 1}`];
+    if (number > kept) {
+      await rm(from, { force: true });
+      forgetTimes(from);
+    } else {
+      await moveIfExists(from, to);
+      await moveIfExists(timesPathOf(from), timesPathOf(to));
+    }
+  }
+}
+
+async function moveIfExists(from: string, to: string): Promise<void> {
+  await rename(from, to).catch((cause) => {
+    if (errnoOf(cause) !== "ENOENT") throw cause;
+  });
 }

@@ -1,6 +1,7 @@
 /** `rimrock logs`, on a master with tasks and an agent with files. */
 import { expect, test } from "vitest";
-import { findTail, lastLines } from "../../../agent/cli/toolkit/log-view.ts";
+import { readMarks } from "../../../agent/cli/toolkit/log-times.ts";
+import { findTail, lastLines, printLog } from "../../../agent/cli/toolkit/log-view.ts";
 import { readPieces } from "../../../agent/cli/toolkit/read-pieces.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
 import { FakeFiles } from "../fake-files.ts";
@@ -70,4 +71,62 @@ test.each([
     }
     expect(read === content.slice(from, to), `${from} to ${to}`).toBe(true);
   }
+});
+
+/** A log of two rotated files and a newest one. Rotations split lines. */
+function rotatedLog(newest = "e\n5\n") {
+  const files = new FakeFiles();
+  for (const text of ["one\ntw", "o\nthre"]) {
+    files.write("/s/f", text);
+    files.rotate("/s/f", 5);
+  }
+  files.write("/s/f", newest);
+  const operator = new Operator({ master: MASTER_URL, transport: files.transport });
+  const place = { agentId: "A1", path: "/s/f" };
+  const print = async (view, onWrite = (_shown) => {}) => {
+    let shown = "";
+    const write = (bytes) => {
+      shown += new TextDecoder().decode(bytes);
+      onWrite(shown);
+    };
+    const watch = { ended: Promise.resolve(), signal: new AbortController().signal };
+    const onGap = () => write(Buffer.from("[gap]"));
+    await printLog(operator, place, { ...watch, onGap, sink: { write, end() {} }, ...view });
+    return shown;
+  };
+  return { files, print, marks: () => readMarks(operator, place) };
+}
+
+test.each([false, true])("rotated files are part of a log (follow: %s)", async (follow) => {
+  const { print } = rotatedLog();
+  expect(await print({ follow })).toBe("one\ntwo\nthree\n5\n");
+  expect(await print({ follow, tail: 3 })).toBe("two\nthree\n5\n");
+  expect(await print({ follow, tail: 2 })).toBe("three\n5\n");
+  expect(await print({ follow, tail: 1 })).toBe("5\n");
+  expect(await print({ follow, tail: 0 })).toBe("");
+  expect(await rotatedLog("").print({ follow, tail: 1 })).toBe("thre");
+});
+
+test.each([false, true])("a rotation while printing loses nothing (follow: %s)", async (follow) => {
+  const { files, print } = rotatedLog();
+  const shown = await print({ follow }, (text) => {
+    if (text === "one\ntw") files.rotate("/s/f", 5);
+  });
+  expect(shown).toBe("one\ntwo\nthree\n5\n");
+});
+
+test("a rotated file that is removed before it is printed is reported", async () => {
+  const { files, print } = rotatedLog();
+  const shown = await print({ follow: false }, (text) => {
+    if (text === "one\ntw") files.rotate("/s/f", 1);
+  });
+  expect(shown).toBe("one\ntw[gap]e\n5\n");
+});
+
+test("--since reaches into rotated files", async () => {
+  const { files, print, marks } = rotatedLog();
+  for (const [at, suffix] of [".2", ".1", ""].entries())
+    files.touch(`/s/f${suffix}`, 1_000 * (at + 1));
+  const times = { marks: await marks(), sinceMs: 1_500 };
+  expect(await print({ follow: false, times })).toBe("three\n5\n");
 });

@@ -4,7 +4,7 @@ import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 import { defineCommand, fail, oneOperand } from "../../toolkit/command.ts";
 import { findAgent } from "../../toolkit/known-agents.ts";
-import { findTail, printLog, untilInterrupted } from "../../toolkit/log-view.ts";
+import { printLog, untilInterrupted } from "../../toolkit/log-view.ts";
 import { warn } from "../../toolkit/print.ts";
 import { eventSink, textSink } from "../../toolkit/task-place.ts";
 
@@ -22,9 +22,8 @@ its last part (S1), an id prefix, or a host name.`,
   run: async ({ follow, tail }, context) => {
     const { operator, terminal, json } = context;
     const { id: agentId } = await findAgent(operator, oneOperand(context, "name one agent"));
-    const newer = { agentId, path: AGENT_LOG_PATH };
-    const older = { agentId, path: `${AGENT_LOG_PATH}.1` };
-    if (!(await exists(operator, newer))) {
+    const place = { agentId, path: AGENT_LOG_PATH };
+    if (!(await exists(operator, place))) {
       fail(`agent ${agentId} has no log to show: it needs an update, or its disk is full`);
     }
     const sink = json
@@ -35,11 +34,7 @@ its last part (S1), an id prefix, or a host name.`,
     const onGap = (): void => warn(context, "the agent had already removed a part of its log");
     return await untilInterrupted(context, async (signal) => {
       const view = { sink, signal, onGap, ended: new Promise<void>(() => {}) };
-      if (await exists(operator, older)) {
-        const missing = tail && (await findTail(operator, newer, tail)).missing;
-        await printLog(operator, older, { ...view, follow: false, tail: missing });
-      }
-      await printLog(operator, newer, { ...view, follow, tail });
+      await printLog(operator, place, { ...view, follow, tail });
       sink.end();
       return 0;
     });

@@ -24,6 +24,20 @@ async function piped(
 }
 
 export const streamChecks: Checks = {
+  "opening /dev/stdout or /dev/stderr again loses no output": (kind) =>
+    inLab(kind, async (lab) => {
+      const command =
+        "echo 1; echo a >&2; echo 2 >/dev/stdout; echo b >/dev/stderr; echo c | tee /dev/stderr";
+      const { stdout, stderr } = await run(lab, command);
+      assert.deepEqual([stdout, stderr], ["1\n2\nc\n", "a\nb\nc\n"]);
+    }),
+
+  "all output is in the files when a container has ended": (kind) =>
+    inLab(kind, async (lab) => {
+      const { stdout, stderr } = await run(lab, "sleep 600 & seq 200000 >&2; exec seq 300000");
+      assert.deepEqual([stdout.slice(-7), stderr.slice(-7)], ["300000\n", "200000\n"]);
+    }),
+
   "a command with streams reads and writes them, and its sandbox stays empty": (kind) =>
     inLab(kind, async (lab) => {
       const { spec, pipes } = await piped(lab, "cat; echo told >/proc/self/fd/2; exit 3");

@@ -1,4 +1,4 @@
-import { execFileSync, spawn } from "node:child_process";
+import { execFileSync, spawn, spawnSync } from "node:child_process";
 import {
   appendFileSync,
   existsSync,
@@ -16,9 +16,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
 import { cutEndedLogs, rotateLogs } from "../../../../agent/shell/upkeep/log-rotation.ts";
-
 import { requirement } from "../../../support/require.ts";
 import { fill, smallDisk, unmountSmallDisks } from "../../../support/small-disk.ts";
+import { inLab, start, until } from "../../containerizer/harness.ts";
 
 const folders: string[] = [];
 afterEach(() => {
@@ -48,12 +48,37 @@ test("a log over its limit becomes .1, .1 becomes .2, and .2 is dropped", async 
   expect(existsSync(join(folder, "stdout.3"))).toBe(false);
 });
 
-test("a log that grew past twice its limit between checks keeps its tail", async () => {
+test("a log that grew far between checks keeps as much as all its files may", async () => {
   const folder = sandbox();
-  writeFileSync(join(folder, "stdout"), `${"a".repeat(101)}${"b".repeat(100)}`);
+  writeFileSync(join(folder, "stdout"), `${"a".repeat(101)}${"b".repeat(200)}`);
+  writeFileSync(join(folder, "stderr"), "c".repeat(300));
+  for (const name of ["stdout.1", "stderr.1"]) writeFileSync(join(folder, name), "older");
   await rotateLogs(folder, options);
-  expect(read(folder, "stdout.1")).toBe("b".repeat(100));
+  expect(read(folder, "stdout.1")).toBe("b".repeat(200));
+  expect(read(folder, "stderr.1")).toBe("c".repeat(300));
+  expect(readdirSync(folder).sort()).toEqual(["stderr", "stderr.1", "stdout", "stdout.1"]);
 });
+
+test("a task that writes as fast as it can loses nothing in a rotation", () =>
+  inLab("process", async (lab) => {
+    const { sandboxDirectory: folder, containerId } = await start(
+      lab,
+      "while echo $((i += 1)); do :; done",
+    );
+    const path = join(folder, "stdout");
+    for (let round = 0; round < 20; round++) {
+      await until("it writes", () => statSync(path).size > 10_000);
+      await rotateLogs(folder, { ...options, bytesMax: 10_000, filesMax: 500 });
+    }
+    await lab.containerizer.destroy(containerId);
+    const files = Array.from({ length: 20 }, (_, at) => `${path}.${20 - at}`).concat(path);
+    const compared = spawnSync(
+      "sh",
+      ["-c", 'cat "$@" >all; seq 999999999 | cmp - all', "sh", ...files],
+      { cwd: folder, env: { ...process.env, LC_ALL: "C" } },
+    );
+    expect(String(compared.stdout + compared.stderr)).toMatch(/EOF on .?all/);
+  }));
 
 test("a log at its limit is unchanged; stderr is checked too", async () => {
   const folder = sandbox();
@@ -103,14 +128,15 @@ describe("the log of a task that has ended", () => {
     expect(read(folder, "stderr.2")).toBe("older");
   });
 
-  test("keeps only its tail if over twice the limit, and everything if at the limit", async () => {
+  test("keeps what all its files may if it is larger, and everything if at the limit", async () => {
     const folder = sandbox();
-    writeFileSync(join(folder, "stdout"), `${"a".repeat(101)}${"b".repeat(100)}`);
+    writeFileSync(join(folder, "stdout"), `${"a".repeat(101)}${"b".repeat(100)}${"c".repeat(100)}`);
     writeFileSync(join(folder, "stderr"), "x".repeat(100));
     await cutEndedLogs(folder, options);
-    expect(read(folder, "stdout")).toBe("b".repeat(100));
+    expect(read(folder, "stdout.1")).toBe("b".repeat(100));
+    expect(read(folder, "stdout")).toBe("c".repeat(100));
     expect(read(folder, "stderr")).toBe("x".repeat(100));
-    expect(readdirSync(folder).sort()).toEqual(["stderr", "stdout"]);
+    expect(readdirSync(folder).sort()).toEqual(["stderr", "stdout", "stdout.1"]);
   });
 });
 
@@ -123,7 +149,7 @@ test.skipIf(root.missing)(
       writeFileSync(join(folder, "stderr"), "");
       fill(folder);
       renameSync(join(folder, "filler"), join(folder, "stdout"));
-      await work(folder, { ...options, bytesMax: 1_000_000 });
+      await work(folder, { ...options, bytesMax: 1_000_000, filesMax: 1 });
       const left = ["stdout", "stdout.1"].filter((name) => existsSync(join(folder, name)));
       const sizes = left.map((name) => statSync(join(folder, name)).size);
       expect(Math.max(...sizes)).toBe(1_000_000);
