@@ -1,6 +1,7 @@
 /** Performs FETCH and LAUNCH: creates a sandbox, fetches into it, then starts a container in it. */
 
 import { closeSync, rmSync } from "node:fs";
+import { busyPortsText } from "../../worker/protocol/busy-ports.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import {
   type Account,
@@ -19,7 +20,9 @@ import { findUser, ownerOf } from "../containerizer/supervisor/users.ts";
 import { commandEnvironment } from "../core/container-spec.ts";
 import type { Launch } from "../core/effect.ts";
 import { hasImage, imageOf } from "../core/mesos-image.ts";
+import type { AgentState } from "../core/state.ts";
 import type { Outward } from "../outward/outward.ts";
+import { busyPorts, hostPortsOf } from "./busy-ports.ts";
 import {
   type ContainerSpecs,
   placeOf,
@@ -51,6 +54,7 @@ const FETCHES_AT_ONCE = 16;
 
 export interface LauncherOptions {
   readonly containerizer: Containerizer & Partial<ImageFetcher>;
+  readonly state: Pick<AgentState, "facts">;
   readonly specs: ContainerSpecs;
   readonly workDirectory: string;
   readonly taskDefaults: TaskDefaults;
@@ -106,6 +110,9 @@ export class Launcher {
     if (finding !== undefined) await finding;
     const fetched = this.#fetched.get(launch.containerId);
     this.#fetched.delete(launch.containerId);
+    const ports = hostPortsOf(launch.task);
+    const busy = ports.length === 0 ? [] : await busyPorts(ports, this.#options.state.facts.ip);
+    if (busy.length > 0) return err(busyPortsText(busy));
     const sandbox = fetched === undefined ? this.#makeSandbox(launch) : ok(fetched);
     if (!sandbox.ok) return sandbox;
     const { containerizer, executorApi, specs } = this.#options;

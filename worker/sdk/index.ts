@@ -39,6 +39,7 @@ export type { CallOptions } from "./master-client.ts";
 export { Operator, type OperatorOptions } from "./operator.ts";
 export { type Capacity, capacityFor } from "./placement/capacity.ts";
 export { checkConstraint } from "./placement/constraints.ts";
+export { type FailedLaunch, type Failures, withFailure } from "./placement/failures.ts";
 export type { Constraint, Needs, PartNeeds, VolumeNeeds } from "./placement/needs.ts";
 export { type Holding, OfferPool } from "./placement/offer-pool.ts";
 export type { Circumstances, Claim, Placement, Placer, Wish } from "./placement/placer.ts";

@@ -6,6 +6,7 @@
 import { REQUEST_BYTES } from "../../protocol/limits.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Peers } from "../../sdk/placement/constraints.ts";
+import type { Failures } from "../../sdk/placement/failures.ts";
 import type { Needs } from "../../sdk/placement/needs.ts";
 import type { OfferPool } from "../../sdk/placement/offer-pool.ts";
 import type { Placement, Placer } from "../../sdk/placement/placer.ts";
@@ -36,6 +37,7 @@ export interface LaunchRequest {
   readonly count: number;
   /** The item's own instances, to spread over. Without it, items of equal needs spread together. */
   readonly peers?: Peers;
+  readonly failures?: Omit<Failures, "agents"> | undefined;
   /** Stores the launch of the next instance. */
   launch(placement: Placement, frameworkId: string): PreparedLaunch;
 }
@@ -53,6 +55,8 @@ interface Search {
   readonly placer: Placer;
   readonly isShared: boolean;
   isUnmet: boolean;
+  /** It has passed over an agent that other items may use. */
+  hasPostponed: boolean;
   reason: string | undefined;
 }
 
@@ -72,7 +76,8 @@ export function launchQueue<Item>(
     if (!search?.isUnmet) {
       const request = queue.request(item);
       if (request === undefined) return true;
-      if (request.peers || !search?.isShared) search = newSearch(pool, needs, request.peers);
+      if (request.peers || request.failures || !search?.isShared)
+        search = newSearch(session, pool, needs, request);
       searches.set(size, search);
       const frameworkId = defined(session.frameworkId, "offers come with a subscription");
       for (let left = request.count; left > 0 && !search.isUnmet; left--) {
@@ -84,6 +89,7 @@ export function launchQueue<Item>(
           bytesLeft -= bytes + tasks * TASK_BYTES;
         } else search.isUnmet = true;
       }
+      if (search.hasPostponed) searches.delete(size);
     }
     if (search.isUnmet && search.reason !== undefined) queue.recordReason(item, search.reason);
     return true;
@@ -95,12 +101,26 @@ export function launchQueue<Item>(
   }
 }
 
-function newSearch(pool: OfferPool<Author>, needs: Needs, peers: Peers | undefined): Search {
+function newSearch(
+  session: Session,
+  pool: OfferPool<Author>,
+  needs: Needs,
+  request: LaunchRequest,
+): Search {
+  const { peers } = request;
+  const failures = request.failures && { ...request.failures, agents: session.recentAgents() };
   const record = ({ misfit }: Verdict) => {
+    if (misfit?.isMomentary) search.hasPostponed = true;
     if (misfit?.isOnlyInOffers) search.reason = `It has declined an agent ${misfit.phrase}.`;
   };
   const { instances, spread } = peers ?? { instances: 1, spread: new Spread() };
-  const placer = pool.placer({ needs, instances, spread, rejections: { record } });
-  const search: Search = { placer, isShared: !peers, isUnmet: false, reason: undefined };
+  const placer = pool.placer({ needs, instances, spread, failures, rejections: { record } });
+  const search: Search = {
+    placer,
+    isShared: !peers && !failures,
+    isUnmet: false,
+    hasPostponed: false,
+    reason: undefined,
+  };
   return search;
 }

@@ -5,6 +5,7 @@
 
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { type Answer, OfferPool } from "../../sdk/placement/offer-pool.ts";
+import type { Site } from "../../sdk/placement/site.ts";
 import { TaskLedger } from "../../sdk/task-ledger.ts";
 import type { Row, Table } from "../../std/table.ts";
 import type { Author, Input, Kinds, MasterEvent } from "./contract.ts";
@@ -15,6 +16,7 @@ import type { Turn } from "./turn.ts";
 const REFUSE_SECONDS = 86_400;
 /** Each takes a call of its own. */
 const LEFT_OVERS_MAX = 16;
+const AGENTS_KEPT = 32;
 const KEY = "session";
 
 /** What has to outlast the object's sleep. */
@@ -29,6 +31,8 @@ export class Session {
   readonly #principal: string;
   readonly #rows: Table<SessionRow>;
   readonly #reviving = new Set<string>();
+  /** By id, the latest last. */
+  readonly #agents = new Map<string, Site>();
   #frameworkId: string | undefined;
   #homeRegion: string | undefined;
 
@@ -45,6 +49,11 @@ export class Session {
 
   get homeRegion(): string | undefined {
     return this.#homeRegion;
+  }
+
+  /** Some agents that have made offers since the object started. */
+  recentAgents(): readonly Site[] {
+    return [...this.#agents.values()];
   }
 
   /** Call this with each input and each of its events, before the core handles it. */
@@ -78,6 +87,11 @@ export class Session {
       principal: this.#principal,
       homeRegion: this.#homeRegion,
     });
+    for (const site of pool.roles().flatMap((role) => pool.sites(role).slice(0, AGENTS_KEPT))) {
+      this.#agents.delete(site.agentId);
+      this.#agents.set(site.agentId, site);
+    }
+    for (const id of [...this.#agents.keys()].slice(0, -AGENTS_KEPT)) this.#agents.delete(id);
     use(pool);
     const answers = pool.answers(REFUSE_SECONDS);
     const isOfUse = answers.some(({ call }) => call.type === "ACCEPT");

@@ -1,6 +1,7 @@
 /**
  * Orders agents so that instances spread: first over the values of GROUP_BY, then over zones, then
- * over hosts and agents. Taking one costs a look at each group, not at each agent.
+ * over hosts and agents. Agents on which launches have failed come last, and each failure weighs
+ * as much as an instance. Taking one costs a look at each group, not at each agent.
  */
 
 import { TimerQueue } from "../../std/timer-queue.ts";
@@ -20,22 +21,28 @@ const RADIX = 2 ** 17;
 export class Candidates<C extends Candidate> {
   readonly #fields: readonly string[];
   readonly #spread: Spread;
-  /** Agents that agree in all fields. The queues hold priorities in place of times. */
+  /** By agent id. */
+  readonly #failures: ReadonlyMap<string, number>;
+  /** Agents that agree in all fields and failures. Queues hold priorities in place of times. */
   readonly #groups = new Map<string, { readonly site: Site; readonly queue: TimerQueue<C> }>();
 
-  constructor(candidates: Iterable<C>, constraints: readonly Constraint[], spread: Spread) {
-    const grouped = groupedFields(constraints);
-    // Even zones of different sizes would make hosts uneven.
-    this.#fields = grouped.some(isHostname)
-      ? grouped.filter((field) => !isHostname(field))
-      : [...grouped, "@zone"];
+  constructor(
+    candidates: Iterable<C>,
+    constraints: readonly Constraint[],
+    spread: Spread,
+    failures: ReadonlyMap<string, number>,
+  ) {
+    this.#fields = spreadFields(constraints);
+    this.#failures = failures;
     this.#spread = spread;
     for (const candidate of candidates) this.add(candidate);
   }
 
   add(candidate: C): void {
     const { site } = candidate;
-    const key = this.#fields.map((field) => fieldOf(site, field)).join("\0");
+    const key = [this.#failuresOn(site), ...this.#fields.map((field) => fieldOf(site, field))].join(
+      "\0",
+    );
     const group = this.#groups.get(key) ?? { site, queue: new TimerQueue<C>() };
     this.#groups.set(key, group);
     group.queue.set(candidate, this.#priority(candidate));
@@ -61,20 +68,33 @@ export class Candidates<C extends Candidate> {
         this.#groups.delete(key);
         continue;
       }
-      const rank = [...this.#fields.map((field) => this.#spread.beside(site, field)), priority];
+      const failures = this.#failuresOn(site);
+      const crowds = this.#fields.map((field) => this.#spread.beside(site, field) + failures);
+      const rank = [Math.sign(failures), ...crowds, priority];
       if (best === undefined || precedes(rank, best.rank)) best = { queue, rank };
     }
     return best?.queue;
   }
 
+  #failuresOn({ agentId }: Site): number {
+    return this.#failures.get(agentId) ?? 0;
+  }
+
   #priority({ site, placed }: C): number {
-    const onHost = this.#spread.beside(site, "hostname");
+    const onHost = this.#spread.beside(site, "hostname") + this.#failuresOn(site);
     return (onHost * RADIX + this.#spread.onAgent(site.agentId)) * RADIX + placed;
   }
 }
 
-export function groupedFields(constraints: readonly Constraint[]): readonly string[] {
-  return constraints.filter(({ operator }) => operator === "GROUP_BY").map(({ field }) => field);
+/** The fields over whose values instances spread, before they spread over hosts. */
+export function spreadFields(constraints: readonly Constraint[]): readonly string[] {
+  const grouped = constraints.flatMap(({ operator, field }) =>
+    operator === "GROUP_BY" ? field : [],
+  );
+  // Even zones of different sizes would make hosts uneven.
+  return grouped.some(isHostname)
+    ? grouped.filter((field) => !isHostname(field))
+    : [...grouped, "@zone"];
 }
 
 /** Compares by the first number that differs. */

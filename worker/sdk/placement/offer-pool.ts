@@ -156,10 +156,8 @@ export class OfferPool<Author = void> {
   }
 }
 
-function longestRefusalMs({ room, unavailableUntilMs }: Lot, nowMs: number): number {
-  if (room <= 0) return 0;
-  if (unavailableUntilMs === undefined) return Infinity;
-  return unavailableUntilMs - nowMs;
+function longestRefusalMs({ room, unavailableUntilMs, wantedAtMs }: Lot, nowMs: number): number {
+  return room <= 0 ? 0 : (unavailableUntilMs ?? wantedAtMs ?? Infinity) - nowMs;
 }
 
 function addOperations<Author>(

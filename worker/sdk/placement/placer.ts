@@ -8,6 +8,7 @@ import { cutText } from "../../std/cut-text.ts";
 import { err } from "../../std/result.ts";
 import { Candidates } from "./candidates.ts";
 import { admits, meets, type Peers } from "./constraints.ts";
+import { busyPortsOn, type Failures, failureCounts, patienceEndMs } from "./failures.ts";
 import { type Constraint, constraintText, type Needs } from "./needs.ts";
 import type { Misfit, Rejections } from "./reasons.ts";
 import type { Holder } from "./reservations.ts";
@@ -33,6 +34,8 @@ export interface Wish extends Peers {
    * name them only for a short while: full agents never make an offer.
    */
   readonly awaited?: readonly Site[] | undefined;
+  /** Agents on which its launches have failed are used only if no other fits. */
+  readonly failures?: Failures | undefined;
 }
 
 /** What sets one instance apart from the others. */
@@ -71,6 +74,8 @@ export interface Lot {
   placed: number;
   /** How many more its one ACCEPT can carry. */
   room: number;
+  /** It was passed over for another agent's offer, and is wanted again at this time. */
+  wantedAtMs?: number | undefined;
   readonly limits?: mesos.Offer["rimrock"];
 }
 
@@ -80,6 +85,10 @@ export class Placer {
   readonly #circumstances: Circumstances;
   /** For GROUP_BY without a number, the most that one value may hold for now. */
   readonly #shares: ReadonlyMap<Constraint, number>;
+  /** By agent id. */
+  readonly #failures: ReadonlyMap<string, number>;
+  /** The fewest failures of an agent whose offer may still come. */
+  readonly #awaitedFailures: number;
   #candidates: Candidates<Lot> | undefined;
 
   /** `lots`: by agent id. */
@@ -88,6 +97,12 @@ export class Placer {
     this.#wish = wish;
     this.#circumstances = circumstances;
     this.#shares = sharesWhileWaiting(lots, wish);
+    const { failures, needs } = wish;
+    this.#failures = failureCounts(failures?.launches ?? [], needs);
+    const isPatient = failures !== undefined && circumstances.nowMs < patienceEndMs(failures);
+    this.#awaitedFailures = (isPatient ? failures.agents : [])
+      .filter((site) => !lots.has(site.agentId) && this.#constraintMisfit(site) === undefined)
+      .reduce((least, site) => Math.min(least, this.#failures.get(site.agentId) ?? 0), Infinity);
   }
 
   /** Takes resources for one instance. Undefined if no agent fits. */
@@ -100,7 +115,12 @@ export class Placer {
       return lot && this.#placeOn(lot, claim);
     }
     assert(reservation?.volumes !== "EXISTING", "existing volumes come with their agent's id");
-    this.#candidates ??= new Candidates(this.#lots.values(), needs.constraints ?? [], spread);
+    this.#candidates ??= new Candidates(
+      this.#lots.values(),
+      needs.constraints ?? [],
+      spread,
+      this.#failures,
+    );
     for (let lot = this.#candidates.take(); lot !== undefined; lot = this.#candidates.take()) {
       const placement = this.#placeOn(lot, claim);
       if (placement === undefined) continue;
@@ -110,8 +130,8 @@ export class Placer {
     return undefined;
   }
 
-  #placeOn(lot: Lot, { reservation }: Claim): Placement | undefined {
-    const { needs, spread, rejections } = this.#wish;
+  #placeOn(lot: Lot, { agentId, reservation }: Claim): Placement | undefined {
+    const { needs, spread, rejections, failures } = this.#wish;
     const { nowMs, random, principal } = this.#circumstances;
     const { site, resources, offerIds } = lot;
     if (lot.room <= 0) return undefined;
@@ -122,15 +142,29 @@ export class Placer {
         : (roleMisfit(lot, needs, holder) ?? this.#constraintMisfit(site))) ??
       abilityMisfit(lot, needs) ??
       maintenanceMisfit(lot);
-    const taken = obstacle ? err(obstacle) : takeShare(resources, needs, { holder, random });
-    const misfit = taken.ok ? undefined : taken.error;
+    const busyPorts = busyPortsOn(failures?.launches ?? [], site.agentId);
+    const taken = obstacle
+      ? err(obstacle)
+      : takeShare(resources, needs, { holder, random, busyPorts });
+    const postponed = taken.ok && agentId === undefined ? this.#postpone(lot) : undefined;
+    const misfit = taken.ok ? postponed : taken.error;
     rejections?.record({ site, offerId: offerIds[0]?.value ?? "", atMs: nowMs, misfit });
-    if (!taken.ok) return undefined;
+    if (!taken.ok || postponed) return undefined;
     lot.resources = taken.value.rest;
     lot.placed++;
     lot.room--;
     spread.add(site);
     return { ...taken.value.share, site, role: needs.role };
+  }
+
+  /** Passes over an agent that fits, if one with fewer failures may be about to make an offer. */
+  #postpone(lot: Lot): Misfit | undefined {
+    const { failures } = this.#wish;
+    const count = this.#failures.get(lot.site.agentId) ?? 0;
+    if (failures === undefined || count <= this.#awaitedFailures) return undefined;
+    lot.wantedAtMs = Math.min(lot.wantedAtMs ?? Infinity, patienceEndMs(failures));
+    const phrase = "passed over for a moment after a failure there";
+    return { reason: "UnfulfilledConstraint", phrase, isMomentary: true };
   }
 
   #constraintMisfit(site: Site): Misfit | undefined {

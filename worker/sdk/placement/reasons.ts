@@ -26,6 +26,8 @@ export interface Misfit {
   readonly phrase: string;
   /** An AgentInfo does not show this obstacle, so `capacityFor` may overlook it. */
   readonly isOnlyInOffers?: true;
+  /** The same offer returns in a moment, and may fit then. */
+  readonly isMomentary?: true;
 }
 
 export interface Verdict {

@@ -45,12 +45,20 @@ const SHORTAGES = new Map<string, RejectionReason>([
   ["gpus", "InsufficientGpus"],
 ]);
 
+interface Taking {
+  readonly holder: Holder | undefined;
+  readonly random: () => number;
+  /** Chosen only if there is no other port. */
+  readonly busyPorts?: readonly number[];
+}
+
 /** With a `holder`, the share is reserved for it, and its missing volumes are created. */
 export function takeShare(
   resources: readonly mesos.Resource[],
   needs: Needs,
-  { holder, random }: { readonly holder: Holder | undefined; readonly random: () => number },
+  taking: Taking,
 ): Result<{ readonly share: Share; readonly rest: readonly mesos.Resource[] }, Misfit> {
+  const { holder } = taking;
   const usable = usableResources(resources, needs, holder);
   const stock = new Stock(usable);
   const misfits: Misfit[] = [];
@@ -58,7 +66,7 @@ export function takeShare(
   const resizing = holder?.resizes ? takeResizing(stock, disks, holder) : undefined;
   if (resizing?.ok === false) misfits.push(resizing.error);
   misfits.push(...shortages(stock.rest(), needs));
-  const ports = takePorts(stock, needs, random, misfits);
+  const ports = takePorts(stock, needs, taking, misfits);
   const rank = ({ reason }: Misfit) => REJECTION_REASONS.indexOf(reason);
   const [first] = misfits.sort((a, b) => rank(a) - rank(b));
   if (first !== undefined) return err(first);
@@ -188,7 +196,7 @@ function suits({ name, scalar, disk }: mesos.Resource, volume: VolumeNeeds): boo
 function takePorts(
   stock: Stock,
   needs: Needs,
-  random: () => number,
+  { random, busyPorts }: Taking,
   misfits: Misfit[],
 ): mesos.Resource[] {
   const wanted = needs.parts.flatMap(({ ports = [] }) => ports);
@@ -200,7 +208,9 @@ function takePorts(
     return [];
   };
   const fixed = wanted.filter((port) => port !== 0).flatMap(take);
-  const chosen = wanted.filter((port) => port === 0).flatMap(() => take(stock.anyPort(random)));
+  const chosen = wanted
+    .filter((port) => port === 0)
+    .flatMap(() => take(stock.anyPort(random, busyPorts)));
   // Sorted, so that reserved ports keep their meaning from one launch to the next.
   chosen.sort((a, b) => portOf(a) - portOf(b));
   return wanted.flatMap((port) => (port === 0 ? chosen : fixed).shift() ?? []);

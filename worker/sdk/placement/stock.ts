@@ -52,7 +52,12 @@ export class Stock {
   }
 
   /** A free port, chosen at random so that one that was just freed is rarely used again. */
-  anyPort(random: () => number): number | undefined {
+  anyPort(random: () => number, avoided: readonly number[] = []): number | undefined {
+    if (avoided.length > 0) {
+      const others = new Stock(this.#entries);
+      for (const port of avoided) others.takePort(port);
+      return others.anyPort(random) ?? this.anyPort(random);
+    }
     const ranges = this.#entries.map(portsOf).find(({ length }) => length > 0) ?? [];
     const sizeOf = ({ begin, end }: mesos.ValueRange) => Number(end) - Number(begin) + 1;
     let skipped = Math.floor(random() * ranges.reduce((sum, range) => sum + sizeOf(range), 0));

@@ -1,13 +1,21 @@
 /** Which instances to stop when there are too many. */
 
-import { groupedFields, precedes } from "./candidates.ts";
+import { TimerQueue } from "../../std/timer-queue.ts";
+import { precedes, spreadFields } from "./candidates.ts";
 import type { Constraint } from "./needs.ts";
 import { fieldOf, type Site } from "./site.ts";
 import { Spread } from "./spread.ts";
 
+interface Entry<Instance> {
+  readonly instance: Instance;
+  readonly site: Site;
+  readonly order: number;
+}
+
 /**
- * Takes `count` instances, each from the fullest GROUP_BY group. Among equals, earlier entries of
- * `instances` go first. Instances without a site go before all others.
+ * Takes `count` instances so that the rest stays spread: each from the fullest GROUP_BY group, then
+ * zone, then host. Among equals, earlier entries of `instances` go first. Instances without a site
+ * go before all others.
  */
 export function chooseVictims<Instance>(
   instances: readonly Instance[],
@@ -17,33 +25,45 @@ export function chooseVictims<Instance>(
     readonly siteOf: (instance: Instance) => Site | undefined;
   },
 ): readonly Instance[] {
-  const fields = groupedFields(options.constraints);
+  const fields = spreadFields(options.constraints);
   const spread = new Spread();
   const victims: Instance[] = [];
-  type Group = { readonly instance: Instance; readonly site: Site; readonly order: number }[];
-  const groups = new Map<string, Group>();
+  const entries: Entry<Instance>[] = [];
   for (const [order, instance] of instances.entries()) {
     const site = options.siteOf(instance);
-    if (site === undefined) {
-      if (victims.length < options.count) victims.push(instance);
-      continue;
-    }
-    spread.add(site);
-    const key = fields.map((field) => fieldOf(site, field)).join("\0");
-    const group = groups.get(key) ?? [];
+    if (site !== undefined) {
+      spread.add(site);
+      entries.push({ instance, site, order });
+    } else if (victims.length < options.count) victims.push(instance);
+  }
+  // The queues hold priorities in place of times, and each host once, with its last entry next.
+  const groups = new Map<string, { site: Site; queue: TimerQueue<Entry<Instance>[]> }>();
+  const priorityOf = (host: readonly Entry<Instance>[]): number =>
+    (instances.length - host.length) * instances.length + (host.at(-1)?.order ?? 0);
+  const keyOf = (site: Site): string => fields.map((field) => fieldOf(site, field)).join("\0");
+  const hosts = new Map<string, Entry<Instance>[]>();
+  for (const entry of entries.reverse()) {
+    const key = keyOf(entry.site);
+    const hostKey = `${key}\0${entry.site.hostname}`;
+    const host = hosts.get(hostKey) ?? [];
+    const group = groups.get(key) ?? { site: entry.site, queue: new TimerQueue() };
+    hosts.set(hostKey, host);
     groups.set(key, group);
-    group.push({ instance, site, order });
+    host.push(entry);
+    group.queue.set(host, priorityOf(host));
   }
   while (victims.length < options.count) {
-    let best: { readonly group: Group; readonly rank: readonly number[] } | undefined;
-    for (const group of groups.values()) {
-      const first = group[0];
-      if (first === undefined) continue;
-      const rank = [...fields.map((field) => -spread.beside(first.site, field)), first.order];
-      if (best === undefined || precedes(rank, best.rank)) best = { group, rank };
+    let best: { queue: TimerQueue<Entry<Instance>[]>; rank: readonly number[] } | undefined;
+    for (const { site, queue } of groups.values()) {
+      const priority = queue.nextDueMs();
+      if (priority === undefined) continue;
+      const rank = [...fields.map((field) => -spread.beside(site, field)), priority];
+      if (best === undefined || precedes(rank, best.rank)) best = { queue, rank };
     }
-    const victim = best?.group.shift();
-    if (victim === undefined) break;
+    const host = best?.queue.takeDue(Infinity);
+    const victim = host?.pop();
+    if (host === undefined || victim === undefined) break;
+    if (host.length > 0) best?.queue.set(host, priorityOf(host));
     spread.remove(victim.site);
     victims.push(victim.instance);
   }

@@ -105,6 +105,7 @@ export class RunFramework {
   readonly #scheduler: Scheduler;
   readonly #instances: Instance[];
   readonly #misfits = new Map<string, string>();
+  readonly #failedOn = new Set<string | undefined>();
   readonly #leave = new AbortController();
   #leaveRun: () => void = () => {};
   readonly #hasLeftRun = new Promise<void>((resolve) => {
@@ -195,7 +196,7 @@ export class RunFramework {
         this.#isLost = true;
         return;
       case "OFFERS":
-        for (const offer of event.offers) await this.#consider(offer);
+        for (const offer of this.#inOrder(event.offers)) await this.#consider(offer);
         return;
       case "UPDATE":
         return this.#update(event.status);
@@ -203,6 +204,12 @@ export class RunFramework {
         // Rescinded offers are never held, and lost agents show in their tasks' updates.
         return;
     }
+  }
+
+  /** Agents that have dropped or failed a task come last. */
+  #inOrder(offers: readonly mesos.Offer[]): readonly mesos.Offer[] {
+    const rank = ({ agent_id }: mesos.Offer): number => Number(this.#failedOn.has(agent_id.value));
+    return offers.toSorted((a, b) => rank(a) - rank(b));
   }
 
   #pending(): Instance[] {
@@ -265,6 +272,8 @@ export class RunFramework {
       instance.hasRun = true;
       this.#beginOutput(instance, status);
     }
+    if (isFinal(status.state) && status.state !== "TASK_FINISHED")
+      this.#failedOn.add(instance.agentId);
     if (neverRan(status, { mayHaveRun: instance.hasRun, countsEveryDrop: true }))
       return this.#tryAgain(instance, status);
     this.#request.listener.status(instance.task.name, status);

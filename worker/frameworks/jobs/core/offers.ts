@@ -20,10 +20,12 @@ export function launchWaiting(turn: JobsTurn, pool: OfferPool<Author>): void {
   launchQueue(state.session, pool, {
     items: queueOf(state, pool.roles()),
     needsOf: ({ wait }) => wait.needs,
-    request({ run }) {
+    request({ run, wait: { sinceMs = 0 } }) {
       if (!clearForLaunch(turn, run)) return undefined;
+      const { failedOn } = state.job(run.name);
       return {
         count: 1,
+        failures: failedOn && { launches: failedOn.launches, sinceMs },
         launch: (placement, id) => launch(turn, notedIfLate(turn, run), placement, id),
       };
     },

@@ -77,7 +77,12 @@ export function tendJob(turn: JobsTurn, name: string): void {
     if (run.state !== "WAITING" || run.wait.for !== "EARLIER_RUN") continue;
     if (skipIfOverdue(turn, run) || holdForTime(turn, run)) continue;
     const needs = state.needsOf(name);
-    putWaiting(turn, run, { for: "OFFER", needs, highPriority: rules.highPriority });
+    putWaiting(turn, run, {
+      for: "OFFER",
+      needs,
+      highPriority: rules.highPriority,
+      sinceMs: turn.nowMs,
+    });
     state.session.revive(role);
     isTaken = true;
   }

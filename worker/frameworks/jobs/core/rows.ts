@@ -2,6 +2,7 @@
 
 import type { Job, RunInput } from "../../../protocol/jobs/job.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
+import type { FailedLaunch } from "../../../sdk/placement/failures.ts";
 import type { Needs } from "../../../sdk/placement/needs.ts";
 import type { Site } from "../../../sdk/placement/site.ts";
 import { defined } from "../../../std/assert.ts";
@@ -71,6 +72,10 @@ export interface JobRow extends Owned {
   readonly announcedMs: Readonly<Partial<Record<Alarm, number>>>;
   /** When a run was last late, long or missed. */
   readonly troubledMs?: number | undefined;
+  /** Where its recent attempts failed, and how many have succeeded elsewhere since the last. */
+  readonly failedOn?:
+    | { readonly launches: readonly FailedLaunch[]; readonly successes: number }
+    | undefined;
 }
 
 export type SkipReason =
@@ -140,7 +145,12 @@ export type Wait =
   | { readonly for: "PARENTS"; readonly passed: readonly string[]; readonly isChecked: boolean }
   | { readonly for: "EARLIER_RUN" }
   | { readonly for: "HOURS" | "RETRY" | "IMPORT"; readonly untilMs: number }
-  | { readonly for: "OFFER"; readonly needs: Needs; readonly highPriority: boolean };
+  | {
+      readonly for: "OFFER";
+      readonly needs: Needs;
+      readonly highPriority: boolean;
+      readonly sinceMs?: number | undefined;
+    };
 
 export interface LiveFacts extends RunFacts, Row {
   readonly role: string;

@@ -33,6 +33,7 @@ function requestOf(state: State, run: RunRow): LaunchRequest {
   return {
     count: waiting.length,
     peers: { instances: run.instances, spread },
+    failures: run.failedOn,
     launch(placement, frameworkId) {
       const instance = defined(waiting.pop(), "an instance waits");
       definition ??= state.definitionOf(run);

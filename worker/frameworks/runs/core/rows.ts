@@ -3,6 +3,7 @@
 import type { InstanceState } from "../../../protocol/runs.ts";
 import { isFinal } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
+import type { FailedLaunch } from "../../../sdk/placement/failures.ts";
 import type { Needs } from "../../../sdk/placement/needs.ts";
 import type { Site } from "../../../sdk/placement/site.ts";
 import type { Row } from "../../../std/table.ts";
@@ -25,6 +26,8 @@ export interface RunRow extends Row, Owned {
   readonly deadlineMs?: number;
   /** Why an agent was last declined, if the master's list of agents does not show the reason. */
   readonly obstacle?: string;
+  /** Where its launches failed, and when the last one did. */
+  readonly failedOn?: { readonly launches: readonly FailedLaunch[]; readonly sinceMs: number };
   readonly stop?: Stop;
   readonly endedMs?: number;
 }

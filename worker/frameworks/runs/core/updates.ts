@@ -2,10 +2,18 @@
 
 import type { InstanceState } from "../../../protocol/runs.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
+import { withFailure } from "../../../sdk/placement/failures.ts";
 import { askAgainAtMs, neverArrived, storedMessage, wasOvertaken } from "../../core/launches.ts";
 import { endIfDone } from "./endings.ts";
 import type { RunsTurn } from "./kinds.ts";
-import { hasFailed, type InstanceRow, isOver, type Launch, type TaskEntry } from "./rows.ts";
+import {
+  hasFailed,
+  type InstanceRow,
+  instanceKey,
+  isOver,
+  type Launch,
+  type TaskEntry,
+} from "./rows.ts";
 
 const LAUNCHES_MAX = 10;
 
@@ -22,7 +30,24 @@ export function applyUpdate(turn: RunsTurn, status: mesos.TaskStatus): void {
     state.instances.put({ ...instance, state: run.stop ? "KILLED" : "WAITING", launch: undefined });
     if (!run.stop) state.session.revive(run.role);
   } else record(turn, instance, instance.launch, status);
-  endIfDone(turn, run);
+  noteFailure(turn, instance, status);
+  endIfDone(turn, state.run(run.id));
+}
+
+/** The run's pending instances try other agents first. A rescinded offer is not a failure. */
+function noteFailure(
+  { state, nowMs }: RunsTurn,
+  before: InstanceRow,
+  status: mesos.TaskStatus,
+): void {
+  const after = state.instances.get(instanceKey(before))?.state;
+  const isFailure =
+    after === "FAILED" || (after === "WAITING" && status.reason !== "REASON_INVALID_OFFERS");
+  if (before.state !== "RUNNING" || before.launch === undefined || !isFailure) return;
+  const run = state.run(before.runId);
+  if (!state.instancesOf(run).some((it) => it.state === "WAITING")) return;
+  const launches = withFailure(run.failedOn?.launches, before.launch.site.agentId);
+  state.runs.put({ ...run, failedOn: { launches, sinceMs: nowMs } });
 }
 
 export function askAboutUnreachable({ state, nowMs }: RunsTurn): void {

@@ -1,11 +1,12 @@
 /** What follows when a task ends by itself: a growing delay, and a stop if it has never worked. */
 
 import { instancesOf, schedulingOf } from "../../../protocol/services/run-spec.ts";
+import { type FailedLaunch, withFailure } from "../../../sdk/placement/failures.ts";
 import { defined } from "../../../std/assert.ts";
 import { formatCount, formatSpan } from "../../../std/readable.ts";
 import { startedMsOf } from "./instance-facts.ts";
 import { delayedUntilMs } from "./queue.ts";
-import type { Definition, Failure, InstanceRow, Launch, TargetRow, Task } from "./rows.ts";
+import type { Definition, Failure, InstanceRow, Launch, TargetRow, Task, Version } from "./rows.ts";
 import { definitionAt, instancesOfService, targetOf } from "./selectors.ts";
 import { announce, type Turn } from "./turn.ts";
 
@@ -13,6 +14,8 @@ import { announce, type Turn } from "./turn.ts";
 const STABLE_MS = 60_000;
 /** Without it, a launch that the master refuses would be repeated as fast as offers come. */
 const REFUSED_DELAY_MS = 1_000;
+/** After so long without a failure, every agent is as good as any other again. */
+const AVOIDED_MS = 600_000;
 
 export function recordFailure({ state, nowMs }: Turn, instance: InstanceRow, task: Task): void {
   const { agentId, hostname } = defined(instance.site, "a launch has a site");
@@ -26,7 +29,24 @@ export function recordFailure({ state, nowMs }: Turn, instance: InstanceRow, tas
     version: instance.version,
     atMs: nowMs,
   };
-  state.targets.put({ ...targetOf(state, instance.serviceId), lastFailure });
+  const target = targetOf(state, instance.serviceId);
+  const { revision } = instance;
+  const launches = withFailure(failedLaunches(target, revision, nowMs), agentId, task.message);
+  // One crash after a long time says little about the agent, and a move would undo the spread.
+  const failedOn = wasStable(instance, nowMs)
+    ? target.failedOn
+    : { revision, launches, lastMs: nowMs };
+  state.targets.put({ ...target, lastFailure, failedOn });
+}
+
+/** The failures that steer the revision's next launch. */
+export function failedLaunches(
+  { failedOn, backoff }: TargetRow,
+  revision: Version,
+  nowMs: number,
+): readonly FailedLaunch[] {
+  if (failedOn?.revision !== revision) return [];
+  return nowMs < failedOn.lastMs + (backoff?.delayMs ?? 0) + AVOIDED_MS ? failedOn.launches : [];
 }
 
 /** An old revision must not hold up its replacement, so it gets a time of its own to retry at. */

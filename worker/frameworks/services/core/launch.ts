@@ -1,6 +1,7 @@
 /** Places one service's waiting instances on a batch of offers. */
 
 import { precedes } from "../../../sdk/placement/candidates.ts";
+import type { Failures } from "../../../sdk/placement/failures.ts";
 import type { OfferPool } from "../../../sdk/placement/offer-pool.ts";
 import type { Claim, Placement, Placer, Wish } from "../../../sdk/placement/placer.ts";
 import type { Verdict } from "../../../sdk/placement/reasons.ts";
@@ -12,9 +13,10 @@ import { inTrace } from "../../core/rights.ts";
 import { ancestorsOf } from "../model/ids.ts";
 import { launchOperation } from "../model/launch.ts";
 import { needsOf } from "../model/needs.ts";
+import { failedLaunches } from "./backoff.ts";
 import { reserves, staysInPlace } from "./bounds.ts";
 import { coverAgents } from "./every-agent.ts";
-import { type Fleet, fleetOf, memberAhead, placeableOf } from "./fleet.ts";
+import { type Fleet, fleetOf, launchMsOf, memberAhead, placeableOf } from "./fleet.ts";
 import { dropUnreserved, hasVolumes, putInstance, stagedLaunch } from "./instances.ts";
 import { withVerdicts } from "./offer-record.ts";
 import { newReservation } from "./reservations.ts";
@@ -56,6 +58,8 @@ export function placeService(
     if (definition.spec.role === role)
       placeAll(turn, { pool, fleet, definition, verdicts }, instances);
   }
+  for (const { misfit, site } of verdicts)
+    if (misfit?.isMomentary) state.index.line.used(role, site.agentId);
   if (verdicts.length > 0 && fleet.active.some((it) => !state.instances.get(it.id)?.launch)) {
     state.cold.offers.put(id, withVerdicts(state.cold.offers.get(id), verdicts));
     notify(turn, [ownedOf(fleet.definition)], { type: "WAIT_CHANGED", id });
@@ -68,6 +72,7 @@ function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[
   const { spec } = definition;
   const { line } = turn.state.index;
   const rejections = { record: (verdict: Verdict) => verdicts.push(verdict) };
+  const failures = failuresOf(turn, placing);
   let roaming: Pick<Placer, "next"> | undefined;
   for (const instance of instances) {
     const { site, member } = instance;
@@ -77,12 +82,12 @@ function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[
         for (const { agentId } of pool.sites(spec.role)) line.used(spec.role, agentId);
         return;
       }
-      roaming ??= roamingPlacer(turn, placing, rejections);
+      roaming ??= roamingPlacer(turn, placing, { rejections, failures });
       placer = roaming;
     } else {
       // Its peers were taken into account when its agent was chosen.
       const needs = needsOf(spec, member === undefined ? undefined : site.hostPorts);
-      placer = pool.placer({ needs, spread: new Spread(), instances: 1, rejections });
+      placer = pool.placer({ needs, spread: new Spread(), instances: 1, rejections, failures });
     }
     const asked = verdicts.length;
     const placement = placer.next(claimOf(definition, instance));
@@ -104,11 +109,11 @@ function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[
 function roamingPlacer(
   turn: Turn,
   placing: Placing,
-  rejections: Wish["rejections"],
+  given: Pick<Wish, "rejections" | "failures">,
 ): Pick<Placer, "next"> {
   const { pool, definition } = placing;
   const { replaced, isGathering, ...peers } = peersOf(turn, placing);
-  const wish = { ...peers, needs: needsOf(definition.spec), rejections };
+  const wish = { ...peers, ...given, needs: needsOf(definition.spec) };
   const apart = pool.placer({ ...wish, replaced });
   if (isGathering || replaced === undefined) return apart;
   let beside: Placer | undefined;
@@ -134,6 +139,15 @@ function awaitsBetterAgent(turn: Turn, placing: Placing): boolean {
   const offered = pool.sites(definition.spec.role).map(crowdOf);
   const isBetter = (site: Site) => offered.every((crowd) => precedes(crowdOf(site), crowd));
   return turn.state.agents.rows().some((agent) => !agent.isLost && isBetter(agent));
+}
+
+function failuresOf({ state, nowMs }: Turn, { fleet, definition }: Placing): Failures | undefined {
+  const { target } = fleet;
+  const launches = failedLaunches(target, definition.revision, nowMs);
+  if (launches.length === 0) return undefined;
+  const times = placeableOf(fleet, nowMs).map((it) => Math.max(it.sinceMs, launchMsOf(fleet, it)));
+  const agents = state.agents.rows().filter(({ isLost }) => !isLost);
+  return { launches, sinceMs: Math.min(...times), agents };
 }
 
 /** During an update, constraints always hold among the instances of each revision. */

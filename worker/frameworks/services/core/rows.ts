@@ -4,6 +4,7 @@ import type { ReadinessResult } from "../../../protocol/rimrock/checks.ts";
 import type { Group } from "../../../protocol/services/group.ts";
 import type { RunSpec } from "../../../protocol/services/run-spec.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
+import type { FailedLaunch } from "../../../sdk/placement/failures.ts";
 import type { Closure } from "../../../sdk/placement/maintenance.ts";
 import type { Needs } from "../../../sdk/placement/needs.ts";
 import type { Site } from "../../../sdk/placement/site.ts";
@@ -56,6 +57,7 @@ export interface TargetRow extends Row {
   readonly rollout?: Rollout | undefined;
   readonly backoff?: Backoff | undefined;
   readonly lastFailure?: Failure | undefined;
+  readonly failedOn?: FailedOn | undefined;
   readonly want?: Want | undefined;
   /** Since when it has had instances left to launch. */
   readonly queuedMs?: number | undefined;
@@ -100,6 +102,13 @@ export interface Backoff {
    * a restart or RESET_DELAY.
    */
   readonly isCrashLoop: boolean;
+}
+
+/** Where the recent launches of one revision failed. */
+export interface FailedOn {
+  readonly revision: Version;
+  readonly launches: readonly FailedLaunch[];
+  readonly lastMs: number;
 }
 
 export interface Failure {

@@ -37,7 +37,7 @@ export function resume(turn: Turn, instance: InstanceRow): void {
   putInstance(turn, { ...instance, goal: "RUNNING", isUpdating: true });
 }
 
-/** Those that do not serve go first; then those whose going evens out GROUP_BY. */
+/** Those that do not serve go first; then outdated ones, then those in crowded places. */
 export function retireSurplus(
   turn: Turn,
   fleet: Fleet,
@@ -46,10 +46,13 @@ export function retireSurplus(
 ): void {
   const { state } = turn;
   if (instances.length <= kept || !isInformed(state)) return;
+  const hasCurrent = instances.some((it) => !isOutdated(state, it));
+  const goesFirst = (it: InstanceRow): boolean =>
+    !isDone(it) || (hasCurrent && isOutdated(state, it));
   const victims = chooseVictims(inKillOrder(state, fleet, instances), {
     count: instances.length - kept,
     constraints: needsOf(fleet.definition.spec).constraints ?? [],
-    siteOf: (instance) => (isDone(instance) ? agentOf(state, instance) : undefined),
+    siteOf: (instance) => (goesFirst(instance) ? undefined : agentOf(state, instance)),
   });
   for (const victim of victims) retire(turn, victim);
 }

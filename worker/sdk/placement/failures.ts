@@ -1,0 +1,61 @@
+/** Where recent launches failed, so that the next one tries another agent or another port first. */
+
+import { busyPortsOf } from "../../protocol/busy-ports.ts";
+import type { Needs } from "./needs.ts";
+import type { Site } from "./site.ts";
+
+const FAILURES_KEPT = 20;
+/** A little longer than the master withholds an agent after two declines. */
+const OTHER_OFFERS_MS = 2_000;
+
+/** Plain JSON, so that a scheduler can store it. */
+export interface FailedLaunch {
+  readonly agentId: string;
+  /** The task did not start, because another program had these host ports. */
+  readonly busyPorts?: readonly number[] | undefined;
+}
+
+export interface Failures {
+  /** Oldest first. */
+  readonly launches: readonly FailedLaunch[];
+  /**
+   * Since when the next launch has been waiting for offers. The agent that has just failed has room
+   * again, and so offers first. It is passed over for a moment if one of `agents` is better.
+   */
+  readonly sinceMs: number;
+  readonly agents: readonly Site[];
+}
+
+/** `message` is that of the task's last status. */
+export function withFailure(
+  launches: readonly FailedLaunch[] = [],
+  agentId: string,
+  message?: string,
+): readonly FailedLaunch[] {
+  const busyPorts = busyPortsOf({ message });
+  return [...launches, { agentId, ...(busyPorts && { busyPorts }) }].slice(-FAILURES_KEPT);
+}
+
+export function patienceEndMs({ sinceMs }: Failures): number {
+  return sinceMs + OTHER_OFFERS_MS;
+}
+
+/** By agent id. An agent's first busy port does not count against it if any other port will do. */
+export function failureCounts(
+  launches: readonly FailedLaunch[],
+  { parts }: Needs,
+): ReadonlyMap<string, number> {
+  const fixed = parts.flatMap(({ ports = [] }) => ports);
+  const counts = new Map<string, number>();
+  const excused = new Set<string>();
+  for (const { agentId, busyPorts } of launches) {
+    if (busyPorts?.every((port) => !fixed.includes(port)) && !excused.has(agentId))
+      excused.add(agentId);
+    else counts.set(agentId, (counts.get(agentId) ?? 0) + 1);
+  }
+  return counts;
+}
+
+export function busyPortsOn(launches: readonly FailedLaunch[], agentId: string): readonly number[] {
+  return launches.flatMap((it) => (it.agentId === agentId && it.busyPorts) || []);
+}
