@@ -33,7 +33,12 @@ import { resendStatus } from "./operation/feedback.ts";
 import { operatorHeartbeat, publishEvents, subscribeOperator } from "./operator/events.ts";
 import { operatorCall } from "./operator/index.ts";
 import { rimrockChange } from "./operator/rimrock/changes.ts";
-import { auditAgentCall, auditDroppedHistory, auditRefusal } from "./state/audit-log.ts";
+import {
+  auditAgentCall,
+  auditCommands,
+  auditDroppedHistory,
+  auditRefusal,
+} from "./state/audit-log.ts";
 import type { ColdChange } from "./state/cold.ts";
 import type { Counted } from "./state/counters.ts";
 import type { Effect } from "./state/effect.ts";
@@ -146,6 +151,7 @@ function handleReport(turn: Turn, input: Report): void {
       return;
     case "BUILT_IN_ANNOUNCES":
       noteBuiltIn(turn.state, { name: input.name, isResting: false, announced: input.announced });
+      auditCommands(turn, input.audits ?? []);
       return;
     case "DIRECTORY_CHANGED":
       directoryChanged(turn, input);

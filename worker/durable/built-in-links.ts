@@ -193,6 +193,7 @@ class Link {
       subscription: streamId && subscriptionOf(streamId),
       events,
       announced: row?.announced,
+      takesAudit: true as const,
     };
     const collected = await within(
       runtime,
@@ -217,8 +218,14 @@ class Link {
     this.#hasMore = hasMore;
     this.#isWanted ||= hasMore || announced !== undefined;
     if (announced !== undefined) {
-      const list = announcements.map(([, announcement]) => announcement);
-      this.#turn({ type: "BUILT_IN_ANNOUNCES", name: this.#name, announced, announcements: list });
+      const news = announcements.map(([, each]) => each);
+      this.#turn({
+        type: "BUILT_IN_ANNOUNCES",
+        name: this.#name,
+        announced,
+        announcements: news.flatMap((each) => ("audit" in each ? [] : each)),
+        audits: news.flatMap((each) => ("audit" in each ? each.audit : [])),
+      });
     }
     if (!this.#callAll(calls)) return false;
     if (calls.some(({ call }) => call.accept?.operations?.length)) this.#faults.forget();

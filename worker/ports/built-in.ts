@@ -3,6 +3,7 @@
 import type { BuiltInName } from "../api/built-ins.ts";
 import type { Author, Identity } from "../api/identity.ts";
 import type { Announcement } from "../protocol/records/events.ts";
+import type { AuditedCommand } from "../protocol/records/records.ts";
 import type { Traced } from "../protocol/trace.ts";
 import type * as scheduler from "../protocol/v1/scheduler.ts";
 
@@ -13,7 +14,11 @@ export interface Delivered {
   readonly events: readonly scheduler.Event[];
   /** The key of the last announcement that the master has stored. */
   readonly announced: string | undefined;
+  /** An older master would take an audit entry for an event. */
+  readonly takesAudit?: true;
 }
+
+export type News = Announcement | { readonly audit: AuditedCommand };
 
 export interface AuthoredCall {
   readonly call: scheduler.Call;
@@ -27,7 +32,7 @@ export type Collected =
       readonly type: "CALLS";
       readonly calls: readonly AuthoredCall[];
       readonly hasMore: boolean;
-      readonly announcements: readonly (readonly [key: string, Announcement])[];
+      readonly announcements: readonly (readonly [key: string, News])[];
     }
   | { readonly type: "SUBSCRIBE"; readonly subscription: string; readonly call: scheduler.Call }
   /** The framework has no use for a subscription. */

@@ -40,7 +40,7 @@ test("the 101st deployment is refused", async () => {
   const cluster = await startCluster({ agents: 0 });
   const create = (index: number) => cluster.request("PUT", `/v2/apps/a${index}`, { cmd: "./x" });
   for (let index = 0; index < 100; index++) expect((await create(index)).status).toBe(201);
-  expect((await create(100)).status).toBe(403);
+  expect((await create(100)).status).toBe(409);
 });
 
 test("a wipe answers when the task has ended, or with 503 after 30 s", async () => {

@@ -3,12 +3,15 @@ import { startCluster } from "../support/cluster.ts";
 
 const idle = { cmd: "./x", instances: 0 };
 
-test("10,000 apps use up the service ports, and their list shows one moment", async () => {
+test("10,000 apps use up a principal's share, and their list shows one moment", async () => {
   const cluster = await startCluster({ agents: 0 });
   const apps = Array.from({ length: 10_000 }, (_, index) => ({ ...idle, id: `/a${index}` }));
   expect((await cluster.request("PUT", "/v2/apps", apps)).status).toBe(200);
   const extra = await cluster.request("PUT", "/v2/apps/extra", idle);
-  expect([extra.status, extra.json.message]).toEqual([500, expect.stringContaining("ports")]);
+  expect([extra.status, extra.json.message]).toEqual([
+    409,
+    expect.stringContaining("share of 10,000"),
+  ]);
 
   const unread = await cluster.fetch("/v2/apps?embed=apps.tasks");
   expect((await cluster.request("DELETE", "/v2/apps/a9999")).status).toBe(200);

@@ -155,12 +155,12 @@ describe("service ports", () => {
     ]);
   });
 
-  test("end with 19999", () => {
-    const reading = marathon({ ...marathon().tree, hasServicePort: (port) => port < 19_999 });
-    expect(servicePortsOf(read(WEB, reading))).toEqual([19_999]);
-    expect(refusalOf(changeFile(named("a", "b"), reading))).toContain("500 All service ports");
+  test("end with 24999", () => {
+    const reading = marathon({ ...marathon().tree, hasServicePort: (port) => port < 24_999 });
+    expect(servicePortsOf(read(WEB, reading))).toEqual([24_999]);
+    expect(refusalOf(changeFile(named("a", "b"), reading))).toContain("409 All service ports");
     const own = changeFile(named("a", "b"), { ...reading, dialect: "RIMROCK" });
-    expect(refusalOf(own)).toContain("422 All service ports");
+    expect(refusalOf(own)).toContain("409 All service ports");
   });
 });
 

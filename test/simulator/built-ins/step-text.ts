@@ -15,7 +15,7 @@ function eventText(event: MasterEvent): string {
 }
 
 function effectText(effect: Effect<Kinds>): readonly string[] {
-  if (effect.type === "NOTIFY") return [];
+  if (effect.type === "NOTIFY" || effect.type === "AUDIT") return [];
   if (effect.type === "ANNOUNCE")
     return [`${effect.announcement.type} (${effect.announcement.message})`];
   const { type, kill, accept } = effect.call;

@@ -15,13 +15,10 @@ import type { Quantities } from "../../resources/resource.ts";
 import { formatResources } from "../../resources/text.ts";
 import type { Change } from "../../std/table.ts";
 import { frameworkInfo } from "../facts/framework.ts";
-import { appendAudit, auditText } from "../state/audit-log.ts";
+import { appendAudit, auditText, boundedChanges } from "../state/audit-log.ts";
 import type { AuditChange, RoleRow, Rows, TableName } from "../state/rows.ts";
 import { refuse, type Turn } from "../state/turn.ts";
 import { permissionError } from "./sight.ts";
-
-/** Characters per entry. */
-const ENTRY_LENGTH = 4_000;
 
 /** Authorizes the call, runs `change`, and logs it unless it was refused. */
 export function audited(
@@ -42,7 +39,7 @@ export function audited(
     .slice(firstEffect)
     .some((effect) => effect.type === "REPLY" && effect.reply.type !== "REFUSED");
   if (!isCarriedOut) return;
-  const { kept, leftOut } = bounded(auditChanges(state.changes.slice(firstChange)));
+  const { kept, leftOut } = boundedChanges(auditChanges(state.changes.slice(firstChange)));
   appendAudit(turn, { call, changes: kept, ...(leftOut > 0 && { leftOut }) });
 }
 
@@ -177,20 +174,6 @@ function differences(change: Change): readonly AuditChange[] {
       ...(old[field] !== undefined && { before: auditText(old[field]) }),
       ...(now[field] !== undefined && { after: auditText(now[field]) }),
     }));
-}
-
-function bounded(changes: readonly AuditChange[]): {
-  readonly kept: readonly AuditChange[];
-  readonly leftOut: number;
-} {
-  const kept: AuditChange[] = [];
-  let length = 0;
-  for (const change of changes) {
-    length += JSON.stringify(change).length;
-    if (length > ENTRY_LENGTH) break;
-    kept.push(change);
-  }
-  return { kept, leftOut: changes.length - kept.length };
 }
 
 /** Formats nanoseconds since 1970; values beyond the range of Date stay as they are. */

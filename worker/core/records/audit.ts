@@ -2,6 +2,12 @@
 import { type AuditRecord, timeOf } from "../../protocol/records/records.ts";
 import type { AuditRow } from "../state/rows.ts";
 
-export function auditRecord({ seq: _, atMs, leftOut, ...entry }: AuditRow): AuditRecord {
+export function auditRecord({
+  seq: _,
+  isWorkload: __,
+  atMs,
+  leftOut,
+  ...entry
+}: AuditRow): AuditRecord {
   return { time: timeOf(atMs), ...entry, left_out: leftOut };
 }

@@ -1,12 +1,18 @@
-/** Appends to the audit log. Refusals have their own bound, so they never push out a change. */
+/**
+ * Appends to the audit log. Refusals, and commands to services, jobs and runs, each have their own
+ * bound, so that a tenant never pushes out an operator's change.
+ */
 
 import type { CallError } from "../../api/master-errors.ts";
+import type { AuditedCommand } from "../../protocol/records/records.ts";
 import { AUDIT_ENTRIES_MAX } from "./constants.ts";
-import type { AuditRow } from "./rows.ts";
+import type { AuditChange, AuditRow } from "./rows.ts";
 import { newSeq } from "./state.ts";
 import type { Turn } from "./turn.ts";
 
 const TEXT_LENGTH = 400;
+/** Characters of the changes of one entry. */
+const ENTRY_LENGTH = 4_000;
 /** Rows are billed, and strangers cause refusals. In this time a repeated one is logged once. */
 const WINDOW_MS = 60_000;
 /** In that time, for callers with credentials and again for those without. */
@@ -18,8 +24,44 @@ export function appendAudit(turn: Turn, entry: Entry): void {
   const { audit } = turn.state.tables;
   audit.put({ seq: newSeq(turn.state), atMs: turn.nowMs, ...callerOf(turn), ...entry });
   if (audit.size <= AUDIT_ENTRIES_MAX) return;
-  const alike = audit.rows().filter(({ refusal }) => !refusal === !entry.refusal);
+  const alike = audit.rows().filter((row) => !row.isWorkload && !row.refusal === !entry.refusal);
   for (const { seq } of alike.slice(0, -AUDIT_ENTRIES_MAX)) audit.delete(String(seq));
+}
+
+/** Beyond the bound, the principal with the most entries loses its oldest. */
+export function auditCommands({ state }: Turn, commands: readonly AuditedCommand[]): void {
+  const { audit } = state.tables;
+  for (const { changes, leftOut: before, ...facts } of commands) {
+    const { kept, leftOut } = boundedChanges(changes);
+    const more = before + leftOut > 0 && { leftOut: before + leftOut };
+    audit.put({ seq: newSeq(state), ...facts, changes: kept, ...more, isWorkload: true });
+  }
+  if (commands.length === 0 || audit.size <= AUDIT_ENTRIES_MAX) return;
+  const rows = audit.rows().filter(({ isWorkload }) => isWorkload);
+  const byPrincipal = new Map<string | undefined, AuditRow[]>();
+  for (const row of rows) {
+    if (!byPrincipal.has(row.principal)) byPrincipal.set(row.principal, []);
+    byPrincipal.get(row.principal)?.push(row);
+  }
+  const lists = [...byPrincipal.values()];
+  for (let excess = rows.length - AUDIT_ENTRIES_MAX; excess > 0; excess--) {
+    const longest = lists.reduce((most, list) => (list.length > most.length ? list : most));
+    audit.delete(String(longest.shift()?.seq));
+  }
+}
+
+export function boundedChanges(changes: readonly AuditChange[]): {
+  readonly kept: readonly AuditChange[];
+  readonly leftOut: number;
+} {
+  const kept: AuditChange[] = [];
+  let length = 0;
+  for (const change of changes) {
+    length += JSON.stringify(change).length;
+    if (length > ENTRY_LENGTH) break;
+    kept.push(change);
+  }
+  return { kept, leftOut: changes.length - kept.length };
 }
 
 export function auditRefusal(turn: Turn, callName: string, error: CallError): void {

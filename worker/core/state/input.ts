@@ -9,6 +9,7 @@ import type { CallError } from "../../api/master-errors.ts";
 import type { AgentId, RelayId, SessionId, StreamId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
 import type { Announcement } from "../../protocol/records/events.ts";
+import type { AuditedCommand } from "../../protocol/records/records.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import type { Traced } from "../../protocol/trace.ts";
 import type * as master from "../../protocol/v1/master.ts";
@@ -72,6 +73,7 @@ export type Report =
       readonly name: BuiltInName;
       readonly announced: string;
       readonly announcements: readonly Announcement[];
+      readonly audits?: readonly AuditedCommand[];
     }
   /** The host has refused a caller between two turns; the audit log records it. */
   | { readonly type: "CALLER_REFUSED"; readonly callName: string; readonly error: CallError }

@@ -11,6 +11,7 @@
 
 import type { Author, Identity } from "../../api/identity.ts";
 import type { Announcement } from "../../protocol/records/events.ts";
+import type { AuditedCommand } from "../../protocol/records/records.ts";
 import type { Traced } from "../../protocol/trace.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import type { SchedulerEvent } from "../../sdk/event.ts";
@@ -84,7 +85,7 @@ export type Input<K extends Kinds> =
   /** The master has admitted the caller, so the authorizer can decide about it. */
   | { readonly type: "COMMAND"; readonly caller: Caller; readonly command: K["command"] };
 
-export type Caller = Identity & Pick<Traced, "traceparent">;
+export type Caller = Identity & Pick<Traced, "traceparent"> & { readonly source?: string };
 
 export type MasterEvent = Exclude<
   SchedulerEvent,
@@ -106,6 +107,8 @@ export type Effect<K extends Kinds> =
   | { readonly type: "CALL"; readonly call: scheduler.Call; readonly authors?: readonly Author[] }
   | { readonly type: "NOTIFY"; readonly notice: K["notice"] }
   /** Becomes exactly one event of the cluster. The host stores it until the master has it. */
-  | { readonly type: "ANNOUNCE"; readonly announcement: Announcement };
+  | { readonly type: "ANNOUNCE"; readonly announcement: Announcement }
+  /** Becomes exactly one entry of the audit log, in the same way. */
+  | { readonly type: "AUDIT"; readonly entry: AuditedCommand };
 
 export type { Announcement, Author };

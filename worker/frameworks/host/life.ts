@@ -79,7 +79,8 @@ export class Life<K extends Kinds> {
     this.#transact(() => this.#disconnect());
   }
 
-  exchange({ subscription: name, events, announced }: Delivered): Collected {
+  exchange(delivered: Delivered): Collected {
+    const { subscription: name, events } = delivered;
     const subscription = this.#subscription;
     const { runtime } = this.#ports;
     return this.#transact(() => {
@@ -102,7 +103,7 @@ export class Life<K extends Kinds> {
         type: "CALLS",
         calls,
         hasMore: subscription.hasCalls,
-        announcements: this.#announcements.after(announced),
+        announcements: this.#announcements.after(delivered),
       };
     });
   }
@@ -146,6 +147,8 @@ export class Life<K extends Kinds> {
     for (const effect of outcome.effects) {
       if (effect.type === "NOTIFY") notices.push(effect.notice);
       else if (effect.type === "CALL") refusals.push(...this.#send(effect));
+      else if (effect.type === "AUDIT")
+        this.#announcements.add({ audit: effect.entry }, runtime.uuid());
       else this.#announcements.add(effect.announcement, runtime.uuid());
     }
     if (notices.length > 0) this.notices.push(notices);

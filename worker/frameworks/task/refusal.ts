@@ -4,7 +4,7 @@ import { cutText } from "../../std/cut-text.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 
 export interface Refusal {
-  readonly status: 400 | 409 | 413 | 422 | 500;
+  readonly status: 400 | 409 | 413 | 422;
   readonly message: string;
   readonly details: readonly Detail[];
 }

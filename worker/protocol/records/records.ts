@@ -156,12 +156,7 @@ export interface AuditRecord {
   readonly source?: string | undefined;
   readonly credential?: string | undefined;
   readonly refusal?: string | undefined;
-  readonly changes: readonly {
-    readonly subject: string;
-    readonly field: string;
-    readonly before?: string;
-    readonly after?: string;
-  }[];
+  readonly changes: readonly AuditedChange[];
   readonly left_out?: number | undefined;
 }
 
@@ -182,3 +177,22 @@ export function timeOf(ms: number): Time {
 
 /** Formatting a date is slow, and the times in a turn's events are mostly of one minute. */
 const minute = { startMs: -1, text: "" };
+
+/** `before` is absent for a new value, `after` for a removed one. */
+export interface AuditedChange {
+  readonly subject: string;
+  readonly field: string;
+  readonly before?: string | undefined;
+  readonly after?: string | undefined;
+}
+
+/** What a caller has changed in a built-in framework, on its way to the audit log. */
+export interface AuditedCommand {
+  readonly atMs: number;
+  readonly principal?: string | undefined;
+  readonly source?: string | undefined;
+  readonly credential?: string | undefined;
+  readonly call: string;
+  readonly changes: readonly AuditedChange[];
+  readonly leftOut: number;
+}

@@ -4,9 +4,10 @@ import type { Author, Identity } from "../../../api/identity.ts";
 import { RUN_DEFAULTS, type RunDefinition } from "../../../protocol/runs.ts";
 import { utf8Length } from "../../../protocol/wire/utf8.ts";
 import { tasksOf } from "../../../sdk/run-task.ts";
-import { formatBytes, formatCount } from "../../../std/readable.ts";
+import { formatCount } from "../../../std/readable.ts";
 import { err, ok } from "../../../std/result.ts";
 import { uuid } from "../../../std/uuid.ts";
+import { audit } from "../../core/audit.ts";
 import type { Caller } from "../../core/contract.ts";
 import { authorOf, inTrace, mayChange, saveRefusal } from "../../core/rights.ts";
 import { idPart, needsOf, runName, secretsOf } from "../launch.ts";
@@ -14,10 +15,8 @@ import { announce, stopRun } from "./endings.ts";
 import type { CreateRun, RunsKinds, RunsTurn } from "./kinds.ts";
 import type { RunRow } from "./rows.ts";
 import { findRun } from "./selectors.ts";
-import type { State } from "./state.ts";
+import { usageOf } from "./state.ts";
 
-/** What may wait or run at one time. */
-export const LIVE_MAX = { runs: 2_000, tasks: 20_000, bytes: 256 * 1024 ** 2, roles: 100 };
 const SUFFIX_LENGTH = 8;
 
 export function createRun(
@@ -38,11 +37,9 @@ export function createRun(
   }
   const author = inTrace(authorOf(caller), caller.traceparent);
   const run = { ...newRun(turn, author, definition), request };
-  const limit = exceededLimit(state, run);
-  if (limit !== undefined) {
-    const message = `A cluster's live runs are limited to ${limit}; wait for some to end, or kill them.`;
-    return err({ status: 409, message });
-  }
+  const full =
+    state.live.refusal(run.owner, usageOf(run)) ?? state.liveRoles.refusal(run.owner, [run.role]);
+  if (full !== undefined) return err({ status: 409, message: `${full}.` });
   state.session.revive(run.role);
   state.definitions.put(run.id, definition);
   state.runs.put(run);
@@ -56,10 +53,12 @@ export function createRun(
     });
   }
   announce(turn, run, { type: "run.created", message: formatCount(run.instances, "instance") });
+  const created = { subject: `run ${run.id}`, field: "instances", after: String(run.instances) };
+  audit(turn, caller, "CREATE_RUN", [created]);
   return ok(run);
 }
 
-export function killRun(turn: RunsTurn, caller: Identity, id: string): RunsKinds["reply"] {
+export function killRun(turn: RunsTurn, caller: Caller, id: string): RunsKinds["reply"] {
   const found = findRun(turn.state, caller, id);
   if (!found.ok) return found;
   const run = found.value;
@@ -67,6 +66,7 @@ export function killRun(turn: RunsTurn, caller: Identity, id: string): RunsKinds
     return err({ status: 403, message: `Not authorized to kill the run '${id}'.` });
   if (run.stop || run.endedMs !== undefined) return found;
   stopRun(turn, run, { state: "KILLED", message: `Killed by ${caller.value ?? "an operator"}` });
+  audit(turn, caller, "KILL_RUN", [{ subject: `run ${id}`, field: "action", after: "killed" }]);
   return ok(turn.state.run(id));
 }
 
@@ -102,12 +102,4 @@ function newRun(
     createdMs: nowMs,
     deadlineMs: timeoutSeconds && nowMs + Math.ceil(timeoutSeconds * 1_000),
   };
-}
-
-function exceededLimit({ live, roles }: State, run: RunRow): string | undefined {
-  if (live.runs >= LIVE_MAX.runs) return formatCount(LIVE_MAX.runs, "run");
-  if (live.tasks + run.tasks > LIVE_MAX.tasks) return formatCount(LIVE_MAX.tasks, "task");
-  if (live.bytes + run.bytes > LIVE_MAX.bytes) return formatBytes(LIVE_MAX.bytes);
-  if (roles.size >= LIVE_MAX.roles && !roles.has(run.role)) return `${LIVE_MAX.roles} roles`;
-  return undefined;
 }

@@ -57,13 +57,17 @@ export function announce(
   effects.push({ type: "ANNOUNCE", announcement: { ...what, id, role, owner, user } });
 }
 
+/** The principal that has the most loses the run that ended first. */
 function makeRoomFor(state: State, { tasks }: RunRow): void {
-  while (state.ended.runs >= ENDED_MAX.runs || state.ended.tasks + tasks > ENDED_MAX.tasks) {
-    const id = state.ends.takeDue(Infinity);
+  const [runs, runTasks] = [state.ended.tally("runs"), state.ended.tally("runTasks")];
+  while (runs.sum >= ENDED_MAX.runs || runTasks.sum + tasks > ENDED_MAX.tasks) {
+    const full = runs.sum >= ENDED_MAX.runs ? runs : runTasks;
+    const [owner] = [...full.entries()].sort(([, a], [, b]) => b - a)[0] ?? [];
+    const id = state.endsOf(owner).takeDue(Infinity);
     if (id === undefined) return;
-    for (const instance of state.instancesOf(state.run(id)))
-      state.instances.delete(instanceKey(instance));
-    state.runs.delete(id);
-    state.definitions.delete(id);
+    const first = state.run(id);
+    for (const instance of state.instancesOf(first)) state.instances.delete(instanceKey(instance));
+    state.runs.delete(first.id);
+    state.definitions.delete(first.id);
   }
 }

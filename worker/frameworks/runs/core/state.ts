@@ -1,11 +1,13 @@
 /** The tables of runs, and the indexes that follow them. */
 
 import { principalOfBuiltIn } from "../../../api/built-ins.ts";
+import { type Holder, Holdings, type Usage } from "../../../api/totals.ts";
 import type { InstanceState, RunDefinition } from "../../../protocol/runs.ts";
 import { defined } from "../../../std/assert.ts";
 import type { Table } from "../../../std/table.ts";
 import { TimerQueue } from "../../../std/timer-queue.ts";
 import type { ColdTable, Stored } from "../../core/contract.ts";
+import { RoleTally } from "../../core/role-tally.ts";
 import { Session } from "../../core/session.ts";
 import { dueTimes, Tables } from "../../core/tables.ts";
 import { type InstanceRow, instanceKey, isOver, type RunRow } from "./rows.ts";
@@ -16,15 +18,16 @@ export class State {
   readonly runs: Table<RunRow>;
   readonly instances: Table<InstanceRow>;
   readonly definitions: ColdTable<RunDefinition>;
-  /** Run ids by deadline, and by the time of their end. */
+  /** Run ids by deadline. */
   readonly deadlines = new TimerQueue<string>();
-  readonly ends = new TimerQueue<string>();
   /** Instance keys by `askAtMs`. */
   readonly questions = new TimerQueue<string>();
-  readonly live = { runs: 0, tasks: 0, bytes: 0 };
-  readonly ended = { runs: 0, tasks: 0, bytes: 0 };
+  readonly live = new Holdings();
+  readonly liveRoles = new RoleTally("runRoles");
+  readonly ended = new Holdings();
   /** The roles of live runs. */
   readonly roles = new Map<string, { runs: number; readonly waiting: Set<string> }>();
+  readonly #ends = new Map<Holder, TimerQueue<string>>();
   readonly #counts = new Map<string, Record<InstanceState, number>>();
   readonly #instanceKeyOfTask = new Map<string, string>();
   readonly #runOfRequest = new Map<string, RunRow>();
@@ -37,7 +40,6 @@ export class State {
       dueTimes(this.deadlines, (run) =>
         run.stop || run.endedMs !== undefined ? undefined : run.deadlineMs,
       ),
-      dueTimes(this.ends, ({ endedMs }) => endedMs),
       (_, before, after) => this.#followRun(before, after),
     ]);
     this.instances = this.tables.open<InstanceRow>("instance", instanceKey, [
@@ -75,7 +77,16 @@ export class State {
     return this.#runOfRequest.get(requestKey(owner, key));
   }
 
+  /** The ids of a principal's ended runs, by the time of their end. */
+  endsOf(owner: Holder): TimerQueue<string> {
+    const ends = this.#ends.get(owner) ?? new TimerQueue<string>();
+    this.#ends.set(owner, ends);
+    return ends;
+  }
+
   #followRun(before: RunRow | undefined, after: RunRow | undefined): void {
+    if (after?.endedMs !== undefined) this.endsOf(after.owner).set(after.id, after.endedMs);
+    else if (before?.endedMs !== undefined) this.endsOf(before.owner).delete(before.id);
     if (after) this.#countRun(after, 1);
     if (before) this.#countRun(before, -1);
     if (before?.request) this.#runOfRequest.delete(requestKey(before.owner, before.request.key));
@@ -83,12 +94,11 @@ export class State {
     if (before && !after) this.#counts.delete(before.id);
   }
 
-  #countRun({ role, tasks, bytes, endedMs }: RunRow, by: 1 | -1): void {
-    const total = endedMs === undefined ? this.live : this.ended;
-    total.runs += by;
-    total.tasks += by * tasks;
-    total.bytes += by * bytes;
+  #countRun(run: RunRow, by: 1 | -1): void {
+    const { role, owner, endedMs } = run;
+    (endedMs === undefined ? this.live : this.ended).add(owner, usageOf(run), by);
     if (endedMs !== undefined) return;
+    this.liveRoles.add(owner, role, by);
     const entry = this.roles.get(role) ?? { runs: 0, waiting: new Set() };
     entry.runs += by;
     if (entry.runs === 0) this.roles.delete(role);
@@ -125,6 +135,10 @@ export class State {
       else ledger.add(task.id, after.launch.site.agentId);
     }
   }
+}
+
+export function usageOf({ tasks, bytes }: RunRow): Usage {
+  return { runs: 1, runTasks: tasks, runBytes: bytes };
 }
 
 function requestKey(owner: string | undefined, key: string): string {

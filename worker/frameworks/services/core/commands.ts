@@ -4,7 +4,7 @@ import type { Result } from "../../../std/result.ts";
 import type { TreeChange } from "../model/tree.ts";
 import type { CommandError } from "./errors.ts";
 import type { Remark } from "./notices.ts";
-import type { Deployment, InstanceRow } from "./rows.ts";
+import type { Deployment, InstanceRow, StrayRow } from "./rows.ts";
 
 export interface ChangeRequest {
   readonly change: TreeChange;
@@ -69,6 +69,7 @@ export interface Accepted {
   readonly killed?: readonly InstanceRow[] | undefined;
   /** The id of the stray row that a CREATE_VOLUMES added. */
   readonly volumeKey?: string | undefined;
+  readonly killedStrays?: readonly StrayRow[] | undefined;
 }
 
 export type Reply = Result<Accepted, CommandError>;

@@ -3,13 +3,14 @@
  * `converge` moves each dirty service towards its target.
  */
 
+import { ROLES_PER_FRAMEWORK } from "../../../protocol/limits.ts";
 import { ANY_ROLE } from "../../../resources/roles.ts";
 import { unreachable } from "../../../std/assert.ts";
 import { type OtherEvent, scheduler } from "../../core/scheduler.ts";
 import { askAboutAgents, hearOfAgent, isAboutAgent, loseAgent } from "./agents.ts";
+import { executeAudited } from "./audit.ts";
 import { converge } from "./converge.ts";
 import { hearMaster, nextProbeMs, probeMaster } from "./deadlines.ts";
-import { execute } from "./execute.ts";
 import { newStop, putInstance } from "./instances.ts";
 import {
   answerForVacated,
@@ -45,7 +46,13 @@ export const servicesCore = scheduler<ServicesKinds, Turn>({
       ...index.unseenStraysOfRole.headings(),
     ]);
     const roles = new Set([...index.servicesOfRole.headings(), ...wanting]);
-    return { roles: [...roles].sort(), wanting: [...wanting].sort() };
+    // The host subscribes to the first of them only.
+    const first = [...wanting].sort();
+    const isCut = first.length > ROLES_PER_FRAMEWORK;
+    return {
+      roles: [...roles].sort(),
+      wanting: isCut ? index.usage.roles.inFairOrder(first) : first,
+    };
   },
   begin: (turn, input) => ({
     ...turn,
@@ -55,7 +62,7 @@ export const servicesCore = scheduler<ServicesKinds, Turn>({
     hasRescind: input.type === "EVENTS" && input.events.some(({ type }) => type === "RESCIND"),
     wasInformed: isInformed(turn.state),
   }),
-  onCommand: execute,
+  onCommand: executeAudited,
   onTimer: takeTimers,
   onRestart: (turn) => prolongDrains(turn, "ONCE"),
   onDisconnect: (turn) => notify(turn, [], { type: "DISCONNECTED" }),

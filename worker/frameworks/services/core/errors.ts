@@ -7,8 +7,7 @@ const ERRORS = {
   LOCKED: ({ deploymentIds }: { deploymentIds: readonly string[] }) =>
     `Deployment ${deploymentIds.join(", ")} is still changing this service. ` +
     "Wait for it, roll it back, or force the change.",
-  TOO_MANY_DEPLOYMENTS: ({ limit }: { limit: number }) =>
-    `${limit} deployments are running. Wait for one to end, or force the change.`,
+  OVER_SHARE: ({ reason }: { reason: string }) => `${reason}.`,
   TOO_LARGE: "The change touches too many services for one deployment. Split it.",
   SERVICE_NOT_FOUND: ({ id }: { id: string }) => `Service '${id}' does not exist.`,
   DEPLOYMENT_NOT_FOUND: ({ id }: { id: string }) => `Deployment '${id}' is not running.`,
@@ -25,7 +24,7 @@ export type CommandError = ErrorOf<typeof ERRORS>;
 export const ERROR_STATUS = {
   FORBIDDEN: 403,
   LOCKED: 409,
-  TOO_MANY_DEPLOYMENTS: 403,
+  OVER_SHARE: 409,
   TOO_LARGE: 413,
   SERVICE_NOT_FOUND: 404,
   DEPLOYMENT_NOT_FOUND: 404,

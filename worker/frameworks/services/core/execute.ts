@@ -30,7 +30,6 @@ import { notify, type Turn } from "./turn.ts";
 import { attachVolumes, createVolumes } from "./volume-commands.ts";
 import { detach } from "./volumes.ts";
 
-const DEPLOYMENTS_MAX = 100;
 const FORBIDDEN = err<CommandError>({
   code: "FORBIDDEN",
   reason: "Not authorized to change all services that this affects.",
@@ -70,9 +69,9 @@ function change(turn: Turn, caller: Caller, command: Of<"CHANGE">): Reply {
   const plan = planned.value;
   if (!force && plan.lockedBy.length > 0)
     return err({ code: "LOCKED", deploymentIds: plan.lockedBy });
-  if (!force && plan.steps.length > 0 && state.deployments.size >= DEPLOYMENTS_MAX) {
-    return err({ code: "TOO_MANY_DEPLOYMENTS", limit: DEPLOYMENTS_MAX });
-  }
+  const deployments = !force && plan.steps.length > 0 ? 1 : 0;
+  const full = state.index.usage.holdings.refusal(caller.value, { deployments });
+  if (full !== undefined) return err({ code: "OVER_SHARE", reason: full });
   const superseded = rowsOf(state.deployments, plan.lockedBy);
   if (
     !mayChangeAll(
@@ -162,8 +161,9 @@ function kill(
     else if (wipe) decommission(turn, instance, author);
     else stopInstance(turn, instance);
   }
-  for (const stray of strays) if (wipe || stray.kind === "TASK") endStray(turn, stray, author);
-  return ok({ killed });
+  const killedStrays = strays.filter(({ kind }) => wipe || kind === "TASK");
+  for (const stray of killedStrays) endStray(turn, stray, author);
+  return ok({ killed, killedStrays });
 }
 
 function resetDelay(turn: Turn, caller: Identity, id: string): Reply {

@@ -15,6 +15,7 @@ import { mayChange, mayWrite, saveRefusal } from "../../core/rights.ts";
 import { dependencyLevels } from "../model/dependencies.ts";
 import { changeKind } from "../model/difference.ts";
 import { changedTree, type TreeChange } from "../model/tree.ts";
+import { overShares } from "./admission.ts";
 import type { ChangeRequest } from "./commands.ts";
 import type { CommandError } from "./errors.ts";
 import type { Action, ActionType, Definition, Version } from "./rows.ts";
@@ -68,6 +69,8 @@ export function planChange(
   if (reason !== undefined) return err({ code: "FORBIDDEN", reason });
   const id = unshrinkable(state, request);
   if (id !== undefined) return err({ code: "CANNOT_SHRINK", id });
+  const full = overShares(state, caller.value, plan);
+  if (full !== undefined) return err({ code: "OVER_SHARE", reason: full });
   const bytes = JSON.stringify([plan.steps, plan.removedGroups, plan.groups.map((it) => it.id)]);
   return bytes.length > STEPS_BYTES_MAX ? err({ code: "TOO_LARGE" }) : ok(plan);
 }

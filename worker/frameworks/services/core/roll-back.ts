@@ -8,6 +8,7 @@ import { refusalText } from "../../task/refusal.ts";
 import { changeSpecs } from "../model/changes.ts";
 import { parentOf, ROOT } from "../model/ids.ts";
 import { changedTree, type TreeChange } from "../model/tree.ts";
+import { overTotals } from "./admission.ts";
 import { draftDeployment, endDeployment, startDeployment } from "./deployments.ts";
 import { isServing } from "./instance-facts.ts";
 import { hasOutdated, planOf, type ServiceChange } from "./plan.ts";
@@ -98,6 +99,8 @@ function rollBack(turn: Turn, undone: DeploymentRow, undoing: Undoing): Result<D
     (id) =>
       undoing.keepsVolumes || instancesWithData(state, id).some(({ seq }) => seq < undone.seq),
   );
+  const full = overTotals(state, plan);
+  if (full !== undefined) return err(`${full}.`);
   const byId = new Map(restored.map((old) => [old.id, old]));
   const version = savePlan(turn, plan, { author, restored: byId });
   const facts = { version, author, traceparent, isRollBack: true, rollBackOf: undone.id };

@@ -40,7 +40,20 @@ export interface VersionedGroup extends Group {
   readonly version: Version;
 }
 
-export interface GroupRow extends VersionedGroup, Row {}
+export interface GroupRow extends VersionedGroup, Row {
+  /** The principal that created it. The group counts against that principal's share. */
+  readonly owner?: string | undefined;
+}
+
+/** A version of a service or a group that `replacedAt` has changed or deleted. */
+export interface OldVersion extends Pick<Definition, "id" | "version" | "owner"> {
+  readonly kind: "SERVICE" | "GROUP";
+  readonly replacedAt: Version;
+  readonly bytes: number;
+}
+
+/** The sum of a principal's old versions. */
+export interface VersionUsageRow extends Row, Pick<OldVersion, "owner" | "bytes"> {}
 
 /**
  * What the engine keeps running for a service. It lags behind the definition until the service's

@@ -2,21 +2,26 @@
 
 import { instancesOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import { defined } from "../../../std/assert.ts";
-import type { Author, ColdTable } from "../../core/contract.ts";
+import type { Author } from "../../core/contract.ts";
 import { changeKind } from "../model/difference.ts";
 import { ancestorsOf, ROOT } from "../model/ids.ts";
 import { dropUnlisted } from "./history.ts";
+import {
+  dropDefinition,
+  noteOldGroup,
+  noteOldService,
+  trimOldVersions,
+  versionsInUse,
+} from "./old-versions.ts";
 import type { ChangePlan, ServiceChange } from "./plan.ts";
 import type { Definition, Version } from "./rows.ts";
-import { EMPTY_ROOT, groupOf, instancesOfService, lockOf, ownedOf } from "./selectors.ts";
+import { EMPTY_ROOT, groupOf, lockOf, ownedOf } from "./selectors.ts";
 import type { State } from "./state.ts";
 import { announce, notify, type Turn } from "./turn.ts";
-import { storedVersions, VERSIONS_KEPT } from "./versions.ts";
+import { ALL_VERSIONS, dropVersions, storedVersions, VERSIONS_KEPT } from "./versions.ts";
 
 /** For this long, a group can return to a version that has a deleted member. */
 const DELETED_KEPT_MS = 30 * 86_400_000;
-/** More than any one id has. */
-const ALL = 10_000;
 
 export interface Saving {
   readonly author: Author;
@@ -29,8 +34,15 @@ export function savePlan(turn: Turn, plan: ChangePlan, saving: Saving): Version 
   const lastMs = Date.parse((state.groups.get(ROOT) ?? EMPTY_ROOT).version);
   const version = new Date(Math.max(turn.nowMs, lastMs + 1)).toISOString();
   purgeDeleted(turn, 10 + plan.services.length + plan.removedGroups.length);
+  const owners = plan.services.flatMap(({ before }) => (before ? [before.owner] : []));
+  const groupIds = [...plan.removedGroups, ...plan.groups.map(({ id }) => id)];
+  const oldGroups = groupIds.flatMap((id) => state.groups.get(id) ?? []);
+  for (const owner of new Set([...owners, ...oldGroups.map((group) => group.owner)]))
+    trimOldVersions(state, owner);
+  for (const group of oldGroups) noteOldGroup(state, group, version);
   for (const change of plan.services) {
-    const { id, spec } = change;
+    const { id, spec, before } = change;
+    if (before) noteOldService(state, before, version);
     const after = spec && nextDefinition(change, spec, version, saving);
     state.cold.definitions.put(`${id} ${version}`, after ?? "DELETED");
     if (after === undefined) {
@@ -41,7 +53,7 @@ export function savePlan(turn: Turn, plan: ChangePlan, saving: Saving): Version 
     }
     dropOldVersions(state, id);
   }
-  saveGroups(state, plan, version);
+  saveGroups(state, plan, version, saving.author);
   return version;
 }
 
@@ -86,7 +98,7 @@ function nextDefinition(
   };
 }
 
-function saveGroups(state: State, plan: ChangePlan, version: Version): void {
+function saveGroups(state: State, plan: ChangePlan, version: Version, author: Author): void {
   const { groups: versions, deletions } = state.cold;
   for (const id of plan.removedGroups.filter((each) => each !== ROOT)) {
     state.groups.delete(id);
@@ -99,22 +111,24 @@ function saveGroups(state: State, plan: ChangePlan, version: Version): void {
     const known = sent.get(id) ?? groupOf(state, id);
     if (known === undefined) continue;
     const group = { id, dependencies: known.dependencies, enforceRole: known.enforceRole, version };
-    state.groups.put({ ...group, seq: state.groups.get(id)?.seq ?? state.tables.newSeq() });
+    const { seq, owner } = state.groups.get(id) ?? {
+      seq: state.tables.newSeq(),
+      owner: author.value,
+    };
+    state.groups.put({ ...group, seq, owner });
     versions.put(`${id} ${version}`, group);
-    for (const old of storedVersions(versions, id, ALL).slice(VERSIONS_KEPT)) {
+    for (const old of storedVersions(versions, id, ALL_VERSIONS).slice(VERSIONS_KEPT)) {
       versions.delete(`${id} ${old}`);
     }
   }
 }
 
 function dropOldVersions(state: State, id: string): void {
-  const old = storedVersions(state.cold.definitions, id, ALL).slice(VERSIONS_KEPT);
+  const old = storedVersions(state.cold.definitions, id, ALL_VERSIONS).slice(VERSIONS_KEPT);
   if (old.length === 0) return;
-  const target = state.targets.get(id);
-  const launched = instancesOfService(state, id).map(({ version }) => version);
-  const used = new Set([target?.version, target?.provedVersion, ...launched]);
+  const used = versionsInUse(state, id);
   for (const version of old) {
-    if (!used.has(version)) state.cold.definitions.delete(`${id} ${version}`);
+    if (!used.has(version)) dropDefinition(state, id, version);
   }
 }
 
@@ -138,18 +152,11 @@ function purgeDeleted({ state, nowMs }: Turn, limit: number): void {
     // Kept volumes need their definitions for any time, and must not hold up the other purges.
     if (isBack || (kind === "SERVICE" && state.targets.has(id))) continue;
     const isPast = (version: Version) => version <= deletedAt;
-    dropVersions(kind === "SERVICE" ? definitions : groups, id, isPast);
+    if (kind === "GROUP") dropVersions(groups, id, isPast);
+    else
+      for (const version of storedVersions(definitions, id, ALL_VERSIONS).filter(isPast))
+        dropDefinition(state, id, version);
     dropUnlisted(state, dropVersions(historyKeys, id, isPast));
     for (const above of ancestorsOf(id)) dropVersions(groups, above, (it) => it < deletedAt);
   }
-}
-
-function dropVersions(
-  table: ColdTable<unknown>,
-  id: string,
-  isDropped: (version: Version) => boolean,
-): readonly Version[] {
-  const dropped = storedVersions(table, id, ALL).filter(isDropped);
-  for (const version of dropped) table.delete(`${id} ${version}`);
-  return dropped;
 }

@@ -17,6 +17,7 @@ import type { Notice } from "./notices.ts";
 import { OfferLine } from "./offer-line.ts";
 import type { OfferRecord } from "./offer-record.ts";
 import type * as rows from "./rows.ts";
+import { ServiceUsage } from "./usage.ts";
 
 export const FRAMEWORK_NAME = "marathon";
 export const CONTACT_KEY = "master";
@@ -78,6 +79,7 @@ function emptyIndex() {
     maintenanceTimers: new TimerQueue<string>(),
     closuresOfAgent: new SetIndex(),
     line: new OfferLine(),
+    usage: new ServiceUsage(),
   };
 }
 
@@ -89,9 +91,14 @@ function openTables(tables: Tables, index: Index, ledger: TaskLedger) {
       index.servicesOfName.follower(({ id }) => [dnsLabelOf(id)]),
       index.servicesOfPort.follower(({ spec }) => servicePortsOf(spec)),
       index.servicesOfRole.follower(({ spec }) => [spec.role]),
+      index.usage.followService,
     ]),
     groups: tables.open<rows.GroupRow>("group", idOf, [
       index.groupsOfGroup.follower(({ id }) => (id === ROOT ? [] : [parentOf(id)])),
+      index.usage.followGroup,
+    ]),
+    versionUsage: tables.open<rows.VersionUsageRow>("version_usage", ({ owner }) => owner ?? "", [
+      index.usage.followVersions,
     ]),
     targets: tables.open<rows.TargetRow>("target", idOf, [
       index.wantingOfRole.follower(({ want }) => want?.roles ?? []),
@@ -114,6 +121,7 @@ function openTables(tables: Tables, index: Index, ledger: TaskLedger) {
     ]),
     deployments: tables.open<rows.DeploymentRow>("deployment", idOf, [
       index.deploymentsOfService.follower(({ steps }) => steps.flat().map(idOf)),
+      index.usage.followDeployment,
     ]),
     agents: tables.open<rows.AgentRow>("agent", ({ agentId }) => agentId),
     maintenance: tables.open<rows.MaintenanceRow>("maintenance", idOf, [
@@ -140,6 +148,8 @@ function openCold(stored: Stored) {
     /** By id and version. */
     definitions: stored.cold<rows.Definition | "DELETED">("definition"),
     groups: stored.cold<rows.VersionedGroup | "DELETED">("group_version"),
+    /** By a hash of the owner, version and id. */
+    oldVersions: stored.cold<rows.OldVersion>("old_version"),
     /** By version and id: what was deleted then. */
     deletions: stored.cold<"SERVICE" | "GROUP">("deletion"),
     /** By version. */

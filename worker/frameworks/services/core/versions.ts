@@ -13,6 +13,8 @@ import { EMPTY_ROOT, ownedOf, treeOf } from "./selectors.ts";
 import type { State } from "./state.ts";
 
 export const VERSIONS_KEPT = 50;
+/** More than any one id has. */
+export const ALL_VERSIONS = 10_000;
 /** Sorts after every version. */
 const LAST = "~";
 
@@ -94,6 +96,16 @@ export function storedVersions(
 ): readonly Version[] {
   const prefix = `${id} `;
   return table.keys({ prefix, order: "DESCENDING", limit }).map((key) => key.slice(prefix.length));
+}
+
+export function dropVersions(
+  table: ColdTable<unknown>,
+  id: string,
+  isDropped: (version: Version) => boolean,
+): readonly Version[] {
+  const dropped = storedVersions(table, id, ALL_VERSIONS).filter(isDropped);
+  for (const version of dropped) table.delete(`${id} ${version}`);
+  return dropped;
 }
 
 function pastTree(state: State, id: string, version: Version): PastTree | undefined {

@@ -1,5 +1,6 @@
 /** Service ports: the numbers on which load balancers offer an app. */
 
+import { TOTALS } from "../../../api/totals.ts";
 import type { App } from "../../../protocol/services/app.ts";
 import { isPod, portsOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
@@ -7,7 +8,11 @@ import type { Refusal } from "../../task/refusal.ts";
 import type { Reading } from "./tree.ts";
 
 export const FIRST_SERVICE_PORT = 10_000;
-export const LAST_SERVICE_PORT = 19_999;
+export const LAST_SERVICE_PORT = FIRST_SERVICE_PORT + TOTALS.servicePorts.total - 1;
+
+export function isAssignable(port: number): boolean {
+  return port >= FIRST_SERVICE_PORT && port <= LAST_SERVICE_PORT;
+}
 
 export function servicePortsOf(spec: RunSpec): number[] {
   if (isPod(spec)) return [];
@@ -18,7 +23,7 @@ export function servicePortsOf(spec: RunSpec): number[] {
 /** Replaces each 0 by a number that the stored app has, or else by one that no app has. */
 export function withServicePorts(
   specs: readonly RunSpec[],
-  { tree, dialect }: Reading,
+  { tree }: Reading,
 ): Result<RunSpec[], Refusal> {
   const asked = new Set(specs.flatMap(servicePortsOf));
   let next = FIRST_SERVICE_PORT;
@@ -38,8 +43,7 @@ export function withServicePorts(
   const message =
     `All service ports from ${FIRST_SERVICE_PORT} to ${LAST_SERVICE_PORT} are in use. ` +
     'Name a port, or send "portDefinitions": [] if the app needs none.';
-  // Marathon answers 500, which other clients would take for a bug of the server.
-  return err({ status: dialect === "MARATHON" ? 500 : 422, message, details: [] });
+  return err({ status: 409, message, details: [] });
 }
 
 /** A port keeps its number by name; the others take what is left, in order. */

@@ -1,0 +1,102 @@
+/** Adds the commands that callers give to the audit log, whichever API they came through. */
+
+import type { AuditedChange } from "../../../protocol/records/records.ts";
+import { instancesOf } from "../../../protocol/services/run-spec.ts";
+import { unreachable } from "../../../std/assert.ts";
+import { audit } from "../../core/audit.ts";
+import type { Caller } from "../../core/contract.ts";
+import type { Accepted, ChangeRequest, Command, Reply } from "./commands.ts";
+import { execute } from "./execute.ts";
+import type { Definition } from "./rows.ts";
+import { affectedIds } from "./selectors.ts";
+import type { State } from "./state.ts";
+import type { Turn } from "./turn.ts";
+
+interface Sides {
+  readonly id: string;
+  readonly before: Definition | undefined;
+  readonly after: Definition | undefined;
+}
+
+type Entry = readonly [call: string, changes: readonly AuditedChange[]];
+
+export function executeAudited(turn: Turn, caller: Caller, command: Command): Reply {
+  const { state } = turn;
+  const earlier = touchedIds(state, command).map((id) => ({ id, before: state.services.get(id) }));
+  const reply = execute(turn, caller, command);
+  if (!reply.ok) return reply;
+  const sides = earlier
+    .map((each) => ({ ...each, after: state.services.get(each.id) }))
+    .filter(({ before, after }) => before?.version !== after?.version);
+  const entry = entryOf(command, reply.value, sides);
+  if (entry !== undefined && entry[1].length > 0) audit(turn, caller, ...entry);
+  return reply;
+}
+
+function touchedIds(state: State, command: Command): readonly string[] {
+  if (command.type === "CHANGE")
+    return [...command.change.removedSpecs, ...command.change.specs.map(({ id }) => id)];
+  const deployment = command.type === "CANCEL" && state.deployments.get(command.deploymentId);
+  return deployment ? affectedIds(deployment) : [];
+}
+
+function entryOf(command: Command, done: Accepted, sides: readonly Sides[]): Entry | undefined {
+  const changes = sides.flatMap(differences);
+  switch (command.type) {
+    case "CHANGE": {
+      const removed = new Set(command.change.removedGroups);
+      const groups = (done.deployment?.groupIds ?? []).map((id) =>
+        action(`group ${id}`, removed.has(id) ? "deleted" : "saved"),
+      );
+      return [callOf(command, sides), [...changes, ...groups]];
+    }
+    case "CANCEL": {
+      const outcome = command.rollBack ? "rolled back" : "cancelled";
+      const first = action(`deployment ${command.deploymentId}`, outcome);
+      return ["CANCEL_DEPLOYMENT", [first, ...changes]];
+    }
+    case "PROMOTE":
+      return ["PROMOTE_DEPLOYMENT", [action(`deployment ${command.deploymentId}`, "promoted")]];
+    case "KILL": {
+      const ids = [...(done.killed ?? []), ...(done.killedStrays ?? [])].map(({ id }) => id);
+      const outcome = command.wipe ? (command.keepsVolumes ? "detached" : "wiped") : "killed";
+      return ["KILL_INSTANCES", ids.map((id) => action(`instance ${id}`, outcome))];
+    }
+    case "CREATE_VOLUMES":
+      return [
+        "CREATE_SERVICE_VOLUMES",
+        [action(`service ${command.serviceId}`, `volumes created on ${command.hostname}`)],
+      ];
+    case "ATTACH_VOLUMES":
+      return ["ATTACH_SERVICE_VOLUMES", [action(`volumes ${command.key}`, "attached")]];
+    case "RESET_DELAY":
+      return ["RESET_SERVICE_DELAY", [action(`service ${command.serviceId}`, "delay reset")]];
+    case "REMARK":
+      return undefined;
+    default:
+      return unreachable(command);
+  }
+}
+
+function callOf({ change, isRollBack, restart }: ChangeRequest, sides: readonly Sides[]): string {
+  if (isRollBack) return "ROLL_BACK_SERVICE";
+  if (restart?.length) return "RESTART_SERVICE";
+  const removes = change.removedSpecs.length + change.removedGroups.length > 0;
+  if (removes && change.specs.length === 0) return "DELETE_SERVICE";
+  const isScaled = ({ before, after }: Sides): boolean =>
+    before?.lastConfigChangeAt === after?.lastConfigChangeAt;
+  return sides.length > 0 && sides.every(isScaled) ? "SCALE_SERVICE" : "DEPLOY_SERVICE";
+}
+
+function differences({ id, before, after }: Sides): readonly AuditedChange[] {
+  const subject = `service ${id}`;
+  const [was, is] = [before, after].map((each) => each && String(instancesOf(each.spec)));
+  const version = { subject, field: "version", before: before?.version, after: after?.version };
+  return was === is
+    ? [version]
+    : [version, { subject, field: "instances", before: was, after: is }];
+}
+
+function action(subject: string, after: string): AuditedChange {
+  return { subject, field: "action", after };
+}
