@@ -46,6 +46,7 @@ import { createPoster } from "./shell/link/poster.ts";
 import { SocketTransport } from "./shell/link/socket-transport.ts";
 import { stderrLog } from "./shell/log.ts";
 import { LogFile } from "./shell/log-file.ts";
+import { claimWorkDirectory, thisMachine } from "./shell/machine-identity.ts";
 import { reportToGuard } from "./shell/on-trial.ts";
 import type { Transport } from "./shell/ports.ts";
 import { reconfigure } from "./shell/reconfiguration.ts";
@@ -121,6 +122,7 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
   const { port } = listener;
   const clock = new SteadyClock(metaDirectory);
   const state = newState(agentFacts(setup, port, clock), rows);
+  orRefuse(claimWorkDirectory(metaDirectory, thisMachine(state.facts.ip)));
   orRefuse(reconfigure(metaDirectory, state.facts.agentInfo, config.reconfigurationPolicy));
   log(`agent ${rows.agent[0]?.id ?? "(new)"} at ${work.path}, ${describeAgent(config, port)}`);
   const history = new History(join(metaDirectory, "history"));

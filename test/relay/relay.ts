@@ -253,7 +253,7 @@ function word(message: RelayMessage): string {
   switch (message.type) {
     case "ALIVE":
       if (message.link === undefined) return message.type;
-      return `${message.link.agentId} is ${message.link.isConnected ? "" : "dis"}connected`;
+      return `${message.link.agentId} is ${message.link.isConnected ? "" : "dis"}connected${message.link.undelivered ? ` without ${message.link.undelivered}` : ""}`;
     case "STARTED":
     case "CHECK_CALLER":
       return message.type;

@@ -129,3 +129,57 @@ test("a relay corrects a master that takes a polling agent for disconnected", ()
   relay.add(disconnected);
   expect(relay.takeLog()).toEqual(["master: a1 is connected"]);
 });
+
+const launch = (number) => ({
+  type: "RUN_TASK",
+  number: BigInt(number),
+  launch: { framework: {}, tasks: [] },
+});
+
+/** The agent has got launch 1, and has not come for launch 2 and command 3. */
+function withUndeliveredLaunch() {
+  const relay = TestRelay.started(entry("a1"));
+  relay.poll("a1");
+  relay.commands("a1", [launch(1)]);
+  relay.commands("a1", [launch(2), 3]);
+  relay.takeLog();
+  relay.pass(5_000);
+  expect(relay.takeLog()).toEqual(["master: a1 is disconnected without 2"]);
+  return relay;
+}
+
+test("a launch that the master drops is never sent, also if the agent returns meanwhile", () => {
+  const relay = withUndeliveredLaunch();
+  const poll = relay.poll("a1");
+  expect(relay.takeLog()).toEqual([]);
+  relay.answer({ type: "DROPPED", agentId: "a1", numbers: [2] });
+  expect(relay.takeLog()).toContain(`poll ${poll}: 1 3`);
+  // An older message of the master.
+  relay.add(entry("a1", [1, 2, 3]));
+  expect(relay.takeLog()).toEqual([]);
+  expect(`poll ${relay.poll("a1")}: 1 3`).toBe(relay.takeLog()[0]);
+});
+
+test("an undelivered launch is sent if the master keeps it, as an older master does", () => {
+  const relay = withUndeliveredLaunch();
+  const poll = relay.poll("a1");
+  relay.answer();
+  expect(relay.takeLog()).toContain(`poll ${poll}: 1 2 3`);
+});
+
+test("a launch that crosses the report of a disconnection is reported too", () => {
+  const relay = withUndeliveredLaunch();
+  relay.answer({ type: "DROPPED", agentId: "a1", numbers: [2] });
+  relay.commands("a1", [launch(4)]);
+  expect(relay.takeLog()).toEqual(["master: a1 is disconnected without 4"]);
+});
+
+test("a launch from the roster may have been sent by an earlier relay", () => {
+  const relay = TestRelay.started(entry("a1", [1]));
+  relay.poll("a1");
+  relay.add(entry("a1", [1, 2]));
+  relay.commands("a1", [launch(2)]);
+  relay.takeLog();
+  relay.pass(5_000);
+  expect(relay.takeLog()).toEqual(["master: a1 is disconnected"]);
+});

@@ -94,7 +94,7 @@ function register(
     protocol_version: Number(options.get("protocol") ?? 1),
     session_id: sessionId,
     agent_info: info,
-    ip: "10.0.0.1",
+    ip: options.get("ip") ?? "10.0.0.1",
     version: "1.12.0",
     capabilities: (options.has("lacks")
       ? agentCapabilities.filter((type) => !list(options.get("lacks")).includes(type))
@@ -354,6 +354,15 @@ const silent: Command = (world, { args, options }) => {
   return world.relay(args[0] ?? "", { type: "SILENT", agentId, sessionId: session });
 };
 
+/** disconnected AGENT [--undelivered] : its link has ended, before its launches if so. */
+const disconnected: Command = (world, { args, options }) => {
+  const { id: agentId, sessionId } = agentOf(world, args[0] ?? "");
+  const numbers = world.host.state.index.commandsOfAgent(agentId).map(({ seq }) => seq);
+  const undelivered = options.has("undelivered") ? numbers : undefined;
+  const link = { agentId, sessionId, isConnected: false, undelivered };
+  return world.relay(args[0] ?? "", { type: "ALIVE", link });
+};
+
 /** who-is AGENT [--session=X] : an unknown agent polled the relay. */
 const whoIs: Command = (world, { args, options }) => {
   const known = world.agents.get(args[0] ?? "");
@@ -463,6 +472,7 @@ export const commands: Readonly<Record<string, Command>> = {
   says,
   got,
   silent,
+  disconnected,
   "who-is": whoIs,
   close: ended("CLIENT_CLOSED"),
   stall: ended("READ_TOO_SLOWLY"),

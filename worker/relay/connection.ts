@@ -2,7 +2,7 @@
  * Reports whether an agent can be sent commands, so that the master does not offer a dead machine
  * for the whole time that it takes to become unreachable.
  */
-import { enqueue } from "./master-queue.ts";
+import { enqueue, isAsked } from "./master-queue.ts";
 import { type RelayedAgent, type RelayTurn, sessionKey } from "./state.ts";
 
 /** A live agent polls again as soon as it has stored its commands. */
@@ -23,6 +23,22 @@ export function noteDisconnected(turn: RelayTurn, agent: RelayedAgent): void {
   if (!agent.isDisconnected && !agent.hasLeft) report(turn, agent, { isConnected: false });
 }
 
+/** For launches that crossed the report of the disconnection. */
+export function reportUndelivered(turn: RelayTurn, agent: RelayedAgent): void {
+  report(turn, agent, { isConnected: false });
+}
+
+/** No command may leave while the master decides about undelivered launches. */
+export function isHeldBack(turn: RelayTurn, { agentId, wasUndelivered }: RelayedAgent): boolean {
+  return (
+    wasUndelivered &&
+    isAsked(
+      turn,
+      (it) => it.type === "ALIVE" && it.link?.agentId === agentId && !it.link.isConnected,
+    )
+  );
+}
+
 export function noteConnected(turn: RelayTurn, agent: RelayedAgent): void {
   turn.state.timers.delete(`poll|${agent.agentId}`);
   if (agent.isDisconnected) report(turn, agent, { isConnected: true });
@@ -35,6 +51,8 @@ function report(
 ): void {
   const { agentId, sessionId } = agent;
   agent.isDisconnected = !isConnected;
-  const link = { agentId, sessionId, isConnected };
+  const undelivered = isConnected ? [] : agent.unsent.map(Number);
+  if (undelivered.length > 0) agent.wasUndelivered = true;
+  const link = { agentId, sessionId, isConnected, ...(undelivered.length > 0 && { undelivered }) };
   enqueue(turn, `link|${sessionKey(agent)}`, { type: "ALIVE", link });
 }

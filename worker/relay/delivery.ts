@@ -34,7 +34,7 @@ export function queueCommands(
   for (const command of commands) {
     const { number } = command;
     if (number === undefined) queueVolatile(agent, command);
-    else if (number > agent.acknowledged) insertNumbered(agent.numbered, command, number);
+    else if (number > agent.acknowledged) insertNumbered(agent, command, number);
     // The master has missed the acknowledgement: that turn failed, or has not come yet.
     else reportAcknowledged(turn, agent);
   }
@@ -48,6 +48,8 @@ export function takeCommands(
   const numbered = firstPortion(agent.numbered.slice(0, COMMANDS_PER_MESSAGE), MESSAGE_LENGTH);
   const readable = accepts_task_text ? numbered : numbered.map(withoutTaskText);
   agent.volatileLength = 0;
+  const last = numbered.at(-1)?.number ?? 0n;
+  if (agent.unsent.length > 0) agent.unsent = agent.unsent.filter((number) => number > last);
   return [...readable, ...killsAhead(agent.numbered, numbered), ...agent.volatile.splice(0)];
 }
 
@@ -71,12 +73,20 @@ function killsAhead(
 export function acknowledge(turn: RelayTurn, agent: RelayedAgent, number: bigint): void {
   if (number <= agent.acknowledged) return;
   agent.acknowledged = number;
+  if (agent.dropped.length > 0) agent.dropped = agent.dropped.filter((each) => each > number);
   const left = agent.numbered.findIndex((command) => (command.number ?? 0n) > number);
   const done = left === -1 ? agent.numbered.splice(0) : agent.numbered.splice(0, left);
   if (done.length === 0) return;
   reportAcknowledged(turn, agent);
   // No report follows an operation, so its framework waits for this acknowledgement alone.
   if (done.some(({ type }) => type === "APPLY_OPERATION")) turn.state.queue.urgent = true;
+}
+
+export function dropCommands(agent: RelayedAgent, numbers: readonly number[]): void {
+  const gone = new Set(numbers.map(BigInt));
+  agent.dropped = [...agent.dropped, ...gone];
+  agent.numbered = agent.numbered.filter(({ number = 0n }) => !gone.has(number));
+  agent.unsent = agent.unsent.filter((number) => !gone.has(number));
 }
 
 export function closeChannel(turn: RelayTurn, agent: RelayedAgent, code?: RefusalCode): void {
@@ -103,11 +113,15 @@ function queueVolatile(agent: RelayedAgent, command: link.Command): void {
   agent.volatile.push(command);
 }
 
-function insertNumbered(numbered: link.Command[], command: link.Command, number: bigint): void {
+function insertNumbered(agent: RelayedAgent, command: link.Command, number: bigint): void {
+  const { numbered, dropped, unsent } = agent;
+  if (dropped.includes(number)) return;
   let at = numbered.length;
   while (at > 0 && (numbered[at - 1]?.number ?? 0n) > number) at--;
   if (at > 0 && numbered[at - 1]?.number === number) return;
   numbered.splice(at, 0, command);
+  // The master sends a launch as text only once: see the README of the link.
+  if (command.launch !== undefined) unsent.push(number);
 }
 
 function reportAcknowledged(turn: RelayTurn, agent: RelayedAgent): void {

@@ -4,7 +4,7 @@
  * life: workerd never reports a closed connection.
  */
 import type * as link from "../protocol/link/messages.ts";
-import { awaitPoll, noteConnected } from "./connection.ts";
+import { awaitPoll, isHeldBack, noteConnected } from "./connection.ts";
 import { acknowledge, closeChannel, noteHeard, takeCommands } from "./delivery.ts";
 import type { RefusalCode } from "./effect.ts";
 import type { PollInput } from "./input.ts";
@@ -54,6 +54,7 @@ export class Poll implements Channel {
   }
 
   flush(turn: RelayTurn, agent: RelayedAgent): void {
+    if (isHeldBack(turn, agent)) return;
     const commands = takeCommands(agent, this.#request);
     if (commands.length === 0) return;
     if (this.#mayPush(commands)) {

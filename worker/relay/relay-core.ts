@@ -7,6 +7,7 @@
  * 3. It confirms a report only after the master has made it durable.
  * 4. It reports an agent as SILENT once, after `silenceMs` without a message or ping.
  * 5. It reports an agent as disconnected when its socket closes or its next poll is overdue.
+ * 6. It never sends a launch that it has reported as undelivered, unless the master keeps it.
  */
 
 import type { AgentId } from "../protocol/ids.ts";
@@ -21,7 +22,7 @@ import {
   takeCallReply,
 } from "./calls.ts";
 import { pollOverdue } from "./connection.ts";
-import { closeChannel, noteSignOfLife } from "./delivery.ts";
+import { closeChannel, dropCommands, noteSignOfLife } from "./delivery.ts";
 import type { RefusalCode, RelayEffect } from "./effect.ts";
 import type { RelayInput } from "./input.ts";
 import { batchFailed, enqueue, retryBatch, sendBatch, takeAnswered } from "./master-queue.ts";
@@ -43,6 +44,7 @@ import {
   takeStranger,
 } from "./roster.ts";
 import {
+  liveAgent,
   type RelayStamp,
   type RelayState,
   type RelayTurn,
@@ -156,6 +158,11 @@ function handleAnswer(
       case "KNOWN":
         applyEntry(turn, reply.agent, asOfTurn);
         break;
+      case "DROPPED": {
+        const agent = turn.state.agents.get(reply.agentId);
+        if (agent !== undefined) dropCommands(agent, reply.numbers);
+        break;
+      }
       case "REVOKED":
         endCallsWith(turn, reply.proof);
         break;
@@ -171,6 +178,11 @@ function handleAnswer(
     }
   }
   for (const { message, requestId } of answered) {
+    if (message.type === "ALIVE" && message.link !== undefined) {
+      const agent = liveAgent(turn, message.link);
+      // Its commands may have been held back for this response.
+      agent?.channel?.flush(turn, agent);
+    }
     if (message.type !== "REPORT" || requestId === undefined) continue;
     const key = sessionKey(sessionOf(message.report));
     answerReport(turn, requestId, ended.has(key) ? "REGISTER_AGAIN" : undefined);

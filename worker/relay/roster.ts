@@ -9,7 +9,7 @@ import type { RosterEntry } from "../core/state/effect.ts";
 import type { AgentId } from "../protocol/ids.ts";
 import { unreachable } from "../std/assert.ts";
 import { attachCalls, failCallsOf } from "./calls.ts";
-import { noteConnected, noteDisconnected } from "./connection.ts";
+import { noteConnected, noteDisconnected, reportUndelivered } from "./connection.ts";
 import { closeChannel, deliver, noteSignOfLife, queueCommands } from "./delivery.ts";
 import type { RelayInput } from "./input.ts";
 import { ALIVE_INTERVAL_MS, enqueue, isAsked } from "./master-queue.ts";
@@ -57,6 +57,7 @@ export function handleFromMaster(turn: RelayTurn, messages: readonly TurnMessage
     if (message.type === "SEND_COMMANDS" && agent !== undefined) {
       queueCommands(turn, agent, message.commands);
       addressed.add(agent);
+      if (agent.isDisconnected && agent.unsent.length > 0) reportUndelivered(turn, agent);
     } else {
       // The message may end a session, which must get its last commands first.
       flush();
@@ -202,6 +203,9 @@ export function addAgent(turn: RelayTurn, entry: RosterEntry, masterTurn: number
       knownSinceTurn: masterTurn,
       acknowledged: -1n,
       numbered: [],
+      unsent: [],
+      wasUndelivered: false,
+      dropped: [],
       volatile: [],
       volatileLength: 0,
       channel: undefined,

@@ -34,6 +34,12 @@ export interface RelayedAgent extends Session {
   acknowledged: bigint;
   /** Not acknowledged, by rising number. */
   numbered: link.Command[];
+  /** Launches that no relay can have sent yet, which the master may drop. */
+  unsent: bigint[];
+  /** The master was asked about some in this session. It spares all other agents a search. */
+  wasUndelivered: boolean;
+  /** Launches that the master has dropped. An older message may still bring them. */
+  dropped: readonly bigint[];
   /** Sent once. */
   volatile: link.Command[];
   /** Their rough length. */

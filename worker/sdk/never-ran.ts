@@ -6,7 +6,7 @@ export interface LaunchHistory {
   /** True if anything that the scheduler knew before this update suggests that the task started. */
   readonly mayHaveRun: boolean;
   /**
-   * Whether every dropped launch counts, or only one that the master or a draining agent refused.
+   * Whether every dropped launch counts, or only one that the master or a draining agent dropped.
    * Other agents may drop the next one too, so count those only with a small limit on launches.
    */
   readonly countsEveryDrop: boolean;
@@ -26,8 +26,10 @@ export function neverRan(
   if (state === "TASK_GONE") return reason === "REASON_RECONCILIATION";
   if (state !== "TASK_DROPPED" && state !== "TASK_LOST") return false;
   if (reason === "REASON_INVALID_OFFERS") return true;
-  // A draining agent gets no more offers, so the next launch goes elsewhere.
-  if (state === "TASK_DROPPED" && reason === "REASON_AGENT_DRAINING") return true;
+  // Such an agent gets no more offers, so the next launch goes elsewhere.
+  const isOutOfService =
+    reason === "REASON_AGENT_DRAINING" || reason === "REASON_AGENT_DISCONNECTED";
+  if (state === "TASK_DROPPED" && isOutOfService) return true;
   // An agent that has not received a framework's first launch does not know its capabilities, and
   // reports TASK_LOST. From the master, TASK_LOST may stand for a task that ran.
   const isDropped =

@@ -262,3 +262,35 @@ test("a launch that a draining agent drops is placed again", async () => {
   await cluster.advance(2_000);
   expect((await api.get(id)).state).toBe("FINISHED");
 });
+
+test.each([60, 200])(
+  "a run on a dead machine ends after its limit of %i s",
+  async (timeoutSeconds) => {
+    const { cluster, api, started } = await startRuns({ agents: 2 });
+    const { id } = await api.create({ command, timeoutSeconds });
+    const [task] = cluster.tasks();
+    expect(task.info.max_completion_time.nanoseconds).toBe(BigInt(timeoutSeconds + 10) * 10n ** 9n);
+    task.agent.disconnect();
+    await cluster.advance(210_000);
+    const ended = { state: "TIMED_OUT", tasks: [{ state: "TASK_UNREACHABLE" }] };
+    expect(await api.get(id)).toMatchObject(ended);
+    cluster.restartFramework("runs");
+    task.agent.reconnect();
+    await cluster.advance(5_000);
+    expect([await api.get(id), task.isLive, started]).toMatchObject([ended, false, [id]]);
+  },
+);
+
+test("a launch that never left for a dead agent is placed again within seconds", async () => {
+  const { cluster, api } = await startRuns();
+  const [dead] = cluster.agents;
+  dead.disconnect();
+  await cluster.advance(100);
+  // The relay responds to the standing poll with the first launch, which may have arrived.
+  const [sent, unsent] = [await api.create({ command }), await api.create({ command })];
+  await cluster.advance(6_000);
+  const alive = await cluster.addAgent();
+  await cluster.advance(1_000);
+  expect([...alive.tasks.keys()].join()).toContain(`${unsent.id}_try2`);
+  expect([alive.tasks.size, (await api.get(sent.id)).state]).toEqual([1, "RUNNING"]);
+});

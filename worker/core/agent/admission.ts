@@ -13,27 +13,52 @@ import {
   FRAMEWORK_INFO_BYTES,
   TASK_INFO_BYTES,
 } from "../../protocol/limits.ts";
+import { keyOfSession } from "../../protocol/link/keys.ts";
 import type * as link from "../../protocol/link/messages.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
 import { utf8Length } from "../../protocol/wire/utf8.ts";
 import { machineOf } from "../facts/agent.ts";
+import type { AgentRow } from "../state/rows.ts";
 import type { Turn } from "../state/turn.ts";
 
-/** Refuses an agent that is gone, whose machine is down, or that has moved. */
+/** Refuses an agent that is gone, whose machine is down, or that may be a copy of another. */
 export function checkAdmission(
   { state }: Turn,
-  { agent_info: { id, hostname }, ip }: link.RegisterRequest,
+  request: link.RegisterRequest,
 ): CallError | undefined {
-  const agentId = id?.value ?? "";
+  const { agent_info: info, ip } = request;
+  const { hostname } = info;
+  const agentId = info.id?.value ?? "";
   if (state.tables.goneAgent.has(agentId)) return { code: "AGENT_GONE", agentId };
   const machine = machineOf(state, { hostname, ip });
   if (machine?.mode === "DOWN") return { code: "AGENT_MACHINE_DOWN", hostname, ip };
   const known = state.tables.agent.get(agentId);
-  if (known === undefined || (known.hostname === hostname && known.ip === ip)) return undefined;
+  const reason = known && whyNotTheSame(known, request);
+  if (known === undefined || reason === undefined) return undefined;
   const message =
-    `is that of an agent on ${known.hostname} (${known.ip}), but this one is on ${hostname} ` +
-    `(${ip}); an agent that moved starts anew, with an empty work directory`;
+    `belongs to the agent on ${known.hostname} (${known.ip}), but this is ${hostname} (${ip}). ` +
+    `${reason}. A copy of another machine's work directory cannot be used: choose a new --work-dir`;
   return { code: "AGENT_INVALID", field: "agent_info.id", message };
+}
+
+/** Agents dial out and may get their address by DHCP, so the address alone is not an identity. */
+function whyNotTheSame(
+  known: AgentRow,
+  { agent_info: { hostname }, ip, session_id }: link.RegisterRequest,
+): string | undefined {
+  if (known.hostname !== hostname) {
+    return `If the machine was renamed, start the agent with --hostname ${known.hostname}`;
+  }
+  if (known.ip === ip) return undefined;
+  if (keyOfSession(known.sessionId) !== keyOfSession(session_id)) {
+    return `A new key needs the old address once: start the agent with --ip ${known.ip}`;
+  }
+  const { connection } = known;
+  const isLive =
+    connection.state === "CONNECTED" &&
+    connection.disconnectedMs === undefined &&
+    connection.standing?.state !== "LEFT";
+  return isLive ? "That agent is still connected; this one can register once it is not" : undefined;
 }
 
 /** An agent cannot raise the master's numbers further: there must be room to count on. */

@@ -30,7 +30,7 @@ export function executorExited(turn: Turn, agent: AgentRow, exit: link.ExecutorE
 }
 
 /** Tasks end before their executor, so live tasks were launched since and will restart it. */
-function isNeeded(turn: Turn, executor: ExecutorName): boolean {
+export function isNeeded(turn: Turn, executor: ExecutorName): boolean {
   return tasksIn(turn, executor).some(({ state }) => !isTerminal(state));
 }
 

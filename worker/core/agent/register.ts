@@ -124,7 +124,7 @@ function check(turn: Turn, input: Registration): Result<Checked, CallError> {
   }
   const keyed = checkKey(turn, input);
   if (!keyed.ok) return keyed;
-  const refusal = checkAdmission(turn, request);
+  const refusal = checkAdmission(turn, keyed.value);
   if (refusal !== undefined) return err(refusal);
   const total = parseResources(info.resources);
   if (!total.ok) return invalid("agent_info.resources", describeResourceError(total.error));

@@ -16,6 +16,7 @@ import { reply, sendCommands, type Turn } from "../state/turn.ts";
 import { updatesReported } from "../task/update.ts";
 import { executorExited, messageFromExecutor } from "./executors.ts";
 import { linkChanged, standingReported } from "./service.ts";
+import { dropUndelivered } from "./undelivered.ts";
 import { agentSilent } from "./unreachable.ts";
 
 /** Refuses messages from stale sessions. A replaced relay may forward, but not report silence. */
@@ -26,7 +27,8 @@ export function relayBatch(turn: Turn, { relayId, relayLife, messages }: RelayBa
     // The relay's own alarm looks for silence, so both objects may sleep.
     if (message.type === "ALIVE" && message.rests && !isReplaced)
       turn.state.tables.relayWatch.delete(relayId);
-    if (message.type === "ALIVE" && message.link && !isReplaced) linkReported(turn, message.link);
+    if (message.type === "ALIVE" && message.link && !isReplaced)
+      replies.push(...linkReported(turn, message.link));
     if (message.type === "ALIVE" || (isReplaced && message.type === "SILENT")) continue;
     // The host's gate answers this.
     if (message.type === "CHECK_CALLER") continue;
@@ -57,12 +59,14 @@ function noteRelayLife(
   return "LATEST";
 }
 
-function linkReported(turn: Turn, change: LinkChange): void {
+function linkReported(turn: Turn, change: LinkChange): readonly RelayReply[] {
   const agent = turn.state.tables.agent.get(change.agentId);
-  if (agent?.sessionId !== change.sessionId) return;
+  if (agent?.sessionId !== change.sessionId) return [];
   const changed = linkChanged(turn, agent, change);
+  const numbers = dropUndelivered(turn, changed ?? agent, change.undelivered ?? []);
   // This may be a late copy of an old batch. The relay then answers that the agent is connected.
   if (changed !== undefined && !change.isConnected) introduceAgent(turn, changed);
+  return numbers.length === 0 ? [] : [{ type: "DROPPED", agentId: agent.id, numbers }];
 }
 
 type AgentMessage = Exclude<RelayMessage, { type: "STARTED" | "ALIVE" | "CHECK_CALLER" }>;

@@ -95,6 +95,8 @@ export type RelayReply =
   | { readonly type: "ROSTER"; readonly agents: readonly RosterEntry[] }
   /** To WHO_IS: the session is the agent's live one. */
   | { readonly type: "KNOWN"; readonly agent: RosterEntry }
+  /** To a `LinkChange`: these of its undelivered launches must never be sent. */
+  | { readonly type: "DROPPED"; readonly agentId: AgentId; readonly numbers: readonly number[] }
   /** To CHECK_CALLER. */
   | { readonly type: "REVOKED"; readonly proof: Proof }
   /** To any batch: a newer instance of the relay has taken over. */

@@ -138,6 +138,8 @@ export interface LinkChange {
   readonly agentId: AgentId;
   readonly sessionId: SessionId;
   readonly isConnected: boolean;
+  /** Launches that the relay has never sent, and holds back until it has the response. */
+  readonly undelivered?: readonly number[];
 }
 
 export interface StampedInput {

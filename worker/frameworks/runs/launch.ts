@@ -18,6 +18,8 @@ import {
 const EXECUTOR_NEEDS = { scalars: { cpus: 0.01, mem: 32, disk: 1 } };
 /** Two names and the suffixes fit into a task id. */
 const ID_PART_LENGTH = 100;
+/** The agent enforces the time limit only if the kill does not reach it. */
+const LIMIT_MARGIN_MS = 10_000;
 
 export function runName(definition: RunDefinition): string {
   return "tasks" in definition ? (definition.name ?? "group") : nameOf(definition);
@@ -76,13 +78,15 @@ interface Attempt {
   readonly number: number;
   /** Including this one. */
   readonly launches: number;
+  /** Until the run's time limit. */
+  readonly leftMs?: number | undefined;
 }
 
 /** Task ids are `RUN[.INSTANCE][_tryN][.TASK]`, so a plain run and its task have the same id. */
 export function launchOf(
   definition: RunDefinition,
   { site, parts }: Placement,
-  { frameworkId, runId, number, launches }: Attempt,
+  { frameworkId, runId, number, launches, leftMs }: Attempt,
 ): { readonly operation: mesos.OfferOperation; readonly taskIds: readonly string[] } {
   const isGroup = "tasks" in definition;
   const isAlone = (definition.instances ?? 1) === 1;
@@ -98,6 +102,11 @@ export function launchOf(
       command: commandInfo({ ...task, env }, definition.user),
       container: containerInfo(task),
       labels: { labels: [{ key: "run", value: runId }] },
+      ...(leftMs !== undefined && {
+        max_completion_time: {
+          nanoseconds: BigInt(Math.ceil(leftMs + LIMIT_MARGIN_MS)) * 1_000_000n,
+        },
+      }),
     };
   });
   const taskIds = tasks.map(({ task_id }) => task_id.value);

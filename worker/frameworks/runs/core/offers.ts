@@ -11,20 +11,20 @@ import type { RunsTurn } from "./kinds.ts";
 import type { RunRow } from "./rows.ts";
 import type { State } from "./state.ts";
 
-export function launchWaiting({ state }: RunsTurn, pool: OfferPool<Author>): void {
+export function launchWaiting({ state, nowMs }: RunsTurn, pool: OfferPool<Author>): void {
   const waitingIn = (role: string) =>
     Array.from(state.roles.get(role)?.waiting ?? [], (id) => state.run(id));
   launchQueue(state.session, pool, {
     items: pool.roles().flatMap((role) => waitingIn(role).sort((a, b) => a.seq - b.seq)),
     needsOf: ({ needs }) => needs,
-    request: (run) => requestOf(state, run),
+    request: (run) => requestOf(state, run, nowMs),
     recordReason(run, obstacle) {
       if (obstacle !== run.obstacle) state.runs.put({ ...run, obstacle });
     },
   });
 }
 
-function requestOf(state: State, run: RunRow): LaunchRequest {
+function requestOf(state: State, run: RunRow, nowMs: number): LaunchRequest {
   const instances = state.instancesOf(run);
   const waiting = instances.filter((instance) => instance.state === "WAITING").reverse();
   const running = instances.filter((instance) => instance.state === "RUNNING");
@@ -38,7 +38,8 @@ function requestOf(state: State, run: RunRow): LaunchRequest {
       const instance = defined(waiting.pop(), "an instance waits");
       definition ??= state.definitionOf(run);
       const launches = instance.launches + 1;
-      const attempt = { ...instance, launches, frameworkId };
+      const leftMs = run.deadlineMs === undefined ? undefined : run.deadlineMs - nowMs;
+      const attempt = { ...instance, launches, frameworkId, leftMs };
       const { operation, taskIds } = launchOf(definition, placement, attempt);
       const tasks = taskIds.map((id) => ({ id, state: "TASK_STAGING" as const }));
       // Runs spread by zone and host alone.

@@ -63,16 +63,18 @@ export interface TaskEntry {
   readonly id: string;
   readonly state: mesos.TaskState;
   readonly message?: string;
+  /** Unreachable after its run's time limit, which its agent enforces too. */
+  readonly isAbandoned?: true;
 }
 
 export function instanceKey({ runId, number }: Pick<InstanceRow, "runId" | "number">): string {
   return `${runId}/${number}`;
 }
 
-export function isOver({ state }: Pick<TaskEntry, "state">): boolean {
-  return isFinal(state);
+export function isOver({ state, isAbandoned }: TaskEntry): boolean {
+  return isFinal(state) || isAbandoned === true;
 }
 
 export function hasFailed(task: TaskEntry): boolean {
-  return isOver(task) && task.state !== "TASK_FINISHED" && task.state !== "TASK_KILLED";
+  return isFinal(task.state) && task.state !== "TASK_FINISHED" && task.state !== "TASK_KILLED";
 }

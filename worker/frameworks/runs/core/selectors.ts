@@ -61,7 +61,7 @@ export function shownRun(state: State, caller: Identity, run: RunRow): Run {
     ...listedRun(state, run),
     frameworkId: launches.at(-1)?.frameworkId,
     tasks: launches.flatMap(({ site, tasks }) =>
-      tasks.map((task) => ({
+      tasks.map(({ isAbandoned: _, ...task }) => ({
         ...task,
         agent: { id: site.agentId, hostname: site.hostname },
         exitCode: exitCodeOf(task),

@@ -67,11 +67,12 @@ function record(
   before: Launch,
   status: mesos.TaskStatus,
 ): void {
+  const isOverdue = state.run(instance.runId).stop?.state === "TIMED_OUT";
   const tasks = before.tasks.map((task) =>
-    task.id === status.task_id.value ? updated(task, status) : task,
+    task.id === status.task_id.value ? updated(task, status, { isOverdue }) : task,
   );
   if (before.mayHaveRun && tasks.every((task, index) => task === before.tasks[index])) return;
-  const isAway = tasks.some((task) => task.state === "TASK_UNREACHABLE");
+  const isAway = tasks.some((task) => task.state === "TASK_UNREACHABLE" && !isOver(task));
   const hasArrived = before.hasArrived || status.state !== "TASK_UNREACHABLE";
   const launch = {
     ...before,
@@ -83,7 +84,17 @@ function record(
   state.instances.put({ ...instance, state: stateOf(tasks), launch });
 }
 
-function updated(task: TaskEntry, status: mesos.TaskStatus): TaskEntry {
+/** The master responds to the kill of an unreachable task with TASK_UNREACHABLE. */
+function updated(
+  task: TaskEntry,
+  status: mesos.TaskStatus,
+  { isOverdue }: { readonly isOverdue: boolean },
+): TaskEntry {
+  if (task.isAbandoned) return task;
+  if (isOverdue && status.state === "TASK_UNREACHABLE" && !isOver(task)) {
+    const message = "Its agent is unreachable, and enforces the time limit by itself";
+    return { id: task.id, state: status.state, message, isAbandoned: true };
+  }
   const isNews = wasOvertaken(status, task.state) || (status.state !== task.state && !isOver(task));
   return isNews ? { id: task.id, state: status.state, message: storedMessage(status) } : task;
 }
@@ -91,5 +102,5 @@ function updated(task: TaskEntry, status: mesos.TaskStatus): TaskEntry {
 function stateOf(tasks: readonly TaskEntry[]): InstanceState {
   if (!tasks.every(isOver)) return "RUNNING";
   if (tasks.some(hasFailed)) return "FAILED";
-  return tasks.some(({ state }) => state === "TASK_KILLED") ? "KILLED" : "FINISHED";
+  return tasks.some(({ state }) => state !== "TASK_FINISHED") ? "KILLED" : "FINISHED";
 }
