@@ -67,6 +67,8 @@ export interface FaultRates {
   readonly socketBroken: number;
   /** For each upgrade: a proxy refuses it. */
   readonly upgradeRefused: number;
+  /** For each agent and second, with services: an operator drains it for up to 60 s. */
+  readonly agentDrained: number;
 }
 export type FaultKind = keyof FaultRates;
 
@@ -102,6 +104,7 @@ const FULL_RATES: FaultRates = {
   jobsDown: 0.02,
   socketBroken: 0.02,
   upgradeRefused: 0.4,
+  agentDrained: 0.02,
 };
 export const faultKinds = Object.keys(FULL_RATES) as readonly FaultKind[];
 

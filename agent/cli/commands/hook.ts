@@ -13,6 +13,7 @@ import { concernFlags } from "../toolkit/concern-flags.ts";
 import { readHidden } from "../toolkit/hidden-input.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
+import { withWholeIds } from "../toolkit/list/search.ts";
 import { counted, printable } from "../toolkit/print.ts";
 
 const operands = { kind: "words", placeholder: "NAME" } as const;
@@ -43,15 +44,8 @@ The hook gets the events that you may see, and stops when your credential does.`
     if (on.length === 0) failUsage("name the events, like --on task.failed");
     const url = given === "-" ? await readUrl(context) : given;
     const types = on.flatMap((text) => text.split(",")).map((type) => type.trim());
-    const added = await context.operator.hooks.add({
-      url,
-      types,
-      name,
-      role,
-      framework,
-      agent,
-      task,
-    });
+    const named = await withWholeIds(context.operator, { framework, agent, task });
+    const added = await context.operator.hooks.add({ url, types, name, role, ...named });
     if (!context.json) {
       context.terminal.err(
         `${added.name} sends to ${added.origin}; try it: rimrock hook test ${added.name}\n`,

@@ -176,3 +176,28 @@ test.each([{ deadline_seconds: -1 }, { deadline_seconds: 1e9 }, { max_grace_seco
     expect([status, (await record()).state]).toEqual([400, "ACTIVE"]);
   },
 );
+
+test("a member of a set stops only while the members on other agents serve", async () => {
+  const shell = await openShell({ agents: 3 });
+  const { cluster } = shell;
+  await shell.deploy([app("/etcd", { ...CHECKED, instances: 3, rimrock: { set: {} } })]);
+  await cluster.advance(30_000);
+  const members = () =>
+    cluster
+      .tasks()
+      .map(({ agent }) => agent.hostname)
+      .sort();
+  expect(members()).toEqual(["agent-1", "agent-2", "agent-3"]);
+  const plan = await shell.start("agent drain agent-1 agent-2 --plan").end();
+  expect(plan.out).toContain("only while enough others serve");
+  await shell.start("agent drain agent-1 agent-2").end();
+  await cluster.advance(60_000);
+  expect(members()).toEqual(["agent-2", "agent-3"]);
+  cluster.onLaunch = (task) => task.run();
+  await shell.start("agent reactivate agent-1").end();
+  await cluster.advance(30_000);
+  expect(members()).toEqual(["agent-1", "agent-2", "agent-3"]);
+  for (const task of cluster.tasks()) task.setHealthy(true);
+  await cluster.advance(10_000);
+  expect(members()).toEqual(["agent-1", "agent-3"]);
+});

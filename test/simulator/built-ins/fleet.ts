@@ -75,6 +75,24 @@ export class Fleet {
     world.clock.after(120_000, () => agent.losePower(Number.POSITIVE_INFINITY));
   }
 
+  /** The deadline is never reached, so services must keep their promises throughout. */
+  async drain(agentId: string): Promise<void> {
+    const world = this.#world;
+    const safe_drain = { agent_id: agentId, deadline_seconds: 86_400 };
+    const call = { type: "SAFE_DRAIN", safe_drain } as const;
+    world.clock.after(world.between("drain", 1_000, 60_000), () => this.reactivate(agentId));
+    await this.#plane.cluster.master.apply({}, { type: "OWN_CALL", call }).catch(() => {});
+  }
+
+  /** If this fails, it is repeated after the faults. */
+  async reactivate(agentId: string): Promise<void> {
+    const call = {
+      type: "REACTIVATE_AGENT",
+      reactivate_agent: { agent_id: { value: agentId } },
+    } as const;
+    await this.#plane.cluster.master.apply({}, { type: "OPERATOR_CALL", call }).catch(() => {});
+  }
+
   async markGone(agentId: string): Promise<void> {
     if (!this.goneMs.has(agentId)) this.goneMs.set(agentId, this.#world.clock.nowMs);
     const call = {

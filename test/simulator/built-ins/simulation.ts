@@ -70,9 +70,12 @@ export class BuiltInSimulation {
     }
     world.faultsOn = false;
     world.trace("simulator", () => "faults stop");
-    await this.#until(SETTLED_WITHIN_MS, async () =>
-      [...this.#workloads.values()].map((workload) => workload.unrecovered?.()).find(Boolean),
-    );
+    await this.#until(SETTLED_WITHIN_MS, async () => {
+      await this.#endDrains();
+      return [...this.#workloads.values()]
+        .map((workload) => workload.unrecovered?.())
+        .find(Boolean);
+    });
     await this.#until(SETTLED_WITHIN_MS, () => this.#missingAgent());
     await this.#until(SETTLED_WITHIN_MS, () => this.#unsettled());
     const quietAfterMs = clock.nowMs - startMs - options.busyMs;
@@ -94,6 +97,7 @@ export class BuiltInSimulation {
 
   /** Also marks dead machines as gone, as an operator would. */
   async #missingAgent(): Promise<Problem> {
+    await this.#endDrains();
     await this.#plane.wake();
     const away = [...this.#fleet.agents].find(({ isBack }) => !isBack);
     if (away !== undefined) return `${away.name} is away`;
@@ -101,6 +105,13 @@ export class BuiltInSimulation {
     if (dead === undefined) return undefined;
     await this.#fleet.markGone(dead.id);
     return `${dead.id} is not gone`;
+  }
+
+  /** An agent that is killing its tasks refuses, so this is repeated. */
+  async #endDrains(): Promise<void> {
+    await this.#plane.wake();
+    for (const { id, service } of this.#plane.state.tables.agent.rows())
+      if (service.state !== "ACTIVE") await this.#fleet.reactivate(id);
   }
 
   async #unsettled(): Promise<Problem> {

@@ -41,6 +41,8 @@ export class Rules {
   readonly #launches = new Map<string, Launch>();
   /** The instances that a user has wiped or deleted. */
   readonly #givenUp = new Set<string>();
+  /** By inverse offer, the agents that the framework is leaving. */
+  readonly #drains = new Map<string, string>();
 
   stepped({ input, changes, effects, nowMs }: Step<ServicesKinds>): void {
     for (const effect of effects) if (effect.type === "NOTIFY") this.#notice(effect.notice);
@@ -66,9 +68,12 @@ export class Rules {
     const stopped = rowsOf<rows.InstanceRow>(changes, "instance").flatMap(
       ([, row]) => (row && this.#follow(row, nowMs)) ?? [],
     );
+    const maintenance = rowsOf<rows.MaintenanceRow>(changes, "maintenance");
+    for (const [id, row] of maintenance) if (row) this.#drains.set(id, row.agentId);
     for (const launch of stopped)
-      if (!named?.includes(launch.instanceId))
+      if (!named?.includes(launch.instanceId) && !this.#isPinnedInDrain(launch))
         this.#checkCapacity(launch, earlier.get(launch.spec.id), nowMs);
+    for (const [id, row] of maintenance) if (!row) this.#drains.delete(id);
   }
 
   started(process: Process): void {
@@ -178,6 +183,15 @@ export class Rules {
       throw new Violation(
         `stopping ${stopped.instanceId} leaves ${left} healthy of the ${least} promised`,
       );
+  }
+
+  /** A drain stops what cannot move, whatever remains. */
+  #isPinnedInDrain({ instanceId, spec }: Launch): boolean {
+    const agentId = this.#instances.get(instanceId)?.site?.agentId;
+    const aim = this.#aims.get(spec.id);
+    const { set, everyAgent } = (aim?.spec ?? spec).rimrock;
+    const isPinned = set !== undefined || everyAgent || isResident(spec);
+    return isPinned && [...this.#drains.values()].some((id) => id === agentId);
   }
 
   #least(aim: Aim, { member }: Launch): number {

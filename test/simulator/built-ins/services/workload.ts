@@ -30,7 +30,8 @@ export class ServicesWorkload implements Workload<ServicesKinds> {
   }
 
   async act(): Promise<void> {
-    const { world, client } = this.#stage;
+    const { world, client, fleet } = this.#stage;
+    for (const { id } of fleet.agents) if (id && world.fault("agentDrained")) void fleet.drain(id);
     if (world.clock.nowMs === world.startMs) await this.#deploy(this.#shapes, "GOOD");
     if (world.dice("user").below(this.#pauseSeconds) > 0) return;
     const shape = world.pick("user", this.#shapes);

@@ -1,7 +1,7 @@
 /** Predicts what a safe drain does to each service. `core/maintenance.ts` carries it out. */
 
 import type { DrainedService, DrainPlan } from "../../../protocol/services/answers.ts";
-import { isResident, type RunSpec } from "../../../protocol/services/run-spec.ts";
+import { instancesOf, isResident, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import { formatNumber } from "../../../std/readable.ts";
 import { FitCheck } from "../../fit/fit.ts";
 import { parametersOf, required } from "../../route.ts";
@@ -76,7 +76,9 @@ function pinned(
     return { disrupted: false, message: "Runs on every agent, and stops after the moves." };
   const cause = isResident(spec) ? "by its volume" : "as a member of a set";
   const left = formatNumber(elsewhere.filter(isServing).length);
-  const message = `Pinned ${cause}, so it is stopped until the agent is reactivated. Instances that keep serving: ${left}.`;
+  const wait =
+    instancesOf(spec) > 1 ? " Until the deadline, it stops only while enough others serve." : "";
+  const message = `Pinned ${cause}, so it is stopped until the agent is reactivated. Instances that keep serving: ${left}.${wait}`;
   return { disrupted: true, message };
 }
 

@@ -7,6 +7,8 @@
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../../protocol/v1/scheduler.ts";
 import { closureOf } from "../../../sdk/placement/maintenance.ts";
+import { reserves, rollingBounds } from "./bounds.ts";
+import { isServing } from "./instance-facts.ts";
 import { stopInstance } from "./instances.ts";
 import { canMove } from "./moves.ts";
 import type { InstanceRow, MaintenanceRow } from "./rows.ts";
@@ -56,9 +58,26 @@ export function answerForVacated(turn: Turn): void {
   for (const row of rowsOf(state.maintenance, ids)) {
     if (isBeingLeft(state, row)) continue;
     const rest = row.isDrain ? launchedOn(state, row) : [];
-    for (const instance of rest) stopInstance(turn, instance);
+    const stoppable = rest.filter((instance) => isSpared(state, instance));
+    for (const instance of stoppable) stopInstance(turn, instance);
     if (rest.length === 0) answer(turn, row);
   }
+}
+
+/**
+ * Whether the instances on other agents keep the service's capacity, such as a set's quorum. Those
+ * on its own agent do not count: waiting would not save them.
+ */
+function isSpared(state: State, instance: InstanceRow): boolean {
+  const { serviceId, site } = instance;
+  const { version, count } = targetOf(state, serviceId);
+  const { spec } = definitionAt(state, serviceId, version);
+  if (!reserves(spec) || !isServing(instance)) return true;
+  const others = rowsOf(state.instances, state.index.instancesOfService.get(serviceId)).filter(
+    (it) => it.goal === "RUNNING" && it.site !== undefined && it.site.agentId !== site?.agentId,
+  );
+  const least = Math.min(rollingBounds(spec, { count }).minHealthy, others.length);
+  return others.filter(isServing).length >= least;
 }
 
 export function isBeingDrained({ maintenance, index }: State, agentId: string): boolean {
