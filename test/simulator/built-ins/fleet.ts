@@ -19,6 +19,8 @@ export class Fleet {
   readonly agents = new Set<AgentNode>();
   /** By agent id, when an operator first asked to mark it gone. */
   readonly goneMs = new Map<string, number>();
+  /** The ids of the agents that an operator has ever asked to drain. */
+  readonly drained = new Set<string>();
   readonly #world: World;
   readonly #plane: FaultyPlane;
   readonly #watcher: Watcher;
@@ -78,6 +80,7 @@ export class Fleet {
   /** The deadline is never reached, so services must keep their promises throughout. */
   async drain(agentId: string): Promise<void> {
     const world = this.#world;
+    this.drained.add(agentId);
     const safe_drain = { agent_id: agentId, deadline_seconds: 86_400 };
     const call = { type: "SAFE_DRAIN", safe_drain } as const;
     world.clock.after(world.between("drain", 1_000, 60_000), () => this.reactivate(agentId));

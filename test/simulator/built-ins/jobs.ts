@@ -87,7 +87,10 @@ export class JobsWorkload implements Workload<JobsKinds> {
     const evidence = await this.#users.evidence(
       this.#processes.map((each) => this.#executionOf(each)),
     );
-    const { dueTimes, problems } = verdictOf(evidence, { hadFaults: !isTimed(world.options) });
+    const { dueTimes, problems } = verdictOf(
+      evidence.map((job) => ({ ...job, drainedAgents: fleet.drained })),
+      { hadFaults: !isTimed(world.options) },
+    );
     if (problems.length > 0) throw new Violation(problems[0]);
     world.dueTimes = dueTimes;
     return undefined;

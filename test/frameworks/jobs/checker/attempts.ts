@@ -54,7 +54,10 @@ function isUnconfirmed({ message = "" }: JobAttempt): boolean {
   return message.endsWith("never reported its start");
 }
 
-export function* attemptProblems({ plan, executions }: JobEvidence, line: Line): Problems {
+export function* attemptProblems(
+  { plan, executions, drainedAgents }: JobEvidence,
+  line: Line,
+): Problems {
   const { attempts, state } = line;
   for (const attempt of attempts) {
     const execution = executions.find(({ taskId }) => taskId === attempt.task_id);
@@ -67,8 +70,11 @@ export function* attemptProblems({ plan, executions }: JobEvidence, line: Line):
   if ((state === "succeeded") !== (attempts.at(-1)?.state === "TASK_FINISHED"))
     yield "disagrees with its last attempt";
   if (state === "skipped" && attempts.length > 0) yield "has attempts";
-  if (!line.isRetried && attempts.filter(isLoss).length <= FREE_LOSSES)
-    yield* retryProblems(plan, line);
+  const isFree = (attempt: JobAttempt): boolean =>
+    isLoss(attempt) ||
+    (attempt.state === "TASK_KILLED" && drainedAgents?.has(attempt.agent_id ?? "") === true);
+  if (!line.isRetried && attempts.filter(isFree).length <= FREE_LOSSES)
+    yield* retryProblems(plan, line, isFree);
 }
 
 function isLoss({ state }: JobAttempt): boolean {
@@ -88,17 +94,18 @@ function isTruthful(attempt: JobAttempt, execution: Execution | undefined): bool
 function* retryProblems(
   { retries, backoff, timeLimitSeconds = Infinity }: Plan,
   { attempts, state }: Line,
+  isFree: (attempt: JobAttempt) => boolean,
 ): Problems {
   let failures = 0;
   for (const [at, attempt] of attempts.entries()) {
     if (failures > retries) yield "has too many attempts";
-    if (isLoss(attempt)) continue;
+    if (isFree(attempt)) continue;
     const seconds = Math.min(backoff.seconds * backoff.factor ** failures++, backoff.maxSeconds);
     if (msOf(attempts[at + 1]?.started) < msOf(attempt.ended) + seconds * 1_000)
       yield "did not back off";
   }
   const overdue = attempts.filter(
-    (each) => isLoss(each) && msOf(each.ended) - msOf(each.started) > timeLimitSeconds * 1_000,
+    (each) => isFree(each) && msOf(each.ended) - msOf(each.started) > timeLimitSeconds * 1_000,
   );
   const last = attempts.at(-1);
   if (last && isUnconfirmed(last)) return;

@@ -42,6 +42,8 @@ export interface Line extends JobRun {
 }
 
 export interface JobEvidence extends Diary {
+  /** A drain may have killed attempts on these agents. */
+  readonly drainedAgents?: ReadonlySet<string>;
   readonly plan: Plan;
   readonly counts: RunCounts;
   /** Oldest first. All have ended. */
