@@ -1,6 +1,8 @@
 /** `rimrock token`, `cluster`, `issuer` and `audit`, against the production edge. */
+
 import { expect, test } from "vitest";
 import { importPasswords, readPasswords } from "../../agent/cli/toolkit/passwords.ts";
+import { descendantsOf } from "../../worker/protocol/token-lineage.ts";
 import { Operator } from "../../worker/sdk/operator.ts";
 import { inProcessTransport } from "../../worker/sdk/transport.ts";
 import { SITE, User } from "./user.ts";
@@ -18,6 +20,68 @@ test("a token stands alone on stdout and works until revoked; the audit shows it
   expect((await user.run("audit")).out).toMatch(
     new RegExp(`vi +192.0.2.1 +${credential} +WHOAMI +refused: CREDENTIALS_REVOKED`),
   );
+});
+
+/** alice's token creates bob's, which creates carol's. dave's comes from the administrator. */
+async function withLineage() {
+  const user = await User.admin();
+  const create = (principal: string, by?: { token: string }, lifetime = "30d") =>
+    user.json(`token create --kind operator --principal ${principal} --lifetime ${lifetime}`, {
+      env: by && { RIMROCK_TOKEN: by.token },
+    });
+  const alice = await create("alice");
+  const bob = await create("bob", alice, "1h");
+  const [carol] = [await create("carol", bob), await create("dave")];
+  const left = async () =>
+    (await user.json("token list")).map((it: { principal: string }) => it.principal);
+  return { user, create, alice, bob, carol, left };
+}
+
+test("revoke lists the tokens that the revoked one created, which stay valid", async () => {
+  const { user, bob, carol, left } = await withLineage();
+  const { code, err } = await user.run("token revoke alice");
+  expect([code, await left()]).toEqual([0, ["bob", "carol", "dave"]]);
+  expect(err).toContain(`${carol.id} of carol: operator token`);
+  expect(err).toContain(`rimrock token revoke --recursive ${bob.id} ${carol.id}\n`);
+  expect(await user.json(`token revoke --recursive ${bob.id} ${carol.id}`)).toEqual([
+    bob.id,
+    carol.id,
+  ]);
+});
+
+test("--recursive revokes them in one call, also if it is the caller's own token", async () => {
+  const { user, alice, bob, carol, left } = await withLineage();
+  const env = { RIMROCK_TOKEN: alice.token };
+  expect(await user.json("token revoke alice --recursive", { env })).toEqual([
+    alice.id,
+    bob.id,
+    carol.id,
+  ]);
+  expect(user.requests.filter(({ method }) => method === "DELETE")).toHaveLength(1);
+  expect(await left()).toEqual(["dave"]);
+});
+
+test.each(["revoked", "expired", "expired and deleted"])(
+  "a token in between that is %s hides nothing",
+  async (end) => {
+    const { user, create, alice, carol, left } = await withLineage();
+    if (end === "revoked") await user.json("token revoke bob");
+    else user.site.clock.nowMs += 2 * 3_600_000;
+    if (end === "expired and deleted") await create("erin");
+    expect(await user.json("token revoke alice --recursive")).toEqual([alice.id, carol.id]);
+    expect(await left()).not.toContain("carol");
+  },
+);
+
+test("a token of an earlier release counts for its creator's older tokens; a key for its join token's creator", () => {
+  const root = { id: "a", principal: "alice", created: 10 };
+  const all = [
+    { id: "before", principal: "x", created: 5, created_by: "alice" },
+    { id: "after", principal: "x", created: 15, created_by: "alice" },
+    { id: "other", principal: "x", created: 15, created_by: "alice", created_with: "a2" },
+    { id: "key", principal: "x", created: 20, created_with: "a", joined_with: "expired" },
+  ];
+  expect(descendantsOf(root, all).map(({ id }) => id)).toEqual(["key", "after"]);
 });
 
 test("a join token comes with the install line of its cluster", async () => {

@@ -58,6 +58,9 @@ export function overcommitted(state: MasterState): ReadonlySet<string> {
 }
 
 function* checkHolds(state: MasterState): Generator<Violation> {
+  const { task, executor, operation } = state.tables;
+  if (state.index.usage.holdings.tally("tasks").sum !== task.size + executor.size + operation.size)
+    yield { invariant: 7, fact: "the principals do not count all tasks, executors and operations" };
   for (const agent of state.tables.agent.values()) {
     const offers = state.index.offersOfAgent(agent.id);
     const tasks = state.index.tasksOfAgent(agent.id).filter(holdsResources);

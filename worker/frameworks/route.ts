@@ -18,6 +18,7 @@ import { parseJson } from "../protocol/wire/json-text.ts";
 import { SchedulerError } from "../sdk/error.ts";
 import type { Result } from "../std/result.ts";
 import { type Refusal, refusalText } from "./task/refusal.ts";
+import { excessiveWork } from "./task/request-work.ts";
 
 type FrameworkContext<V extends object> = Context<{ Bindings: V }>;
 type Serve<V extends object> = (asking: FrameworkContext<V>) => Response | Promise<Response>;
@@ -139,7 +140,9 @@ export function parametersOf<R extends RouteName, Table extends Record<string, P
 
 export async function bodyOf({ req }: Pick<Context, "req">): Promise<unknown> {
   const text = checked(decodeText(new Uint8Array(await req.arrayBuffer())));
-  return checked(decoded(parseJson(text, REQUEST_JSON)));
+  const document = checked(decoded(parseJson(text, REQUEST_JSON)));
+  const excessive = excessiveWork(document);
+  return excessive === undefined ? document : refuse(413, excessive);
 }
 
 function checked<T>(result: Checked<T>): T {

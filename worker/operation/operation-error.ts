@@ -32,9 +32,7 @@ const operationErrors = {
     const who = `The operation was asked for by principal '${e.principal}'`;
     return `${who}, but names ${named} in its reservation or volume; set it to '${e.principal}'`;
   },
-  TOTAL_TOO_LONG: (e: { limit: number }) =>
-    `The agent's resources would be in too many parts (more than ${e.limit} characters); ` +
-    "use fewer different labels and principals, or unreserve something first",
+  OVER_SHARE: (e: { reason: string }) => e.reason,
   NOT_DYNAMICALLY_RESERVED: (e: { resource: Resource }) =>
     `Resource ${formatResources([e.resource])} is not dynamically reserved; its last ` +
     "reservation must be of type DYNAMIC",

@@ -52,7 +52,7 @@ export function compileExpression(
  * Estimates the program size: one per character, class, escape or group, times the enclosing
  * repetitions. Syntax errors are left to the engine.
  */
-function unrolledSize(text: string): number {
+export function unrolledSize(text: string): number {
   /** Sizes of the open groups, outermost first. */
   const open = [0];
   let last = 0;

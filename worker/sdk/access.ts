@@ -17,7 +17,8 @@ export class Tokens extends RouteGroup {
     return this.routes.call("POST /tokens", options, terms);
   }
 
-  revoke(id: string, options: CallOptions = {}): Promise<void> {
+  /** `recursive` also revokes the tokens and passwords that it created, `machines` the keys. */
+  revoke(id: string, options: CallOptions & Omit<rimrock.RevokeToken, "id"> = {}): Promise<void> {
     return this.routes.call("DELETE /tokens/:id", { ...options, id });
   }
 

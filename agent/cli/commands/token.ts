@@ -2,9 +2,13 @@
 
 import { peekClaims } from "../../../worker/auth/tokens.ts";
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
+import { descendantsOf } from "../../../worker/protocol/token-lineage.ts";
+import { SchedulerError } from "../../../worker/sdk/error.ts";
+import type { Operator } from "../../../worker/sdk/operator.ts";
 import { pathOf } from "../../../worker/sdk/paths.ts";
 import { parseDurationMs } from "../../../worker/std/duration.ts";
 import { Secret } from "../../../worker/std/secret.ts";
+import { shellLine } from "../../../worker/std/shell-words.ts";
 import { printDone } from "../toolkit/change.ts";
 import { plainUrl } from "../toolkit/cluster-url.ts";
 import {
@@ -181,26 +185,72 @@ const credentialNoun: Noun<rimrock.Token> = {
 const revoke = defineCommand({
   name: "token revoke",
   summary: "Revoke tokens, passwords or keys of machines, and end their open streams",
-  description: "Name each by its id, or by its principal or machine if that has only one.",
+  description: `Name each by its id, or by its principal or machine if that has only one. The command lists
+the credentials that were created with a revoked one, directly or through others. They stay valid,
+unless --recursive or --machines revokes them in the same step.`,
+  flags: {
+    recursive: { kind: "switch", help: "also revoke the tokens and passwords that it created" },
+    machines: { kind: "switch", help: "also revoke the keys of machines that joined through it" },
+  },
   operands: { kind: "words", placeholder: "ID..." },
-  examples: ["rimrock token revoke 5f0c2a9e41d7b368", "rimrock token revoke alice"],
-  run: async (_values, context) => {
+  examples: ["rimrock token revoke 5f0c2a9e41d7b368", "rimrock token revoke alice --recursive"],
+  run: async ({ recursive, machines }, context) => {
     const { operator, terminal, json } = context;
     const words = someOperands(context, "credential");
     const { tokens: stored = [] } = await operator.tokens.list();
-    const chosen = [...new Set(words.map((word) => credentialNamed(word, stored)))];
-    for (const { id, principal, machine } of chosen) {
-      await operator.tokens.revoke(id);
-      if (!json) terminal.out(`${printable(`${id} of ${machine ?? principal}`)} is revoked\n`);
+    const chosen = words.map((word) => credentialNamed(word, stored));
+    const isIncluded = ({ form }: rimrock.Token) => (form === "key" ? machines : recursive);
+    const options = { recursive: recursive || undefined, machines: machines || undefined };
+    const revoked = new Set<rimrock.Token>();
+    for (const token of chosen) {
+      if (revoked.has(token)) continue;
+      await operator.tokens.revoke(token.id, options);
+      for (const each of [token, ...descendantsOf(token, stored).filter(isIncluded)]) {
+        if (!json && !revoked.has(each)) terminal.out(`${holderText(each)} is revoked\n`);
+        revoked.add(each);
+      }
     }
+    if (recursive || machines) await revokeSurvivors(operator, revoked);
+    const created = new Set(chosen.flatMap((token) => descendantsOf(token, stored)));
+    const valid = [...created].filter((token) => !revoked.has(token));
+    if (valid.length > 0) terminal.err(survivorsText(valid));
     return json
       ? printJson(
           context,
-          chosen.map(({ id }) => id),
+          Array.from(revoked, ({ id }) => id),
         )
       : 0;
   },
 });
+
+function holderText({ id, machine, principal }: rimrock.Token): string {
+  return printable(`${id} of ${machine ?? principal}`);
+}
+
+/** An older cluster ignores the flags. */
+async function revokeSurvivors(
+  operator: Operator,
+  revoked: ReadonlySet<rimrock.Token>,
+): Promise<void> {
+  const ids = new Set(Array.from(revoked, ({ id }) => id));
+  const { tokens = [] } = await operator.tokens.list().catch((error: unknown) => {
+    // The caller has revoked its own token.
+    if (SchedulerError.is(error) && error.status === 401) return { tokens: [] };
+    throw error;
+  });
+  for (const { id } of tokens) if (ids.has(id)) await operator.tokens.revoke(id);
+}
+
+function survivorsText(valid: readonly rimrock.Token[]): string {
+  const lines = valid.map((token) => {
+    const { kind, form, created, created_with, joined_with } = token;
+    const doubt =
+      (created_with ?? joined_with) ? "" : " with this or another credential of its creator";
+    return `  ${holderText(token)}: ${kind} ${form}, created ${timeOf(created)}${doubt}`;
+  });
+  const ids = shellLine(valid.map(({ id }) => id));
+  return `Still valid, and created with a revoked credential:\n${lines.join("\n")}\nTo revoke them too: rimrock token revoke --recursive ${ids}\n`;
+}
 
 /** Accepts no prefix, because a revocation cannot be undone. A leaked token stands for its id. */
 function credentialNamed(typed: string, stored: readonly rimrock.Token[]): rimrock.Token {

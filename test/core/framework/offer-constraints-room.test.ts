@@ -1,6 +1,6 @@
 /** All frameworks' offer constraints together have a bound: each is held compiled. */
 import { expect, test } from "vitest";
-import { OFFER_CONSTRAINTS_LENGTH_MAX } from "../../../worker/core/state/constants.ts";
+import { shareOf } from "../../../worker/api/totals.ts";
 import type { OfferConstraints } from "../../../worker/protocol/v1/scheduler.ts";
 import { encodeJson } from "../../../worker/protocol/wire/json.ts";
 import { subscribeAs } from "../../scenarios/raw-calls.ts";
@@ -20,7 +20,7 @@ function ofLength(length: number): OfferConstraints {
   return constraintsOf("x".repeat(length - rest));
 }
 
-const PART = OFFER_CONSTRAINTS_LENGTH_MAX / 16;
+const PART = shareOf("offerConstraints") / 16;
 
 function subscribe(world: World, name: string, offer_constraints?: OfferConstraints): string[] {
   const id = world.frameworks.get(name)?.id;
@@ -39,7 +39,7 @@ function fullWorld(): World {
 test("sets that fill the bound to the last character are taken, one more is refused", () => {
   const world = fullWorld();
   expect(subscribe(world, "late", constraintsOf("r1")).join()).toContain(
-    "late <- ERROR With these",
+    "late <- ERROR Limit reached for offer constraints",
   );
   expect(subscribe(world, "late")).toContain("late <- SUBSCRIBED late");
 });
@@ -57,7 +57,9 @@ test("a framework that replaces its own set is counted once", () => {
     });
   };
   expect(update(PART)).toEqual([]);
-  expect(update(PART + 1).join()).toContain("refused FRAMEWORK_INVALID With these");
+  expect(update(PART + 1).join()).toContain(
+    "refused FRAMEWORK_INVALID Limit reached for offer constraints",
+  );
   expect(update(PART - 1_000)).toEqual([]);
 });
 

@@ -30,6 +30,7 @@ export function joinMachine(turn: Turn, input: Join): void {
       principal: token.principal,
       createdMs: turn.nowMs,
       ...(token.createdBy && { createdBy: token.createdBy }),
+      ...(token.createdWith && { createdWith: token.createdWith }),
       machine: { name: request.hostname, joinedWith: token.id, ...(attributes && { attributes }) },
     });
     const change = { subject: `credential ${id}`, field: "machine", after: request.hostname };

@@ -4,6 +4,7 @@
  * verdicts are bounded caches.
  */
 
+import { TOTALS } from "../../api/totals.ts";
 import {
   compileExpression,
   type Expression,
@@ -14,7 +15,6 @@ import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { assert } from "../../std/assert.ts";
 import { describeError, type ErrorOf } from "../../std/error-table.ts";
 import { err, ok, type Result } from "../../std/result.ts";
-import { OFFER_CONSTRAINTS_LENGTH_MAX } from "../state/constants.ts";
 import type { AgentRow, FrameworkRow } from "../state/rows.ts";
 import { decodeStored } from "../state/stored.ts";
 import { agentAttributes, agentDomain } from "./agent.ts";
@@ -137,7 +137,7 @@ function keep(text: string, set: ConstraintSet): void {
   if (!kept.delete(text)) keptLength += text.length;
   kept.set(text, set);
   for (const oldest of kept.keys()) {
-    if (keptLength <= OFFER_CONSTRAINTS_LENGTH_MAX || oldest === text) break;
+    if (keptLength <= TOTALS.offerConstraints.total || oldest === text) break;
     kept.delete(oldest);
     keptLength -= oldest.length;
   }

@@ -7,6 +7,7 @@ import { dropFilters } from "../offer/refuse.ts";
 import { endOperations } from "../operation/feedback.ts";
 import { enqueueCommand } from "../relay/commands.ts";
 import {
+  COMPLETED_FRAMEWORKS_LENGTH_MAX,
   COMPLETED_FRAMEWORKS_MAX,
   REMOVAL_PAUSE_MS,
   REMOVED_RUNS_PER_TURN,
@@ -82,8 +83,12 @@ function complete(turn: Turn, framework: FrameworkRow): void {
     reregisteredMs: framework.reregisteredMs,
     unregisteredMs: turn.nowMs,
   });
-  for (const oldest of [...tables.completedFramework.values()]) {
-    if (tables.completedFramework.size <= COMPLETED_FRAMEWORKS_MAX) break;
+  const completed = tables.completedFramework.rows();
+  let length = completed.reduce((sum, { info }) => sum + info.length, 0);
+  for (const oldest of completed) {
+    const isFew = tables.completedFramework.size <= COMPLETED_FRAMEWORKS_MAX;
+    if (isFew && length <= COMPLETED_FRAMEWORKS_LENGTH_MAX) break;
+    length -= oldest.info.length;
     tables.completedFramework.delete(oldest.id);
     turn.counters?.frameworks.delete(oldest.id);
     forgetCompleted(turn.state, ringOf(oldest.frameworkSeq));

@@ -3,6 +3,8 @@
  * sent as an ERROR event or as the reply to the update.
  */
 
+import { builtInOfPrincipal } from "../../api/built-ins.ts";
+import { Holdings } from "../../api/totals.ts";
 import { checkIdentifier } from "../../protocol/identifiers.ts";
 import { ROLES_PER_FRAMEWORK } from "../../protocol/limits.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
@@ -12,15 +14,17 @@ import {
   capabilitiesOf,
   constraintsText,
   type FrameworkRequest,
+  frameworkFacts,
   frameworkInfo,
   idOf,
   parseOfferFilters,
   rolesOf,
 } from "../facts/framework.ts";
 import { checkConstraints, describeConstraintsError } from "../facts/offer-constraints.ts";
-import { FAILOVER_TIMEOUT_MAX_MS, OFFER_CONSTRAINTS_LENGTH_MAX } from "../state/constants.ts";
+import { FAILOVER_TIMEOUT_MAX_MS } from "../state/constants.ts";
 import type { FrameworkRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
+import { usageOfFramework } from "../state/usage.ts";
 
 export function validateSubscribe(
   state: MasterState,
@@ -125,22 +129,18 @@ function validateConstraints(request: FrameworkRequest): string | undefined {
   return error && describeConstraintsError(error);
 }
 
-/** The constraints of all frameworks must fit the cache of compiled sets. */
+/** The built-in frameworks must always subscribe. Their roles have totals of their own. */
 function validateRoom(
-  { tables }: MasterState,
+  { index }: MasterState,
   request: FrameworkRequest,
   known: FrameworkRow | undefined,
 ): string | undefined {
-  let total = constraintsText(request.offer_constraints)?.length ?? 0;
-  if (total === 0) return undefined;
-  for (const { id, offerConstraints } of tables.framework.values()) {
-    if (id !== known?.id) total += offerConstraints?.length ?? 0;
-  }
-  if (total <= OFFER_CONSTRAINTS_LENGTH_MAX) return undefined;
-  return (
-    `With these offer_constraints all frameworks together would have ${total} characters of them; ` +
-    `at most ${OFFER_CONSTRAINTS_LENGTH_MAX} are kept. Send fewer, or filter offers in the framework`
-  );
+  const { principal } = request.framework_info;
+  if (builtInOfPrincipal(principal)) return undefined;
+  const growth = new Holdings();
+  growth.add(principal, usageOfFramework(frameworkFacts(request.framework_info, request)), 1);
+  if (known) growth.add(principal, usageOfFramework(known), -1);
+  return index.usage.holdings.refusalOf(growth);
 }
 
 function validatePrincipal(info: mesos.FrameworkInfo, known: FrameworkRow): string | undefined {

@@ -6,6 +6,7 @@
 
 import { isAuthorized } from "../../api/authorizer.ts";
 import type { Action } from "../../api/rights/actions.ts";
+import { Holdings, overShare } from "../../api/totals.ts";
 import type { OperationFacts, OperationType } from "../../operation/operation.ts";
 import type { OperationError } from "../../operation/operation-error.ts";
 import type { OperationUuid } from "../../protocol/ids.ts";
@@ -19,11 +20,11 @@ import { err, ok, type Result } from "../../std/result.ts";
 import { uuidBytes } from "../../std/uuid.ts";
 import { holdsResources } from "../facts/task.ts";
 import { enqueueNumbered } from "../relay/commands.ts";
-import { AGENT_TOTAL_LENGTH_MAX } from "../state/constants.ts";
 import type { Principal } from "../state/input.ts";
 import type { AgentRow, FrameworkRow } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";
+import { addReservations, claimantOf, isClaimed } from "../state/usage.ts";
 
 export interface Applicable {
   readonly operation: mesos.OfferOperation;
@@ -149,13 +150,26 @@ function resizing({ converted }: Conversion): readonly Action[] {
  * principal adds an entry to the agent's row and commands. Asserts that the agent has `consumed`.
  */
 export function totalAfter(
+  holdings: Holdings,
   agent: AgentRow,
   { consumed, converted }: Conversion,
 ): Result<Resources, OperationError> {
   const total = add(subtract(agent.total, consumed), converted);
-  const { length } = JSON.stringify(total);
-  const limit = AGENT_TOTAL_LENGTH_MAX;
+  const [before, after] = [lengthOf(agent.total), lengthOf(total)];
   // Always allow an operation that shortens it.
-  const isTooLong = length > limit && length > JSON.stringify(agent.total).length;
-  return isTooLong ? err({ code: "TOTAL_TOO_LONG", limit }) : ok(total);
+  if (after <= before) return ok(total);
+  const growth = new Holdings();
+  addReservations(growth, converted, 1);
+  addReservations(growth, consumed, -1);
+  const claimed = converted.find(isClaimed);
+  const holder = claimed && claimantOf(claimed);
+  const own = lengthOf(agent.total.filter((it) => isClaimed(it) && claimantOf(it) === holder));
+  const onAgent = { holder, own, others: before - own, added: after - before };
+  const reason =
+    claimed && (overShare("agentReservationBytes", onAgent) ?? holdings.refusalOf(growth));
+  return reason === undefined ? ok(total) : err({ code: "OVER_SHARE", reason });
+}
+
+function lengthOf(resources: Resources): number {
+  return JSON.stringify(resources).length;
 }

@@ -4,6 +4,7 @@ import { checkForm, operations } from "../../operation/index.ts";
 import type { OperationType, TypedOperation } from "../../operation/operation.ts";
 import { describeOperationError } from "../../operation/operation-error.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
+import { encodeJson } from "../../protocol/wire/json.ts";
 import { add, subtract } from "../../resources/algebra.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { covers } from "../../resources/shared.ts";
@@ -65,7 +66,13 @@ export function performOperation(
     const [left, needed] = [formatResources(pool.resources), formatResources(consumed)];
     return fail(`The accepted offers have ${left} left, which does not contain ${needed}`);
   }
-  const total = totalAfter(pool.agent, conversion.value);
+  const { holdings } = turn.state.index.usage;
+  // Giving something back must work at the limit too. Only a row with an id can stay for long.
+  const isExempt = operation.id === undefined && (type === "UNRESERVE" || type === "DESTROY");
+  const taskBytes = encodeJson("mesos.v1.Offer.Operation", operation).length;
+  const full = !isExempt && holdings.refusal(framework.principal, { tasks: 1, taskBytes });
+  if (full) return fail(full);
+  const total = totalAfter(holdings, pool.agent, conversion.value);
   if (!total.ok) return fail(describeOperationError(total.error));
   if (type === "DESTROY") rescindOffersWith(turn, pool.agent, consumed);
   const agent = applyOperation(turn, pool.agent, {

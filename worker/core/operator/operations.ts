@@ -94,7 +94,7 @@ function tryConversion(
   const needed = conversion.value.consumed;
   const free = freeWithoutOffers(turn, agent);
   if (!covers(free, needed)) return { code: "RESOURCES_NOT_FREE", agentId, free, needed };
-  const total = totalAfter(agent, conversion.value);
+  const total = totalAfter(turn.state.index.usage.holdings, agent, conversion.value);
   if (!total.ok) return { code: "OPERATION_INVALID", agentId, reason: total.error };
   if (type === "DESTROY") rescindOffersWith(turn, agent, needed);
   makeFree(turn, agent, needed);

@@ -13,6 +13,8 @@ export interface CredentialRow extends Row, Grant {
   readonly id: string;
   readonly createdMs: number;
   readonly createdBy?: string;
+  /** The id of the credential that created it. If that has ended, the one that created that. */
+  readonly createdWith?: string;
   readonly expiresMs?: number;
   readonly description?: string;
   readonly password?: PasswordHash;

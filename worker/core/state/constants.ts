@@ -26,9 +26,6 @@ export const MAX_REFUSE_MS = 365 * 86_400_000;
  */
 export const MIN_REFUSE_MS = 1_000;
 
-/** Characters of an agent's total as JSON, which each operation command carries. */
-export const AGENT_TOTAL_LENGTH_MAX = 300_000;
-
 /** An unacknowledged operation status is resent after 10 s, 20 s, ... 10 min. */
 export const OPERATION_RESEND_MS = 10_000;
 export const OPERATION_RESEND_MAX_MS = 600_000;
@@ -40,6 +37,8 @@ export const REMOVED_RUNS_PER_TURN = 500;
 export const REMOVAL_PAUSE_MS = 10;
 
 export const COMPLETED_FRAMEWORKS_MAX = 50;
+/** Characters of their FrameworkInfos, which stay in memory. */
+export const COMPLETED_FRAMEWORKS_LENGTH_MAX = 2 * 1024 * 1024;
 /** Applies to completed frameworks too; the oldest task is overwritten. */
 export const COMPLETED_TASKS_PER_FRAMEWORK_MAX = 1_000;
 
@@ -63,9 +62,6 @@ export const AGENTS_ALLOCATED_AT_ONCE = 1_000;
 export const AGENT_MEMORY_MS = 14 * 86_400_000;
 export const UNREACHABLE_AGENTS_MAX = 102_400;
 export const GONE_AGENTS_MAX = 102_400;
-
-/** Characters over all frameworks. Compiled, they take up to 40 times that of the 128 MB. */
-export const OFFER_CONSTRAINTS_LENGTH_MAX = 1024 * 1024;
 
 /** Failover timeouts above this (about 292 years, 64-bit nanoseconds) are refused. */
 export const FAILOVER_TIMEOUT_MAX_MS = 2 ** 63 / 1e6;

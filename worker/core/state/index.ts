@@ -6,6 +6,7 @@ import { TimerQueue } from "../../std/timer-queue.ts";
 import { AGENT_MEMORY_MS } from "./constants.ts";
 import type { AgentRow, Rows, TableName } from "./rows.ts";
 import { type Tables, taskKey } from "./tables.ts";
+import { MasterUsage } from "./usage.ts";
 
 export interface DueRow {
   readonly table: TableName;
@@ -49,6 +50,7 @@ export class Index {
   readonly #lookUps = new Map<TableName, readonly LookUp[]>();
   readonly #agentsByRelay = new Map<string, RowKeys>();
   readonly due = new TimerQueue<string>();
+  readonly usage = new MasterUsage();
   /** The ids of the agents that have a `movingUntilMs`. */
   readonly movingAgents = new Set<string>();
 
@@ -80,6 +82,7 @@ export class Index {
 
   follow(change: Change): void {
     const table = change.table as TableName;
+    this.usage.follow(change);
     for (const { groupOf, groups } of this.#lookUps.get(table) ?? []) {
       const from = change.before && groupOf(change.before);
       const to = change.after && groupOf(change.after);

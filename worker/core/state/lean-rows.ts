@@ -59,6 +59,7 @@ function leanKey(row: CredentialRow, { shared, tables }: MasterState): Credentia
     principal: shared.text(row.principal),
     createdMs: row.createdMs,
     createdBy: row.createdBy && shared.text(row.createdBy),
+    createdWith: row.createdWith && shared.text(row.createdWith),
     machine: withRestOf(machine, {
       name: reuse(machine.name, tables.agent.get(machine.agentId ?? "")?.hostname),
       joinedWith: shared.text(machine.joinedWith),

@@ -27,10 +27,13 @@ import type { MasterState } from "../state/state.ts";
 import { decodeStored, storedUuid } from "../state/stored.ts";
 import { taskKey } from "../state/tables.ts";
 import { type Turn, timestamp } from "../state/turn.ts";
+import { PLAIN_STATUSES_LENGTH, taskBytesOf } from "../state/usage.ts";
 import { extendTimeline } from "./timeline.ts";
 
 /** In a status as wire JSON. Quotes inside a string are escaped, so this matches in none. */
 const STATE = /"state":"(\w+)"/;
+
+const SHORT_STATUSES = 3;
 
 /** Applies a status from the master. `statusState` and `statusUuid` stay, as in Mesos. */
 export function withStatus(
@@ -65,11 +68,25 @@ export function appendStatus(task: TaskRow, status: mesos.TaskStatus, encoded?: 
   return { ...task, statuses, timeline: extendTimeline(task, JSON.parse(text)) };
 }
 
+/** For a principal that has used up its share of memory: only the latest statuses, without details. */
+export function withShortStatuses({ index }: MasterState, task: TaskRow): TaskRow {
+  const { usage } = index;
+  const isFull =
+    taskBytesOf(task) > 0 && usage.holdings.refusal(usage.holderOf(task), { taskBytes: 1 });
+  if (!isFull) return task;
+  const statuses = statusTexts(task)
+    .slice(-SHORT_STATUSES)
+    .map((text) =>
+      keptStatus(decodeStored("mesos.v1.TaskStatus", text), PLAIN_STATUSES_LENGTH / SHORT_STATUSES),
+    );
+  return { ...task, statuses };
+}
+
 /** Drops `data`, and cuts an oversized status down to its essential fields. */
-function keptStatus(status: mesos.TaskStatus): string {
+function keptStatus(status: mesos.TaskStatus, length = KEPT_STATUS_LENGTH): string {
   const { data: _, ...kept } = status;
   const text = encodeJson("mesos.v1.TaskStatus", kept);
-  if (text.length <= KEPT_STATUS_LENGTH) return text;
+  if (text.length <= length) return text;
   const { task_id, state, source, reason, agent_id, executor_id, timestamp, uuid } = status;
   const message = `${(status.message ?? "").slice(0, 1_000)} […]`;
   const facts = { task_id, state, source, reason, message, agent_id, executor_id, timestamp, uuid };

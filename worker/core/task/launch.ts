@@ -25,6 +25,7 @@ import { type MasterState, newSeq } from "../state/state.ts";
 import { decodeStored } from "../state/stored.ts";
 import { executorKey } from "../state/tables.ts";
 import { frameworkCaller, sendEvent, type Turn, timestamp } from "../state/turn.ts";
+import { overShares } from "./room.ts";
 import { secretUseOf } from "./secrets.ts";
 import {
   notLeft,
@@ -129,7 +130,9 @@ function validateTask(
   if (!use.ok) return use;
   const valid = { resources: resources.value, executor: executor.value, secretUse: use.value };
   const needed = neededBy(valid);
-  return covers(pool.resources, needed) ? ok(valid) : err(`Task needs ${notLeft(needed, pool)}`);
+  if (!covers(pool.resources, needed)) return err(`Task needs ${notLeft(needed, pool)}`);
+  const full = overShares(turn, framework, { tasks: [task], executor: executor.value });
+  return full === undefined ? ok(valid) : err(full);
 }
 
 function executorOfTask(
@@ -342,6 +345,12 @@ function validateGroup(
   const executor = taskExecutor(turn.state, framework, { info, resources }, pool);
   if (!executor.ok) return fail(executor.error);
   const group = { executor: executor.value, tasks };
+  const full = overShares(turn, framework, {
+    ...group,
+    tasks: tasks.map((it) => it.info),
+    isGroup: true,
+  });
+  if (full !== undefined) return fail(full);
   const needed = usedBy(group);
   return covers(pool.resources, needed)
     ? ok(group)

@@ -20,7 +20,14 @@ import type { AgentRow, FrameworkRow, TaskRow, UpdateRow } from "../state/rows.t
 import { newSeq } from "../state/state.ts";
 import { taskKey } from "../state/tables.ts";
 import { deferNews, sendCommands, sendEvent, type Turn } from "../state/turn.ts";
-import { appendStatus, completeTask, decodeStatus, lastStatus, putTaskState } from "./complete.ts";
+import {
+  appendStatus,
+  completeTask,
+  decodeStatus,
+  lastStatus,
+  putTaskState,
+  withShortStatuses,
+} from "./complete.ts";
 
 /** Agents retry after 10 s or more; an earlier copy only accompanies a new update. */
 const REDELIVER_AFTER_MS = 5_000;
@@ -136,7 +143,7 @@ function deliver(turn: Turn, row: UpdateRow): void {
   const status = decodeStatus(row.status);
   if (task.statusUuid !== row.uuid) {
     tables.task.put({
-      ...appendStatus(task, status, row.status),
+      ...withShortStatuses(turn.state, appendStatus(task, status, row.status)),
       statusState: row.state,
       statusUuid: row.uuid,
     });

@@ -3,6 +3,7 @@
 import { credentialErrors } from "../../api/access-errors.ts";
 import type { ErrorAnswer } from "../../api/answer.ts";
 import { refusedCall } from "../../api/master-errors.ts";
+import { truth } from "../../api/parameters.ts";
 import { randomHex } from "../../auth/keys.ts";
 import { hashPassword, isPassword } from "../../auth/passwords.ts";
 import { signToken } from "../../auth/tokens.ts";
@@ -18,6 +19,7 @@ import {
   NO_STORE,
   type Reply,
   readName,
+  readQuery,
   reply,
   withBody,
 } from "../handler.ts";
@@ -36,8 +38,12 @@ export const credentialRoutes = {
   "GET /tokens": (context) =>
     replyToRead(context, { type: "GET_TOKENS" }, ({ tokens = {} }) => tokens),
   "POST /tokens": withBody(issueToken),
-  "DELETE /tokens/:id": (context) =>
-    changeRimrock(context, { type: "REVOKE_TOKEN", revoke_token: { id: readName(context, "id") } }),
+  "DELETE /tokens/:id": (context) => {
+    const query = readQuery(context, { recursive: truth, machines: truth });
+    if (!query.ok) return query.error;
+    const revoke_token = { id: readName(context, "id"), ...query.value };
+    return changeRimrock(context, { type: "REVOKE_TOKEN", revoke_token });
+  },
   "POST /credentials": importCredentials,
 } satisfies Partial<Handlers>;
 

@@ -20,8 +20,11 @@ export interface AccessRoutes {
   "GET /tokens": { response: rimrock.Tokens };
   /** Create a token */
   "POST /tokens": { body: rimrock.CreateToken; response: rimrock.CreatedToken };
-  /** Revoke a token, a password or a machine's key */
-  "DELETE /tokens/:id": { response: undefined };
+  /** Revoke a credential; `recursive` adds the tokens that it created, `machines` the keys */
+  "DELETE /tokens/:id": {
+    query: { readonly recursive?: boolean; readonly machines?: boolean };
+    response: undefined;
+  };
   /** Import passwords from a credentials file of Mesos */
   "POST /credentials": { body: rimrock.ImportCredentials };
   /** List secrets, without their values */

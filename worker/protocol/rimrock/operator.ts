@@ -580,6 +580,7 @@ export interface Token {
   readonly uses_left?: number;
   readonly name_pattern?: string;
   readonly attributes?: string;
+  readonly created_with?: string;
   readonly machine?: string;
   readonly agent_id?: string;
   readonly joined_with?: string;
@@ -613,6 +614,8 @@ export interface CreatedToken {
 /** `rimrock.operator.RevokeToken` */
 export interface RevokeToken {
   readonly id: string;
+  readonly recursive?: boolean;
+  readonly machines?: boolean;
 }
 
 /** `rimrock.operator.ImportCredentials` */

@@ -40,7 +40,7 @@ export function parseJson(text: string, limits: JsonLimits): Result<unknown, Dec
   if (text.length > limits.length) {
     return err({ code: "JSON_TOO_LONG", length: text.length, limit: limits.length });
   }
-  const scanned = scan(text, limits);
+  const scanned = scanJson(text, limits);
   if (!scanned.ok) return scanned;
   if (scanned.value === "PLAIN") {
     try {
@@ -55,7 +55,7 @@ export function parseJson(text: string, limits: JsonLimits): Result<unknown, Dec
 /**
  * Checks depth and count; "EXACT" when the text holds a number that `JSON.parse` might not keep.
  */
-function scan(text: string, limits: JsonLimits): Result<"PLAIN" | "EXACT", DecodeError> {
+export function scanJson(text: string, limits: JsonLimits): Result<"PLAIN" | "EXACT", DecodeError> {
   let depth = 0;
   let values = 0;
   let digits = 0;

@@ -10,6 +10,7 @@ import {
 } from "../../../api/identity.ts";
 import type { CallError } from "../../../api/master-errors.ts";
 import type * as rimrock from "../../../protocol/rimrock/operator.ts";
+import { descendantsOf } from "../../../protocol/token-lineage.ts";
 import { defined } from "../../../std/assert.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
 import { revokeCredential } from "../../access/credentials.ts";
@@ -21,7 +22,7 @@ import { carryOut, refuse, type Turn } from "../../state/turn.ts";
 import type { RimrockReading } from "./reads.ts";
 
 /** Tokens and passwords. The keys of machines do not count. */
-const CREDENTIALS_MAX = 10_000;
+export const CREDENTIALS_MAX = 10_000;
 
 export function createToken(turn: Turn, { create_token: asked }: rimrock.Call): void {
   const id = defined(asked?.id, "the edge names the token");
@@ -31,19 +32,55 @@ export function createToken(turn: Turn, { create_token: asked }: rimrock.Call): 
     const { credential } = turn.state.tables;
     credential.put({ ...row, ...origin(turn), id });
     liftAuthorLimit(turn.state, row);
-    for (const old of credential.rows())
-      if (hasExpired(old, turn.nowMs)) revokeCredential(turn, old);
+    const expired = credential.rows().filter((old) => hasExpired(old, turn.nowMs));
+    handOverCreations(turn.state, expired);
+    for (const old of expired) revokeCredential(turn, old);
   });
 }
 
+/** One turn revokes all, so a stolen token cannot create another meanwhile. */
 export function revokeToken(turn: Turn, { revoke_token: asked }: rimrock.Call): void {
-  const row = turn.state.tables.credential.get(asked?.id ?? "");
-  if (row === undefined) refuse(turn, { code: "CREDENTIAL_NOT_FOUND" });
-  else
-    carryOut(turn, ok(row), () => {
-      revokeCredential(turn, row);
-      limitAuthors(turn, [row]);
-    });
+  const { credential } = turn.state.tables;
+  const row = credential.get(asked?.id ?? "");
+  if (row === undefined) {
+    refuse(turn, { code: "CREDENTIAL_NOT_FOUND" });
+    return;
+  }
+  const all = asked?.recursive || asked?.machines ? credential.rows().map(tokenMessage) : [];
+  const created = descendantsOf(tokenMessage(row), all)
+    .filter(({ form }) => (form === "key" ? asked?.machines : asked?.recursive))
+    .flatMap(({ id }) => credential.get(id) ?? []);
+  carryOut(turn, ok([row, ...created]), (revoked) => {
+    handOverCreations(turn.state, revoked);
+    for (const each of revoked) revokeCredential(turn, each);
+    limitAuthors(turn, revoked);
+  });
+}
+
+/** Otherwise a thief could hide a token by creating it with another one, and ending that. */
+function handOverCreations({ tables }: MasterState, ending: readonly CredentialRow[]): void {
+  if (ending.length === 0) return;
+  const byId = new Map(ending.map((row) => [row.id, row]));
+  for (const row of tables.credential.rows()) {
+    if (!byId.has(row.id) && byId.has(row.createdWith ?? ""))
+      tables.credential.put({ ...row, ...creatorOf(row, byId) });
+  }
+}
+
+/** Its nearest ancestor that is not among `ended`. A password's id may return, and close a circle. */
+function creatorOf(
+  row: CredentialRow,
+  ended: ReadonlyMap<string, CredentialRow>,
+): Pick<CredentialRow, "createdBy" | "createdWith"> {
+  let child = row;
+  for (let left = ended.size; left > 0; left--) {
+    const parent = ended.get(child.createdWith ?? "");
+    if (parent === undefined) break;
+    child = parent;
+  }
+  // Without an id, the principal is all that links it to its ancestors.
+  const { createdWith, createdBy } = child;
+  return { createdWith, createdBy: createdWith === undefined ? createdBy : row.createdBy };
 }
 
 type NewPassword = Grant & { readonly password: PasswordHash };
@@ -61,6 +98,10 @@ export function setPasswords(
       const next = wanted.get(row.id);
       return row.password && (next === undefined ? asked.replace : termsOf(next) !== termsOf(row));
     });
+    handOverCreations(
+      turn.state,
+      revoked.filter(({ id }) => !wanted.has(id)),
+    );
     for (const row of revoked) revokeCredential(turn, row);
     for (const [id, row] of wanted) {
       if (!credential.has(id))
@@ -107,18 +148,21 @@ function origin({
   state,
   nowMs,
   principal,
-}: Turn): Pick<CredentialRow, "seq" | "createdMs" | "createdBy"> {
+}: Turn): Pick<CredentialRow, "seq" | "createdMs" | "createdBy" | "createdWith"> {
   return {
     seq: newSeq(state),
     createdMs: nowMs,
     ...(principal.value && { createdBy: principal.value }),
+    ...(principal.proof && { createdWith: principal.proof.id }),
   };
 }
 
 export function* getTokens({ tables }: MasterState, nowMs: number): RimrockReading {
   const tokens: rimrock.Token[] = [];
-  for (const row of tables.credential.rows()) {
-    if (!hasExpired(row, nowMs)) tokens.push(tokenMessage(row));
+  const rows = tables.credential.rows();
+  const expired = new Map(rows.filter((row) => hasExpired(row, nowMs)).map((row) => [row.id, row]));
+  for (const row of rows) {
+    if (!expired.has(row.id)) tokens.push(tokenMessage({ ...row, ...creatorOf(row, expired) }));
     yield;
   }
   return ok({ tokens: { tokens } });
@@ -136,6 +180,7 @@ function tokenMessage(row: CredentialRow): rimrock.Token {
     form: row.password === undefined ? plainForm : "password",
     created: row.createdMs / 1_000,
     created_by: row.createdBy,
+    created_with: row.createdWith,
     expires: expiresMs && expiresMs / 1_000,
     uses_left: join?.usesLeft,
     name_pattern: join?.namePattern,

@@ -18,8 +18,10 @@ import { type Asking, giveWay, type JobsVisit } from "./asking.ts";
 import { misfitsOf } from "./misfits.ts";
 import { whenInWords } from "./shapes.ts";
 
-const SAVED_MAX = 1_000;
+export const SAVED_MAX = 1_000;
 const PREVIEWS_AT_ONCE = 50;
+/** Later jobs of a request show only their next time. Each time costs lookups in its zone. */
+export const FULL_PREVIEWS = 100;
 
 export async function preview(asking: Asking<"POST /jobs/preview">): Promise<SchedulePreview> {
   parametersOf(asking, {});
@@ -98,7 +100,8 @@ async function withPreviews(
   const nowMs = visit.nowMs();
   const previews: (SchedulePreview | undefined)[] = [];
   for (const { schedule } of jobs) {
-    previews.push(schedule && previewOf(schedule, nowMs));
+    const times = previews.length < FULL_PREVIEWS ? undefined : 1;
+    previews.push(schedule && previewOf(schedule, nowMs, times));
     if (previews.length % PREVIEWS_AT_ONCE === 0) await giveWay();
   }
   return shown.map((job, at) => ({ ...job, preview: previews[at] }));

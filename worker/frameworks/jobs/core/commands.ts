@@ -88,7 +88,7 @@ function runNow(
     if (isSameJson(earlier.input ?? {}, input ?? {})) return ok([earlier]);
     return conflict("This key has started a run with other input; use a new key");
   }
-  const full = whyFull(state, { name, trigger: "HAND" });
+  const full = whyFull(state, { name, trigger: "HAND", input });
   if (full !== undefined) return conflict(full);
   const dueMs = inventDueMs(turn, job);
   const run = newRun(state, {
@@ -117,7 +117,8 @@ function kill(turn: JobsTurn, caller: Identity, job: JobRow, dueMs: number | und
 }
 
 function restart(turn: JobsTurn, caller: Caller, job: JobRow, dueMs: number): Touched {
-  const full = whyFull(turn.state, { name: job.name, trigger: "RESTART" });
+  const { input } = turn.state.line({ name: job.name, dueMs }) ?? {};
+  const full = whyFull(turn.state, { name: job.name, trigger: "RESTART", input });
   const run = full === undefined ? reopenFailed(turn, job, dueMs) : conflict(full);
   if (!run.ok) return run;
   const { value: by, traceparent } = caller;

@@ -5,8 +5,8 @@
 
 import { ok } from "../../../std/result.ts";
 import { scheduler } from "../../core/scheduler.ts";
-import { obey } from "./commands.ts";
-import { crowdDelayMs, wakeJobs } from "./due-times.ts";
+import { obeyAudited } from "./audit.ts";
+import { nextWakeMs, wakeJobs } from "./due-times.ts";
 import { askAfterImport, distrustImported } from "./import.ts";
 import type { Done, JobsKinds, JobsTurn } from "./kinds.ts";
 import { launchWaiting } from "./offers.ts";
@@ -19,18 +19,16 @@ import { applyUpdate } from "./updates.ts";
 export const jobsCore = scheduler<JobsKinds>({
   load: (stored) => new State(stored),
   dueTimes(state) {
-    const { jobs, timers, unchecked, imported } = state;
+    const { timers, unchecked, imported } = state;
     if (unchecked.size > 0) return [0];
-    const wakeMs =
-      jobs.nextWakeMs === undefined ? undefined : jobs.nextWakeMs + crowdDelayMs(state);
-    return [wakeMs, timers.nextDueMs(), imported?.askAtMs];
+    return [nextWakeMs(state), timers.nextDueMs(), imported?.askAtMs];
   },
   demand: ({ roles, queues }) => ({
     roles: roles.rows().map(({ role }) => role),
     wanting: [...queues.headings()],
   }),
   begin: (turn) => turn,
-  onCommand: obey,
+  onCommand: obeyAudited,
   onTimer(turn) {
     wakeJobs(turn);
     // A run's lateness is announced with the reason why it waits.
@@ -39,6 +37,8 @@ export const jobsCore = scheduler<JobsKinds>({
     askAfterImport(turn);
   },
   onRestart(turn, { isImported }) {
+    const { usage, jobCount } = turn.state;
+    if (usage.holdings.tally("jobs").sum !== jobCount) usage.recount();
     if (isImported) distrustImported(turn);
   },
   onUpdate: applyUpdate,

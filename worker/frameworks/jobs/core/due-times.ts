@@ -1,6 +1,7 @@
 /** Gives each due time its line, in the transaction that moves the job's `nextDueMs` past it. */
 
 import type { Schedule } from "../../../protocol/jobs/job.ts";
+import { least } from "../../../std/least.ts";
 import { countDue, lastDueMs, nextDueMs } from "../model/schedule.ts";
 import { checkSilence, raise } from "./alarms.ts";
 import { recheckFrom } from "./children.ts";
@@ -23,20 +24,42 @@ import type { State } from "./state.ts";
 /** A due time that is noticed later than this has passed during an outage. */
 const ON_TIME_MS = 5_000;
 
-/** How long due times wait on disk for room in memory. */
-export function crowdDelayMs({ runs }: State): number {
-  return runs.size >= LIVE_MAX ? CROWDED_WAIT_MS : 0;
+/** While memory is crowded, the due times of a principal without room wait on disk. */
+export function nextWakeMs(state: State): number | undefined {
+  const { jobs, passedOver } = state;
+  if (jobs.nextWakeMs === undefined || !isCrowded(state)) return jobs.nextWakeMs;
+  const unseenMs = hasTeams(state) ? jobs.agenda(1, passedOver)[0]?.atMs : undefined;
+  return least([jobs.nextWakeMs + CROWDED_WAIT_MS, unseenMs]);
 }
 
 export function wakeJobs(turn: JobsTurn): void {
   const { state, nowMs } = turn;
+  if (!isCrowded(state)) state.passedOver = undefined;
   if ((state.jobs.nextWakeMs ?? Infinity) > nowMs) return;
   let left = STEP_LINES;
-  for (const { atMs, name } of state.jobs.agenda(STEP_LINES)) {
-    if (left <= 0 || atMs + crowdDelayMs(state) > nowMs) return;
+  const wake = (name: string): void => {
     left -= catchUp(turn, name);
     checkSilence(turn, name);
+  };
+  for (const { atMs, name } of state.jobs.agenda(STEP_LINES)) {
+    if (left <= 0 || atMs + (isCrowded(state) ? CROWDED_WAIT_MS : 0) > nowMs) break;
+    wake(name);
   }
+  if (!isCrowded(state) || !hasTeams(state)) return;
+  for (const entry of state.jobs.agenda(STEP_LINES, state.passedOver)) {
+    if (left <= 0 || entry.atMs > nowMs) return;
+    const runs = state.usage.holdings.tally("jobRuns");
+    if (runs.refusal(state.job(entry.name).owner, 1, "scheduledRuns")) state.passedOver = entry;
+    else wake(entry.name);
+  }
+}
+
+function isCrowded({ runs }: State): boolean {
+  return runs.size >= LIVE_MAX;
+}
+
+function hasTeams({ usage }: State): boolean {
+  return usage.holdings.tally("jobs").holderCount > 1;
 }
 
 /** Handles the job's due times up to now. Returns how many it has handled one by one. */

@@ -1,5 +1,6 @@
 /** What holds between any two steps. Tests and the simulator check it; it reads every job. */
 
+import type { TotalName } from "../../../api/totals.ts";
 import { isFinal } from "../../../protocol/task-state.ts";
 import { assert } from "../../../std/assert.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
@@ -23,6 +24,9 @@ export function checkInvariants(state: State): void {
   });
   const troubled = jobs.filter(isTroubled).map(({ name }) => name);
   assert(jobs.length === state.jobCount, "the roles count all jobs");
+  const held = (name: TotalName): number => state.usage.holdings.tally(name).sum;
+  assert(held("jobs") === jobs.length, "the principals count all jobs");
+  assert(held("jobRuns") === state.runs.size, "the principals count all live runs");
   assert(isSameJson(names, state.definitions.keys(ALL)), "each job has one definition");
   assert(isSameJson(edges.sort(), state.edges.keys(ALL)), "the edges are the jobs' parents");
   assert(

@@ -4,6 +4,11 @@ import { least } from "../../../std/least.ts";
 import type { ColdTable, KeyRange, Stored } from "../../core/contract.ts";
 import { isTroubled, type JobRow, timeKey } from "./rows.ts";
 
+export interface AgendaEntry {
+  readonly atMs: number;
+  readonly name: string;
+}
+
 export class JobTable {
   readonly #rows: ColdTable<JobRow>;
   readonly #agenda: ColdTable<0>;
@@ -25,8 +30,9 @@ export class JobTable {
     return this.#nextWakeMs;
   }
 
-  agenda(limit: number): readonly { readonly atMs: number; readonly name: string }[] {
-    return this.#agenda.keys({ limit }).map((key) => {
+  agenda(limit: number, last?: AgendaEntry): readonly AgendaEntry[] {
+    const after = last && `${timeKey(last.atMs)} ${last.name}`;
+    return this.#agenda.keys({ after, limit }).map((key) => {
       const [time, name = ""] = key.split(" ");
       return { atMs: Number(time), name };
     });

@@ -1,17 +1,20 @@
 /** What keeps the object's memory, its disk and each of its steps bounded. */
 
-export const JOBS_MAX = 200_000;
-export const ROLES_MAX = 100;
+import { shareOf } from "../../../api/totals.ts";
+
 /** Jobs that are connected as parents and children. */
 export const GRAPH_MAX = 1_000;
 /** Ended lines of one job. */
 export const HISTORY_MAX = 1_000;
+/** Ended lines of all jobs. With many jobs each keeps fewer, down to `HISTORY_MIN`. */
+export const HISTORY_TOTAL = 6_000_000;
+export const HISTORY_MIN = 20;
 /** Attempts that one line shows. */
 export const ATTEMPTS_MAX = 20;
 /** Runs of one job that wait or run. */
 export const JOB_LIVE_MAX = 1_000;
-/** Runs of all jobs. At this number due times wait, for `CROWDED_WAIT_MS` at most. */
-export const LIVE_MAX = 10_000;
+/** Runs of all jobs. From here on, the due times of a principal without room wait for a while. */
+export const LIVE_MAX = shareOf("scheduledRuns");
 export const CROWDED_WAIT_MS = 15 * 60_000;
 /** A job with this many live runs adds more only up to half of `LIVE_MAX`. */
 export const BACKLOG_RUNS = 10;

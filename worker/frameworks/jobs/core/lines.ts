@@ -5,7 +5,7 @@ import { askAgainAtMs } from "../../core/launches.ts";
 import { after } from "./alarms.ts";
 import { isExpected } from "./graph.ts";
 import type { JobsTurn } from "./kinds.ts";
-import { HISTORY_MAX, MISSED_AFTER_MS } from "./limits.ts";
+import { MISSED_AFTER_MS } from "./limits.ts";
 import {
   awaitsParents,
   awaitsReason,
@@ -114,8 +114,8 @@ export function timesOf(rules: Rules, run: LiveRun): Partial<Record<Moment, numb
 }
 
 export function putEnded(state: State, line: EndedRun): void {
-  const { name, lines, forgottenMs = 0 } = state.job(line.name);
-  if (lines < HISTORY_MAX) state.changeJob(name, { lines: lines + 1 });
+  const { name, owner, lines, forgottenMs = 0 } = state.job(line.name);
+  if (lines < state.usage.historyLimit(owner)) state.changeJob(name, { lines: lines + 1 });
   else
     state.changeJob(name, { forgottenMs: Math.max(forgottenMs, ...forgetOldest(state, name, 1)) });
   state.runs.delete(runKey(line));

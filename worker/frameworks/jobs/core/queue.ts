@@ -1,5 +1,6 @@
 /** The policies before a launch: pause, missed due times, overlap, allowed hours, deadline. */
 
+import { memorySize } from "../../../std/memory-size.ts";
 import { formatCount, formatSpan } from "../../../std/readable.ts";
 import { nextAllowedMs } from "../model/allowed-hours.ts";
 import { runText } from "./alarms.ts";
@@ -18,6 +19,7 @@ import {
   type WaitingRun,
 } from "./rows.ts";
 import type { State } from "./state.ts";
+import { needsSize } from "./usage.ts";
 
 export const NOTHING_COULD_RUN = "It could not start before the next due time";
 const OUTSIDE_HOURS = "It could not start within the allowed hours";
@@ -44,16 +46,19 @@ export function admit(turn: JobsTurn, run: WaitingRun, arrival: "ON_TIME" | "MIS
 
 export function whyFull(
   state: State,
-  { name, trigger }: Pick<RunFacts, "name" | "trigger">,
+  { name, trigger, input }: Pick<RunFacts, "name" | "trigger" | "input">,
 ): string | undefined {
   const own = state.liveCountOf(name);
   if (own >= (state.runs.size < LIVE_MAX / 2 ? JOB_LIVE_MAX : BACKLOG_RUNS))
     return `The job already has ${formatCount(own, "live run")}`;
   // Schedules leave room for the children of their runs, and for people.
-  const limit = trigger === "SCHEDULE" ? LIVE_MAX : 2 * LIVE_MAX;
-  return state.runs.size < limit
-    ? undefined
-    : `The cluster's jobs already have ${formatCount(limit, "live run")}`;
+  const total = trigger === "SCHEDULE" ? "scheduledRuns" : "jobRuns";
+  const { owner, needs } = state.job(name);
+  const { holdings } = state.usage;
+  return (
+    holdings.tally("jobRuns").refusal(owner, 1, total) ??
+    holdings.refusal(owner, { jobRunBytes: needsSize(needs) + memorySize(input) })
+  );
 }
 
 /** `tendJob` takes it from there, in the same step. */

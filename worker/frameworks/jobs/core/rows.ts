@@ -210,6 +210,11 @@ export interface RoleRow extends Row {
   readonly jobs: number;
 }
 
+/** The sums of one principal's jobs in one role. */
+export interface UsageRow extends Row, Pick<JobRow, "owner" | "role" | "bytes"> {
+  readonly jobs: number;
+}
+
 /** When a backup last replaced the rows. */
 export interface ImportRow extends Row {
   readonly atMs: number;

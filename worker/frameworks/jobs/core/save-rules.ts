@@ -1,15 +1,18 @@
 /** Who may save which jobs, and what a set of jobs must not become. */
 
 import type { Identity } from "../../../api/identity.ts";
+import { Holdings } from "../../../api/totals.ts";
 import type { Job } from "../../../protocol/jobs/job.ts";
+import { utf8Length } from "../../../protocol/wire/utf8.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { mayChange, maySee, saveRefusal } from "../../core/rights.ts";
-import { secretsOf } from "../model/launch.ts";
+import { needsOf, secretsOf } from "../model/launch.ts";
 import { cycleAbove, type Edges, relativesOf } from "./graph.ts";
 import type { JobRefusal } from "./kinds.ts";
-import { GRAPH_MAX, JOBS_MAX, ROLES_MAX } from "./limits.ts";
+import { GRAPH_MAX } from "./limits.ts";
 import type { State } from "./state.ts";
+import { needsSize } from "./usage.ts";
 
 /** Why these jobs cannot be saved together. */
 export function saveProblem(
@@ -19,20 +22,41 @@ export function saveProblem(
 ): JobRefusal | undefined {
   if (jobs.length === 0) return { status: 400, message: "There is no job to save." };
   const names = new Set<string>();
-  let count = state.jobCount;
   for (const job of jobs) {
     if (names.has(job.name))
       return { status: 400, message: `The job '${job.name}' is given twice.` };
     names.add(job.name);
-    if (!state.jobs.get(job.name)) count++;
     const message = claimsRefusal(caller, job) ?? namesRefusal(state, caller, job);
     if (message !== undefined) return { status: 403, message };
   }
-  if (count > JOBS_MAX)
-    return { status: 409, message: `A cluster has at most ${formatCount(JOBS_MAX, "job")}.` };
-  if (new Set([...state.roles.rows(), ...jobs].map(({ role }) => role)).size > ROLES_MAX)
-    return { status: 409, message: `A cluster's jobs use at most ${ROLES_MAX} roles.` };
-  return graphProblem(state, caller, jobs);
+  const full = overShares(state, caller, jobs);
+  return full === undefined
+    ? graphProblem(state, caller, jobs)
+    : { status: 409, message: `${full}.` };
+}
+
+/** A job counts for the principal that created it, whoever changes it. */
+function overShares(state: State, caller: Identity, jobs: readonly Job[]): string | undefined {
+  const growth = new Holdings();
+  for (const job of jobs) {
+    const before = state.jobs.get(job.name);
+    const jobBytes = utf8Length(JSON.stringify(job)) - (before?.bytes ?? 0);
+    const live = state.liveCountOf(job.name);
+    const jobRunBytes = live && live * (needsSize(needsOf(job)) - needsSize(before?.needs));
+    growth.add(
+      before ? before.owner : caller.value,
+      { jobs: before ? 0 : 1, jobBytes, jobRunBytes },
+      1,
+    );
+  }
+  const { holdings, roles } = state.usage;
+  return (
+    holdings.refusalOf(growth) ??
+    roles.refusal(
+      caller.value,
+      jobs.map(({ role }) => role),
+    )
+  );
 }
 
 export function claimsRefusal(caller: Identity, job: Job): string | undefined {

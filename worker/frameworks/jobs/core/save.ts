@@ -148,6 +148,7 @@ function replaceRow(state: State, name: string, row: JobRow | undefined): void {
   for (const old of state.parentsOf(name))
     if (!parents.includes(old)) state.edges.delete(`${old} ${name}`);
   for (const parent of parents) state.edges.put(`${parent} ${name}`, 0);
+  state.usage.replaceJob(before, row);
   if (row) countRole(state, row.role, 1);
   if (before) countRole(state, before.role, -1);
   state.jobs.set(

@@ -12,7 +12,7 @@ import { Session } from "../../core/session.ts";
 import { SetIndex } from "../../core/set-index.ts";
 import { dueTimes, Tables } from "../../core/tables.ts";
 import { needsOf } from "../model/launch.ts";
-import { JobTable } from "./job-table.ts";
+import { type AgendaEntry, JobTable } from "./job-table.ts";
 import {
   type Attempt,
   type EndedRun,
@@ -25,11 +25,13 @@ import {
   runKey,
   type StrayRow,
 } from "./rows.ts";
+import { JobUsage } from "./usage.ts";
 
 export class State {
   readonly tables: Tables;
   readonly session: Session;
   readonly jobs: JobTable;
+  readonly usage: JobUsage;
   readonly definitions: ColdTable<Job>;
   readonly history: ColdTable<EndedRun>;
   /** Keys are "parent child". The parent need not exist. */
@@ -49,6 +51,8 @@ export class State {
   readonly queues = new SetIndex();
   /** The jobs that this step still has to tend. */
   readonly untended = new Set<string>();
+  /** While memory is crowded: the agenda's last entry that was left to wait. */
+  passedOver: AgendaEntry | undefined;
   readonly #runsOfJob = new SetIndex();
   readonly #straysOfJob = new SetIndex();
 
@@ -56,6 +60,7 @@ export class State {
     this.tables = new Tables(stored);
     this.session = new Session(this.tables, principalOfBuiltIn("jobs"));
     this.jobs = new JobTable(stored);
+    this.usage = new JobUsage(this.tables, this.jobs);
     this.definitions = stored.cold("definition");
     this.history = stored.cold("history");
     this.edges = stored.cold("edge");
@@ -74,6 +79,7 @@ export class State {
         run.state === "WAITING" && run.wait.for === "OFFER" ? [run.role] : [],
       ),
       this.#runsOfJob.follower(({ name }) => [name]),
+      (_, before, after) => this.usage.followRun(before, after),
       (_, before, after) => this.#followTask(before, after),
     ]);
     this.strays = this.tables.open<StrayRow>("stray", ({ taskId }) => taskId, [

@@ -14,15 +14,15 @@ const TIMES_SHOWN = 5;
 const FREQUENT_PER_HOUR = 60;
 const COMMON_YEAR = 2001;
 
-export function previewOf(schedule: Schedule, nowMs: number): SchedulePreview {
+export function previewOf(schedule: Schedule, nowMs: number, times = TIMES_SHOWN): SchedulePreview {
   const table = timetableOf(schedule);
   const next: PreviewedTime[] = [];
   let [beforeMs, dueMs] = [nowMs, firstDueMs({ schedule }, nowMs)];
-  while (dueMs !== undefined && next.length < TIMES_SHOWN) {
+  while (dueMs !== undefined) {
     const clockChange = affected(table, dueMs) ?? changeBetween(table.zone, beforeMs, dueMs);
     const time = new Date(dueMs).toISOString();
     next.push({ time, local: localText(table.zone, dueMs), ...(clockChange && { clockChange }) });
-    [beforeMs, dueMs] = [dueMs, nextDueMs(schedule, dueMs)];
+    [beforeMs, dueMs] = [dueMs, next.length < times ? nextDueMs(schedule, dueMs) : undefined];
   }
   const perHour =
     "cron" in table

@@ -5,7 +5,11 @@ import { type Cron, LAST_DAY, LAST_WEEK, nthWeekday } from "./cron.ts";
 import { daysInMonth } from "./zone.ts";
 
 /** The rarest day is 29 February on one weekday, with 40 years between two around 2100. */
-export const LONGEST_GAP_MS = 41 * 365 * DAY_MS;
+const LONGEST_GAP_YEARS = 41;
+export const LONGEST_GAP_MS = LONGEST_GAP_YEARS * 365 * DAY_MS;
+
+/** A month's matches depend only on its length and its first weekday, so there are 28 kinds. */
+const kindsOfMonths = new WeakMap<Cron, Map<number, number>>();
 
 /** The first at or after `fromMs`. Infinite if the expression matches no day. */
 export function nextWallMs(cron: Cron, fromMs: number): number {
@@ -14,11 +18,15 @@ export function nextWallMs(cron: Cron, fromMs: number): number {
   if (passed < countPerDay(cron) && matchesDay(cron, todayMs)) {
     return todayMs + timeOfDayMs(cron, passed);
   }
-  for (let dayMs = todayMs + DAY_MS; dayMs < fromMs + LONGEST_GAP_MS; ) {
-    if (matchesDay(cron, dayMs)) return dayMs + timeOfDayMs(cron, 0);
-    const date = new Date(dayMs);
-    const month = date.getUTCMonth() + 1;
-    dayMs = cron.months.includes(month) ? dayMs + DAY_MS : date.setUTCMonth(month, 1);
+  const date = new Date(todayMs + DAY_MS);
+  const firstMonth = date.getUTCFullYear() * 12 + date.getUTCMonth();
+  for (let at = firstMonth; at <= firstMonth + 12 * LONGEST_GAP_YEARS; at++) {
+    if (!cron.months.includes((at % 12) + 1)) continue;
+    const [year, month] = [Math.floor(at / 12), at % 12];
+    const days = daysOfMonth(cron, year, month);
+    const left = at === firstMonth ? days & (-1 << (date.getUTCDate() - 1)) : days;
+    const day = 32 - Math.clz32(left & -left);
+    if (left !== 0) return Date.UTC(year, month, day) + timeOfDayMs(cron, 0);
   }
   return Number.POSITIVE_INFINITY;
 }
@@ -35,15 +43,31 @@ export function countWallTimes(cron: Cron, fromMs: number, toMs: number): number
 
 function matchesDay(cron: Cron, wallMs: number): boolean {
   const date = new Date(wallMs);
-  const [month, day, weekday] = [date.getUTCMonth(), date.getUTCDate(), date.getUTCDay()];
-  if (!cron.months.includes(month + 1)) return false;
-  const daysLeft = () => daysInMonth(date.getUTCFullYear(), month) - day;
-  const byDay = cron.days.includes(day) || (cron.days.includes(LAST_DAY) && daysLeft() === 0);
-  const byWeekday =
-    cron.weekdays.includes(weekday) ||
-    cron.weekdays.includes(nthWeekday(weekday, Math.ceil(day / 7))) ||
-    (cron.weekdays.includes(nthWeekday(weekday, LAST_WEEK)) && daysLeft() < 7);
-  return cron.matchesEitherDay ? byDay || byWeekday : byDay && byWeekday;
+  if (!cron.months.includes(date.getUTCMonth() + 1)) return false;
+  const days = daysOfMonth(cron, date.getUTCFullYear(), date.getUTCMonth());
+  return (days & (1 << (date.getUTCDate() - 1))) !== 0;
+}
+
+/** The matching days as bits, with the first day as the lowest. `month` counts from 0. */
+function daysOfMonth(cron: Cron, year: number, month: number): number {
+  const length = daysInMonth(year, month);
+  // The first day of 1970 was a Thursday.
+  const firstWeekday = (((Date.UTC(year, month) / DAY_MS + 4) % 7) + 7) % 7;
+  const kinds = kindsOfMonths.get(cron) ?? new Map<number, number>();
+  let days = kinds.get(length * 7 + firstWeekday);
+  if (days !== undefined) return days;
+  days = 0;
+  for (let day = 1; day <= length; day++) {
+    const weekday = (firstWeekday + day - 1) % 7;
+    const byDay = cron.days.includes(day) || (cron.days.includes(LAST_DAY) && day === length);
+    const byWeekday =
+      cron.weekdays.includes(weekday) ||
+      cron.weekdays.includes(nthWeekday(weekday, Math.ceil(day / 7))) ||
+      (cron.weekdays.includes(nthWeekday(weekday, LAST_WEEK)) && length - day < 7);
+    if (cron.matchesEitherDay ? byDay || byWeekday : byDay && byWeekday) days |= 1 << (day - 1);
+  }
+  kindsOfMonths.set(cron, kinds.set(length * 7 + firstWeekday, days));
+  return days;
 }
 
 function countPerDay({ hours, minutes, seconds }: Cron): number {

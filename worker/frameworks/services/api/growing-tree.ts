@@ -1,11 +1,14 @@
 import type { Group } from "../../../protocol/services/group.ts";
 import type { RunSpec } from "../../../protocol/services/run-spec.ts";
 import { parentOf, ROOT } from "../model/ids.ts";
-import { servicePortsOf } from "../model/service-ports.ts";
+import { FIRST_SERVICE_PORT, servicePortsOf } from "../model/service-ports.ts";
 import { NO_CHANGE, type Tree, type TreeChange } from "../model/tree.ts";
 
 /** A tree that gathers many additions into one change, at a constant cost for each. */
 export class GrowingTree implements Tree {
+  firstFreePort = FIRST_SERVICE_PORT;
+  /** How many services and groups were looked up, which a long chain of dependencies multiplies. */
+  lookups = 0;
   readonly #base: Tree;
   readonly #specs = new Map<string, RunSpec>();
   readonly #groups = new Map<string, Group>();
@@ -20,6 +23,7 @@ export class GrowingTree implements Tree {
     for (const spec of specs) this.#specs.set(spec.id, spec);
     for (const group of groups) this.#groups.set(group.id, group);
     for (const port of specs.flatMap(servicePortsOf)) this.#ports.add(port);
+    while (this.hasServicePort(this.firstFreePort)) this.firstFreePort++;
     for (const { id } of [...specs, ...groups])
       if (id !== ROOT) this.children(parentOf(id)).add(id);
   }
@@ -29,10 +33,12 @@ export class GrowingTree implements Tree {
   }
 
   spec(id: string): RunSpec | undefined {
+    this.lookups++;
     return this.#specs.get(id) ?? this.#base.spec(id);
   }
 
   group(id: string): Group | undefined {
+    this.lookups++;
     return this.#groups.get(id) ?? this.#base.group(id);
   }
 

@@ -13,11 +13,13 @@ import { cutText } from "../../../std/cut-text.ts";
 import type { Result } from "../../../std/result.ts";
 import { bodyOf, parametersOf, refuse } from "../../route.ts";
 import { type Refusal, refusalText } from "../../task/refusal.ts";
+import { REQUEST_WORK_MAX } from "../../task/request-work.ts";
 import { errorText } from "../core/errors.ts";
 import { planChange } from "../core/plan.ts";
 import type { Fit } from "../fit/fit.ts";
 import { changeApps, changeGroup, changePod } from "../model/changes.ts";
 import { changeKind } from "../model/difference.ts";
+import { ENTRIES_MAX } from "../model/draft.ts";
 import type { Reading, TreeChange } from "../model/tree.ts";
 import { specWarnings } from "../model/warnings.ts";
 import { CHANGE_PARAMETERS, commit, fitOf, readingOf } from "./apply.ts";
@@ -35,6 +37,8 @@ export async function importMarathon(asking: Asking<"POST /services/import">): P
   const documents = v.array(v.looseObject({}));
   if (!v.is(v.object({ services: documents, groups: documents }), found))
     refuse(400, "The body needs 'services' and 'groups', each a list of definitions.");
+  if (found.services.length + found.groups.length > ENTRIES_MAX)
+    refuse(413, `One request may import at most ${ENTRIES_MAX} services and groups. Split it.`);
   const fit = await fitOf(visit, { change: sift(visit, found, how, new Map()).draft.change() });
   const { draft, skipped, dropped } = sift(visit, found, how, how.anyway ? new Map() : fit.misfits);
   const notes = notesOf(visit, draft, dropped);
@@ -56,6 +60,8 @@ function sift(
   const reading: Reading = { ...base, dialect: "MARATHON", tree: draft, dropped };
   const skipped: ImportNote[] = [];
   const consider = (id: unknown, read: Result<TreeChange, Refusal>) => {
+    if (draft.lookups > REQUEST_WORK_MAX)
+      refuse(413, "Checking these dependencies is too much work for one request. Split it.");
     const skip = (why: string) =>
       void skipped.push({ id: cutText(typeof id === "string" ? id : "?", 200), why });
     if (!read.ok) return skip(refusalText(read.error));

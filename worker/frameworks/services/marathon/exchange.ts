@@ -2,15 +2,18 @@
 
 import type { GenericSchema } from "valibot";
 import type { Identity } from "../../../api/identity.ts";
-import { decodeText } from "../../../api/request.ts";
+import { decoded, decodeText } from "../../../api/request.ts";
+import { REQUEST_JSON } from "../../../protocol/limits.ts";
 import { isObject } from "../../../protocol/wire/descriptor.ts";
+import { scanJson } from "../../../protocol/wire/json-text.ts";
 import type { Visit } from "../../built-in.ts";
+import { excessiveWork } from "../../task/request-work.ts";
 import { parse } from "../../task/schema.ts";
 import type { ServiceRow } from "../core/rows.ts";
 import { findService, listServices } from "../core/selectors.ts";
 import type { ServicesKinds, State } from "../core/state.ts";
 import { absoluteId } from "../model/ids.ts";
-import { json, notFound, refusal } from "./answers.ts";
+import { failure, json, notFound, refusal } from "./answers.ts";
 import { type Kind, kindOf } from "./shapes/definition.ts";
 import { type ServiceSnapshot, snapshotOf } from "./shapes/snapshot.ts";
 
@@ -51,6 +54,8 @@ export function flag({ query }: Exchange, name: string): boolean | undefined {
 export function withDocument(handle: (exchange: Exchange, document: unknown) => Answered): Handler {
   return (exchange) => {
     const text = decodeText(exchange.body);
+    const scanned = text.ok ? decoded(scanJson(text.value, REQUEST_JSON)) : undefined;
+    if (scanned?.ok === false) return failure(scanned.error.status, scanned.error.body);
     let document: unknown;
     try {
       document = JSON.parse(text.ok ? text.value : "");
@@ -58,7 +63,8 @@ export function withDocument(handle: (exchange: Exchange, document: unknown) => 
       const details = text.ok && error instanceof Error ? error.message : "The body is not UTF-8.";
       return json({ message: "Invalid JSON", details }, 400);
     }
-    return handle(exchange, document);
+    const excessive = excessiveWork(document);
+    return excessive === undefined ? handle(exchange, document) : failure(413, excessive);
   };
 }
 

@@ -26,7 +26,7 @@ export function withServicePorts(
   { tree }: Reading,
 ): Result<RunSpec[], Refusal> {
   const asked = new Set(specs.flatMap(servicePortsOf));
-  let next = FIRST_SERVICE_PORT;
+  let next = tree.firstFreePort ?? FIRST_SERVICE_PORT;
   const takeFree = (): number => {
     while (asked.has(next) || tree.hasServicePort(next)) next++;
     return next++;

@@ -11,6 +11,8 @@ export interface Tree {
   /** The ids of the services and groups directly below a group. */
   children(groupId: string): Iterable<string>;
   hasServicePort(port: number): boolean;
+  /** All service ports below this one are in use. */
+  readonly firstFreePort?: number;
 }
 
 export interface Reading {

@@ -1,6 +1,8 @@
 /** The cluster's credentials. */
+
 import { useState } from "hono/jsx/dom";
 import type * as rimrock from "../../../protocol/rimrock/operator.ts";
+import { descendantsOf } from "../../../protocol/token-lineage.ts";
 import { DURATION_FORM, parseDurationMs } from "../../../std/duration.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { get, send } from "../../client/api.ts";
@@ -17,8 +19,9 @@ import { Time } from "../../parts/time.tsx";
 
 /** Each machine has a key, so the list can be long. */
 const SHOWN = 200;
+const NAMED = 20;
 
-const columns: readonly Column<rimrock.Token>[] = [
+const columnsOf = (all: readonly rimrock.Token[]): readonly Column<rimrock.Token>[] => [
   { head: "Holder", kind: "name", cell: ({ machine, principal }) => machine ?? principal },
   { head: "Kind", cell: ({ kind, form }) => `${kind} ${form}` },
   {
@@ -36,7 +39,7 @@ const columns: readonly Column<rimrock.Token>[] = [
   {
     head: "Action",
     cell: (token) => (
-      <button type="button" class="link danger" onClick={() => confirmRevoke(token)}>
+      <button type="button" class="link danger" onClick={() => confirmRevoke(token, all)}>
         Revoke…
       </button>
     ),
@@ -73,7 +76,7 @@ export function TokensPage() {
           found.length > 0 ? (
             <Table
               label="Credentials"
-              columns={columns}
+              columns={columnsOf(read.data?.tokens ?? [])}
               rows={found.slice(0, SHOWN)}
               keyOf={({ id }) => id}
             />
@@ -86,13 +89,57 @@ export function TokensPage() {
   );
 }
 
-function confirmRevoke({ id, kind, form, principal, machine }: rimrock.Token): void {
-  const act = () => send("DELETE /tokens/:id", { id }).then(() => "Revoked");
+function confirmRevoke(token: rimrock.Token, all: readonly rimrock.Token[]): void {
+  const { id, kind, form, principal, machine } = token;
   openDialog(
     `Revoke the ${kind} ${form} of ${machine ?? principal}?`,
-    <Confirm label="Revoke 1 credential" isDestructive command={["token", "revoke", id]} act={act}>
+    <Revoke id={id} created={descendantsOf(token, all)} />,
+  );
+}
+
+function Revoke({
+  id,
+  created,
+}: {
+  readonly id: string;
+  readonly created: readonly rimrock.Token[];
+}) {
+  const [recursive, setRecursive] = useState(false);
+  const tokens = created.filter(({ form }) => form !== "key");
+  const keys = created.length - tokens.length;
+  const act = () =>
+    send("DELETE /tokens/:id", { id, recursive: recursive || undefined }).then(() => "Revoked");
+  return (
+    <Confirm
+      label={`Revoke ${formatCount(1 + (recursive ? tokens.length : 0), "credential")}`}
+      isDestructive
+      command={["token", "revoke", id, ...(recursive ? ["--recursive"] : [])]}
+      act={act}
+    >
       <p>Its sessions and connections end at once. This cannot be undone.</p>
-    </Confirm>,
+      {tokens.length > 0 && (
+        <div>
+          <p>
+            It has created:{" "}
+            {tokens
+              .slice(0, NAMED)
+              .map((it) => `${it.principal} (${it.kind})`)
+              .join(", ")}
+            {tokens.length > NAMED && `, and ${tokens.length - NAMED} more`}.
+          </p>
+          <label>
+            These credentials
+            <select onChange={(event) => setRecursive(fieldValue(event) === "revoke")}>
+              <option value="keep">stay valid</option>
+              <option value="revoke">are revoked too</option>
+            </select>
+          </label>
+        </div>
+      )}
+      {keys > 0 && (
+        <p>The keys of {formatCount(keys, "machine")} that joined through it stay valid.</p>
+      )}
+    </Confirm>
   );
 }
 

@@ -1,0 +1,93 @@
+/** What one principal's frameworks and tasks may take of the master. */
+import { expect, test } from "vitest";
+import { shareOf, Tally, TOTALS, type TotalName } from "../../worker/api/totals.ts";
+import { statusTexts } from "../../worker/core/state/kept-statuses.ts";
+import { appendStatus, withShortStatuses } from "../../worker/core/task/complete.ts";
+import type * as mesos from "../../worker/protocol/v1/mesos.ts";
+import { defined } from "../../worker/std/assert.ts";
+import { fill, startTeams } from "../frameworks/limits/teams.ts";
+import { subscribeAs } from "../scenarios/raw-calls.ts";
+import { World } from "../scenarios/world.ts";
+
+function subscribe(world: World, name: string, info: Partial<mesos.FrameworkInfo>): string {
+  const id = world.frameworks.get(name)?.id;
+  const framework_info = { user: "u", name, id: id ? { value: id } : undefined, ...info };
+  return subscribeAs(world, name, { framework_info }).join("\n");
+}
+
+test("each principal that takes all that it can leaves something to the next", () => {
+  const tally = new Tally("deployments");
+  for (const holder of ["a", "b", "c", "d"]) while (!tally.refusal(holder, 1)) tally.add(holder, 1);
+  expect([...tally.entries()].map(([, held]) => held)).toEqual([100, 34, 11, 4]);
+});
+
+test("however principals divide what one alone may have, none is refused", () => {
+  for (let others = 0; others <= shareOf("deployments"); others++)
+    expect(shareOf("deployments", others)).toBeGreaterThanOrEqual(shareOf("deployments") - others);
+});
+
+test.each(["frameworks", "frameworkRoles", "frameworkBytes"] satisfies TotalName[])(
+  "a principal at its share of %s can return, but not add a framework",
+  (name) => {
+    const world = new World();
+    subscribe(world, "old", { principal: "greedy" });
+    fill(world.host.state.index.usage.holdings, name);
+    expect(subscribe(world, "new", { principal: "greedy" })).toContain(
+      `ERROR Limit reached for ${TOTALS[name].what}:`,
+    );
+    expect(subscribe(world, "old", { principal: "greedy" })).toContain("SUBSCRIBED");
+    expect(subscribe(world, "other", { principal: "modest" })).toContain("SUBSCRIBED");
+  },
+);
+
+test("removed frameworks with large descriptions are forgotten sooner", () => {
+  const world = new World();
+  for (let at = 0; at < 7; at++) {
+    subscribe(world, `f${at}`, { hostname: "x".repeat(390_000) });
+    world.call(`f${at}`, { type: "TEARDOWN" });
+  }
+  const { tables, index } = world.host.state;
+  expect([
+    tables.completedFramework.size,
+    index.usage.holdings.tally("frameworkBytes").sum,
+  ]).toEqual([5, 0]);
+});
+
+test("a launch beyond its author's share is a TASK_ERROR, and another team's task runs", async () => {
+  const { cluster, greedy, modest } = await startTeams({ agents: 1 });
+  const run = async (team: typeof greedy) => {
+    const { id } = (await team("POST", "/runs", { command: "./work" })).json;
+    await cluster.advance(2_000);
+    return (await team("GET", `/runs/${id}`)).text;
+  };
+  expect(await run(greedy)).toContain('"RUNNING"');
+  await cluster.restartMaster();
+  const { holdings } = cluster.plane.state.index.usage;
+  expect(holdings.tally("tasks").of("greedy")).toBe(1);
+  fill(holdings, "tasks");
+  expect(await run(greedy)).toContain(
+    "Limit reached for tasks, executors and operations: 'greedy'",
+  );
+  expect(await run(modest)).toContain('"RUNNING"');
+});
+
+test("long statuses count, and are cut once their principal's share is used", async () => {
+  const { cluster, greedy } = await startTeams({ agents: 1 });
+  await greedy("POST", "/runs", { command: "./work" });
+  const { state } = cluster.plane;
+  const { holdings } = state.index.usage;
+  let task = defined(state.tables.task.rows()[0], "the run has a task");
+  for (let at = 0; at < 10; at++) {
+    const status = { task_id: { value: task.id }, message: "x".repeat(15_000) };
+    task = appendStatus(task, { ...status, state: at % 2 ? "TASK_RUNNING" : "TASK_STARTING" });
+  }
+  state.tables.task.put(task);
+  expect(holdings.tally("taskBytes").of("greedy")).toBeGreaterThan(140_000);
+  expect(withShortStatuses(state, task)).toBe(task);
+  fill(holdings, "taskBytes");
+  const short = statusTexts(withShortStatuses(state, task));
+  expect([short.join().length < 6_000, JSON.parse(short.at(-1) ?? "").state]).toEqual([
+    true,
+    "TASK_RUNNING",
+  ]);
+});
