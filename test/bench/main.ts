@@ -25,6 +25,7 @@ import { historyReads } from "./history/reads.ts";
 import { jobsAtRest } from "./jobs/at-rest.ts";
 import { jobsDueTimes } from "./jobs/due-times.ts";
 import { jobsSpeed } from "./jobs/speed.ts";
+import { limitHeaps } from "./limits/heap.ts";
 import { lists } from "./lists.ts";
 import { manyAgents } from "./many-agents.ts";
 import { memory } from "./memory.ts";
@@ -67,6 +68,7 @@ const benchmarks: readonly Benchmark[] = [
   historyOutbox,
   historyReads,
   manyAgents,
+  ...limitHeaps,
   ...scaleParts,
 ];
 

@@ -71,7 +71,7 @@ export const TOTALS = {
   tasks: count("tasks, executors and operations", 75_000, END_TASKS),
   taskBytes: size("executors, operations, task groups and long statuses", 18 * MB, END_TASKS),
   reservationBytes: size("reservations and volumes", 18 * MB, UNRESERVE),
-  agentReservationBytes: size("reservations and volumes on one agent", 450_000, UNRESERVE),
+  agentReservationBytes: size("reservations and volumes on one agent", 450 * 1024, UNRESERVE),
 } as const satisfies Record<string, Total>;
 
 export type TotalName = keyof typeof TOTALS;

@@ -8,8 +8,8 @@ export const audit = defineList({
   summary: "List changes and refused calls, with time, author, and old and new values",
   description: `The newest first. A cluster remembers the last thousand calls that changed something: quotas,
 weights, priorities, the policy, reservations and volumes, maintenance, agents that are drained or
-gone, tasks that are killed, frameworks that are torn down, credentials. It also remembers the
-last thousand refusals.`,
+gone, tasks that are killed, frameworks that are torn down, credentials. It also remembers a
+thousand commands to services, jobs and runs, such as deploys and deletions, and a thousand refusals.`,
   flags: {
     limit: {
       kind: "integer",

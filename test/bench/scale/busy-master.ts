@@ -110,6 +110,36 @@ export class BusyMaster {
     });
   }
 
+  /** One small task on each of the agents, unless the master refuses it. */
+  launchOn(frameworkId: string, agents: readonly AgentRow[], facts: Partial<mesos.TaskInfo>): void {
+    const resources = [{ name: "mem", type: "SCALAR", scalar: { value: 512 } } as const];
+    this.accept(frameworkId, agents, ({ id }) => ({
+      type: "LAUNCH",
+      launch: { task_infos: [{ ...taskOf(id, this.state.tables.task.size), resources, ...facts }] },
+    }));
+    const isStaging = ({ id }: AgentRow) =>
+      this.state.index.tasksOfAgent(id).at(-1)?.state === "TASK_STAGING";
+    const launched = agents.filter(isStaging);
+    if (launched.length > 0) this.#inCommits(launched, (some) => this.#start(some));
+  }
+
+  accept(
+    frameworkId: string,
+    agents: readonly AgentRow[],
+    operationOn: (agent: AgentRow) => mesos.OfferOperation,
+  ): void {
+    const { state } = this;
+    const framework = defined(state.tables.framework.get(frameworkId), "it has subscribed");
+    const turn = { state, nowMs: this.#nowMs, random: prng(0), principal: {}, effects: [] };
+    this.#store.together(() => {
+      for (const agent of agents) {
+        const offer = makeOffer(turn, framework, "web", agent, state.allocation.free(agent) ?? []);
+        const accept = { offer_ids: [{ value: offer.id }], operations: [operationOn(agent)] };
+        this.call(frameworkId, { type: "ACCEPT", accept });
+      }
+    });
+  }
+
   #join(tokenId: string, hostname: string): Principal {
     const public_key = new Uint8Array();
     const keyId = `key-${randomBytes(16).toString("hex")}`;
@@ -122,7 +152,7 @@ export class BusyMaster {
 
   #start(agents: readonly AgentRow[]): void {
     const runs = agents.map((agent) => {
-      const task = defined(this.state.index.tasksOfAgent(agent.id)[0], "the task was launched");
+      const task = defined(this.state.index.tasksOfAgent(agent.id).at(-1), "the task was launched");
       return { agent, task, report: reportOf(agent, task) };
     });
     const messages = runs.flatMap(({ agent, task, report }): RelayMessage[] => [
@@ -153,10 +183,15 @@ export class BusyMaster {
   }
 }
 
-/** Tasks of 100 names and four sizes, with ids as Marathon makes them. */
 function acceptOf({ id, agentId }: OfferRow, n: number): scheduler.Call {
+  const operations = [{ type: "LAUNCH", launch: { task_infos: [taskOf(agentId, n)] } }] as const;
+  return { type: "ACCEPT", accept: { offer_ids: [{ value: id }], operations } };
+}
+
+/** Tasks of 100 names and four sizes, with ids as Marathon makes them. */
+function taskOf(agentId: string, n: number): mesos.TaskInfo {
   const name = `service-${n % 100}`;
-  const task: mesos.TaskInfo = {
+  return {
     name,
     task_id: { value: `${name}.${randomUUID()}` },
     agent_id: { value: agentId },
@@ -166,8 +201,6 @@ function acceptOf({ id, agentId }: OfferRow, n: number): scheduler.Call {
       { name: "mem", type: "SCALAR", scalar: { value: 512 } },
     ],
   };
-  const operations = [{ type: "LAUNCH", launch: { task_infos: [task] } }] as const;
-  return { type: "ACCEPT", accept: { offer_ids: [{ value: id }], operations } };
 }
 
 function reportOf(agent: AgentRow, task: TaskRow): link.ReportRequest {
@@ -197,7 +230,7 @@ function reportOf(agent: AgentRow, task: TaskRow): link.ReportRequest {
   return {
     agent_id,
     session_id: agent.sessionId,
-    report_number: 1,
+    report_number: task.seq,
     updates: [update("TASK_STARTING", 0), update("TASK_RUNNING", 20)],
     usage: { clock_ms: NOW_MS, tasks: [{ task: { ...run, task_id }, samples }] },
   };

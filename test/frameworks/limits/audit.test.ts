@@ -63,6 +63,8 @@ test("our API logs each change of a service once, without its definition", async
     call: "DELETE_SERVICE",
     credential: expect.stringMatching(/^\w{16}$/),
   });
+  const history = (await cluster.request("GET", "/history/audit?principal=modest")).text;
+  expect(history).toContain("DELETE_SERVICE");
   expect(JSON.stringify(all)).not.toContain("hunter2");
 });
 

@@ -4,7 +4,7 @@ import type { AuditRow } from "../state/rows.ts";
 
 export function auditRecord({
   seq: _,
-  isWorkload: __,
+
   atMs,
   leftOut,
   ...entry

@@ -5,6 +5,7 @@
 
 import type { CallError } from "../../api/master-errors.ts";
 import type { AuditedCommand } from "../../protocol/records/records.ts";
+import { isWorkloadCall } from "../../protocol/records/workload-calls.ts";
 import { AUDIT_ENTRIES_MAX } from "./constants.ts";
 import type { AuditChange, AuditRow } from "./rows.ts";
 import { newSeq } from "./state.ts";
@@ -24,7 +25,9 @@ export function appendAudit(turn: Turn, entry: Entry): void {
   const { audit } = turn.state.tables;
   audit.put({ seq: newSeq(turn.state), atMs: turn.nowMs, ...callerOf(turn), ...entry });
   if (audit.size <= AUDIT_ENTRIES_MAX) return;
-  const alike = audit.rows().filter((row) => !row.isWorkload && !row.refusal === !entry.refusal);
+  const alike = audit
+    .rows()
+    .filter((row) => !isWorkloadCall(row.call) && !row.refusal === !entry.refusal);
   for (const { seq } of alike.slice(0, -AUDIT_ENTRIES_MAX)) audit.delete(String(seq));
 }
 
@@ -34,10 +37,10 @@ export function auditCommands({ state }: Turn, commands: readonly AuditedCommand
   for (const { changes, leftOut: before, ...facts } of commands) {
     const { kept, leftOut } = boundedChanges(changes);
     const more = before + leftOut > 0 && { leftOut: before + leftOut };
-    audit.put({ seq: newSeq(state), ...facts, changes: kept, ...more, isWorkload: true });
+    audit.put({ seq: newSeq(state), ...facts, changes: kept, ...more });
   }
   if (commands.length === 0 || audit.size <= AUDIT_ENTRIES_MAX) return;
-  const rows = audit.rows().filter(({ isWorkload }) => isWorkload);
+  const rows = audit.rows().filter(({ call }) => isWorkloadCall(call));
   const byPrincipal = new Map<string | undefined, AuditRow[]>();
   for (const row of rows) {
     if (!byPrincipal.has(row.principal)) byPrincipal.set(row.principal, []);

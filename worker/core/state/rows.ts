@@ -338,8 +338,6 @@ export interface AuditRow extends Row {
   /** Name of the call's type. */
   readonly call: string;
   readonly changes: readonly AuditChange[];
-  /** A command to a built-in framework. Such entries have a bound of their own. */
-  readonly isWorkload?: true;
   /** How many changes did not fit. */
   readonly leftOut?: number;
 }

@@ -21,7 +21,7 @@ const HEARTBEAT_MS = 15_000;
 const STALLED_BEATS = 4;
 /** Characters of the log that one reader goes through before others have a turn. */
 const PORTION_LENGTH = 128_000;
-const READERS_MAX = 1_000;
+export const READERS_MAX = 1_000;
 
 interface Reader {
   readonly claimed: Principal;

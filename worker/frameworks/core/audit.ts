@@ -1,6 +1,7 @@
 /** How a built-in framework adds a caller's command to the cluster's audit log. */
 
 import type { AuditedChange } from "../../protocol/records/records.ts";
+import type { WorkloadCall } from "../../protocol/records/workload-calls.ts";
 import type { Caller, Kinds } from "./contract.ts";
 import type { Turn } from "./turn.ts";
 
@@ -11,7 +12,7 @@ const CHANGES_MAX = 40;
 export function audit(
   { effects, nowMs }: Turn<Kinds>,
   { value, source, proof }: Caller,
-  call: string,
+  call: WorkloadCall,
   changes: readonly AuditedChange[],
 ): void {
   const entry = {

@@ -10,8 +10,8 @@ import { type CancelTimer, type Runtime, stackOf, within } from "../../runtime/r
 
 /** One client of Marathon gives up after 15 s of silence. */
 const SIGN_OF_LIFE_MS = 10_000;
-const STREAMS_MAX = 5_000;
-const STREAMS_PER_CREDENTIAL = 100;
+export const STREAMS_MAX = 5_000;
+export const STREAMS_PER_CREDENTIAL = 100;
 const ALL_QUEUED_BYTES = 16 * 1024 * 1024;
 
 export interface StreamPorts {

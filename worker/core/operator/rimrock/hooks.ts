@@ -13,7 +13,7 @@ import type { HookRow } from "../../state/hook-rows.ts";
 import { newSeq } from "../../state/state.ts";
 import { carryOut, type Turn } from "../../state/turn.ts";
 
-const HOOKS_MAX = 50;
+export const HOOKS_MAX = 50;
 const FILTER_LENGTH = 256;
 
 export function addHook(turn: Turn, { add_hook: asked }: rimrock.Call): void {

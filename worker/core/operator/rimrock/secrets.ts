@@ -12,7 +12,7 @@ import { carryOut, refuse, type Turn } from "../../state/turn.ts";
 import type { RimrockReading } from "./reads.ts";
 
 /** The rows stay in memory, and one call reseals them all. */
-const MEGABYTES_MAX = 4;
+export const MEGABYTES_MAX = 4;
 const PRINCIPALS_MAX = 100;
 
 /** Without a value, it changes only who may use the secret. */

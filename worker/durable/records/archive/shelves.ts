@@ -7,6 +7,7 @@ import type { ColdReader } from "../../../core/state/cold.ts";
 import type { ClusterEvent, Subject } from "../../../protocol/records/events.ts";
 import { type HistoryKind, historyKindOf } from "../../../protocol/records/history.ts";
 import { type Time, timeOf } from "../../../protocol/records/records.ts";
+import { isWorkloadCall } from "../../../protocol/records/workload-calls.ts";
 import type { LogLine } from "../../store/event-log.ts";
 import type { FollowedTurn } from "../follower.ts";
 
@@ -19,6 +20,7 @@ export const shelves = {
   operations: { kind: "operations", kept: 5_000 },
   audit: { kind: "audit", kept: 10_000 },
   refusals: { kind: "audit", kept: 5_000 },
+  workloadCommands: { kind: "audit", kept: 10_000 },
 } as const satisfies Record<string, { kind: HistoryKind; kept: number }>;
 
 export type ShelfName = keyof typeof shelves;
@@ -32,9 +34,9 @@ const FULL_LENGTH = 64_000;
 /** Undefined if the event is not history. */
 export function shelfOf({ type, text }: LogLine): ShelfName | undefined {
   if (type === "framework.removed") return "removedFrameworks";
-  return type === "audit.recorded" && text.includes('"refusal":"')
-    ? "refusals"
-    : historyKindOf(type);
+  if (type !== "audit.recorded") return historyKindOf(type);
+  if (text.includes('"refusal":"')) return "refusals";
+  return isWorkloadCall(/"call":"(\w+)"/.exec(text)?.[1] ?? "") ? "workloadCommands" : "audit";
 }
 
 export interface PackFacts {

@@ -1,6 +1,7 @@
 /** Adds the commands that callers give to the audit log, whichever API they came through. */
 
 import type { AuditedChange } from "../../../protocol/records/records.ts";
+import type { WorkloadCall } from "../../../protocol/records/workload-calls.ts";
 import { audit } from "../../core/audit.ts";
 import type { Caller } from "../../core/contract.ts";
 import { obey } from "./commands.ts";
@@ -26,7 +27,7 @@ export function obeyAudited(
   const reply = obey(turn, caller, command);
   if (!reply.ok) return reply;
   const subject = `job ${command.name}`;
-  const log = (call: string, after: string): void =>
+  const log = (call: WorkloadCall, after: string): void =>
     audit(turn, caller, call, [{ subject, field: "action", after }]);
   if (command.type === "DELETE") log("DELETE_JOB", "deleted");
   else if (command.type === "PAUSE" && command.paused) log("PAUSE_JOB", "paused");

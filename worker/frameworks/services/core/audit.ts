@@ -1,6 +1,7 @@
 /** Adds the commands that callers give to the audit log, whichever API they came through. */
 
 import type { AuditedChange } from "../../../protocol/records/records.ts";
+import type { WorkloadCall } from "../../../protocol/records/workload-calls.ts";
 import { instancesOf } from "../../../protocol/services/run-spec.ts";
 import { unreachable } from "../../../std/assert.ts";
 import { audit } from "../../core/audit.ts";
@@ -18,7 +19,7 @@ interface Sides {
   readonly after: Definition | undefined;
 }
 
-type Entry = readonly [call: string, changes: readonly AuditedChange[]];
+type Entry = readonly [call: WorkloadCall, changes: readonly AuditedChange[]];
 
 export function executeAudited(turn: Turn, caller: Caller, command: Command): Reply {
   const { state } = turn;
@@ -78,7 +79,10 @@ function entryOf(command: Command, done: Accepted, sides: readonly Sides[]): Ent
   }
 }
 
-function callOf({ change, isRollBack, restart }: ChangeRequest, sides: readonly Sides[]): string {
+function callOf(
+  { change, isRollBack, restart }: ChangeRequest,
+  sides: readonly Sides[],
+): WorkloadCall {
   if (isRollBack) return "ROLL_BACK_SERVICE";
   if (restart?.length) return "RESTART_SERVICE";
   const removes = change.removedSpecs.length + change.removedGroups.length > 0;

@@ -21,7 +21,7 @@ import { announce, notify, type Turn } from "./turn.ts";
 import { ALL_VERSIONS, dropVersions, storedVersions, VERSIONS_KEPT } from "./versions.ts";
 
 /** For this long, a group can return to a version that has a deleted member. */
-const DELETED_KEPT_MS = 30 * 86_400_000;
+export const DELETED_KEPT_MS = 30 * 86_400_000;
 
 export interface Saving {
   readonly author: Author;
