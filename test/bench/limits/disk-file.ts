@@ -1,4 +1,4 @@
-/** An object's disk as a file of texts, so that another process has only their places in its heap. */
+/** An object's disk as a file, so that another process has only offsets in its heap. */
 import { closeSync, openSync, readFileSync, readSync, writeFileSync, writeSync } from "node:fs";
 
 export type Place = readonly [offset: number, length: number];

@@ -1,4 +1,4 @@
-/** `start OBJECT DISK`: starts the object's production code, and prints the megabytes of its heap. */
+/** `start OBJECT DISK`: starts the object's production code, and prints its heap in MB. */
 import { openSync } from "node:fs";
 import type { BuiltInName } from "../../../worker/api/built-ins.ts";
 import type { CellTable } from "../../../worker/durable/store/cells.ts";

@@ -153,7 +153,7 @@ test("a stored set is compiled once, and again after many others have been used"
     );
   const first = storedConstraints(textOf("r1"));
   expect(storedConstraints(textOf("r1"))).toBe(first);
-  for (let i = 0; i < 300; i++) storedConstraints(textOf(`[${"x".repeat(4_000)}]${i}`));
+  for (let i = 0; i < 450; i++) storedConstraints(textOf(`[${"x".repeat(4_000)}]${i}`));
   const again = storedConstraints(textOf("r1"));
   expect(again).not.toBe(first);
   expect(admits(again, "web", withText)).toBe(true);

@@ -1,4 +1,4 @@
-/** What each principal holds in the master, derived from the tables and updated by their Changes. */
+/** What each principal holds in the master. It follows the Changes of the tables. */
 
 import { type Holder, Holdings, type Usage } from "../../api/totals.ts";
 import type { Resource, Resources } from "../../resources/resource.ts";

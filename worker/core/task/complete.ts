@@ -68,7 +68,7 @@ export function appendStatus(task: TaskRow, status: mesos.TaskStatus, encoded?: 
   return { ...task, statuses, timeline: extendTimeline(task, JSON.parse(text)) };
 }
 
-/** For a principal that has used up its share of memory: only the latest statuses, without details. */
+/** A principal that has used up its share of memory keeps only the latest statuses, cut short. */
 export function withShortStatuses({ index }: MasterState, task: TaskRow): TaskRow {
   const { usage } = index;
   const isFull =

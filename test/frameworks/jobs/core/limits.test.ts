@@ -39,6 +39,7 @@ test("while memory is full of runs, a due time waits on disk and is then skipped
   const { state, step } = afterOutage([{ schedule: { cron: "0 1 * * *" } }], 0);
   // Making that many runs would take seconds.
   vi.spyOn(state.runs, "size", "get").mockReturnValue(LIVE_MAX);
+  state.usage.holdings.add(undefined, { jobRuns: LIVE_MAX }, 1);
   const run = { name: "0", dueMs: at(3_600) };
   const lastMs = run.dueMs + CROWDED_WAIT_MS;
   step(lastMs - 1, { type: "TIMER_DUE" });

@@ -67,7 +67,7 @@ function handOverCreations({ tables }: MasterState, ending: readonly CredentialR
   }
 }
 
-/** Its nearest ancestor that is not among `ended`. A password's id may return, and close a circle. */
+/** Its nearest ancestor outside `ended`. A password's id may return, and close a circle. */
 function creatorOf(
   row: CredentialRow,
   ended: ReadonlyMap<string, CredentialRow>,
