@@ -69,6 +69,12 @@ export function plannedCheck(task: mesos.TaskInfo, kind: CheckKind): PlannedChec
   return plannedChecks(task).find((each) => each.kind === kind);
 }
 
+/** Whether the check goes to the address that clients use, and not to loopback. */
+export function isAtAddress({ rimrock }: mesos.TaskInfo, check: PlannedCheck): boolean {
+  if (check.purpose === "READINESS") return rimrock?.readiness_at_address === true;
+  return check.purpose === "HEALTH" && rimrock?.at_address?.includes(check.index) === true;
+}
+
 function checkPlan(check: mesos.CheckInfo): Plan {
   return { ...times(check), graceMs: 0, failuresToKill: Number.POSITIVE_INFINITY };
 }
@@ -123,7 +129,12 @@ export type CheckKind = "CHECK" | "HEALTH" | `${"HEALTH" | "READINESS"}-${number
 
 export type HttpContent = Omit<HttpResponse, "status">;
 
-export type CheckResult =
+export type CheckResult = CheckOutcome & {
+  /** It passed on loopback, and the task's address refuses connections. */
+  readonly isOnlyOnLoopback?: boolean;
+};
+
+type CheckOutcome =
   | { readonly kind: "EXIT_CODE"; readonly code: number }
   | { readonly kind: "STATUS_CODE"; readonly code: number; readonly content?: HttpContent }
   /** `why`: the reason for a failed connection. */

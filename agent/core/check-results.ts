@@ -53,7 +53,8 @@ export function judgeHealth(
   const health = isHealthy(result, check);
   if (health.ok) {
     const times = { first_success: before.first_success ?? time, last_success: time };
-    const results = updated({ healthy: true, consecutive_failures: 0, ...times });
+    const only_on_loopback = before.healthy ? before.only_on_loopback : result.isOnlyOnLoopback;
+    const results = updated({ healthy: true, consecutive_failures: 0, ...times, only_on_loopback });
     return { results, action: before.healthy ? "NONE" : "REPORT" };
   }
   const cause = cutText(health.error, CAUSE_LENGTH);

@@ -5,6 +5,7 @@
  * Only the last reported result is stored. After a restart, the checks go on from there.
  */
 
+import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { encodeJson } from "../../worker/protocol/wire/json.ts";
 import { defined } from "../../worker/std/assert.ts";
 import type { ContainerId } from "../containerizer/containerizer.ts";
@@ -12,6 +13,7 @@ import {
   type CheckKind,
   type CheckResult,
   checkStatusInfo,
+  isAtAddress,
   isHealthy,
   type PlannedCheck,
   plannedCheck,
@@ -69,9 +71,35 @@ export function runDueChecks(state: AgentState, context: StepContext): void {
     if (run?.stage.state !== "RUNNING") continue;
     state.runningChecks.add(key);
     const task = taskInfo(state, run);
-    const mayFail = isAwaited(context, run, plannedCheck(task, kind));
-    context.effects.push({ type: "CHECK", containerId, kind, task, pid: run.pid, mayFail });
+    const check = plannedCheck(task, kind);
+    const mayFail = isAwaited(context, run, check);
+    const target = check && isAtAddress(task, check) && targetOf(state, run, task, check);
+    context.effects.push({
+      type: "CHECK",
+      containerId,
+      kind,
+      task,
+      pid: run.pid,
+      mayFail,
+      ...target,
+    });
   }
+}
+
+/** For a check that goes to the task's address. */
+function targetOf(
+  state: AgentState,
+  run: RunRow,
+  { container }: mesos.TaskInfo,
+  check: PlannedCheck,
+): { readonly addresses: readonly string[]; readonly isPassing: boolean } {
+  const isOnHost = (container?.docker?.network ?? "HOST") === "HOST";
+  const result =
+    check.purpose === "HEALTH" ? run.checkResults?.health_checks?.[check.index] : undefined;
+  return {
+    addresses: isOnHost ? [state.facts.ip] : (run.ipAddresses ?? []),
+    isPassing: result?.healthy === true,
+  };
 }
 
 /** A run is checked for as long as it is RUNNING. */

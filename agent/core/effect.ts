@@ -67,6 +67,10 @@ export type Effect =
       readonly pid?: number;
       /** The task is still starting, and a failure will not count against it. */
       readonly mayFail?: boolean;
+      /** The container's own addresses, or else the machine's. */
+      readonly addresses?: readonly string[];
+      /** It is a health check whose last result was a success. */
+      readonly isPassing?: boolean;
     }
   /** Lost: it ended with the process. */
   | {

@@ -2,6 +2,8 @@
  * Runs single checks, with timeout and cancellation; the core schedules them and acts on the
  * results. A result is dropped if the task has ended, since that may be why the check failed.
  */
+import { isIP } from "node:net";
+import { networkInterfaces } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { unreachable } from "../../worker/std/assert.ts";
@@ -14,8 +16,8 @@ import {
 } from "../containerizer/containerizer.ts";
 import type { CheckKind, CheckResult } from "../core/check-plan.ts";
 import type { Effect } from "../core/effect.ts";
-import { type Check, checkOf } from "./definition.ts";
-import { checkNetwork } from "./network.ts";
+import { type Check, checkOf, type Target } from "./definition.ts";
+import { checkNetwork, type NetworkCheck } from "./network.ts";
 
 export interface CheckerOptions {
   readonly containerizer: Containerizer;
@@ -96,11 +98,33 @@ export class Checker {
       }
       case "HTTP":
       case "TCP":
-        return await checkNetwork(definition, { pid: request.pid, program: OWN_PROGRAM }, signal);
+        return await checkNetwork(
+          { ...definition, target: targetOf(request, definition) },
+          { pid: request.pid, program: OWN_PROGRAM },
+          signal,
+        );
       default:
         return unreachable(definition);
     }
   }
+}
+
+/** Undefined for a check on loopback, and if the task has no address of the check's family. */
+function targetOf(
+  { task, addresses = [], isPassing }: CheckRequest,
+  { host }: NetworkCheck,
+): Target | undefined {
+  const address = addresses.find((each) => isIP(each) === isIP(host));
+  if (address === undefined || address === host) return undefined;
+  // Behind NAT, a machine often cannot connect to the address that it advertises.
+  const isOwn = (task.container?.docker?.network ?? "HOST") !== "HOST" || isLocal(address);
+  const allowsLoopback = task.rimrock?.allows_loopback === true || !isOwn;
+  return { address, allowsLoopback, isProbed: isOwn && !isPassing };
+}
+
+function isLocal(address: string): boolean {
+  const interfaces = Object.values(networkInterfaces()).flat();
+  return address.startsWith("127.") || interfaces.some((each) => each?.address === address);
 }
 
 /** How long to wait after a failed check, in case the task is exiting. */

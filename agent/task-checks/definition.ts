@@ -3,7 +3,17 @@ import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { unreachable } from "../../worker/std/assert.ts";
 import { type CheckKind, type PlannedCheck, plannedCheck } from "../core/check-plan.ts";
 
+/** For a check that goes to the address that clients use. Its `host` is loopback all the same. */
+export interface Target {
+  readonly address: string;
+  /** A response on loopback passes too. */
+  readonly allowsLoopback: boolean;
+  /** After such a response, find out whether the address accepts connections. */
+  readonly isProbed: boolean;
+}
+
 export interface HttpCheck {
+  readonly target?: Target | undefined;
   readonly type: "HTTP";
   readonly scheme: "http" | "https";
   readonly host: string;
@@ -15,6 +25,7 @@ export interface HttpCheck {
 }
 
 export interface TcpCheck {
+  readonly target?: Target | undefined;
   readonly type: "TCP";
   readonly host: string;
   readonly port: number;

@@ -19,6 +19,8 @@ export type NetworkCheck = HttpCheck | TcpCheck;
 /** Makes the program run `makeOneCheck`. */
 export const CHECK_ARGUMENT = "--make-one-check";
 
+const REFUSED = "connection refused";
+
 export interface Place {
   /** Any process of the task; undefined if it uses the host's network. */
   readonly pid: number | undefined;
@@ -49,7 +51,34 @@ export async function makeOneCheck(): Promise<void> {
   process.stdout.write(JSON.stringify(result));
 }
 
+/** A connection within the machine is accepted or refused at once. */
+const PROBE_MS = 1_000;
+
 async function checkHere(check: NetworkCheck, signal: AbortSignal): Promise<CheckResult> {
+  const { target, port, host: loopback } = check;
+  if (target === undefined) return await checkHost(check, signal);
+  const { address, allowsLoopback, isProbed } = target;
+  const accepts = async (host: string): Promise<boolean> => {
+    const limited = AbortSignal.any([signal, AbortSignal.timeout(PROBE_MS)]);
+    return whyUnanswered(await checkTcp({ type: "TCP", host, port }, limited)) === undefined;
+  };
+  if (allowsLoopback) {
+    const local = await checkHost(check, signal);
+    if (whyUnanswered(local) === undefined)
+      return isProbed && !(await accepts(address)) ? { ...local, isOnlyOnLoopback: true } : local;
+    if (signal.aborted) return local;
+  }
+  const result = await checkHost({ ...check, host: address }, signal);
+  const why = whyUnanswered(result);
+  if (allowsLoopback || !why?.startsWith(REFUSED) || !(await accepts(loopback))) return result;
+  return { kind: "NONE", why: `${why}; the task listens only on ${loopback}` };
+}
+
+function whyUnanswered(result: CheckResult): string | undefined {
+  return "why" in result ? result.why : undefined;
+}
+
+async function checkHost(check: NetworkCheck, signal: AbortSignal): Promise<CheckResult> {
   return await (check.type === "HTTP" ? checkHttp(check, signal) : checkTcp(check, signal));
 }
 
@@ -88,7 +117,7 @@ export async function checkHttp(check: HttpCheck, signal: AbortSignal): Promise<
 /** Describes a failed or aborted connection. */
 function describeFailure(cause: NodeJS.ErrnoException, signal: AbortSignal): string {
   if (signal.aborted) return "no answer in time";
-  return cause.code === "ECONNREFUSED" ? "connection refused" : (cause.code ?? cause.message);
+  return cause.code === "ECONNREFUSED" ? REFUSED : (cause.code ?? cause.message);
 }
 
 /** Connects and closes at once. */

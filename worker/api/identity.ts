@@ -40,6 +40,8 @@ export interface SecretGrant {
   readonly name: string;
   /** Absent: in any role. */
   readonly roles?: readonly string[];
+  /** When it got its value. Masters of earlier releases do not say. */
+  readonly updatedMs?: number;
 }
 
 /** The credential that a caller has shown, without anything secret. */

@@ -73,10 +73,14 @@ export class Gate {
     return err(error);
   }
 
-  /** For a request that a built-in framework answers. A change also gets the usable secrets. */
+  /**
+   * For a request that a built-in framework answers. A change also gets the usable secrets, and so
+   * does a read of services, which shows the instances that have an old value.
+   */
   admit(claimed: Principal, call: string, permission: Permission): Result<Principal, CallError> {
     const caller = this.enter(claimed, { call, permission });
-    if (!caller.ok || permission.kind !== "OBJECTS") return caller;
+    const readsServices = call === "READ_SERVICES" && caller.ok && caller.value.kind !== "agent";
+    if (!caller.ok || (permission.kind !== "OBJECTS" && !readsServices)) return caller;
     return ok({ ...caller.value, secrets: secretGrantsOf(this.#ports.state(), caller.value) });
   }
 

@@ -13,11 +13,12 @@ import { callRoutes } from "./routes/calls.ts";
 import { documentRoutes } from "./routes/documents.ts";
 import { listRoutes } from "./routes/lists.ts";
 import { operatorRoute } from "./routes/master-api.ts";
+import { secretRoutes } from "./routes/secrets.ts";
 import { targetOf } from "./target.ts";
 
 export type MasterApi = (request: Request, caller: Visitor) => Response | Promise<Response>;
 
-/** Serves the operator API, the endpoints that stand for calls, the lists and `/roles`. */
+/** Serves the operator API, the endpoints that stand for calls, the lists, roles and secrets. */
 export function masterApiOf(cluster: Cluster): MasterApi {
   const app = new Hono<EdgeEnv>({ getPath: ({ url }) => targetOf(url).path });
   const callers = new WeakMap<Request, Visitor>();
@@ -29,7 +30,10 @@ export function masterApiOf(cluster: Cluster): MasterApi {
   };
   app.all("/api/v1", guard(operatorRoute));
   app.all("/roles", guard(documentRoutes["/roles/*"]));
-  const rows = { ...mesosCallRoutes, ...byEndpoint({ ...callRoutes, ...listRoutes }) };
+  const rows = {
+    ...mesosCallRoutes,
+    ...byEndpoint({ ...callRoutes, ...listRoutes, "GET /secrets": secretRoutes["GET /secrets"] }),
+  };
   for (const [key, endpoint] of Object.entries<Endpoint>(masterEndpoints)) {
     const paths = rows[key];
     if (paths) addEndpoint(app, { key, endpoint, paths }, guard);

@@ -2,8 +2,11 @@
 
 import { createReadStream } from "node:fs";
 import { buffer } from "node:stream/consumers";
+import type { ListedJob } from "../../../worker/protocol/jobs/answers.ts";
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
 import { SECRET_BYTES, SECRET_NAME, SECRET_NAME_RULE } from "../../../worker/protocol/secrets.ts";
+import type { ListedService } from "../../../worker/protocol/services/answers.ts";
+import { SchedulerError } from "../../../worker/sdk/error.ts";
 import { errnoOf } from "../../containerizer/host/files.ts";
 import { confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
 import {
@@ -18,6 +21,7 @@ import {
 import { readHidden } from "../toolkit/hidden-input.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
+import { allPages } from "../toolkit/list/pages.ts";
 import { counted, timeOf, warn } from "../toolkit/print.ts";
 
 const operands = { kind: "words", placeholder: "NAME" } as const;
@@ -38,7 +42,8 @@ const set = defineCommand({
   name: "secret set",
   summary: "Store a secret for tasks, or replace its value",
   description: `The value comes from a hidden prompt, standard input or --from-file. Its bytes stay exact, so
-a final line break is part of it. Running tasks keep the value that they started with.
+a final line break is part of it. Running tasks keep the value that they started with, so the
+command names the services and jobs that use the secret.
 
 Operators' tasks may use every secret. --role and --principal allow it to others as well.`,
   flags: {
@@ -129,10 +134,14 @@ const remove = defineCommand({
   examples: ["rimrock secret remove db-password"],
   run: async ({ yes }, context) => {
     const name = nameIn(context);
-    if (!yes)
-      await confirmOrFail(context, `Remove ${name}? Tasks that need it will no longer start.`);
+    const used_by = await dependentsOf(context, name);
+    const named = dependentsText(used_by);
+    const whose = named ? `Tasks of ${named}` : "Tasks that need it";
+    if (!yes) await confirmOrFail(context, `Remove ${name}? ${whose} will no longer start.`);
     await context.operator.secrets.remove(name);
-    return printDone(context, `${name} is removed`, { name });
+    const result =
+      named && `; no new task of ${named} can start until you run: rimrock secret set ${name}`;
+    return printDone(context, `${name} is removed${result}`, { name, used_by });
   },
 });
 
@@ -181,11 +190,49 @@ async function change(
   const secret =
     (await secretsOf(context)).find((each) => each.name === name) ??
     fail(`${name} was removed meanwhile`);
-  return printDone(
-    context,
-    `${name}: version ${secret.version}, usable by ${usersText(secret)}`,
-    secret,
-  );
+  const used_by = await dependentsOf(context, name);
+  const lines = [`${name}: version ${secret.version}, usable by ${usersText(secret)}`];
+  const named = dependentsText(used_by);
+  if (named) lines.push(`used by ${named}`);
+  const [first] = used_by.services;
+  if (first !== undefined && message.value !== undefined && secret.version > 1) {
+    const id = used_by.services.length === 1 ? first : "SERVICE";
+    lines.push(`running instances keep the old value until you run: rimrock service restart ${id}`);
+  }
+  return printDone(context, lines.join("\n"), { ...secret, used_by });
+}
+
+interface Dependents {
+  readonly services: readonly string[];
+  readonly jobs: readonly string[];
+}
+
+const DEPENDENTS_NAMED = 10;
+
+/** The services and jobs whose definitions refer to the secret. */
+async function dependentsOf(context: CommandContext, secret: string): Promise<Dependents> {
+  const { services, jobs } = context.operator;
+  const unknown = (what: string) => (error: unknown) => {
+    if (!SchedulerError.is(error)) throw error;
+    warn(context, `cannot list the ${what} that use ${secret}: ${error.message}`);
+    return [];
+  };
+  const [ofServices, ofJobs] = await Promise.all([
+    allPages<"services", ListedService>("services", (page) =>
+      services.list({ secret, ...page }),
+    ).catch(unknown("services")),
+    allPages<"jobs", ListedJob>("jobs", (page) => jobs.list({ secret, ...page })).catch(
+      unknown("jobs"),
+    ),
+  ]);
+  return { services: ofServices.map(({ id }) => id), jobs: ofJobs.map(({ name }) => name) };
+}
+
+/** Empty if there are none. */
+function dependentsText({ services, jobs }: Dependents): string {
+  const all = [...services.map((id) => `service ${id}`), ...jobs.map((name) => `job ${name}`)];
+  const more = all.length > DEPENDENTS_NAMED ? ` and ${all.length - DEPENDENTS_NAMED} more` : "";
+  return all.slice(0, DEPENDENTS_NAMED).join(", ") + more;
 }
 
 async function secretsOf({ operator }: CommandContext) {

@@ -3,6 +3,7 @@ import type { AddressInfo } from "node:net";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { afterAll, afterEach, expect, test } from "vitest";
+import { busyPortsOf } from "../../../worker/protocol/busy-ports.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { requirement } from "../../support/require.ts";
 import { beforeStart, endMasters, isAlive, joined, pidIn, waiting } from "./agent-lab.ts";
@@ -232,4 +233,43 @@ test("a secret is in the task's environment, and nowhere that others can read", 
   const { body } = await master.call({ type: "GET_STATE" });
   expect(body).not.toContain(data.toString("base64"));
   expect(body).not.toContain("swordfish");
+});
+
+test("checks go to the agent's address or to loopback, and no task starts on a port that is in use", async () => {
+  const { master } = await joined("--ip", "127.0.0.2");
+  const server = createServer((socket) => socket.destroy());
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  const { port } = server.address() as AddressInfo;
+  const health_check = { type: "TCP", tcp: { port }, ...fast, consecutive_failures: 0 } as const;
+  const resultOf = async (id: string, rimrock: mesos.TaskInfo["rimrock"]) => {
+    master.run(id, "exec sleep 1000", { health_check, rimrock });
+    const status = await told(
+      master,
+      id,
+      (it) => it.task_id.value === id && it.healthy !== undefined,
+    );
+    return status.rimrock?.health_checks?.[0];
+  };
+  try {
+    expect(await resultOf("loopback", {})).toMatchObject({ healthy: true });
+    expect(await resultOf("address", { at_address: [0] })).toMatchObject({
+      healthy: false,
+      last_failure_cause: `connection refused at 127.0.0.2:${port}; the task listens only on 127.0.0.1`,
+    });
+    expect(await resultOf("stored", { at_address: [0], allows_loopback: true })).toMatchObject({
+      healthy: true,
+      only_on_loopback: true,
+    });
+    const range = [{ begin: BigInt(port), end: BigInt(port) }];
+    const resources = [{ name: "ports", type: "RANGES", ranges: { range } }] as const;
+    const discovery = (protocol: string) =>
+      ({ visibility: "FRAMEWORK", ports: { ports: [{ number: port, protocol }] } }) as const;
+    master.run("busy", "true", { resources, discovery: discovery("tcp") });
+    expect(busyPortsOf(await master.state("busy", "TASK_FAILED"))).toEqual([port]);
+    master.run("udp", "true", { resources, discovery: discovery("udp") });
+    master.run("claimed", "true", { resources });
+    for (const id of ["udp", "claimed"]) await master.state(id, "TASK_FINISHED");
+  } finally {
+    server.close();
+  }
 });

@@ -39,6 +39,44 @@ async function listening(server: Server | TlsServer, host = "127.0.0.1"): Promis
   return (server.address() as AddressInfo).port;
 }
 
+test.for([
+  ["127.0.0.2", false, { code: 200 }],
+  ["0.0.0.0", false, { code: 200 }],
+  [
+    "127.0.0.1",
+    false,
+    {
+      why: expect.stringMatching(
+        /refused at http:..127.0.0.2:\d+; the task listens only on 127.0.0.1$/,
+      ),
+    },
+  ],
+  ["127.0.0.2", true, { code: 200 }],
+  ["0.0.0.0", true, { code: 200 }],
+  ["127.0.0.1", true, { code: 200, isOnlyOnLoopback: true }],
+] as const)(
+  "a check at the task's address, with a server on %s and loopback allowed: %s",
+  async ([bound, allowsLoopback, expected]) => {
+    const port = await listening(
+      createServer((_, response) => response.end()),
+      bound,
+    );
+    const common = {
+      host: "127.0.0.1",
+      port,
+      target: { address: "127.0.0.2", allowsLoopback, isProbed: true },
+    };
+    const { kind: _, ...http } = await checkNetwork(
+      { ...common, type: "HTTP", scheme: "http", path: "/" },
+      here,
+      never,
+    );
+    expect(http).toEqual(expected);
+    const tcp = await checkNetwork({ ...common, type: "TCP" }, here, never);
+    expect(tcp).toMatchObject("code" in expected ? { succeeded: true } : { kind: "NONE" });
+  },
+);
+
 /** A port with no listener. */
 async function closedPort(): Promise<number> {
   const server = createTcpServer();

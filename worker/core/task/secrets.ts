@@ -64,6 +64,7 @@ export function secretGrantsOf(
   if (managesSecrets(state, caller)) return undefined;
   return state.tables.secret.rows().map((secret) => ({
     name: secret.name,
+    updatedMs: secret.updatedMs,
     ...(!namesPrincipal(secret, caller.value) && { roles: secret.roles }),
   }));
 }

@@ -133,6 +133,9 @@ function validateSeveralChecks(task: mesos.TaskInfo): string | undefined {
   const stray = ignoring_http_1xx.find((index) => all[index]?.type !== "HTTP");
   if (stray !== undefined)
     return `${owner}.ignoring_http_1xx has ${stray}, which is not the index of an HTTP check`;
+  const local = task.rimrock.at_address?.find((index) => !(all[index]?.http ?? all[index]?.tcp));
+  if (local !== undefined)
+    return `${owner}.at_address has ${local}, which is not the index of an HTTP or TCP check`;
   return [
     ...health_checks.map((each, at) => validateHealthCheck(`${owner}.health_checks[${at}]`, each)),
     ...readiness_checks.map((each, at) =>

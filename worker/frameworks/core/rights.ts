@@ -104,7 +104,7 @@ function mayKeepVolumes(caller: Identity, role: string): boolean {
   );
 }
 
-function mayUseSecret({ secrets }: Identity, name: string, role: string): boolean {
+export function mayUseSecret({ secrets }: Identity, name: string, role: string): boolean {
   if (secrets === undefined) return true;
   const grant = secrets.find((each) => each.name === name);
   return grant !== undefined && (grant.roles === undefined || coversRole(grant.roles, role));

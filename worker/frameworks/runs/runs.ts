@@ -9,6 +9,7 @@ import type { BuiltIn, Visit } from "../built-in.ts";
 import { defaultRoleOf } from "../core/rights.ts";
 import { Explainer } from "../fit/explainer.ts";
 import { fitOf } from "../fit/fit.ts";
+import { KnownSecrets } from "../fit/secrets.ts";
 import {
   bodyOf,
   granted,
@@ -28,7 +29,7 @@ import type { RunsKinds } from "./core/kinds.ts";
 import type { RunRow } from "./core/rows.ts";
 import { findRun, listedRun, listRuns, shownRun } from "./core/selectors.ts";
 import { parseRun } from "./definition.ts";
-import { needsOf } from "./launch.ts";
+import { needsOf, secretsOf } from "./launch.ts";
 
 const filters = {
   state: oneOf([...runStates, "live"]),
@@ -51,6 +52,9 @@ const ROUTES: Handlers<Visit<RunsKinds>, keyof RunRoutes> = {
     const definition = definitionOf(c.env, await bodyOf(c));
     const forbidden = runRefusal(c.env.caller, definition);
     if (forbidden !== undefined) refuse(403, forbidden);
+    const names = secretsOf(definition);
+    const sentence = (await KnownSecrets.read(c.env, names)).missing(names);
+    if (sentence !== undefined) return { starts: "NEVER", sentence, agents: [] };
     return fitOf(c.env, needsOf(definition), definition.instances ?? RUN_DEFAULTS.instances);
   },
   "GET /runs/:id": async (c) => {

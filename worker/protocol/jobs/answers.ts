@@ -123,6 +123,8 @@ export interface JobFilter extends PageRequest {
   /** Every word must occur in the name. */
   readonly text?: string | undefined;
   readonly role?: string | undefined;
+  /** Only those that refer to this secret. */
+  readonly secret?: string | undefined;
 }
 
 /** Ordered by name. `count` is the matches on all pages; `states` ignores the filter `state`. */

@@ -7,6 +7,9 @@ export interface TaskChecks {
   readonly health_checks?: readonly mesos.HealthCheck[];
   readonly readiness_checks?: readonly ReadinessCheck[];
   readonly ignoring_http_1xx?: readonly number[];
+  readonly at_address?: readonly number[];
+  readonly readiness_at_address?: boolean;
+  readonly allows_loopback?: boolean;
 }
 
 /** `rimrock.checks.ReadinessCheck` */
@@ -35,6 +38,7 @@ export interface HealthResult {
   readonly last_success?: number;
   readonly last_failure?: number;
   readonly last_failure_cause?: string;
+  readonly only_on_loopback?: boolean;
 }
 
 /** `rimrock.checks.ReadinessResult` */

@@ -51,6 +51,8 @@ export interface ListedService {
   readonly deployment?: string | undefined;
   /** One sentence, unless it is running or suspended. */
   readonly why?: string | undefined;
+  /** What is wrong even if all its instances run, such as a secret that has changed. */
+  readonly warnings?: readonly string[] | undefined;
 }
 
 export interface Service extends ListedService {
@@ -106,6 +108,8 @@ export interface ServiceInstance {
   readonly since: Time;
   readonly version: Time;
   readonly outdated: boolean;
+  /** The secrets that have got a new value since its launch. */
+  readonly old_secrets?: readonly string[] | undefined;
   readonly agent_id?: string | undefined;
   readonly hostname?: string | undefined;
   readonly ports: readonly number[];
@@ -136,7 +140,7 @@ export type DeploymentState =
   | "succeeded"
   | "failed"
   | "cancelled"
-  /** A forced change took its place. */
+  /** A forced change, or a correction while it was failing, took its place. */
   | "superseded";
 
 /** `update` changes the definition and restarts nothing. */
@@ -185,13 +189,13 @@ export interface PlannedService {
   readonly fields: readonly FieldChange[];
   /** Persistent volumes would be destroyed. */
   readonly destroys_data: boolean;
-  /** Sentences about the fields and labels that have no effect. */
+  /** Sentences about fields and labels that have no effect, and about the running instances. */
   readonly warnings?: readonly string[] | undefined;
   readonly misfit?: Misfit | undefined;
 }
 
 export interface Misfit {
-  /** True if the agents could not hold it even when empty. Otherwise it waits for room. */
+  /** True if it could not start even on empty agents. Otherwise it waits for room. */
   readonly impossible: boolean;
   readonly why: string;
 }
@@ -201,6 +205,8 @@ export interface Plan {
   readonly services: readonly PlannedService[];
   /** The deployments that `force` would supersede. */
   readonly locked_by: readonly string[];
+  /** The failing deployments that it supersedes without `force`. */
+  readonly replaces?: readonly string[] | undefined;
   /** A sentence, if the fit of some services could not be checked. */
   readonly unchecked?: string | undefined;
 }
@@ -285,6 +291,8 @@ export interface ServiceFilter extends PageRequest {
   readonly role?: string | undefined;
   /** All of them, as `key` or `key=value`. */
   readonly label?: readonly string[] | undefined;
+  /** Only those whose definition refers to this secret. */
+  readonly secret?: string | undefined;
 }
 
 /** `next` is absent on the last page. */

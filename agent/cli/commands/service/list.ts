@@ -17,6 +17,7 @@ const filters = {
   text: { kind: "text", placeholder: "WORDS", help: "only with these words in the id" },
   role: { kind: "text", placeholder: "ROLE", help: "only of this role and those below it" },
   label: { kind: "texts", placeholder: "KEY[=VALUE]", help: "only with this label" },
+  secret: { kind: "text", placeholder: "NAME", help: "only those that use this secret" },
 } as const;
 
 export const list = defineList({
@@ -26,8 +27,8 @@ export const list = defineList({
   description: `The states are: ${serviceStates.join(", ")}.`,
   flags: filters,
   examples: ["rimrock service list", "rimrock service list --group /shop --state waiting,failing"],
-  run: async ({ state, group, text, role, label }, context) => {
-    const filter = { state, group, text, role, label };
+  run: async ({ state, group, text, role, label, secret }, context) => {
+    const filter = { state, group, text, role, label, secret };
     const given = Object.values(filter).flatMap((value) => value ?? []);
     // A script with an unset variable would otherwise act on every service.
     if (given.includes("")) failUsage("a filter is empty");
@@ -46,7 +47,7 @@ export const list = defineList({
         CPUS: ({ resources }) => String(resources.cpus),
         MEM: ({ resources }) => String(resources.mem),
         CHANGED: ({ version }) => version,
-        WHY: ({ why = "" }) => why,
+        WHY: ({ why, warnings = [] }) => why ?? warnings.join(" "),
       },
       wide: {
         KIND: ({ kind }) => kind,
@@ -63,7 +64,10 @@ export const list = defineList({
 
 export const instanceColumns: Columns<ServiceInstance> = {
   NAME: instanceName,
-  STATE: ({ state, outdated }) => (outdated ? `${state} (outdated)` : state),
+  STATE: ({ state, outdated, old_secrets }) => {
+    if (outdated) return `${state} (outdated)`;
+    return old_secrets ? `${state} (old secret)` : state;
+  },
   HOST: ({ hostname = "-" }) => hostname,
   PORTS: ({ ports }) => ports.join(",") || "-",
   SINCE: ({ since }) => since,

@@ -7,12 +7,13 @@ import { counted, paint, printable } from "../../toolkit/print.ts";
 
 const UNCHANGED_SHOWN = 10;
 
-export function printPlan(terminal: Terminal, { services, unchecked }: Plan): void {
+export function printPlan(terminal: Terminal, { services, replaces = [], unchecked }: Plan): void {
   const changed = services.filter(({ action }) => action !== "none");
   const unchanged = services.length - changed.length;
   const shown = unchanged > UNCHANGED_SHOWN ? changed : services;
   const lines = shown.flatMap((service) => serviceLines(terminal, service));
   if (shown === changed) lines.push(`= ${counted(unchanged, "service")} stay as they are.`);
+  for (const id of replaces) lines.push(`Replaces deployment ${id}, which is failing.`);
   if (unchecked !== undefined) lines.push(printable(unchecked));
   terminal.out(`${lines.join("\n") || "No service changes."}\n`);
 }

@@ -71,6 +71,7 @@ function factsOf(service: Service): Record<string, string | undefined> {
   const { why, counts, resources, role, labels, last_failure: failure } = service;
   return {
     why,
+    warning: service.warnings?.join(" "),
     ready: `${counts.ready} of ${counts.wanted}`,
     runs: programOf(service.definition),
     each: formatAmounts(Object.fromEntries(Object.entries(resources).filter(([, it]) => it > 0))),

@@ -16,6 +16,7 @@ import { printFailure } from "./failure.ts";
 const EXIT_PAUSED = 3;
 /** The stream lacks the master's reasons, so they are asked for this long after a change. */
 const STALL_MS = 3_000;
+const SERVICES_READ = 20;
 
 export const timeoutFlag = {
   timeout: {
@@ -56,12 +57,29 @@ export async function conclude(
       const last = await follow(context, deployment, signal);
       const back = last.rolled_back_by;
       const roll_back = back && (await follow(context, { id: back }, signal));
+      const final = roll_back || last;
+      if (final.state === "succeeded") await warnOfServices(context, final, signal);
       if (context.json) printJson(context, { ...answer, deployment: last, roll_back });
       return exitCodeOf(last);
     } finally {
       clearTimeout(timer);
     }
   });
+}
+
+/** A roll-back restores definitions. It does not restore a secret, which may be the cause. */
+async function warnOfServices(
+  context: CommandContext,
+  { services = [] }: Known,
+  signal: AbortSignal,
+): Promise<void> {
+  for (const { id } of services
+    .filter(({ action }) => action !== "delete")
+    .slice(0, SERVICES_READ)) {
+    // The result is known, and a cluster that fails now must not change the exit code.
+    const service = await context.operator.services.get(id, { signal }).catch(() => undefined);
+    for (const warning of service?.warnings ?? []) warn(context, printable(`${id}: ${warning}`));
+  }
 }
 
 function exitCodeOf({ state }: Partial<Deployment>): number {

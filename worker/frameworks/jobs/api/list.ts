@@ -10,6 +10,7 @@ import {
 import { maySee } from "../../core/rights.ts";
 import { Explainer } from "../../fit/explainer.ts";
 import { parametersOf } from "../../route.ts";
+import { secretNamesOf } from "../../task/secrets.ts";
 import { isTroubled, type JobRow } from "../core/rows.ts";
 import { type Asking, giveWay, type JobsVisit } from "./asking.ts";
 import { explainJob } from "./explain.ts";
@@ -24,6 +25,7 @@ const PARAMETERS = {
   state: listOf(oneOf(jobStateFilters)),
   text: anyText,
   role: anyText,
+  secret: anyText,
   cursor: anyText,
   limit: wholeNumber({ min: 0, max: 1_000 }),
 };
@@ -31,7 +33,7 @@ const PARAMETERS = {
 export async function list(asking: Asking<"GET /jobs">): Promise<JobPage> {
   const { env: visit } = asking;
   const filter = parametersOf(asking, PARAMETERS);
-  const { cursor = "", role } = filter;
+  const { cursor = "", role, secret } = filter;
   const total = wantsTroubled(filter)
     ? namesOf(visit, { state: filter.state }).length
     : visit.state().jobCount;
@@ -45,6 +47,7 @@ export async function list(asking: Asking<"GET /jobs">): Promise<JobPage> {
   const states: { [S in JobState]?: number } = {};
   const matches: JobRow[] = [];
   for (const job of batch.jobs) {
+    if (secret !== undefined && !usesSecret(visit, job, secret)) continue;
     if (role !== undefined && !`${job.role}/`.startsWith(`${role}/`)) continue;
     const state = stateOf(visit.state(), job);
     states[state] = (states[state] ?? 0) + 1;
@@ -59,6 +62,12 @@ export async function list(asking: Asking<"GET /jobs">): Promise<JobPage> {
     next: page.length < rest.length ? page.at(-1)?.name : batch.next && batch.jobs.at(-1)?.name,
     ...(isCounted && { count: matches.length, states: wantsTroubled(filter) ? undefined : states }),
   };
+}
+
+/** Reads the definition only if the job has any secret. */
+function usesSecret(visit: JobsVisit, { name, needs }: JobRow, secret: string): boolean {
+  if (!needs.abilities?.includes("secrets")) return false;
+  return secretNamesOf(visit.state().definitionOf(name)).includes(secret);
 }
 
 function wantsTroubled({ state }: JobFilter): boolean {

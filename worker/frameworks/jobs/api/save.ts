@@ -7,8 +7,10 @@ import { ID_BYTES } from "../../../protocol/limits.ts";
 import { isObject } from "../../../protocol/wire/descriptor.ts";
 import { cutText } from "../../../std/cut-text.ts";
 import { defaultRoleOf } from "../../core/rights.ts";
+import { KnownSecrets } from "../../fit/secrets.ts";
 import { bodyOf, granted, parametersOf, refuse, valid } from "../../route.ts";
 import { changesBetween } from "../../task/changes.ts";
+import { secretNamesOf } from "../../task/secrets.ts";
 import { taskWarnings } from "../../task/warnings.ts";
 import { saveProblem } from "../core/save-rules.ts";
 import { findJob } from "../core/selectors.ts";
@@ -36,14 +38,18 @@ export async function save(asking: Asking<"POST /jobs">): Promise<SavedJobs> {
   const documents = [await bodyOf(asking)].flat();
   if (documents.length === 0 || documents.length > SAVED_MAX)
     refuse(422, `Send one job, or a list of 1 to ${SAVED_MAX}.`);
-  const { misfits, unchecked } = await misfitsOf(visit, readJobs(visit, documents));
+  const sent = readJobs(visit, documents);
+  const [{ misfits, unchecked }, secrets] = await Promise.all([
+    misfitsOf(visit, sent),
+    KnownSecrets.read(visit, sent.flatMap(secretNamesOf)),
+  ]);
   // The stored jobs and the time have moved on while the master answered.
   const jobs = readJobs(visit, documents);
-  const shown = jobs.map((job) => ({
-    ...savedJob(visit, job, how),
-    misfit: misfits.get(job.name),
-    warnings: warningsOf(job),
-  }));
+  const shown = jobs.map((job) => {
+    const saved = savedJob(visit, job, how);
+    const missing = saved.action === "none" ? undefined : secrets.missing(secretNamesOf(job));
+    return { ...saved, misfit: misfits.get(job.name), warnings: warningsOf(job, missing) };
+  });
   if (how.plan) return { jobs: await withPreviews(visit, shown, jobs), unchecked };
   const unfit = shown.find(({ misfit }) => misfit);
   if (unfit && !how.anyway)
@@ -72,8 +78,9 @@ function readJobs(visit: JobsVisit, documents: readonly unknown[]): readonly Job
   return problem ? refuse(problem.status, problem.message) : jobs;
 }
 
-function warningsOf(job: Job): SavedJob["warnings"] {
-  const warnings = taskWarnings(job);
+/** A missing secret is not an error: it may be set before the first run. */
+function warningsOf(job: Job, missing: string | undefined): SavedJob["warnings"] {
+  const warnings = [...(missing ? [`No run can start. ${missing}`] : []), ...taskWarnings(job)];
   return warnings.length > 0 ? warnings : undefined;
 }
 

@@ -39,7 +39,7 @@ export async function apply(
 }
 
 export function fitOf(visit: ServicesVisit, asked: Asked): Promise<Fit> {
-  return checkFit(visit, wishesOf(planned(visit, asked)));
+  return checkFit(visit, wishesOf(planned(visit, asked)), asked.change.specs);
 }
 
 export function commit(
@@ -65,10 +65,19 @@ export function commit(
   // A caller that repeats its request after a lost answer gets the deployment that it began.
   const deployment = isIdle
     ? specs.map(({ id }) => lockOf(state, id)).find((it) => it && seesScopes(visit.caller, it))
-    : accepted(visit.command({ type: "CHANGE", ...asked, force: how.force ?? false })).deployment;
+    : accepted(
+        visit.command({
+          type: "CHANGE",
+          ...asked,
+          force: how.force ?? false,
+          replacesFailing: true,
+        }),
+      ).deployment;
   return { plan, deployment: deployment && currentDeployment(visit, deployment.id) };
 }
 
 function planned(visit: ServicesVisit, asked: Asked): ChangePlan {
-  return accepted(planChange(visit.state(), visit.caller, { ...asked, force: false }));
+  return accepted(
+    planChange(visit.state(), visit.caller, { ...asked, force: false, replacesFailing: true }),
+  );
 }

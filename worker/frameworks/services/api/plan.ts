@@ -18,6 +18,7 @@ import { instancesWithData, takesVolumesOf } from "../core/volumes.ts";
 import type { Fit, Wish } from "../fit/fit.ts";
 import { differences } from "../model/difference.ts";
 import { specWarnings } from "../model/warnings.ts";
+import { serviceWarnings } from "./warnings.ts";
 
 const ACTIONS = {
   CREATE: "create",
@@ -42,7 +43,7 @@ export function shownPlan(
   state: State,
   plan: ChangePlan,
   { change: { specs }, isRollBack }: Pick<ChangeRequest, "change" | "isRollBack">,
-  { misfits, unchecked }: Fit,
+  { misfits, unchecked, secrets }: Fit,
 ): Plan {
   const stepOf = new Map(plan.steps.flatMap((step, at) => step.map(({ id }) => [id, at] as const)));
   const changed = plan.services
@@ -61,9 +62,15 @@ export function shownPlan(
         instances: { before: countOf(spec), after: countOf(spec) },
         fields: [],
         destroys_data: false,
+        warnings: secrets && serviceWarnings(state, secrets, spec),
       }),
     );
-  return { services: [...changed, ...unchanged], locked_by: plan.lockedBy, unchecked };
+  return {
+    services: [...changed, ...unchanged],
+    locked_by: plan.lockedBy,
+    replaces: plan.replaces,
+    unchecked,
+  };
 }
 
 type Described = ServiceChange & Pick<ChangeRequest, "isRollBack">;

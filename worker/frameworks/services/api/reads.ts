@@ -22,7 +22,9 @@ import type { RunSpec } from "../../../protocol/services/run-spec.ts";
 import { cutText } from "../../../std/cut-text.ts";
 import { maySee } from "../../core/rights.ts";
 import { Explainer, type Explanation } from "../../fit/explainer.ts";
+import type { KnownSecrets } from "../../fit/secrets.ts";
 import { parametersOf, refuse } from "../../route.ts";
+import { secretNamesOf } from "../../task/secrets.ts";
 import type { Definition, ServiceRow } from "../core/rows.ts";
 import { instancesOfService, listServices, ownedOf } from "../core/selectors.ts";
 import { findVersion, versionsOf } from "../core/versions.ts";
@@ -34,6 +36,7 @@ import { listedDeployment, recentDeployments } from "./deployments.ts";
 import { explain } from "./explain.ts";
 import { seenStrays } from "./kill.ts";
 import { listedService, shownFailure, shownInstance, stateOf } from "./shapes.ts";
+import { oldSecretsOf, readSecrets, serviceWarnings } from "./warnings.ts";
 
 const LIST_PARAMETERS = {
   state: listOf(oneOf(serviceStates)),
@@ -41,6 +44,7 @@ const LIST_PARAMETERS = {
   text: anyText,
   role: anyText,
   label: texts,
+  secret: anyText,
   cursor: anyText,
   limit: wholeNumber({ min: 0, max: 1_000 }),
 };
@@ -63,12 +67,18 @@ export async function list(asking: Asking<"GET /services">): Promise<ServicePage
   const rest = matches.filter(({ id }) => id > cursor).sort((a, b) => (a.id < b.id ? -1 : 1));
   const strays = seenStrays(visit).length || undefined;
   const explainer = new Explainer(visit);
+  const page = rest.slice(0, limit);
+  const secrets = readSecrets(
+    visit,
+    page.map(({ spec }) => spec),
+  );
   const services = await Promise.all(
-    rest.slice(0, limit).map(async (service) => {
+    page.map(async (service) => {
       const listed = listedService(state, service, visit.nowMs());
-      return isSettled(listed.state)
-        ? listed
-        : { ...listed, why: (await explain(explainer, service.id)).why };
+      const explained = isSettled(listed.state) ? undefined : explain(explainer, service.id);
+      const [explanation, known] = await Promise.all([explained, secrets]);
+      const warnings = serviceWarnings(visit.state(), known, service.spec);
+      return { ...listed, why: explanation?.why, warnings };
     }),
   );
   const next = rest.length > limit ? services.at(-1)?.id : undefined;
@@ -79,7 +89,7 @@ function isSettled(state: ServiceState): boolean {
   return state === "running" || state === "suspended";
 }
 
-function matcher({ group = "/", text = "", role, label = [] }: ServiceFilter) {
+function matcher({ group = "/", text = "", role, label = [], secret }: ServiceFilter) {
   const groupId = absoluteId(group);
   const words = text.toLowerCase().split(/\s+/);
   const pairs = label.map((pair) => pair.split(/=(.*)/s));
@@ -87,6 +97,7 @@ function matcher({ group = "/", text = "", role, label = [] }: ServiceFilter) {
     (id === groupId || isBelow(id, groupId)) &&
     words.every((word) => id.includes(word)) &&
     (role === undefined || `${spec.role}/`.startsWith(`${role}/`)) &&
+    (secret === undefined || secretNamesOf(spec).includes(secret)) &&
     pairs.every(
       ([key = "", value]) =>
         Object.hasOwn(spec.labels, key) && (value === undefined || spec.labels[key] === value),
@@ -95,19 +106,22 @@ function matcher({ group = "/", text = "", role, label = [] }: ServiceFilter) {
 
 export async function oneService(asking: Asking<"GET /services/service">): Promise<Service> {
   const { env: visit } = asking;
-  const service = serviceNamed(visit, parametersOf(asking, { id: anyText }).id);
+  const { id } = parametersOf(asking, { id: anyText });
+  const secrets = await readSecrets(visit, [serviceNamed(visit, id).spec]);
+  const service = serviceNamed(visit, id);
   const state = visit.state();
   const failure = state.targets.get(service.id)?.lastFailure;
   const [deployment] = recentDeployments(visit, { serviceId: service.id, limit: 1 });
   const known = {
     ...listedService(state, service, visit.nowMs()),
+    warnings: serviceWarnings(state, secrets, service.spec),
     definition: service.spec,
     author: service.author.value,
     framework_id: visit.frameworkId(),
     last_deployment: deployment && listedDeployment(visit, deployment, service.id),
     last_failure: failure && shownFailure(failure),
   };
-  const { next, why, ...page } = await explainedInstances(visit, service.id, {});
+  const { next, why, ...page } = await explainedInstances(visit, service.id, secrets, {});
   return { ...known, why: isSettled(known.state) ? undefined : why, ...page, next_instances: next };
 }
 
@@ -116,20 +130,30 @@ export async function instances(
 ): Promise<Page<"instances", ServiceInstance>> {
   const cursor = wholeNumber({ min: 0, max: Number.MAX_SAFE_INTEGER });
   const { id, ...request } = parametersOf(asking, { id: anyText, cursor, limit: pageSize });
-  const page = await explainedInstances(asking.env, serviceNamed(asking.env, id).id, request);
+  const service = serviceNamed(asking.env, id);
+  const secrets = await readSecrets(asking.env, [service.spec]);
+  const page = await explainedInstances(asking.env, service.id, secrets, request);
   return { instances: page.instances, next: page.next };
 }
 
 async function explainedInstances(
   visit: ServicesVisit,
   id: string,
+  secrets: KnownSecrets,
   { cursor = -1, limit = DEFAULT_PAGE_SIZE }: { cursor?: number; limit?: number },
 ): Promise<Page<"instances", ServiceInstance> & Explanation> {
   const state = visit.state();
   const rest = instancesOfService(state, id).filter(({ seq }) => seq > cursor);
   const page = rest.slice(0, limit).sort((a, b) => (a.member ?? 0) - (b.member ?? 0));
   const whys = whyInstancesWait(state, page, visit.nowMs());
-  const shown = page.map((it, at) => ({ ...shownInstance(state, it), why: whys[at] }));
+  const shown = page.map((it, at) => {
+    const old = oldSecretsOf(state, secrets, it);
+    return {
+      ...shownInstance(state, it),
+      why: whys[at],
+      ...(old.length > 0 && { old_secrets: old }),
+    };
+  });
   const explanation = await explain(new Explainer(visit), id);
   return {
     ...explanation,

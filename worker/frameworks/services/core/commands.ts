@@ -10,6 +10,8 @@ export interface ChangeRequest {
   readonly change: TreeChange;
   /** Ends the deployments that lock any of these services. */
   readonly force: boolean;
+  /** Ends a failing deployment that the change corrects, even without `force`. */
+  readonly replacesFailing?: boolean | undefined;
   /** Services among `change.specs` that replace their instances even if nothing differs. */
   readonly restart?: readonly string[] | undefined;
   /** The instances that a scale-down in `change` stops. */

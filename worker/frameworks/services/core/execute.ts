@@ -69,10 +69,11 @@ function change(turn: Turn, caller: Caller, command: Of<"CHANGE">): Reply {
   const plan = planned.value;
   if (!force && plan.lockedBy.length > 0)
     return err({ code: "LOCKED", deploymentIds: plan.lockedBy });
-  const deployments = !force && plan.steps.length > 0 ? 1 : 0;
+  const { replaces = [] } = plan;
+  const deployments = !force && replaces.length === 0 && plan.steps.length > 0 ? 1 : 0;
   const full = state.index.usage.holdings.refusal(caller.value, { deployments });
   if (full !== undefined) return err({ code: "OVER_SHARE", reason: full });
-  const superseded = rowsOf(state.deployments, plan.lockedBy);
+  const superseded = rowsOf(state.deployments, [...plan.lockedBy, ...replaces]);
   if (
     !mayChangeAll(
       caller,
@@ -86,9 +87,12 @@ function change(turn: Turn, caller: Caller, command: Of<"CHANGE">): Reply {
   if (isSilent && plan.steps.length === 0) return ok({});
   const { traceparent } = caller;
   const deployment = draftDeployment(turn, plan, { version, author, traceparent, isRollBack });
-  const reason = `Deployment ${deployment.id} was forced in its place.`;
-  for (const old of superseded)
+  for (const old of superseded) {
+    const reason = replaces.includes(old.id)
+      ? `It was failing, and deployment ${deployment.id} replaced it.`
+      : `Deployment ${deployment.id} was forced in its place.`;
     endDeployment(turn, old, { outcome: "SUPERSEDED", reason }, deployment);
+  }
   reportSaved(turn, plan, author);
   startDeployment(turn, deployment);
   retireNamed(turn, command);

@@ -208,6 +208,7 @@ function launch(
     incarnation,
     frameworkId: defined(state.session.frameworkId, "offers come with a subscription"),
     placement,
+    allowsLoopback: !definition.checksAddress,
     enforceRole: state.groups.get(ancestorsOf(spec.id).at(-2) ?? "")?.enforceRole,
     member:
       index === undefined

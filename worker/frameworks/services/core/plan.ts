@@ -18,6 +18,7 @@ import { changedTree, type TreeChange } from "../model/tree.ts";
 import { overShares } from "./admission.ts";
 import type { ChangeRequest } from "./commands.ts";
 import type { CommandError } from "./errors.ts";
+import { replacedDeployments } from "./failing.ts";
 import type { Action, ActionType, Definition, Version } from "./rows.ts";
 import {
   definitionAt,
@@ -53,6 +54,8 @@ export interface ChangePlan {
   readonly removedGroups: readonly string[];
   /** The deployments that stand in its way. */
   readonly lockedBy: readonly string[];
+  /** The failing deployments that it takes the place of. They are not in `lockedBy`. */
+  readonly replaces?: readonly string[] | undefined;
 }
 
 /** A lock is not an error here: see `lockedBy`. */
@@ -62,9 +65,7 @@ export function planChange(
   request: ChangeRequest,
 ): Result<ChangePlan, CommandError> {
   const { change } = request;
-  const restart = new Set(request.restart);
-  const changed = change.specs.flatMap((spec) => serviceChange(state, spec, restart) ?? []);
-  const plan = planOf(state, change, changed, () => request.keepsVolumes);
+  const plan = planOfRequest(state, caller, request);
   const reason = changeRefusal(state, caller, { ...change, groups: plan.groups });
   if (reason !== undefined) return err({ code: "FORBIDDEN", reason });
   const id = unshrinkable(state, request);
@@ -73,6 +74,26 @@ export function planChange(
   if (full !== undefined) return err({ code: "OVER_SHARE", reason: full });
   const bytes = JSON.stringify([plan.steps, plan.removedGroups, plan.groups.map((it) => it.id)]);
   return bytes.length > STEPS_BYTES_MAX ? err({ code: "TOO_LARGE" }) : ok(plan);
+}
+
+function planOfRequest(state: State, caller: Identity, request: ChangeRequest): ChangePlan {
+  const { change } = request;
+  const restart = new Set(request.restart);
+  const planWithout = (replaced: readonly string[]): ChangePlan => {
+    const changed = change.specs.flatMap(
+      (spec) => serviceChange(state, spec, restart, replaced) ?? [],
+    );
+    return planOf(state, change, changed, () => request.keepsVolumes);
+  };
+  const first = planWithout([]);
+  if (!request.replacesFailing || first.lockedBy.length === 0) return first;
+  const corrected = first.services.flatMap(({ id, kind, spec }) =>
+    kind === "RESTART" || spec === undefined || instancesOf(spec) === 0 ? id : [],
+  );
+  const replaces = replacedDeployments(state, caller, change, corrected);
+  if (replaces.length === 0) return first;
+  const plan = planWithout(replaces);
+  return { ...plan, replaces, lockedBy: plan.lockedBy.filter((id) => !replaces.includes(id)) };
 }
 
 /** Stops the named instances, and lowers their services' counts by as many. */
@@ -144,6 +165,7 @@ function serviceChange(
   state: State,
   spec: RunSpec,
   restart: ReadonlySet<string>,
+  replaced: readonly string[],
 ): ServiceChange | undefined {
   const { id } = spec;
   const before = state.services.get(id);
@@ -154,12 +176,13 @@ function serviceChange(
   const kind = changeKind(before.spec, spec);
   if (kind === "RESTART") return { ...sides, kind: replacing, revision: liveRevision(state, spec) };
   const kept = { ...sides, revision: before.revision };
-  const isLocked = lockOf(state, id) !== undefined;
+  const lock = lockOf(state, id);
+  const isLocked = lock !== undefined;
   // A change that is forced on an update carries that update on.
   if (kind !== "NONE") {
     return { ...kept, kind: isLocked && hasOutdated(state, before) ? replacing : kind };
   }
-  if (isLocked) return undefined;
+  if (isLocked && !replaced.includes(lock.id)) return undefined;
   // The same definition again takes up what a failed or cancelled deployment left undone.
   if (hasOutdated(state, before)) return { ...kept, kind: replacing };
   const target = state.targets.get(id);
@@ -192,7 +215,7 @@ function changeRefusal(state: State, caller: Identity, change: TreeChange): stri
     const refusal = saveRefusal(caller, {
       role: spec.role,
       users: tasksOf(spec).map(({ user }) => user),
-      secrets: Object.values(spec.secrets).map(({ source }) => source),
+      secrets: Object.values(spec.secrets).flatMap(({ source }) => source.split(":", 1)),
       hasPersistentVolumes: isResident(spec),
     });
     if (refusal !== undefined) return refusal;

@@ -25,6 +25,8 @@ export interface Definition {
   readonly createdAt: Version;
   readonly lastConfigChangeAt: Version;
   readonly lastScalingAt: Version;
+  /** Absent for checks that an earlier release stored: those also pass on loopback. */
+  readonly checksAddress?: true | undefined;
   /** The principal that created the service. */
   readonly owner?: string | undefined;
   readonly author: Author;
@@ -222,6 +224,8 @@ export interface Health {
   readonly lastSuccessMs?: number | undefined;
   readonly lastFailureMs?: number | undefined;
   readonly lastFailureCause?: string | undefined;
+  /** It passes, but the task's own address refuses connections. */
+  readonly isOnlyOnLoopback?: boolean | undefined;
 }
 
 /** SCALE also stands for a change that restarts nothing. */
@@ -257,7 +261,7 @@ export interface Deployment {
 export interface DeploymentRow extends Deployment, Row {}
 
 export interface Ending {
-  /** FAILED: by its deadline or a crash loop. SUPERSEDED: by a forced change. */
+  /** FAILED: by its deadline or a crash loop. SUPERSEDED: by a forced or corrected change. */
   readonly outcome: "SUCCEEDED" | "FAILED" | "CANCELLED" | "SUPERSEDED";
   /** A sentence, unless it succeeded. */
   readonly reason?: string | undefined;

@@ -1,7 +1,8 @@
 /** Stores the definitions of an accepted change under one new version, and drops old versions. */
 
-import { instancesOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
+import { instancesOf, isPod, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import { defined } from "../../../std/assert.ts";
+import { isSameJson } from "../../../std/plain-json.ts";
 import type { Author } from "../../core/contract.ts";
 import { changeKind } from "../model/difference.ts";
 import { ancestorsOf, ROOT } from "../model/ids.ts";
@@ -89,6 +90,7 @@ function nextDefinition(
     createdAt,
     lastConfigChangeAt: isSameConfig ? before.lastConfigChangeAt : version,
     lastScalingAt: isSameCount ? before.lastScalingAt : version,
+    checksAddress: allowsLoopback(restored ?? before, spec) ? undefined : true,
     owner,
     author: (restored ?? saving).author,
     stoppedCount:
@@ -96,6 +98,16 @@ function nextDefinition(
         ? instancesOf(before.spec) || before.stoppedCount
         : undefined,
   };
+}
+
+/** Checks that an earlier release stored go on passing on loopback until they are changed. */
+function allowsLoopback(stored: Definition | undefined, spec: RunSpec): boolean {
+  const checksOf = (it: RunSpec) => (isPod(it) ? [] : [it.healthChecks, it.readinessChecks]);
+  return (
+    stored !== undefined &&
+    !stored.checksAddress &&
+    isSameJson(checksOf(stored.spec), checksOf(spec))
+  );
 }
 
 function saveGroups(state: State, plan: ChangePlan, version: Version, author: Author): void {

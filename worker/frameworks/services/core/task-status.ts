@@ -44,6 +44,7 @@ function reportedHealth(result: HealthResult, before: Health, nowMs: number): He
     lastSuccessMs: msOf(result.last_success),
     lastFailureMs: msOf(result.last_failure),
     lastFailureCause: result.last_failure_cause,
+    isOnlyOnLoopback: result.only_on_loopback,
   };
 }
 

@@ -15,7 +15,9 @@ import { SchedulerError } from "../../../sdk/error.ts";
 import type { Needs } from "../../../sdk/placement/needs.ts";
 import type { Visit } from "../../built-in.ts";
 import { FitCheck } from "../../fit/fit.ts";
+import { KnownSecrets } from "../../fit/secrets.ts";
 import { times } from "../../fit/survey.ts";
+import { secretNamesOf } from "../../task/secrets.ts";
 import { rollingBounds } from "../core/bounds.ts";
 import { definitionOf, instancesOfService } from "../core/selectors.ts";
 import type { ServicesKinds, State } from "../core/state.ts";
@@ -38,10 +40,29 @@ export interface Fit {
   readonly misfits: ReadonlyMap<string, Misfit>;
   /** A sentence, if not everything could be checked. */
   readonly unchecked?: string | undefined;
+  readonly secrets?: KnownSecrets | undefined;
 }
 
-export async function checkFit(visit: Visit<ServicesKinds>, all: readonly Wish[]): Promise<Fit> {
+/** `named` are all definitions of the change, also those that need nothing new. */
+export async function checkFit(
+  visit: Visit<ServicesKinds>,
+  all: readonly Wish[],
+  named: readonly RunSpec[] = all.map(({ spec }) => spec),
+): Promise<Fit> {
   const wishes = all.filter(({ spec }) => instancesOf(spec) > 0);
+  const [fit, secrets] = await Promise.all([
+    checkAgents(visit, wishes),
+    KnownSecrets.read(visit, named.flatMap(secretNamesOf)),
+  ]);
+  const misfits = new Map(fit.misfits);
+  for (const { spec } of wishes) {
+    const why = secrets.missing(secretNamesOf(spec));
+    if (why !== undefined) misfits.set(spec.id, { impossible: true, why });
+  }
+  return { ...fit, misfits, secrets };
+}
+
+async function checkAgents(visit: Visit<ServicesKinds>, wishes: readonly Wish[]): Promise<Fit> {
   if (wishes.length === 0) return { misfits: new Map() };
   const wantsDetails = wishes.some(
     ({ spec }) =>

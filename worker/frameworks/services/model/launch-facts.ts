@@ -11,6 +11,8 @@ export interface Launch {
   readonly frameworkId: string;
   /** For `needsOf(spec)`. */
   readonly placement: Pick<Placement, "site" | "parts" | "volumes">;
+  /** Checks that go to the task's address also pass on loopback. */
+  readonly allowsLoopback?: boolean | undefined;
   /** Of the service's top-level group. */
   readonly enforceRole?: boolean | undefined;
   readonly member?:

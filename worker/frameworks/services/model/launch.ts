@@ -52,7 +52,7 @@ function appTask(app: App, launch: Launch, ports: readonly BoundPort[]): mesos.T
     resources: [...(parts[0]?.resources ?? []), ...volumes],
     discovery: discoveryOf(launch, ports),
     ...taskBody(app, { taskId, variables, ports }),
-    ...appChecks(app, ports),
+    ...appChecks(app, ports, launch),
   };
   return executorSizesOf(app) === undefined ? task : withCustomExecutor(task, app, launch);
 }

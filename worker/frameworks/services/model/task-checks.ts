@@ -13,6 +13,7 @@ import type { PodContainer } from "../../../protocol/services/pod.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { assert } from "../../../std/assert.ts";
 import type { BoundPort } from "../../task/ports.ts";
+import type { Launch } from "./launch-facts.ts";
 
 type TaskChecks = Pick<mesos.TaskInfo, "check" | "health_check" | "rimrock">;
 type Ports = readonly BoundPort[];
@@ -21,8 +22,14 @@ type Ports = readonly BoundPort[];
 const FIRST_CHECK_SECONDS = 5;
 /** An interval of 0 would keep a processor of the agent busy. */
 const LEAST_INTERVAL_SECONDS = 0.05;
+/** Marathon sends these, and readiness checks, to the address that clients get. */
+const AT_ADDRESS: readonly HealthCheck["protocol"][] = ["HTTP", "HTTPS", "TCP"];
 
-export function appChecks({ check, healthChecks, readinessChecks }: App, ports: Ports): TaskChecks {
+export function appChecks(
+  { check, healthChecks, readinessChecks }: App,
+  ports: Ports,
+  { allowsLoopback }: Pick<Launch, "allowsLoopback">,
+): TaskChecks {
   const general = check && { check: checkInfo(check, ports) };
   if (healthChecks.length + readinessChecks.length === 0) return { ...general };
   const [first, ...others] = healthChecks.map((each) =>
@@ -42,10 +49,20 @@ export function appChecks({ check, healthChecks, readinessChecks }: App, ports: 
   const ignoring_http_1xx = healthChecks.flatMap(({ ignoreHttp1xx }, index) =>
     ignoreHttp1xx ? index : [],
   );
+  const at_address = healthChecks.flatMap(({ protocol }, index) =>
+    AT_ADDRESS.includes(protocol) ? index : [],
+  );
   return {
     ...general,
     ...(first && { health_check: first }),
-    rimrock: { health_checks: others, readiness_checks, ignoring_http_1xx },
+    rimrock: {
+      health_checks: others,
+      readiness_checks,
+      ignoring_http_1xx,
+      ...(at_address.length > 0 && { at_address }),
+      ...(readiness_checks.length > 0 && { readiness_at_address: true }),
+      ...(allowsLoopback && { allows_loopback: true }),
+    },
   };
 }
 

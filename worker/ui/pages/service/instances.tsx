@@ -93,7 +93,13 @@ function columnsOf(service: Service): readonly Column<ServiceInstance>[] {
       cell: ({ version, outdated }) => <span title={version}>{outdated ? "old" : "current"}</span>,
     },
     { head: "Since", cell: ({ since }) => <Time at={since} /> },
-    { head: "Why", kind: "text", cell: ({ why }) => why !== service.why && why },
+    {
+      head: "Why",
+      kind: "text",
+      cell: ({ why, old_secrets }) =>
+        (why !== service.why && why) ||
+        (old_secrets && `Has an old value of secret ${old_secrets.join(", ")}.`),
+    },
     {
       head: "Action",
       cell: (instance) =>

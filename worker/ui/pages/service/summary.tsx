@@ -45,6 +45,11 @@ export function Summary({ service }: { readonly service: Service }) {
           </p>
         )}
       </div>
+      <div>
+        {service.warnings?.map((warning) => (
+          <p class="warning">{warning}</p>
+        ))}
+      </div>
       <div>{isFailing && failure}</div>
       <div>{last && !last.ended && <Progress service={service} deployment={last} />}</div>
       <div>

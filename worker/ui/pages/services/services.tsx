@@ -40,7 +40,7 @@ const columns: readonly Column<ListedService>[] = [
   },
   { head: "Role", kind: "extra", cell: ({ role }) => role },
   { head: "Changed", kind: "extra", cell: ({ version }) => <Time at={version} /> },
-  { head: "Why", kind: "text", cell: ({ why }) => why },
+  { head: "Why", kind: "text", cell: ({ why, warnings }) => why ?? warnings?.join(" ") },
 ];
 
 export function ServicesPage() {

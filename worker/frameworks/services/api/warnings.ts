@@ -1,0 +1,60 @@
+/** What is wrong with a service although its instances run. */
+
+import type { RunSpec } from "../../../protocol/services/run-spec.ts";
+import { formatCount } from "../../../std/readable.ts";
+import { KnownSecrets } from "../../fit/secrets.ts";
+import { secretNamesOf } from "../../task/secrets.ts";
+import type { InstanceRow } from "../core/rows.ts";
+import { definitionOf, instancesOfService } from "../core/selectors.ts";
+import type { State } from "../core/state.ts";
+import type { ServicesVisit } from "./asking.ts";
+
+export function readSecrets(
+  visit: ServicesVisit,
+  specs: readonly RunSpec[],
+): Promise<KnownSecrets> {
+  return KnownSecrets.read(visit, specs.flatMap(secretNamesOf));
+}
+
+/** The secrets that have got a new value since the instance was launched. */
+export function oldSecretsOf(
+  state: State,
+  secrets: KnownSecrets,
+  instance: InstanceRow,
+): readonly string[] {
+  const { launch } = instance;
+  if (launch === undefined || launch.stop) return [];
+  const { spec } = definitionOf(state, instance);
+  return secretNamesOf(spec).filter((name) => secrets.hasChanged(name, spec.role, launch.stagedMs));
+}
+
+/** Undefined if there are none. */
+export function serviceWarnings(
+  state: State,
+  secrets: KnownSecrets,
+  spec: RunSpec,
+): readonly string[] | undefined {
+  const names = secretNamesOf(spec);
+  const instances = instancesOfService(state, spec.id);
+  const missing = secrets.missing(names);
+  const warnings = missing ? [`No new instance can start. ${missing}`] : [];
+  const old = names.length === 0 ? [] : instances.map((it) => oldSecretsOf(state, secrets, it));
+  const stale = old.filter(({ length }) => length > 0);
+  if (stale.length > 0) {
+    const named = [...new Set(stale.flat())].map((name) => `'${name}'`).join(", ");
+    warnings.push(
+      `${formatCount(stale.length, "instance has", "instances have")} an old value of secret ${named}; ` +
+        `new instances get the current one. To update all: rimrock service restart ${spec.id}`,
+    );
+  }
+  const local = instances.filter(({ launch }) =>
+    launch?.tasks.some(({ health }) => health.some(({ isOnlyOnLoopback }) => isOnlyOnLoopback)),
+  );
+  if (local.length > 0) {
+    warnings.push(
+      `${formatCount(local.length, "instance answers", "instances answer")} health checks only on 127.0.0.1, where clients cannot connect. ` +
+        "Listen on 0.0.0.0, or use the protocol MESOS_HTTP, MESOS_HTTPS or MESOS_TCP.",
+    );
+  }
+  return warnings.length > 0 ? warnings : undefined;
+}
