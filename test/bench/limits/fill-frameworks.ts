@@ -108,8 +108,12 @@ export async function fillJobs(file: string): Promise<Holdings> {
         "/jobs",
         times(1_000, (at) => job(1_000 + at)),
       );
+      await send(
+        "/jobs",
+        times(500, (at) => job(2_000 + at)),
+      );
       await inBatches([1], ([at = 0]) =>
-        send(`/jobs/run?name=${job(at % 2_000).name}`, {
+        send(`/jobs/run?name=${job(at % 2_500).name}`, {
           parameters: { TEXT: String(at).padEnd(880) },
         }),
       );

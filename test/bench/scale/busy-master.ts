@@ -42,7 +42,8 @@ export class BusyMaster {
 
   constructor(cells: Cells) {
     this.#store = new BenchStore(cells, STORE_BOUNDS);
-    const runtime = { ...systemRuntime, nowMs: () => this.#nowMs, seed: () => 1 };
+    let turns = 0;
+    const runtime = { ...systemRuntime, nowMs: () => this.#nowMs, seed: () => ++turns };
     const ports = { store: this.#store, runtime, clusterId: "default" };
     this.#life = new Life(ports, defaultSettings, (input) => this.apply(input));
     this.state = this.#life.state;

@@ -1,7 +1,11 @@
 /** What one team's jobs and runs may take, and what that leaves to another. */
 import { expect, test, vi } from "vitest";
 import { TOTALS } from "../../../worker/api/totals.ts";
-import { HISTORY_MIN, LIVE_MAX } from "../../../worker/frameworks/jobs/core/limits.ts";
+import {
+  BACKLOG_RUNS,
+  HISTORY_MIN,
+  LIVE_MAX,
+} from "../../../worker/frameworks/jobs/core/limits.ts";
 import type { State as Jobs } from "../../../worker/frameworks/jobs/core/state.ts";
 import { ENDED_MAX } from "../../../worker/frameworks/runs/core/endings.ts";
 import type { State as Runs } from "../../../worker/frameworks/runs/core/state.ts";
@@ -69,6 +73,17 @@ test.each(["jobRuns", "jobRunBytes"] as const)(
     expect(outcome(await modest("POST", "/jobs/run?name=m", input))).toBe("accepted");
   },
 );
+
+test("one team's backlog does not shorten the queue of another team's job", async () => {
+  const { greedy, modest, jobs } = await begin();
+  jobs().usage.holdings.add("greedy", { jobRuns: LIVE_MAX / 2 }, 1);
+  vi.spyOn(jobs().runs, "size", "get").mockReturnValue(LIVE_MAX / 2);
+  for (let left = BACKLOG_RUNS + 1; left > 0; left--) {
+    await greedy("POST", "/jobs/run?name=g", {});
+    await modest("POST", "/jobs/run?name=m", {});
+  }
+  expect(["g", "m"].map((it) => jobs().liveCountOf(it))).toEqual([BACKLOG_RUNS, BACKLOG_RUNS + 1]);
+});
 
 test("live runs count until they end, with the constraints of their job", async () => {
   const { cluster, greedy, jobs } = await begin();

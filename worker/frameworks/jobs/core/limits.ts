@@ -16,7 +16,7 @@ export const JOB_LIVE_MAX = 1_000;
 /** Runs of all jobs. From here on, the due times of a principal without room wait for a while. */
 export const LIVE_MAX = shareOf("scheduledRuns");
 export const CROWDED_WAIT_MS = 15 * 60_000;
-/** A job with this many live runs adds more only up to half of `LIVE_MAX`. */
+/** A job with this many live runs adds more only up to half of its principal's share. */
 export const BACKLOG_RUNS = 10;
 /** The due times of an outage or a pause that get lines of their own. `missed: all` has more. */
 export const CATCH_UP_MAX = 100;

@@ -1,12 +1,13 @@
 /** The policies before a launch: pause, missed due times, overlap, allowed hours, deadline. */
 
+import { shareOf } from "../../../api/totals.ts";
 import { memorySize } from "../../../std/memory-size.ts";
 import { formatCount, formatSpan } from "../../../std/readable.ts";
 import { nextAllowedMs } from "../model/allowed-hours.ts";
 import { runText } from "./alarms.ts";
 import { skip, stopRun } from "./endings.ts";
 import type { JobsTurn } from "./kinds.ts";
-import { BACKLOG_RUNS, IMPORT_WAIT_MS, JOB_LIVE_MAX, LIVE_MAX, MISSED_AFTER_MS } from "./limits.ts";
+import { BACKLOG_RUNS, IMPORT_WAIT_MS, JOB_LIVE_MAX, MISSED_AFTER_MS } from "./limits.ts";
 import { putWaiting, timesOf } from "./lines.ts";
 import {
   awaitsParents,
@@ -49,14 +50,16 @@ export function whyFull(
   { name, trigger, input }: Pick<RunFacts, "name" | "trigger" | "input">,
 ): string | undefined {
   const own = state.liveCountOf(name);
-  if (own >= (state.runs.size < LIVE_MAX / 2 ? JOB_LIVE_MAX : BACKLOG_RUNS))
+  const { owner, needs } = state.job(name);
+  const { holdings } = state.usage;
+  const runs = holdings.tally("jobRuns");
+  const share = shareOf("scheduledRuns", runs.heldByOthers(owner, "scheduledRuns"));
+  if (own >= (runs.of(owner) < share / 2 ? JOB_LIVE_MAX : BACKLOG_RUNS))
     return `The job already has ${formatCount(own, "live run")}`;
   // Schedules leave room for the children of their runs, and for people.
   const total = trigger === "SCHEDULE" ? "scheduledRuns" : "jobRuns";
-  const { owner, needs } = state.job(name);
-  const { holdings } = state.usage;
   return (
-    holdings.tally("jobRuns").refusal(owner, 1, total) ??
+    runs.refusal(owner, 1, total) ??
     holdings.refusal(owner, { jobRunBytes: needsSize(needs) + memorySize(input) })
   );
 }
