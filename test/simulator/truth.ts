@@ -46,6 +46,7 @@ export interface Run {
   told: mesos.TaskState | undefined;
   /** The master has let go of it. */
   completed: boolean;
+  isUndelivered?: true;
 }
 
 export class Truth {
@@ -192,7 +193,7 @@ export class Truth {
       problems.push(`operation ${operationId} was made, and its framework never heard of its end`);
     }
     for (const run of this.runs.values()) {
-      if (this.removedFrameworks.has(run.frameworkId)) continue;
+      if (this.removedFrameworks.has(run.frameworkId) || run.isUndelivered) continue;
       if (isGhost(run.agentId) && run.launches === 0) {
         if (this.toldUnreachable.has(`${run.frameworkId}/${run.taskId}`)) continue;
         problems.push(`${name(run)} is on an agent that is lost, and its framework was not told`);
@@ -220,6 +221,9 @@ export class Truth {
     if (before !== undefined && after === undefined) {
       const run = this.runs.get(runKey(before.run, before.id));
       if (run !== undefined) run.completed = true;
+      // An undelivered launch: the master reports its end once, and reconciliation repeats that.
+      if (run?.launches === 0 && before.state === "TASK_DROPPED" && run.updates.length === 0)
+        run.isUndelivered = true;
     }
     if (before !== undefined && after !== undefined && isTerminal(before.state)) {
       if (before.state === after.state) return;

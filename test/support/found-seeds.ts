@@ -22,6 +22,12 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 600009, bug: "an instance waited forever for an agent whose FAILURE was lost" },
     { seed: 600027, bug: "the checker did not count a deleted job's task as an earlier run" },
   ],
+  "test/simulator/simulator.test.ts": [
+    {
+      seed: 5053,
+      bug: "the checker expected the agent to report a launch that the master dropped",
+    },
+  ],
   "test/simulator/jobs.slow.test.ts": [
     { seed: 7100027, bug: "a reload reordered the runs of a job" },
     { seed: 7100142, bug: "the checker reported a late launch on a machine marked gone" },

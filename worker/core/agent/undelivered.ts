@@ -19,7 +19,11 @@ export function dropUndelivered(
   const pending = new Set(numbers.filter((number) => tables.command.has(String(number))));
   const tasks = index
     .tasksOfAgent(agent.id)
-    .filter(({ run, state }) => pending.has(run) && state === "TASK_STAGING");
+    .filter(({ run, state }) => pending.has(run) && state === "TASK_STAGING")
+    // The update is sent only once, so a disconnected framework keeps its launch.
+    .filter(
+      ({ frameworkId }) => tables.framework.get(frameworkId)?.connection.state === "CONNECTED",
+    );
   for (const task of tasks) {
     const dropped = withStatus(turn, task, {
       state: "TASK_DROPPED",
